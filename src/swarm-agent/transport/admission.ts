@@ -11,6 +11,7 @@ import type { Duplex } from 'node:stream';
 import { BeltError } from '../../errors.ts';
 import { formatAddress, parseAddress } from '../../net/addresses.ts';
 import { cidr, formatCidr } from '../../net/cidr.ts';
+import { watchRecords } from './record-flood.ts';
 import type { PeerRole } from './tls-identity.ts';
 
 export interface AdmissionLimits {
@@ -210,7 +211,10 @@ export class Admission {
     const key = `${role}/${name}`;
     const oldest = this.#callers.countOf(key) >= perCaller[role] ? this.#callers.oldestOf(key) : undefined;
     this.#callers.add(socket, key);
-    if (!trusted) this.#untrusted += 1;
+    if (!trusted) {
+      this.#untrusted += 1;
+      watchRecords(socket, () => this.cut(socket, new BeltError('refused', `${key} sends too many TLS records`)));
+    }
     socket.once('close', () => {
       if (this.#callers.delete(socket) && !trusted) this.#untrusted -= 1;
     });

@@ -1,0 +1,59 @@
+/**
+ * Class: work that costs a caller nothing. A TLS record with one byte is read like any other, also where belt has
+ * stopped listening. Seen to fail on the code before: all of them were read.
+ */
+import { once } from 'node:events';
+import { connect, type TLSSocket } from 'node:tls';
+import { expect, onTestFinished, test } from 'vitest';
+
+import { sendAway } from '../../src/swarm-agent/transport/admission.ts';
+import { ALPN, listen } from '../../src/swarm-agent/transport/listener.ts';
+import type { PeerRole } from '../../src/swarm-agent/transport/tls-identity.ts';
+import { testPki } from '../swarm-agent/transport/pki.ts';
+
+const HOST = '127.0.0.1';
+const pki = testPki();
+
+/** Sends `count` records of one byte. Why the agent ends the connection, or that it has read them to the end. */
+async function afterRecords(role: PeerRole, count: number, call: (socket: TLSSocket) => void): Promise<string> {
+  const { promise: outcome, resolve } = Promise.withResolvers<string>();
+  const listener = await listen({
+    host: HOST,
+    port: 0,
+    credentials: pki.issue('manager', 'm1'),
+    identify: pki.identify(),
+    handlers: {
+      raft: () => undefined,
+      join: () => undefined,
+      call: (socket) => call(socket.on('end', () => resolve('read'))),
+      refused: (address, { message }) => resolve(`${address}: ${message}`),
+    },
+  });
+  onTestFinished(() => listener.close());
+  const { key, cert } = pki.issue(role, 'x1');
+  const options = { host: HOST, port: listener.port, key, cert, rejectUnauthorized: false, allowHalfOpen: true };
+  const client = connect({ ...options, ALPNProtocols: [ALPN.call] }).on('error', () => undefined);
+  onTestFinished(() => void client.destroy());
+  await once(client, 'secureConnect');
+  for (let sent = 0; sent < count && !client.destroyed; sent += 1) await new Promise((done) => client.write('x', done));
+  client.end();
+  return outcome;
+}
+
+const read = (socket: TLSSocket) => socket.resume();
+
+test.each([
+  ['a worker that is listened to', 'worker', read],
+  ['a reader that is made to pause', 'reader', (socket: TLSSocket) => socket.pause()],
+  ['a machine that is being sent away', 'machine', (socket: TLSSocket) => sendAway(socket, 'no', 60_000)],
+] as const)('%s is cut for a flood of records', async (_who, role, call) => {
+  expect(await afterRecords(role, 2_100, call)).toBe(`${HOST}: ${role}/x1 sends too many TLS records`);
+});
+
+test.each([
+  ['worker', 600],
+  ['manager', 2_100],
+  ['operator', 2_100],
+] as const)('a caller of role %s may send %i at once', async (role, count) => {
+  expect(await afterRecords(role, count, read)).toBe('read');
+});
