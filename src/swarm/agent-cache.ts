@@ -182,12 +182,14 @@ export class AgentCache {
     this.#hear((cache) => ({ ...cache, managers: cache.managers.filter(({ name }) => !names.includes(name)) }));
   }
 
-  /** Writes down what is revoked now. */
-  learnRevoked(certificates: readonly RevokedRow[], revokedWord: Book['revokedWord']): void {
+  /** Writes down what is revoked at `nowMs`. What is dated later counts from when it is first heard of. */
+  learnRevoked(certificates: readonly RevokedRow[], revokedWord: Book['revokedWord'], nowMs: number): void {
     const signers = certificates.filter(({ role }) => role === 'operator' || role === 'manager');
-    const times = signers.map(
-      ({ role, name, nodeId, revokedAt }) => [`${role} ${nodeId ?? name}`, Date.parse(revokedAt ?? '')] as const,
-    );
+    const times = signers.map(({ serial, role, name, nodeId, revokedAt }) => {
+      const said = Date.parse(revokedAt ?? '');
+      const heard = this.#cache.revokedOperators.includes(serial) ? 0 : nowMs;
+      return [`${role} ${nodeId ?? name}`, said > nowMs ? heard : said] as const;
+    });
     this.#hear((cache) => ({
       ...cache,
       revoked: certificates.map(({ serial }) => serial),

@@ -96,7 +96,7 @@ export class Surveyor {
       .then(
         ({ certificates, signed }) => {
           const isNews = certificates.some(({ serial }) => !cache.isRevoked(serial));
-          cache.learnRevoked(certificates, signed);
+          cache.learnRevoked(certificates, signed, Date.now());
           return isNews;
         },
         () => false,

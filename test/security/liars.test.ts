@@ -182,7 +182,7 @@ describe('a rebuild', () => {
 test('an agent with a certificate that is known as revoked is not asked', async () => {
   await remember('manager');
   expect((await swarm.healths(['mg3']))[0]?.health?.role).toBe('manager');
-  cache.learnRevoked([{ serial: shown.serial, role: 'worker' }], null);
+  cache.learnRevoked([{ serial: shown.serial, role: 'worker' }], null, Date.now());
   await expect(swarm.node('mg3', 'node.facts', {})).rejects.toMatchObject({
     code: 'certificate',
     message: expect.stringContaining('is revoked') as string,

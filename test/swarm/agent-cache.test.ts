@@ -5,6 +5,8 @@ import { expect, test } from 'vitest';
 
 import { AgentCache } from '../../src/swarm/agent-cache.ts';
 
+const NOW = Date.parse('2026-12-01T00:00:00.000Z');
+
 test('keeps what another command has learned since the book was read', () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'belt-book-'));
   try {
@@ -26,8 +28,8 @@ test('keeps in mind who was shut out of those who sign backups when their certif
     const file = path.join(folder, 'agents.json');
     const bob = { serial: 'b0b', role: 'operator' };
     const manager = { serial: 'a11', role: 'manager' };
-    new AgentCache(file).learnRevoked([bob, manager, { serial: 'f00', role: 'worker' }], null);
-    new AgentCache(file).learnRevoked([], null);
+    new AgentCache(file).learnRevoked([bob, manager, { serial: 'f00', role: 'worker' }], null, NOW);
+    new AgentCache(file).learnRevoked([], null, NOW);
     expect(new AgentCache(file)).toMatchObject({ revoked: [], revokedSigners: ['b0b', 'a11'] });
   } finally {
     rmSync(folder, { recursive: true });
@@ -63,14 +65,27 @@ test('keeps when each signer of backups was last shut out', () => {
     new AgentCache(file).learnRevoked(
       [row('operator', 'bob', null, late), row('manager', 'mg0', 'a1', early), row('worker', 'node1', 'b2', early)],
       null,
+      NOW,
     );
-    new AgentCache(file).learnRevoked([row('operator', 'bob', null, early)], null);
+    new AgentCache(file).learnRevoked([row('operator', 'bob', null, early)], null, NOW);
     new AgentCache(file).shutOutOperator('eve', Date.parse(early));
     expect(new AgentCache(file).shutOut).toEqual({
       'operator bob': Date.parse(late),
       'manager a1': Date.parse(early),
       'operator eve': Date.parse(early),
     });
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+});
+
+test('a revocation that is dated ahead counts from when it was first heard of', () => {
+  const folder = mkdtempSync(path.join(tmpdir(), 'belt-book-'));
+  try {
+    const cache = new AgentCache(path.join(folder, 'agents.json'));
+    const bob = { serial: 'b0b', role: 'operator', name: 'bob', revokedAt: '2099-01-01T00:00:00.000Z' };
+    for (const now of [NOW, NOW + 86_400_000]) cache.learnRevoked([bob], null, now);
+    expect(cache.shutOut).toEqual({ 'operator bob': NOW });
   } finally {
     rmSync(folder, { recursive: true });
   }
