@@ -94,7 +94,7 @@ function changeNow(
   return withSwarmAccess(ws, async (access, open) => {
     const journal = await journalOf(access.swarm);
     const view = await readFleet(access.swarm);
-    const loans = loansIn(journal, ws.ports.now());
+    const loans = loansIn(journal, view.rows, ws.ports.now());
     const succeeded = succeededIn(journal, view.fleet.managers, ws.ports.now());
     const sight = { ...view, access, open, loans, succeeded };
     const prepared = await prepare(sight);

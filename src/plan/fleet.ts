@@ -1,7 +1,7 @@
 /** The nodes as planners see them, and how managers come and go in a plan. Pure. */
 import { BeltError } from '../errors.ts';
 import { noQuorum, quorumOf } from '../topology/quorum.ts';
-import { type Act, StepList } from './step.ts';
+import { type Act, type Step, StepList } from './step.ts';
 
 /** A node as far as plans about managers go. */
 export interface FleetMember {
@@ -17,6 +17,9 @@ export interface Fleet {
   readonly leader: string | null;
   readonly workers: readonly FleetMember[];
 }
+
+/** Whether a role is changed for good, or for a while. */
+type Term = Pick<Step, 'forAWhile'>;
 
 /** Writes steps down and keeps who manages while it does. */
 export class Crew {
@@ -74,8 +77,8 @@ export class Crew {
       this.#spare = [...this.#spare, { ...member, alive: true }];
   }
 
-  promote(member: FleetMember, why: string): void {
-    this.list.add('promote', [member.name], why, { as: 'manager', gains: [member.name] });
+  promote(member: FleetMember, why: string, term: Term = {}): void {
+    this.list.add('promote', [member.name], why, { as: 'manager', ...term, gains: [member.name] });
     this.managers = [...this.managers, { ...member, alive: true }];
     this.#spare = this.#spare.filter(({ name }) => name !== member.name);
   }
@@ -86,9 +89,10 @@ export class Crew {
     { name }: FleetMember,
     why: string,
     later: readonly string[],
+    term: Term = {},
   ): void {
     if (name === this.leader) this.handOver([name, ...later]);
-    this.list.add(act, [name], why, { loses: [name] });
+    this.list.add(act, [name], why, { ...term, loses: [name] });
     this.managers = this.managers.filter((one) => one.name !== name);
   }
 

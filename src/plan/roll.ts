@@ -38,12 +38,6 @@ export interface Roll {
   readonly absent: readonly Absent[];
 }
 
-const STANDS_IN = 'it stands in while managers are away';
-const STEPS_DOWN = 'an older engine cannot read what this one wrote as a manager';
-
-/** Whether a step changes a role that a later step of its plan changes back. */
-export const isForAWhile = ({ why }: Step): boolean => why === STANDS_IN || why === STEPS_DOWN;
-
 /**
  * What an earlier run has left away comes back first. Then one worker, as a trial; the managers one by one, the leader
  * last after a hand-over; the other workers in groups. Throws `refused` where no workers are left to stand in for
@@ -113,7 +107,9 @@ function take(crew: Crew, roll: Roll, on: readonly FleetMember[], reason: string
   const isLess = manager !== undefined && stepsDown.includes(manager.name);
   if (isLess) {
     crew.needQuorumWithout(manager);
-    crew.remove('demote', manager, STEPS_DOWN, []);
+    crew.remove('demote', manager, 'an older engine cannot read what this one wrote as a manager', [], {
+      forAWhile: true,
+    });
   }
   change(crew, roll, names, reason);
   if (isLess) crew.promote(manager, 'as it was before');
@@ -183,7 +179,7 @@ function callStandIns(crew: Crew, names: readonly string[]): FleetMember[] {
         `with one manager away: ${noQuorum(alive - 1, managers.length)}, and no worker is left to stand in for it`,
         { next: 'belt swarm status' },
       );
-    crew.promote(next, STANDS_IN);
+    crew.promote(next, 'it stands in while managers are away', { forAWhile: true });
     called.push(next);
   }
   return called;

@@ -61,13 +61,14 @@ export interface Step {
   readonly why: string;
   /** What nodes become, where the step decides it. */
   readonly as?: 'manager' | 'worker';
+  /** A later step of its plan changes the role back. */
+  readonly forAWhile?: true;
   /** The managers when the step begins; null where there is no swarm yet. */
   readonly before: Quorum | null;
 }
 
 /** What a step changes in the managers, as its planner means it. */
-export interface ManagerChange {
-  readonly as?: 'manager' | 'worker';
+export interface ManagerChange extends Pick<Step, 'as' | 'forAWhile'> {
   /** Names that vote and answer from then on. */
   readonly gains?: readonly string[];
   /** Names that no longer vote. */
@@ -92,8 +93,8 @@ export class StepList {
   /** Adds a step; nothing where it is about no machine. */
   add(act: Act, on: readonly string[], why: string, change: ManagerChange = {}): this {
     if (on.length === 0) return this;
-    const { as, gains = [], loses = [], silences = [], restarts } = change;
-    this.steps.push({ do: act, on, why, ...(as === undefined ? {} : { as }), before: this.#quorum() });
+    const { gains = [], loses = [], silences = [], restarts, ...told } = change;
+    this.steps.push({ do: act, on, why, ...told, before: this.#quorum() });
     const [managers, reachable] = restarts === undefined ? [this.#managers, this.#reachable] : [restarts, restarts];
     this.#managers = new Set([...managers, ...gains].filter((name) => !loses.includes(name)));
     this.#reachable = new Set([...reachable, ...gains].filter((name) => ![...loses, ...silences].includes(name)));

@@ -4,7 +4,6 @@
  */
 import * as v from 'valibot';
 
-import { isForAWhile } from '../plan/roll.ts';
 import type { Step } from '../plan/step.ts';
 import { compressNames } from '../range/compress.ts';
 import { expandRanges } from '../range/expand.ts';
@@ -30,6 +29,7 @@ export interface Loans {
 }
 
 type Row = Pick<NodeRow, 'name' | 'availability'>;
+type Joined = Pick<NodeRow, 'name' | 'joinedAt'>;
 
 /** What a `drain` or `pause` of an operation keeps: the ranges of its nodes that had no work before. */
 const Kept = v.pipe(
@@ -44,21 +44,37 @@ const AROUND = { promote: 'stand in', demote: 'step down' } as const;
 const GONE = ['swarm remove', 'swarm replace'];
 
 /** The loans in a journal that are open at `now`, ms since 1970. Pure. */
-export function loansIn(journal: readonly JournalEntry[], now: number): Loans {
+export function loansIn(journal: readonly JournalEntry[], rows: readonly Joined[], now: number): Loans {
   const work = new Map<string, WorkLoan>();
   const roles = new Map<string, JournalEntry>();
-  const recent = journal.filter(({ intendedAt }) => now - Date.parse(intendedAt) <= RESUME_MS);
-  for (const entry of recent.toSorted((a, b) => Date.parse(a.intendedAt) - Date.parse(b.intendedAt))) {
-    followWork(work, entry);
-    followRoles(roles, entry);
+  const recent = journal
+    .filter(({ intendedAt }) => now - Date.parse(intendedAt) <= RESUME_MS)
+    .toSorted((a, b) => Date.parse(a.intendedAt) - Date.parse(b.intendedAt));
+  const isOfFormer = formerNodes(recent, rows);
+  for (const entry of recent) {
+    followWork(work, entry, isOfFormer);
+    if (!isOfFormer(entry, entry.subject)) followRoles(roles, entry);
   }
   const those = (action: string): string[] =>
     [...roles].flatMap(([name, one]) => (one.action === action ? [name] : []));
   return { work, standIns: those(AROUND.promote), steppedDown: those(AROUND.demote) };
 }
 
+type IsOfFormer = (entry: JournalEntry, name: string) => boolean;
+
+/**
+ * Tells entries about a node that has gone from those about the one that has its name now: `swarm leave` and `rm` write
+ * none. A node that a plan has had leave since is being made anew, and keeps its loans. `journal`: the oldest first.
+ */
+function formerNodes(journal: readonly JournalEntry[], rows: readonly Joined[]): IsOfFormer {
+  const joined = new Map(rows.map(({ name, joinedAt }) => [name, joinedAt]));
+  const leaves = journal.filter(({ action }) => action === 'leave');
+  const left = new Map(leaves.flatMap((entry) => namesOfEntry(entry).map((name) => [name, entry.intendedAt] as const)));
+  return ({ intendedAt }, name) => intendedAt < (joined.get(name) ?? '') && intendedAt > (left.get(name) ?? '');
+}
+
 /** The last word about a node's work counts: a drain that keeps nothing is the operator's own. */
-function followWork(work: Map<string, WorkLoan>, entry: JournalEntry): void {
+function followWork(work: Map<string, WorkLoan>, entry: JournalEntry, isOfFormer: IsOfFormer): void {
   const { action, state, keeps } = entry;
   // The pause of a declared group keeps nothing at all, and leaves its nodes their work.
   const takes = action === 'drain' || (action === 'pause' && keeps !== '');
@@ -67,7 +83,7 @@ function followWork(work: Map<string, WorkLoan>, entry: JournalEntry): void {
   if (!kept.success) return namesOfEntry(entry).forEach((name) => work.delete(name));
   const { drain, pause, returns } = kept.output;
   const [drained, paused] = [drain, pause].map((range) => new Set(range === '' ? [] : expandRanges([range])));
-  for (const name of namesOfEntry(entry))
+  for (const name of namesOfEntry(entry).filter((one) => !isOfFormer(entry, one)))
     work.set(name, { was: drained?.has(name) ? 'drain' : paused?.has(name) ? 'pause' : 'active', returns });
 }
 
@@ -132,7 +148,7 @@ export function loanRecords(
   const returning = new Set(steps.flatMap((step) => (step.do === 'activate' ? step.on : [])));
   return (step) => {
     const { do: act, on } = step;
-    if (act === 'promote' || act === 'demote') return isForAWhile(step) ? { action: AROUND[act], keeps: '' } : null;
+    if (act === 'promote' || act === 'demote') return step.forAWhile ? { action: AROUND[act], keeps: '' } : null;
     if (act !== 'drain' && act !== 'pause') return null;
     const rangeOf = (was: Availability): string => compressNames(on.filter((name) => own.get(name) === was));
     const returns = on.every((name) => returning.has(name));

@@ -24,11 +24,18 @@ function stage(managers: readonly string[], workers: readonly string[]) {
   };
   const swarm = { cluster } as never;
   const fleet = { managers: managers.map(member), workers: workers.map(member), leader: managers[0] ?? null };
-  const rows = [...managers, ...workers].map((name) => ({ name, availability: 'active' as Availability }));
+  const rows = [...managers, ...workers].map((name) => ({
+    name,
+    availability: 'active' as Availability,
+    joinedAt: stamp(),
+  }));
   const set = (names: readonly string[], availability: Availability): void => {
     for (const row of rows) if (names.includes(row.name)) row.availability = availability;
   };
-  const loans = (now = time) => loansIn(entries, now);
+  /** The node leaves, of which the journal hears nothing, and its machine joins as a new one. */
+  const rejoin = (name: string): void =>
+    void Object.assign(rows.find((row) => row.name === name) ?? {}, { availability: 'active', joinedAt: stamp() });
+  const loans = (now = time) => loansIn(entries, rows, now);
   /** As an operator's own line, and as the managers write roles down. */
   const write = (action: string, on: readonly string[]) => decided(swarm, { action, on, why: '' });
   /** Upgrades until the first step that `fails` names. */
@@ -54,7 +61,7 @@ function stage(managers: readonly string[], workers: readonly string[]) {
     await carryOut(steps, journaled(swarm, actions, loanRecords(steps, own))).catch(() => undefined);
   };
   const idle = (named: readonly string[] = []) => idleBefore({ loans: loans(), rows, fleet } as never, named, []);
-  return { fleet, rows, set, loans, write, roll, idle };
+  return { fleet, rows, set, rejoin, loans, write, roll, idle };
 }
 const atUpgrade = (step: Step): boolean => step.do === 'upgrade';
 
@@ -140,4 +147,32 @@ test('an operator’s own drain ends a loan, also among more names than one entr
   expect(on.idle()).toEqual(['node798']);
   await on.write('drain', many);
   expect(on.idle()).toEqual([]);
+});
+
+test('a node that has left and joined again is owed nothing, and owes nothing', async () => {
+  const on = stage(['mg0'], ['a', 'b', 'c']);
+  on.set(['c'], 'drain');
+  await on.roll({ names: ['c'] }, atUpgrade);
+  await on.roll({ names: ['mg0'] }, atUpgrade);
+  on.rejoin('a');
+  on.rejoin('c');
+  await on.roll({ names: ['c'] });
+  expect([on.rows.at(-1)?.availability, on.loans().standIns]).toEqual(['active', ['b']]);
+});
+
+test('a node that the roll itself makes anew is owed what it had', async () => {
+  const on = stage(['mg0'], ['a']);
+  on.set(['a'], 'pause');
+  await on.roll({ names: ['a'], act: 'create' }, (step) => step.do === 'label');
+  on.rejoin('a');
+  expect(ownAvailability(on.loans(), on.rows).get('a')).toBe('pause');
+});
+
+test('a step is for a while whatever words it is told in', () => {
+  const { fleet } = stage(['mg0'], ['a', 'b']);
+  const wish = { names: ['mg0'], act: 'upgrade', why: '', parallel: 1, drains: false, force: false } as const;
+  const planned = planRoll(fleet, { ...wish, idle: [], standIns: [], stepsDown: ['mg0'], absent: [] });
+  const steps = planned.map((step) => ({ ...step, why: 'in other words' }));
+  const actions = steps.map(loanRecords(steps, new Map())).flatMap((record) => record?.action ?? []);
+  expect(actions).toEqual(['stand in', 'stand in', 'step down']);
 });
