@@ -64,7 +64,10 @@ export function isFree({ world }: Scene, { outdated }: Group, name: string): boo
 
 /** Asks for machines of the group, as far as names, regions and limits allow. `members`: those that stay. */
 export function order(scene: Scene, group: Group, members: readonly Seen[], wanted: number, why: string): void {
-  const more = wanted - lostAgain(scene, group, wanted);
+  // Else a cloud that takes back what it gives would be asked for the next without end.
+  const lost = lostLately(scene, group).slice(0, wanted);
+  const others = wanted - lost.length;
+  const more = others + (lost.length === 0 ? 0 : Math.min(lost.length, scene.budget(group)));
   if (more === 0) return;
   const isFull = (region: string): boolean => tellFull(scene, group, region);
   const free = freeNames(scene, group, more);
@@ -73,24 +76,16 @@ export function order(scene: Scene, group: Group, members: readonly Seen[], want
   const regions = nextRegions(group, members, free.length, isFull);
   const names = free.slice(0, regions.length);
   for (const [at, name] of names.entries()) scene.places[name] = regions[at] ?? '';
+  if (lost.length > 0) scene.spend(group, lost.slice(0, Math.max(0, names.length - others)));
   scene.spending += names.length * (group.pricePerHour ?? 0);
   const where = [...new Set(regions)].join(', ');
   scene.list.add('create', names, `${why}, ${names.length === 1 ? 'one comes' : 'others come'} in ${where}`);
 }
 
-/**
- * How many of so many would follow machines that were gone before they became nodes, beyond what is replaced unasked:
- * else a cloud that takes back what it gives would be asked for the next without end.
- */
-function lostAgain(scene: Scene, group: Group, wanted: number): number {
-  const { world, rules } = scene;
-  const recentMs = rules.attended ? rules.now - (rules.since ?? rules.now) : group.heal.windowMs;
-  const isRecent = (name: string): boolean => (world.lost?.get(name) ?? Number.POSITIVE_INFINITY) < recentMs;
-  const lost = group.names.filter(isRecent).slice(0, wanted);
-  if (lost.length === 0) return 0;
-  const replaced = lost.slice(0, scene.budget(group));
-  scene.spend(group, replaced);
-  return lost.length - replaced.length;
+/** Machines that were gone before they became nodes: those that follow them count as replaced unasked. */
+function lostLately({ world, rules }: Scene, { names, heal }: Group): string[] {
+  const recentMs = rules.attended ? rules.now - (rules.since ?? rules.now) : heal.windowMs;
+  return names.filter((name) => (world.lost?.get(name) ?? Number.POSITIVE_INFINITY) < recentMs);
 }
 
 /** Machines more that the limits of the file allow. */

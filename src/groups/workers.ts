@@ -54,7 +54,9 @@ export function mendWorkers(scene: Scene): void {
     }
     for (const { seen, why, dueMs } of ill)
       if (dueMs !== 0) scene.wait(group.name, `${seen.name} ${why}; replaced if it stays so`, dueMs);
-    const due = ill.filter(({ dueMs }) => dueMs === 0).toSorted((a, b) => bySeverity(a.seen, b.seen));
+    const due = ill
+      .filter(({ seen, dueMs }) => dueMs === 0 && scene.mayGo(group, seen))
+      .toSorted((a, b) => bySeverity(a.seen, b.seen));
     // A machine that never was a node may be followed by another like it, without end: those always count.
     const counts = (seen: Seen): boolean => !attended || seen.node === null;
     let left = due.some(({ seen }) => counts(seen)) ? scene.budget(group) : 0;
