@@ -89,8 +89,17 @@ export function atEnd(history: History, results: Results, now: number): History 
     paused: { ...history.paused, ...Object.fromEntries(pauses) },
     orders: without(history.orders, (name) => unmade.includes(name)),
     refusals: counted(history.refusals, refused, taken, now),
-    troubles: counted(history.troubles, troubles, [], now),
+    troubles: counted(history.troubles, withFewReasons(troubles), [], now),
   };
+}
+
+/** Machines of one round whose own reasons are kept: the history has to fit into one note. */
+const REASONS_MAX = 10;
+
+function withFewReasons(troubles: Results['troubles']): Results['troubles'] {
+  const all = Object.entries(troubles);
+  const shared = `one of ${all.length} that failed together; ${all[0]?.join(': ')}`;
+  return Object.fromEntries(all.map(([name, why], at) => [name, at < REASONS_MAX ? why : shared]));
 }
 
 function counted(

@@ -8,6 +8,8 @@ import * as v from 'valibot';
 import { BeltError, isBeltError } from '../../errors.ts';
 import { defaultNames, GroupEntry, Limits } from '../../groups/specification.ts';
 import { type History, NO_HISTORY } from '../../groups/world.ts';
+import { compressNames } from '../../range/compress.ts';
+import { expandRanges } from '../../range/expand.ts';
 import type { Swarm } from '../../swarm/swarm.ts';
 
 const times = v.record(v.string(), v.number());
@@ -105,7 +107,9 @@ export class Book {
 
   /** Writes what has changed. Rejects with `locked` where another operator has written since. */
   async write(swarm: Pick<Swarm, 'cluster'>): Promise<void> {
-    const text = JSON.stringify(this.#page);
+    const { history } = this.#page;
+    const ranged = { ...history, troubles: byRanges(history.troubles), engines: byRanges(history.engines) };
+    const text = JSON.stringify({ ...this.#page, history: ranged });
     if (text === this.#written) return;
     try {
       const { revision } = await swarm.cluster('notes.write', { name: NAME, text, revision: this.#revision });
@@ -119,11 +123,24 @@ export class Book {
   }
 }
 
+/** What is the same of many machines stands once, under their range: a note takes 60,000 characters. */
+function byRanges<T>(record: Readonly<Record<string, T>>): Record<string, T> {
+  const alike = Map.groupBy(Object.entries(record), ([, value]) => JSON.stringify(value));
+  return Object.fromEntries([...alike.values()].map((all) => [compressNames(all.map(([name]) => name)), all[0]![1]]));
+}
+
+function byNames<T>(record: Readonly<Record<string, T>>): Record<string, T> {
+  const all = Object.entries(record);
+  return Object.fromEntries(all.flatMap(([range, value]) => expandRanges([range]).map((name) => [name, value])));
+}
+
 function parse(text: string): Page {
   try {
     const page = v.parse(Page, JSON.parse(text));
+    const { history } = page;
     return {
       ...page,
+      history: { ...history, troubles: byNames(history.troubles), engines: byNames(history.engines) },
       groups: entriesOf(page.groups),
       earlier: entriesOf(page.earlier),
       former: entriesOf(page.former),

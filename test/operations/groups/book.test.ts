@@ -2,8 +2,12 @@ import * as v from 'valibot';
 import { expect, test } from 'vitest';
 
 import { BeltError } from '../../../src/errors.ts';
+import { atEnd } from '../../../src/groups/history.ts';
 import { GroupEntry, namesOf } from '../../../src/groups/specification.ts';
+import { NO_HISTORY } from '../../../src/groups/world.ts';
 import { Book, everDeclared } from '../../../src/operations/groups/book.ts';
+import { expandRanges } from '../../../src/range/expand.ts';
+import { CALLS } from '../../../src/swarm-agent/protocol/calls.ts';
 
 const entry = (labels: Record<string, string>) => v.parse(GroupEntry, { count: 1, size: '1gb', labels });
 
@@ -45,4 +49,24 @@ test('what a keeper writes while an operator is asked is gone on with, and other
     history: { heals: { web: [1] } },
   });
   await expect(declare(3, late)).rejects.toMatchObject({ code: 'locked' });
+});
+
+const NOW = 1_800_000_000_000;
+const NAMES = expandRanges(['web[1:5000]']);
+const ofEach = <T>(value: (name: string) => T) => Object.fromEntries(NAMES.map((name) => [name, value(name)]));
+const troubles = ofEach((name) => `${name} cannot reach the mirror of its packages`.padEnd(300, '.'));
+
+test.each([
+  ['do not become nodes', atEnd(NO_HISTORY, { refused: {}, taken: [], unmade: [], troubles }, NOW)],
+  ['have engines that are down', { ...NO_HISTORY, engines: ofEach(() => NOW) }],
+])('the cluster keeps that 5,000 machines %s', async (_what, history) => {
+  let text: string | null = null;
+  const cluster = async (call: string, params: unknown) => {
+    if (call === 'notes.write') ({ text } = v.parse(CALLS[call].params, params));
+    return { text, revision: 1 };
+  };
+  const book = new Book();
+  book.turn({ history });
+  await book.write({ cluster } as never);
+  expect((await Book.read({ cluster } as never)).page.history).toEqual(history);
 });
