@@ -29,9 +29,11 @@ export interface MadeBackup {
   readonly after: string;
 }
 
+type OlderBackup = Pick<MadeBackup, 'name' | 'after'>;
+
 export interface MadeBackups {
   /** The newest first. */
-  readonly good: readonly MadeBackup[];
+  readonly good: readonly [] | readonly [MadeBackup, ...OlderBackup[]];
   readonly problem: string | null;
   /** No backup was made yet by the schedule as it is now. */
   readonly first?: boolean;
@@ -54,14 +56,17 @@ export const keepSchedule = (schedule: KeptSchedule | null): Change => ({
 
 export function madeBackups({ settings }: Settings): MadeBackups {
   const text = settings.get(SETTING.made)?.value ?? '';
-  return text === '' ? { good: [], problem: null } : (JSON.parse(text) as MadeBackups);
+  if (text === '') return { good: [], problem: null };
+  const { older = [], ...made } = JSON.parse(text) as MadeBackups & { readonly older?: [string, string][] };
+  if (made.good.length === 0) return made;
+  return { ...made, good: [...(made.good as [MadeBackup]), ...older.map(([name, after]) => ({ name, after }))] };
 }
 
-export const keepMade = (made: MadeBackups): Change => ({
-  type: 'setting.set',
-  key: SETTING.made,
-  value: JSON.stringify(made),
-});
+/** All but the newest stand as pairs: a setting takes 64 KB, and a schedule may keep a thousand. */
+export function keepMade({ good, ...made }: MadeBackups): Change {
+  const older = good.slice(1).map(({ name, after }) => [name, after]);
+  return { type: 'setting.set', key: SETTING.made, value: JSON.stringify({ ...made, good: good.slice(0, 1), older }) };
+}
 
 /**
  * Names the state by what a restore of an older backup would bring back that counts no more: the CA, join tokens,

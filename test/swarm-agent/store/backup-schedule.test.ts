@@ -1,0 +1,21 @@
+/** What the state keeps of scheduled backups. */
+import { expect, test } from 'vitest';
+
+import { keepMade, madeBackups, nextName, surplus } from '../../../src/swarm-agent/store/backup-schedule.ts';
+import { applyChange } from '../../../src/swarm-agent/store/changes.ts';
+import { Tables } from '../../../src/swarm-agent/store/tables.ts';
+
+test('as many as a schedule may keep fit into it, and the oldest goes for the next', () => {
+  const tables = new Tables();
+  const backup = (hoursAgo: number) => {
+    const at = 1_800_000_000_000 - hoursAgo * 3_600_000;
+    const after = String(hoursAgo).padStart(16, '0');
+    return { name: nextName({ good: [] }, at), at, bytes: 1e9, by: 'm'.repeat(63), after };
+  };
+  const older = Array.from({ length: 999 }, (_, at) => backup(at + 1));
+  const stray = older.slice(0, 20).map(({ name }) => name);
+  applyChange(tables, { index: 1, at: 0 }, keepMade({ good: [backup(0), ...older], problem: 'x'.repeat(2000), stray }));
+  const made = madeBackups(tables);
+  expect(made.good).toMatchObject([backup(0), ...older.map(({ name, after }) => ({ name, after }))]);
+  expect(surplus({ keep: 1000 }, made)).toEqual([backup(999).name]);
+});
