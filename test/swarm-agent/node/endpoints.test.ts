@@ -82,6 +82,10 @@ test('a worker finds its manager at a new private address, where the public one 
   await until(() => near()?.startsWith('127.0.0.3:'), 'the worker follows the cluster');
   await harness.client.cluster([manager.endpoint], 'nodes.place', { ...later, network: 'generic:lab' });
   await until(() => worker.agent?.identity.managers[0]?.near?.network === 'generic:lab', 'it hears of the network');
+  const index = (): number | undefined => manager.agent?.manager?.group.state.index;
+  const written = index();
   // An operator of the release before names none.
   expect(await harness.client.cluster([manager.endpoint], 'nodes.place', later)).toEqual({ changed: false });
+  // `network apply` tells of every node: one that has not moved costs no write.
+  expect([typeof written, index()]).toEqual(['number', written]);
 });
