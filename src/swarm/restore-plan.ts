@@ -64,8 +64,10 @@ type Answered = ReadonlyMap<string, NonNullable<Answer['health']>>;
 /** Why the backup cannot come back on these machines, a sentence each. */
 function problemsOf({ backup, clusterId, managers }: RestoreQuestion, answered: Answered): string[] {
   // A restore that died half-way left its first manager, of a later epoch, and perhaps others that it had taken in.
+  // Begun on another machine it would be a second swarm, which takes the nodes from that one.
+  const goesOn = answered.get(managers[0].name)?.raft != null;
   const alive = [...answered].flatMap(([name, { raft }]) =>
-    raft === null || raft.epoch > backup.epoch + EPOCH_STEP - 1 ? [] : [name],
+    raft === null || (goesOn && raft.epoch >= backup.epoch + EPOCH_STEP) ? [] : [name],
   );
   const problems: string[] = [];
   if (backup.clusterId !== clusterId)

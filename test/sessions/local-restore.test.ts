@@ -81,7 +81,11 @@ test('goes on from a backup when no manager is left, and a second time leaves ev
   // The swarm lives, at an epoch that no older backup has heard of: nothing is made for a restore that cannot be.
   await done('rm --yes --force node3');
   const before = await done('ls --json');
-  expect(await belt('swarm restore --yes older.json --create')).toMatchObject({
+  expect(await belt('swarm restore --yes b.json --create')).toMatchObject({
+    code: 5,
+    stderr: expect.stringContaining('mg1 still manages the swarm and knows more than a backup') as string,
+  });
+  expect(await belt('swarm restore --yes older.json mg1')).toMatchObject({
     code: 5,
     stderr: expect.stringContaining('mg1 manages the cluster already, and not from this backup') as string,
   });

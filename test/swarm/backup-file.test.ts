@@ -149,6 +149,14 @@ describe('the plan of a restore', () => {
     ).toBe(1002);
   });
 
+  test('begins no second swarm beside the managers that an earlier restore has made', () => {
+    const answers = [answer('mg5', 'machine'), answer('mg6', 'manager', { epoch: 1002 })];
+    expect(failure(() => planRestore({ ...question, answers }))).toEqual([
+      'refused',
+      'mg6 still manages the swarm and knows more than a backup: belt swarm rebuild goes on from there',
+    ]);
+  });
+
   test('refuses, with every reason at once', () => {
     const [code, message] = failure(() =>
       planRestore({
