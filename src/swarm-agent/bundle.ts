@@ -110,6 +110,8 @@ export async function bundled(entry: string, version: string): Promise<Uint8Arra
     // Of packages that come in both forms the one of which only what is used is taken: 135 KB less.
     mainFields: ['module', 'main'],
     minify: true,
+    // Or valibot's pattern for emoji, which nothing uses, becomes a call that stays and runs at each start.
+    supported: { 'regexp-unicode-property-escapes': true },
     legalComments: 'none',
     define: {
       BELT_VERSION: JSON.stringify(version),

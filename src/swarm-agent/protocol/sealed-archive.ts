@@ -62,7 +62,7 @@ export async function packMembers(
   { key, cert }: BackupSigner,
   mtime: Date,
 ): Promise<Uint8Array> {
-  const { packTar } = await import('modern-tar');
+  const { packTar } = await import('./archive-libraries.ts');
   const signature = sign('sha256', digestOfMembers(members), createPrivateKey(key)).toString('base64');
   const signed = Buffer.from(`${JSON.stringify({ certificate: cert, signature })}\n`);
   return packTar(
@@ -75,7 +75,7 @@ export async function packMembers(
 
 /** Makes `plain` readable for the holders of these keys alone. */
 export async function seal(plain: Uint8Array, recipients: readonly string[]): Promise<Uint8Array> {
-  const { Encrypter } = await import('age-encryption');
+  const { Encrypter } = await import('./archive-libraries.ts');
   const encrypter = new Encrypter();
   for (const recipient of new Set(recipients)) encrypter.addRecipient(recipient);
   return encrypter.encrypt(plain);
@@ -95,7 +95,7 @@ const NEEDED = [/^(\.\/)?certificates\/swarm-node\.key$/, /^(\.\/)?raft\/wal[^/]
 
 /** Reads a packed swarm directory through. Throws `state_damaged` where a part is missing or it ends too early. */
 export async function checkFolder(folder: Uint8Array, file: string): Promise<void> {
-  const { unpackTar } = await import('modern-tar');
+  const { unpackTar } = await import('./archive-libraries.ts');
   let names: string[];
   try {
     const entries = await unpackTar(await promisify(gunzip)(folder, { maxOutputLength: FOLDER_BYTES_MAX }), {
