@@ -79,3 +79,7 @@ export type ReformGroup = (options: {
   /** Whatever newer epoch this member has heard of: the operator knows better. */
   readonly force: boolean;
 }) => Promise<void>;
+
+/** Whether this member votes, as far as it knows. */
+export const isVoter = (group: RaftGroup): boolean =>
+  group.status().membership.members.some(({ id, voter }) => id === group.id && voter);

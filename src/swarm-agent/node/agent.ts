@@ -2,12 +2,12 @@
  * The agent: one per machine, whatever its role. It owns the identity and the port, and moves between the roles: a
  * machine knows only its operator, a worker holds a session, a manager a Raft member. It needs {@link AgentPorts}.
  */
-import { BeltError, asBeltError, isBeltError } from '../../errors.ts';
+import { BeltError, isBeltError } from '../../errors.ts';
 import { namedFirst } from '../protocol/endpoint.ts';
 import { signedByOne } from '../../certs/identity.ts';
 import { needHostPort } from '../../net/addresses.ts';
 import { CallerConnections } from './caller-connections.ts';
-import { callHandlers, effective, isKnownManager } from './call-handlers.ts';
+import { callHandlers, effective } from './call-handlers.ts';
 import { refuse } from '../rpc/server.ts';
 import { type Handlers, ownCall } from '../rpc/dispatch.ts';
 import type { ManagerAddress, Membership } from '../protocol/shapes.ts';
@@ -18,20 +18,13 @@ import { fetchRoots } from '../identity/endorsement.ts';
 import { AgentIdentity } from '../identity/identity.ts';
 import { Renewer } from '../identity/renewer.ts';
 import type { AgentHandle, AgentPorts } from '../recovery/agent-handle.ts';
-import { recall, rejoin } from '../recovery/rejoin.ts';
-import { Manager } from '../control/manager.ts';
+import type { Manager } from '../control/manager.ts';
+import { isVoter } from '../member/running-group.ts';
 import { pause } from '../../concurrency/clock.ts';
 import { ManagerConnections } from '../rpc/manager-connections.ts';
 import { WorkerSession } from '../session/worker.ts';
-import { createSealer } from '../store/sealer.ts';
 import { listen, type AgentListener } from '../transport/listener.ts';
 import { troubleOf } from './trouble.ts';
-
-/**
- * Milliseconds. `enterMs`: between requests of a new manager to be taken in; `lostMs`: without a leader until a manager
- * asks whether it still is one; `rejoinMs`, `recallMs`: between tries of a stale manager, and calls to it.
- */
-const PACE = { enterMs: 75, lostMs: 1500, drainMs: 5000, rejoinMs: 300, recallMs: 2000 } as const;
 
 /** The role being played. */
 type Playing =
@@ -55,7 +48,6 @@ export class Agent implements AgentHandle {
   #turn: Promise<unknown> = Promise.resolve();
   /** Managers the operator named, beside those the cluster names: after a rebuild elsewhere. */
   #hints: readonly string[] = [];
-  #leaderSeen = 0;
 
   /**
    * Reads the identity, opens the port and takes up the role. Throws `BeltError` where one of the first two fails; a
@@ -235,55 +227,12 @@ export class Agent implements AgentHandle {
   }
 
   async #playManager(): Promise<void> {
-    const { clock, log, files, startGroup, lifetimeMs } = this.ports;
-    const { identity, peers } = this;
-    const founding = await this.#prepareManager();
-    const group = await startGroup({
-      cluster: identity.config.clusterId,
-      id: identity.certificate.name,
-      address: identity.config.address,
-      networks: identity.config.networks,
-      folder: files.paths.raft,
-      founding,
-      managers: () => identity.managers,
-      limits: identity.config.raft ?? {},
-      credentials: () => identity.credentials(),
-      identify: identity.identify,
-      isManager: (node) => isKnownManager(this, node),
-      log,
-      onChange: () => this.manager?.changed(),
-      onFailure: (error) => {
-        this.#trouble = troubleOf(error, identity.config.machine);
-        log(`raft: ${this.#trouble}`);
-        // Workers with a session here are sent to look for who leads now.
-        this.manager?.changed();
-      },
-    });
-    await this.#listener?.expectMany();
-    const sealer = createSealer(Buffer.from(files.sealKey()!, 'hex'));
-    this.#leaderSeen = clock.monotonic();
-    const manager = new Manager({
-      clock,
-      log,
-      identity,
-      peers,
-      group,
-      sealer,
-      lifetimeMs: () => lifetimeMs,
-      engine: this.ports.engine,
-      attachment: this.attachment,
-    });
+    // Loaded here: workers have no use for it.
+    const { ManagerRole } = await import('./manager-role.ts');
+    const role = new ManagerRole(this, this.#stop.signal, (why) => (this.#trouble = why));
+    const manager = await role.start(this.#listener);
     this.#playing = { role: 'manager', manager };
-    void this.#watchRole(manager);
-    void this.#callOthersBack(manager);
-  }
-
-  /** Fetches what a manager needs before its Raft member can start. True for the founder, which made its own. */
-  async #prepareManager(): Promise<boolean> {
-    const { files } = this.ports;
-    if (files.sealKey() === null)
-      files.saveSealKey((await this.peers.any(this.managers(), 'member.keys', {}, { timeoutMs: 5000 })).sealKey);
-    return files.caKey() !== null;
+    role.watch(manager);
   }
 
   /** Waits until this manager is a voter, or this worker has its session. Rejects with `timeout`. */
@@ -291,7 +240,7 @@ export class Agent implements AgentHandle {
     const { clock } = this.ports;
     while (clock.monotonic() < deadline && !this.#stop.signal.aborted) {
       if (this.session !== null && this.session.current() !== null) return;
-      if (this.manager !== null && this.#isVoter(this.manager) && this.manager.group.status().leader !== null) return;
+      if (this.manager !== null && isVoter(this.manager.group) && this.manager.group.status().leader !== null) return;
       await pause(clock, 25, this.#stop.signal);
     }
     const why = this.#trouble ?? this.session?.problem() ?? 'it is not there yet';
@@ -317,61 +266,6 @@ export class Agent implements AgentHandle {
     return handlers[call](report, ownCall(call, manager.group.id, attachment.advertise, deadline));
   }
 
-  #isVoter(manager: Manager): boolean {
-    return manager.group.status().membership.members.some(({ id, voter }) => id === manager.group.id && voter);
-  }
-
-  /**
-   * A manager asks to be taken into Raft until it votes; one that hears no leader for long asks whether it still is a
-   * manager.
-   */
-  async #watchRole(manager: Manager): Promise<void> {
-    const { log, random } = this.ports;
-    const { group } = manager;
-    while (
-      await this.#plays(manager, (group.newerEpoch === null ? PACE.enterMs : PACE.rejoinMs) * (0.75 + random() / 2))
-    ) {
-      try {
-        if (group.newerEpoch !== null) await rejoin(this, manager);
-        else if (!this.#isVoter(manager) && group.status().role !== 'failed') await this.#enter(manager);
-        else await this.#stillManager(manager);
-      } catch (error) {
-        const failure = asBeltError(error);
-        if (group.newerEpoch !== null || (!failure.retryable && failure.code !== 'timeout')) {
-          if (this.#trouble !== failure.message) log(`entering: ${failure.message}`);
-          this.#trouble = failure.message;
-        }
-      }
-    }
-  }
-
-  async #callOthersBack(manager: Manager): Promise<void> {
-    while (await this.#plays(manager, PACE.recallMs)) await recall(this.peers, this.identity.config.clusterId, manager);
-  }
-
-  /** Whether this agent is that manager still, after so many ms. Other roles have nothing to look after. */
-  async #plays(manager: Manager, ms: number): Promise<boolean> {
-    await pause(this.ports.clock, ms, this.#stop.signal);
-    return this.manager === manager && !this.#stop.signal.aborted;
-  }
-
-  async #enter(manager: Manager, { again = false } = {}): Promise<void> {
-    try {
-      const { group } = manager;
-      const { epoch } = await this.peers.any(
-        this.managers(),
-        'member.enter',
-        { address: this.identity.config.address, epoch: group.epoch },
-        { timeoutMs: 3000 },
-      );
-      if (epoch > group.epoch && group.status().lastIndex === 0) await this.enterAnew(epoch);
-      else group.observeEpoch(epoch);
-    } catch (error) {
-      if (again || !isBeltError(error, 'forbidden')) throw error;
-      await this.#checkWanted(manager);
-    }
-  }
-
   /**
    * Sets all Raft state aside and starts as an empty member of that epoch, unless it is one already: such a member must
    * not forget what it has promised.
@@ -390,29 +284,6 @@ export class Agent implements AgentHandle {
         await this.playRole();
       }
     });
-  }
-
-  async #stillManager(manager: Manager): Promise<void> {
-    const now = this.ports.clock.monotonic();
-    if (manager.group.status().leader !== null) this.#leaderSeen = now;
-    // Only a new connection shows that the CA was replaced meanwhile: Raft's are turned down since.
-    if (now - this.#leaderSeen >= PACE.lostMs) this.peers.renew(PACE.drainMs);
-    else if (manager.membershipOf(manager.group.id)?.role !== 'worker') return;
-    this.#leaderSeen = now;
-    await this.#checkWanted(manager);
-  }
-
-  /**
-   * Asks the other managers what this node shall be. It gives up its role when they count it no more: earlier might
-   * cost them the quorum to let it go. One made a manager again before it had noticed is not counted, and enters anew.
-   */
-  async #checkWanted(manager: Manager): Promise<void> {
-    const wanted = await this.peers.any(this.managers(), 'member.membership', {}, { timeoutMs: 2000 });
-    manager.group.observeEpoch(wanted.epoch);
-    if (wanted.role === 'manager') this.learn(wanted);
-    if (manager.group.newerEpoch !== null || wanted.managers.some(({ id }) => id === manager.group.id)) return;
-    if (wanted.role === 'worker') await this.renewer.renew({ byOthers: true });
-    else await this.#enter(manager, { again: true });
   }
 
   /** News of the cluster. */
@@ -442,7 +313,7 @@ export class Agent implements AgentHandle {
   #trustChanged(what: 'credentials' | 'roots'): void {
     this.#listener?.setCredentials(this.identity.credentials());
     this.attachment.trustChanged();
-    this.peers.renew(PACE.drainMs);
+    this.peers.renew();
     this.manager?.group.renewed();
     if (what === 'credentials') this.session?.renew();
     else this.session?.review((certificate) => signedByOne(certificate, this.identity.roots));
@@ -453,7 +324,7 @@ export class Agent implements AgentHandle {
   #revocationsChanged(): void {
     this.attachment.trustChanged();
     this.manager?.group.cut(this.identity.revoked);
-    this.peers.renew(PACE.drainMs);
+    this.peers.renew();
     this.#callers.review();
   }
 }

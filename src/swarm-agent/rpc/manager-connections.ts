@@ -127,7 +127,7 @@ export class ManagerConnections {
    * Forgets all connections: after a new certificate or new roots. What is under way on them ends first, within
    * `graceMs`.
    */
-  renew(graceMs: number): void {
+  renew(graceMs = 5000): void {
     const old = [...this.#open.values()];
     this.#open.clear();
     const close = (): void => {

@@ -1,0 +1,167 @@
+/** How an agent becomes a manager, and how it learns that it is one no more. Loaded when it first is to be one. */
+import { pause } from '../../concurrency/clock.ts';
+import { asBeltError, isBeltError } from '../../errors.ts';
+import { Manager } from '../control/manager.ts';
+import { isVoter, type RunningGroup } from '../member/running-group.ts';
+import type { AgentHandle } from '../recovery/agent-handle.ts';
+import { recall, rejoin } from '../recovery/rejoin.ts';
+import { createSealer } from '../store/sealer.ts';
+import type { AgentListener } from '../transport/listener.ts';
+import { isKnownManager } from './call-handlers.ts';
+import { troubleOf } from './trouble.ts';
+
+/**
+ * Milliseconds. `enterMs`: between requests of a new manager to be taken in; `lostMs`: without a leader until a manager
+ * asks whether it still is one; `rejoinMs`, `recallMs`: between tries of a stale manager, and calls to it.
+ */
+const PACE = { enterMs: 75, lostMs: 1500, rejoinMs: 300, recallMs: 2000 } as const;
+
+/** One time of an agent as a manager. */
+export class ManagerRole {
+  readonly #agent: AgentHandle;
+  readonly #stop: AbortSignal;
+  readonly #onTrouble: (why: string) => void;
+  #leaderSeen = 0;
+
+  /** `stop`: the agent ends. `onTrouble` hears what keeps the role from being played. */
+  constructor(agent: AgentHandle, stop: AbortSignal, onTrouble: (why: string) => void) {
+    this.#agent = agent;
+    this.#stop = stop;
+    this.#onTrouble = onTrouble;
+  }
+
+  /** Fetches what a manager needs and starts its Raft member. Rejects with why it cannot be one now. */
+  async start(listener: AgentListener | null): Promise<Manager> {
+    const { identity, peers, attachment, ports } = this.#agent;
+    const { clock, log, files, engine, lifetimeMs } = ports;
+    if (files.sealKey() === null)
+      files.saveSealKey((await peers.any(this.#agent.managers(), 'member.keys', {}, { timeoutMs: 5000 })).sealKey);
+    const group = await this.#startGroup();
+    await listener?.expectMany();
+    const sealer = createSealer(Buffer.from(files.sealKey()!, 'hex'));
+    return new Manager({
+      clock,
+      log,
+      identity,
+      peers,
+      group,
+      sealer,
+      lifetimeMs: () => lifetimeMs,
+      engine,
+      attachment,
+    });
+  }
+
+  /** Looks after the role for as long as the agent is that manager. */
+  watch(manager: Manager): void {
+    this.#leaderSeen = this.#agent.ports.clock.monotonic();
+    void this.#watchRole(manager);
+    void this.#callOthersBack(manager);
+  }
+
+  #startGroup(): Promise<RunningGroup> {
+    const agent = this.#agent;
+    const { identity } = agent;
+    const { log, files, startGroup } = agent.ports;
+    return startGroup({
+      cluster: identity.config.clusterId,
+      id: identity.certificate.name,
+      address: identity.config.address,
+      networks: identity.config.networks,
+      folder: files.paths.raft,
+      // The founder alone has the CA's key in a file.
+      founding: files.caKey() !== null,
+      managers: () => identity.managers,
+      limits: identity.config.raft ?? {},
+      credentials: () => identity.credentials(),
+      identify: identity.identify,
+      isManager: (node) => isKnownManager(agent, node),
+      log,
+      onChange: () => agent.manager?.changed(),
+      onFailure: (error) => {
+        const why = troubleOf(error, identity.config.machine);
+        this.#onTrouble(why);
+        log(`raft: ${why}`);
+        // Workers with a session here are sent to look for who leads now.
+        agent.manager?.changed();
+      },
+    });
+  }
+
+  /**
+   * A manager asks to be taken into Raft until it votes; one that hears no leader for long asks whether it still is a
+   * manager.
+   */
+  async #watchRole(manager: Manager): Promise<void> {
+    const { log, random } = this.#agent.ports;
+    const { group } = manager;
+    while (
+      await this.#plays(manager, (group.newerEpoch === null ? PACE.enterMs : PACE.rejoinMs) * (0.75 + random() / 2))
+    ) {
+      try {
+        if (group.newerEpoch !== null) await rejoin(this.#agent, manager);
+        else if (!isVoter(group) && group.status().role !== 'failed') await this.#enter(manager);
+        else await this.#stillManager(manager);
+      } catch (error) {
+        const failure = asBeltError(error);
+        if (group.newerEpoch !== null || (!failure.retryable && failure.code !== 'timeout')) {
+          if (this.#agent.trouble !== failure.message) log(`entering: ${failure.message}`);
+          this.#onTrouble(failure.message);
+        }
+      }
+    }
+  }
+
+  async #callOthersBack(manager: Manager): Promise<void> {
+    const { peers, identity } = this.#agent;
+    while (await this.#plays(manager, PACE.recallMs)) await recall(peers, identity.config.clusterId, manager);
+  }
+
+  /** Whether the agent is that manager still, after so many ms. */
+  async #plays(manager: Manager, ms: number): Promise<boolean> {
+    await pause(this.#agent.ports.clock, ms, this.#stop);
+    return this.#agent.manager === manager && !this.#stop.aborted;
+  }
+
+  async #enter(manager: Manager, { again = false } = {}): Promise<void> {
+    const agent = this.#agent;
+    try {
+      const { group } = manager;
+      const { epoch } = await agent.peers.any(
+        agent.managers(),
+        'member.enter',
+        { address: agent.identity.config.address, epoch: group.epoch },
+        { timeoutMs: 3000 },
+      );
+      if (epoch > group.epoch && group.status().lastIndex === 0) await agent.enterAnew(epoch);
+      else group.observeEpoch(epoch);
+    } catch (error) {
+      if (again || !isBeltError(error, 'forbidden')) throw error;
+      await this.#checkWanted(manager);
+    }
+  }
+
+  async #stillManager(manager: Manager): Promise<void> {
+    const now = this.#agent.ports.clock.monotonic();
+    if (manager.group.status().leader !== null) this.#leaderSeen = now;
+    // Only a new connection shows that the CA was replaced meanwhile: Raft's are turned down since.
+    if (now - this.#leaderSeen >= PACE.lostMs) this.#agent.peers.renew();
+    else if (manager.membershipOf(manager.group.id)?.role !== 'worker') return;
+    this.#leaderSeen = now;
+    await this.#checkWanted(manager);
+  }
+
+  /**
+   * Asks the other managers what this node shall be. It gives up its role when they count it no more: earlier might
+   * cost them the quorum to let it go. One made a manager again before it had noticed is not counted, and enters anew.
+   */
+  async #checkWanted(manager: Manager): Promise<void> {
+    const agent = this.#agent;
+    const wanted = await agent.peers.any(agent.managers(), 'member.membership', {}, { timeoutMs: 2000 });
+    manager.group.observeEpoch(wanted.epoch);
+    if (wanted.role === 'manager') agent.learn(wanted);
+    if (manager.group.newerEpoch !== null || wanted.managers.some(({ id }) => id === manager.group.id)) return;
+    if (wanted.role === 'worker') await agent.renewer.renew({ byOthers: true });
+    else await this.#enter(manager, { again: true });
+  }
+}
