@@ -21,8 +21,7 @@ export class DialContext {
   of({ identity, roots }: Shown): SecureContext {
     const of = [identity?.key, identity?.cert, ...roots].join('\n');
     if (this.#made?.of === of) return this.#made.context;
-    const trusted = roots.length > 0 ? { ca: [...roots] } : {};
-    const context = createSecureContext({ ...identity, ...trusted, ...tlsTerms() });
+    const context = createSecureContext({ ...identity, ca: [...roots], ...tlsTerms() });
     this.#made = { of, context };
     return context;
   }

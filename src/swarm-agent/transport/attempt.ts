@@ -92,7 +92,7 @@ function byStream(address: string, kind: 'tcp' | 'tls', timeoutMs: number): Prom
       isConnected = true;
       if (kind === 'tcp') return end('open');
       // Whose certificate it is does not matter here: nothing is sent but the handshake.
-      const secure = connectTls({ socket, rejectUnauthorized: false, ALPNProtocols: ['belt-join/1'] });
+      const secure = connectTls({ socket, ca: [], rejectUnauthorized: false, ALPNProtocols: ['belt-join/1'] });
       secure.once('secureConnect', () => end('open'));
       secure.on('error', () => end('open'));
     });
