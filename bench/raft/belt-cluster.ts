@@ -7,6 +7,7 @@ import type { Duplex } from 'node:stream';
 import { connect as connectTls } from 'node:tls';
 import { FRAME_LIMITS, FrameDecoder, encodeFrame } from '../../src/swarm-agent/protocol/frames.ts';
 import { ALPN } from '../../src/swarm-agent/transport/listener.ts';
+import { SHIPPED } from '../../test/swarm-agent/shipped.ts';
 import type { Contender, WriteClient } from './contender.ts';
 import type { MemberProcessOptions } from './member-process.ts';
 import { FRAME, decodeDone, encodePut, type MemberReport, type WriteOutcome } from './wire.ts';
@@ -125,8 +126,8 @@ export class BeltCluster implements Contender {
     } satisfies MemberProcessOptions;
     const child = spawn(
       process.execPath,
-      ['--max-semi-space-size=8', join(import.meta.dirname, 'member-process.ts'), JSON.stringify(argument)],
-      { stdio: ['ignore', 'pipe', 'inherit'] },
+      [...SHIPPED.options, join(import.meta.dirname, 'member-process.ts'), JSON.stringify(argument)],
+      { env: { ...process.env, ...SHIPPED.variables }, stdio: ['ignore', 'pipe', 'inherit'] },
     );
     this.#processes.set(id, child);
     child.once('exit', () => {

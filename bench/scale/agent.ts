@@ -11,12 +11,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { agentBundle } from '../../src/swarm-agent/bundle.ts';
 import { Harness, until } from '../../test/swarm-agent/node/harness.ts';
+import { SHIPPED } from '../../test/swarm-agent/shipped.ts';
 
 const ROUNDS = Number(process.env['BELT_BENCH_ROUNDS'] ?? 5);
 /** When an agent that has started has given back what it needs no more, ms. */
 const REST_MS = 15_000;
-/** As templates/belt-agent.service starts it. */
-const SHIPPED = ['--max-semi-space-size=8'];
 
 /** What the bare Node runs: both ends of one mutual TLS connection's work, as an agent has them. */
 const BARE = `
@@ -104,12 +103,13 @@ try {
   let waited = 0;
   await measure('bare Node', [bare, key, cert, roots, manager.endpoint.address], async () => (waited += 1) % 50 === 0);
   const root = join(harness.root, worker.name);
-  for (const set of ['', ...process.argv.slice(2)]) {
+  // Without a compile cache, as an agent runs from its bootstrap until its machine starts again.
+  for (const set of ['', 'NODE_COMPILE_CACHE=', ...process.argv.slice(2)]) {
     const words = set.split(' ').filter((word) => word !== '');
     const options = words.filter((word) => word.startsWith('-'));
     const variables = words.filter((word) => !word.startsWith('-')).map((word) => word.split('='));
-    const args = [...SHIPPED, ...options, bundle, 'run', '--root', root];
-    await measure(`agent ${set}`, args, hasSession, Object.fromEntries(variables) as Record<string, string>);
+    const args = [...SHIPPED.options, ...options, bundle, 'run', '--root', root];
+    await measure(`agent ${set}`, args, hasSession, { ...SHIPPED.variables, ...Object.fromEntries(variables) });
   }
 } finally {
   for (const child of running) child.kill('SIGKILL');

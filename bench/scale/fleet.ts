@@ -14,12 +14,13 @@ import type { AgentCallOptions, AgentClient, AgentEndpoint, ClusterCall } from '
 import { bundled } from '../../src/swarm-agent/bundle.ts';
 import type { CallParams, CallResult } from '../../src/swarm-agent/protocol/calls.ts';
 import { Harness } from '../../test/swarm-agent/node/harness.ts';
+import { SHIPPED } from '../../test/swarm-agent/shipped.ts';
 import { cpuMs } from '../raft/contender.ts';
 import { Datacenters } from './datacenters.ts';
 import type { Answer, Hosted, Order } from './host.ts';
 
-/** As bootstrap starts an agent (templates/belt-agent.service). */
-export const NODE = ['--max-semi-space-size=8', '--disable-warning=ExperimentalWarning'];
+/** As bootstrap starts an agent. */
+export const NODE = [...SHIPPED.options, '--disable-warning=ExperimentalWarning'];
 /** Hundreds of agents in one process make the garbage of hundreds. */
 const SHARED = ['--max-semi-space-size=32', '--heap-growing-percent=400', '--disable-warning=ExperimentalWarning'];
 
@@ -73,7 +74,8 @@ export class Host {
     // Joins alone take all there is of the processors: managers do not wait for thousands of machines' work.
     const words = isShared ? ['nice', '-n', '10', process.execPath, ...SHARED] : [process.execPath, ...NODE];
     const args = [`--net=${this.#namespace}`, '--', ...words, this.#program];
-    const child = spawn('nsenter', args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] });
+    const env = { ...process.env, ...(isShared ? {} : SHIPPED.variables) };
+    const child = spawn('nsenter', args, { env, stdio: ['ignore', 'inherit', 'inherit', 'ipc'] });
     this.#child = child;
     child.on('message', (answer: Answer) => {
       this.#waiting.get(answer.id)?.(answer);

@@ -11,6 +11,7 @@ import { connect, createServer, type TLSSocket } from 'node:tls';
 import { fileURLToPath } from 'node:url';
 
 import type { Harness } from '../../test/swarm-agent/node/harness.ts';
+import { SHIPPED } from '../../test/swarm-agent/shipped.ts';
 
 const PROGRAM = fileURLToPath(import.meta.url);
 /** Handshakes at once. */
@@ -29,7 +30,10 @@ export async function floorMb(harness: Harness, connections: number, nodeOptions
     writeFileSync(join(folder, name), text);
     return join(folder, name);
   });
-  const server = spawn(process.execPath, [...nodeOptions, PROGRAM, ...files], { stdio: ['ignore', 'pipe', 'inherit'] });
+  const server = spawn(process.execPath, [...nodeOptions, PROGRAM, ...files], {
+    env: { ...process.env, ...SHIPPED.variables },
+    stdio: ['ignore', 'pipe', 'inherit'],
+  });
   const sockets: TLSSocket[] = [];
   // Behind the cluster, whose managers would miss heartbeats.
   for (const pid of [server.pid, process.pid]) setPriority(pid!, 10);

@@ -91,9 +91,10 @@ export function splitPem(bundle: string): string[] {
 
 /** Why a certificate does not count at `nowMs`, where its dates are in the way: a clock may be wrong. Null else. */
 export function outOfTime({ validFromDate, validToDate }: X509Certificate, nowMs: number): string | null {
-  const here = `by the clock here it is ${isoMinute(nowMs)}`;
-  if (nowMs < validFromDate.getTime()) return `is not valid before ${isoMinute(validFromDate.getTime())}, and ${here}`;
-  return nowMs < validToDate.getTime() ? null : `ran out on ${isoMinute(validToDate.getTime())}, and ${here}`;
+  const [from, to] = [validFromDate.getTime(), validToDate.getTime()];
+  if (nowMs >= from && nowMs < to) return null;
+  const why = nowMs < from ? `is not valid before ${isoMinute(from)}` : `ran out on ${isoMinute(to)}`;
+  return `${why}, and by the clock here it is ${isoMinute(nowMs)}`;
 }
 
 const isoMinute = (ms: number): string => `${new Date(ms).toISOString().slice(0, 16).replace('T', ' ')} UTC`;

@@ -21,6 +21,18 @@ const TIMER_MS_MAX = 2_147_483_647;
 /** Monotonic, ms, for what runs at every start: `performance` has Node.js load a thirtieth of all that a list needs. */
 export const monotonicMs = (): number => Number(process.hrtime.bigint()) / 1e6;
 
+/**
+ * A wall time of the years 1000 to 9999 as `toISOString` writes it, for what a worker runs: before V8 writes UTC it
+ * loads the world's time zones, 1 MB.
+ */
+export function isoTime(ms: number): string {
+  const at = new Date(ms);
+  const two = (part: number): string => String(part).padStart(2, '0');
+  const day = [at.getUTCFullYear(), at.getUTCMonth() + 1, at.getUTCDate()].map(two).join('-');
+  const time = [at.getUTCHours(), at.getUTCMinutes(), at.getUTCSeconds()].map(two).join(':');
+  return `${day}T${time}.${String(at.getUTCMilliseconds()).padStart(3, '0')}Z`;
+}
+
 export const systemClock: Clock = {
   now: () => Date.now(),
   monotonic: monotonicMs,

@@ -6,9 +6,12 @@
  *
  * `--root DIR` stands before all paths (the machine's folder on `local`).
  */
+import './node/small-start.ts';
+
 import { readFileSync } from 'node:fs';
 import { flushCompileCache } from 'node:module';
 import { arch, cpus, hostname, platform, release, totalmem } from 'node:os';
+import { getCACertificates, setDefaultCACertificates } from 'node:tls';
 import { parseArgs } from 'node:util';
 import * as v from 'valibot';
 
@@ -20,12 +23,12 @@ import { Agent } from './node/agent.ts';
 import { thawEngine } from './engine/frozen-copy.ts';
 import { localEngine } from './engine/local.ts';
 import { wireguard } from './mesh/wireguard.ts';
-import { groupStarter, reformGroup } from './node/raft-group.ts';
 import { awaitCertificate, tellBootstrap } from './identity/await-certificate.ts';
 import { AgentFiles, readText, writeText } from './identity/files.ts';
 import { LogBuffer } from './node/log-buffer.ts';
 import { boundedFile } from './node/log-file.ts';
 import { managing, rest } from './node/spare-memory.ts';
+import type { AgentPorts } from './recovery/agent-handle.ts';
 import { systemClock } from '../concurrency/clock.ts';
 import { DATA_PATH_PORT } from '../net/ports.ts';
 
@@ -84,9 +87,31 @@ function tellFailure(files: AgentFiles, error: unknown): void {
   tellBootstrap(files, `failed: ${asBeltError(error).message.split('\n')[0]?.slice(0, 300)}`);
 }
 
+/** The Raft member. It is loaded, and the process made a manager's, when an agent first needs one. */
+function managerPorts(): Pick<AgentPorts, 'startGroup' | 'reformGroup'> {
+  let loaded: Promise<typeof import('./node/raft-group.ts')> | undefined;
+  const load = async () => {
+    managing(systemClock);
+    trustPublicRoots();
+    return import('./node/raft-group.ts');
+  };
+  return {
+    startGroup: async (options) => (await (loaded ??= load())).groupStarter(systemClock, Math.random)(options),
+    reformGroup: async (options) => (await (loaded ??= load())).reformGroup(options),
+  };
+}
+
+/**
+ * Agents start with `--use-openssl-ca`, which spares workers Node's own roots, 1 MB. A manager sends backups to
+ * stores, also where the system has no roots. Node.js before 24.5 keeps to the system's.
+ */
+function trustPublicRoots(): void {
+  setDefaultCACertificates?.([...getCACertificates('bundled'), ...getCACertificates('extra')]);
+}
+
 async function run(files: AgentFiles, root: string): Promise<void> {
   const output = boundedFile(1) ?? ((line: string) => void process.stdout.write(`${line}\n`));
-  const log = new LogBuffer(output, () => new Date());
+  const log = new LogBuffer(output, Date.now);
   const ending = new AbortController();
   let agent: Agent | null = null;
   const end = async (signal: string): Promise<void> => {
@@ -123,17 +148,15 @@ async function run(files: AgentFiles, root: string): Promise<void> {
     logTail: (lines) => log.tail(lines),
     engine,
     mesh: hasMesh ? wireguard(files.paths.mesh, files.config().docker?.dataPathPort ?? DATA_PATH_PORT) : undefined,
-    startGroup: managing(groupStarter(systemClock, Math.random), systemClock),
-    reformGroup,
+    ...managerPorts(),
     version: version(),
     machineFacts,
     lifetimeMs: files.config().certificateLifetimeMs ?? LIFETIME_MS.worker,
   });
   log.add(`belt-agent ${version()} of ${agent.identity.config.machine} on port ${agent.port}`);
   tellBootstrap(files, 'ready');
-  // Now, because a machine's end is no clean one: the next agent of this host starts with what this one has compiled.
+  // Now, because a machine's end is no clean one: the next agent of this host starts from the compiled bundle.
   flushCompileCache();
-  // Last: code that was compiled with other flags is of no use to the next start.
   if (agent.identity.role !== 'manager') rest(systemClock);
 }
 

@@ -1,9 +1,10 @@
-/** Waits that end by themselves. */
+/** Waits that end by themselves, and times as text. */
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
+import fc from 'fast-check';
 import { expect, test } from 'vitest';
 
-import { untilAborted, within } from '../../src/concurrency/clock.ts';
+import { isoTime, untilAborted, within } from '../../src/concurrency/clock.ts';
 
 const never = new AbortController().signal;
 const ended = (signal: AbortSignal): Promise<unknown> =>
@@ -31,4 +32,9 @@ test('work that heeds no signal is left when it fires, and else is as it was', a
   stop.abort();
   await expect(left).rejects.toMatchObject({ code: 'interrupted' });
   await expect(untilAborted(new Promise(() => undefined), stop.signal)).rejects.toMatchObject({ code: 'interrupted' });
+});
+
+test('a time is written as JavaScript writes it', () => {
+  const years = fc.date({ min: new Date('1000-01-01'), max: new Date('9999-12-31'), noInvalidDate: true });
+  fc.assert(fc.property(years, (date) => void expect(isoTime(date.getTime())).toBe(date.toISOString())));
 });

@@ -53,7 +53,7 @@ test('what strangers cause washes nothing else out of node.logs', () => {
   let now = 0;
   const buffer = new LogBuffer(
     () => undefined,
-    () => new Date((now += 1)),
+    () => (now += 1),
   );
   buffer.add('the disk is full');
   for (let i = 0; i < 50_000; i += 1) buffer.addRefusal(`refused ${i}`);

@@ -3,6 +3,7 @@ import { spawn, spawnSync, type ChildProcess } from 'node:child_process';
 import { createPrivateKey } from 'node:crypto';
 import { copyFileSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { rootCertificates } from 'node:tls';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { signCsr } from '../../src/certs/authority.ts';
@@ -10,6 +11,7 @@ import { createCsr } from '../../src/certs/csr.ts';
 import { agentBundle, type AgentBundle } from '../../src/swarm-agent/bundle.ts';
 import { readText, writeText } from '../../src/swarm-agent/identity/files.ts';
 import { Harness, until, type TestMachine } from './node/harness.ts';
+import { SHIPPED } from './shipped.ts';
 
 /** The most an agent may weigh, bytes: every machine reads it at each start. */
 const BYTES_MAX = 600_000;
@@ -28,10 +30,15 @@ afterAll(async () => {
 
 const rootOf = (machine: TestMachine): string => machine.files.paths.state.replace(/\/var\/lib\/belt$/, '');
 
-function run(machine: TestMachine): ChildProcess {
-  const child = spawn(process.execPath, [bundle.path, 'run', '--root', rootOf(machine)], {
-    stdio: ['ignore', 'pipe', 'inherit'],
-  });
+function run(machine: TestMachine, options: readonly string[] = []): ChildProcess {
+  const child = spawn(
+    process.execPath,
+    [...SHIPPED.options, ...options, bundle.path, 'run', '--root', rootOf(machine)],
+    {
+      env: SHIPPED.variables,
+      stdio: ['ignore', 'pipe', 'inherit'],
+    },
+  );
   children.push(child);
   return child;
 }
@@ -104,6 +111,23 @@ describe('the bundle', () => {
     expect(machine.files.caKey()).toBeNull();
   });
 
+  test('trusts the public roots of Node.js as a manager, which sends backups to stores, and not before', async () => {
+    const machine = await harness.machine('mg1', { start: false });
+    const told = join(harness.root, 'roots');
+    const probe = `import { getCACertificates } from 'node:tls'; import { writeFileSync } from 'node:fs';
+      process.on('SIGUSR2', () => writeFileSync(${JSON.stringify(told)}, \`\${getCACertificates().length}\`));`;
+    const child = run(machine, ['--import', `data:text/javascript,${encodeURIComponent(probe)}`]);
+    const trusted = async (): Promise<number> => {
+      machine.files.remove(told);
+      child.kill('SIGUSR2');
+      return Number(await until(() => readText(told) || null, 'it has told its roots'));
+    };
+    await answers(machine);
+    expect(await trusted()).toBe(0);
+    await harness.init(machine);
+    expect(await trusted()).toBe(rootCertificates.length);
+  });
+
   test('takes a new certificate on SIGHUP, outlives one that is none, and stops on SIGTERM', async () => {
     const machine = await harness.machine('quiet', { start: false });
     const { paths } = machine.files;
@@ -128,4 +152,10 @@ describe('the bundle', () => {
     expect(child.exitCode).toBe(0);
     expect(readText(machine.files.paths.pid)).toBeNull();
   });
+});
+
+test('machines without systemd start it as those with', () => {
+  const script = readFileSync(new URL('../../templates/belt-agent.start', import.meta.url), 'utf8');
+  const variables = Object.entries(SHIPPED.variables).map((pair) => pair.join('='));
+  expect([...SHIPPED.options, ...variables].filter((word) => !script.includes(word))).toEqual([]);
 });

@@ -4,7 +4,7 @@ import { renewAt, retryAfterMs, type Validity } from '../../certs/renewal.ts';
 import { BeltError, asBeltError } from '../../errors.ts';
 import type { CallResult } from '../protocol/calls.ts';
 import type { ManagerAddress } from '../protocol/shapes.ts';
-import type { Clock, Random } from '../../concurrency/clock.ts';
+import { type Clock, isoTime, type Random } from '../../concurrency/clock.ts';
 import type { Log } from '../ports.ts';
 import type { ManagerConnections } from '../rpc/manager-connections.ts';
 import { makeCsr } from './certificates.ts';
@@ -125,7 +125,7 @@ export class Renewer {
     identity.become(certificate, membership);
     this.problem = null;
     this.#failures = 0;
-    log(`certificate renewed until ${new Date(identity.certificate.notAfter).toISOString()}`);
+    log(`certificate renewed until ${isoTime(identity.certificate.notAfter)}`);
     if (identity.role !== role) onRole();
     this.look();
   }

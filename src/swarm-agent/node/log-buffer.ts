@@ -1,4 +1,5 @@
 /** The agent's log: each line with its time to one place, and the last ones kept for `node.logs`. */
+import { isoTime } from '../../concurrency/clock.ts';
 
 /** Lines kept, and how many more of what strangers cause: these take no place of the others. */
 const LINES_MAX = 10_000;
@@ -8,11 +9,11 @@ const REFUSALS_SHARE = 0.25;
 
 export class LogBuffer {
   readonly #write: (line: string) => void;
-  readonly #now: () => Date;
+  readonly #now: () => number;
   #lines: string[] = [];
   #refusals: string[] = [];
 
-  constructor(write: (line: string) => void, now: () => Date) {
+  constructor(write: (line: string) => void, now: () => number) {
     this.#write = write;
     this.#now = now;
   }
@@ -37,7 +38,7 @@ export class LogBuffer {
   }
 
   #line(text: string): string {
-    const line = `${this.#now().toISOString()} ${text.replaceAll('\n', '\n  ')}`;
+    const line = `${isoTime(this.#now())} ${text.replaceAll('\n', '\n  ')}`;
     this.#write(line);
     return line;
   }

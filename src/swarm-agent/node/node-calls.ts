@@ -18,6 +18,7 @@ import { metricsText } from './metrics.ts';
 import { networkHandlers } from './network-calls.ts';
 import type { CallContext, Handlers } from '../rpc/dispatch.ts';
 import type { StatedFacts, Health, LastKnown } from '../protocol/shapes.ts';
+import { isoTime } from '../../concurrency/clock.ts';
 import { isCallersOwn } from '../../certs/profiles.ts';
 
 /** The calls that no other manager answers, and `member.enter`, which tells of epochs before it is routed. */
@@ -46,8 +47,7 @@ export function nodeHandlers(agent: AgentHandle): Handlers<NodeCall> {
       const entries = revokedSaid(identity.roots, identity.config.clusterId, said);
       return { changed: identity.role === 'machine' && identity.refuse(entries) };
     },
-    'node.renew': () =>
-      agent.renewer.renew().then(() => ({ notAfter: new Date(agent.identity.certificate.notAfter).toISOString() })),
+    'node.renew': () => agent.renewer.renew().then(() => ({ notAfter: isoTime(agent.identity.certificate.notAfter) })),
     'node.init': async ({ pools, mesh }, { deadline }) => {
       const made = await agent.exclusively(() =>
         initCluster(agent, { pools, mesh: mesh === undefined ? undefined : { subnet: mesh } }),
@@ -133,14 +133,14 @@ function factsOf(agent: AgentHandle, engineVersion: string | null): StatedFacts 
     address: config.address,
     datacenter: config.datacenter,
     agentVersion: ports.version,
-    startedAt: new Date(startedAt).toISOString(),
+    startedAt: isoTime(startedAt),
     engine: ports.engine.kind,
     engineVersion,
     certificate: {
       serial: certificate.serial,
       role: isCallersOwn(certificate.role) ? 'operator' : certificate.role,
-      notBefore: new Date(certificate.notBefore).toISOString(),
-      notAfter: new Date(certificate.notAfter).toISOString(),
+      notBefore: isoTime(certificate.notBefore),
+      notAfter: isoTime(certificate.notAfter),
     },
   };
 }
@@ -166,7 +166,7 @@ function healthOf(agent: AgentHandle): Omit<Health, 'state'> {
     raft: manager?.view() ?? null,
     session: current,
     epoch: Math.max(manager?.group.newerEpoch ?? manager?.group.epoch ?? 0, identity.node?.membership.epoch ?? 0),
-    certificateExpires: new Date(identity.certificate.notAfter).toISOString(),
+    certificateExpires: isoTime(identity.certificate.notAfter),
     problems: [...new Set(problems)],
     level: COMMAND_LEVEL,
     mesh: manager === null ? null : subnetInUse(manager.group.state.tables),

@@ -7,7 +7,6 @@ import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 
 import type { Clock } from '../../concurrency/clock.ts';
-import type { StartGroup } from '../member/running-group.ts';
 
 /** When a worker gives back what it has needed to start, 1 to 2 MB, ms after that. */
 const STARTED_MS = 10_000;
@@ -44,28 +43,22 @@ export function spareMemory(): (look: Look) => boolean {
   };
 }
 
-/** Starts members, and before the first one gives the process what a manager's needs. */
-export function managing(startGroup: StartGroup, clock: Clock): StartGroup {
-  let hasManaged = false;
-  return (options) => {
-    if (!hasManaged) giveBackMemory(clock);
-    hasManaged = true;
-    optimize(true);
-    return startGroup(options);
-  };
+/** What the process of a manager needs, once. */
+export function managing(clock: Clock): void {
+  compile(true);
+  giveBackMemory(clock);
 }
 
 /**
- * Whether V8 takes up its optimizing compilers for what runs often. They are 7 MB that a worker, which does a little
- * every few seconds, has no use for.
+ * Whether V8 takes up its compilers for what runs often. They are 7 MB that a worker, which does a little every few
+ * seconds, has no use for.
  */
-function optimize(does: boolean): void {
-  for (const compiler of ['opt', 'maglev']) setFlagsFromString(does ? `--${compiler}` : `--no-${compiler}`);
+export function compile(does: boolean): void {
+  for (const compiler of ['opt', 'maglev', 'sparkplug']) setFlagsFromString(`--${does ? '' : 'no-'}${compiler}`);
 }
 
 /** What a worker needs that has started: it does little from now on. */
 export function rest(clock: Clock): void {
-  optimize(false);
   clock.after(STARTED_MS, () => collect('last-resort'));
 }
 

@@ -1,0 +1,16 @@
+/** How machines start an agent, read from its unit, so that tests and benches start it alike. */
+import { readFileSync } from 'node:fs';
+
+const unit = readFileSync(new URL('../../templates/belt-agent.service', import.meta.url), 'utf8');
+const wordsOf = (key: string): string[] =>
+  unit.split('\n').flatMap((line) => (line.startsWith(`${key}=`) ? line.slice(key.length + 1).split(' ') : []));
+
+/** The options of Node.js, and the variables but the folder of the compile cache. */
+export const SHIPPED = {
+  options: wordsOf('ExecStart').filter((word) => word.startsWith('--')),
+  variables: Object.fromEntries(
+    wordsOf('Environment')
+      .filter((word) => !word.startsWith('NODE_COMPILE_CACHE='))
+      .map((word) => word.split('=')),
+  ) as Record<string, string>,
+} as const;
