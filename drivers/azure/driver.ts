@@ -23,7 +23,7 @@ import { realPace, type Pace } from '../../src/concurrency/clock.ts';
 import { needAnswer } from '../../src/provision/reach.ts';
 import { AzureApi, type AzurePorts, CONCURRENCY } from './api.ts';
 import { sweepAll } from './clusters.ts';
-import { usableImage } from './image.ts';
+import { regionsLacking, usableImage } from './image.ts';
 import { givenUp, jobsOf, type Job, setName } from './jobs.ts';
 import { machineOf, placeOf } from './machine.ts';
 import { scaleSetBody } from './machine-body.ts';
@@ -44,7 +44,7 @@ import {
   withNew,
 } from './sweep.ts';
 import { listTypes } from './types.ts';
-import { imageProblems, optionProblems } from './validate.ts';
+import { imageProblems, noImage, noMachinesIn, optionProblems } from './validate.ts';
 
 /** Names written before the next look: what Azure takes in a minute. */
 const NAMES_A_ROUND = 500;
@@ -76,23 +76,22 @@ class AzureDriver implements Driver {
     return (this.#opened ??= AzureApi.open(this.#options, this.#ports));
   }
 
-  async validate(signal: AbortSignal, image?: string): Promise<Problem[]> {
+  async validate(
+    signal: AbortSignal,
+    image = this.#options.image,
+    regions: readonly string[] = [this.#options.region],
+  ): Promise<Problem[]> {
     const o = this.#options;
-    const problems = [...optionProblems(o), ...imageProblems(image ?? o.image)];
+    const problems = [...optionProblems(o), ...imageProblems(image)];
     if (problems.length > 0) return problems;
     try {
       await needAnswer('Azure', o.endpoint ?? 'https://management.azure.com', process.env, signal);
-      this.#typeTable ??= await listTypes((await this.#api()).look(), o.region, signal);
-      if (this.#typeTable.length === 0)
-        problems.push({
-          key: 'region',
-          message: `Azure has no machines in ${o.region}`,
-          next: 'belt cluster update azure.region=westeurope',
-        });
+      if ((await this.types(signal)).length === 0) return [noMachinesIn(o.region)];
+      const lacking = await regionsLacking((await this.#api()).look(), o.subscription_id, image, regions, signal);
+      return lacking.length === 0 ? [] : [noImage(image, lacking)];
     } catch (error) {
-      problems.push(problemOf(error, ({ code }) => (/^(driver_auth|config)$/.test(code) ? 'client_id' : null)));
+      return [problemOf(error, ({ code }) => (/^(driver_auth|config)$/.test(code) ? 'client_id' : null))];
     }
-    return problems;
   }
 
   async types(signal: AbortSignal): Promise<MachineType[]> {

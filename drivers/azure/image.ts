@@ -3,6 +3,7 @@
  * subscription by its id.
  */
 import type { ImageReference, VirtualMachine } from '@azure/arm-compute';
+import { failureIn } from '../../src/errors.ts';
 import type { AzureApi } from './api.ts';
 
 /** Group and name of a resource of a group. */
@@ -15,6 +16,44 @@ export function imageReference(image: string): ImageReference {
   if (image.startsWith('/')) return { id: image };
   const [publisher = '', offer = '', sku = '', version = ''] = image.split(':');
   return { publisher, offer, sku, version };
+}
+
+/** What Azure says of an image, or of the group of one, that it has not. */
+const MISSING = /^(Resource|ResourceGroup)?NotFound$/;
+const OWN =
+  /^\/subscriptions\/([^/]+)\/resourceGroups\/[^/]+\/providers\/Microsoft\.Compute\/(images|snapshots)\/[^/]+$/i;
+
+/**
+ * The regions of which Azure says that they lack the image. Nothing else counts: a role may make machines without the
+ * right to read images, and those of galleries and of other subscriptions are not asked about.
+ */
+export async function regionsLacking(
+  api: AzureApi,
+  subscription: string | undefined,
+  image: string,
+  regions: readonly string[],
+  signal: AbortSignal,
+): Promise<string[]> {
+  const [, owner, kind] = OWN.exec(image) ?? [];
+  if (image.startsWith('/') && owner?.toLowerCase() !== subscription?.toLowerCase()) return [];
+  const { images, snapshots, virtualMachineImages: marketplace } = api.compute;
+  const options = { abortSignal: signal };
+  const has = async (region: string): Promise<boolean> => {
+    if (kind !== undefined) {
+      const { group, name } = resourceOf(image);
+      return (await (/images/i.test(kind) ? images : snapshots).get(group, name, options)).location === region;
+    }
+    const { publisher = '', offer = '', sku = '', version = '' } = imageReference(image);
+    return version.toLowerCase() === 'latest'
+      ? (await marketplace.list(region, publisher, offer, sku, { ...options, top: 1 })).length > 0
+      : marketplace.get(region, publisher, offer, sku, version, options).then(() => true);
+  };
+  const lacks = (region: string): Promise<boolean> =>
+    api
+      .call('listVm', async () => !(await has(region)), signal)
+      .catch((error) => MISSING.test(failureIn(error).reason ?? ''));
+  const lacking = await Promise.all(regions.map(lacks));
+  return regions.filter((_, at) => lacking[at]);
 }
 
 /** The image of a machine, as it is shown. */

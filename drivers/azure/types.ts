@@ -21,6 +21,8 @@ export async function listTypes(api: AzureApi, location: string, signal: AbortSi
       sku.resourceType !== 'virtualMachines' ||
       sku.name === undefined ||
       barred ||
+      // What the filter does with a location that there is not is published nowhere.
+      sku.locations?.some((one) => one.toLowerCase() === location) === false ||
       (capability('CpuArchitectureType') ?? 'x64') !== 'x64'
     )
       continue;

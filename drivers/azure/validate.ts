@@ -1,4 +1,4 @@
-/** What is wrong with the `azure:` block by itself, before Azure is asked. */
+/** What is wrong with the `azure:` block by itself, and by Azure's word. */
 import type { Problem } from '../../src/provision/driver.ts';
 import { firewallProblems } from '../../src/provision/firewall.ts';
 import { askFor } from '../../src/provision/reach.ts';
@@ -43,3 +43,17 @@ export function imageProblems(image: string): Problem[] {
         },
       ];
 }
+
+/** The configured region offers no size. */
+export const noMachinesIn = (region: string): Problem => ({
+  key: 'region',
+  message: `Azure has no machines in ${region}`,
+  next: 'belt cluster update azure.region=westeurope',
+});
+
+/** The image is not to be had in these regions. */
+export const noImage = (image: string, regions: readonly string[]): Problem => ({
+  key: 'image',
+  message: `Azure has no image ${image} in ${regions.join(', ')}`,
+  next: image.startsWith('/') ? 'az image list --output table' : 'az vm image list --output table',
+});

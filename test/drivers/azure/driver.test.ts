@@ -244,3 +244,35 @@ test('spot machines are held against their own limit, not that of the others', a
     (await ask(['westeurope'], never, spot)).map(({ most, used }) => [used, most]);
   expect([await mostOf(false), await mostOf(true)]).toEqual([[[10, 10]], [[2, 100]]]);
 });
+
+test('an image is looked for before anything is made, in each region that is asked for', async () => {
+  await start();
+  const driver = driverWith();
+  const said = async (image: string, ...regions: string[]): Promise<string[]> =>
+    (await driver.validate(never, image, regions)).map(({ key, message }) => `${key}: ${message}`);
+  const ubuntu = 'canonical:ubuntu-24_04-lts:server';
+  expect(await said(`${ubuntu}:latest`, 'westeurope', 'eastus')).toEqual([]);
+  expect(await said(`${ubuntu}:24.04.202409120`, 'eastus')).toEqual([]);
+  for (const image of [`${ubuntu}:1.2.3`, `${ubuntu}s:latest`, 'nobody:a:b:latest'])
+    expect(await said(image, 'eastus')).toEqual([`image: Azure has no image ${image} in eastus`]);
+  // Who asks tells of a region that does not exist, with those that do.
+  expect(await said(`${ubuntu}:latest`, 'nowhere')).toEqual([]);
+
+  const { id } = fake.subscription.put('g', 'Microsoft.Compute/images', 'own', { location: 'eastus' }).resource;
+  fake.subscription.groups.set('g', { name: 'g', location: 'eastus', tags: {}, deleteAtMs: null });
+  expect(await said(id, 'eastus')).toEqual([]);
+  expect(await said(id, 'eastus', 'westeurope')).toEqual([`image: Azure has no image ${id} in westeurope`]);
+  expect(await said(`${id}2`, 'eastus')).toHaveLength(1);
+  expect(await said(`${id}2`.replace('/00000000-', '/ffffffff-'), 'eastus')).toEqual([]);
+});
+
+test('a configured region that there is not is refused', async () => {
+  await start();
+  expect(await driverWith({ region: 'westeurop' }).validate(never)).toMatchObject([{ key: 'region' }]);
+});
+
+test('a role that may not read the marketplace makes machines all the same', async () => {
+  await start();
+  fake.settings.readsMarketplace = false;
+  expect(await driverWith().validate(never)).toEqual([]);
+});

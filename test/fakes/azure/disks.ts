@@ -3,6 +3,7 @@
  * none for these; what their documentation rules out is refused here, and TypeScript holds belt's bodies to the SDK's
  * own types.
  */
+import { checkPlatformImage } from './marketplace.ts';
 import { ArmError, type Body, type Resource, type Subscription } from './state.ts';
 
 export const SNAPSHOT = 'Microsoft.Compute/snapshots';
@@ -68,8 +69,9 @@ function source(sub: Subscription, id: string | undefined, type: string, locatio
   return found;
 }
 
-/** An image that is named by its id must be there, in the machine's own place. Throws {@link ArmError}. */
+/** An image must be there; one that is named by its id, in the machine's own place. Throws {@link ArmError}. */
 export function checkImage(sub: Subscription, storageProfile: unknown, location: unknown): void {
-  const id = (storageProfile as { imageReference?: { id?: string } } | undefined)?.imageReference?.id;
-  if (id !== undefined) source(sub, id, IMAGE, location);
+  const image = (storageProfile as { imageReference?: Record<string, string> } | undefined)?.imageReference;
+  if (image?.['id'] !== undefined) source(sub, image['id'], IMAGE, location);
+  else if (image !== undefined) checkPlatformImage(image);
 }

@@ -6,6 +6,7 @@ import { type FakeReply, type FakeRequest, type FakeService, startFake, type Run
 import { scaledClock } from '../limits.ts';
 import { selfSigned } from '../self-signed.ts';
 import { checkImage, IMAGE, settleDisk, SNAPSHOT } from './disks.ts';
+import { imageVersions, isLocation, LOCATIONS } from './marketplace.ts';
 import {
   belongsTo,
   coresOf,
@@ -53,6 +54,8 @@ export interface Settings {
   token: string;
   /** Items on a page of a list. */
   pageSize: number;
+  /** Whether the caller's role may look at the marketplace's images. */
+  readsMarketplace: boolean;
 }
 
 /** Starts a fake subscription; the client secret is `fake-secret` unless told otherwise. */
@@ -89,7 +92,12 @@ class AzureService implements FakeService {
   readonly settings: Settings;
 
   constructor(options: Partial<SubscriptionOptions> & { clientSecret?: string }) {
-    this.settings = { clientSecret: options.clientSecret ?? 'fake-secret', token: 'fake.bearer.token', pageSize: 100 };
+    this.settings = {
+      clientSecret: options.clientSecret ?? 'fake-secret',
+      token: 'fake.bearer.token',
+      pageSize: 100,
+      readsMarketplace: true,
+    };
     this.sub = new Subscription(FAKE_SUBSCRIPTION, {
       clock: scaledClock(1),
       bootMs: 50,
@@ -182,6 +190,8 @@ class AzureService implements FakeService {
       return route.group === null && !/resourcegroups/i.test(request.path)
         ? json(200, { subscriptionId: FAKE_SUBSCRIPTION, state: 'Enabled', displayName: 'fake' })
         : this.#group(request, route.group);
+    const versions = imageVersions(request.path, this.settings.readsMarketplace);
+    if (versions !== null) return json(200, versions);
     if (/\/skus$/i.test(request.path)) return this.#skus(request);
     if (/\/locations\/[^/]+\/usages$/i.test(request.path)) {
       return json(200, {
@@ -284,7 +294,7 @@ class AzureService implements FakeService {
 
   #skus(request: FakeRequest): FakeReply {
     const location = /location eq '([^']+)'/.exec(request.query.get('$filter') ?? '')?.[1] ?? 'westeurope';
-    const value = SIZES.map((s) => ({
+    const value = (isLocation(location) ? SIZES : []).map((s) => ({
       resourceType: 'virtualMachines',
       name: s.name,
       tier: 'Standard',
@@ -494,9 +504,6 @@ class AzureService implements FakeService {
     this.sub.remove(vm);
   }
 }
-
-/** As the API writes them. */
-const LOCATIONS = ['West Europe', 'North Europe', 'East US', 'East US 2', 'Southeast Asia'];
 
 const noGroup = (name: string): ArmError =>
   new ArmError(404, 'ResourceGroupNotFound', `Resource group '${name}' could not be found.`);
