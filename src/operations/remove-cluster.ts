@@ -23,7 +23,7 @@ import type { ClusterView, Workspace, WorkspaceView } from '../workspace/workspa
 import { leaveHostsAsBefore } from './clear-hosts.ts';
 import { removeContext } from './docker-context.ts';
 import { removeUnusedParts } from './doctor.ts';
-import { snapshotsOn } from './snapshots.ts';
+import { snapshotRanges, snapshotsOn } from './snapshots.ts';
 
 export interface RemoveClusterChoice {
   /** Even if a cloud does not answer, or may still make what was asked for. */
@@ -150,7 +150,7 @@ async function destroyAll(
 function snapshotsLeft(cluster: string, kept: readonly Snapshot[]): BeltError {
   return new BeltError(
     'refused',
-    `cluster ${cluster} has ${kept.length === 1 ? 'a snapshot' : `${kept.length} snapshots`} that belt could not list without it: ${compressNames(kept.map(({ machine }) => machine))}; nothing was removed`,
+    `cluster ${cluster} has ${kept.length === 1 ? 'a snapshot' : `${kept.length} snapshots`} that belt could not list without it: ${snapshotRanges(kept)}; nothing was removed`,
     { next: `say --snapshots keep or --snapshots remove; belt --cluster ${cluster} snapshot ls` },
   );
 }
@@ -164,7 +164,7 @@ async function settleSnapshots(
 ): Promise<void> {
   if (kept.length === 0) return;
   if (!remove) {
-    const ids = kept.map(machineKey).join(', ');
+    const ids = kept.map((one) => `${machineKey(one)} (${one.name})`).join(', ');
     return ws.tell(
       'snapshots_stay',
       `${kept.length === 1 ? '1 snapshot stays' : `${kept.length} snapshots stay`}, and cost what snapshots cost: ${ids}`,

@@ -5,6 +5,7 @@ import type { OrderedMachine } from '../machines/machine.ts';
 import { driversInPlay } from '../provision/fleet.ts';
 import { runAll } from '../concurrency/run-all.ts';
 import { type Snapshot, snapshotName } from '../provision/snapshots.ts';
+import { compressNames } from '../range/compress.ts';
 import { expandRanges } from '../range/expand.ts';
 import { retyped } from '../workspace/typed-line.ts';
 import type { ClusterView, WorkspaceView } from '../workspace/workspace.ts';
@@ -65,6 +66,13 @@ export function snapshotNames(texts: readonly string[]): string[] {
       });
     return expandRanges([ranges]).map((machine) => snapshotName(machine, checkLabel(label)));
   });
+}
+
+/** Snapshots as they are typed, a word a label: `node[1:3]@before mg0@golden`. */
+export function snapshotRanges(snapshots: readonly Snapshot[]): string {
+  return [...Map.groupBy(snapshots, ({ name, machine }) => name.slice(machine.length))]
+    .map(([label, group]) => `${compressNames(group.map(({ machine }) => machine))}${label}`)
+    .join(' ');
 }
 
 /** A label that every cloud takes. Throws `usage`. */

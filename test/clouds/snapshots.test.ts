@@ -113,12 +113,14 @@ describe('on DigitalOcean', () => {
     const refused = await belt('cluster rm default --yes');
     expect([refused.exit, refused.stderr]).toEqual([
       5,
-      expect.stringMatching(/could not list without it.*\nnext: belt --cluster default snapshot ls\n$/s),
+      expect.stringMatching(/could not list without it: node\S+@\w+.*\nnext: belt --cluster default snapshot ls\n$/s),
     ]);
     const ended = await belt('cluster rm default --yes --snapshots keep');
     expect([ended.exit, ended.stderr]).toEqual([
       0,
-      expect.stringMatching(/^belt: warning: \d snapshots? stays?, and cost what snapshots cost: digitalocean \d+/m),
+      expect.stringMatching(
+        /^belt: warning: \d snapshots? stays?, and cost what snapshots cost: digitalocean \d+ \(node\d@/m,
+      ),
     ]);
   }, 180_000);
 });
