@@ -1,15 +1,20 @@
 /** The user's own OpenSSH files, as far as a login needs them: `~/.ssh/config` and `~/.ssh/known_hosts`. */
+import { spawnSync } from 'node:child_process';
 import { createHmac } from 'node:crypto';
 import { globSync, readFileSync } from 'node:fs';
 import path from 'node:path';
-import { parse } from 'ssh-config';
+
+import { fitsPattern, HostConfig, isAmong } from './config-text.ts';
 
 /** How the user logs in to a host. */
 export interface UserLogin {
   readonly host: string;
   readonly port: number;
-  /** Null where nothing names one. */
-  readonly user: string | null;
+  readonly user: string;
+  /** The host's keys that the user knows, as OpenSSH lines. */
+  readonly hostKeys: readonly string[];
+  /** The socket of an ssh-agent; null: none. */
+  readonly agent: string | null;
   /** Absolute paths of private keys. */
   readonly identityFiles: readonly string[];
   /** Only these keys, none that the agent holds besides. */
@@ -25,6 +30,10 @@ const JUMP_BY_SSH = /^(?:\S*\/)?ssh (?:-q )?(?:-W "?\[?%h\]?:%p"? ([^-\s]\S*)|([
 
 /** Files that `Include` may lead to, in all. */
 const INCLUDES_MAX = 100;
+/** What a command of `Match exec` may take, ms. */
+const EXEC_MS = 30_000;
+
+type Env = Readonly<Record<string, string | undefined>>;
 
 /** Text of a file; empty where it cannot be read. */
 function textOf(file: string): string {
@@ -35,54 +44,72 @@ function textOf(file: string): string {
   }
 }
 
-/** The configuration with what it includes in its place (ssh_config(5), Include); `home` is the user's folder. */
-export function readUserConfig(home: string): string {
-  let left = INCLUDES_MAX;
-  const read = (file: string): string =>
-    textOf(file).replaceAll(/^[ \t]*Include[ \t=]+(.+)$/gim, (_line, patterns: string) =>
-      patterns
-        .trim()
-        .split(/\s+/)
-        .flatMap((pattern) => globSync(path.resolve(home, '.ssh', inHome(pattern.replaceAll('"', ''), home))).sort())
-        .map((included) => (left-- > 0 ? read(included) : ''))
-        .join('\n'),
-    );
-  return read(path.join(home, '.ssh', 'config'));
-}
-
-const inHome = (file: string, home: string): string => (file.startsWith('~/') ? path.join(home, file.slice(2)) : file);
-
-/** Reads `[USER@]HOST[:PORT]`; null for anything else. An IPv6 host stands in brackets. */
-function readTarget(text: string): { user: string | null; host: string; port: number | null } | null {
-  const match = /^(?:([^@\s]+)@)?(?:\[([^\]\s]+)\]|([^@:\s[\]]+))(?::(\d{1,5}))?$/.exec(text);
-  const host = match?.[2] ?? match?.[3];
+/**
+ * Reads `[USER@]HOST[:PORT]`; null for anything else. An IPv6 host stands in brackets. Neither name holds what a shell
+ * would read: `Match exec` puts them into a command.
+ */
+function readTarget(text: string): { host: string; given: Record<string, string> } | null {
+  const [, user, ipv6, named, port] =
+    /^(?:(\w[\w.@+-]*)@)?(?:\[(\w*:[\w:.%-]+)\]|(\w[\w.+-]*))(?::(\d{1,5}))?$/.exec(text) ?? [];
+  const host = ipv6 ?? named;
   if (host === undefined) return null;
-  return { user: match?.[1] ?? null, host, port: match?.[4] === undefined ? null : Number(match[4]) };
+  return { host, given: { ...(user === undefined ? {} : { user }), ...(port === undefined ? {} : { port }) } };
 }
 
-/** How `target` is logged in to by this configuration; what the target itself says comes first. */
-export function loginOf(config: string, target: string, home: string): UserLogin | null {
+/** What `~/.ssh/config` says about a target; null for a text that is none. */
+function configOf(target: string, home: string, env: Env): HostConfig | null {
   const asked = readTarget(target);
   if (asked === null) return null;
-  const found = parse(config).compute(asked.host, { ignoreCase: true });
-  const one = (key: string): string | undefined => [found[key.toLowerCase()] ?? found[key] ?? []].flat()[0];
-  const all = (key: string): string[] => [found[key.toLowerCase()] ?? found[key] ?? []].flat();
-  const host = (one('HostName') ?? asked.host).replaceAll('%h', asked.host).replaceAll('%%', '%');
-  const jump = one('ProxyJump') ?? 'none';
-  const command = jump.toLowerCase() === 'none' ? (one('ProxyCommand') ?? 'none') : 'none';
-  const bySsh = JUMP_BY_SSH.exec(command.trim().replaceAll(/\s+/g, ' '))
+  let left = INCLUDES_MAX;
+  return new HostConfig(textOf(path.join(home, '.ssh', 'config')), {
+    ...asked,
+    home,
+    env,
+    localUser: env['USER'] || 'root',
+    include: (pattern) =>
+      globSync(path.resolve(home, '.ssh', pattern.replace(/^~\//, '../')))
+        .sort()
+        .map((file) => (left-- > 0 ? textOf(file) : '')),
+    succeeds: (command) =>
+      spawnSync(command, { shell: env['SHELL'] || true, env, stdio: 'ignore', timeout: EXEC_MS }).status === 0,
+  });
+}
+
+/** How the user of the folder `home` logs in to `target`; what the target itself says comes first. */
+export function loginOf(target: string, home: string, env: Env): UserLogin | null {
+  const config = configOf(target, home, env);
+  if (config === null) return null;
+  const { host, port, user } = config;
+  const files = (key: string, usual: readonly string[]): string[] =>
+    (config.one(key) === undefined ? usual : config.all(key)).map((word) => path.resolve(config.expand(word)));
+  const command = config.one('proxycommand') ?? 'none';
+  const bySsh = JUMP_BY_SSH.exec(command.replaceAll(/\s+/g, ' '))
     ?.slice(1)
     .find((word) => word !== undefined);
-  const way = bySsh ?? jump;
+  const way = bySsh ?? config.one('proxyjump') ?? 'none';
+  const known = [
+    ...files('userknownhostsfile', ['~/.ssh/known_hosts']),
+    ...files('globalknownhostsfile', ['/etc/ssh/ssh_known_hosts']),
+  ];
+  const alias = config.one('hostkeyalias');
   return {
     host,
-    port: asked.port ?? Number(one('Port') ?? 22),
-    user: asked.user ?? one('User') ?? null,
-    identityFiles: all('IdentityFile').map((file) => path.resolve(inHome(file.replaceAll('%d', home), home))),
-    identitiesOnly: one('IdentitiesOnly')?.toLowerCase() === 'yes',
-    jumps: way.toLowerCase() === 'none' ? [] : way.split(',').map((text) => text.trim().replace(/^ssh:\/\//, '')),
+    port,
+    user,
+    hostKeys: alias === undefined ? readKnownKeys(known, host, port) : readKnownKeys(known, alias, 22),
+    agent: agentOf(config, env),
+    identityFiles: files('identityfile', ['~/.ssh/id_ed25519', '~/.ssh/id_ecdsa', '~/.ssh/id_rsa']),
+    identitiesOnly: config.one('identitiesonly')?.toLowerCase() === 'yes',
+    jumps: way.toLowerCase() === 'none' ? [] : way.split(',').map((text) => text.replace(/^ssh:\/\//, '')),
     command: bySsh !== undefined || command.toLowerCase() === 'none' ? null : command,
   };
+}
+
+/** `IdentityAgent` names a socket, a variable that does, or `none`. */
+function agentOf(config: HostConfig, env: Env): string | null {
+  const word = config.one('identityagent') ?? 'SSH_AUTH_SOCK';
+  if (/^(SSH_AUTH_SOCK|\$\w+)$/.test(word)) return env[word.replace('$', '')] || null;
+  return word === 'none' ? null : config.expand(word);
 }
 
 /** The keys of a host in the text of `known_hosts` (sshd(8)), hashed names among them, as OpenSSH lines. */
@@ -91,31 +118,18 @@ export function knownKeys(text: string, host: string, port: number): string[] {
   return text.split('\n').flatMap((line) => {
     const [names = '', type, key] = line.trim().split(/\s+/);
     if (names.startsWith('#') || names.startsWith('@') || type === undefined || key === undefined) return [];
-    const [not, are] = [true, false].map((isNot) => names.split(',').filter((one) => one.startsWith('!') === isNot));
-    const isMeant = are?.some((one) => isNamed(one, name)) === true && !not?.some((one) => isNamed(one.slice(1), name));
-    return isMeant ? [`${type} ${key}`] : [];
+    return isAmong(names.split(','), name, isNamed) ? [`${type} ${key}`] : [];
   });
 }
 
 function isNamed(entry: string, name: string): boolean {
   const [, salt, hash] = /^\|1\|([^|]+)\|(.+)$/.exec(entry) ?? [];
-  if (salt === undefined) {
-    const pattern = entry
-      .replaceAll(/[.+^${}()|[\]\\]/g, '\\$&')
-      .replaceAll('*', '.*')
-      .replaceAll('?', '.');
-    return new RegExp(`^${pattern}$`, 'i').test(name);
-  }
+  if (salt === undefined) return fitsPattern(entry, name);
   return createHmac('sha1', Buffer.from(salt, 'base64')).update(name).digest('base64') === hash;
 }
 
-/**
- * The host's keys in the user's and the system's `known_hosts`. As with ssh a host that is known by its name alone is
- * known by any port.
- */
-export function readKnownKeys(home: string, host: string, port: number): string[] {
-  const keys = [path.join(home, '.ssh', 'known_hosts'), '/etc/ssh/ssh_known_hosts'].flatMap((file) =>
-    knownKeys(textOf(file), host, port),
-  );
-  return keys.length > 0 || port === 22 ? keys : readKnownKeys(home, host, 22);
+/** The host's keys in these files. As with ssh a host that is known by its name alone is known by any port. */
+export function readKnownKeys(files: readonly string[], host: string, port: number): string[] {
+  const keys = files.flatMap((file) => knownKeys(textOf(file), host, port));
+  return keys.length > 0 || port === 22 ? keys : readKnownKeys(files, host, 22);
 }

@@ -14,7 +14,7 @@ import { Bastion, type Hop } from '../../src/ssh/bastion.ts';
 import { openBridge } from '../../src/ssh/bridge.ts';
 import { loadPrivateKey, connectSsh } from '../../src/ssh/client.ts';
 import { generateSshKeyPair } from '../../src/ssh/key-pair.ts';
-import { knownKeys, loginOf, readKnownKeys, readUserConfig } from '../../src/ssh/user-config.ts';
+import { knownKeys, loginOf, readKnownKeys } from '../../src/ssh/user-config.ts';
 import { SSHD_MISSING, startSshd, type TestSshd } from './sshd.ts';
 
 const home = mkdtempSync(path.join(tmpdir(), 'belt-home-'));
@@ -28,19 +28,20 @@ describe('the user’s own configuration', () => {
       path.join(home, '.ssh', 'conf.d', 'work'),
       'Host gate\n  HostName gate.example.com\n  IdentityFile ~/.ssh/work\n  IdentitiesOnly yes\n  ProxyJump you@first:2022\n',
     );
-    const config = readUserConfig(home);
     const gate = {
       host: 'gate.example.com',
       port: 2200,
       user: 'me',
+      hostKeys: [],
+      agent: null,
       identityFiles: [path.join(home, '.ssh', 'work')],
       identitiesOnly: true,
       jumps: ['you@first:2022'],
       command: null,
     };
-    expect(loginOf(config, 'gate', home)).toEqual(gate);
-    expect(loginOf(config, 'root@gate:22', home)).toEqual({ ...gate, user: 'root', port: 22 });
-    expect(loginOf(config, 'a b', home)).toBeNull();
+    expect(loginOf('gate', home, {})).toEqual(gate);
+    expect(loginOf('root@gate:22', home, {})).toEqual({ ...gate, user: 'root', port: 22 });
+    expect(loginOf('a b', home, {})).toBeNull();
   });
 
   test.each([
@@ -49,7 +50,8 @@ describe('the user’s own configuration', () => {
     ['none', [], null],
     ['aws ssm start-session --target %h', [], 'aws ssm start-session --target %h'],
   ])('reads the older word for a jump: %s', (command, jumps, left) => {
-    expect(loginOf(`Host gate\n  ProxyCommand ${command}\n`, 'gate', home)).toMatchObject({ jumps, command: left });
+    writeFileSync(path.join(home, '.ssh', 'config'), `Host gate\n  ProxyCommand ${command}\n`);
+    expect(loginOf('gate', home, {})).toMatchObject({ jumps, command: left });
   });
 
   test('knows hosts by name, by port, and hashed', () => {
@@ -66,7 +68,7 @@ describe('the user’s own configuration', () => {
       [],
     ]);
     writeFileSync(path.join(home, '.ssh', 'known_hosts'), 'gate ssh-ed25519 AAAA\n');
-    expect(readKnownKeys(home, 'gate', 2222)).toEqual(['ssh-ed25519 AAAA']);
+    expect(readKnownKeys([path.join(home, '.ssh', 'known_hosts')], 'gate', 2222)).toEqual(['ssh-ed25519 AAAA']);
   });
 });
 
@@ -176,7 +178,9 @@ describe.skipIf(SSHD_MISSING !== false)('a bastion', () => {
   });
 
   test('is refused while the user’s ssh does not know it, or with another key', async () => {
-    const unknown = new Bastion([{ ...hop(gate), hostKeys: readKnownKeys(home, gate.host, gate.port) }]);
+    const unknown = new Bastion([
+      { ...hop(gate), hostKeys: readKnownKeys([path.join(home, '.ssh', 'known_hosts')], gate.host, gate.port) },
+    ]);
     await expect(unknown.forward('127.0.0.1', 22)).rejects.toMatchObject({ code: 'host_key_changed' });
     const other = new Bastion([{ ...hop(gate), hostKeys: Object.values(machine.hostKeys) }]);
     await expect(other.forward('127.0.0.1', 22)).rejects.toMatchObject({ code: 'host_key_changed' });
