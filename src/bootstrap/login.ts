@@ -87,6 +87,12 @@ async function awaitShell(
       if (lines >= patience.lines) throw hangs(login, await conversation.lastWords(), patience);
       await conversation.raw(Buffer.from('\n'));
     } else if (said.word === 'hello') {
+      // Its number is told by a program.
+      if (becomesRoot(login) && said.rest === '')
+        throw new BeltError('no_root', `what sudo runs on ${login.name} can start no programs (noexec)`, {
+          machine: login.name,
+          next: grant(login, `Defaults:${login.sshUser} !noexec`, '92-belt'),
+        });
       if (login.driver !== 'local' && said.rest !== '0')
         throw new BeltError('no_root', `user ${login.sshUser} is not root on ${login.name}, though it becomes root`, {
           machine: login.name,
@@ -112,19 +118,23 @@ const WORDS_MAX = 300;
 const OTHER_USER =
   /log ?in as (?:the )?user ["'“]?([a-z_][a-z0-9_.-]{0,31})["'”]?|log ?in as ["'“]([a-z_][a-z0-9_.-]{0,31})["'”]/i;
 
+const grant = ({ name }: Login, line: string, file: string): string =>
+  `echo '${line}' > /etc/sudoers.d/${file}, as root on ${name}; or log in as root`;
+
 /** What sudo refuses, and the line that grants it; null where it has not refused. */
 function sudoRefusal(login: Login, stderr: string): [message: string, next: string] | null {
   const { name, sshUser } = login;
   if (!becomesRoot(login) || !/^sudo:|sudoers|not allowed to (execute|run)/im.test(stderr)) return null;
-  const grant = (line: string, file: string): string =>
-    `echo '${line}' > /etc/sudoers.d/${file}, as root on ${name}; or log in as root`;
   if (/must have a tty/i.test(stderr))
-    return [`sudo on ${name} wants a terminal (requiretty)`, grant(`Defaults:${sshUser} !requiretty`, '91-belt')];
+    return [
+      `sudo on ${name} wants a terminal (requiretty)`,
+      grant(login, `Defaults:${sshUser} !requiretty`, '91-belt'),
+    ];
   return [
     /password|authentication|terminal|tty/i.test(stderr)
       ? `sudo on ${name} wants a password or a terminal of user ${sshUser}`
       : `user ${sshUser} may not use sudo on ${name}`,
-    grant(`${sshUser} ALL=(ALL) NOPASSWD: ALL`, '90-belt'),
+    grant(login, `${sshUser} ALL=(ALL) NOPASSWD: ALL`, '90-belt'),
   ];
 }
 

@@ -143,6 +143,14 @@ describe('logins that get none', () => {
       /NOPASSWD/,
     ],
     [
+      'a sudo whose commands may start no others',
+      'echo "belt: hello "; cat',
+      '',
+      'no_root',
+      /what sudo runs on mg0 can start no programs/,
+      /Defaults:ops !noexec/,
+    ],
+    [
       'no sudo',
       'exec /bin/sh -c "$1"',
       NO_SUDO,
