@@ -23,6 +23,17 @@ export function quoteCommand(words: readonly string[]): string {
 }
 
 /**
+ * As {@link quoteCommand}, whatever shell the login has. Within single quotes csh reads `!` and fish a backslash, so
+ * these stand outside; a line break gets through csh only by {@link plainShell}.
+ */
+export function loginCommand(words: readonly string[]): string {
+  if (words.some((word) => word.includes('\n'))) return plainShell(`exec ${quoteCommand(words)}`);
+  const quote = (word: string): string =>
+    /[!\\]/.test(word) ? `'${word.replaceAll(/['!\\]/g, "'\\$&'")}'` : quoteWord(word);
+  return words.map(quote).join(' ');
+}
+
+/**
  * A command line by which `sh` runs the script, whatever shell the login has. Within single quotes csh takes neither a
  * line break nor `!`, and fish reads `\\` as one: printf puts them there.
  */
@@ -32,4 +43,13 @@ export function plainShell(script: string): string {
     sign === '%' ? '%%' : `\\${sign.charCodeAt(0).toString(8).padStart(3, '0')}`,
   );
   return `sh -c 'eval "$(printf "${format}")"'`;
+}
+
+/** What goes before the input of a script of {@link pastLeadIn}: empty lines for a profile that reads, then a mark. */
+export const LEAD_IN = `${'\n'.repeat(20)}belt\n`;
+
+/** The script, run on what follows {@link LEAD_IN}. It is not run where the profile has read more than that. */
+export function pastLeadIn(script: string): string {
+  const refuse = '{ echo "the profile of the login reads what belt sends" >&2; exit 1; }';
+  return `while read -r lead && [ -z "$lead" ]; do :; done; [ "$lead" = belt ] || ${refuse}; ${script}`;
 }

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import fc from './property.ts';
 import { expect, test } from 'vitest';
-import { plainShell, quoteCommand, quoteWord } from '../src/quote.ts';
+import { loginCommand, plainShell, quoteCommand, quoteWord } from '../src/quote.ts';
 
 test.each([
   ['', "''"],
@@ -46,4 +46,18 @@ test.each([
     return { status, stdout, stderr };
   };
   expect(run(line)).toEqual(run(script));
+});
+
+const SHELLS = ['sh', 'bash', 'zsh', 'fish', 'tcsh'].filter(
+  (shell) => spawnSync(shell, ['-c', 'true'], { env: { PATH: process.env['PATH'] } }).status === 0,
+);
+
+test.each(SHELLS)('a login whose shell is %s passes a command’s words on as they are', (shell) => {
+  const words = ['', 'a!b', '!', 'c\\\\d', 'e\\', "it's!", "\\'", '$HOME', '{{.ID}}', '%s'];
+  for (const sent of [words, [...words, 'two\nlines']]) {
+    const line = loginCommand(['/usr/bin/printf', '%s,', ...sent]);
+    expect(spawnSync(shell, ['-c', line], { encoding: 'utf8', env: { PATH: process.env['PATH'] } }).stdout).toBe(
+      `${sent.join(',')},`,
+    );
+  }
 });

@@ -8,7 +8,7 @@ import { runAll } from '../concurrency/run-all.ts';
 import { BeltError, type Outcome } from '../errors.ts';
 import { isFolder } from '../inventory/find-home.ts';
 import { writing } from '../files/atomic-file.ts';
-import { plainShell, quoteWord } from '../quote.ts';
+import { LEAD_IN, loginCommand, pastLeadIn, plainShell, quoteWord } from '../quote.ts';
 import type { SshConnection } from '../ssh/client.ts';
 import { requireMachines } from '../workspace/machines.ts';
 import { RemoteAccess } from '../workspace/remote-access.ts';
@@ -128,7 +128,9 @@ async function upload(
   const { size } = statSync(local);
   // A file that grows meanwhile is sent as it was; nothing at all is read as one byte that is not there.
   const stdin = createReadStream(local, { end: Math.max(size, 1) - 1 });
-  const { code, stderr } = await connection.exec(plainShell(takingLine(remote, size, mode)), { stdin, signal });
+  stdin.unshift(LEAD_IN);
+  const line = plainShell(pastLeadIn(takingLine(remote, size, mode)));
+  const { code, stderr } = await connection.exec(line, { stdin, signal });
   if (code !== 0)
     throw new BeltError('remote_command', `${remote}: ${stderr.trim() || `exit ${code}`}`, {
       machine: connection.machine,
@@ -141,7 +143,7 @@ async function download(connection: SshConnection, remote: string, local: string
   const beside = besideName(local);
   // The login's profile may print, and that is no part of the file.
   const mark = randomBytes(12).toString('hex');
-  const stream = await connection.stream(`echo ${mark}; cat -- ${quoteWord(remote)}`, { signal });
+  const stream = await connection.stream(`echo ${mark}; ${loginCommand(['cat', '--', remote])}`, { signal });
   stream.stdin.end();
   let complaint = '';
   stream.stderr.on('data', (chunk: Buffer) => (complaint = (complaint + chunk.toString()).slice(0, 1000)));
@@ -186,7 +188,7 @@ function besideName(file: string): string {
 
 /** The file's mode over there; the strictest where the machine cannot tell. */
 async function remoteMode(connection: SshConnection, remote: string, signal: AbortSignal): Promise<number> {
-  const { code, stdout } = await connection.exec(`stat -L -c %a -- ${quoteWord(remote)}`, { signal });
+  const { code, stdout } = await connection.exec(loginCommand(['stat', '-L', '-c', '%a', '--', remote]), { signal });
   const [, mode] = /(?:^|\n)([0-7]{1,4})\n$/.exec(stdout) ?? [];
   return code === 0 && mode !== undefined ? Number.parseInt(mode, 8) & 0o777 : 0o600;
 }

@@ -5,6 +5,7 @@
 import { runAll } from '../concurrency/run-all.ts';
 import type { Outcome } from '../errors.ts';
 import type { MachineRecord } from '../inventory/state.ts';
+import { LEAD_IN, pastLeadIn, plainShell } from '../quote.ts';
 import type { ExitStatus } from '../ssh/channel.ts';
 import { runOnTerminal, type TerminalStreams } from '../ssh/terminal.ts';
 import {
@@ -40,12 +41,15 @@ export async function dockerOnOne(
   const run = async (): Promise<ExitStatus> => {
     if (token !== null) {
       const line = lineFor(ws, words, swarm, machine, true);
-      return (await streamLine(connection, machine.name, line, onOutput, ws.signal, { input: `${token}\n` })).status;
+      const input = `${LEAD_IN}${token}\n`;
+      return (await streamLine(connection, machine.name, line, onOutput, ws.signal, { input })).status;
     }
     const { words: sent, stdin } = withComposeFile(words, ws.ports.cwd);
+    const line = lineFor(ws, sent, swarm, machine, false);
+    stdin?.unshift(LEAD_IN);
     return runOnTerminal(
       connection,
-      lineFor(ws, sent, swarm, machine, false),
+      stdin === null ? line : plainShell(pastLeadIn(line)),
       { ...streams, stdin: stdin ?? streams.stdin },
       { pty: 'auto', term: ws.ports.env['TERM'], signal: ws.signal },
     );
@@ -66,7 +70,7 @@ export async function dockerOnMany(
   const swarm = readSwarmLine(words);
   const access = new RemoteAccess(ws, ws.cluster());
   const token = await missingToken(ws, access, swarm);
-  const input = token === null ? '' : `${token}\n`;
+  const input = token === null ? '' : `${LEAD_IN}${token}\n`;
   const outcomes = await runAll(
     machines,
     async (machine, signal) => {

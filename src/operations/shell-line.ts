@@ -2,7 +2,7 @@
 import { BeltError } from '../errors.ts';
 import { expandRanges } from '../range/expand.ts';
 import { meantRanges } from '../range/meant.ts';
-import { quoteCommand } from '../quote.ts';
+import { loginCommand } from '../quote.ts';
 import { beltLine } from '../workspace/typed-line.ts';
 import { typedNumber } from '../workspace/typed-number.ts';
 import type { WorkspaceView } from '../workspace/workspace.ts';
@@ -26,7 +26,7 @@ export function readExec(ws: WorkspaceView, { ranges, rest, concurrency: atOnce 
 function shellLine(ws: WorkspaceView, ranges: readonly string[], words: readonly string[]): string {
   const [first, ...others] = words;
   if (first === undefined) throw new BeltError('usage', 'COMMAND is missing, after --', withDashes(ws, ranges));
-  return others.length === 0 ? first : quoteCommand(words);
+  return others.length === 0 ? first : loginCommand(words);
 }
 
 /** The line with `--` before the first word that names no machine: there the command begins. */

@@ -4,6 +4,7 @@ import { withoutOurs } from '../bootstrap/own-config.ts';
 import { runAll } from '../concurrency/run-all.ts';
 import { BeltError, type Outcome } from '../errors.ts';
 import type { Machine } from '../machines/machine.ts';
+import { LEAD_IN, pastLeadIn } from '../quote.ts';
 import { renderShell } from '../templates/render.ts';
 import type { SwarmAccess } from './operations.ts';
 
@@ -21,7 +22,11 @@ async function clearHost({ connections, signal, swarm }: SwarmAccess, host: Mach
   await swarm.forget(host.name, { timeoutMs: PACE.forget }).catch(() => undefined);
   await using connection = await connections.connect(host, signal, PACE.reach);
   const run = (script: string, stdin = ''): Promise<{ code: number | null; stdout: string; stderr: string }> =>
-    connection.exec(asRoot(host, script), { stdin: Buffer.from(stdin), signal, timeoutMs: PACE.clear });
+    connection.exec(asRoot(host, pastLeadIn(script)), {
+      stdin: Buffer.from(LEAD_IN + stdin),
+      signal,
+      timeoutMs: PACE.clear,
+    });
   const { stdout } = await run(renderShell('bootstrap/own-config.sh'));
   // The login's profile may have printed before.
   const [now = '', before = '', ours = ''] = stdout

@@ -2,7 +2,7 @@
  * What belt reads of a docker line before it goes through untouched: whether it forms or joins a swarm, and what it
  * lacks for that. Pure.
  */
-import { plainShell, quoteCommand } from '../quote.ts';
+import { loginCommand, pastLeadIn, plainShell, quoteCommand } from '../quote.ts';
 
 /**
  * Docker's own flags before the command, and those of `swarm init` and `swarm join`, that take the next word as their
@@ -88,7 +88,7 @@ export function withAdvertise(words: readonly string[], { at }: SwarmLine, addre
 
 /**
  * Shell text that runs docker with these words. `root`: as root, by sudo where the login is not. With `tokenAt` (the
- * verb's index) a token is read from the first line of stdin, so that it stands in no argument list on the way; what
+ * verb's index) a token is read from stdin, after `LEAD_IN`, so that it stands in no argument list on the way; what
  * follows on stdin is docker's.
  */
 export function remoteDocker(
@@ -96,9 +96,9 @@ export function remoteDocker(
   options: { readonly sudo: boolean; readonly tokenAt?: number | undefined },
 ): string {
   const docker = options.sudo ? 'sudo -n docker' : 'docker';
-  if (options.tokenAt === undefined) return `exec ${docker} ${quoteCommand(words)}`.trimEnd();
+  if (options.tokenAt === undefined) return `exec ${loginCommand([...docker.split(' '), ...words])}`;
   const [before, after] = [words.slice(0, options.tokenAt + 1), words.slice(options.tokenAt + 1)];
   return plainShell(
-    `IFS= read -r token && exec ${docker} ${quoteCommand(before)} --token "$token" ${quoteCommand(after)}`.trimEnd(),
+    pastLeadIn(`IFS= read -r token && exec ${docker} ${quoteCommand(before)} --token "$token" ${quoteCommand(after)}`),
   );
 }

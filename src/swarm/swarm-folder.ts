@@ -5,6 +5,7 @@ import { asRoot } from '../bootstrap/login.ts';
 import { BeltError } from '../errors.ts';
 import type { Machine } from '../machines/machine.ts';
 import { needCidr } from '../net/cidr.ts';
+import { LEAD_IN, pastLeadIn } from '../quote.ts';
 import type { SshConnection } from '../ssh/client.ts';
 import { type FolderCopy, readFolderCopy } from '../swarm-agent/protocol/sealed-archive.ts';
 import { renderShell } from '../templates/render.ts';
@@ -59,8 +60,8 @@ export async function putSwarm(
 ): Promise<string[]> {
   const name = createHash('sha256').update(folder).digest('hex').slice(0, 32);
   const mesh = subnet === null ? '' : `${address}/${needCidr(subnet).prefix}`;
-  const command = asRoot(machine, renderShell('engine/put-swarm.sh', { name, address, mesh }));
-  const stdin = Buffer.concat([Buffer.from(`${gone.join(' ')}\n`), folder]);
+  const command = asRoot(machine, pastLeadIn(renderShell('engine/put-swarm.sh', { name, address, mesh })));
+  const stdin = Buffer.concat([Buffer.from(`${LEAD_IN}${gone.join(' ')}\n`), folder]);
   const { code, stdout, stderr } = await connection.exec(command, { stdin, signal, timeoutMs: PACE.put });
   if (code !== 0) throw refusal(machine, 'its engine did not take over the swarm', stderr);
   return stdout.split('\n').filter((line) => /^[a-z0-9]{20,40}$/.test(line));

@@ -1,6 +1,8 @@
+import { spawnSync } from 'node:child_process';
 import { describe, expect, test } from 'vitest';
 
 import { hostOf } from '../../src/net/addresses.ts';
+import { LEAD_IN } from '../../src/quote.ts';
 import {
   missingAdvertise,
   readSwarmLine,
@@ -76,9 +78,11 @@ describe('a docker line', () => {
 
   test('words stay words over there; the token comes by stdin and stands in no argument of ours', () => {
     expect(remoteDocker(['run', 'a b', '$HOME'], { sudo: false })).toBe("exec docker run 'a b' '$HOME'");
-    expect(remoteDocker(words('swarm join 10.0.0.1:2377'), { sudo: true, tokenAt: 1 })).toBe(
-      `sh -c 'IFS= read -r token && exec sudo -n docker swarm join --token "$token" 10.0.0.1:2377'`,
-    );
+    expect(remoteDocker(['run', 'a!b'], { sudo: true })).toBe(String.raw`exec sudo -n docker run 'a'\!'b'`);
+    const line = remoteDocker(words('swarm join 10.0.0.1:2377'), { sudo: true, tokenAt: 1 }).replace('sudo', 'echo');
+    // The login's profile reads a line first.
+    const ran = spawnSync('/bin/sh', ['-c', `read answer; ${line}`], { input: `${LEAD_IN}T\n`, encoding: 'utf8' });
+    expect(ran.stdout).toBe('docker swarm join --token T 10.0.0.1:2377');
   });
 
   test.each([

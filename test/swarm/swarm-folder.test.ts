@@ -38,8 +38,11 @@ function stub(name: string, script: string): void {
 const connection = {
   exec: async (command: string, { stdin }: { stdin?: Buffer }) => {
     const env = { PATH: `${root}/bin:${process.env['PATH']}`, ROOT: root };
-    // Some logins have a profile that prints.
-    const child = spawn('sh', ['-c', `echo 'Welcome!'; ${command}`], { env, stdio: ['pipe', 'pipe', 'pipe'] });
+    // Some logins have a profile that prints, and reads.
+    const child = spawn('sh', ['-c', `echo 'Welcome!'; read answer; ${command}`], {
+      env,
+      stdio: ['pipe', 'pipe', 'pipe'],
+    });
     let [stdout, stderr] = ['', ''];
     child.stdout.on('data', (part: Buffer) => (stdout += part.toString('latin1')));
     child.stderr.on('data', (part: Buffer) => (stderr += part.toString()));
