@@ -70,7 +70,11 @@ export async function openChannel(
   options: StreamOptions = {},
 ): Promise<SshStream> {
   if (options.signal?.aborted) throw reasonOf(options.signal, machine);
-  const { channel, exit, ended } = await requestChannel(client, machine, command, options.pty);
+  const request = (): Promise<OpenedChannel> => requestChannel(client, machine, command, options.pty);
+  // OpenSSH counts a session that was just closed against MaxSessions until it has answered what came with the close.
+  const { channel, exit, ended } = await request().catch((error: Error) =>
+    /open failure/i.test(error.message) ? request() : Promise.reject(error),
+  );
   const stream: SshStream = {
     stdin: channel,
     stdout: channel,

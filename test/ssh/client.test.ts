@@ -182,3 +182,10 @@ async function listen(serve: (socket: Socket) => void): Promise<{ port: number; 
   };
   return { port: typeof address === 'object' && address !== null ? address.port : 0, close };
 }
+
+test.skipIf(SSHD_MISSING !== false)('a host that allows one session at a time runs command after command', async () => {
+  const pair = generateSshKeyPair('test');
+  await using sshd = await startSshd({ authorizedKeys: [pair.publicKey], first: ['MaxSessions 1'] });
+  await using connection = await connectSsh({ ...sshd, privateKey: pair.privateKey, hostKey: 'first-sight' });
+  for (let at = 0; at < 30; at += 1) expect((await connection.exec(`echo ${at}`)).stdout).toBe(`${at}\n`);
+});
