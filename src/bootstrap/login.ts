@@ -23,11 +23,11 @@ export function rootLine(machine: Login): string {
 
 /**
  * A command line that runs a shell script as root, whatever the user's own shell is. `env` gives the messages of sudo
- * and packages in English, and 127 where there is no sudo.
+ * and packages in English, and 127 where there is no sudo; after `exec` no trap of a profile prints.
  */
 export function asRoot(machine: Pick<Machine, 'driver' | 'sshUser'>, script: string): string {
   const become = becomesRoot(machine) ? 'sudo -n ' : '';
-  return `env LC_ALL=C ${become}${plainShell(script)}`;
+  return `exec env LC_ALL=C ${become}${plainShell(script)}`;
 }
 
 /** The command of the conversation. */

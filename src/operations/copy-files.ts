@@ -141,9 +141,9 @@ async function upload(
 async function download(connection: SshConnection, remote: string, local: string, signal: AbortSignal): Promise<void> {
   const mode = await remoteMode(connection, remote, signal);
   const beside = besideName(local);
-  // The login's profile may print, and that is no part of the file.
+  // The login's profile may print, now or at its shell's end, and that is no part of the file.
   const mark = randomBytes(12).toString('hex');
-  const stream = await connection.stream(`echo ${mark}; ${loginCommand(['cat', '--', remote])}`, { signal });
+  const stream = await connection.stream(`echo ${mark}; exec ${loginCommand(['cat', '--', remote])}`, { signal });
   stream.stdin.end();
   let complaint = '';
   stream.stderr.on('data', (chunk: Buffer) => (complaint = (complaint + chunk.toString()).slice(0, 1000)));
@@ -188,7 +188,9 @@ function besideName(file: string): string {
 
 /** The file's mode over there; the strictest where the machine cannot tell. */
 async function remoteMode(connection: SshConnection, remote: string, signal: AbortSignal): Promise<number> {
-  const { code, stdout } = await connection.exec(loginCommand(['stat', '-L', '-c', '%a', '--', remote]), { signal });
+  const { code, stdout } = await connection.exec(`exec ${loginCommand(['stat', '-L', '-c', '%a', '--', remote])}`, {
+    signal,
+  });
   const [, mode] = /(?:^|\n)([0-7]{1,4})\n$/.exec(stdout) ?? [];
   return code === 0 && mode !== undefined ? Number.parseInt(mode, 8) & 0o777 : 0o600;
 }

@@ -12,7 +12,7 @@ test.skipIf(SSHD_MISSING)('what a login’s profile prints or reads is no part o
     authorizedKeys: [],
     first: [
       `AuthorizedKeysFile ${site.folder}/.belt/default/ssh_key.pub`,
-      `ForceCommand echo 'Welcome!'; read answer; eval "$SSH_ORIGINAL_COMMAND"`,
+      `ForceCommand trap 'echo Bye' EXIT; echo 'Welcome!'; read answer; eval "$SSH_ORIGINAL_COMMAND"`,
     ],
   });
   const host = `${sshd.user}@${sshd.host}:${sshd.port}`;

@@ -11,6 +11,7 @@ import type { SwarmAccess } from '../../src/swarm/operations.ts';
 
 test.each([
   ['a line', 'read answer', true, { debug: true }],
+  ['nothing, but prints at its end,', "trap 'echo Bye' EXIT", true, { debug: true }],
   ['all', 'cat >/dev/null', false, { debug: true, mtu: 1400 }],
 ])('a profile that reads %s takes nothing out of the host’s own daemon.json', async (_what, profile, ok, left) => {
   const root = mkdtempSync(path.join(tmpdir(), 'belt-clear-'));

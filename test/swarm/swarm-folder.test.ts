@@ -39,7 +39,7 @@ const connection = {
   exec: async (command: string, { stdin }: { stdin?: Buffer }) => {
     const env = { PATH: `${root}/bin:${process.env['PATH']}`, ROOT: root };
     // Some logins have a profile that prints, and reads.
-    const child = spawn('sh', ['-c', `echo 'Welcome!'; read answer; ${command}`], {
+    const child = spawn('sh', ['-c', `trap 'echo Bye' EXIT; echo 'Welcome!'; read answer; ${command}`], {
       env,
       stdio: ['pipe', 'pipe', 'pipe'],
     });
