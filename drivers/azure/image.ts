@@ -52,8 +52,9 @@ export async function regionsLacking(
     api
       .call('listVm', async () => !(await has(region)), signal)
       .catch((error) => MISSING.test(failureIn(error).reason ?? ''));
-  const lacking = await Promise.all(regions.map(lacks));
-  return regions.filter((_, at) => lacking[at]);
+  const lacking: string[] = [];
+  for (const region of regions) if (await lacks(region)) lacking.push(region);
+  return lacking;
 }
 
 /** The image of a machine, as it is shown. */

@@ -1,7 +1,7 @@
 /** What the text of an OpenSSH configuration says about one host, by the rules of ssh_config(5). Pure. */
 
 /** Who asks for which host, and what the text may lead to. */
-export interface Question {
+export interface HostQuestion {
   /** As it was typed. */
   readonly host: string;
   /** What was typed beside it, by keyword in lower case; it comes before all that the text says. */
@@ -20,12 +20,12 @@ const WAYS = ['proxyjump', 'proxycommand'];
 
 /** The words of each keyword that counts for the host. */
 export class HostConfig {
-  readonly #asked: Question;
+  readonly #asked: HostQuestion;
   readonly #found: Map<string, string[]>;
   #wantsFinal = false;
   #isFinal = false;
 
-  constructor(text: string, asked: Question) {
+  constructor(text: string, asked: HostQuestion) {
     this.#asked = asked;
     this.#found = new Map(Object.entries(asked.given).map(([key, word]) => [key, [word]]));
     this.#read(text);
@@ -79,7 +79,7 @@ export class HostConfig {
     for (const line of text.split('\n')) {
       const [, keyword = '', rest = ''] = /^(\w+)[\s=]+(.*)$/.exec(line.trim()) ?? [];
       const key = keyword.toLowerCase();
-      if (key === 'host') counts = isAmong(wordsOf(rest), this.#isFinal ? this.host : this.#asked.host);
+      if (key === 'host') counts = fitsPatterns(wordsOf(rest), this.#isFinal ? this.host : this.#asked.host);
       else if (key === 'match') counts = this.#matches(wordsOf(rest));
       else if (counts) this.#take(key, key === 'proxycommand' ? [rest] : wordsOf(rest));
     }
@@ -106,7 +106,7 @@ export class HostConfig {
     if (criterion === 'final' || criterion === 'canonical') return this.#isFinal;
     if (criterion === 'exec') return succeeds(this.expand(word));
     const name = { host: this.host, originalhost: host, user: this.user, localuser: localUser }[criterion];
-    return name === undefined ? criterion === 'all' : isAmong(word.split(','), name);
+    return name === undefined ? criterion === 'all' : fitsPatterns(word.split(','), name);
   }
 }
 
@@ -123,7 +123,7 @@ function wordsOf(text: string): string[] {
 }
 
 /** Whether one of the patterns names it, and none of those that begin with `!`. */
-export function isAmong(patterns: readonly string[], name: string, isNamed = fitsPattern): boolean {
+export function fitsPatterns(patterns: readonly string[], name: string, isNamed = fitsPattern): boolean {
   const naming = patterns.filter((pattern) => isNamed(pattern.replace(/^!/, ''), name));
   return naming.length > 0 && !naming.some((pattern) => pattern.startsWith('!'));
 }

@@ -4,7 +4,7 @@ import { createHmac } from 'node:crypto';
 import { globSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 
-import { fitsPattern, HostConfig, isAmong } from './config-text.ts';
+import { fitsPattern, HostConfig, fitsPatterns } from './config-text.ts';
 
 /** How the user logs in to a host. */
 export interface UserLogin {
@@ -118,7 +118,7 @@ export function knownKeys(text: string, host: string, port: number): string[] {
   return text.split('\n').flatMap((line) => {
     const [names = '', type, key] = line.trim().split(/\s+/);
     if (names.startsWith('#') || names.startsWith('@') || type === undefined || key === undefined) return [];
-    return isAmong(names.split(','), name, isNamed) ? [`${type} ${key}`] : [];
+    return fitsPatterns(names.split(','), name, isNamed) ? [`${type} ${key}`] : [];
   });
 }
 
