@@ -36,6 +36,8 @@ export interface Rule {
   readonly last: number;
   readonly sources: readonly Source[];
   readonly why: string;
+  /** For a port that the configuration opens. */
+  readonly isForService?: true;
 }
 
 /** What of the configuration decides rules. */
@@ -105,14 +107,10 @@ export function baseRules(settings: RuleSettings): Rule[] {
   ].filter(({ sources }) => sources.length > 0);
 }
 
-const SERVICES = 'published services';
-/** Whether a rule is for a port that the configuration opens. */
-export const isForService = ({ why }: Rule): boolean => why.startsWith(SERVICES);
-
 function serviceRules({ open, openFrom, openOn }: RuleSettings): Rule[] {
   const place = openOn === undefined ? ({ to: 'members', set: 'base' } as const) : LABELLED;
-  const why = openOn === undefined ? SERVICES : `${SERVICES}, on nodes of ${openOn}`;
-  return open.map((ports): Rule => ({ ...place, ...ports, sources: openFrom.map(block), why }));
+  const why = `published services${openOn === undefined ? '' : `, on nodes of ${openOn}`}`;
+  return open.map((ports): Rule => ({ ...place, ...ports, sources: openFrom.map(block), why, isForService: true }));
 }
 const LABELLED = { to: 'labelled', set: 'services' } as const;
 

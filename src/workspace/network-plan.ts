@@ -10,7 +10,7 @@ import type { RuleLimits } from '../paths/limits.ts';
 import { type Place, placeOf } from '../paths/place.ts';
 import type { NetworkKind } from '../paths/refusals.ts';
 import { type LetIn, type NetworkPlan, planNetwork } from '../paths/plan.ts';
-import { isForService, type Rule } from '../paths/rules.ts';
+import type { Rule } from '../paths/rules.ts';
 import type { Settings } from '../inventory/settings.ts';
 import type { Machine } from '../machines/machine.ts';
 import type { FirewallOptions } from '../machines/firewall-options.ts';
@@ -197,7 +197,7 @@ function placesFor(
 }
 
 /** Rules that some clouds show without a mark of belt's: these are recorded. */
-const isService = (rule: Rule): boolean => isForService(rule) || rule.first === MESH_PORT;
+const isService = (rule: Rule): boolean => rule.isForService === true || rule.first === MESH_PORT;
 
 /** As `tcp 80 0.0.0.0/0`, the world of IPv6 beside that of IPv4. */
 function textsOf({ protocol, first, last, sources }: Rule): string[] {
