@@ -172,7 +172,7 @@ class Ec2Driver implements Driver {
     { names }: Batch,
     signal: AbortSignal,
   ): Promise<Machine[]> {
-    const instances = await startInstances(region, input, signal);
+    const instances = await startInstances(region, input, this.#pace, signal);
     return instances.map((instance) => this.#machine(region, instance, names));
   }
 

@@ -1,9 +1,9 @@
 /** The cluster's security groups and their rules. */
 import type * as Sdk from '@aws-sdk/client-ec2';
-import { BeltError } from '../../src/errors.ts';
+import { BeltError, isBeltError } from '../../src/errors.ts';
 import type { WantedRules } from '../../src/provision/firewall.ts';
 import { type Ec2Region, OURS } from './api.ts';
-import { compareRules, type RuleDifference } from './rules.ts';
+import { compareRules, RULE_LIMITS, type RuleDifference, ruleTexts } from './rules.ts';
 
 /** What everything that belt makes for the cluster has. */
 export const ownTags = (clusterId: string): Sdk.Tag[] => [
@@ -69,7 +69,10 @@ export async function completeGroup(
   await closeGroup(region, group, surplus, signal);
 }
 
-/** Adds what is missing, and tells what is left over: rules of others are not, nor any of a group without our tag. */
+/**
+ * Adds what is missing, and tells what is left over: rules of others are not, nor any of a group without our tag. Where
+ * the group has no room for both, what is left over goes first.
+ */
 export async function openGroup(
   region: Ec2Region,
   clusterId: string,
@@ -85,7 +88,15 @@ export async function openGroup(
   // One rule that is there already would refuse the whole call, so only what is missing is named.
   if (missing.length > 0) {
     const command = new sdk.AuthorizeSecurityGroupIngressCommand({ GroupId, IpPermissions: missing });
-    await region.callUnless(['InvalidPermission.Duplicate'], command, signal);
+    const add = () => region.callUnless(['InvalidPermission.Duplicate'], command, signal);
+    await add().catch(async (error: unknown) => {
+      if (!isBeltError(error) || error.reason !== 'RulesPerSecurityGroupLimitExceeded') throw error;
+      // Where the new ones would not fit even then, the old ones are better than none.
+      if (ruleTexts(group.IpPermissions ?? []).length + missing.length - surplus.length > RULE_LIMITS.rules)
+        throw error;
+      await closeGroup(region, group, surplus, signal);
+      await add();
+    });
   }
   return { missing, surplus, foreign };
 }

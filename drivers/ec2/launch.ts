@@ -5,13 +5,15 @@
  */
 import { createHash } from 'node:crypto';
 import type * as Sdk from '@aws-sdk/client-ec2';
+import type { Pace } from '../../src/concurrency/clock.ts';
+import { pollDelayMs } from '../../src/concurrency/poll.ts';
 import { BeltError } from '../../src/errors.ts';
 import type { CreateOrder } from '../../src/provision/driver.ts';
 import type { ClusterName, ClusterTag, OrderedMachine } from '../../src/machines/machine.ts';
 import { decodeNames, encodeNames } from '../../src/machines/name-runs.ts';
 import { contains, needCidr } from '../../src/net/cidr.ts';
 import { Ec2Failure, type Ec2Region, OURS } from './api.ts';
-import type { Image, Subnet } from './network.ts';
+import { ENDING_MS, type Image, type Subnet } from './network.ts';
 import type { Ec2Options } from './options.ts';
 
 /** Machines asked for in one call: EC2 advises several calls of 100 over one of 500. */
@@ -117,10 +119,14 @@ const SPOT = {
   InstanceMarketOptions: { MarketType: 'spot', SpotOptions: { SpotInstanceType: 'one-time' } },
 } as const;
 
-/** The root disk with another size than the image's. */
-const diskOf = (DeviceName: string, VolumeSize: number) => ({
-  BlockDeviceMappings: [{ DeviceName, Ebs: { VolumeSize, VolumeType: 'gp3' as const, DeleteOnTermination: true } }],
-});
+/** What differs from the image: the root disk's size, and that no disk stays to be billed after its instance. */
+function disksOf({ rootDevice, keptDisks }: Image, VolumeSize?: number): Partial<Sdk.RunInstancesCommandInput> {
+  const disks = new Map<string | undefined, Sdk.EbsBlockDevice>(
+    keptDisks.map(({ DeviceName, Ebs }) => [DeviceName, { VolumeSize: Ebs?.VolumeSize, DeleteOnTermination: true }]),
+  );
+  if (VolumeSize !== undefined) disks.set(rootDevice, { VolumeSize, VolumeType: 'gp3', DeleteOnTermination: true });
+  return disks.size === 0 ? {} : { BlockDeviceMappings: [...disks].map(([DeviceName, Ebs]) => ({ DeviceName, Ebs })) };
+}
 
 /** A machine that is made alone is born with its name. */
 function tagsOf(order: CreateOrder, names: readonly string[]): Sdk.Tag[] {
@@ -169,7 +175,7 @@ export function runInput(
     ...(batch.zone === null ? {} : { Placement: { AvailabilityZone: batch.zone } }),
     ...(userData === undefined ? {} : { UserData: userData.toString('base64') }),
     ...(order.spot ? SPOT : {}),
-    ...(options.disk_gb === undefined ? {} : diskOf(place.image.rootDevice, options.disk_gb)),
+    ...disksOf(place.image, options.disk_gb),
     // IMDSv2 only, and not from inside containers: they are one hop further away.
     MetadataOptions: { HttpTokens: 'required', HttpPutResponseHopLimit: 1 },
     TagSpecifications: specify(tagsOf(order, batch.names)),
@@ -182,10 +188,32 @@ export function whoseTag({ cluster, clusterId }: ClusterTag | ClusterName): Reco
 }
 
 /**
- * Starts what the call asks for. One that a run which died has made already is the same call only with the image that
- * it had then: the newest Ubuntu may be another since. Throws {@link Ec2Failure}.
+ * Starts what the call asks for. A machine that is made anew waits for its address, which the instance before it holds
+ * until that has ended. Throws {@link Ec2Failure}.
  */
 export async function startInstances(
+  region: Ec2Region,
+  input: Sdk.RunInstancesCommandInput,
+  pace: Pace,
+  signal: AbortSignal,
+): Promise<readonly Sdk.Instance[]> {
+  const end = pace.now() + ENDING_MS;
+  for (let poll = 0; ; poll += 1) {
+    try {
+      return await startAsBegun(region, input, signal);
+    } catch (error) {
+      const isHeld = error instanceof Ec2Failure && error.failure.ec2Code === 'InvalidIPAddress.InUse';
+      if (!isHeld || pace.now() > end) throw error;
+      await pace.sleep(pollDelayMs(poll, 1), signal);
+    }
+  }
+}
+
+/**
+ * A call that a run which died has made already is the same call only with the image that it had then: the newest
+ * Ubuntu may be another since.
+ */
+async function startAsBegun(
   region: Ec2Region,
   input: Sdk.RunInstancesCommandInput,
   signal: AbortSignal,

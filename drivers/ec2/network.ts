@@ -21,8 +21,8 @@ const canonicalIn = (region: string): string =>
   region.startsWith('cn-') ? '837727238323' : region.startsWith('us-gov-') ? '513442679011' : '099720109477';
 const UBUNTU = 'ubuntu/images/hvm-ssd*/ubuntu-*-24.04-amd64-server-*';
 
-/** An ending instance holds its group for about a minute. */
-const ENDING_MS = 180_000;
+/** An ending instance holds its group and its address for about a minute. */
+export const ENDING_MS = 180_000;
 
 export const keyName = (publicKey: string): string =>
   `belt-${createHash('sha256')
@@ -33,6 +33,8 @@ export interface Image {
   readonly id: string;
   /** Name of the root disk in this image: a disk of another name would be a second one. */
   readonly rootDevice: string;
+  /** Its disks that would outlive their instance. */
+  readonly keptDisks: readonly Sdk.BlockDeviceMapping[];
 }
 
 /** The image to start: the given one, or Canonical's newest Ubuntu 24.04. */
@@ -58,7 +60,8 @@ export async function findImage(region: Ec2Region, image: string | undefined, si
       next: 'belt cluster update ec2.image=AMI',
       slip: image === undefined ? undefined : { typed: image, meant: 'AMI' },
     });
-  return { id: newest.ImageId, rootDevice: newest.RootDeviceName ?? '/dev/sda1' };
+  const keptDisks = (newest.BlockDeviceMappings ?? []).filter(({ Ebs }) => Ebs?.DeleteOnTermination === false);
+  return { id: newest.ImageId, rootDevice: newest.RootDeviceName ?? '/dev/sda1', keptDisks };
 }
 
 /**

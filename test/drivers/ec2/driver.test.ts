@@ -144,6 +144,36 @@ describe('the ec2 driver on the fake', () => {
     return createDriver(askFake(fake.url, more.options), { pace });
   }
 
+  test('a machine that is made anew gets the address that its ending instance still holds', async () => {
+    const driver = await start();
+    const [old] = (await create(driver, order(2))).made as [Machine];
+    Object.assign(fake.options, { bootMs: 30_000 });
+    await driver.destroy([old.id], never);
+    const machines = [{ name: old.name, region: old.region, zone: null, privateIpv4: old.privateIpv4 ?? '' }];
+    const { made, failed } = await create(driver, order(1, { id: 'd4e5f6', machines }));
+    expect([failed, made.map(({ privateIpv4 }) => privateIpv4)]).toEqual([[], [old.privateIpv4]]);
+  });
+
+  test.each([{}, { disk_gb: 20 }])('disks go with their machine, whatever its image says: %j', async (options) => {
+    const driver = await start({ options });
+    const { images, instances } = fake.region('eu-west-1');
+    const id = 'ami-0123456789abcdef0';
+    const keptDisks = ['/dev/sda1', '/dev/sdf'];
+    images.set(id, { id, name: 'centos', madeMs: 0, snapshot: 'snap-1', tags: new Map(), keptDisks });
+    await create(driver, order(1, { image: id }));
+    expect([...instances.values()].map((one) => one.keptDisks)).toEqual([[]]);
+  });
+
+  test('rules that fit a group take the place of others, also where both together would not', async () => {
+    const from = (net: number) => ({ allow_from: Array.from({ length: 12 }, (_, n) => `203.0.${net}.${n + 1}`) });
+    await create(await start({ options: from(1) }), order(1));
+    const moved = createDriver(askFake(fake.url, from(2)), { pace: scaledPace(100) });
+    const { failed } = await create(moved, order(1, { id: 'd4e5f6' }));
+    const [group] = fake.region('eu-west-1').groups.values();
+    const count = (net: number) => group?.rules.filter(({ source }) => source.startsWith(`203.0.${net}.`)).length;
+    expect([failed, count(1), count(2)]).toEqual([[], 0, 36]);
+  });
+
   test('asks for metadata by token only and one hop, with the cluster’s key and group', async () => {
     const driver = await start();
     await create(driver, order(2));

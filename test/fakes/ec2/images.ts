@@ -21,6 +21,7 @@ const publicImage = (region: Region): Xml => ({
 });
 
 function renderImage(region: Region, image: OwnImage): Xml {
+  const kept = image.keptDisks ?? [];
   return {
     imageId: image.id,
     imageOwnerId: '123456789012',
@@ -31,7 +32,10 @@ function renderImage(region: Region, image: OwnImage): Xml {
     isPublic: false,
     imageState: region.now() < image.madeMs + region.options.bootMs ? 'pending' : 'available',
     tagSet: tagSet(image.tags),
-    blockDeviceMapping: [{ deviceName: '/dev/sda1', ebs: { snapshotId: image.snapshot, volumeSize: 8 } }],
+    blockDeviceMapping: [...new Set(['/dev/sda1', ...kept])].map((deviceName) => ({
+      deviceName,
+      ebs: { snapshotId: image.snapshot, volumeSize: 8, deleteOnTermination: !kept.includes(deviceName) },
+    })),
   };
 }
 

@@ -59,7 +59,8 @@ function check(region: Region, p: Params, images: ReadonlySet<string>, min: numb
   const chosen = chosenAddress(p);
   if (chosen !== undefined && max > 1)
     throw new Ec2Error('InvalidParameterCombination', 'A private address is for one instance only');
-  if ([...region.instances.values()].some((i) => i.privateIp === chosen && i.target !== 'terminated'))
+  // A private address "is released when the instance is terminated" (user guide, "Amazon EC2 instance IP addressing").
+  if ([...region.instances.values()].some((i) => i.privateIp === chosen && region.state(i) !== 'terminated'))
     throw new Ec2Error('InvalidIPAddress.InUse', `Address ${chosen} is in use.`);
   const type = textOf(p, 'InstanceType') ?? '';
   if (!TYPES.some((t) => t.name === type))
@@ -109,6 +110,14 @@ export function tagsOf(p: Params, resource: string): Map<string, string> {
   return tags;
 }
 
+/** A disk goes with its instance as the image says, unless the call says otherwise (hashicorp/packer#1783). */
+function keptDisksOf(region: Region, p: Params): string[] {
+  const going = listOf(p['BlockDeviceMapping'])
+    .filter((one) => textOf((one as Params)['Ebs'], 'DeleteOnTermination') === 'true')
+    .map((one) => textOf(one, 'DeviceName'));
+  return (region.images.get(textOf(p, 'ImageId') ?? '')?.keptDisks ?? []).filter((name) => !going.includes(name));
+}
+
 function launch(
   region: Region,
   p: Params,
@@ -136,6 +145,7 @@ function launch(
     httpTokens: textOf(p['MetadataOptions'], 'HttpTokens') ?? 'optional',
     hopLimit: textOf(p['MetadataOptions'], 'HttpPutResponseHopLimit') ?? '1',
     isProtected: false,
+    keptDisks: keptDisksOf(region, p),
   };
   region.instances.set(instance.id, instance);
   return instance;

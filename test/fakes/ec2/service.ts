@@ -474,6 +474,12 @@ const ACTIONS: Record<string, Action> = {
     const rules = listOf(p['IpPermissions']).flatMap(rulesOf);
     if (rules.some((r) => group.rules.some((have) => isSameRule(have, r))))
       throw new Ec2Error('InvalidPermission.Duplicate', 'the specified rule already exists');
+    // Sixty, those that are about to be revoked included (ansible/ansible#37160).
+    if (group.rules.length + rules.length > 60)
+      throw new Ec2Error(
+        'RulesPerSecurityGroupLimitExceeded',
+        'The maximum number of rules per security group has been reached.',
+      );
     group.rules.push(...rules);
     return { return: true };
   },

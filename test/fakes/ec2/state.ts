@@ -47,6 +47,8 @@ export interface Instance {
   hopLimit: string;
   /** Against termination (`disableApiTermination`). */
   isProtected: boolean;
+  /** Devices whose volumes stay, and are billed, when it has ended. */
+  keptDisks: readonly string[];
   /** Ids of its interfaces, the first one's last, where somebody has attached more of them. */
   interfaces?: readonly string[];
 }
@@ -57,6 +59,8 @@ export interface OwnImage {
   name: string;
   madeMs: number;
   snapshot: string;
+  /** Devices with `DeleteOnTermination: false`. */
+  keptDisks?: readonly string[];
   tags: Map<string, string>;
 }
 export interface DiskSnapshot {
