@@ -1,5 +1,6 @@
 /** The cluster's security groups: one that all machines have, and one for each other set of rules. */
 import { eachOf } from '../../src/concurrency/fan-out.ts';
+import { isBeltError } from '../../src/errors.ts';
 import type { RuleSet } from '../../src/paths/rules.ts';
 import { baseRulesOf, type WantedRules } from '../../src/provision/firewall.ts';
 import { partName } from '../../src/provision/parts.ts';
@@ -64,7 +65,10 @@ export async function completeGroup(
   await closeGroup(region, surplus, signal);
 }
 
-/** Adds what is missing in one call, and tells what is left over: rules that belt did not make are not. */
+/**
+ * Adds what is missing in one call, and tells what is left over: rules that belt did not make are not. Where the
+ * project's quota has no room for both, what is left over goes first.
+ */
 export async function openGroup(
   region: OpenStackRegion,
   group: SecurityGroup,
@@ -77,6 +81,9 @@ export async function openGroup(
     region.call('neutron', 'POST', RULES, { body: { security_group_rules: rules } }, signal);
   if (bodies.length > 0)
     await post(bodies).catch(async (error: unknown) => {
+      // Only where the new ones are sure to fit then: the old ones are better than none.
+      if (isBeltError(error, 'driver_quota') && difference.surplus.length >= bodies.length)
+        return closeGroup(region, difference.surplus, signal).then(() => post(bodies));
       // One that is there refuses all of them: a call whose answer was lost is made again one by one.
       if (!hasStatus(error, 409) || error.code === 'driver_quota') throw error;
       for (const one of bodies)

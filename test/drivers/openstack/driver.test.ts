@@ -306,6 +306,14 @@ describe('on a cloud', () => {
       partly instanceof ListedInPart && [partly.machines.map(({ name }) => name), [...partly.regions.keys()]],
     ).toEqual([['node1'], ['RegionTwo']]);
   });
+
+  test('rules that fit the project’s quota take the place of others, also where both together would not', async () => {
+    const from = (net: number) => ({ allow_from: Array.from({ length: 20 }, (_, n) => `203.0.${net}.${n + 1}`) });
+    await its.create(['node1'], {}, its.driver(from(1)));
+    expect(await its.create(['node2'], {}, its.driver(from(2)))).toMatchObject([{ name: 'node2' }]);
+    const sources = [...its.region.of('security-group-rules').values()].map((rule) => `${rule['remote_ip_prefix']}`);
+    expect([1, 2].map((net) => sources.filter((one) => one.startsWith(`203.0.${net}.`)).length)).toEqual([0, 60]);
+  });
 });
 
 describe('a cloud with a certificate authority of its own', () => {

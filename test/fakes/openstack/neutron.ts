@@ -70,7 +70,9 @@ export class FakeNeutron {
   }
 
   #checkQuota(kind: string, more: number): void {
-    const most = { ports: this.#settings.ports, floatingips: this.#settings.floatingIps }[kind] ?? Infinity;
+    // 100 is the default of `quota_security_group_rule`, for the whole project.
+    const { ports, floatingIps: floatingips } = this.#settings;
+    const most = { ports, floatingips, 'security-group-rules': 100 }[kind] ?? Infinity;
     const name = SINGULAR[kind];
     if (this.#region.of(kind).size + more > most)
       throw new Refusal(409, 'OverQuota', `Quota exceeded for resources: ['${name}'].`);
