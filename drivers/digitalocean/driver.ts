@@ -32,12 +32,13 @@ import { batchesOf, bodyOf, type Place } from './batch.ts';
 import { BATCH } from './estimate.ts';
 import { imageProblems } from './image.ts';
 import { LOOKUP_GAP_MS, lookUp, madeBefore, withoutDoubles } from './lost-answers.ts';
-import { machineOf, statusOf, wholeCluster } from './machine.ts';
+import { machineOf, statusOf } from './machine.ts';
 import { ensureFirewall, ensureKeys, ensureVpcs, removeNetwork, removeTags } from './network.ts';
 import type { DigitalOceanOptions } from './options.ts';
 import { removeOrderTags } from './order-tags.ts';
 import { RULE_LIMITS } from './rules.ts';
 import { clusterTag, EVERY, isOrderTag, readTags, whoseTag } from './tags.ts';
+import { wholesale } from './wholesale.ts';
 
 /** A clean stop is given this long before the power is cut, and any change of state this long altogether. */
 const SHUTDOWN_MS = 60_000;
@@ -181,8 +182,10 @@ class DigitalOceanDriver implements Driver {
     const type = { start: 'power_on', stop: 'shutdown', kill: 'power_off', reboot: 'reboot' }[action];
     const actOn = (name: string): CloudRequest<Droplet> =>
       wholesale(
+        api,
         (id) => api.act(id, name, {}, signal),
         action === 'reboot' ? null : (tag) => api.actByTag(tag, name, signal),
+        signal,
       );
     const change = {
       ...powerGoal(action, statusOf),
@@ -216,7 +219,7 @@ class DigitalOceanDriver implements Driver {
       api.destroy(id, signal).catch((error: unknown) => {
         if (!isNotFound(failureIn(error))) throw error;
       });
-    const { calls, act } = wholesale(one, (tag) => api.destroyByTag(tag, signal));
+    const { calls, act } = wholesale(api, one, (tag) => api.destroyByTag(tag, signal), signal);
     let untagged: Promise<void> | undefined;
     const change = {
       calls,
@@ -276,22 +279,3 @@ class DigitalOceanDriver implements Driver {
 const among = (found: ReadonlyMap<string, Droplet>, ids: readonly string[]): Droplet[] =>
   ids.flatMap((id) => found.get(id) ?? []);
 const isBusy = ({ locked }: Droplet): boolean => locked;
-
-/**
- * A call for each droplet, or one for all where they are every droplet of a cluster: 5,000 calls would eat the hour's
- * limit. `byTag`: null where the cloud has no such call.
- */
-function wholesale(
-  one: (id: string) => Promise<unknown>,
-  byTag: ((tag: string) => Promise<unknown>) | null,
-): CloudRequest<Droplet> {
-  const tagOf = (ids: readonly string[], found: ReadonlyMap<string, Droplet>): string | null =>
-    byTag !== null && ids.length > BATCH ? wholeCluster(found, ids) : null;
-  return {
-    calls: (ids, found) => (tagOf(ids, found) === null ? ids.map((id) => [id]) : [ids]),
-    act: async (ids, found) => {
-      const tag = tagOf(ids, found);
-      await (tag === null ? one(ids[0] ?? '') : byTag?.(tag));
-    },
-  };
-}

@@ -68,7 +68,9 @@ function refusal(id: string | undefined, message: string, text: string): BeltErr
     return new BeltError('config', `${text} The account has no such image there`, {
       next: ANOTHER_IMAGE,
     });
-  if (/pending event/i.test(message)) return new BeltError('driver_unavailable', text, { retryAfterMs: 2_000 });
+  // A droplet is busy, or a key that was just added is not known everywhere yet.
+  if (/pending event|invalid key identifiers/i.test(message))
+    return new BeltError('driver_unavailable', text, { retryAfterMs: 2_000 });
   return new BeltError('driver', id === 'not_found' ? `${text} (not found)` : text, { reason: id });
 }
 

@@ -1,7 +1,7 @@
 /** A droplet as a machine. */
 import type { Machine, MachineStatus } from '../../src/machines/machine.ts';
 import type { Droplet } from './answers.ts';
-import { clusterTag, readTags } from './tags.ts';
+import { readTags } from './tags.ts';
 
 export function machineOf(droplet: Droplet, sshUser: string): Machine {
   const address = (type: string): string | null =>
@@ -30,18 +30,4 @@ export function machineOf(droplet: Droplet, sshUser: string): Machine {
 export function statusOf(droplet: Droplet): MachineStatus {
   if (droplet.status === 'active') return droplet.networks.v4.length > 0 ? 'active' : 'new';
   return droplet.status === 'new' || droplet.status === 'off' ? droplet.status : 'unknown';
-}
-
-/**
- * The tag of the cluster whose droplets are exactly these, null where they are not, or where some have GPUs: no list
- * finds these by a tag.
- */
-export function wholeCluster(before: ReadonlyMap<string, Droplet>, ids: readonly string[]): string | null {
-  const clusterId = readTags((before.get(ids[0] as string) as Droplet).tags)['belt.cluster-id'];
-  if (clusterId === undefined) return null;
-  const tag = clusterTag(clusterId);
-  const members = [...before.values()].filter((droplet) => droplet.tags.includes(tag));
-  const asked = new Set(ids);
-  const isMeant = ({ id, size_slug: size }: Droplet): boolean => asked.has(String(id)) && !size.startsWith('gpu-');
-  return members.length === ids.length && members.every(isMeant) ? tag : null;
 }

@@ -6,7 +6,7 @@ import { freeRange } from '../../../drivers/digitalocean/network.ts';
 import { createParts } from '../../../drivers/digitalocean/parts.ts';
 import { inboundRules } from '../../../drivers/digitalocean/rules.ts';
 import { DigitalOceanOptions } from '../../../drivers/digitalocean/options.ts';
-import { managersTag, readTags, servicesTag, writeTags } from '../../../drivers/digitalocean/tags.ts';
+import { clusterTag, managersTag, readTags, servicesTag, writeTags } from '../../../drivers/digitalocean/tags.ts';
 import type { Created, CreateOrder, Driver } from '../../../src/provision/driver.ts';
 import type { Machine } from '../../../src/machines/machine.ts';
 import {
@@ -14,6 +14,7 @@ import {
   type DigitalOceanFake,
   type DigitalOceanFakeOptions,
 } from '../../fakes/digitalocean/service.ts';
+import type { Droplet } from '../../fakes/digitalocean/state.ts';
 import { scaledPace } from '../scaled-pace.ts';
 
 const never = new AbortController().signal;
@@ -98,6 +99,29 @@ describe('the digitalocean driver, on an account that checks every call', () => 
     const headers = { 'content-type': 'application/json' };
     fake.faults.add({ kind: 'answer', status: 200, headers, body, on: isSecond });
     expect(await driver.list(CLUSTER, never)).toHaveLength(5);
+  });
+
+  test('a droplet that a user gave the cluster’s tag is neither stopped nor removed with all machines', async () => {
+    await start();
+    const ids = (await create(order(11))).made.map(({ id }) => id);
+    const [model] = [...fake.account.droplets.values()] as [Droplet];
+    const tags = [clusterTag(CLUSTER.clusterId)];
+    const { size, region, image, vpc } = model;
+    const its = { size, region, image, vpc, userData: null, keys: [], isPublic: true };
+    const mine = fake.account.create({ ...its, name: 'database', tags });
+    const outcomes = [...(await driver.power(ids, 'kill', never)), ...(await driver.destroy(ids, never))];
+    expect(outcomes.filter(({ ok }) => !ok)).toEqual([]);
+    expect([mine.power, [...fake.account.droplets.values()].map(({ name }) => name)]).toEqual(['on', ['database']]);
+  });
+
+  test('a key that was just added is not known everywhere yet: machines are made with it all the same', async () => {
+    await start();
+    // New keys are unknown for a moment (digitalocean/terraform-provider-digitalocean#923), also to a create.
+    const message = '3164401 are invalid key identifiers for Droplet creation.';
+    const body = JSON.stringify({ id: 'unprocessable_entity', message });
+    fake.faults.add({ kind: 'answer', status: 422, body, on: 'droplets_create' });
+    const { made, failed } = await create(order(2));
+    expect([names(made), failed]).toEqual([['node1', 'node2'], []]);
   });
 
   test('finds droplets with GPUs, which are on a list of their own', async () => {
