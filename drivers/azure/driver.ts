@@ -29,8 +29,8 @@ import { machineOf, placeOf } from './machine.ts';
 import { scaleSetBody } from './machine-body.ts';
 import { ensureSubnet, groupOf } from './network.ts';
 import type { AzureOptions } from './options.ts';
-import { putMachine } from './put-machine.ts';
-import { deleteMachine, othersIn, removeMachines, staying } from './remove.ts';
+import { clearRefused, putMachine } from './put-machine.ts';
+import { othersIn, removeFailed, removeMachines, staying } from './remove.ts';
 import {
   nameMembers,
   namesMadeBy,
@@ -138,10 +138,24 @@ class AzureDriver implements Driver {
     const waiting = new Set(
       [...before.known, ...before.promised].filter((name) => order.machines.some((machine) => machine.name === name)),
     );
+    const refused = yield* this.#submitAll(api, order, missing, waiting, signal);
+    yield* this.#watch(api, order, waiting, signal);
+    await clearRefused(api, order, refused, this.#options, signal);
+  }
+
+  /** What Azure accepts is added to `waiting`. Ends with why machines that were asked for by name are not. */
+  async *#submitAll(
+    api: AzureApi,
+    order: CreateOrder,
+    missing: readonly OrderedMachine[],
+    waiting: Set<string>,
+    signal: AbortSignal,
+  ): AsyncGenerator<Created, Map<string, BeltError>> {
     const regions = [...new Set(order.machines.map((machine) => machine.region))];
     const subnets = new Map<string, string>();
     if (missing.length > 0)
       for (const region of regions) subnets.set(region, await ensureSubnet(api, order, region, this.#options, signal));
+    const refused = new Map<string, BeltError>();
     const submit = async (job: Job): Promise<Created[]> => {
       try {
         await this.#submit(api.inGroup(), order, job, subnets.get(job.region) as string, signal);
@@ -149,34 +163,23 @@ class AzureDriver implements Driver {
         return [];
       } catch (thrown) {
         const error = failureIn(thrown);
+        if (!job.set) for (const { name } of job.machines) refused.set(name, error);
         return job.machines.map(({ name }) => unmade(name, error));
       }
     };
     yield* fanOut(jobsOf(missing, this.#options.scale_set_from), CONCURRENCY, submit);
-    yield* this.#watch(api, order, waiting, signal);
+    return refused;
   }
 
   async #submit(api: AzureApi, order: CreateOrder, job: Job, subnet: string, signal: AbortSignal): Promise<void> {
     const group = groupOf(order.clusterId);
     const [first] = job.machines as [OrderedMachine];
-    if (job.set) {
-      const body = scaleSetBody(
-        order,
-        job.machines.map((machine) => machine.name),
-        { ...job, subnet },
-        this.#options,
-      );
-      await api.call(
-        'putSet',
-        () =>
-          api.compute.virtualMachineScaleSets
-            .createOrUpdate(group, setName(order, first.name), body, { abortSignal: signal })
-            .submitted(),
-        signal,
-      );
-      return;
-    }
-    await putMachine(api, order, first, subnet, this.#options, signal);
+    if (!job.set) return putMachine(api, order, first, subnet, this.#options, signal);
+    const names = job.machines.map((machine) => machine.name);
+    const body = scaleSetBody(order, names, { ...job, subnet }, this.#options);
+    const { virtualMachineScaleSets: sets } = api.compute;
+    const put = () => sets.createOrUpdate(group, setName(order, first.name), body, { abortSignal: signal }).submitted();
+    await api.call('putSet', put, signal);
   }
 
   async *#watch(api: AzureApi, order: CreateOrder, waiting: Set<string>, signal: AbortSignal): AsyncIterable<Created> {
@@ -189,7 +192,7 @@ class AzureDriver implements Driver {
         const name = sweep.names.get(vm.name as string) as string;
         waiting.delete(name);
         if (vm.provisioningState !== 'Failed') return this.#machine(order, vm, name, seen);
-        return { failed: name, error: await this.#removeFailed(api, order, vm, name, signal) };
+        return { failed: name, error: await removeFailed(api, order, vm, name, signal) };
       };
       const [unnamed, isSettled] = [new Set(sweep.untagged), new Set(settled)];
       for (const vm of settled) if (!unnamed.has(vm)) yield await settle(vm);
@@ -207,34 +210,6 @@ class AzureDriver implements Driver {
       if (sweep.untagged.length <= NAMES_A_ROUND)
         await this.#pace.sleep(pollDelayMs(poll, sweep.machines.length, POLL_MS), signal);
     }
-  }
-
-  /** A machine whose making failed is still a resource, and would be in the way of the next try. */
-  async #removeFailed(
-    api: AzureApi,
-    cluster: ClusterTag,
-    vm: VirtualMachine,
-    name: string,
-    signal: AbortSignal,
-  ): Promise<BeltError> {
-    const view = await api.call(
-      'listVm',
-      () =>
-        api.compute.virtualMachines.get(groupOf(cluster.clusterId), vm.name as string, {
-          expand: 'instanceView',
-          abortSignal: signal,
-        }),
-      signal,
-    );
-    const status = view.instanceView?.statuses?.find((s) => s.code?.startsWith('ProvisioningState/failed'));
-    const code = status?.code?.split('/')[2] ?? 'Failed';
-    await deleteMachine(api, `${groupOf(cluster.clusterId)}/${vm.name}`, signal);
-    const capacity = /Allocation|SkuNotAvailable/.test(code);
-    return new BeltError(
-      capacity ? 'driver_capacity' : 'driver',
-      `Azure: ${code}: ${status?.message ?? 'the machine could not be made'}`,
-      { machine: name, next: capacity ? 'try another size or location (belt sizes)' : undefined },
-    );
   }
 
   async #setsOf(api: AzureApi, order: CreateOrder, signal: AbortSignal): Promise<VirtualMachineScaleSet[]> {

@@ -78,6 +78,14 @@ function meaningOf(code: string, text: string): (typeof CODES)[string] | undefin
   return /quota|limit/i.test(text) ? CODES[code] : undefined;
 }
 
+/** When to ask again for what Azure holds for a while, ms; null for any other refusal. */
+function heldForMs(code: string, text: string): number | null {
+  // Another run removes it: the name, interface or address is free when that is over.
+  if (/marked for deletion/.test(text)) return 10_000;
+  // An interface is kept for 180 seconds for a machine that was asked for with it, also for one that was refused.
+  return code === 'NicReservedForAnotherVm' ? 30_000 : null;
+}
+
 /** What Azure said, or that it said nothing. */
 function answerOf(failure: Failure): BeltError {
   const status = failure.statusCode;
@@ -90,8 +98,8 @@ function answerOf(failure: Failure): BeltError {
   if (status === 429) return new BeltError('driver_throttled', text, { retryAfterMs: retryAfterOf(failure) });
   if (status === 401)
     return new BeltError('driver_auth', text, { next: 'check AZURE_CLIENT_ID and AZURE_CLIENT_SECRET' });
-  // Another run removes it: the name, interface or address is free when that is over.
-  if (/marked for deletion/.test(text)) return new BeltError('driver_unavailable', text, { retryAfterMs: 10_000 });
+  const retryAfterMs = heldForMs(code, text);
+  if (retryAfterMs !== null) return new BeltError('driver_unavailable', text, { retryAfterMs });
   const known = meaningOf(code, text);
   if (known !== undefined) return new BeltError(known[0], text, { reason: code, next: known[1] || undefined });
   if (status !== undefined && status < 500) return new BeltError('driver', text, { reason: code });

@@ -10,6 +10,7 @@ import { realPace } from '../../src/concurrency/clock.ts';
 import { AzureApi, type AzurePorts } from './api.ts';
 import { baseOf, ensureSubnet, groupOf, networkName, snapshotGroupOf } from './network.ts';
 import type { AzureOptions } from './options.ts';
+import { isOwn } from './own.ts';
 import { compareRules, type RuleDifference } from './rules.ts';
 import { othersIn } from './remove.ts';
 import { isBare } from './snapshots.ts';
@@ -63,7 +64,7 @@ async function findParts(
   const setsInUse = new Set(machines.map((vm) => lower(vm.virtualMachineScaleSet?.id)));
   return [
     ...(await missingRules(api, group, machines, options, signal)),
-    ...(inMaking ? [] : sets.filter(({ id }) => !setsInUse.has(lower(id))).map((set) => unused('scale set', set))),
+    ...(inMaking ? [] : sets.filter(({ id }) => !setsInUse.has(lower(id))).flatMap((set) => unused('scale set', set))),
     ...(await unusedNetwork(api, group, machines, signal)),
     ...(await unusedDisks(api, group, machines, signal)),
   ];
@@ -91,13 +92,14 @@ async function unusedDisks(
   const inUse = new Set(machines.map((vm) => lower(vm.storageProfile?.osDisk?.managedDisk?.id)));
   return disks
     .filter(({ id, managedBy, osType }) => osType !== undefined && !inUse.has(lower(id)) && managedBy === undefined)
-    .map((disk) => unused('disk', disk));
+    .flatMap((disk) => unused('disk', disk));
 }
 
-const unused = (
-  kind: string,
-  { name = '', location = null }: { name?: string; location?: string | null },
-): CloudPart => ({ kind, name, id: `${kind}/${name}`, region: location, state: 'unused', why: 'no machine has it' });
+/** What no machine has, as a part; none where it is a user's, such as the address of a NAT gateway. */
+function unused(kind: string, one: Parameters<typeof isOwn>[0] & { readonly location?: string }): CloudPart[] {
+  const { name = '', location: region = null } = one;
+  return isOwn(one) ? [{ kind, name, id: `${kind}/${name}`, region, state: 'unused', why: 'no machine has it' }] : [];
+}
 
 /** Interfaces and public addresses that no machine has. */
 async function unusedNetwork(
@@ -112,7 +114,7 @@ async function unusedNetwork(
     machines.flatMap((vm) => (vm.networkProfile?.networkInterfaces ?? []).map(({ id }) => lower(id))),
   );
   const nics = await api.all('networkRead', () => network.networkInterfaces.list(group, its), signal);
-  const freeNics = nics.filter((nic) => !inUse.has(lower(nic.id)) && nic.virtualMachine === undefined);
+  const freeNics = nics.filter((nic) => !inUse.has(lower(nic.id)) && nic.virtualMachine === undefined && isOwn(nic));
   const free = new Set(freeNics.map(({ id }) => lower(id)));
   const addressesInUse = new Set(
     nics
@@ -124,10 +126,10 @@ async function unusedNetwork(
     id !== undefined && !free.has(lower(id).split('/ipconfigurations/')[0] ?? '');
   const addresses = await api.all('networkRead', () => network.publicIPAddresses.list(group, its), signal);
   return [
-    ...freeNics.map((nic) => unused('network interface', nic)),
+    ...freeNics.flatMap((nic) => unused('network interface', nic)),
     ...addresses
       .filter(({ id, ipConfiguration }) => !addressesInUse.has(lower(id)) && !hasOwner(ipConfiguration?.id))
-      .map((address) => unused('public address', address)),
+      .flatMap((address) => unused('public address', address)),
   ];
 }
 

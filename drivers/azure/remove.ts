@@ -4,23 +4,54 @@
  */
 import type { VirtualMachine } from '@azure/arm-compute';
 import type { Pace } from '../../src/concurrency/clock.ts';
-import type { Outcome } from '../../src/errors.ts';
+import { BeltError, type Outcome } from '../../src/errors.ts';
+import type { ClusterTag } from '../../src/machines/machine.ts';
 import { done } from '../../src/machines/outcome.ts';
 import { changeMachines } from '../../src/provision/change.ts';
 import { noteLeft, usedByOthers } from '../../src/provision/parts.ts';
 import { type AzureApi, CONCURRENCY } from './api.ts';
 import { placeOf } from './machine.ts';
+import { groupOf } from './network.ts';
+import { isOwn } from './own.ts';
 import { disksIn, resourcesIn, unlessNoGroup } from './sweep.ts';
 
 const POLL_MS = 5_000;
 const GONE_MS = 900_000;
 
 /** Ends when Azure has accepted it. `id`: `group/name`. */
-export async function deleteMachine(api: AzureApi, id: string, signal: AbortSignal): Promise<void> {
+async function deleteMachine(api: AzureApi, id: string, signal: AbortSignal): Promise<void> {
   const { group, name } = placeOf(id);
   const { virtualMachines } = api.compute;
   const ask = () => virtualMachines.delete(group, name, { abortSignal: signal }).submitted();
   await api.call('deleteVm', ask, signal);
+}
+
+/** A machine whose making failed is still a resource, and would be in the way of the next try. Gives why. */
+export async function removeFailed(
+  api: AzureApi,
+  cluster: ClusterTag,
+  vm: VirtualMachine,
+  name: string,
+  signal: AbortSignal,
+): Promise<BeltError> {
+  const view = await api.call(
+    'listVm',
+    () =>
+      api.compute.virtualMachines.get(groupOf(cluster.clusterId), vm.name as string, {
+        expand: 'instanceView',
+        abortSignal: signal,
+      }),
+    signal,
+  );
+  const status = view.instanceView?.statuses?.find((s) => s.code?.startsWith('ProvisioningState/failed'));
+  const code = status?.code?.split('/')[2] ?? 'Failed';
+  await deleteMachine(api, `${groupOf(cluster.clusterId)}/${vm.name}`, signal);
+  const capacity = /Allocation|SkuNotAvailable/.test(code);
+  return new BeltError(
+    capacity ? 'driver_capacity' : 'driver',
+    `Azure: ${code}: ${status?.message ?? 'the machine could not be made'}`,
+    { machine: name, next: capacity ? 'try another size or location (belt sizes)' : undefined },
+  );
 }
 
 /** Ends when all are gone, or were refused; outcomes in the order of the ids. */
@@ -56,26 +87,22 @@ export function staying(gone: readonly Outcome[], group: string, others: readonl
   return noteLeft(gone, usedByOthers(`resource group ${group}`, others));
 }
 
-/** What belt makes in a cluster's group, and what Azure puts onto machines. */
-const OF_MACHINES = new Set([
-  'microsoft.compute/disks',
-  'microsoft.compute/virtualmachines',
+/** What belt makes in a cluster's group besides machines and their disks. */
+const MADE = new Set([
   'microsoft.compute/virtualmachinescalesets',
   'microsoft.network/networkinterfaces',
   'microsoft.network/networksecuritygroups',
   'microsoft.network/publicipaddresses',
   'microsoft.network/virtualnetworks',
 ]);
+/** These are judged by lists of their own, and extensions of machines with their machines. */
+const LISTED_APART = /^microsoft\.compute\/(disks|virtualmachines)(\/|$)/i;
 
-/** Extensions of machines are theirs: `microsoft.compute/virtualmachines/extensions`. */
-const kindOf = (type: string): string => type.toLowerCase().split('/').slice(0, 2).join('/');
-
-/** Names of what a group holds of users' own: disks that are no machine's system, and all that is no machine's part. */
+/** Names of what a group holds of users' own, besides machines. */
 export async function othersIn(api: AzureApi, group: string, signal: AbortSignal): Promise<string[]> {
-  return [
-    ...(await disksIn(api, group, signal)).flatMap(({ name = '', osType }) => (osType === undefined ? [name] : [])),
-    ...(await resourcesIn(api, group, signal)).flatMap(({ name = '', type = '' }) =>
-      OF_MACHINES.has(kindOf(type)) ? [] : [name],
-    ),
-  ];
+  const disks = (await disksIn(api, group, signal)).filter((disk) => disk.osType === undefined || !isOwn(disk));
+  const rest = (await resourcesIn(api, group, signal)).filter(
+    ({ type = '', ...one }) => !LISTED_APART.test(type) && !(MADE.has(type.toLowerCase()) && isOwn(one)),
+  );
+  return [...disks, ...rest].map(({ name = '' }) => name);
 }

@@ -1,6 +1,6 @@
 /** Planned rules as a network security group has them, and whose are those that it has. Pure. */
 import type { SecurityRule } from '@azure/arm-network';
-import { canonicalCidr } from '../../src/net/cidr.ts';
+import { canonicalCidr, contains, formatCidr, needCidr } from '../../src/net/cidr.ts';
 import type { Protocol } from '../../src/net/ports.ts';
 import type { RuleLimits } from '../../src/paths/limits.ts';
 import type { Rule } from '../../src/paths/rules.ts';
@@ -36,9 +36,16 @@ const CLOSE_MEMBERS: Wanted = {
   destinationPortRange: '*',
 };
 
+/** Each block once, without those that lie in another: Azure refuses a rule whose sources overlap. */
+function outermost(texts: readonly string[]): string[] {
+  const blocks = [...new Set(texts.map(canonicalCidr))].map(needCidr);
+  const networks = blocks.filter(({ prefix }) => prefix < 32);
+  return blocks.filter((one) => !networks.some((other) => other !== one && contains(other, one))).map(formatCidr);
+}
+
 /** The sources of a rule, as many lists as Azure needs rules: a tag stands alone in one. */
 function prefixesOf({ sources }: Rule): string[][] {
-  const blocks = sources.flatMap((source) => (source.kind === 'block' ? [source.cidr] : []));
+  const blocks = outermost(sources.flatMap((source) => (source.kind === 'block' ? [source.cidr] : [])));
   // Azure's `Internet` would leave out the machines of the network itself.
   const outside = blocks.includes('0.0.0.0/0') ? [['*']] : chunks(blocks);
   return sources.some(({ kind }) => kind === 'members') ? [...outside, ['VirtualNetwork']] : outside;

@@ -9,6 +9,7 @@ import { pollDelayMs } from '../../src/concurrency/poll.ts';
 import type { Pace } from '../../src/concurrency/clock.ts';
 import { type AzureApi, CONCURRENCY } from './api.ts';
 import { groupOf, isOwnGroup } from './network.ts';
+import { isOwn } from './own.ts';
 
 /** Everything of a cluster in one sweep. */
 export interface Sweep {
@@ -25,7 +26,7 @@ export interface Sweep {
 
 /** Members of a scale set may lack its tags for a while. */
 const isOurs = ({ tags, virtualMachineScaleSet: set }: VirtualMachine): boolean =>
-  tags?.['belt'] !== undefined || set !== undefined;
+  isOwn({ tags, name: set?.id?.split('/').at(-1) });
 
 /** What `act` gives, or `otherwise` where the cluster has no group yet, or none any more. */
 export async function unlessNoGroup<T>(act: () => Promise<T>, otherwise: T): Promise<T> {
@@ -237,15 +238,16 @@ export async function* nameMembers(
 ): AsyncIterable<VirtualMachine> {
   const tag = async (vm: VirtualMachine): Promise<VirtualMachine[]> => {
     const tags = { ...vm.tags, 'belt.name': sweep.names.get(vm.name as string) as string };
-    await api.call(
-      'changeVm',
-      () =>
-        api.compute.virtualMachines
-          .update(groupOf(clusterId), vm.name as string, { tags }, { abortSignal: signal })
-          .submitted(),
-      signal,
-    );
-    return [vm];
+    const { virtualMachines: vms } = api.compute;
+    const ask = () => vms.update(groupOf(clusterId), vm.name as string, { tags }, { abortSignal: signal }).submitted();
+    try {
+      await api.call('changeVm', ask, signal);
+      return [vm];
+    } catch (error) {
+      // Azure takes spot machines back at any moment, also between the list and this call.
+      if (isBeltError(error) && error.reason === 'ResourceNotFound') return [];
+      throw error;
+    }
   };
   yield* fanOut(sweep.untagged.slice(0, most), CONCURRENCY, tag);
 }

@@ -202,6 +202,7 @@ describe('on Azure', () => {
     ] as const)
       fake.subscription.put(`belt-${clusterId()}`, type, name, {
         location: 'westeurope',
+        tags: { belt: '1' },
         properties: type.endsWith('disks') ? { osType: 'Linux' } : {},
       });
     for (const rules of fake.subscription.list(null, 'Microsoft.Network/networkSecurityGroups'))

@@ -10,8 +10,10 @@ import { createDriver } from '../../../drivers/azure/driver.ts';
 import { AzureOptions } from '../../../drivers/azure/options.ts';
 import { createParts } from '../../../drivers/azure/parts.ts';
 import { createSnapshots } from '../../../drivers/azure/snapshots.ts';
+import { type Pace, realPace } from '../../../src/concurrency/clock.ts';
 import type { Created, Driver } from '../../../src/provision/driver.ts';
 import { azureBlock, type AzureFake, startAzure } from '../../fakes/azure/service.ts';
+import { scaledPace } from '../scaled-pace.ts';
 
 const folder = mkdtempSync(path.join(tmpdir(), 'belt-azure-'));
 let fake: AzureFake;
@@ -34,13 +36,14 @@ const optionsWith = (more: object = {}): AzureOptions =>
     allow_from: ['203.0.113.7'],
     ...more,
   });
-const driverWith = (more?: object): Driver => createDriver(optionsWith(more), { operationPollMs: 5 });
+const driverWith = (more?: object, pace: Pace = realPace): Driver =>
+  createDriver(optionsWith(more), { operationPollMs: 5, pace });
 
 const CLUSTER = { cluster: 'c', clusterId: '0123456789abcdef0123456789abcdef' };
 const never = new AbortController().signal;
 
 /** What a driver of its own gives for the order of these names. */
-async function create(names: readonly string[], more: object = {}): Promise<Created[]> {
+async function create(names: readonly string[], more: object = {}, pace?: Pace): Promise<Created[]> {
   const order = {
     ...CLUSTER,
     id: 'b'.repeat(32),
@@ -54,7 +57,7 @@ async function create(names: readonly string[], more: object = {}): Promise<Crea
     spot: false,
   };
   const made: Created[] = [];
-  for await (const one of driverWith(more).create(order, never)) made.push(one);
+  for await (const one of driverWith(more, pace).create(order, never)) made.push(one);
   return made;
 }
 
@@ -74,6 +77,58 @@ test.each([
     return ['Compute/virtualMachines', 'Network/networkInterfaces', 'Network/publicIPAddresses'].map(count);
   };
   await expect.poll(left, { timeout: 10_000 }).toEqual([2, 2, 2]);
+});
+
+test('the interface of a machine that was refused is reserved for three minutes, and goes after them', async () => {
+  const pace = scaledPace(400);
+  await start({ clock: pace.now, coreQuota: 1, reservedMs: 180_000 });
+  const made = await create(['node1', 'node2', 'node3'], {}, pace);
+  expect(made.filter((one) => 'failed' in one)).toHaveLength(2);
+  expect(['Network/networkInterfaces', 'Network/publicIPAddresses'].map(count)).toEqual([1, 1]);
+});
+
+test('addresses that lie in a network which is let in too are no reason to refuse the rules', async () => {
+  await start();
+  const allow_from = ['203.0.113.7', '203.0.113.0/24', '198.51.100.1', '198.51.100.1/32'];
+  expect(await create(['node1'], { allow_from }, scaledPace(100))).toMatchObject([{ name: 'node1' }]);
+  const [group] = fake.subscription.list(null, 'Microsoft.Network/networkSecurityGroups');
+  expect(JSON.stringify(group?.body)).toContain('["203.0.113.0/24","198.51.100.1/32"]');
+});
+
+test('a member that Azure takes back before it has its name keeps no other from being made', async () => {
+  await start();
+  const body = JSON.stringify({ error: { code: 'ResourceNotFound', message: 'The Resource was not found.' } });
+  const headers = { 'content-type': 'application/json' };
+  fake.faults.add({ kind: 'answer', status: 404, body, headers, on: 'PATCH virtualMachines' });
+  const made = await create(['node1', 'node2', 'node3'], { scale_set_from: 2 }, scaledPace(100));
+  expect(made.filter((one) => 'id' in one).length).toBeGreaterThanOrEqual(2);
+});
+
+test('a user’s things of the kinds that belt makes too are not left over, and do not go with the last machine', async () => {
+  await start();
+  const pace = scaledPace(100);
+  const made = await create(['node1', 'node2'], { scale_set_from: 2 }, pace);
+  const { subscription } = fake;
+  const { group = '', body = {} } = subscription.list(null, 'Microsoft.Compute/virtualMachines')[0] ?? {};
+  const put = (kind: string, name: string, properties: object = {}) =>
+    Object.assign(subscription.put(group, `Microsoft.${kind}`, name, { location: 'westeurope', properties }).resource, {
+      doneMs: 0,
+    });
+  put('Compute/disks', 'rescued', { osType: 'Linux' });
+  put('Network/publicIPAddresses', 'www');
+  put('Network/networkInterfaces', 'endpoint');
+  put('Network/virtualNetworks', 'office');
+  const { id } = put('Compute/virtualMachineScaleSets', 'runners');
+  expect((await createParts(optionsWith(), { operationPollMs: 5 }).find(CLUSTER, never)).parts).toEqual([]);
+  const ids = made.flatMap((one) => ('id' in one ? [one.id] : []));
+  expect((await driverWith({}, pace).destroy(ids, never)).at(-1)).toMatchObject({
+    note: `removed; resource group ${group} stays: others use it (rescued, www, endpoint, office, runners)`,
+  });
+  put('Compute/virtualMachines', 'runners_0a1b2c3d', {
+    ...(body['properties'] as object),
+    virtualMachineScaleSet: { id },
+  });
+  expect(await driverWith().list(CLUSTER, never)).toEqual([]);
 });
 
 test('what a user gave the network stays at the next create: a NAT gateway is the machines’ way out', async () => {

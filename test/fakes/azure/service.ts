@@ -16,6 +16,7 @@ import {
   renderResource,
   settleInterface,
 } from './render.ts';
+import { checkSources } from './rules.ts';
 import { PutSchemas } from './schemas.ts';
 import { ArmError, SIZES, Subscription, type Body, type Resource, type SubscriptionOptions } from './state.ts';
 
@@ -34,6 +35,7 @@ export const azureBlock = ({ url }: { readonly url: string }, caFile: string) =>
 const VM = 'Microsoft.Compute/virtualMachines';
 const SET = 'Microsoft.Compute/virtualMachineScaleSets';
 const NIC = 'Microsoft.Network/networkInterfaces';
+const NSG = 'Microsoft.Network/networkSecurityGroups';
 const PIP = 'Microsoft.Network/publicIPAddresses';
 
 export interface AzureFake extends RunningFake {
@@ -96,6 +98,7 @@ class AzureService implements FakeService {
       capacity: new Map(),
       coreQuota: 100_000,
       limitScale: 1,
+      reservedMs: 0,
       ...options,
     });
   }
@@ -269,7 +272,9 @@ class AzureService implements FakeService {
     if (group === undefined) throw noGroup(name);
     if (/\/resources$/.test(request.path)) {
       const inside = [...this.sub.resources.values()].filter((one) => one.group.toLowerCase() === key);
-      return json(200, { value: inside.map(({ id, name: called, type }) => ({ id, name: called, type })) });
+      return json(200, {
+        value: inside.map(({ id, name: called, type, body }) => ({ id, name: called, type, tags: body['tags'] })),
+      });
     }
     if (request.method === 'DELETE') {
       group.deleteAtMs ??= this.sub.now() + this.sub.options.bootMs;
@@ -374,6 +379,7 @@ class AzureService implements FakeService {
       );
     if (type === VM && sub.get(group, type, name) === undefined) this.#checkMachine(body, 1);
     if (type === NIC) settleInterface(sub, body);
+    if (type === NSG) checkSources(body);
     if (type === PIP) (body['properties'] as Body)['ipAddress'] ??= sub.nextAddress('public');
     const { resource, created } = sub.put(group, type, name, body);
     if (type === SET) {
@@ -407,6 +413,7 @@ class AzureService implements FakeService {
     for (const nic of properties.networkProfile?.networkInterfaces ?? []) {
       if (!this.sub.resources.has(nic.id.toLowerCase()))
         throw new ArmError(400, 'InvalidResourceReference', `Resource ${nic.id} was not found.`);
+      this.sub.reserved.set(nic.id.toLowerCase(), this.sub.now() + this.sub.options.reservedMs);
     }
     const needed = this.sub.usedCores() + coresOf(body, count);
     if (needed > this.sub.options.coreQuota) {
@@ -452,6 +459,12 @@ class AzureService implements FakeService {
 
   #delete(found: Resource): FakeReply {
     this.sub.spend(found.type.startsWith('Microsoft.Network') ? 'networkWrite' : 'deleteVm');
+    if (this.sub.now() < (this.sub.reserved.get(found.id.toLowerCase()) ?? 0))
+      throw new ArmError(
+        400,
+        'NicReservedForAnotherVm',
+        'Nic(s) in request is reserved for another Virtual Machine for 180 seconds. Please provide another nic(s) or retry after 180 seconds.',
+      );
     if (found.type === SET)
       for (const vm of this.sub.list(found.group, VM)) if (belongsTo(vm, found)) this.#removeMachine(vm);
     const doneMs = this.sub.now() + this.sub.options.bootMs;

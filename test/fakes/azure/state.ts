@@ -14,6 +14,11 @@ export interface SubscriptionOptions {
   /** vCPUs the subscription may have in a location. */
   readonly coreQuota: number;
   readonly limitScale: number;
+  /**
+   * How long an interface cannot be deleted after a machine was asked for with it, also one that was refused: 180 s on
+   * Azure (Azure/karpenter-provider-azure#92, cloudfoundry/bosh-azure-cpi-release#366).
+   */
+  readonly reservedMs: number;
   /** Gives out public addresses; left out: some of Azure's own that nobody can dial. */
   readonly publicAddress?: () => string;
 }
@@ -86,6 +91,8 @@ export class Subscription {
   readonly buckets: Record<string, Bucket>;
   readonly groups = new Map<string, { name: string; location: string; tags: Body; deleteAtMs: number | null }>();
   readonly resources = new Map<string, Resource>();
+  /** Until when, by the interface's id. */
+  readonly reserved = new Map<string, number>();
   readonly operations = new Map<
     string,
     { doneMs: number; failure: () => { code: string; message: string } | null; result: string | null }
@@ -157,6 +164,8 @@ export class Subscription {
     const properties = vm.body['properties'] as { storageProfile?: { osDisk?: Body } };
     const { resource: disk } = this.put(vm.group, DISK, `${vm.name}_OsDisk`, {
       location: vm.body['location'],
+      // It is born with the machine's tags (hashicorp/terraform-provider-azurerm#8162).
+      tags: vm.body['tags'],
       managedBy: vm.id,
       properties: { diskSizeGB: 30, hyperVGeneration: 'V2', osType: 'Linux' },
     });

@@ -1,0 +1,19 @@
+/** What Azure refuses of a security group's rules beyond their schema. */
+import { needCidr, overlaps } from '../../../src/net/cidr.ts';
+import { ArmError, type Body } from './state.ts';
+
+/** Sources of one rule share no address (kubernetes-sigs/cloud-provider-azure#6775). */
+export function checkSources(group: Body): void {
+  const { securityRules = [] } = group['properties'] as {
+    securityRules?: { name: string; properties: { sourceAddressPrefixes?: string[] } }[];
+  };
+  for (const { name, properties } of securityRules) {
+    const blocks = (properties.sourceAddressPrefixes ?? []).map(needCidr);
+    if (blocks.some((one, at) => blocks.slice(0, at).some((other) => overlaps(one, other))))
+      throw new ArmError(
+        400,
+        'OverlappingSubnetsNotPermittedInSecurityRule',
+        `Security rule parameter SourceAddressPrefixes of ${name} has overlapping subnets.`,
+      );
+  }
+}
