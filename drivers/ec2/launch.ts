@@ -119,13 +119,11 @@ const SPOT = {
   InstanceMarketOptions: { MarketType: 'spot', SpotOptions: { SpotInstanceType: 'one-time' } },
 } as const;
 
-/** What differs from the image: the root disk's size, and that no disk stays to be billed after its instance. */
-function disksOf({ rootDevice, keptDisks }: Image, VolumeSize?: number): Partial<Sdk.RunInstancesCommandInput> {
-  const disks = new Map<string | undefined, Sdk.EbsBlockDevice>(
-    keptDisks.map(({ DeviceName, Ebs }) => [DeviceName, { VolumeSize: Ebs?.VolumeSize, DeleteOnTermination: true }]),
-  );
-  if (VolumeSize !== undefined) disks.set(rootDevice, { VolumeSize, VolumeType: 'gp3', DeleteOnTermination: true });
-  return disks.size === 0 ? {} : { BlockDeviceMappings: [...disks].map(([DeviceName, Ebs]) => ({ DeviceName, Ebs })) };
+/** The root disk where it differs from the image's: in size, or in that it goes with its instance. */
+function diskOf({ rootDevice, keepsRoot }: Image, VolumeSize?: number): Partial<Sdk.RunInstancesCommandInput> {
+  if (VolumeSize === undefined && !keepsRoot) return {};
+  const sized = VolumeSize === undefined ? {} : ({ VolumeSize, VolumeType: 'gp3' } as const);
+  return { BlockDeviceMappings: [{ DeviceName: rootDevice, Ebs: { ...sized, DeleteOnTermination: true } }] };
 }
 
 /** A machine that is made alone is born with its name. */
@@ -175,7 +173,7 @@ export function runInput(
     ...(batch.zone === null ? {} : { Placement: { AvailabilityZone: batch.zone } }),
     ...(userData === undefined ? {} : { UserData: userData.toString('base64') }),
     ...(order.spot ? SPOT : {}),
-    ...disksOf(place.image, options.disk_gb),
+    ...diskOf(place.image, options.disk_gb),
     // IMDSv2 only, and not from inside containers: they are one hop further away.
     MetadataOptions: { HttpTokens: 'required', HttpPutResponseHopLimit: 1 },
     TagSpecifications: specify(tagsOf(order, batch.names)),

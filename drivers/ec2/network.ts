@@ -33,8 +33,8 @@ export interface Image {
   readonly id: string;
   /** Name of the root disk in this image: a disk of another name would be a second one. */
   readonly rootDevice: string;
-  /** Its disks that would outlive their instance. */
-  readonly keptDisks: readonly Sdk.BlockDeviceMapping[];
+  /** Its root disk would outlive the instance, and be billed. */
+  readonly keepsRoot: boolean;
 }
 
 /** The image to start: the given one, or Canonical's newest Ubuntu 24.04. */
@@ -60,8 +60,9 @@ export async function findImage(region: Ec2Region, image: string | undefined, si
       next: 'belt cluster update ec2.image=AMI',
       slip: image === undefined ? undefined : { typed: image, meant: 'AMI' },
     });
-  const keptDisks = (newest.BlockDeviceMappings ?? []).filter(({ Ebs }) => Ebs?.DeleteOnTermination === false);
-  return { id: newest.ImageId, rootDevice: newest.RootDeviceName ?? '/dev/sda1', keptDisks };
+  const rootDevice = newest.RootDeviceName ?? '/dev/sda1';
+  const root = newest.BlockDeviceMappings?.find(({ DeviceName }) => DeviceName === rootDevice);
+  return { id: newest.ImageId, rootDevice, keepsRoot: root?.Ebs?.DeleteOnTermination === false };
 }
 
 /**

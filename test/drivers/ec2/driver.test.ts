@@ -154,14 +154,14 @@ describe('the ec2 driver on the fake', () => {
     expect([failed, made.map(({ privateIpv4 }) => privateIpv4)]).toEqual([[], [old.privateIpv4]]);
   });
 
-  test.each([{}, { disk_gb: 20 }])('disks go with their machine, whatever its image says: %j', async (options) => {
+  test.each([{}, { disk_gb: 20 }])('the root disk alone goes, whatever its image says: %j', async (options) => {
     const driver = await start({ options });
     const { images, instances } = fake.region('eu-west-1');
     const id = 'ami-0123456789abcdef0';
     const keptDisks = ['/dev/sda1', '/dev/sdf'];
     images.set(id, { id, name: 'centos', madeMs: 0, snapshot: 'snap-1', tags: new Map(), keptDisks });
     await create(driver, order(1, { image: id }));
-    expect([...instances.values()].map((one) => one.keptDisks)).toEqual([[]]);
+    expect([...instances.values()].map((one) => one.keptDisks)).toEqual([['/dev/sdf']]);
   });
 
   test('rules that fit a group take the place of others, also where both together would not', async () => {
