@@ -180,15 +180,25 @@ export async function oneRound(site: Site, manner: Manner, rules: Rules): Promis
   const round = await decide(site, world, rules);
   book.turn({ history: atBegin(book.page.history, round, rules.now, folderId(ws)) });
   if (round.steps.length === 0) book.turn({ former: openOf(book.page.former, round.waits) });
-  const write = (): Promise<void> => withSwarm(ws, ws.cluster(), (swarm) => book.write(swarm));
+  const write = async (pauses: Round['pauses']): Promise<void> => {
+    if (world.voters.length > 0) await withSwarm(ws, ws.cluster(), (swarm) => book.write(swarm));
+    for (const [group, why] of Object.entries(pauses)) await manner.onPause?.(group, why);
+    await tellPauses(ws, wish.groups, pauses);
+  };
   // Before anything is done, so that the run that goes on knows what this one began with.
-  if (world.voters.length > 0) await write();
-  await tellPauses(ws, wish.groups, round.pauses);
+  await write(round.pauses);
   if (round.steps.length === 0) return [...round.waits, ...doubles.waits];
   for (const { do: act, on, why } of round.steps) ws.tell('group_step', `${act} ${compressNames(on)}: ${why}`);
-  const results = await carryRound(site, world, round, manner);
-  book.turn({ history: atEnd(book.page.history, results, ws.ports.now()) });
-  await tellPauses(ws, wish.groups, results.wrong ?? {});
+  const results = { wrong: {}, refused: {}, taken: [], unmade: [], troubles: {} };
+  const end = (): Promise<void> => {
+    book.turn({ history: atEnd(book.page.history, results, ws.ports.now()) });
+    return write(results.wrong);
+  };
+  await carryRound(site, world, round, manner, results).then(end, async (error: unknown) => {
+    // What the steps before it have found counts; the step's own failure is what is told.
+    if (!ws.signal.aborted) await end().catch(() => undefined);
+    throw error;
+  });
   return null;
 }
 

@@ -41,9 +41,12 @@ export interface Manner {
   readonly drainMs: number;
   /** Give up data that is nowhere else, and a quorum for a while. */
   readonly force: boolean;
+  /** Hears of each group that is paused, as soon as the cluster keeps that. */
+  readonly onPause?: (group: string, why: string) => Promise<void>;
 }
 
-interface Notes {
+/** What has become of the machines of a round so far. */
+interface Notes extends Results {
   readonly wrong: Record<string, string>;
   readonly refused: Record<string, string>;
   readonly taken: string[];
@@ -53,11 +56,10 @@ interface Notes {
 
 /**
  * Rejects as the first step that fails for a reason which another try does not mend; machines that could not be made or
- * joined are in the results.
+ * joined are written into `notes`, which hold also where a later step fails.
  */
-export async function carryRound(site: Site, world: World, round: Round, manner: Manner): Promise<Results> {
+export async function carryRound(site: Site, world: World, round: Round, manner: Manner, notes: Notes): Promise<void> {
   const { ws } = site;
-  const notes: Notes = { wrong: {}, refused: {}, taken: [], unmade: [], troubles: {} };
   const { steps } = round;
   if (steps.some((step) => step.do === 'init')) await form(ws, world, steps);
   else if (steps.some((step) => step.do === 'upgrade')) await renewEngines(site, steps, manner, notes);
@@ -91,7 +93,6 @@ export async function carryRound(site: Site, world: World, round: Round, manner:
       await withSwarm(ws, ws.cluster(), (swarm) => carryOut(steps, { ...journaled(swarm, others), join: joining }));
     }
   }
-  return notes;
 }
 
 async function form(ws: Workspace, { members }: World, steps: readonly Step[]): Promise<void> {

@@ -87,14 +87,12 @@ async function lookAfter(
 ): Promise<readonly Wait[]> {
   const site = await reopenSite(ws);
   begun();
-  const manner = { action: 'keep', drainMs, force: false } as const;
+  const onPause = (group: string, why: string) =>
+    hook.tell(ws, { event: 'paused', cluster: ws.clusterName, group, why });
+  const manner = { action: 'keep', drainMs, force: false, onPause } as const;
   let waits: readonly Wait[] | null = null;
-  for (let round = 0; waits === null && round < ROUNDS_MAX; round += 1) {
-    const before = site.book.page.history.paused;
+  for (let round = 0; waits === null && round < ROUNDS_MAX; round += 1)
     waits = await oneRound(site, manner, { now: ws.ports.now(), attended: false, force: false });
-    for (const [group, { why }] of Object.entries(site.book.page.history.paused))
-      if (before[group] === undefined) await hook.tell(ws, { event: 'paused', cluster: ws.clusterName, group, why });
-  }
   return waits ?? [];
 }
 

@@ -1,0 +1,70 @@
+/** What a keeper leaves in the cluster and tells its hook, where a round does not end well. */
+import { afterEach, expect, test, vi } from 'vitest';
+
+import { BeltError } from '../../../src/errors.ts';
+import { forecast } from '../../../src/groups/forecast.ts';
+import { NO_HISTORY, type Seen, type SeenNode, type World } from '../../../src/groups/world.ts';
+import { Book } from '../../../src/operations/groups/book.ts';
+import { keepGroups } from '../../../src/operations/groups/keep-groups.ts';
+import { KeeperHook } from '../../../src/operations/groups/keeper-hook.ts';
+import { SILENT } from '../../../src/workspace/listener.ts';
+import { Workspace } from '../../../src/workspace/workspace.ts';
+import { NOTHING, RULES, wishOf } from '../../groups/worlds.ts';
+
+const wish = wishOf({
+  managers: { role: 'manager', topology: '1/1', size: '1gb', names: 'mg[0:9]' },
+  web: { count: 3, size: '1gb', names: 'web[1:9]' },
+  db: { count: 1, size: '1gb', names: 'db[1:9]' },
+});
+const well = forecast(wish, NOTHING, NO_HISTORY, RULES).world;
+let [world, text] = [well, null as string | null];
+const cluster = (call: string, params: { text?: string }) => {
+  if (call === 'notes.write') text = params.text ?? null;
+  return Promise.resolve({ text, revision: 1 });
+};
+const swarm = { cluster } as never;
+const asked = { ask: { machines: [] } };
+
+vi.mock('../../../src/workspace/swarm-session.ts', () => ({
+  withSwarm: (_ws: unknown, _cluster: unknown, act: (swarm: never) => unknown) => act(swarm),
+}));
+vi.mock('../../../src/operations/groups/site.ts', () => ({
+  reopenSite: async (ws: Workspace) => ({ ws, wish, asks: { get: () => asked }, book: await Book.read(swarm) }),
+}));
+vi.mock('../../../src/operations/groups/look.ts', () => ({
+  MARK_TAG: 'belt.spec',
+  lookAround: () => ({ world, listed: new Set(), surplus: [] }),
+}));
+vi.mock('../../../src/operations/groups/keeper-care.ts', () => ({ careForKeeper: () => [] }));
+vi.mock('../../../src/operations/create-machines.ts', () => ({
+  createMachines: (_ws: unknown, { names: [name] }: { names: string[] }) => {
+    if (name === 'db1') throw new BeltError('driver', 'the cloud is down');
+    return {
+      failure: null,
+      refused: [{ name, error: new BeltError('driver', 'no such image', { retryable: false }) }],
+    };
+  },
+}));
+afterEach(() => void vi.restoreAllMocks());
+
+/** One look, in which db1 cannot be made; the groups that the hook hears of, and those that the cluster has paused. */
+async function keep(change: (seen: Seen) => Seen | []): Promise<string[][]> {
+  const members = [...well.members.values()].flatMap((seen) => (seen.name === 'db1' ? [] : change(seen)));
+  [world, text] = [{ ...well, members: new Map(members.map((seen) => [seen.name, seen])) } satisfies World, null];
+  const tell = vi.spyOn(KeeperHook.prototype, 'tell').mockResolvedValue();
+  const ports = { cwd: '/nowhere', env: {}, now: Date.now, signal: new AbortController().signal, drivers: {} };
+  const kept = keepGroups(new Workspace(ports, SILENT, {}, 'keep'), { once: true, everyMs: 1, drainMs: 1, hook: null });
+  await expect(kept).rejects.toThrow('the cloud is down');
+  const { paused } = (await Book.read(swarm)).page.history;
+  return [tell.mock.calls.map(([, { group }]) => String(group)), Object.keys(paused)];
+}
+
+test('the breaker of one group is heard of, though a step of another fails', async () => {
+  const off = (seen: Seen): Seen => ({ ...seen, machine: 'off', node: { ...(seen.node as SeenNode), status: 'down' } });
+  expect(await keep((seen) => (seen.name.startsWith('web') ? off(seen) : seen))).toEqual([['web'], ['web']]);
+});
+
+test('so is an update that no cloud makes', async () => {
+  const old = (seen: Seen) => (seen.name === 'web3' ? [] : { ...seen, mark: 'old' }) as Seen | [];
+  expect(await keep((seen) => (seen.name.startsWith('web') ? old(seen) : seen))).toEqual([['web'], ['web']]);
+});
