@@ -58,7 +58,7 @@ export async function applyGroups(
 ): Promise<GroupsPlan> {
   const site = await openSite(ws, choice.file, choice.edit);
   const { book, declared } = site;
-  const goOn = (): void => book.turn(resumed(book.page, choice.resumes ?? [], ws.ports.now()));
+  const goOn = (): void => book.turn(resumed(book.page, choice.resumes ?? [], book.now(ws.ports)));
   // Written with the first round: after a no they are paused as before.
   goOn();
   const plan = await planSite(site, await lookAround(site), choice.force);
@@ -141,11 +141,11 @@ async function converge(
   deadline: number,
   isEnough: () => Promise<boolean> = () => Promise.resolve(false),
 ): Promise<void> {
-  const { ws } = site;
-  const since = ws.ports.now();
+  const { ws, book } = site;
+  const since = book.now(ws.ports);
   for (let overtaken = 0; ; ) {
     ws.signal.throwIfAborted();
-    const rules: Rules = { now: ws.ports.now(), attended: true, since, force: manner.force };
+    const rules: Rules = { now: book.now(ws.ports), attended: true, since, force: manner.force };
     try {
       const waits = await oneRound(site, manner, rules);
       overtaken = 0;
@@ -191,7 +191,7 @@ export async function oneRound(site: Site, manner: Manner, rules: Rules): Promis
   for (const { do: act, on, why } of round.steps) ws.tell('group_step', `${act} ${compressNames(on)}: ${why}`);
   const results = { wrong: {}, refused: {}, taken: [], unmade: [], troubles: {} };
   const end = (): Promise<void> => {
-    book.turn({ history: atEnd(book.page.history, results, ws.ports.now()) });
+    book.turn({ history: atEnd(book.page.history, results, book.now(ws.ports)) });
     return write(results.wrong);
   };
   await carryRound(site, world, round, manner, results).then(end, async (error: unknown) => {

@@ -69,6 +69,8 @@ export class Book {
   /** As it stands in the cluster; null: not there yet. */
   #written: string | null;
   #revision: number;
+  /** The leader's time less this process's monotonic one, ms; null where no leader has told it. */
+  #zero: number | null = null;
 
   constructor(page: Page = BLANK, written: string | null = null, revision = 0) {
     this.#page = page;
@@ -78,10 +80,20 @@ export class Book {
 
   /** Rejects with `refused` where managers of an older release keep no notes, and `state_newer` for a newer one's. */
   static async read(swarm: Pick<Swarm, 'cluster'>): Promise<Book> {
-    const { text, revision } = await swarm.cluster('notes.read', { name: NAME }).catch((error: unknown) => {
+    const { text, revision, now } = await swarm.cluster('notes.read', { name: NAME }).catch((error: unknown) => {
       throw isBeltError(error, 'bad_request') ? tooOld(error) : error;
     });
-    return text === null ? new Book(BLANK, null, revision) : new Book(parse(text), text, revision);
+    const book = new Book(text === null ? BLANK : parse(text), text, revision);
+    book.#zero = now === undefined ? null : now - performance.now();
+    return book;
+  }
+
+  /**
+   * The time of all that stands here, ms since 1970. It is the leader's, since operators' clocks need not agree with each
+   * other, nor with the one that says when nodes joined; `own` serves where there is no leader yet.
+   */
+  now(own: { readonly now: () => number }): number {
+    return this.#zero === null ? own.now() : Math.round(this.#zero + performance.now());
   }
 
   get page(): Page {
@@ -99,6 +111,7 @@ export class Book {
    */
   async follow(swarm: Pick<Swarm, 'cluster'>): Promise<void> {
     const now = await Book.read(swarm);
+    this.#zero = now.#zero;
     if (now.#revision === this.#revision) return;
     const declaredIn = ({ groups, limits }: Page): unknown => [groups, limits];
     if (!isDeepStrictEqual(declaredIn(now.page), declaredIn(this.#page))) throw overtaken();

@@ -92,7 +92,7 @@ async function lookAfter(
   const manner = { action: 'keep', drainMs, force: false, onPause } as const;
   let waits: readonly Wait[] | null = null;
   for (let round = 0; waits === null && round < ROUNDS_MAX; round += 1)
-    waits = await oneRound(site, manner, { now: ws.ports.now(), attended: false, force: false });
+    waits = await oneRound(site, manner, { now: site.book.now(ws.ports), attended: false, force: false });
   return waits ?? [];
 }
 

@@ -48,7 +48,7 @@ export async function lookAround({
     const asked = asks.get(owners.get(name)?.name ?? '')?.size;
     return asked === undefined || size === asked.type || (memoryMb !== null && memoryMb === asked.memoryMb);
   };
-  const now = ws.ports.now();
+  const now = book.now(ws.ports);
   const nodes = new Map(view?.rows.map((row) => [row.name, seenNode(row, view, { history, now, engineVersion })]));
   const members = new Map<string, Seen>();
   const lost = new Map<string, number>();

@@ -58,11 +58,12 @@ export interface ShownGroup extends GroupRow {
 export async function showGroup(here: Workspace, name: string): Promise<ShownGroup> {
   const ws = onDeclared(here);
   const row = (await listGroups(ws)).find(({ group }) => group === name);
-  const { groups, history } = await withSwarm(ws, ws.cluster(), async (swarm) => (await Book.read(swarm)).page);
+  const book = await withSwarm(ws, ws.cluster(), (swarm) => Book.read(swarm));
+  const { groups, history } = book.page;
   const specification = groups[name];
   if (row === undefined || specification === undefined) throw noGroup([name]);
   const { windowMs } = toGroup(name, specification, { regions: [], mark: '', pricePerHour: null, unlabels: [] }).heal;
-  const replaced = (history.heals[name] ?? []).filter((at) => ws.ports.now() - at < windowMs).length;
+  const replaced = (history.heals[name] ?? []).filter((at) => book.now(ws.ports) - at < windowMs).length;
   return { ...row, replaced, specification };
 }
 
@@ -81,8 +82,7 @@ export async function rollBackGroup(here: Workspace, name: string): Promise<Edit
 
 /** Nothing is done for the groups until they are resumed. */
 export function pauseGroups(ws: Workspace, names: readonly string[], why: string): Promise<void> {
-  const at = ws.ports.now();
-  return turnPage(ws, names, { action: 'pause', why }, ({ history }) => {
+  return turnPage(ws, names, { action: 'pause', why }, ({ history }, at) => {
     const paused = { ...history.paused, ...Object.fromEntries(names.map((name) => [name, { why, at }])) };
     return { history: { ...history, paused } };
   });
@@ -90,8 +90,7 @@ export function pauseGroups(ws: Workspace, names: readonly string[], why: string
 
 /** The groups go on, with a new budget. */
 export function resumeGroups(ws: Workspace, names: readonly string[]): Promise<void> {
-  const now = ws.ports.now();
-  return turnPage(ws, names, { action: 'resume', why: 'by an operator' }, (page) => resumed(page, names, now));
+  return turnPage(ws, names, { action: 'resume', why: 'by an operator' }, (page, now) => resumed(page, names, now));
 }
 
 /** What is kept of the groups when they go on. Pure. */
@@ -121,7 +120,7 @@ async function turnPage(
   ws: Workspace,
   names: readonly string[],
   { action, why }: { readonly action: string; readonly why: string },
-  change: (page: Page) => Partial<Page>,
+  change: (page: Page, now: number) => Partial<Page>,
 ): Promise<void> {
   await underLease(onDeclared(ws), (leased) =>
     withSwarm(leased, leased.cluster(), async (swarm) => {
@@ -129,7 +128,7 @@ async function turnPage(
       const groups = everDeclared(book.page);
       const unknown = names.filter((name) => !Object.hasOwn(groups, name));
       if (unknown.length > 0) throw noGroup(unknown);
-      book.turn(change(book.page));
+      book.turn(change(book.page, book.now(ws.ports)));
       await book.write(swarm);
       for (const name of names) await decided(swarm, { action, on: machineNames(name, groups[name]), why });
     }),

@@ -45,7 +45,7 @@ export async function planSite(
   force: boolean,
 ): Promise<GroupsPlan> {
   const { ws, wish, asks, book } = site;
-  const rules = { now: ws.ports.now(), attended: true, force };
+  const rules = { now: book.now(ws.ports), attended: true, force };
   const {
     steps,
     waits,

@@ -16,6 +16,8 @@ import { nodeRow, nodeRows, swarmStatus, type Sight } from './view.ts';
 export interface ClusterCallsOptions {
   readonly group: RaftGroup;
   readonly sight: () => Sight;
+  /** Ms since 1970. */
+  readonly now: () => number;
   /** The reconciler has something to do. */
   readonly wake: () => void;
   readonly departure: Departure;
@@ -99,7 +101,7 @@ export class ClusterCalls {
     const { group } = this.#options;
     await group.read();
     const note = group.state.tables.settings.get(NOTE + name);
-    return { text: note?.value ?? null, revision: note?.revision ?? 0 };
+    return { text: note?.value ?? null, revision: note?.revision ?? 0, now: Math.round(this.#options.now()) };
   }
 
   async writeNote(

@@ -110,6 +110,7 @@ export class Manager {
     this.#calls = new ClusterCalls({
       group,
       sight: () => this.#sight(),
+      now: () => clock.now(),
       wake,
       departure: new Departure({
         clock,

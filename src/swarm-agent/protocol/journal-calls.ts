@@ -65,13 +65,13 @@ export const JOURNAL_CALLS = {
     result: changedReply,
     does: 'write down what came of it',
   },
-  /** `text`: null where there is none. */
+  /** `text`: null where there is none. `now`: the leader's time, ms since 1970, for the times that a note holds. */
   'notes.read': {
     plane: 'cluster',
     roles: ['operator'],
     write: false,
     params: v.object({ name: NoteName }),
-    result: v.object({ text: v.nullable(v.string()), revision: Count }),
+    result: v.object({ text: v.nullable(v.string()), revision: Count, now: v.optional(Count) }),
     does: 'what an operator’s belt has kept for the next run',
   },
   /**

@@ -16,11 +16,12 @@ const wish = wishOf({
   web: { count: 3, size: '1gb', names: 'web[1:9]' },
   db: { count: 1, size: '1gb', names: 'db[1:9]' },
 });
+const LEADERS_NOW = Date.UTC(2020, 0);
 const well = forecast(wish, NOTHING, NO_HISTORY, RULES).world;
 let [world, text] = [well, null as string | null];
 const cluster = (call: string, params: { text?: string }) => {
   if (call === 'notes.write') text = params.text ?? null;
-  return Promise.resolve({ text, revision: 1 });
+  return Promise.resolve({ text, revision: 1, now: LEADERS_NOW });
 };
 const swarm = { cluster } as never;
 const asked = { ask: { machines: [] } };
@@ -67,4 +68,11 @@ test('the breaker of one group is heard of, though a step of another fails', asy
 test('so is an update that no cloud makes', async () => {
   const old = (seen: Seen) => (seen.name === 'web3' ? [] : { ...seen, mark: 'old' }) as Seen | [];
   expect(await keep((seen) => (seen.name.startsWith('web') ? old(seen) : seen))).toEqual([['web'], ['web']]);
+});
+
+test('what a keeper writes has the leader’s time, however far its own clock is ahead', async () => {
+  await keep((seen) => (seen.name === 'web1' ? [] : seen));
+  const { refusals, orders } = (await Book.read(swarm)).page.history;
+  const hours = [refusals['web a'], ...orders].map((one) => Math.round((Number(one?.at) - LEADERS_NOW) / 3_600_000));
+  expect(hours).toEqual([0, 0]);
 });
