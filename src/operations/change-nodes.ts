@@ -108,7 +108,7 @@ function changeNow(
     if (!dryRun) for (const warning of warnings) ws.tell('work_moves', warning);
     if (dryRun || steps.length === 0) return { steps, warnings, done: !dryRun };
     const records = loanRecords(steps, ownAvailability(loans, sight.rows));
-    await settleSurges(access.swarm, prepared.subject, ws.ports.now());
+    await settleSurges(access.swarm);
     if (question !== null) await ws.ask({ code: 'destroy', message: question, default: false });
     const act = () =>
       ws.during('change', prepared.action.replace(/^swarm /, ''), steps.length, async (report) => {

@@ -31,8 +31,8 @@ export function journaled(
     async (step, miss) => {
       const record = recordOf(step);
       if (record === null && BY_MANAGERS.includes(step.do)) return act(step, miss);
-      const { action, keeps } = record ?? { action: step.do, keeps: '' };
-      const end = await begin(swarm, { action, on: step.on, why: step.why }, keeps);
+      const keepsOf = (on: readonly string[]): string => recordOf({ ...step, on })?.keeps ?? '';
+      const end = await begin(swarm, { action: record?.action ?? step.do, on: step.on, why: step.why }, keepsOf);
       let missed = '';
       try {
         await act(step, (what) => void (missed = what));
@@ -45,12 +45,16 @@ export function journaled(
   return Object.fromEntries(Object.entries(actions).map(([act, run]) => [act, wrap(run)]));
 }
 
-/** The names as ranges, in as many parts as it takes for each to be a whole subject: later runs read them. */
-function subjectsOf(names: readonly string[]): string[] {
-  const subject = compressNames(names);
-  if (names.length < 2 || subject.length < LENGTH.subject) return [subject.slice(0, LENGTH.subject)];
+/** What an entry about these nodes keeps. */
+type KeepsOf = (names: readonly string[]) => string;
+
+/** The names as ranges, in as many entries as it takes for each to be whole: later runs read them. */
+function partsOf(names: readonly string[], keepsOf: KeepsOf = () => ''): Pick<JournalEntry, 'subject' | 'keeps'>[] {
+  const [subject, keeps] = [compressNames(names), keepsOf(names)];
+  if (names.length < 2 || (subject.length < LENGTH.subject && keeps.length <= LENGTH.text))
+    return [{ subject: subject.slice(0, LENGTH.subject), keeps }];
   const half = names.length >> 1;
-  return [...subjectsOf(names.slice(0, half)), ...subjectsOf(names.slice(half))];
+  return [...partsOf(names.slice(0, half), keepsOf), ...partsOf(names.slice(half), keepsOf)];
 }
 
 /** The nodes that an entry is about; none where its subject was cut. */
@@ -63,13 +67,13 @@ type End = (state: 'done' | 'failed', says: string) => Promise<void>;
 async function begin(
   swarm: Pick<Swarm, 'cluster'>,
   { action, on, why }: { readonly action: string; readonly on: readonly string[]; readonly why: string },
-  keeps: string,
+  keepsOf?: KeepsOf,
 ): Promise<End> {
   const ids: string[] = [];
   try {
-    for (const subject of subjectsOf(on)) {
+    for (const part of partsOf(on, keepsOf)) {
       const id = randomBytes(16).toString('hex');
-      await swarm.cluster('journal.begin', { id, action, subject, why, keeps });
+      await swarm.cluster('journal.begin', { id, action, why: why.slice(0, LENGTH.text), ...part });
       ids.push(id);
     }
   } catch (error) {
@@ -88,7 +92,7 @@ export async function decided(
   swarm: Pick<Swarm, 'cluster'>,
   decision: { readonly action: string; readonly on: readonly string[]; readonly why: string },
 ): Promise<void> {
-  const end = await begin(swarm, decision, '');
+  const end = await begin(swarm, decision);
   await end('done', '');
 }
 
@@ -115,7 +119,7 @@ export async function journalOf(swarm: Pick<Swarm, 'cluster'>): Promise<JournalE
 
 /** The last run of the same line, where that is not long ago. */
 async function lastRun(swarm: Pick<Swarm, 'cluster'>, { action, subject }: Line, now: number) {
-  const [name] = subjectsOf(subject);
+  const name = partsOf(subject)[0]?.subject;
   const last = (await journalOf(swarm)).find((entry) => entry.action === action && entry.subject === name);
   return last === undefined || now - Date.parse(last.intendedAt) > RESUME_MS ? null : last;
 }
@@ -150,7 +154,7 @@ export async function undertake<T>(
   { action, subject, keeps }: Undertaking,
   act: () => Promise<T>,
 ): Promise<T> {
-  const end = await begin(swarm, { action, on: subject, why: '' }, JSON.stringify(keeps));
+  const end = await begin(swarm, { action, on: subject, why: '' }, () => JSON.stringify(keeps));
   try {
     const value = await act();
     await end('done', '');
