@@ -18,7 +18,7 @@ export function atBegin(
   by: string,
 ): History {
   const paused = { ...history.paused };
-  for (const [group, why] of Object.entries(pauses)) paused[group] = { why, at: now };
+  for (const [group, why] of Object.entries(pauses)) paused[group] = { why: shortened(why), at: now };
   const spent: Record<string, readonly number[]> = {};
   for (const group of new Set([...Object.keys(history.heals), ...Object.keys(heals)])) {
     const before = (history.heals[group] ?? []).filter((at) => now - at < KEPT_MS);
@@ -38,6 +38,9 @@ export function atBegin(
     renewing: ranged([...expandRanges(history.renewing), ...renews]),
   };
 }
+
+/** Its beginning and its end: between them stand names, which may be thousands. */
+const shortened = (why: string): string => (why.length <= 300 ? why : `${why.slice(0, 200)} … ${why.slice(-97)}`);
 
 const ranged = (names: readonly string[]): string[] => (names.length === 0 ? [] : [compressNames([...new Set(names)])]);
 

@@ -5,6 +5,7 @@
 import * as v from 'valibot';
 
 import { BeltError, isBeltError } from '../errors.ts';
+import { fromNote, NOTE_MAX, toNote } from './note-text.ts';
 import type { Swarm } from './swarm.ts';
 
 const Seat = v.object({
@@ -26,8 +27,6 @@ export type Seat = Readonly<v.InferOutput<typeof Seat>>;
 export type Seats = Readonly<Record<string, Seat>>;
 
 const NAME = 'seats';
-/** Characters that the cluster keeps of them. */
-const LENGTH_MAX = 60_000;
 
 type Notes = Pick<Swarm, 'cluster'>;
 
@@ -39,7 +38,7 @@ async function read(swarm: Notes): Promise<{ readonly seats: Seats; readonly rev
       next: 'belt swarm upgrade --help; --agent first',
     });
   });
-  const kept = v.safeParse(v.pipe(v.string(), v.parseJson(), Book), text ?? '{}');
+  const kept = v.safeParse(v.pipe(v.string(), v.parseJson(), Book), fromNote(text ?? '{}'));
   return { seats: kept.success ? kept.output : {}, revision };
 }
 
@@ -51,10 +50,9 @@ export async function readSeats(swarm: Notes): Promise<Seats> {
 /** Adds `more` and takes out `gone`. Throws `refused` for more nodes at once than the cluster can keep. */
 export async function keepSeats(swarm: Notes, more: Seats, gone: readonly string[] = []): Promise<void> {
   const { seats, revision } = await read(swarm);
-  const text = JSON.stringify(
-    Object.fromEntries(Object.entries({ ...seats, ...more }).filter(([name]) => !gone.includes(name))),
-  );
-  if (text.length > LENGTH_MAX)
+  const kept = Object.entries({ ...seats, ...more }).filter(([name]) => !gone.includes(name));
+  const text = toNote(JSON.stringify(Object.fromEntries(kept)));
+  if (text.length > NOTE_MAX)
     throw new BeltError('refused', 'so many nodes with so many labels cannot be made anew at once', {
       next: 'say a smaller --parallel',
     });

@@ -10,6 +10,7 @@ import { defaultNames, GroupEntry, Limits } from '../../groups/specification.ts'
 import { type History, NO_HISTORY } from '../../groups/world.ts';
 import { compressNames } from '../../range/compress.ts';
 import { expandRanges } from '../../range/expand.ts';
+import { fromNote, toNote } from '../../swarm/note-text.ts';
 import type { Swarm } from '../../swarm/swarm.ts';
 
 const times = v.record(v.string(), v.number());
@@ -122,7 +123,7 @@ export class Book {
   async write(swarm: Pick<Swarm, 'cluster'>): Promise<void> {
     const { history } = this.#page;
     const ranged = { ...history, troubles: byRanges(history.troubles), engines: byRanges(history.engines) };
-    const text = JSON.stringify({ ...this.#page, history: ranged });
+    const text = toNote(JSON.stringify({ ...this.#page, history: ranged }));
     if (text === this.#written) return;
     try {
       const { revision } = await swarm.cluster('notes.write', { name: NAME, text, revision: this.#revision });
@@ -149,7 +150,7 @@ function byNames<T>(record: Readonly<Record<string, T>>): Record<string, T> {
 
 function parse(text: string): Page {
   try {
-    const page = v.parse(Page, JSON.parse(text));
+    const page = v.parse(Page, JSON.parse(fromNote(text)));
     const { history } = page;
     return {
       ...page,

@@ -54,11 +54,16 @@ test('what a keeper writes while an operator is asked is gone on with, and other
 const NOW = 1_800_000_000_000;
 const NAMES = expandRanges(['web[1:5000]']);
 const ofEach = <T>(value: (name: string) => T) => Object.fromEntries(NAMES.map((name) => [name, value(name)]));
+const minutesOf = (name: string): number => Number(name.slice(3)) * 60_007;
+const names = NAMES.map((name) => `${name}-europe`).join();
 const troubles = ofEach((name) => `${name} cannot reach the mirror of its packages`.padEnd(300, '.'));
 
 test.each([
   ['do not become nodes', atEnd(NO_HISTORY, { refused: {}, taken: [], unmade: [], troubles }, NOW)],
   ['have engines that are down', { ...NO_HISTORY, engines: ofEach(() => NOW) }],
+  ['have lost their engines one after another', { ...NO_HISTORY, engines: ofEach((name) => NOW + minutesOf(name)) }],
+  ['were replaced in a week', { ...NO_HISTORY, heals: { web: NAMES.map((name) => NOW + minutesOf(name)) } }],
+  ['were ordered under names that make no range', { ...NO_HISTORY, orders: [{ by: '', at: NOW, region: '', names }] }],
 ])('the cluster keeps that 5,000 machines %s', async (_what, history) => {
   let text: string | null = null;
   const cluster = async (call: string, params: unknown) => {
