@@ -46,6 +46,8 @@ export interface Prepared extends Undertaking {
   readonly heritage?: Heritage | undefined;
   /** Functions for acts of this change alone. */
   readonly actions?: Actions;
+  /** Called when no step is left to do. */
+  readonly atEnd?: () => Promise<void>;
 }
 
 export interface Changed {
@@ -106,6 +108,7 @@ function changeNow(
       ...(refusal === null ? [] : [`refused without --force: ${refusal.message}`]),
     ];
     if (!dryRun) for (const warning of warnings) ws.tell('work_moves', warning);
+    if (!dryRun && steps.length === 0) await prepared.atEnd?.();
     if (dryRun || steps.length === 0) return { steps, warnings, done: !dryRun };
     const records = loanRecords(steps, ownAvailability(loans, sight.rows));
     await settleSurges(access.swarm);
@@ -125,6 +128,7 @@ function changeNow(
           await drain.undo();
           throw error;
         }
+        await prepared.atEnd?.();
         report({ done: steps.length });
       });
     await withHooks(ws, happeningIn(steps), act);

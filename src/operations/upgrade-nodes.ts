@@ -2,13 +2,13 @@
 import { BeltError } from '../errors.ts';
 import { type Absent, planRoll, type RollAct } from '../plan/roll.ts';
 import { throwFailure } from '../machines/outcome-error.ts';
-import type { Step } from '../plan/step.ts';
+import type { Action, Step } from '../plan/step.ts';
 import { compressNames } from '../range/compress.ts';
 import { clientHere, clientWarnings } from '../swarm/engine-clients.ts';
 import { withoutEpoch } from '../swarm/engine-version.ts';
-import { interruptedRun, stepsDone } from '../swarm/journal.ts';
 import { requireAmong } from '../swarm/nodes.ts';
 import { ANSWER_MS, awaitAnswers } from '../swarm/read-fleet.ts';
+import { keepRestarts, restartedBy } from '../swarm/restarts.ts';
 import { keepSeats, readSeats, type Seats } from '../swarm/seats.ts';
 import { requireMachines } from '../workspace/machines.ts';
 import { refuseProtected } from '../workspace/protection.ts';
@@ -88,8 +88,6 @@ async function prepareUpgrade(ws: WorkspaceView, wish: UpgradeWish, sight: Swarm
   const { access, open, rows } = sight;
   if (image !== null || wish.size !== null) await needUndeclared(access.swarm, names);
   const action = reboot ? 'swarm reboot' : 'swarm upgrade';
-  const { begun } = (await interruptedRun(access.swarm, { action, subject: names }, ws.ports.now())) ?? {};
-  const since = typeof begun === 'number' ? begun : null;
   const seats = image === null ? {} : await readSeats(access.swarm);
   const nodes = rows.map(({ name }) => name);
   const missing = absentNodes(names, seats, nodes, open.store.state.machines);
@@ -98,14 +96,14 @@ async function prepareUpgrade(ws: WorkspaceView, wish: UpgradeWish, sight: Swarm
   const machines = await requireMachines(ws, ws.cluster(open.store), here);
   const due = await whatIsDue(ws, wish, sight, machines);
   const drains = wish.drain && sight.work !== null;
-  const { steps, on } = await planUpgrade(wish, sight, { since, missing, here, due, drains });
+  const { steps, on } = await planUpgrade(wish, sight, { missing, here, due, drains });
   const belongings = drains
     ? await judgeBelongings(sight, on, image === null || force ? [] : on)
     : { warnings: [], refusal: null };
   const prepared = {
     action,
     subject: names,
-    keeps: { begun: since ?? ws.ports.now() },
+    keeps: {},
     steps,
     question: null,
     actions: rollActions({ ws, wish, sight, due }),
@@ -113,7 +111,18 @@ async function prepareUpgrade(ws: WorkspaceView, wish: UpgradeWish, sight: Swarm
     warnings: [...belongings.warnings, ...(await warnClients(ws, sight, due))],
   };
   const going = machines.filter(({ name }) => on.includes(name));
-  return image === null ? prepared : withRemaking(prepared, { ws, sight, image, size: wish.size, seats }, going);
+  const whole = image === null ? prepared : withRemaking(prepared, { ws, sight, image, size: wish.size, seats }, going);
+  return reboot ? withRestartsKept(whole, actOf(wish), sight) : whole;
+}
+
+/** The same change, of which a later run knows which nodes `act` has restarted. */
+function withRestartsKept(prepared: Prepared, act: RollAct, { access: { swarm } }: SwarmSight): Prepared {
+  const { subject, actions = {} } = prepared;
+  const restart: Action = async (step, miss) => {
+    await actions[act]?.(step, miss);
+    await keepRestarts(swarm, subject, step.on);
+  };
+  return { ...prepared, actions: { ...actions, [act]: restart }, atEnd: () => keepRestarts(swarm, subject, null) };
 }
 
 async function warnClients(
@@ -151,8 +160,6 @@ function withRemaking(
 }
 
 interface Situation {
-  /** When the same line was begun and did not end, ms since 1970; null where it was not. */
-  readonly since: number | null;
   readonly missing: readonly Absent[];
   /** Names of nodes that are there. */
   readonly here: readonly string[];
@@ -164,12 +171,12 @@ interface Situation {
 async function planUpgrade(
   wish: UpgradeWish,
   sight: SwarmSight,
-  { since, missing, here, due, drains }: Situation,
+  { missing, here, due, drains }: Situation,
 ): Promise<{ readonly steps: Step[]; readonly on: readonly string[] }> {
   const { fleet, access, loans } = sight;
   const { reboot, force } = wish;
   const act = actOf(wish);
-  const restarted = reboot && since !== null ? await stepsDone(access.swarm, act, since) : [];
+  const restarted = reboot ? await restartedBy(access.swarm, wish.names) : [];
   const isDue = (name: string): boolean =>
     isListed(due, name) || (reboot && here.includes(name) && !restarted.includes(name));
   // Managers whose engines went back in a run that died before they managed again.

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 
 import { asBeltError, isBeltError } from '../errors.ts';
-import type { Act, Action, Actions, Step } from '../plan/step.ts';
+import type { Action, Actions, Step } from '../plan/step.ts';
 import { compressNames } from '../range/compress.ts';
 import { expandRanges } from '../range/expand.ts';
 import type { JournalEntry } from '../swarm-agent/protocol/journal-calls.ts';
@@ -163,11 +163,4 @@ export async function undertake<T>(
     await end('failed', asBeltError(error).message);
     throw error;
   }
-}
-
-/** Names on which steps of that act have been done since, ms since 1970. */
-export async function stepsDone(swarm: Pick<Swarm, 'cluster'>, act: Act, since: number): Promise<string[]> {
-  return (await journalOf(swarm)).flatMap((entry) =>
-    entry.action === act && entry.state === 'done' && Date.parse(entry.intendedAt) >= since ? namesOfEntry(entry) : [],
-  );
 }

@@ -2,16 +2,17 @@
 import { afterAll, expect, test } from 'vitest';
 
 import { run } from '../../src/cli/run.ts';
+import type { Step } from '../../src/plan/step.ts';
 import { CrashSite } from '../crash/crash.ts';
 
 const site = new CrashSite();
 afterAll(() => site.end());
 
 /** Runs the line until it says that the step begins. */
-async function interrupt(line: string, at: RegExp): Promise<void> {
+async function interrupt(line: string, at: RegExp, now = Date.now): Promise<void> {
   const stop = new AbortController();
   const output = { write: (text: string | Uint8Array) => void (at.test(String(text)) && stop.abort()) };
-  const ports = { cwd: site.folder, env: site.env, now: Date.now, signal: stop.signal };
+  const ports = { cwd: site.folder, env: site.env, now, signal: stop.signal };
   await run(`${line} --progress json`.split(' '), { stdout: output, stderr: output, stdin: null }, ports, '0');
   expect(stop.signal.aborted).toBe(true);
 }
@@ -40,6 +41,18 @@ test('stand-ins go with the next upgrade, and a worker promoted by hand stays', 
   }
   await site.done(`${line} node4`);
   expect(await managers()).toEqual(['mg0', 'node3']);
+});
+
+test('restarts go on where they were, whatever time their operator had', { timeout: 300_000 }, async () => {
+  const line = 'swarm upgrade --reboot --healthy-for 1ms node[1:2]';
+  const due = async (): Promise<string[]> =>
+    (JSON.parse(await site.done(`${line} --dry-run --json`)) as { steps: Step[] }).steps.flatMap((step) =>
+      step.do === 'reboot' ? step.on : [],
+    );
+  await interrupt(line, /"do":"reboot".*node2/, () => Date.now() + 600_000);
+  expect(await due()).toEqual(['node2']);
+  await site.done(line);
+  expect(await due()).toEqual(['node1', 'node2']);
 });
 
 test('a replacement that died after its drain hands on the availability of before', { timeout: 300_000 }, async () => {
