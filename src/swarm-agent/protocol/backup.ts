@@ -45,6 +45,8 @@ export const BackupNode = v.object({
   dockerId: v.optional(NullableText, null),
   agentVersion: ShortText,
   certificate: v.nullable(v.object({ serial: ShortText, fingerprint: ShortText, notAfter: Count })),
+  /** The digest of its machine's key and the serial of that one's certificate, which end with the node. */
+  joinedWith: v.optional(v.object({ key: ShortText, serial: ShortText })),
 });
 
 /** Times of certificates are milliseconds since 1970. */
@@ -75,6 +77,8 @@ export const Backup = v.object({
   certificates: v.array(BackupCertificate),
   /** The mesh's block, and its addresses with the names that they belong to; null: the engines meet without one. */
   mesh: v.optional(v.nullable(v.object({ subnet: ShortText, kept: v.array(v.tuple([ShortText, MachineName])) })), null),
+  /** What was chosen for overlay networks, should Docker's swarm be formed anew. */
+  pools: v.optional(v.array(ShortText)),
 });
 export type Backup = v.InferOutput<typeof Backup>;
 export type BackupNode = v.InferOutput<typeof BackupNode>;

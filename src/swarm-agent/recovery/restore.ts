@@ -32,6 +32,7 @@ export async function restoreCluster(
   const { id } = await initCluster(agent, {
     resumed: { epoch, generation: sameRoot ? backup.generation : backup.generation + 1, name },
     mesh: backup.mesh ?? undefined,
+    pools: backup.pools ?? [],
   });
   const { manager } = agent;
   if (manager === null) throw new BeltError('failed', agent.trouble ?? 'the manager did not start', { machine });

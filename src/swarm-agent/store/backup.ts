@@ -2,7 +2,8 @@
 import type { Backup, BackupNode } from '../protocol/backup.ts';
 import { type Revoked, revokedNode } from '../protocol/revoked.ts';
 import { subnetInUse } from './mesh.ts';
-import { leaveBehind, removeEngine } from './engine-settings.ts';
+import { chosenPools, leaveBehind, removeEngine } from './engine-settings.ts';
+import { joinedWith, machineOf } from './machine-keys.ts';
 import { COMMAND_LIMITS, type Change } from './commands.ts';
 import type { NodeRecord } from './records.ts';
 import type { ReplicatedState } from './state.ts';
@@ -27,12 +28,13 @@ export function takeBackup(state: ReplicatedState, epoch: number, now: number): 
     takenAt: new Date(now).toISOString(),
     root,
     generation: authority.generation,
-    nodes: [...nodes.values()].map(backedUp),
+    nodes: [...nodes.values()].map((node) => ({ ...backedUp(node), joinedWith: machineOf(state.tables, node.id) })),
     certificates: [...certificates.values()].filter((one) => one.notAfter > now && !state.caDropped(one)),
     mesh:
       subnet === null
         ? null
         : { subnet, kept: [...meshAddresses.values()].map(({ address, name }) => [address, name]) },
+    pools: chosenPools(state.tables),
   };
 }
 
@@ -62,10 +64,11 @@ export function restoreChanges(
   const kept = new Set(workers.map(({ id }) => id));
   const lost = new Set(backup.nodes.map(({ id }) => id).filter((id) => !kept.has(id) && id !== self.id));
   const nodes = workers.flatMap((node): Change[] => {
-    const { labels, availability, ...facts } = node;
+    const { labels, availability, joinedWith: machine, ...facts } = node;
     const stays = node.dockerId !== null && docker?.has(node.dockerId) === true;
     return [
       { type: 'node.add', node: { ...facts, dockerId: stays ? node.dockerId : null } },
+      ...(machine === undefined ? [] : joinedWith(node.id, machine)),
       ...(node.dockerId === null || stays ? [] : [leaveBehind(node.dockerId)]),
       ...(Object.keys(labels).length === 0
         ? []

@@ -25,6 +25,12 @@ export function joinedWith(node: string, { key, serial }: JoinedWith): Change[] 
   ];
 }
 
+/** What the node has joined with, where that was written down. */
+export function machineOf({ settings }: Pick<Tables, 'settings'>, node: string): JoinedWith | undefined {
+  const joined = settings.get(JOINED + node);
+  return joined === undefined ? undefined : (JSON.parse(joined.value) as JoinedWith);
+}
+
 /** An operator has written down a certificate for the machine with that key: it may join again. */
 export function admitKey(key: string): Change {
   return { type: 'setting.remove', key: REMOVED + key };
@@ -41,11 +47,11 @@ export function forgetMachine(
   { index, at }: { index: number; at: number },
   node: string,
 ): string | null {
-  const joined = tables.settings.get(JOINED + node);
+  const joined = machineOf(tables, node);
   for (const { key, value } of tables.settings.values())
     if (key.startsWith(REMOVED) && Number(value) < at - REMEMBERED_MS) tables.drop(tables.settings, key);
   if (joined === undefined) return null;
-  const { key, serial } = JSON.parse(joined.value) as JoinedWith;
+  const { key, serial } = joined;
   tables.drop(tables.settings, JOINED + node);
   tables.put(tables.settings, REMOVED + key, { key: REMOVED + key, value: String(at), revision: index });
   return serial;

@@ -102,6 +102,14 @@ test('who was shut out after the backup stays out, and a worker removed since do
   ).rejects.toThrow();
 });
 
+test('a swarm of Docker’s that is formed anew takes the addresses that were chosen for the last', async () => {
+  const [mg0, mg9] = [await harness.machine('mg0'), await harness.machine('mg9')];
+  writeText(mg0.files.paths.caKey, exportKey(harness.ca));
+  await harness.client.call(mg0.endpoint, 'node.init', { pools: ['10.16.0.0/12'] });
+  await restore(mg9, await backUp(mg0));
+  expect(await backUp(mg9)).toMatchObject({ pools: ['10.16.0.0/12'] });
+});
+
 test('a machine that is a node, a manager of another making, and another cluster’s backup are refused', async () => {
   const {
     managers: [mg0],
