@@ -7,12 +7,12 @@ import { BeltError, isBeltError, type Outcome } from '../errors.ts';
 import type { Machine } from '../machines/machine.ts';
 import type { Actions } from '../plan/step.ts';
 import { runAll } from '../concurrency/run-all.ts';
-import { packBackup } from '../swarm-agent/protocol/backup.ts';
 import { agentAddress } from './form.ts';
 import type { Report } from '../machines/progress.ts';
 import { bootstrapAll, handOverAuthority, type SwarmAccess, unbootstrapped } from './operations.ts';
 import type { WholeBackup } from './backup-archive.ts';
 import { bringNodes, type GoesOn, rejoinNodes, type StepSight } from './rebuild.ts';
+import { packForRestore } from './restore-pack.ts';
 import type { RestorePlan } from './restore-plan.ts';
 import { bringWork, inheritNodes } from './restore-work.ts';
 import type { Swarm } from './swarm.ts';
@@ -81,7 +81,7 @@ export class RestoreWork {
     report({ note: `${target.name} goes on from the backup` });
     await handOverAuthority(access, target);
     const docker = engines === null ? {} : { docker: { nodes: engines } };
-    const request = { backup: await packBackup(agents), epoch: this.#plan.epoch, ...docker };
+    const request = { backup: await packForRestore(agents), epoch: this.#plan.epoch, ...docker };
     const asked = swarm.node(target.name, 'node.restore', request, { timeoutMs: RESTORE_MS });
     const { id, already } = await asked.catch((error: unknown) => {
       throw isBeltError(error, 'refused') ? knowsMore(target.name, error) : error;
@@ -126,7 +126,7 @@ const knowsMore = (machine: string, cause: BeltError): BeltError =>
  * before does. Throws `refused` for the latter. Managers of an older release are believed.
  */
 export async function needSameRestore(swarm: Swarm, manager: string, { agents }: WholeBackup): Promise<void> {
-  const question = { backup: await packBackup(agents) };
+  const question = { backup: await packForRestore(agents) };
   await swarm.node(manager, 'node.restorable', question, { timeoutMs: RESTORE_MS }).catch((error: unknown) => {
     if (isBeltError(error, 'refused')) throw knowsMore(manager, error);
     if (!isBeltError(error, 'bad_request')) throw error;

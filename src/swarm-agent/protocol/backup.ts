@@ -83,8 +83,9 @@ export const Backup = v.object({
 export type Backup = v.InferOutput<typeof Backup>;
 export type BackupNode = v.InferOutput<typeof BackupNode>;
 
-/** What {@link packBackup} makes; a frame holds 4 MiB. */
-export const Packed = v.pipe(v.string(), v.maxLength(3_500_000));
+/** Characters of a packed backup that a request carries: its frame holds 4 MiB, an answer's eight times as much. */
+export const PACKED_MAX = 3_500_000;
+export const Packed = v.pipe(v.string(), v.maxLength(PACKED_MAX));
 
 export const RestoreParams = v.object({
   backup: Packed,
@@ -97,7 +98,7 @@ export const RestoreParams = v.object({
 /** Bytes of JSON that a packed backup may open to: 50,000 nodes. */
 const OPEN_BYTES_MAX = 64 * 1024 * 1024;
 
-/** For the wire: 5,000 nodes are about 1 MB. */
+/** For the wire: 5,000 nodes with their certificates are about 3 MB. */
 export async function packBackup(backup: Backup): Promise<string> {
   return (await promisify(gzip)(JSON.stringify(backup))).toString('base64');
 }

@@ -170,7 +170,7 @@ export const NODE_CALLS = {
     roles: ['operator'],
     write: false,
     params: nothing,
-    result: v.object({ backup: Packed }),
+    result: v.object({ backup: v.string() }),
     does: 'what this manager knows of the cluster, without secrets',
   },
   /** Refuses what `node.restore` would refuse, and changes nothing: asked before anything is made for a restore. */
