@@ -2,6 +2,7 @@
 import { BeltError } from '../errors.ts';
 import { topInForce } from '../inventory/settings.ts';
 import type { Machine } from '../machines/machine.ts';
+import { isStillToCome } from '../provision/create-plan.ts';
 import { resolveSize } from '../provision/sizes.ts';
 import { compressNames } from '../range/compress.ts';
 import { type Batch, type Former, planRemake } from '../swarm/remake.ts';
@@ -24,7 +25,7 @@ export interface Remake {
   readonly batches: readonly Batch[];
   /** Machines that exist now. */
   readonly there: readonly Machine[];
-  /** Names that are recorded, were there before the backup, and that no cloud has any more. */
+  /** Names that are recorded, and that no cloud has any more. */
   readonly gone: readonly string[];
 }
 
@@ -33,9 +34,9 @@ export async function lookForLost(ws: Workspace, backup: Former, wish: RemakeWis
   const { machines, missing } = await currentFleet(ws, ws.cluster());
   const takenAt = Date.parse(backup.agents.takenAt);
   // A cloud's list may lack what was made a moment ago, and nothing older.
-  const gone = missing
-    .filter(({ createdAt }) => createdAt !== null && Date.parse(createdAt) < takenAt)
-    .map(({ name }) => name);
+  const mayCome = (one: Machine): boolean =>
+    ws.listLags(one.driver) && isStillToCome(one, ws.ports.now()) && Date.parse(one.createdAt ?? '') >= takenAt;
+  const gone = missing.filter((one) => one.createdAt !== null && !mayCome(one)).map(({ name }) => name);
   const there = machines.filter(({ name }) => !gone.includes(name));
   const drivers = new Set(backup.agents.nodes.flatMap(({ driver }) => driver ?? []));
   const giving = new Set(
