@@ -4,6 +4,7 @@ import path from 'node:path';
 
 import { isBeltError } from '../../errors.ts';
 import { JOURNAL_MAX, journalOf } from '../../swarm/journal.ts';
+import type { JournalEntry } from '../../swarm-agent/protocol/journal-calls.ts';
 import { ownCertificate } from '../../workspace/cluster-credentials.ts';
 import { expiryWarnings } from '../../workspace/expiry.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
@@ -51,20 +52,27 @@ async function renew(ws: Workspace, name: string): Promise<string | null> {
   }
 }
 
-/** When the cluster was backed up last, ms since 1970; null: never. What its journal does not reach back to is now. */
+/** When the cluster was backed up last, ms since 1970; null: never. */
 async function lastBackup(ws: Workspace): Promise<number | null> {
   const { entries, scheduled } = await withSwarm(ws, ws.cluster(), async (swarm) => ({
     entries: await journalOf(swarm),
     scheduled: (await swarm.cluster('cluster.status', {})).backup?.last?.at,
   }));
-  const last = entries.find(({ action, state }) => action === 'swarm backup' && state === 'done');
-  if (last === undefined && entries.length === JOURNAL_MAX) return ws.ports.now();
   // One without Docker's half stands in no journal, and lies here.
   const folder = path.join(ws.cluster().files.folder, 'backups');
   const files = existsSync(folder) ? readdirSync(folder).map((name) => statSync(path.join(folder, name)).mtimeMs) : [];
-  const told = [last?.intendedAt, scheduled].flatMap((at) => (at === undefined ? [] : [Date.parse(at)]));
-  const times = [...files, ...told];
+  const times = [...files, ...backupTimes(entries, scheduled)];
   return times.length === 0 ? null : Math.max(...times);
+}
+
+/**
+ * When the cluster knows of backups, ms since 1970. One by hand may be just older than a journal that is full; where
+ * there is a schedule, that is what counts then. `journal`: the newest first. Pure.
+ */
+function backupTimes(journal: readonly JournalEntry[], scheduled: string | undefined): number[] {
+  const last = journal.find(({ action, state }) => action === 'swarm backup' && state === 'done');
+  const atBest = scheduled === undefined ? journal[JOURNAL_MAX - 1] : undefined;
+  return [(last ?? atBest)?.intendedAt, scheduled].flatMap((at) => (at === undefined ? [] : [Date.parse(at)]));
 }
 
 /** Why the last backup is not enough; null where it is. Pure. */
