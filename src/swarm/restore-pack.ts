@@ -8,8 +8,8 @@ export async function packForRestore(backup: Backup): Promise<string> {
 }
 
 /**
- * A node's record has the certificate that it uses, and one of a node that went is enough to revoke all of them. Nothing
- * reads a fingerprint.
+ * A node's record has the certificate that it uses, and one of a node that went is enough to revoke all of them.
+ * Nothing reads a fingerprint.
  */
 function neededOf({ nodes, certificates }: Backup): Backup['certificates'] {
   const [known, gone] = [new Set(nodes.map(({ id }) => id)), new Set<string>()];

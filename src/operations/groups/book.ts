@@ -90,8 +90,8 @@ export class Book {
   }
 
   /**
-   * The time of all that stands here, ms since 1970. It is the leader's, since operators' clocks need not agree with each
-   * other, nor with the one that says when nodes joined; `own` serves where there is no leader yet.
+   * The time of all that stands here, ms since 1970. It is the leader's, since operators' clocks need not agree with
+   * each other, nor with the one that says when nodes joined; `own` serves where there is no leader yet.
    */
   now(own: { readonly now: () => number }): number {
     return this.#zero === null ? own.now() : Math.round(this.#zero + performance.now());

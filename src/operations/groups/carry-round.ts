@@ -76,14 +76,7 @@ export async function carryRound(site: Site, world: World, round: Round, manner:
         if (notes.unmade.length > 0) miss(Object.values({ ...notes.wrong, ...notes.refused }).join('; '));
       },
       join: (step) => join(ws, world.leader ?? world.reachable[0] ?? '', step, notes),
-      label: ({ on }) =>
-        withSwarm(ws, ws.cluster(), (swarm) =>
-          label(
-            site,
-            swarm,
-            on.filter((name) => notes.troubles[name] === undefined),
-          ),
-        ),
+      label: ({ on }) => labelJoined(site, on, notes),
       destroy: ({ on }) => withHooks(ws, { rm: on }, () => destroy(ws, on)),
     };
     if (world.voters.length === 0) await carryOut(steps, actions);
@@ -176,6 +169,11 @@ async function join(ws: Workspace, by: string, { on, why }: Step, notes: Notes):
   const outcomes = await joinSwarm(ws, { by, names: on, role: 'worker', why });
   ws.signal.throwIfAborted();
   for (const outcome of outcomes) if (!outcome.ok) notes.troubles[outcome.name] = outcome.error.message;
+}
+
+function labelJoined(site: Site, names: readonly string[], { troubles }: Notes): Promise<void> {
+  const joined = names.filter((name) => troubles[name] === undefined);
+  return withSwarm(site.ws, site.ws.cluster(), (swarm) => label(site, swarm, joined));
 }
 
 function throwFirst(outcomes: readonly Outcome<unknown>[], act: string): void {

@@ -9,6 +9,7 @@ import { clusterFiles } from '../../inventory/cluster.ts';
 import { type ConfigChange, declaredConfig } from '../../inventory/cluster-file.ts';
 import { type Step, StepList } from '../../plan/step.ts';
 import { lineToFollow } from '../config-follows.ts';
+import type { Asked } from '../create-ask.ts';
 import { estimateOf } from '../create-cost.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { whyDropped } from './doubles.ts';
@@ -55,9 +56,7 @@ export async function planSite(
   const later = [...after.members.keys()];
   const created = steps.filter((step) => step.do === 'create').flatMap(({ on }) => on);
   const [first] = asks.values();
-  const regions = first?.ask.machines ?? [];
-  const ordered = created.map((name, at) => ({ name, region: '', zone: null, ...regions[at % regions.length] }));
-  const estimate = first === undefined ? null : await estimateOf(first.driver.name, first.options, ordered);
+  const estimate = first === undefined ? null : await estimateFor(first, created);
   const dropped = new StepList(after.voters, after.reachable);
   dropped.add('destroy', [...new Set(doubles)], whyDropped(surplus));
   const { changes } = declaredConfig(configContent(site), site.config);
@@ -101,4 +100,10 @@ function figures(
 export function configContent({ ws }: Pick<Site, 'ws'>): string {
   const { config } = clusterFiles(ws.home, ws.clusterName);
   return existsSync(config) ? readUserText(config) : '';
+}
+
+/** What it takes to make machines of these names, spread over the regions of `asked`. */
+function estimateFor({ driver, options, ask: { machines: regions } }: Asked, names: readonly string[]) {
+  const ordered = names.map((name, at) => ({ name, region: '', zone: null, ...regions[at % regions.length] }));
+  return estimateOf(driver.name, options, ordered);
 }
