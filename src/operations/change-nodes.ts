@@ -46,6 +46,8 @@ export interface Prepared extends Undertaking {
   readonly heritage?: Heritage | undefined;
   /** Functions for acts of this change alone. */
   readonly actions?: Actions;
+  /** Called when no step is left to do. */
+  readonly atEnd?: () => Promise<void>;
 }
 
 export interface Changed {
@@ -106,9 +108,10 @@ function changeNow(
       ...(refusal === null ? [] : [`refused without --force: ${refusal.message}`]),
     ];
     if (!dryRun) for (const warning of warnings) ws.tell('work_moves', warning);
+    if (!dryRun && steps.length === 0) await prepared.atEnd?.();
     if (dryRun || steps.length === 0) return { steps, warnings, done: !dryRun };
     const records = loanRecords(steps, ownAvailability(loans, sight.rows));
-    await settleSurges(access.swarm, prepared.subject, ws.ports.now());
+    await settleSurges(access.swarm);
     if (question !== null) await ws.ask({ code: 'destroy', message: question, default: false });
     const act = () =>
       ws.during('change', prepared.action.replace(/^swarm /, ''), steps.length, async (report) => {
@@ -125,6 +128,7 @@ function changeNow(
           await drain.undo();
           throw error;
         }
+        await prepared.atEnd?.();
         report({ done: steps.length });
       });
     await withHooks(ws, happeningIn(steps), act);

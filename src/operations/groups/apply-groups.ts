@@ -58,7 +58,7 @@ export async function applyGroups(
 ): Promise<GroupsPlan> {
   const site = await openSite(ws, choice.file, choice.edit);
   const { book, declared } = site;
-  const goOn = (): void => book.turn(resumed(book.page, choice.resumes ?? [], ws.ports.now()));
+  const goOn = (): void => book.turn(resumed(book.page, choice.resumes ?? [], book.now(ws.ports)));
   // Written with the first round: after a no they are paused as before.
   goOn();
   const plan = await planSite(site, await lookAround(site), choice.force);
@@ -141,11 +141,11 @@ async function converge(
   deadline: number,
   isEnough: () => Promise<boolean> = () => Promise.resolve(false),
 ): Promise<void> {
-  const { ws } = site;
-  const since = ws.ports.now();
+  const { ws, book } = site;
+  const since = book.now(ws.ports);
   for (let overtaken = 0; ; ) {
     ws.signal.throwIfAborted();
-    const rules: Rules = { now: ws.ports.now(), attended: true, since, force: manner.force };
+    const rules: Rules = { now: book.now(ws.ports), attended: true, since, force: manner.force };
     try {
       const waits = await oneRound(site, manner, rules);
       overtaken = 0;
@@ -180,15 +180,25 @@ export async function oneRound(site: Site, manner: Manner, rules: Rules): Promis
   const round = await decide(site, world, rules);
   book.turn({ history: atBegin(book.page.history, round, rules.now, folderId(ws)) });
   if (round.steps.length === 0) book.turn({ former: openOf(book.page.former, round.waits) });
-  const write = (): Promise<void> => withSwarm(ws, ws.cluster(), (swarm) => book.write(swarm));
+  const write = async (pauses: Round['pauses']): Promise<void> => {
+    if (world.voters.length > 0) await withSwarm(ws, ws.cluster(), (swarm) => book.write(swarm));
+    for (const [group, why] of Object.entries(pauses)) await manner.onPause?.(group, why);
+    await tellPauses(ws, wish.groups, pauses);
+  };
   // Before anything is done, so that the run that goes on knows what this one began with.
-  if (world.voters.length > 0) await write();
-  await tellPauses(ws, wish.groups, round.pauses);
+  await write(round.pauses);
   if (round.steps.length === 0) return [...round.waits, ...doubles.waits];
   for (const { do: act, on, why } of round.steps) ws.tell('group_step', `${act} ${compressNames(on)}: ${why}`);
-  const results = await carryRound(site, world, round, manner);
-  book.turn({ history: atEnd(book.page.history, results, ws.ports.now()) });
-  await tellPauses(ws, wish.groups, results.wrong ?? {});
+  const results = { wrong: {}, refused: {}, taken: [], unmade: [], troubles: {} };
+  const end = (): Promise<void> => {
+    book.turn({ history: atEnd(book.page.history, results, book.now(ws.ports)) });
+    return write(results.wrong);
+  };
+  await carryRound(site, world, round, manner, results).then(end, async (error: unknown) => {
+    // What the steps before it have found counts; the step's own failure is what is told.
+    if (!ws.signal.aborted) await end().catch(() => undefined);
+    throw error;
+  });
   return null;
 }
 

@@ -10,6 +10,7 @@ import { defaultNames, GroupEntry, Limits } from '../../groups/specification.ts'
 import { type History, NO_HISTORY } from '../../groups/world.ts';
 import { compressNames } from '../../range/compress.ts';
 import { expandRanges } from '../../range/expand.ts';
+import { fromNote, toNote } from '../../swarm/note-text.ts';
 import type { Swarm } from '../../swarm/swarm.ts';
 
 const times = v.record(v.string(), v.number());
@@ -69,6 +70,8 @@ export class Book {
   /** As it stands in the cluster; null: not there yet. */
   #written: string | null;
   #revision: number;
+  /** The leader's time less this process's monotonic one, ms; null where no leader has told it. */
+  #zero: number | null = null;
 
   constructor(page: Page = BLANK, written: string | null = null, revision = 0) {
     this.#page = page;
@@ -78,10 +81,20 @@ export class Book {
 
   /** Rejects with `refused` where managers of an older release keep no notes, and `state_newer` for a newer one's. */
   static async read(swarm: Pick<Swarm, 'cluster'>): Promise<Book> {
-    const { text, revision } = await swarm.cluster('notes.read', { name: NAME }).catch((error: unknown) => {
+    const { text, revision, now } = await swarm.cluster('notes.read', { name: NAME }).catch((error: unknown) => {
       throw isBeltError(error, 'bad_request') ? tooOld(error) : error;
     });
-    return text === null ? new Book(BLANK, null, revision) : new Book(parse(text), text, revision);
+    const book = new Book(text === null ? BLANK : parse(text), text, revision);
+    book.#zero = now === undefined ? null : now - performance.now();
+    return book;
+  }
+
+  /**
+   * The time of all that stands here, ms since 1970. It is the leader's, since operators' clocks need not agree with
+   * each other, nor with the one that says when nodes joined; `own` serves where there is no leader yet.
+   */
+  now(own: { readonly now: () => number }): number {
+    return this.#zero === null ? own.now() : Math.round(this.#zero + performance.now());
   }
 
   get page(): Page {
@@ -99,6 +112,7 @@ export class Book {
    */
   async follow(swarm: Pick<Swarm, 'cluster'>): Promise<void> {
     const now = await Book.read(swarm);
+    this.#zero = now.#zero;
     if (now.#revision === this.#revision) return;
     const declaredIn = ({ groups, limits }: Page): unknown => [groups, limits];
     if (!isDeepStrictEqual(declaredIn(now.page), declaredIn(this.#page))) throw overtaken();
@@ -109,7 +123,7 @@ export class Book {
   async write(swarm: Pick<Swarm, 'cluster'>): Promise<void> {
     const { history } = this.#page;
     const ranged = { ...history, troubles: byRanges(history.troubles), engines: byRanges(history.engines) };
-    const text = JSON.stringify({ ...this.#page, history: ranged });
+    const text = toNote(JSON.stringify({ ...this.#page, history: ranged }));
     if (text === this.#written) return;
     try {
       const { revision } = await swarm.cluster('notes.write', { name: NAME, text, revision: this.#revision });
@@ -136,7 +150,7 @@ function byNames<T>(record: Readonly<Record<string, T>>): Record<string, T> {
 
 function parse(text: string): Page {
   try {
-    const page = v.parse(Page, JSON.parse(text));
+    const page = v.parse(Page, JSON.parse(fromNote(text)));
     const { history } = page;
     return {
       ...page,

@@ -41,9 +41,12 @@ export interface Manner {
   readonly drainMs: number;
   /** Give up data that is nowhere else, and a quorum for a while. */
   readonly force: boolean;
+  /** Hears of each group that is paused, as soon as the cluster keeps that. */
+  readonly onPause?: (group: string, why: string) => Promise<void>;
 }
 
-interface Notes {
+/** What has become of the machines of a round so far. */
+interface Notes extends Results {
   readonly wrong: Record<string, string>;
   readonly refused: Record<string, string>;
   readonly taken: string[];
@@ -53,11 +56,10 @@ interface Notes {
 
 /**
  * Rejects as the first step that fails for a reason which another try does not mend; machines that could not be made or
- * joined are in the results.
+ * joined are written into `notes`, which hold also where a later step fails.
  */
-export async function carryRound(site: Site, world: World, round: Round, manner: Manner): Promise<Results> {
+export async function carryRound(site: Site, world: World, round: Round, manner: Manner, notes: Notes): Promise<void> {
   const { ws } = site;
-  const notes: Notes = { wrong: {}, refused: {}, taken: [], unmade: [], troubles: {} };
   const { steps } = round;
   if (steps.some((step) => step.do === 'init')) await form(ws, world, steps);
   else if (steps.some((step) => step.do === 'upgrade')) await renewEngines(site, steps, manner, notes);
@@ -74,14 +76,7 @@ export async function carryRound(site: Site, world: World, round: Round, manner:
         if (notes.unmade.length > 0) miss(Object.values({ ...notes.wrong, ...notes.refused }).join('; '));
       },
       join: (step) => join(ws, world.leader ?? world.reachable[0] ?? '', step, notes),
-      label: ({ on }) =>
-        withSwarm(ws, ws.cluster(), (swarm) =>
-          label(
-            site,
-            swarm,
-            on.filter((name) => notes.troubles[name] === undefined),
-          ),
-        ),
+      label: ({ on }) => labelJoined(site, on, notes),
       destroy: ({ on }) => withHooks(ws, { rm: on }, () => destroy(ws, on)),
     };
     if (world.voters.length === 0) await carryOut(steps, actions);
@@ -91,7 +86,6 @@ export async function carryRound(site: Site, world: World, round: Round, manner:
       await withSwarm(ws, ws.cluster(), (swarm) => carryOut(steps, { ...journaled(swarm, others), join: joining }));
     }
   }
-  return notes;
 }
 
 async function form(ws: Workspace, { members }: World, steps: readonly Step[]): Promise<void> {
@@ -175,6 +169,11 @@ async function join(ws: Workspace, by: string, { on, why }: Step, notes: Notes):
   const outcomes = await joinSwarm(ws, { by, names: on, role: 'worker', why });
   ws.signal.throwIfAborted();
   for (const outcome of outcomes) if (!outcome.ok) notes.troubles[outcome.name] = outcome.error.message;
+}
+
+function labelJoined(site: Site, names: readonly string[], { troubles }: Notes): Promise<void> {
+  const joined = names.filter((name) => troubles[name] === undefined);
+  return withSwarm(site.ws, site.ws.cluster(), (swarm) => label(site, swarm, joined));
 }
 
 function throwFirst(outcomes: readonly Outcome<unknown>[], act: string): void {

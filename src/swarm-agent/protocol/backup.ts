@@ -45,6 +45,8 @@ export const BackupNode = v.object({
   dockerId: v.optional(NullableText, null),
   agentVersion: ShortText,
   certificate: v.nullable(v.object({ serial: ShortText, fingerprint: ShortText, notAfter: Count })),
+  /** The digest of its machine's key and the serial of that one's certificate, which end with the node. */
+  joinedWith: v.optional(v.object({ key: ShortText, serial: ShortText })),
 });
 
 /** Times of certificates are milliseconds since 1970. */
@@ -75,12 +77,15 @@ export const Backup = v.object({
   certificates: v.array(BackupCertificate),
   /** The mesh's block, and its addresses with the names that they belong to; null: the engines meet without one. */
   mesh: v.optional(v.nullable(v.object({ subnet: ShortText, kept: v.array(v.tuple([ShortText, MachineName])) })), null),
+  /** What was chosen for overlay networks, should Docker's swarm be formed anew. */
+  pools: v.optional(v.array(ShortText)),
 });
 export type Backup = v.InferOutput<typeof Backup>;
 export type BackupNode = v.InferOutput<typeof BackupNode>;
 
-/** What {@link packBackup} makes; a frame holds 4 MiB. */
-export const Packed = v.pipe(v.string(), v.maxLength(3_500_000));
+/** Characters of a packed backup that a request carries: its frame holds 4 MiB, an answer's eight times as much. */
+export const PACKED_MAX = 3_500_000;
+export const Packed = v.pipe(v.string(), v.maxLength(PACKED_MAX));
 
 export const RestoreParams = v.object({
   backup: Packed,
@@ -93,7 +98,7 @@ export const RestoreParams = v.object({
 /** Bytes of JSON that a packed backup may open to: 50,000 nodes. */
 const OPEN_BYTES_MAX = 64 * 1024 * 1024;
 
-/** For the wire: 5,000 nodes are about 1 MB. */
+/** For the wire: 5,000 nodes with their certificates are about 3 MB. */
 export async function packBackup(backup: Backup): Promise<string> {
   return (await promisify(gzip)(JSON.stringify(backup))).toString('base64');
 }
