@@ -24,6 +24,8 @@ const { values } = parseArgs({
     json: { type: 'boolean', default: false },
   },
 });
+const unknown = values.phases.split(',').filter((name) => !PHASES.has(name));
+if (unknown.length > 0) throw new Error(`no phase ${unknown.join(', ')}; there are: ${[...PHASES.keys()].join(', ')}`);
 const chosen = [...PHASES].filter(([name]) => name === 'join' || values.phases.split(',').includes(name));
 
 interface Row {
