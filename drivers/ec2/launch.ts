@@ -120,9 +120,10 @@ const SPOT = {
 } as const;
 
 /** The root disk where it differs from the image's: in size, or in that it goes with its instance. */
-function diskOf({ rootDevice, keepsRoot }: Image, VolumeSize?: number): Partial<Sdk.RunInstancesCommandInput> {
-  if (VolumeSize === undefined && !keepsRoot) return {};
-  const sized = VolumeSize === undefined ? {} : ({ VolumeSize, VolumeType: 'gp3' } as const);
+function diskOf({ rootDevice, keptRoot }: Image, VolumeSize?: number): Partial<Sdk.RunInstancesCommandInput> {
+  if (VolumeSize === undefined && keptRoot === null) return {};
+  const sized =
+    VolumeSize === undefined ? { VolumeSize: keptRoot?.VolumeSize } : { VolumeSize, VolumeType: 'gp3' as const };
   return { BlockDeviceMappings: [{ DeviceName: rootDevice, Ebs: { ...sized, DeleteOnTermination: true } }] };
 }
 

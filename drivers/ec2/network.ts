@@ -33,8 +33,8 @@ export interface Image {
   readonly id: string;
   /** Name of the root disk in this image: a disk of another name would be a second one. */
   readonly rootDevice: string;
-  /** Its root disk would outlive the instance, and be billed. */
-  readonly keepsRoot: boolean;
+  /** Its root disk, where that would outlive the instance and be billed. */
+  readonly keptRoot: Sdk.EbsBlockDevice | null;
 }
 
 /** The image to start: the given one, or Canonical's newest Ubuntu 24.04. */
@@ -62,7 +62,7 @@ export async function findImage(region: Ec2Region, image: string | undefined, si
     });
   const rootDevice = newest.RootDeviceName ?? '/dev/sda1';
   const root = newest.BlockDeviceMappings?.find(({ DeviceName }) => DeviceName === rootDevice);
-  return { id: newest.ImageId, rootDevice, keepsRoot: root?.Ebs?.DeleteOnTermination === false };
+  return { id: newest.ImageId, rootDevice, keptRoot: root?.Ebs?.DeleteOnTermination === false ? root.Ebs : null };
 }
 
 /**

@@ -5,7 +5,8 @@ import * as v from 'valibot';
 
 import { BeltError, isBeltError } from '../errors.ts';
 import { OUTDATED } from './engine-call.ts';
-import { counted } from '../range/counted.ts';
+import { compressNames } from '../range/compress.ts';
+import { expandRanges } from '../range/expand.ts';
 import type { Surge } from '../work/surge.ts';
 import type { AskEngine } from './docker-work.ts';
 import { journalOf } from './journal.ts';
@@ -46,12 +47,13 @@ async function scaleService(ask: AskEngine, id: string, from: number, to: number
   }
 }
 
-const Kept = v.object({ id: v.string(), name: v.string(), from: v.number(), to: v.number() });
+const Kept = v.object({ id: v.string(), name: v.string(), from: v.number(), to: v.number(), nodes: v.string() });
 const ACTION = 'surge';
 
-/** A surge that is written down. */
+/** A surge that is written down; `nodes`: the range that is drained meanwhile. */
 export interface Raised extends Surge {
   readonly entry: string;
+  readonly nodes: string;
 }
 
 type SurgeSwarm = Pick<Swarm, 'cluster' | 'engine'>;
@@ -59,9 +61,9 @@ type SurgeSwarm = Pick<Swarm, 'cluster' | 'engine'>;
 /** A surge is written down before the service is touched, so that the next run takes it back where this one dies. */
 export async function beginSurge(swarm: SurgeSwarm, surge: Surge, nodes: readonly string[]): Promise<Raised> {
   const { id, name, from, to } = surge;
-  const raised = { ...surge, entry: randomBytes(16).toString('hex') };
-  const why = `${to} tasks instead of ${from} for the drain of ${counted(nodes.length, 'node')}`;
-  const keeps = JSON.stringify({ id, name, from, to });
+  const raised = { ...surge, entry: randomBytes(16).toString('hex'), nodes: compressNames(nodes) };
+  const why = `${to} tasks instead of ${from} while ${raised.nodes} is drained`;
+  const keeps = JSON.stringify({ id, name, from, to, nodes: raised.nodes });
   // Each is taken back by its own entry, also where another run surges the same service.
   const entry = { id: raised.entry, action: ACTION, subject: name, why, keeps, again: false };
   await swarm.cluster('journal.begin', entry);
@@ -79,11 +81,19 @@ export async function endSurge(swarm: SurgeSwarm, { entry, id, from, to }: Raise
   await swarm.cluster('journal.end', { id: entry, state: 'done', says });
 }
 
-/** Takes back the surges that runs which died have left. For who holds the lease: no other run is under way then. */
-export async function settleSurges(swarm: SurgeSwarm): Promise<void> {
-  for (const { id: entry, action, state, keeps } of await journalOf(swarm)) {
+/** Longer than any run waits for new tasks, ms. */
+const ABANDONED_MS = 3_600_000;
+
+/**
+ * Takes back the surges that runs which died have left: those for any of these nodes, and old ones. A run that is under
+ * way elsewhere drains other nodes.
+ */
+export async function settleSurges(swarm: SurgeSwarm, names: readonly string[], now: number): Promise<void> {
+  for (const { id: entry, action, state, keeps, intendedAt } of await journalOf(swarm)) {
     if (action !== ACTION || state !== 'intended') continue;
     const read = v.safeParse(v.pipe(v.string(), v.parseJson(), Kept), keeps);
-    if (read.success) await endSurge(swarm, { ...read.output, entry });
+    if (!read.success) continue;
+    const isOurs = expandRanges([read.output.nodes]).some((name) => names.includes(name));
+    if (isOurs || now - Date.parse(intendedAt) > ABANDONED_MS) await endSurge(swarm, { ...read.output, entry });
   }
 }
