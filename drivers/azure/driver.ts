@@ -138,8 +138,14 @@ class AzureDriver implements Driver {
       [...before.known, ...before.promised].filter((name) => order.machines.some((machine) => machine.name === name)),
     );
     const refused = yield* this.#submitAll(api, order, missing, waiting, signal);
-    yield* this.#watch(api, order, waiting, signal);
-    await clearRefused(api, order, refused, this.#options, signal);
+    // Beside the watch, which may be long and may fail: their addresses are billed.
+    const cleared = Promise.allSettled([clearRefused(api, order, refused, this.#options, signal)]);
+    try {
+      yield* this.#watch(api, order, waiting, signal);
+    } finally {
+      await cleared;
+    }
+    signal.throwIfAborted();
   }
 
   /** What Azure accepts is added to `waiting`. Ends with why machines that were asked for by name are not. */

@@ -4,7 +4,7 @@
  * As `setName` calls a scale set, after which Azure calls its members and their disks; and as Azure calls their
  * interfaces and addresses. These may lack the set's tags.
  */
-const OF_A_SET = /^set-[0-9a-f]+-|^(nic|ip)-.*[0-9a-f]{8}$/i;
+const OF_A_SET = /^set-[0-9a-f]{12}-|^(nic|ip)-(set-[0-9a-f]{12}-.*)?[0-9a-f]{8}$/i;
 
 /** Whether belt made it, or Azure did for a scale set of belt's. A machine's disk is born with the machine's tags. */
 export function isOwn(one: {

@@ -43,7 +43,12 @@ const CLUSTER = { cluster: 'c', clusterId: '0123456789abcdef0123456789abcdef' };
 const never = new AbortController().signal;
 
 /** What a driver of its own gives for the order of these names. */
-async function create(names: readonly string[], more: object = {}, pace?: Pace): Promise<Created[]> {
+async function create(
+  names: readonly string[],
+  more: object = {},
+  pace?: Pace,
+  onEach = (): unknown => null,
+): Promise<Created[]> {
   const order = {
     ...CLUSTER,
     id: 'b'.repeat(32),
@@ -57,7 +62,10 @@ async function create(names: readonly string[], more: object = {}, pace?: Pace):
     spot: false,
   };
   const made: Created[] = [];
-  for await (const one of driverWith(more, pace).create(order, never)) made.push(one);
+  for await (const one of driverWith(more, pace).create(order, never)) {
+    made.push(one);
+    onEach();
+  }
   return made;
 }
 
@@ -85,6 +93,13 @@ test('the interface of a machine that was refused is reserved for three minutes,
   const made = await create(['node1', 'node2', 'node3'], {}, pace);
   expect(made.filter((one) => 'failed' in one)).toHaveLength(2);
   expect(['Network/networkInterfaces', 'Network/publicIPAddresses'].map(count)).toEqual([1, 1]);
+});
+
+test('the address of a machine that was refused goes also where the others cannot be watched', async () => {
+  await start({ coreQuota: 1 });
+  const forbid = () => fake.faults.add({ kind: 'answer', status: 403, body: '{}', on: 'LIST virtualMachines' });
+  await expect(create(['node1', 'node2'], {}, scaledPace(100), forbid)).rejects.toThrow('Azure');
+  expect(count('Network/publicIPAddresses')).toBe(1);
 });
 
 test('addresses that lie in a network which is let in too are no reason to refuse the rules', async () => {
@@ -115,16 +130,16 @@ test('a user’s things of the kinds that belt makes too are not left over, and 
       doneMs: 0,
     });
   put('Compute/disks', 'rescued', { osType: 'Linux' });
-  put('Network/publicIPAddresses', 'www');
+  put('Network/publicIPAddresses', 'ip-nat-20260101');
   put('Network/networkInterfaces', 'endpoint');
   put('Network/virtualNetworks', 'office');
-  const { id } = put('Compute/virtualMachineScaleSets', 'runners');
+  const { id } = put('Compute/virtualMachineScaleSets', 'set-db-prod');
   expect((await createParts(optionsWith(), { operationPollMs: 5 }).find(CLUSTER, never)).parts).toEqual([]);
   const ids = made.flatMap((one) => ('id' in one ? [one.id] : []));
   expect((await driverWith({}, pace).destroy(ids, never)).at(-1)).toMatchObject({
-    note: `removed; resource group ${group} stays: others use it (rescued, www, endpoint, office, runners)`,
+    note: `removed; resource group ${group} stays: others use it (rescued, ip-nat-20260101, endpoint, office, set-db-prod)`,
   });
-  put('Compute/virtualMachines', 'runners_0a1b2c3d', {
+  put('Compute/virtualMachines', 'set-db-prod_0a1b2c3d', {
     ...(body['properties'] as object),
     virtualMachineScaleSet: { id },
   });
