@@ -45,12 +45,12 @@ function textOf(file: string): string {
 }
 
 /**
- * Reads `[USER@]HOST[:PORT]`; null for anything else. An IPv6 host stands in brackets. Neither name holds what a shell
- * would read: `Match exec` puts them into a command.
+ * Reads `[USER@]HOST[:PORT]`; null for anything else. An IPv6 host stands in brackets. Neither name holds what has a
+ * shell run anything: `Match exec` puts them into a command.
  */
 function readTarget(text: string): { host: string; given: Record<string, string> } | null {
   const [, user, ipv6, named, port] =
-    /^(?:(\w[\w.@+-]*)@)?(?:\[(\w*:[\w:.%-]+)\]|(\w[\w.+-]*))(?::(\d{1,5}))?$/.exec(text) ?? [];
+    /^(?:(\w[\w.@+:#\\-]*)@)?(?:\[([\w:][\w:.%-]*)\]|(\w[\w.+-]*))(?::(\d{1,5}))?$/.exec(text) ?? [];
   const host = ipv6 ?? named;
   if (host === undefined) return null;
   return { host, given: { ...(user === undefined ? {} : { user }), ...(port === undefined ? {} : { port }) } };
@@ -80,29 +80,38 @@ export function loginOf(target: string, home: string, env: Env): UserLogin | nul
   const config = configOf(target, home, env);
   if (config === null) return null;
   const { host, port, user } = config;
-  const files = (key: string, usual: readonly string[]): string[] =>
-    (config.one(key) === undefined ? usual : config.all(key)).map((word) => path.resolve(config.expand(word)));
   const command = config.one('proxycommand') ?? 'none';
   const bySsh = JUMP_BY_SSH.exec(command.replaceAll(/\s+/g, ' '))
     ?.slice(1)
     .find((word) => word !== undefined);
   const way = bySsh ?? config.one('proxyjump') ?? 'none';
-  const known = [
-    ...files('userknownhostsfile', ['~/.ssh/known_hosts']),
-    ...files('globalknownhostsfile', ['/etc/ssh/ssh_known_hosts']),
-  ];
-  const alias = config.one('hostkeyalias');
   return {
     host,
     port,
     user,
-    hostKeys: alias === undefined ? readKnownKeys(known, host, port) : readKnownKeys(known, alias, 22),
+    hostKeys: hostKeysOf(config),
     agent: agentOf(config, env),
-    identityFiles: files('identityfile', ['~/.ssh/id_ed25519', '~/.ssh/id_ecdsa', '~/.ssh/id_rsa']),
+    identityFiles: filesOf(config, 'identityfile', ['~/.ssh/id_ed25519', '~/.ssh/id_ecdsa', '~/.ssh/id_rsa']),
     identitiesOnly: config.one('identitiesonly')?.toLowerCase() === 'yes',
     jumps: way.toLowerCase() === 'none' ? [] : way.split(',').map((text) => text.replace(/^ssh:\/\//, '')),
     command: bySsh !== undefined || command.toLowerCase() === 'none' ? null : command,
   };
+}
+
+/** The files that `key` names, else the usual ones. */
+const filesOf = (config: HostConfig, key: string, usual: readonly string[]): string[] =>
+  (config.one(key) === undefined ? usual : config.all(key)).map((word) => path.resolve(config.expand(word)));
+
+/** belt takes no key unseen: who has ssh remember none can still put one into the usual file. */
+function hostKeysOf(config: HostConfig): string[] {
+  const usual = '~/.ssh/known_hosts';
+  const remembersNone = /^(\/dev\/null|none)$/.test(config.all('userknownhostsfile').join(' '));
+  const files = [
+    ...(remembersNone ? [config.expand(usual)] : filesOf(config, 'userknownhostsfile', [usual])),
+    ...filesOf(config, 'globalknownhostsfile', ['/etc/ssh/ssh_known_hosts']),
+  ];
+  const alias = config.one('hostkeyalias');
+  return alias === undefined ? readKnownKeys(files, config.host, config.port) : readKnownKeys(files, alias, 22);
 }
 
 /** `IdentityAgent` names a socket, a variable that does, or `none`. */

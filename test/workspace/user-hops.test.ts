@@ -51,3 +51,18 @@ test('a name from somebody else’s file brings no command into Match exec', () 
   write('config', 'Match exec "test %h = %r"');
   for (const name of ['$(id)', 'a;id@gate', '-x']) expect(() => hopsTo(own, name)).toThrow('is not [USER@]HOST[:PORT]');
 });
+
+test.each([
+  ['me:prod@b', { user: 'me:prod', host: 'b' }],
+  ['CORP\\me@b', { user: 'CORP\\me', host: 'b' }],
+  ['me#root@[10.0.0.1]:2222', { user: 'me#root', host: '10.0.0.1', port: 2222 }],
+])('a jump may be written as gateways want it: %s', (jump, hop) => {
+  write('config', `Host gate\n ProxyJump ${jump}`);
+  expect(hopsTo(own, 'gate')).toMatchObject([hop, { host: 'gate' }]);
+});
+
+test('who has ssh remember no host keys is left those of the usual file', () => {
+  write('config', 'UserKnownHostsFile /dev/null');
+  write('known_hosts', 'gate ssh-ed25519 BBBB\n');
+  expect(hopsTo(own, 'gate')).toMatchObject([{ hostKeys: ['ssh-ed25519 BBBB'] }]);
+});
