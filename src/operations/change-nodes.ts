@@ -111,7 +111,7 @@ function changeNow(
     if (!dryRun && steps.length === 0) await prepared.atEnd?.();
     if (dryRun || steps.length === 0) return { steps, warnings, done: !dryRun };
     const records = loanRecords(steps, ownAvailability(loans, sight.rows));
-    await settleSurges(access.swarm);
+    await settleSurges(access.swarm, prepared.subject, ws.ports.now());
     if (question !== null) await ws.ask({ code: 'destroy', message: question, default: false });
     const act = () =>
       ws.during('change', prepared.action.replace(/^swarm /, ''), steps.length, async (report) => {

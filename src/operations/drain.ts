@@ -48,7 +48,7 @@ function drainAlone(
   { timeoutMs, surge = false }: Pick<DrainOptions, 'timeoutMs' | 'surge'>,
 ): Promise<Moved[]> {
   return withSwarm(ctx, ctx.cluster(), async (swarm) => {
-    await settleSurges(swarm);
+    await settleSurges(swarm, names, ctx.ports.now());
     const plan = await readDrainPlan(swarm, names, surge);
     for (const warning of plan.warnings) ctx.tell('work_moves', warning);
     // Else the next upgrade would give work to a node that an upgrade which died had drained first.
@@ -66,7 +66,7 @@ export function activate(ws: Workspace, names: readonly string[]): Promise<Moved
   return underLease(ws, (leased) =>
     withSwarm(leased, leased.cluster(), async (swarm) => {
       await requireNodes(swarm, names);
-      await settleSurges(swarm);
+      await settleSurges(swarm, names, leased.ports.now());
       const give = () => setAvailability(swarm, names, 'active', leased.signal);
       const changed = await undertake(swarm, { action: 'activate', subject: names, keeps: {} }, give);
       return names.map((name) => ({ name, changed: changed.includes(name) }));

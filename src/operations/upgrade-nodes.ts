@@ -6,6 +6,7 @@ import type { Action, Step } from '../plan/step.ts';
 import { compressNames } from '../range/compress.ts';
 import { clientHere, clientWarnings } from '../swarm/engine-clients.ts';
 import { withoutEpoch } from '../swarm/engine-version.ts';
+import { stepsDone } from '../swarm/journal.ts';
 import { requireAmong } from '../swarm/nodes.ts';
 import { ANSWER_MS, awaitAnswers } from '../swarm/read-fleet.ts';
 import { keepRestarts, restartedBy } from '../swarm/restarts.ts';
@@ -96,7 +97,8 @@ async function prepareUpgrade(ws: WorkspaceView, wish: UpgradeWish, sight: Swarm
   const machines = await requireMachines(ws, ws.cluster(open.store), here);
   const due = await whatIsDue(ws, wish, sight, machines);
   const drains = wish.drain && sight.work !== null;
-  const { steps, on } = await planUpgrade(wish, sight, { missing, here, due, drains });
+  const restarted = reboot ? await restartedBefore(ws, wish, sight) : [];
+  const { steps, on } = await planUpgrade(wish, sight, { restarted, missing, here, due, drains });
   const belongings = drains
     ? await judgeBelongings(sight, on, image === null || force ? [] : on)
     : { warnings: [], refusal: null };
@@ -113,6 +115,12 @@ async function prepareUpgrade(ws: WorkspaceView, wish: UpgradeWish, sight: Swarm
   const going = machines.filter(({ name }) => on.includes(name));
   const whole = image === null ? prepared : withRemaking(prepared, { ws, sight, image, size: wish.size, seats }, going);
   return reboot ? withRestartsKept(whole, actOf(wish), sight) : whole;
+}
+
+/** Managers of 0.2 have only their journal to tell it. */
+async function restartedBefore(ws: WorkspaceView, wish: UpgradeWish, { access: { swarm } }: SwarmSight) {
+  const line = { action: 'swarm reboot', subject: wish.names };
+  return (await restartedBy(swarm, wish.names)) ?? stepsDone(swarm, line, actOf(wish), ws.ports.now());
 }
 
 /** The same change, of which a later run knows which nodes `act` has restarted. */
@@ -160,6 +168,8 @@ function withRemaking(
 }
 
 interface Situation {
+  /** By earlier runs of the same line, which did not end. */
+  readonly restarted: readonly string[];
   readonly missing: readonly Absent[];
   /** Names of nodes that are there. */
   readonly here: readonly string[];
@@ -171,12 +181,11 @@ interface Situation {
 async function planUpgrade(
   wish: UpgradeWish,
   sight: SwarmSight,
-  { missing, here, due, drains }: Situation,
+  { restarted, missing, here, due, drains }: Situation,
 ): Promise<{ readonly steps: Step[]; readonly on: readonly string[] }> {
-  const { fleet, access, loans } = sight;
+  const { fleet, loans } = sight;
   const { reboot, force } = wish;
   const act = actOf(wish);
-  const restarted = reboot ? await restartedBy(access.swarm, wish.names) : [];
   const isDue = (name: string): boolean =>
     isListed(due, name) || (reboot && here.includes(name) && !restarted.includes(name));
   // Managers whose engines went back in a run that died before they managed again.

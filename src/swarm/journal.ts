@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 
 import { asBeltError, isBeltError } from '../errors.ts';
-import type { Action, Actions, Step } from '../plan/step.ts';
+import type { Act, Action, Actions, Step } from '../plan/step.ts';
 import { compressNames } from '../range/compress.ts';
 import { expandRanges } from '../range/expand.ts';
 import type { JournalEntry } from '../swarm-agent/protocol/journal-calls.ts';
@@ -163,4 +163,15 @@ export async function undertake<T>(
     await end('failed', asBeltError(error).message);
     throw error;
   }
+}
+
+/** Names on which `act` was done since the same line last came to its end, as far as the journal reaches. */
+export async function stepsDone(swarm: Pick<Swarm, 'cluster'>, line: Line, act: Act, now: number): Promise<string[]> {
+  const name = partsOf(line.subject)[0]?.subject;
+  const recent = (await journalOf(swarm)).filter(({ intendedAt }) => now - Date.parse(intendedAt) <= RESUME_MS);
+  const isRun = ({ action, subject }: JournalEntry): boolean => action === line.action && subject === name;
+  const ended = recent.findIndex((entry) => isRun(entry) && entry.state === 'done');
+  const since = ended < 0 ? recent : recent.slice(0, ended);
+  const steps = since.slice(0, since.findLastIndex(isRun) + 1);
+  return steps.flatMap((entry) => (entry.action === act && entry.state === 'done' ? namesOfEntry(entry) : []));
 }

@@ -33,9 +33,14 @@ async function read(swarm: Notes) {
   return { lines: new Map(lines), revision, now };
 }
 
-/** The nodes that earlier runs of the line about the nodes `line` have restarted, the last within a day. */
-export async function restartedBy(swarm: Notes, line: readonly string[]): Promise<string[]> {
-  const kept = (await read(swarm))?.lines.get(keyOf(line));
+/**
+ * The nodes that earlier runs of the line about the nodes `line` have restarted, the last within a day. Null where the
+ * managers keep no notes.
+ */
+export async function restartedBy(swarm: Notes, line: readonly string[]): Promise<string[] | null> {
+  const note = await read(swarm);
+  if (note === null) return null;
+  const kept = note.lines.get(keyOf(line));
   return kept === undefined ? [] : expandRanges([kept.names]);
 }
 

@@ -56,12 +56,21 @@ export interface Raised extends Surge {
   readonly nodes: string;
 }
 
+/** Characters of the nodes' range that an entry of the journal has room for. */
+const RANGE_MAX = 3_000;
+
+/** Of nodes whose names make no short range the first ones, which the same line names again. */
+function rangeOf(nodes: readonly string[]): string {
+  const range = compressNames(nodes);
+  return range.length <= RANGE_MAX ? range : rangeOf(nodes.slice(0, nodes.length >> 1));
+}
+
 type SurgeSwarm = Pick<Swarm, 'cluster' | 'engine'>;
 
 /** A surge is written down before the service is touched, so that the next run takes it back where this one dies. */
 export async function beginSurge(swarm: SurgeSwarm, surge: Surge, nodes: readonly string[]): Promise<Raised> {
   const { id, name, from, to } = surge;
-  const raised = { ...surge, entry: randomBytes(16).toString('hex'), nodes: compressNames(nodes) };
+  const raised = { ...surge, entry: randomBytes(16).toString('hex'), nodes: rangeOf(nodes) };
   const why = `${to} tasks instead of ${from} while ${raised.nodes} is drained`;
   const keeps = JSON.stringify({ id, name, from, to, nodes: raised.nodes });
   // Each is taken back by its own entry, also where another run surges the same service.

@@ -268,7 +268,7 @@ test('users who scale, roll back and remove services, and runs that are killed: 
     const killed = { ...on, pace: { ...on.pace, sleep }, swarm: { ...on.swarm, cluster: dying(on.swarm.cluster) } };
     await drain(killed, names, 60_000, true).catch(() => undefined);
     isKilled = false;
-    await settleSurges(on.swarm);
+    await settleSurges(on.swarm, names, 0);
     await drain(on, names, 60_000, true).catch((error: unknown) => {
       if (!isBeltError(error, 'unplaced')) throw error;
     });

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 
 import { StepList, carryOut } from '../../src/plan/step.ts';
 import { expandRanges } from '../../src/range/expand.ts';
-import { decided, journaled } from '../../src/swarm/journal.ts';
+import { decided, journaled, stepsDone } from '../../src/swarm/journal.ts';
 import { loanRecords, loansIn } from '../../src/swarm/loans.ts';
 import { beginSurge } from '../../src/swarm/surge.ts';
 import { JOURNAL_CALLS, type JournalEntry } from '../../src/swarm-agent/protocol/journal-calls.ts';
@@ -46,4 +46,18 @@ test('a surge is written down, however many nodes it is for', async () => {
   const swarm = { ...stage(), engine: docker.engine.bind(docker) };
   await beginSurge(swarm, { id: 'web', name: 'web', from: 1, to: 2 }, expandRanges(['web[1:500]-eu']));
   expect(docker.services.get('web')?.replicas).toBe(2);
+});
+
+test.each([
+  ['two runs that died', ['reboot c', 'run failed', 'reboot b', 'run failed', 'reboot a', 'run done'], ['c', 'b']],
+  ['a run that came to its end', ['reboot a', 'run done'], []],
+  ['another line’s steps before the first run', ['reboot b', 'run intended', 'reboot a'], ['b']],
+])('the journal tells what a line has done: %s', async (_, newestFirst, done) => {
+  const entries = newestFirst.map((text) => {
+    const [what, word] = text.split(' ');
+    const entry = what === 'run' ? { action: 'line', subject: 'web[1:5000]', state: word } : { subject: word };
+    return { action: what, state: 'done', intendedAt: new Date(0).toISOString(), ...entry };
+  });
+  const swarm = { cluster: (async () => ({ entries })) as never };
+  expect(await stepsDone(swarm, { action: 'line', subject: NAMES }, 'reboot', 0)).toEqual(done);
 });
