@@ -7,12 +7,12 @@ import { once } from 'node:events';
 import { connect as connectTcp } from 'node:net';
 import { Duplex } from 'node:stream';
 import { connect } from 'node:tls';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, test } from 'vitest';
 
-import { ALPN, listen } from '../../src/swarm-agent/transport/listener.ts';
+import { ALPN } from '../../src/swarm-agent/transport/listener.ts';
 import { testPki } from '../swarm-agent/transport/pki.ts';
+import { HOST, hearingPort } from './hearing-port.ts';
 
-const HOST = '127.0.0.1';
 /** Types of records, and a KeyUpdate that asks for none in return (RFC 8446, 5.1 and 4.6.3). */
 const [HANDSHAKE, DATA] = [22, 23];
 const KEY_UPDATE = Buffer.from([24, 0, 0, 1, 0]);
@@ -35,20 +35,12 @@ async function afterUpdates(count: number): Promise<string> {
   const pki = testPki();
   const { promise: outcome, resolve } = Promise.withResolvers<string>();
   const admitted = Promise.withResolvers<void>();
-  const listener = await listen({
-    host: HOST,
-    port: 0,
-    credentials: pki.issue('manager', 'm1'),
-    identify: pki.identify(),
-    handlers: {
-      raft: () => undefined,
-      join: () => undefined,
-      call: (socket) => admitted.resolve(void socket.on('data', (chunk: Buffer) => resolve(chunk.toString()))),
-      refused: (address, { message }) => resolve(`${address}: ${message}`),
-    },
-  });
-  onTestFinished(() => listener.close());
-  const socket = connectTcp(listener.port, HOST).on('error', () => undefined);
+  const port = await hearingPort(
+    pki,
+    (socket) => admitted.resolve(void socket.on('data', (chunk: Buffer) => resolve(chunk.toString()))),
+    resolve,
+  );
+  const socket = connectTcp(port, HOST).on('error', () => undefined);
   const way = new Duplex({ read: () => undefined, write: (chunk, _encoding, done) => void socket.write(chunk, done) });
   socket.on('data', (chunk: Buffer) => way.push(chunk));
   const { key, cert } = pki.issue('worker', 'w1');

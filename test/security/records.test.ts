@@ -7,31 +7,19 @@ import { connect, type TLSSocket } from 'node:tls';
 import { expect, onTestFinished, test } from 'vitest';
 
 import { sendAway } from '../../src/swarm-agent/transport/admission.ts';
-import { ALPN, listen } from '../../src/swarm-agent/transport/listener.ts';
+import { ALPN } from '../../src/swarm-agent/transport/listener.ts';
 import type { PeerRole } from '../../src/swarm-agent/transport/tls-identity.ts';
 import { testPki } from '../swarm-agent/transport/pki.ts';
+import { HOST, hearingPort } from './hearing-port.ts';
 
-const HOST = '127.0.0.1';
 const pki = testPki();
 
 /** Sends `count` records of one byte. Why the agent ends the connection, or that it has read them to the end. */
 async function afterRecords(role: PeerRole, count: number, call: (socket: TLSSocket) => void): Promise<string> {
   const { promise: outcome, resolve } = Promise.withResolvers<string>();
-  const listener = await listen({
-    host: HOST,
-    port: 0,
-    credentials: pki.issue('manager', 'm1'),
-    identify: pki.identify(),
-    handlers: {
-      raft: () => undefined,
-      join: () => undefined,
-      call: (socket) => call(socket.on('end', () => resolve('read'))),
-      refused: (address, { message }) => resolve(`${address}: ${message}`),
-    },
-  });
-  onTestFinished(() => listener.close());
+  const port = await hearingPort(pki, (socket) => call(socket.on('end', () => resolve('read'))), resolve);
   const { key, cert } = pki.issue(role, 'x1');
-  const options = { host: HOST, port: listener.port, key, cert, rejectUnauthorized: false, allowHalfOpen: true };
+  const options = { host: HOST, port, key, cert, rejectUnauthorized: false, allowHalfOpen: true };
   const client = connect({ ...options, ALPNProtocols: [ALPN.call] }).on('error', () => undefined);
   onTestFinished(() => void client.destroy());
   await once(client, 'secureConnect');
