@@ -117,10 +117,15 @@ export async function journalOf(swarm: Pick<Swarm, 'cluster'>): Promise<JournalE
   return (await swarm.cluster('cluster.journal', { limit: JOURNAL_MAX })).entries;
 }
 
-/** The last run of the same line, where that is not long ago. */
-async function lastRun(swarm: Pick<Swarm, 'cluster'>, { action, subject }: Line, now: number) {
+/** Tells the entries that are runs of this line. */
+function isRunOf({ action, subject }: Line): (entry: JournalEntry) => boolean {
   const name = partsOf(subject)[0]?.subject;
-  const last = (await journalOf(swarm)).find((entry) => entry.action === action && entry.subject === name);
+  return (entry) => entry.action === action && entry.subject === name;
+}
+
+/** The last run of the same line, where that is not long ago. */
+async function lastRun(swarm: Pick<Swarm, 'cluster'>, line: Line, now: number) {
+  const last = (await journalOf(swarm)).find(isRunOf(line));
   return last === undefined || now - Date.parse(last.intendedAt) > RESUME_MS ? null : last;
 }
 
@@ -167,9 +172,8 @@ export async function undertake<T>(
 
 /** Names on which `act` was done since the same line last came to its end, as far as the journal reaches. */
 export async function stepsDone(swarm: Pick<Swarm, 'cluster'>, line: Line, act: Act, now: number): Promise<string[]> {
-  const name = partsOf(line.subject)[0]?.subject;
   const recent = (await journalOf(swarm)).filter(({ intendedAt }) => now - Date.parse(intendedAt) <= RESUME_MS);
-  const isRun = ({ action, subject }: JournalEntry): boolean => action === line.action && subject === name;
+  const isRun = isRunOf(line);
   const ended = recent.findIndex((entry) => isRun(entry) && entry.state === 'done');
   const since = ended < 0 ? recent : recent.slice(0, ended);
   const steps = since.slice(0, since.findLastIndex(isRun) + 1);

@@ -11,6 +11,7 @@ import * as v from 'valibot';
 import { type Pace, realPace } from '../concurrency/clock.ts';
 import { BeltError, isBeltError } from '../errors.ts';
 import { isStale, processStartTime } from '../inventory/lock.ts';
+import { readNote } from './notes.ts';
 import type { Swarm } from './swarm.ts';
 
 const Held = v.object({
@@ -147,10 +148,7 @@ export async function takeLease(swarm: Notes, wish: LeaseWish): Promise<Lease | 
   const began = pace.now();
   let seen = { revision: -1, at: began };
   for (let lost = 0; lost < RACES_MAX; ) {
-    const note = await swarm.cluster('notes.read', { name: NAME }).catch((error: unknown) => {
-      if (isBeltError(error, 'bad_request')) return null;
-      throw error;
-    });
+    const note = await readNote(swarm, NAME);
     if (note === null) return null;
     const { text, revision } = note;
     const now = pace.now();

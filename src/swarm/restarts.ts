@@ -5,11 +5,10 @@
 import { createHash } from 'node:crypto';
 import * as v from 'valibot';
 
-import { isBeltError } from '../errors.ts';
 import { compressNames } from '../range/compress.ts';
 import { expandRanges } from '../range/expand.ts';
 import { RESUME_MS } from './journal.ts';
-import { fromNote, toNote } from './note-text.ts';
+import { fromNote, readNote, toNote } from './notes.ts';
 import type { Swarm } from './swarm.ts';
 
 /** By line. `at`: its last restart, ms since 1970 by the leader's clock. */
@@ -23,10 +22,8 @@ const keyOf = (line: readonly string[]): string =>
 
 /** Null where managers are of a release that keeps no notes. */
 async function read(swarm: Notes) {
-  const note = await swarm.cluster('notes.read', { name: NAME }).catch((error: unknown) => {
-    if (!isBeltError(error, 'bad_request')) throw error;
-  });
-  if (note === undefined) return null;
+  const note = await readNote(swarm, NAME);
+  if (note === null) return null;
   const { text, revision, now = 0 } = note;
   const kept = v.safeParse(Lines, fromNote(text ?? '{}'));
   const lines = Object.entries(kept.success ? kept.output : {}).filter(([, { at }]) => now - at <= RESUME_MS);

@@ -5,7 +5,8 @@
 import * as v from 'valibot';
 
 import { BeltError, isBeltError } from '../errors.ts';
-import { fromNote, NOTE_MAX, toNote } from './note-text.ts';
+import { NOTE_MAX } from '../swarm-agent/protocol/journal-calls.ts';
+import { fromNote, toNote } from './notes.ts';
 import type { Swarm } from './swarm.ts';
 
 const Seat = v.object({

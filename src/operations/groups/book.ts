@@ -10,7 +10,7 @@ import { defaultNames, GroupEntry, Limits } from '../../groups/specification.ts'
 import { type History, NO_HISTORY } from '../../groups/world.ts';
 import { compressNames } from '../../range/compress.ts';
 import { expandRanges } from '../../range/expand.ts';
-import { fromNote, toNote } from '../../swarm/note-text.ts';
+import { fromNote, toNote } from '../../swarm/notes.ts';
 import type { Swarm } from '../../swarm/swarm.ts';
 
 const times = v.record(v.string(), v.number());

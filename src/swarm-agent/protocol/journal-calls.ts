@@ -9,7 +9,9 @@ const Told = v.pipe(v.string(), v.maxLength(4096));
 
 /** What an operator's belt keeps for the next run, of any operator: a setting under a name of its own. */
 const NoteName = v.pipe(v.string(), v.regex(/^[a-z][a-z0-9-]{0,40}$/, 'must be a name of small letters'));
-const NoteText = v.pipe(v.string(), v.maxLength(60_000));
+/** Characters of a note. */
+export const NOTE_MAX = 60_000;
+const NoteText = v.pipe(v.string(), v.maxLength(NOTE_MAX));
 
 export const JournalEntry = v.object({
   id: ShortText,

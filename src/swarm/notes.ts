@@ -1,12 +1,23 @@
-/** What operators keep in the cluster grows with its machines, and a note has one size. Pure. */
+/** What operators keep in the cluster grows with its machines, and a note has one size. */
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 
-/** Characters of a note. */
-export const NOTE_MAX = 60_000;
+import { isBeltError } from '../errors.ts';
+import type { CallResult } from '../swarm-agent/protocol/calls.ts';
+import { NOTE_MAX } from '../swarm-agent/protocol/journal-calls.ts';
+import type { Swarm } from './swarm.ts';
+
 /** Begins a note that is packed, as no JSON does. */
 const PACKED = '~';
 /** Bytes that one may open to. */
 const OPEN_MAX = 32 * 1024 * 1024;
+
+/** The note of that name. Null where the managers run a release that keeps no notes. */
+export function readNote(swarm: Pick<Swarm, 'cluster'>, name: string): Promise<CallResult<'notes.read'> | null> {
+  return swarm.cluster('notes.read', { name }).catch((error: unknown) => {
+    if (isBeltError(error, 'bad_request')) return null;
+    throw error;
+  });
+}
 
 /** JSON as a note: as it is where that fits, else packed. */
 export function toNote(json: string): string {
