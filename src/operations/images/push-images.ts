@@ -113,7 +113,10 @@ const requiredCopies = async (swarm: Swarm): Promise<number> => Math.min(2, (awa
 /** A follower applies the new catalog a moment after the leader. */
 const SYNC_DELAYS_MS = [0, 100, 500, 2_000] as const;
 
-/** Adds uploaded images to the catalog, and waits until enough managers have them. Throws `partly` otherwise. */
+/**
+ * Adds uploaded images to the catalog, and has every reachable manager copy them. Throws `partly` if fewer than
+ * {@link requiredCopies} did.
+ */
 export async function publishImages(
   ws: Workspace,
   swarm: Swarm,
@@ -131,8 +134,10 @@ export async function publishImages(
       await sleep(delayMs, undefined, { signal: ws.signal });
       const statuses = await storeStatuses(stores, 'sync', ws.signal);
       short = images.filter((image) => holdersOf(statuses, image).length < copies);
-      if (short.length === 0) return;
+      const answered = statuses.filter(({ ok }) => ok).length;
+      if (short.length === 0 && images.every((image) => holdersOf(statuses, image).length === answered)) return;
     }
+    if (short.length === 0) return;
     const names = short.map(({ name }) => name).join(', ');
     throw new BeltError('partly', `Image ${names} was uploaded, but no second manager could copy it`, {
       hint: {
