@@ -55,7 +55,7 @@ export class Project implements AsyncDisposable {
   }
 
   belt(...args: string[]): Promise<string> {
-    return this.run(BELT, args);
+    return this.run(process.execPath, [BELT, ...args]);
   }
 
   /** Creates the machines of the cluster file without setting them up, and waits until the cloud lists them as up. */
@@ -71,7 +71,11 @@ export class Project implements AsyncDisposable {
   async time(...args: string[]): Promise<Timing> {
     const start = performance.now();
     const elapsed = (): number => (performance.now() - start) / 1000;
-    const child = spawn(BELT, args, { cwd: this.folder, env: this.#env, stdio: ['ignore', 'ignore', 'pipe'] });
+    const child = spawn(process.execPath, [BELT, ...args], {
+      cwd: this.folder,
+      env: this.#env,
+      stdio: ['ignore', 'ignore', 'pipe'],
+    });
     const lines: { readonly at: number; readonly text: string }[] = [];
     createInterface({ input: child.stderr }).on('line', (text) => lines.push({ at: elapsed(), text }));
     const [code] = await once(child, 'close');

@@ -12,7 +12,7 @@ import type { Remote } from './conversation.ts';
 import type { Facts } from './facts.ts';
 import { rootCommand } from './login.ts';
 import { type OtherHost, sameHost } from './origin.ts';
-import { keptAgent, runtimeArchive, type RuntimeArchive } from './runtime.ts';
+import { type ArchiveTarget, keptAgent, runtimeArchive, type RuntimeArchive } from './runtime.ts';
 import { hostRuntime } from './runtime-program.ts';
 import { Seeds } from './seeds.ts';
 import type { Signer } from './signer.ts';
@@ -82,7 +82,7 @@ export interface BootstrapOrder {
   readonly hostOf?: ((machine: string) => Promise<OtherHost>) | undefined;
   readonly now?: (() => number) | undefined;
   /** The packed runtime for an architecture; default: the one belt runs on. */
-  readonly archiveOf?: ((arch: string) => Promise<RuntimeArchive>) | undefined;
+  readonly archiveOf?: ((target: ArchiveTarget) => Promise<RuntimeArchive>) | undefined;
   /** Told of each step that begins, `node1: agent`. */
   readonly report?: Report | undefined;
   /** The seeds and the hosts met so far, if concurrent orders share them. */
@@ -179,11 +179,11 @@ async function openStream(
 /** Node.js for the agent: this computer's own where the machine is one of its folders, else an archive. */
 async function runtimeFor(
   { name }: Machine,
-  { arch }: Facts,
+  facts: Facts,
   { archiveOf = runtimeArchive, report }: Pick<BootstrapOrder, 'archiveOf' | 'report'>,
   isLocal: boolean,
 ): Promise<DesiredState['runtime']> {
-  if (!isLocal) return { sha256: (await archiveOf(arch)).sha256 };
+  if (!isLocal) return { sha256: (await archiveOf(facts)).sha256 };
   return {
     link: await hostRuntime(() =>
       report?.({ note: `${name}: downloading Node.js for the agents from npm (first time only)` }),

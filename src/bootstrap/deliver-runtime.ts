@@ -39,6 +39,7 @@ export async function deliverRuntime(conversation: Conversation, seeds: Seeds, d
       path: source.seed.path,
       archive_sha256: archive.archiveSha256,
       sha256: archive.sha256,
+      format: archive.format,
     });
     const download = conversation.send(script).then(() => until(conversation, ['done', 'unfetched'], signal));
     if ((await seeds.downloading(place, download)) === 'unfetched') await upload(conversation, archive, signal);
@@ -47,7 +48,7 @@ export async function deliverRuntime(conversation: Conversation, seeds: Seeds, d
   let seed: Seed | null = null;
   try {
     await upload(conversation, archive, signal);
-    if (source.share && delivery.address !== null) seed = await serve(conversation, delivery.address, signal);
+    if (source.share && delivery.address !== null) seed = await serve(conversation, archive, delivery.address, signal);
     return seed !== null;
   } finally {
     seeds.opened(place, seed);
@@ -55,9 +56,9 @@ export async function deliverRuntime(conversation: Conversation, seeds: Seeds, d
 }
 
 async function upload(conversation: Conversation, archive: RuntimeArchive, signal: AbortSignal): Promise<void> {
-  const { bytes, archiveSha256, sha256 } = archive;
+  const { bytes, archiveSha256, sha256, format } = archive;
   await conversation.send(
-    renderShell('bootstrap/runtime-upload.sh', { length: bytes, archive_sha256: archiveSha256, sha256 }),
+    renderShell('bootstrap/runtime-upload.sh', { length: bytes, archive_sha256: archiveSha256, sha256, format }),
   );
   for await (const chunk of createReadStream(archive.path, { highWaterMark: 262_144 })) {
     signal.throwIfAborted();
@@ -66,11 +67,16 @@ async function upload(conversation: Conversation, archive: RuntimeArchive, signa
   await until(conversation, ['done'], signal);
 }
 
-async function serve(conversation: Conversation, host: string, signal: AbortSignal): Promise<Seed | null> {
+async function serve(
+  conversation: Conversation,
+  { format }: RuntimeArchive,
+  host: string,
+  signal: AbortSignal,
+): Promise<Seed | null> {
   const path = randomBytes(16).toString('hex');
   const program = Buffer.from(readTemplate('bootstrap/seed.mjs'));
   await conversation.send(
-    renderShell('bootstrap/seed.sh', { length: program.length, path, address: host, ports: SEED_PORTS }),
+    renderShell('bootstrap/seed.sh', { length: program.length, path, address: host, ports: SEED_PORTS, format }),
     [program],
   );
   const said = await conversation.until(['seeding', 'unseeded'], 30_000, signal);

@@ -25,6 +25,8 @@ export interface Facts {
   /** Everything that a mesh may need is installed: no package manager is asked. */
   readonly hasMeshTools: boolean;
   readonly hasNfsClient: boolean;
+  /** Whether the machine has a program that unpacks zstd. */
+  readonly hasZstd: boolean;
   /** The machine that the agent's configuration was written for; null where there is none. */
   readonly agentOf: string | null;
   /** Whether the agent runs, and which of its files are newer than its start. */
@@ -71,6 +73,7 @@ export function parseFacts(machine: string, lines: readonly string[]): Facts {
     roots: decode(one('roots')),
     hasKey: one('key') !== null,
     hasNfsClient: one('nfs-client') !== null,
+    hasZstd: one('zstd') !== null,
     hasMeshTools: one('mesh-tools') !== null,
     agentOf: /^[A-Za-z0-9][A-Za-z0-9-]{0,62}$/.exec(one('agent-of') ?? '')?.[0] ?? null,
     running: one('running') !== null,

@@ -7,17 +7,21 @@ import { createReadStream, createWriteStream, existsSync } from 'node:fs';
 import { mkdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { createGzip } from 'node:zlib';
+import zlib from 'node:zlib';
 import * as v from 'valibot';
 
 import { replaceFile, temporaryName } from '../files/atomic-file.ts';
 import { cacheFolder } from '../files/user-folders.ts';
 import { needOwnFolder } from '../files/own-folder.ts';
+import type { Facts } from './facts.ts';
 import { ownCache, runtimeProgram } from './runtime-program.ts';
+
+/** zstd is smaller than gzip and about four times as fast in both directions, but not every machine can unpack it. */
+export type ArchiveFormat = 'gz' | 'zst';
 
 /** A packed runtime. */
 export interface RuntimeArchive {
-  /** gzip. */
+  readonly format: ArchiveFormat;
   readonly path: string;
   readonly bytes: number;
   /** SHA-256 of the archive: what a transfer is checked by. */
@@ -48,20 +52,25 @@ export async function keptAgent(path: string, sha256: string): Promise<string> {
   return kept;
 }
 
+export type ArchiveTarget = Pick<Facts, 'arch' | 'hasZstd'>;
+
 const packing = new Map<string, Promise<RuntimeArchive>>();
 
 /**
  * The packed runtime for an architecture; packed at the first call on this computer (some seconds) and kept in the
  * user's cache.
  */
-export function runtimeArchive(arch: string): Promise<RuntimeArchive> {
-  const known = packing.get(arch) ?? runtimeProgram(arch).then((program) => pack(program, arch));
-  packing.set(arch, known);
+export function runtimeArchive({ arch, hasZstd }: ArchiveTarget): Promise<RuntimeArchive> {
+  // Node.js has had zstd since 22.15.
+  const format = hasZstd && typeof zlib.createZstdCompress === 'function' ? 'zst' : 'gz';
+  const name = `node-${arch}.${format}`;
+  const known = packing.get(name) ?? runtimeProgram(arch).then((program) => pack(program, name, format));
+  packing.set(name, known);
   return known;
 }
 
-async function pack(program: string, arch: string): Promise<RuntimeArchive> {
-  const path = join(await ownCache(), `node-${arch}.gz`);
+async function pack(program: string, name: string, format: ArchiveFormat): Promise<RuntimeArchive> {
+  const path = join(await ownCache(), name);
   const { size, mtimeMs } = await stat(program);
   const known = await readPacked(`${path}.json`);
   if (
@@ -72,12 +81,12 @@ async function pack(program: string, arch: string): Promise<RuntimeArchive> {
     existsSync(path) &&
     (await digestOf(path)) === known.archiveSha256
   )
-    return { path, ...known };
+    return { format, path, ...known };
   const aside = temporaryName(path);
   try {
-    const gzip = createGzip({ level: 6 });
+    const compress = format === 'zst' ? zlib.createZstdCompress() : zlib.createGzip({ level: 6 });
     const sha256 = digestOf(program);
-    await pipeline(createReadStream(program), gzip, createWriteStream(aside, { flags: 'wx', mode: 0o600 }));
+    await pipeline(createReadStream(program), compress, createWriteStream(aside, { flags: 'wx', mode: 0o600 }));
     const packed = {
       source: program,
       size,
@@ -88,7 +97,7 @@ async function pack(program: string, arch: string): Promise<RuntimeArchive> {
     };
     await rename(aside, path);
     await replaceFile(`${path}.json`, JSON.stringify(packed));
-    return { path, ...packed };
+    return { format, path, ...packed };
   } finally {
     await rm(aside, { force: true });
   }

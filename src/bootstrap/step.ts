@@ -6,7 +6,7 @@ import type { Machine } from '../machines/machine.ts';
 import type { Conversation } from './conversation.ts';
 import type { DesiredState } from './desired-state.ts';
 import type { Facts } from './facts.ts';
-import type { RuntimeArchive } from './runtime.ts';
+import type { ArchiveTarget, RuntimeArchive } from './runtime.ts';
 import type { Seeds } from './seeds.ts';
 import type { Signer } from './signer.ts';
 
@@ -26,7 +26,7 @@ export interface StepTools {
   readonly signer: Signer;
   /** Machines that serve the runtime to their neighbours. */
   readonly seeds: Seeds;
-  readonly archiveOf: (arch: string) => Promise<RuntimeArchive>;
+  readonly archiveOf: (target: ArchiveTarget) => Promise<RuntimeArchive>;
   readonly signal: AbortSignal;
 }
 

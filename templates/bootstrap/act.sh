@@ -114,9 +114,16 @@ reload_agent() {
   else alive && kill -HUP "$pid"; fi
 }
 
-# unpack_runtime SHA256: node.gz becomes the runtime, which is known by its checksum from then on.
+# decompress FILE: writes a .gz or .zst file to standard output.
+decompress() {
+  if [ "${1##*.}" = gz ]; then gunzip -c "$1"
+  elif command -v zstd >/dev/null 2>&1; then zstd -dcq "$1"
+  else /usr/lib/apt/apt-helper cat-file "$1"; fi
+}
+
+# unpack_runtime SHA256 ARCHIVE: the archive becomes the runtime, which is known by its checksum from then on.
 unpack_runtime() {
-  fresh "$R/opt/belt/node.new" gunzip -c "$R/opt/belt/node.gz" || { rm -f "$R/opt/belt/node.new" "$R/opt/belt/node.gz"; return 1; }
+  fresh "$R/opt/belt/node.new" decompress "$2" || { rm -f "$R/opt/belt/node.new" "$2"; return 1; }
   same "$R/opt/belt/node.new" "$1" || { echo 'checksum mismatch in the extracted Node.js' >&2; return 1; }
   chmod 0755 "$R/opt/belt/node.new"
   # Where SELinux is in force a service may run what is labelled as a program, and what lies in /opt is not.

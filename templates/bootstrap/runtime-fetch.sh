@@ -1,5 +1,6 @@
 begin runtime
 folder "$R/opt/belt"
+archive=$R/opt/belt/node.{{format}}
 # fetch HOST:PORT PATH FILE, with what the machine has: curl, wget, or bash's own sockets. A neighbour whose firewall keeps silent is not waited for.
 fetch() (
   # A neighbour is not reached through the host's proxy.
@@ -14,12 +15,12 @@ fetch() (
     cat <&9 >"$3"' fetch "$@"
   else return 1; fi
 )
-gone "$R/opt/belt/node.gz"
-if fetch {{seed}} {{path}} "$R/opt/belt/node.gz" && same "$R/opt/belt/node.gz" {{archive_sha256}}; then
-  unpack_runtime {{sha256}}
-  rm -f "$R/opt/belt/node.gz"
+gone "$archive"
+if fetch {{seed}} {{path}} "$archive" && same "$archive" {{archive_sha256}}; then
+  unpack_runtime {{sha256}} "$archive"
+  rm -f "$archive"
   finish
 else
-  rm -f "$R/opt/belt/node.gz"
+  rm -f "$archive"
   say unfetched
 fi

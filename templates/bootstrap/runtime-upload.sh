@@ -1,6 +1,7 @@
 begin runtime
 folder "$R/opt/belt"
-take {{length}} "$R/opt/belt/node.gz"
-same "$R/opt/belt/node.gz" {{archive_sha256}} || { echo 'checksum mismatch in the uploaded Node.js' >&2; exit 1; }
-unpack_runtime {{sha256}}
+archive=$R/opt/belt/node.{{format}}
+take {{length}} "$archive"
+same "$archive" {{archive_sha256}} || { echo 'checksum mismatch in the uploaded Node.js' >&2; exit 1; }
+unpack_runtime {{sha256}} "$archive"
 finish

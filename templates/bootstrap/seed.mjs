@@ -10,7 +10,7 @@ const conversation = `/proc/${process.env['BELT_SEED_WHILE']}`;
 
 const server = createServer((request, response) => {
   if (request.method !== 'GET' || request.url !== path) return void response.writeHead(404).end();
-  response.writeHead(200, { 'content-type': 'application/gzip', 'content-length': statSync(file).size, connection: 'close' });
+  response.writeHead(200, { 'content-type': 'application/octet-stream', 'content-length': statSync(file).size, connection: 'close' });
   const stream = createReadStream(file);
   stream.on('error', () => response.destroy());
   response.on('close', () => stream.destroy());

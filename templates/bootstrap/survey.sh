@@ -13,6 +13,8 @@ survey() {
   say fact bits "$(getconf LONG_BIT 2>/dev/null)"
   say fact instance "$(instance)"
   say fact machine-id "$(machine_id)"
+  # apt has zstd built in, also where the zstd program is missing.
+  if has zstd || { [ -x /usr/lib/apt/apt-helper ] && [ -n "$(apt-config dump APT::Compressor::zstd 2>/dev/null)" ]; }; then say fact zstd there; fi
   survey_disks
   survey_engines
   survey_network

@@ -199,21 +199,24 @@ function fromOperator(names: readonly string[], archiveBytes: number): string[] 
   return names.filter((name) => (bench.sent.get(name) ?? 0) - least > archiveBytes / 2);
 }
 
-test('the runtime crosses the line once a datacenter; a neighbour gives it to the others', async () => {
-  const archive = bench.archive();
-  const names = ['a1', 'a2', 'a3', 'b1', 'b2'];
-  const outcomes = await bench.bootstrap(
-    names.map((name) => bench.machine(name, `local:${name[0]}`)),
-    { archiveOf: async () => archive, linked: () => false },
-  );
-  expect(outcomes.map(summary)).toEqual(names.map(() => ALL));
-  expect(
-    fromOperator(names, archive.bytes)
-      .map((name) => name[0])
-      .sort(),
-  ).toEqual(['a', 'b']);
-  for (const name of names) expect(bench.read(name, 'opt/belt/node.sha256').trim()).toBe(archive.sha256);
-});
+test.each(['gz', 'zst'] as const)(
+  'the runtime is uploaded once per datacenter as .%s, and passed on',
+  async (format) => {
+    const archive = bench.archive(300_000, format);
+    const names = ['a1', 'a2', 'a3', 'b1', 'b2'];
+    const outcomes = await bench.bootstrap(
+      names.map((name) => bench.machine(name, `local:${name[0]}`)),
+      { archiveOf: async () => archive, linked: () => false },
+    );
+    expect(outcomes.map(summary)).toEqual(names.map(() => ALL));
+    expect(
+      fromOperator(names, archive.bytes)
+        .map((name) => name[0])
+        .sort(),
+    ).toEqual(['a', 'b']);
+    for (const name of names) expect(bench.read(name, 'opt/belt/node.sha256').trim()).toBe(archive.sha256);
+  },
+);
 
 test.each(['curl', 'wget', 'bash'])('a machine fetches the runtime with %s', async (tool) => {
   const archive = bench.archive(50_000);

@@ -29,6 +29,7 @@ describe('facts', () => {
       hasKey: true,
       hasMeshTools: false,
       hasNfsClient: false,
+      hasZstd: false,
       agentOf: null,
       running: true,
       outdated: [],

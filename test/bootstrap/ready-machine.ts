@@ -80,6 +80,7 @@ export const ready: Facts = {
   hasKey: true,
   hasMeshTools: false,
   hasNfsClient: false,
+  hasZstd: false,
   agentOf: 'node1',
   running: true,
   outdated: [],

@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { gzipSync } from 'node:zlib';
+import { gzipSync, zstdCompressSync } from 'node:zlib';
 
 import type { Bootstrapped } from '../../src/bootstrap/bootstrap-machine.ts';
 import { executeBootstrap, type BootstrapOrder } from '../../src/bootstrap/bootstrap-machines.ts';
@@ -171,18 +171,18 @@ export class Workbench {
   }
 
   /** A runtime that is a line of shell around this one: small, and yet it runs. */
-  archive(padding = 300_000): RuntimeArchive {
+  archive(padding = 300_000, format: RuntimeArchive['format'] = 'gz'): RuntimeArchive {
     const program = Buffer.concat(
       [
         Buffer.from(`#!/bin/sh\nexec ${process.execPath} "$@"\n# `),
         createHash('shake256', { outputLength: padding }).update('x').digest('hex').slice(0, padding),
       ].map((part) => Buffer.from(part)),
     );
-    const bytes = gzipSync(program);
-    const path = join(this.folder, 'node.gz');
+    const bytes = (format === 'gz' ? gzipSync : zstdCompressSync)(program);
+    const path = join(this.folder, `node.${format}`);
     writeFileSync(path, bytes);
     const sha256 = (data: Buffer): string => createHash('sha256').update(data).digest('hex');
-    return { path, bytes: bytes.length, archiveSha256: sha256(bytes), sha256: sha256(program) };
+    return { format, path, bytes: bytes.length, archiveSha256: sha256(bytes), sha256: sha256(program) };
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

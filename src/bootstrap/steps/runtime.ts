@@ -14,12 +14,12 @@ export const runtime: BootstrapStep = {
     if (has !== null && 'sha256' in has && has.sha256 === wanted.runtime.sha256) return null;
     return has === null ? 'install Node.js' : 'replace Node.js';
   },
-  exchange: ({ arch }, { delivery }, { machine, seeds, archiveOf, signal }) =>
+  exchange: (facts, { delivery }, { machine, seeds, archiveOf, signal }) =>
     delivery !== 'send'
       ? null
       : async (conversation) => {
           const place = machine.datacenter;
-          const archive = await archiveOf(arch);
+          const archive = await archiveOf(facts);
           const isSeed = await deliverRuntime(conversation, seeds, {
             archive,
             place,

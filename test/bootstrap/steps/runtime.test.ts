@@ -25,7 +25,7 @@ test('a neighbour whose firewall drops what comes is given up in seconds, whatev
   // Its queue is full with these: what comes after them gets no answer at all.
   const waiting = [1, 2, 3, 4].map(() => connect(port, '127.0.0.1').on('error', () => undefined));
   await Promise.all(waiting.slice(0, 2).map((socket) => once(socket, 'connect')));
-  const words = { seed: `127.0.0.1:${port}`, path: 'x', archive_sha256: 'x', sha256: 'x' };
+  const words = { seed: `127.0.0.1:${port}`, path: 'x', archive_sha256: 'x', sha256: 'x', format: 'gz' };
   const script = `R=${folder}\nsay() { echo "$*"; }\n${renderShell('bootstrap/act.sh')}${renderShell('bootstrap/runtime-fetch.sh', words)}`;
   const fetchWith = async (tool: string): Promise<string> => {
     const bin = path.join(folder, tool);
@@ -51,7 +51,7 @@ test('a neighbour that has an IPv6 address alone is named as URLs name it', asyn
     raw: async () => undefined,
     until: async () => ({ word: said.shift(), rest: '2377' }),
   } as unknown as Conversation;
-  const archive = { path: import.meta.filename, bytes: 1, archiveSha256: 'x', sha256: 'x' };
+  const archive = { format: 'gz', path: import.meta.filename, bytes: 1, archiveSha256: 'x', sha256: 'x' };
   const signal = AbortSignal.timeout(10_000);
   await deliverRuntime(conversation, seeds, { archive, place: 'a', address: '2001:db8::7', signal });
   expect(await seeds.claim('a')).toMatchObject({ from: 'seed', seed: { address: '[2001:db8::7]:2377' } });
