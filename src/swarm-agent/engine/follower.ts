@@ -36,6 +36,8 @@ const EXPIRED = "Docker's Swarm certificate expired while the node was stopped";
  * another network, and after a failure.
  */
 const REPORT_MS = { unsettled: 500, settled: 15_000, turning: 3_000, failed: 2_000 } as const;
+/** After a start or an action the next step is usually close, so the intervals start here and double, ms. */
+const FIRST_REPORT_MS = 50;
 /** Longest any one call of the engine may take, ms. A join waits for the swarm's leader, who takes one at a time. */
 const ENGINE_MS = { info: 5_000, join: 60_000 } as const;
 /**
@@ -59,9 +61,12 @@ export class EngineFollower {
   readonly #waiting: Waiters;
   /** An engine that said it stands in no swarm, and until when that is believed, monotonic ms. */
   #inactive: { readonly info: EngineInfo; readonly until: number } | null = null;
+  /** When this follower started or last acted, monotonic ms. */
+  #actedAt: number;
 
   constructor(options: EngineFollowerOptions) {
     this.#options = options;
+    this.#actedAt = options.clock.monotonic();
     this.#waiting = new Waiters(options.clock);
     this.#schedule(0);
   }
@@ -121,6 +126,7 @@ export class EngineFollower {
       const assignment = await this.#tell(report);
       this.#nonce = ('nonce' in assignment ? assignment.nonce : undefined) ?? null;
       await this.#act(assignment);
+      if (assignment.act !== 'none') this.#actedAt = this.#options.clock.monotonic();
       this.#locked = report.swarm === 'locked';
       this.#lastProblem = report.expired == null ? (PROBLEM[report.swarm] ?? null) : EXPIRED;
       this.#stands =
@@ -129,14 +135,18 @@ export class EngineFollower {
           : `Docker reports Swarm state ${report.swarm}${report.dockerId === null ? '' : ` with node ID ${report.dockerId}`}, but the Swarm managers do not list the node; if this persists, restart Docker on it`;
       this.#settled = assignment.act === 'none' && assignment.settled;
       if (assignment.act !== 'none') return 0;
-      if (!assignment.settled) return REPORT_MS.unsettled;
+      if (!assignment.settled) return this.#backoff(REPORT_MS.unsettled);
       return this.#options.isTurning?.() === true ? REPORT_MS.turning : REPORT_MS.settled;
     } catch (error) {
       const { message } = asBeltError(error);
       if (message !== this.#lastProblem && !this.#stop.signal.aborted) this.#options.log(`engine: ${message}`);
       this.#lastProblem = message;
-      return REPORT_MS.failed;
+      return this.#backoff(REPORT_MS.failed);
     }
+  }
+
+  #backoff(maxMs: number): number {
+    return Math.min(maxMs, Math.max(FIRST_REPORT_MS, this.#options.clock.monotonic() - this.#actedAt));
   }
 
   /** Brings a report to the leader, which may hold its answer until the engine's turn comes; not once this stops. */

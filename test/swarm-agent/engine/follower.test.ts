@@ -31,10 +31,13 @@ test('is asked how it stands every few seconds while it waits, and at once when 
     if (told.act !== 'none') next = { act: 'none', settled: true };
     return Promise.resolve(told);
   });
-  await clock.pass(4_400);
-  expect([reports.length, looks]).toEqual([9, 1]);
+  // The first reports follow each other closely: at 0, 50, 100, 200 and 400 ms.
+  await clock.pass(450);
+  expect([reports.length, looks]).toEqual([5, 1]);
+  await clock.pass(3_950);
+  expect([reports.length, looks]).toEqual([13, 1]);
   await clock.pass(2_000);
-  expect([reports.length, looks]).toEqual([13, 2]);
+  expect([reports.length, looks]).toEqual([17, 2]);
   next = { act: 'init', pools: [] };
   await clock.pass(600);
   expect(reports.at(-1)).toMatchObject({ swarm: 'active', isManager: true });
