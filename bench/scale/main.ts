@@ -26,7 +26,7 @@ const { values } = parseArgs({
 });
 const unknown = values.phases.split(',').filter((name) => !PHASES.has(name));
 if (unknown.length > 0) throw new Error(`no phase ${unknown.join(', ')}; there are: ${[...PHASES.keys()].join(', ')}`);
-const chosen = [...PHASES].filter(([name]) => name === 'join' || values.phases.split(',').includes(name));
+const chosen = ['join', ...values.phases.split(',').filter((name) => name !== 'join')];
 
 interface Row {
   readonly phase: string;
@@ -153,7 +153,7 @@ try {
       `${'| --- '.repeat(9)}|\n`,
   );
   let watching = Promise.resolve();
-  for (const [name] of chosen) {
+  for (const name of chosen) {
     const row = await measure(bench, name);
     rows.push(row);
     print(row);

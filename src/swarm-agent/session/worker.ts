@@ -21,8 +21,6 @@ import { CASUAL, Event, type WorkerSessionOptions } from './worker-protocol.ts';
 
 /** Longest time of a call on the session, and that one waits for it, ms. */
 const CALL_MS = 5000;
-/** A leader opens a session on an existing connection about this many times faster than on a new one. */
-const STANDBY_SPEEDUP = 5;
 
 /** Runs until {@link stop}. */
 export class WorkerSession {
@@ -177,10 +175,9 @@ export class WorkerSession {
       this.#current = null;
       if (this.#reopen) this.#reopen = false;
       // All known managers in turn, and the leader that they name, before a pause that grows.
-      else if (this.#search.isRoundOver) {
-        const nodes = this.#nodes / (this.isReadyForFailover ? STANDBY_SPEEDUP : 1);
-        await pause(clock, backoffMs(this.#search.rounds, nodes, random()), signal);
-      }
+      // Standby connections do not shorten it: a leader that gets all sessions at once misses its Raft heartbeats.
+      else if (this.#search.isRoundOver)
+        await pause(clock, backoffMs(this.#search.rounds, this.#nodes, random()), signal);
     }
   }
 

@@ -62,7 +62,7 @@ async function worker(nodes: number) {
     for (const one of connections) if (one.to === id) one.close();
   };
   await pass(200_000);
-  return { session, cluster, connections, pass, open, kill };
+  return { session, cluster, clock, connections, pass, open, kill };
 }
 
 test('a worker of a small cluster connects only to the leader', async () => {
@@ -75,14 +75,23 @@ test('after a failover, a worker of a large cluster opens its session without a 
   const dialed = connections.length;
   cluster.leader = null;
   kill('a');
-  await pass(500);
+  await pass(2_500);
   cluster.leader = 'c';
-  await pass(2_000);
+  await pass(5_000);
   expect([session.current()?.manager, connections.length, open()]).toEqual(['c', dialed, ['b', 'c']]);
 
   cluster.dead.clear();
   await pass(200_000);
   expect(open()).toEqual(['a', 'b', 'c']);
+});
+
+test('workers with standby connections still spread their sessions over seconds', async () => {
+  const { session, cluster, clock, pass, kill } = await worker(5000);
+  cluster.leader = 'c';
+  const killedAt = clock.monotonic();
+  kill('a');
+  await pass(3_000);
+  expect(clock.monotonic() - killedAt - session.current().sinceMs).toBeGreaterThanOrEqual(2_000);
 });
 
 test('a new certificate replaces the standby connections', async () => {
