@@ -222,6 +222,7 @@ function openSwarm(
     peerings,
     met,
     signal: ctx.signal,
+    idle: ctx.choice.idle,
     route: async ({ machine, address }) => {
       const there = state.machines[machine];
       return way !== null && there !== undefined && way.leadsTo(there) ? way.bastion.route(address) : address;

@@ -1,4 +1,5 @@
 /** What an operation runs with: where it stands, the cluster, its drivers, who listens, and the moment to stop. */
+import type { AgentClientOptions } from '../swarm/client/agent-client.ts';
 import { existsSync } from 'node:fs';
 import type { Readable } from 'node:stream';
 
@@ -93,6 +94,8 @@ export interface Choice {
   readonly sharedLock?: SharedLock | undefined;
   /** Shares {@link SwarmAccess.prepared} between the rounds of a command. */
   readonly prepared?: Map<string, boolean> | undefined;
+  /** Passes connections to managers between the steps of a command. */
+  readonly idle?: AgentClientOptions['idle'];
   /** Shares the changes so far with other operators. Set while the lease is held. */
   readonly share?: (() => Promise<void>) | undefined;
   /** The words after `belt` as they were typed, for messages that put one right; none in a program. */

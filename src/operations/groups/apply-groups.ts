@@ -15,6 +15,8 @@ import { readCurrent, writeCurrent } from '../../state/home.ts';
 import { compressNames } from '../../range/compress.ts';
 import { expandRanges } from '../../range/expand.ts';
 import { SharedLock } from '../../state/shared-lock.ts';
+import type { Peer } from '../../swarm/client/agent-client.ts';
+import { IdleConnections } from '../../swarm/client/idle-connections.ts';
 import { quoteCommand } from '../../quote.ts';
 import { SETUP_KEYS } from '../../planning/groups/setup-specification.ts';
 import { needYes } from '../../workspace/consent.ts';
@@ -108,7 +110,8 @@ export async function applyGroups(
 async function reconcile(context: GroupContext, request: ApplyOptions, storeDeclaration: () => void): Promise<void> {
   const deadline = performance.now() + request.timeoutMs;
   const { ports, listener, choice, command, consents, home } = context.ws;
-  const shared = { sharedLock: new SharedLock(), prepared: new Map<string, boolean>() };
+  using idle = new IdleConnections<Peer>();
+  const shared = { sharedLock: new SharedLock(), prepared: new Map<string, boolean>(), idle };
   const ws = new Workspace(ports, listener, { ...choice, ...shared }, command, consents);
   const ctx = { ...context, ws };
   // Hooks run before each bootstrap and may run belt, which requires the lock that the pipeline holds.

@@ -2,16 +2,20 @@
  * The operator's side of the agents' API: mutual TLS as `belt/1`, one connection per agent, kept while the client
  * lives or until a caller needs it no more.
  */
-import type { X509Certificate } from 'node:crypto';
-import type { TLSSocket } from 'node:tls';
-
 import { assert, BeltError, isBeltError, cmd } from '../../errors.ts';
-import type { Command } from '../../hint.ts';
 import type { CALLS, CallName, CallParams, CallResult } from '../../swarm-agent/protocol/calls.ts';
 import { dial, DialContext, type CallClient, type CallOptions } from '../../swarm-agent/rpc/client.ts';
 import { inOurWords, turnedAway } from './agent-errors.ts';
-import { keyDigest, outOfTime } from '../../certs/identity.ts';
-import { type Identity, isCallersOwn } from '../../certs/profiles.ts';
+import type { IdleConnections } from './idle-connections.ts';
+import {
+  type AgentChecks,
+  type AgentEndpoint,
+  type CertificateIdentity,
+  judgeAgent,
+  misfitOf,
+} from './verify-agent.ts';
+
+export type { AgentEndpoint, CertificateIdentity };
 
 /** An operator's certificate and the roots it trusts, PEM. */
 export interface OperatorCredentials {
@@ -22,43 +26,15 @@ export interface OperatorCredentials {
   readonly roots: readonly string[];
 }
 
-/** What a certificate says its holder is (docs/internals/authorization.md). */
-export interface CertificateIdentity extends Identity {
-  /** Lower-case hex. */
-  readonly serial: string;
-  /** The certificate itself. */
-  readonly x509?: X509Certificate;
-}
-
-/** Where an agent is, and who it must turn out to be. */
-export interface AgentEndpoint {
-  /** The machine's name: must stand among the names of the agent's certificate. */
-  readonly machine: string;
-  /** Accept any agent of the cluster. `machine` is then used only in messages. */
-  readonly anyMachine?: boolean | undefined;
-  /** `host:port`. */
-  readonly address: string;
-  /** Where known: the node id that a node's certificate must carry. */
-  readonly nodeId?: string | undefined;
-  /** The role its certificate must have, where only that one will do. */
-  readonly role?: 'manager' | undefined;
-  /** Its certificate may be revoked: for a node that was taken out while it was off, and is only told to forget. */
-  readonly mayBeRevoked?: boolean | undefined;
-  /** SHA-256 (hex) of the public key seen before: with it an expired server certificate is still accepted. */
-  readonly pinnedKey?: string | undefined;
-}
-
-export interface AgentClientOptions {
+export interface AgentClientOptions extends AgentChecks {
   /** Connect and handshake, ms. Default 3,000. */
   readonly connectTimeoutMs?: number;
-  /** Reads the identity out of a certificate (src/certs); throws `BeltError('certificate')`. */
-  readonly identify: (certificate: X509Certificate) => CertificateIdentity;
-  /** Whether the operator's side knows the serial number (lower-case hex) as revoked. Default: none is. */
-  readonly isRevoked?: ((serial: string) => boolean) | undefined;
   /** Where an agent that is not reached directly is dialed, `host:port`. */
   readonly route?: ((agent: AgentEndpoint) => Promise<string>) | undefined;
   /** Called before the first call on a connection to a machine that is no node yet; what it asks is awaited. */
   readonly onBareMachine?: ((connection: CallClient) => Promise<unknown>) | undefined;
+  /** Where connections to managers come from, and go when the client is closed. */
+  readonly idle?: IdleConnections<Peer> | undefined;
 }
 
 /** Without `timeoutMs` the agent has 15 s. */
@@ -152,6 +128,8 @@ class Connections {
   readonly #current = new Map<string, Promise<Peer>>();
   readonly #identities = new Map<string, CertificateIdentity>();
   readonly #all = new Set<CallClient>();
+  /** The connections that may be passed on. */
+  readonly #reusable = new Map<CallClient, (idle: IdleConnections<Peer>) => void>();
   readonly #context = new DialContext();
 
   constructor(credentials: OperatorCredentials, options: AgentClientOptions) {
@@ -183,27 +161,55 @@ class Connections {
   }
 
   dropOthersThanManagers(): void {
+    this.#options.idle?.clear();
     for (const [address, { role }] of this.#identities) if (role !== 'manager') this.#current.delete(address);
   }
 
   close(): void {
-    for (const client of this.#all) client.close();
+    const { idle } = this.#options;
+    const open = new Set(this.#all);
+    for (const client of open) {
+      const passOn = this.#reusable.get(client);
+      if (idle === undefined || passOn === undefined) client.close();
+      else passOn(idle);
+    }
     for (const opening of this.#current.values())
       void opening.then(
-        ({ client }) => client.close(),
+        ({ client }) => open.has(client) || client.close(),
         () => undefined,
       );
     this.#current.clear();
+    this.#all.clear();
+    this.#reusable.clear();
   }
 
   readonly #isRevoked = (serial: string): boolean => this.#options.isRevoked?.(serial) ?? false;
 
   async #open(agent: AgentEndpoint): Promise<Peer> {
+    const { idle, route, onBareMachine } = this.#options;
+    const address = (await route?.(agent)) ?? agent.address;
+    const [key, generation] = [`${agent.machine} ${address}`, idle?.generation ?? 0];
+    const kept = idle?.take(key);
+    const fits = kept !== undefined && misfitOf(kept.identity, agent, this.#isRevoked) === null;
+    if (!fits) kept?.client.close();
+    const peer = fits ? kept : await this.#dial(agent, address);
+    const { client, identity } = peer;
+    this.#all.add(client);
+    // A tunnel ends with the step that opened it.
+    if (identity.role === 'manager' && address === agent.address && agent.anyMachine !== true)
+      this.#reusable.set(client, (next) => next.put(key, peer, generation));
+    client.onClose(() => this.#all.delete(client) && this.#reusable.delete(client));
+    this.#identities.set(agent.address, identity);
+    if (identity.role === 'machine') await onBareMachine?.(client);
+    return peer;
+  }
+
+  async #dial(agent: AgentEndpoint, address: string): Promise<Peer> {
     const { key, cert, roots, clusterId } = this.#credentials;
-    const { connectTimeoutMs = 3000, onBareMachine } = this.#options;
+    const { connectTimeoutMs = 3000 } = this.#options;
     let identity: CertificateIdentity | undefined;
     const client = await dial({
-      address: (await this.#options.route?.(agent)) ?? agent.address,
+      address,
       machine: agent.machine,
       protocol: 'belt/1',
       identity: { key, cert },
@@ -217,79 +223,11 @@ class Connections {
       },
     });
     assert(identity !== undefined, 'a connection that is open was judged');
-    this.#all.add(client);
-    client.onClose(() => this.#all.delete(client));
-    this.#identities.set(agent.address, identity);
-    if (identity.role === 'machine') await onBareMachine?.(client);
     return { client, identity };
   }
 }
 
-interface Peer {
+export interface Peer {
   readonly client: CallClient;
   readonly identity: CertificateIdentity;
-}
-
-function refusal(agent: AgentEndpoint, why: string, hint = cmd`belt certs renew ${agent.machine}`): BeltError {
-  return new BeltError('certificate', `${agent.machine} (${agent.address}): ${why}`, {
-    machine: agent.machine,
-    hint,
-  });
-}
-
-/** Why who answers, with a certificate of the cluster, is not who is asked; null where it is. */
-function misfitOf(
-  { role, name, serial }: CertificateIdentity,
-  { nodeId, role: wanted, mayBeRevoked }: AgentEndpoint,
-  isRevoked: (serial: string) => boolean,
-): string | null {
-  if (mayBeRevoked !== true && isRevoked(serial))
-    return `the agent's certificate (${role}, serial ${serial}) is revoked`;
-  if (wanted !== undefined && role !== wanted) return `the agent is a ${role}, not a ${wanted}`;
-  if (role !== 'machine' && nodeId !== undefined && name !== nodeId) return `the agent is node ${name}, not ${nodeId}`;
-  return null;
-}
-
-/** Who the other end of a TLS connection is. Throws `BeltError('certificate')` where it is not the agent asked for. */
-export function judgeAgent(
-  socket: TLSSocket,
-  agent: AgentEndpoint,
-  clusterId: string,
-  { identify, isRevoked = () => false }: Pick<AgentClientOptions, 'identify' | 'isRevoked'>,
-): CertificateIdentity {
-  const identity = verifyAgent(socket, agent, clusterId, identify);
-  const misfit = misfitOf(identity, agent, isRevoked);
-  if (misfit !== null) throw refusal(agent, misfit);
-  return identity;
-}
-
-function verifyAgent(
-  socket: TLSSocket,
-  agent: AgentEndpoint,
-  clusterId: string,
-  identify: AgentClientOptions['identify'],
-): CertificateIdentity {
-  const refuse = (why: string, hint?: Command): BeltError => refusal(agent, why, hint);
-  const certificate = socket.getPeerX509Certificate();
-  if (certificate === undefined) throw refuse('the agent presented no certificate');
-  if (!socket.authorized) {
-    const verdict = String(socket.authorizationError);
-    if (verdict === 'CERT_NOT_YET_VALID')
-      throw refuse(
-        `the agent's certificate ${outOfTime(certificate, Date.now()) ?? 'is not valid yet'}`,
-        cmd`belt ssh ${agent.machine} date -u`,
-      );
-    if (verdict !== 'CERT_HAS_EXPIRED')
-      throw refuse(`the agent's certificate was not issued by this cluster's CA (${verdict})`);
-    if (keyDigest(certificate) !== agent.pinnedKey)
-      throw refuse(
-        `the agent's certificate expired on ${certificate.validTo} and its key does not match the pinned key`,
-      );
-  }
-  const identity = identify(certificate);
-  if (identity.cluster !== clusterId) throw refuse(`the agent belongs to cluster ${identity.cluster}`);
-  if (isCallersOwn(identity.role)) throw refuse('the agent presented an operator certificate');
-  if (agent.anyMachine !== true && certificate.checkHost(agent.machine, { subject: 'never' }) === undefined)
-    throw refuse("the agent's certificate is for another machine");
-  return identity;
 }

@@ -4,7 +4,7 @@ import { isBeltError } from '../../errors.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { CallResult } from '../../swarm-agent/protocol/calls.ts';
-import type { AgentClient, AgentEndpoint } from './agent-client.ts';
+import type { AgentClient, AgentClientOptions, AgentEndpoint } from './agent-client.ts';
 import type { AgentCache, KnownManager } from './agent-cache.ts';
 import { hasQuorum, judgeSurvey, type Answer, type Health, type Survey } from './survey.ts';
 import { isCallersOwn } from '../../certs/profiles.ts';
@@ -20,6 +20,8 @@ export interface SurveyorOptions {
   readonly signal: AbortSignal;
   /** Told of managers that are passed over for their certificates. */
   readonly warn: (message: string) => void;
+  /** Shared by the steps of one command. */
+  readonly idle?: AgentClientOptions['idle'];
 }
 
 /** How long a manager may take to say how it is where others do, ms. */
@@ -76,6 +78,7 @@ export class Surveyor {
 
   /** Hears anew what is revoked, where the managers have their quorum. */
   async learnRevoked(): Promise<void> {
+    this.#options.idle?.clear();
     this.#revocations = null;
     const survey = await this.survey();
     if (hasQuorum(survey)) await this.#learnRevoked(survey);
@@ -91,13 +94,14 @@ export class Surveyor {
 
   /** True where certificates are revoked that were not known to be. Asked once a command; what fails is no news. */
   #learnRevoked(survey: Survey): Promise<boolean> {
-    const { cache } = this.#options;
+    const { cache, idle } = this.#options;
     this.#revocations ??= this.#client
       .cluster(this.managersOf(survey), 'certs.list', { revoked: true }, { timeoutMs: HEALTH_MS })
       .then(
         ({ certificates, signed }) => {
           const isNews = certificates.some(({ serial }) => !cache.isRevoked(serial));
           cache.learnRevoked(certificates, signed, Date.now());
+          idle?.learnedRevocations();
           return isNews;
         },
         () => false,
@@ -150,6 +154,7 @@ export class Surveyor {
     // A certificate that is wrong is no manager that is down: it is heard of, and the others go on without it.
     if (survey.reachable.length === 0 && survey.wrong[0] !== undefined) throw survey.wrong[0];
     for (const error of survey.wrong) this.#warnOnce(error.message);
+    if (this.#options.idle?.knowsRevocations === true) this.#revocations ??= Promise.resolve(false);
     const isFirst = this.#revocations === null && hasQuorum(survey) && survey.leader !== null;
     if (isFirst && (await this.#learnRevoked(survey))) return this.#ask(until);
     if (survey.reachable.length > 0) this.#remember(survey);

@@ -64,6 +64,7 @@ export class Swarm {
     this.#client = createAgentClient(credentials, {
       route: async (agent) => this.detours.addressTo(agent.machine) ?? options.route?.(agent) ?? agent.address,
       connectTimeoutMs: PACE.dial,
+      idle: options.idle,
       identify: (x509: X509Certificate) => ({ ...factsOf(x509), x509 }),
       isRevoked: (serial) => cache.isRevoked(serial),
       // No manager tells a machine that is no node: each operator who comes does. One that cannot hear is no failure.

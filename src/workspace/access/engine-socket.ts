@@ -6,7 +6,8 @@ import type { Duplex } from 'node:stream';
 import { connect } from 'node:tls';
 
 import { factsOf } from '../../certs/identity.ts';
-import { judgeAgent, type OperatorCredentials } from '../../swarm/client/agent-client.ts';
+import type { OperatorCredentials } from '../../swarm/client/agent-client.ts';
+import { judgeAgent } from '../../swarm/client/verify-agent.ts';
 import { tlsTerms } from '../../certs/tls-terms.ts';
 
 export interface EngineSocketOptions {
