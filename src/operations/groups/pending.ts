@@ -8,7 +8,8 @@ import type { GroupContext } from './context.ts';
 export function nextPollMs({ desired }: GroupContext, waits: readonly Wait[]): number {
   const soonest = Math.min(...waits.flatMap(({ forMs, isBootstrap }) => (isBootstrap === true ? [] : (forMs ?? []))));
   const machines = desired.groups.reduce((sum, { count }) => sum + count, 0);
-  return Number.isFinite(soonest) ? pollDelayMs(soonest, machines) : soonest;
+  const isBooting = waits.some(({ isBoot }) => isBoot === true);
+  return Number.isFinite(soonest) ? pollDelayMs(soonest, machines, isBooting) : soonest;
 }
 
 /** Sleeps until the next check. Throws if only an operator can continue, or the deadline would pass. */

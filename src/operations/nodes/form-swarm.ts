@@ -6,7 +6,7 @@ import type { Action, Step } from '../../planning/steps/step.ts';
 import { compressNames } from '../../range/compress.ts';
 import { type FormPlan, formWork, planForm } from '../../swarm/nodes/form.ts';
 import type { Joined } from '../../swarm/nodes/join.ts';
-import type { SwarmAccess } from '../../swarm/client/operations.ts';
+import { type SwarmAccess, unprepared } from '../../swarm/client/operations.ts';
 import { drainsManagers, hasEngines } from '../../swarm/nodes/scale.ts';
 import { formSteps } from '../../swarm/nodes/steps.ts';
 import { hasQuorum, quorumError, type Survey } from '../../swarm/client/survey.ts';
@@ -76,7 +76,14 @@ function form(ws: Workspace, request: FormRequest, round?: readonly Step[]): Pro
       const open = async (): Promise<void> => void (await applyRules(ws, store, network));
       // A round has no steps for firewall rules and bootstrapping, so its `init` includes both.
       const prepareAndInit = async (): Promise<void> => {
-        for (const action of plan.begun ? [open, bootstrap] : [open, bootstrap, init]) await action();
+        if (plan.begun || unprepared(access, plan.managers).length > 0) {
+          for (const action of plan.begun ? [open, bootstrap] : [open, bootstrap, init]) await action();
+          return;
+        }
+        // Bootstrapped managers are reachable already, and only their joins need the rules.
+        const [opening, starting] = [open(), bootstrap().then(init)];
+        await Promise.allSettled([opening, starting]);
+        await Promise.all([opening, starting]);
       };
       const leave: Action = ({ on }) => giveUp(ws, swarm, on);
       const drain = keepManagersIdle(ws, swarm);

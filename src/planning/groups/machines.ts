@@ -155,7 +155,7 @@ export function awaitStarting(planner: RoundPlanner, group: Group): void {
   const coming = planner
     .of(group)
     .filter(({ machine, node }) => ['coming', 'ordered'].includes(machine) && node === null);
-  if (coming.length > 0) planner.wait(group.name, `waiting for ${namesOf(coming)} to start`, 15_000);
+  if (coming.length > 0) planner.waitForBoot(group.name, namesOf(coming));
 }
 
 /** Returns the group's running machines that are to become nodes. */

@@ -18,7 +18,7 @@ export function formSwarm(planner: RoundPlanner): void {
   const up = members.filter(({ machine }) => machine === 'there');
   if (up.length < group.count) {
     const others = members.filter(({ machine }) => machine !== 'there').map(({ name }) => name);
-    if (others.length > 0) planner.wait(group.name, `waiting for ${compressNames(others)} to start`, 15_000);
+    if (others.length > 0) planner.waitForBoot(group.name, compressNames(others));
     return;
   }
   if (withoutBootstrapping(planner, group, members).length < members.length) return;

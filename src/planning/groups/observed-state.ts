@@ -157,17 +157,20 @@ export interface Wait {
   readonly isNotice?: true;
   /** The wait ends when a bootstrap in the background does, so it requires no polling. */
   readonly isBootstrap?: true;
+  /** The wait ends when a machine has started, and all later steps depend on noticing that. */
+  readonly isBoot?: true;
 }
 
 /** Bounds of the poll interval, and its growth per machine, in ms. */
-const POLL_MS = { least: 500, most: 3_000, each: 10 } as const;
+const POLL_MS = { least: 500, most: 3_000, booting: 1_000, each: 10 } as const;
 
 /**
  * Returns the delay before the next poll, if something may change in `soonestMs`. The delay grows with `machines`,
  * because each poll then uses more of the cloud's rate limit.
  */
-export function pollDelayMs(soonestMs: number, machines: number): number {
-  return Math.min(Math.max(POLL_MS.most, machines * POLL_MS.each), Math.max(POLL_MS.least, soonestMs));
+export function pollDelayMs(soonestMs: number, machines: number, isBooting = false): number {
+  const most = isBooting ? POLL_MS.booting : POLL_MS.most;
+  return Math.min(Math.max(most, machines * POLL_MS.each), Math.max(POLL_MS.least, soonestMs));
 }
 
 /** The health of a machine and its node. */

@@ -137,6 +137,10 @@ export class RoundPlanner {
     this.waits.push({ group, why, forMs, next });
   }
 
+  waitForBoot(group: string, names: string): void {
+    this.waits.push({ group, why: `waiting for ${names} to start`, forMs: 15_000, next: null, isBoot: true });
+  }
+
   #tellPause(group: string, why: string): void {
     this.wait(group, `paused: ${why}`, null, `belt group resume ${group}`);
   }
