@@ -17,7 +17,7 @@ export function limitsOf(
 ): Readonly<Record<'minute' | 'hour', Limit>> {
   const { calls_per_minute: perMinute, calls_per_hour: perHour } = options;
   return {
-    minute: { capacity: Math.max(1, perMinute * 0.04), perSecond: (perMinute * 0.96) / 60 },
+    minute: { capacity: Math.max(1, perMinute * 0.12), perSecond: (perMinute * 0.88) / 60 },
     hour: { capacity: perHour, perSecond: perHour / 3600 },
   };
 }
