@@ -6,9 +6,10 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import path from 'node:path';
 
 import { exportKey } from '../../src/certs/authority.ts';
+import type { ClusterState } from '../../src/state/state.ts';
 import { decodeState, encodeState } from '../../src/state/state-file.ts';
 import { agentCacheIn } from '../../src/swarm/client/agent-cache.ts';
-import { commandLine, type CommandLine } from '../../test/clouds/command-line.ts';
+import { commandLine } from '../../test/clouds/command-line.ts';
 import { HOST } from '../../test/lab/namespaces.ts';
 import { Harness } from '../../test/swarm-agent/node/harness.ts';
 import { Host, hostProgram, type Machine } from '../scale/fleet.ts';
@@ -18,27 +19,39 @@ export interface LiveChoice {
   readonly workers: number;
   /** Processes that they share. */
   readonly hosts: number;
+  /** Join the workers with `belt apply` instead of `belt swarm join`. */
+  readonly applies: boolean;
 }
 
 /** Not the second byte of any of `local`'s addresses, which begin with 127.1 to 127.254. */
 const addressOf = (number: number): string => `127.255.${1 + Math.floor(number / 250)}.${1 + (number % 250)}`;
 
-/** Writes machines down as an earlier `create` and `bootstrap` of this folder would have. */
-function remember({ folder }: CommandLine, machines: readonly Machine[]): void {
-  const home = path.join(folder, '.belt/default');
+function readState(home: string): ClusterState {
   const file = path.join(home, 'state.json');
-  const state = decodeState(readFileSync(file, 'utf8'), file);
+  return decodeState(readFileSync(file, 'utf8'), file);
+}
+
+function clusterFile(workers: number): string {
+  const managers = { role: 'manager', topology: '5/3', regions: ['a', 'b', 'c'], size: '512mb', names: 'mg[0:4]' };
+  const nodes = { count: workers, regions: ['a'], size: '512mb', names: `node[1:${workers}]` };
+  return JSON.stringify({ cluster: 'default', groups: { managers, nodes } });
+}
+
+/** Writes machines down as an earlier `create` and `bootstrap` of this folder would have. */
+function remember(home: string, machines: readonly Machine[]): void {
+  const file = path.join(home, 'state.json');
+  const state = readState(home);
   const [like] = Object.values(state.machines);
   if (like === undefined) throw new Error('there are no managers');
   for (const { name, endpoint } of machines) {
     const publicIpv4 = endpoint.address.replace(/:.*/, '');
-    state.machines[name] = { ...like, name, id: name, publicIpv4, privateIpv4: publicIpv4 };
+    state.machines[name] ??= { ...like, name, id: name, publicIpv4, privateIpv4: publicIpv4 };
   }
   writeFileSync(file, encodeState(state));
   agentCacheIn(home).learnAgents(machines.map(({ name }) => ({ machine: name, key: '0'.repeat(64), expires: null })));
 }
 
-export async function liveLines({ workers, hosts }: LiveChoice): Promise<void> {
+export async function liveLines({ workers, hosts, applies }: LiveChoice): Promise<void> {
   const memory = mkdtempSync('/dev/shm/belt-lines-');
   const line = commandLine('driver: local\n', { BELT_LOCAL_HOME: path.join(memory, 'local') });
   const harness = new Harness();
@@ -55,25 +68,30 @@ export async function liveLines({ workers, hosts }: LiveChoice): Promise<void> {
     writeFileSync(path.join(home, 'ca.crt'), harness.ca.certificate);
     await run('create 512mb mg[0:4] --region a,b,c --yes');
     await run('swarm form 5/3 mg[0:4]');
+    // `apply` replaces machines that the driver does not list.
+    if (applies) await run(`create 512mb node[1:${workers}] --region a --yes`);
+    const created = readState(home).machines;
     const program = await hostProgram(memory);
     const each = Math.ceil(workers / hosts);
     for (let from = 0; from < workers; from += each) {
       const machines: Machine[] = [];
       for (let number = from; number < Math.min(workers, from + each); number += 1) {
-        const [name, address] = [`node${number + 1}`, `${addressOf(number)}:2378`];
+        const name = `node${number + 1}`;
+        const address = `${created[name]?.publicIpv4 ?? addressOf(number)}:2378`;
         await harness.machine(name, { start: false, root: memory, address });
         machines.push({ name, folder: path.join(memory, name), datacenter: 0, endpoint: { machine: name, address } });
       }
       const host = new Host(`host${from}`, machines, program, HOST);
       running.push(host);
       await host.start('0.0.0-bench');
-      remember(line, machines);
+      remember(home, machines);
     }
-    await run(`swarm join mg0 node[1:${workers}]`);
+    if (applies) writeFileSync(path.join(line.folder, 'belt.cluster.yml'), clusterFile(workers));
+    await run(applies ? 'apply --yes' : `swarm join mg0 node[1:${workers}]`);
     await run('swarm nodes');
     await run('swarm status');
   } finally {
-    await line.belt('rm', 'mg[0:4]', '--yes', '--force');
+    await line.belt('rm', 'mg[0:4]', ...(applies ? [`node[1:${workers}]`] : []), '--yes', '--force');
     for (const host of running) await host.kill();
     await harness.close();
     line.remove();

@@ -23,7 +23,7 @@ const { values } = parseArgs({
     shared: { type: 'string', default: '8' },
     /** Of `exec`'s part. */
     programs: { type: 'string', default: 'belt,ssh,pssh,ansible' },
-    parts: { type: 'string', default: 'local,agents,digitalocean,ec2,azure,openstack,exec' },
+    parts: { type: 'string', default: 'local,agents,apply,digitalocean,ec2,azure,openstack,exec' },
   },
 });
 const [machines, hosts, rounds, window] = [values.machines, values.hosts, values.rounds, values.window].map(Number) as [
@@ -80,7 +80,7 @@ async function onCloud(name: keyof typeof EVERY_CLOUD): Promise<void> {
   }
 }
 
-if (process.env['BELT_BENCH_APART'] === undefined && /agents|exec/.test(values.parts)) {
+if (process.env['BELT_BENCH_APART'] === undefined && /agents|apply|exec/.test(values.parts)) {
   const words = ['unshare', '--net', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh'];
   const again = [process.execPath, ...process.execArgv, ...process.argv.slice(1)];
   process.execve?.('/usr/bin/unshare', [...words, ...again], { ...process.env, BELT_BENCH_APART: '1' } as never);
@@ -89,7 +89,8 @@ row('on', 'line', 'wall, s', 'its CPU, s', 'peak, MB', 'state, MB');
 row(...Array.from({ length: 6 }, () => '---'));
 for (const part of values.parts.split(',')) {
   if (part === 'local') await onLocal();
-  else if (part === 'agents') await liveLines({ workers: machines, hosts: Number(values.shared) });
+  else if (part === 'agents' || part === 'apply')
+    await liveLines({ workers: machines, hosts: Number(values.shared), applies: part === 'apply' });
   else if (part === 'exec') await execBeside({ hosts, rounds, window, programs: values.programs.split(',') });
   else await onCloud(part as keyof typeof EVERY_CLOUD);
 }
