@@ -17,6 +17,8 @@ export default defineConfig({
     teardownTimeout: 60_000,
     retry: 0,
     bail: 0,
+    // The CI log is often all that is kept of a failure.
+    chaiConfig: { truncateThreshold: 1000 },
     reporters: results === undefined ? ['verbose'] : ['verbose', ['json', { outputFile: results }]],
   },
 });

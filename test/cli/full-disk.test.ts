@@ -68,7 +68,11 @@ describe.skipIf(process.getuid?.() !== 0)('a full disk', () => {
   test('that is read-only keeps nothing from looking, and ssh from no machine', async () => {
     const home = path.join(folder, 'home');
     const on = (...lines: string[]) =>
-      playScript(lines.join('\n'), disk, { BELT_LOCAL_HOME: path.join(folder, 'machines'), HOME: home });
+      playScript(lines.join('\n'), disk, {
+        BELT_LOCAL_HOME: path.join(folder, 'machines'),
+        HOME: home,
+        XDG_CACHE_HOME: '',
+      });
     const ssh = `ssh -F ${home}/.cache/belt/ssh/*/ssh_config node1 true`;
     expect((await on('belt cluster new still', 'belt create 512mb node1')).errors).toEqual([]);
     spawnSync('mount', ['-o', 'remount,ro', disk]);

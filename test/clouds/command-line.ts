@@ -8,6 +8,8 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 
+import { SHARED_CACHE } from '../shared-cache.ts';
+
 const BELT = fileURLToPath(new URL('../../bin/belt', import.meta.url));
 
 export interface Ran {
@@ -42,7 +44,7 @@ export interface CommandLine {
 export function commandLine(config: string, env: Readonly<Record<string, string>> = {}): CommandLine {
   const folder = mkdtempSync(path.join(tmpdir(), 'belt-cloud-'));
   if (config !== '') writeFileSync(path.join(folder, '.belt.yml'), config);
-  const all: Record<string, string> = { PATH: process.env['PATH'] ?? '', HOME: folder, ...env };
+  const all: Record<string, string> = { PATH: process.env['PATH'] ?? '', HOME: folder, ...SHARED_CACHE, ...env };
   const start = (words: readonly string[]): Running => {
     const child = spawn(BELT, words, { cwd: folder, env: all, stdio: ['ignore', 'pipe', 'pipe'] });
     const ended = new Promise<Ran>((resolve, reject) => {

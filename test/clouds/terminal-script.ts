@@ -3,6 +3,8 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 
+import { SHARED_CACHE } from '../shared-cache.ts';
+
 const BIN = fileURLToPath(new URL('../../bin', import.meta.url));
 
 export interface Typed {
@@ -30,7 +32,7 @@ export async function playScript(
 ): Promise<Session> {
   const shell = spawn('bash', ['--norc', '--noprofile'], {
     cwd: folder,
-    env: { PATH: `${BIN}:${process.env['PATH'] ?? ''}`, HOME: folder, SHELL: '/bin/bash', ...env },
+    env: { PATH: `${BIN}:${process.env['PATH'] ?? ''}`, HOME: folder, ...SHARED_CACHE, SHELL: '/bin/bash', ...env },
     stdio: ['pipe', 'pipe', 'ignore'],
   });
   shell.stdout.setEncoding('utf8');

@@ -10,6 +10,7 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 import { run } from '../../src/cli/run.ts';
+import { SHARED_CACHE } from '../shared-cache.ts';
 
 /** The main file of belt. */
 export const MAIN = fileURLToPath(new URL('../../src/cli/main.ts', import.meta.url));
@@ -35,7 +36,7 @@ export class CrashSite {
 
   constructor(other?: CrashSite) {
     const { folder } = this;
-    const own = { PATH: process.env['PATH'], HOME: folder, BELT_LOCAL_HOME: path.join(folder, 'm') };
+    const own = { PATH: process.env['PATH'], HOME: folder, ...SHARED_CACHE, BELT_LOCAL_HOME: path.join(folder, 'm') };
     this.env = other?.env ?? own;
   }
 

@@ -9,6 +9,7 @@ import { fileURLToPath } from 'node:url';
 
 import { afterAll, describe, expect, test } from 'vitest';
 
+import { SHARED_CACHE } from '../shared-cache.ts';
 import { asOneSession } from './one-session.ts';
 import { noMesh, sh, skipReason, until, type Said } from './stage.ts';
 
@@ -16,7 +17,7 @@ const BELT = fileURLToPath(new URL('../../bin/belt', import.meta.url));
 
 describe.skipIf(skipReason !== null)('the book’s session', () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'belt-book-'));
-  const env: NodeJS.ProcessEnv = { ...process.env, HOME: folder, SHELL: '/bin/bash' };
+  const env: NodeJS.ProcessEnv = { ...process.env, HOME: folder, ...SHARED_CACHE, SHELL: '/bin/bash' };
   const tried = async (line: string, options: { input?: string; env?: NodeJS.ProcessEnv } = {}): Promise<Said> => {
     const said = await sh('bash', ['-c', `"${BELT}" ${line}`], { cwd: folder, timeoutMs: 480_000, env, ...options });
     console.log(`$ belt ${line}\n${said.stdout}${said.stderr}`.trimEnd());

@@ -12,6 +12,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { createDriver } from '../../drivers/docker/driver.ts';
 import type { Machine } from '../../src/machines/machine.ts';
+import { SHARED_CACHE } from '../shared-cache.ts';
 import { clear, clusterTag, make, OPTIONS, order, sh, skipReason, sshKey, until, type Said } from './stage.ts';
 
 /** Engines take a minute and are what other suites are about; `generic.large.ts` has them. */
@@ -20,7 +21,7 @@ const BELT = fileURLToPath(new URL('../../bin/belt', import.meta.url));
 
 describe.skipIf(skipReason !== null)('hosts that exist already', () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'belt-generic-'));
-  const env: NodeJS.ProcessEnv = { ...process.env, HOME: folder, SHELL: '/bin/bash' };
+  const env: NodeJS.ProcessEnv = { ...process.env, HOME: folder, ...SHARED_CACHE, SHELL: '/bin/bash' };
   const driver = createDriver(OPTIONS);
   const tag = clusterTag('hosts');
   let hosts: Machine[] = [];

@@ -11,6 +11,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { createDriver } from '../../drivers/docker/driver.ts';
 import type { Machine } from '../../src/machines/machine.ts';
+import { SHARED_CACHE } from '../shared-cache.ts';
 import { clear, clusterTag, make, OPTIONS, order, sh, skipReason, sshKey, until, type Said } from './stage.ts';
 
 const BELT = fileURLToPath(new URL('../../bin/belt', import.meta.url));
@@ -169,7 +170,7 @@ const HOLD_LISTS = [
 
 describe.skipIf(skipReason !== null)('hosts as people have them', () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'belt-hosts-'));
-  const env: NodeJS.ProcessEnv = { ...process.env, HOME: folder, SHELL: '/bin/bash' };
+  const env: NodeJS.ProcessEnv = { ...process.env, HOME: folder, ...SHARED_CACHE, SHELL: '/bin/bash' };
   const driver = createDriver(OPTIONS);
   const tag = clusterTag('faces');
   const images: string[] = [];

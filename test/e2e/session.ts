@@ -11,6 +11,7 @@ import { fileURLToPath } from 'node:url';
 import { expect } from 'vitest';
 
 import type { ClusterTag } from '../../src/machines/machine.ts';
+import { SHARED_CACHE } from '../shared-cache.ts';
 import { sh, until, type Said } from './stage.ts';
 
 const BELT = fileURLToPath(new URL('../../bin/belt', import.meta.url));
@@ -31,6 +32,7 @@ export class Session {
   readonly env: NodeJS.ProcessEnv = {
     ...process.env,
     HOME: this.folder,
+    ...SHARED_CACHE,
     SHELL: '/bin/bash',
     DOCKER_API_VERSION: '1.41',
   };

@@ -19,6 +19,7 @@ import {
   type OperatorCredentials,
 } from '../../src/swarm/client/agent-client.ts';
 import { agentPaths } from '../../src/swarm-agent/identity/files.ts';
+import { SHARED_CACHE } from '../shared-cache.ts';
 
 const MAIN = fileURLToPath(new URL('../../src/cli/main.ts', import.meta.url));
 
@@ -64,7 +65,13 @@ export class LocalCluster {
   cli = MAIN;
 
   private constructor(env: Readonly<Record<string, string>>) {
-    this.env = { PATH: process.env['PATH'], HOME: this.folder, BELT_LOCAL_HOME: join(this.folder, 'm'), ...env };
+    this.env = {
+      PATH: process.env['PATH'],
+      HOME: this.folder,
+      ...SHARED_CACHE,
+      BELT_LOCAL_HOME: join(this.folder, 'm'),
+      ...env,
+    };
   }
 
   /** Machines, agents, managers in their datacenters, workers. Rejects with what belt said, and leaves nothing. */
