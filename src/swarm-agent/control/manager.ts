@@ -1,5 +1,5 @@
 /** An agent in the manager's role: its Raft member, the cluster plane, workers' sessions, what the leader drives. */
-import { randomBytes } from 'node:crypto';
+import { randomUUID } from 'node:crypto';
 
 import { BeltError, asBeltError, cmd } from '../../errors.ts';
 import { AuthorityRotation, type AuthorityRotationOptions } from './authority-rotation.ts';
@@ -162,7 +162,8 @@ export class Manager {
       mesh: this.#mesh,
       backups: this.backups.keeper,
       wakeEngines: () => this.#engineReconciler.wake(),
-      session: async (params, context) => this.#session(params, context),
+      session: (params, context) =>
+        this.#sessions.admit(context.caller.name).then(() => this.#session(params, context)),
     });
   }
 
@@ -332,7 +333,7 @@ export class Manager {
       takesChanges: told.takesChanges,
     });
     void this.enrolment
-      .forgetManagerCertificates(node.id, randomBytes(16).toString('hex'))
+      .forgetManagerCertificates(node.id, randomUUID())
       .catch((error: unknown) =>
         this.#options.log(`failed to revoke old certificates of ${node.name}: ${asBeltError(error).message}`),
       );

@@ -6,7 +6,7 @@ import type { CallContext, Stream } from '../rpc/dispatch.ts';
 import type { MeshChange } from '../protocol/mesh-report.ts';
 import { Count, type ManagerAddress, type Membership } from '../protocol/shapes.ts';
 import type { Clock } from '../../concurrency/clock.ts';
-import { inTurns } from '../../concurrency/turns.ts';
+import { fewATurn, inTurns } from '../../concurrency/turns.ts';
 import { changesOf } from '../protocol/membership-changes.ts';
 import { beatMsOf, Liveness, LIVENESS } from './liveness.ts';
 
@@ -66,6 +66,7 @@ export class Sessions {
   readonly liveness: Liveness;
   readonly #options: SessionsOptions;
   readonly #open = new Map<string, Session>();
+  readonly #inTurn = fewATurn(TOLD_A_TURN);
   #isTellingDue = false;
   #isLaterDue = false;
   /** From when on all may be told again, and of the mesh's members at the latest, monotonic ms. */
@@ -121,6 +122,19 @@ export class Sessions {
       stream.end(new BeltError('unreachable', 'This manager is no longer the leader'));
     };
     return inTurns(this.#options.clock, all, TOLD_A_TURN, send, leader === null ? 0 : TOLD_A_TURN * HANDSHAKE_MS);
+  }
+
+  /**
+   * Resolves when a worker's request for a session may be answered. Thousands arrive together after a failover, and
+   * answering them in one turn of the event loop would hold up Raft's heartbeats long enough to cause another election.
+   */
+  admit(id: string): Promise<void> {
+    return new Promise((resolve) =>
+      this.#inTurn(() => {
+        resolve();
+        return 1;
+      }, id),
+    );
   }
 
   /**

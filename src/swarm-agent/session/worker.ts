@@ -175,7 +175,6 @@ export class WorkerSession {
       this.#current = null;
       if (this.#reopen) this.#reopen = false;
       // All known managers in turn, and the leader that they name, before a pause that grows.
-      // Standby connections do not shorten it: a leader that gets all sessions at once misses its Raft heartbeats.
       else if (this.#search.isRoundOver)
         await pause(clock, backoffMs(this.#search.rounds, this.#nodes, random()), signal);
     }

@@ -201,3 +201,23 @@ test('thousands are sent to the next leader in turn, and hear from this one unti
   while (clock.step());
   expect(gone()).toBe(2000);
 });
+
+test('a rush of session requests is answered in order over many turns of the event loop', async () => {
+  const sessions = new Sessions({
+    clock: new HandClock(),
+    memberships: { now: () => ({ of: () => BEFORE, digestOf: () => 'same', mesh: null }) },
+    revokedAt: () => 5,
+    mesh: { change: () => null },
+  });
+  const workers = Array.from({ length: 1000 }, (_, number) => `w${number}`);
+  const admitted: string[] = [];
+  for (const id of workers) void sessions.admit(id).then(() => admitted.push(id));
+  const perTurn: number[] = [];
+  while (admitted.length < workers.length) {
+    const before = admitted.length;
+    await new Promise(setImmediate);
+    perTurn.push(admitted.length - before);
+  }
+  expect(admitted).toEqual(workers);
+  expect(Math.max(...perTurn)).toBeLessThanOrEqual(100);
+});
