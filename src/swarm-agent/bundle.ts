@@ -11,6 +11,7 @@ import { fileURLToPath } from 'node:url';
 import { BeltError, cmd } from '../errors.ts';
 import { replaceFile } from '../files/atomic-file.ts';
 import { buildCommit } from '../files/build-commit.ts';
+import { renderShell } from '../files/template.ts';
 import type { BundleMetadata } from '../files/third-party.ts';
 
 export interface AgentBundle {
@@ -21,8 +22,8 @@ export interface AgentBundle {
   readonly version: string;
 }
 
-/** The script that copies the engine's swarm directory, which the bundle carries. */
-const COPY_SWARM = 'templates/engine/copy-swarm.sh';
+/** The script that copies the engine's swarm directory, which the bundle carries without its indentation. */
+const COPY_SWARM = 'engine/copy-swarm.sh';
 
 /**
  * What stands for `require` in the bundle, an ES module: it loads a module of Node.js when the first function of it is
@@ -88,7 +89,7 @@ async function isStale(path: string, root: string, version: string): Promise<boo
   if (!existsSync(path)) return true;
   if (!(await readFile(path, 'latin1')).startsWith(firstLine(version))) return true;
   const built = (await stat(path)).mtimeMs;
-  const sources = ['package-lock.json', 'src/errors.ts', COPY_SWARM].map((file) => join(root, file));
+  const sources = ['package-lock.json', 'src/errors.ts', `templates/${COPY_SWARM}`].map((file) => join(root, file));
   for (const folder of ['src/swarm-agent', 'src/certs', 'src/files']) {
     if (!existsSync(join(root, folder))) continue;
     for (const name of await readdir(join(root, folder), { recursive: true }))
@@ -138,7 +139,7 @@ export async function bundleWithNotices(
     legalComments: 'none',
     define: {
       BELT_VERSION: JSON.stringify(version),
-      BELT_COPY_SWARM: JSON.stringify(compact(await readFile(join(packageRoot(), COPY_SWARM), 'utf8'))),
+      BELT_COPY_SWARM: JSON.stringify(renderShell(COPY_SWARM).replaceAll(/^ +/gm, '')),
     },
     logLevel: 'silent',
     banner: { js: firstLine(version) + LAZY_REQUIRE },
@@ -151,9 +152,4 @@ export async function bundleWithNotices(
   // One character beyond Latin-1 would make V8 store the whole source in two bytes per character.
   const comment = legal.replace(/[^\n -~]/gu, (letter) => (/\s/.test(letter) ? ' ' : '?')).replace(/^/gm, '// ');
   return { program: Buffer.from(`${output.text}${comment}\n`), metafile: result.metafile };
-}
-
-/** Removes the comments and the indentation of a shell script without here-documents. */
-function compact(script: string): string {
-  return script.replaceAll(/^ *(#.*\n)?/gm, '');
 }
