@@ -12,6 +12,7 @@ import { BootstrapPipeline } from '../../swarm/nodes/pipeline.ts';
 import { agentCache, requiresMeshSoFar, withSwarmAccess } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import type { GroupContext } from './context.ts';
+import type { WaitProgress } from './wait-progress.ts';
 
 /** How long bootstrapped machines wait for another one to finish, so that they can join in the same round, ms. */
 const BATCH_MS = 3_000;
@@ -65,26 +66,23 @@ export class ApplyPipeline implements AsyncDisposable {
   }
 
   /** Shows progress until machines are ready to join, or for `limitMs`. */
-  async wait(limitMs: number): Promise<void> {
+  async wait(limitMs: number, progress: WaitProgress): Promise<void> {
     const pipeline = this.#session?.pipeline;
     if (pipeline === undefined) return;
     const names = this.#unreleased();
     const end = performance.now() + limitMs;
-    // The task has no total, because it would count as complete when this wait ends.
-    await this.#ctx.ws.during('bootstrap', `bootstrapping ${compressNames(names)}`, null, async (report) => {
-      pipeline.report = ({ note }) =>
-        report({ note: `${pipeline.finished.size} of ${names.length} finished, ${note}` });
-      try {
-        for (;;) {
-          const delays = this.#batches().map((batch) => batchDelayMs(pipeline.progressOf(batch), BATCH_MS));
-          const delayMs = Math.min(end - performance.now(), ...delays);
-          if (delayMs <= 0) return;
-          await pipeline.changed(delayMs);
-        }
-      } finally {
-        pipeline.report = () => undefined;
+    const report = await progress.show('bootstrap', `bootstrapping ${compressNames(names)}`);
+    pipeline.report = ({ note }) => report({ note: `${pipeline.finished.size} of ${names.length} finished, ${note}` });
+    try {
+      for (;;) {
+        const delays = this.#batches().map((batch) => batchDelayMs(pipeline.progressOf(batch), BATCH_MS));
+        const delayMs = Math.min(end - performance.now(), ...delays);
+        if (delayMs <= 0) return;
+        await pipeline.changed(delayMs);
       }
-    });
+    } finally {
+      pipeline.report = () => undefined;
+    }
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -5,7 +5,7 @@ import type { Wait } from '../../planning/groups/observed-state.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import { Workspace } from '../../workspace/workspace.ts';
 import { mayHoldData } from '../volumes/inspect.ts';
-import { reconcileOnce } from './apply-groups.ts';
+import { reconcileOnce } from './converge.ts';
 import { formatWait, pendingError } from './pending.ts';
 import type { RoundOptions } from './run-round.ts';
 import { onDeclared } from './declared.ts';

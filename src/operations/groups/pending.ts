@@ -3,6 +3,7 @@ import { realPace } from '../../concurrency/clock.ts';
 import { BeltError, cmd } from '../../errors.ts';
 import { pollDelayMs, type Wait } from '../../planning/groups/observed-state.ts';
 import type { GroupContext } from './context.ts';
+import type { WaitProgress } from './wait-progress.ts';
 
 /** The time until the cluster has to be observed again. Infinite if only bootstraps or an operator can change it. */
 export function nextPollMs({ desired }: GroupContext, waits: readonly Wait[]): number {
@@ -13,17 +14,20 @@ export function nextPollMs({ desired }: GroupContext, waits: readonly Wait[]): n
 }
 
 /** Sleeps until the next check. Throws if only an operator can continue, or the deadline would pass. */
-export async function sleepUntilDue(ctx: GroupContext, waits: readonly Wait[], deadline: number): Promise<void> {
+export async function sleepUntilDue(
+  ctx: GroupContext,
+  waits: readonly Wait[],
+  deadline: number,
+  progress: WaitProgress,
+): Promise<void> {
   const { ws } = ctx;
   const timed = waits.flatMap(({ forMs }) => forMs ?? []);
   const left = deadline - performance.now();
   const soonest = Math.min(...timed);
   if (timed.length === 0 || soonest > left) throw pendingError(waits, timed.length > 0);
-  const note = waits.map(formatWait).join('; ');
-  await ws.during('look', 'waiting', null, (report) => {
-    report({ note });
-    return realPace.sleep(nextPollMs(ctx, waits), ws.signal);
-  });
+  const report = await progress.show('look', 'waiting');
+  report({ note: waits.map(formatWait).join('; ') });
+  await realPace.sleep(nextPollMs(ctx, waits), ws.signal);
 }
 
 /** Formats a wait as `group: reason`. */

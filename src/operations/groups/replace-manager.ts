@@ -9,7 +9,7 @@ import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { DRAIN_MS } from '../../swarm/tasks/drain.ts';
 import type { Changed, ChangeOptions } from '../nodes/change-nodes.ts';
-import { converge } from './apply-groups.ts';
+import { converge } from './converge.ts';
 import { formatWait, pendingError } from './pending.ts';
 import { readGroupsIfAny } from './undeclared.ts';
 import { observe } from './observe.ts';

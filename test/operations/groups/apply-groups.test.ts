@@ -27,3 +27,27 @@ test('a file that was changed while the question waited is not written over', as
     rmSync(cwd, { recursive: true });
   }
 });
+
+test('the wait for booting machines is one task, however often the cloud is polled', async () => {
+  const cwd = mkdtempSync(path.join(tmpdir(), 'belt-apply-'));
+  try {
+    writeFileSync(path.join(cwd, 'belt.cluster.yml'), 'groups:\n  m: { role: manager, topology: 1/1, size: 1gb }\n');
+    const stop = new AbortController();
+    const driver = memoryDriver(Object.assign(new MemoryCloud(), { bootsSlowly: true }));
+    const list = async (...args) => (await driver.list(...args)).map((one) => ({ ...one, status: 'new' }));
+    const ports = { cwd, env: {}, now: Date.now, signal: stop.signal, drivers: { local: { ...driver, list } } };
+    const waits: string[][] = [];
+    const during = async ({ title }, act) => {
+      const notes: string[] = [];
+      if (title === 'waiting') waits.push(notes);
+      return act(({ note }) => notes.push(note) === 3 && title === 'waiting' && stop.abort());
+    };
+    const ws = new Workspace(ports, { ...SILENT, during, ask: () => Promise.resolve(true) }, {}, 'apply');
+    await expect(
+      applyGroups(ws, { timeoutMs: 3_600_000, drainMs: 1, force: false }, () => undefined),
+    ).rejects.toThrow();
+    expect(waits).toEqual([Array.from({ length: 3 }, () => expect.stringMatching(/^m: .*m\S*\d/))]);
+  } finally {
+    rmSync(cwd, { recursive: true });
+  }
+});

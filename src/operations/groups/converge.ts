@@ -1,0 +1,152 @@
+/** Reconciles a cluster with its declaration, one round at a time. */
+import { realPace } from '../../concurrency/clock.ts';
+import { isBeltError } from '../../errors.ts';
+import { recordRoundStart, recordRoundEnd, recordObservation } from '../../planning/groups/history.ts';
+import { outdatedReason } from '../../planning/groups/regions.ts';
+import { nextRound } from '../../planning/groups/reconcile.ts';
+import type { Round } from '../../planning/groups/round-planner.ts';
+import type { GroupEntry } from '../../planning/groups/specification.ts';
+import { pollDelayMs, type RoundPolicy, type Wait, type ObservedState } from '../../planning/groups/observed-state.ts';
+import { compressNames } from '../../range/compress.ts';
+import { expandRanges } from '../../range/expand.ts';
+import { withSwarm } from '../../workspace/swarm-session.ts';
+import { folderId } from '../../workspace/with-lease.ts';
+import type { StoredGroups } from './group-state.ts';
+import { runRound, type RoundOptions } from './run-round.ts';
+import { journalPauses, withCost } from './decisions.ts';
+import { destroyDuplicates, checkDuplicates, unsettled } from './duplicates.ts';
+import { nextPollMs, sleepUntilDue } from './pending.ts';
+import { observe } from './observe.ts';
+import type { GroupContext } from './context.ts';
+import { sparingData } from './spare-data.ts';
+import { followGroups } from './round-balancers.ts';
+import { WaitProgress } from './wait-progress.ts';
+
+/** Consecutive rounds that may fail because the cluster changed after they were planned. */
+const STALE_ROUNDS_MAX = 5;
+/** How long an agent may take to reconnect after a round changed its role, ms. */
+const SETTLE_MS = 30_000;
+
+/** Runs rounds until the cluster is as declared, or `isEnough`. Throws if only an operator can continue. */
+export async function converge(
+  ctx: GroupContext,
+  options: RoundOptions,
+  deadline: number,
+  isEnough: () => boolean = () => false,
+): Promise<void> {
+  const { ws, groupState } = ctx;
+  const since = groupState.now(ws.ports);
+  const { force, replaces, pipeline } = options;
+  await using progress = new WaitProgress(ws);
+  let settledAt = 0;
+  for (let staleRounds = 0; ; ) {
+    ws.signal.throwIfAborted();
+    const settlingMs = Math.max(0, settledAt - performance.now());
+    const rules: RoundPolicy = { now: groupState.now(ws.ports), attended: true, since, force, replaces, settlingMs };
+    try {
+      const waits = await reconcileOnce(ctx, options, rules, () => progress.end());
+      staleRounds = 0;
+      if (isEnough()) return;
+      if (waits === null) settledAt = performance.now() + SETTLE_MS;
+      if (waits === null) continue;
+      if (pipeline?.isBusy === true) await pipeline.wait(nextPollMs(ctx, waits), progress);
+      else if (waits.every(({ isNotice }) => isNotice === true && replaces !== undefined)) return;
+      else await sleepUntilDue(ctx, waits, deadline, progress);
+    } catch (error) {
+      // The cluster changed after the round was planned, so observe it again.
+      staleRounds += 1;
+      if (!isBeltError(error, 'locked') || staleRounds > STALE_ROUNDS_MAX) throw error;
+      await realPace.sleep(pollDelayMs(0, 0), ws.signal);
+    }
+  }
+}
+
+/**
+ * Runs one round. Returns null if it changed something, or else what is pending, which is empty if nothing is. Calls
+ * `onChange` before its first change.
+ */
+export async function reconcileOnce(
+  ctx: GroupContext,
+  options: RoundOptions,
+  rules: RoundPolicy,
+  onChange?: () => Promise<void>,
+): Promise<readonly Wait[] | null> {
+  const { ws, desired, groupState } = ctx;
+  const { world: seen, listed, surplus } = await observe(ctx);
+  const settled = unsettled(seen, surplus);
+  const world = (await options.pipeline?.advance(settled, rules)) ?? settled;
+  const duplicates = checkDuplicates(surplus, groupState.current.surplus, rules.now);
+  groupState.update({
+    history: recordObservation(groupState.current.history, world, listed, rules.now),
+    adopted: adopt(ctx, world),
+    surplus: duplicates.since,
+  });
+  if (duplicates.due.length > 0) {
+    await onChange?.();
+    await destroyDuplicates(ws, duplicates.due);
+    return null;
+  }
+  const round = await decide(ctx, world, rules);
+  if (round.steps.length > 0) {
+    await onChange?.();
+    await options.beforeRound?.(ws, round.steps);
+  }
+  groupState.update({ history: recordRoundStart(groupState.current.history, round, rules.now, folderId(ws)) });
+  if (round.steps.length === 0 && rules.replaces === undefined)
+    groupState.update({ former: openOf(groupState.current.former, round.waits) });
+  const write = async (pauses: Round['pauses']): Promise<void> => {
+    if (world.voters.length > 0) await withSwarm(ws, ws.cluster(), (swarm) => groupState.write(swarm));
+    for (const [group, why] of Object.entries(pauses)) await options.onPause?.(group, why);
+    await journalPauses(ws, desired.groups, pauses);
+  };
+  // Store the state first, so that a rerun knows what this round started.
+  await write(round.pauses);
+  const balancerWaits = await followGroups(ctx, world, round, options);
+  if (round.steps.length === 0) return [...round.waits, ...duplicates.waits, ...balancerWaits];
+  for (const { do: act, on, why } of round.steps) ws.tell('group_step', `${act} ${compressNames(on)}: ${why}`);
+  const results = { wrong: {}, refused: {}, taken: [], unmade: [], troubles: {} };
+  const end = (): Promise<void> => {
+    groupState.update({ history: recordRoundEnd(groupState.current.history, results, groupState.now(ws.ports)) });
+    return write(results.wrong);
+  };
+  await runRound(ctx, world, round, options, results).then(end, async (error: unknown) => {
+    // Keep the results of the earlier steps, but report the step's own error.
+    if (!ws.signal.aborted) await end().catch(() => undefined);
+    throw error;
+  });
+  await ws.choice.share?.();
+  return null;
+}
+
+/** Plans the next round, with its cost. */
+async function decide(
+  { ws, desired, groupState }: GroupContext,
+  world: ObservedState,
+  rules: RoundPolicy,
+): Promise<Round> {
+  const decision = await sparingData(ws, world, { ...desired, history: groupState.current.history }, (seen) =>
+    nextRound(desired, seen, groupState.current.history, rules),
+  );
+  return { ...decision, steps: withCost(decision.steps, desired) };
+}
+
+/** The former groups that still have machines to remove, judging by what is pending. */
+function openOf(former: StoredGroups['former'], waits: readonly Wait[]): StoredGroups['former'] {
+  const isOpen = ([name]: [string, GroupEntry]): boolean => waits.some(({ group }) => group === null || group === name);
+  return Object.fromEntries(Object.entries(former).filter(isOpen));
+}
+
+/** Records the specification hash of untagged machines that match their group. */
+function adopt({ desired, groupState }: GroupContext, { members }: ObservedState): Readonly<Record<string, string>> {
+  const marks = new Map<string, string>();
+  for (const [mark, range] of Object.entries(groupState.current.adopted))
+    for (const name of expandRanges([range])) if (members.has(name)) marks.set(name, mark);
+  for (const group of desired.groups)
+    for (const name of group.names) {
+      const seen = members.get(name);
+      if (seen?.mark === null && (seen.node !== null || group.role === 'none') && outdatedReason(group, seen) === null)
+        marks.set(name, group.mark);
+    }
+  const byMark = Map.groupBy(marks.keys(), (name) => marks.get(name) ?? '');
+  return Object.fromEntries([...byMark].map(([mark, names]) => [mark, compressNames(names)]));
+}
