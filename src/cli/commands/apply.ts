@@ -6,6 +6,7 @@ import { readSizes } from '../requests/group-sizes.ts';
 import { rollBackGroup } from '../../operations/groups/manage-groups.ts';
 import { hasChanges } from '../../operations/groups/plan-groups.ts';
 import { parseDuration } from '../../workspace/duration.ts';
+import { keepHeapSmall } from '../../workspace/small-heap.ts';
 import { checkServices } from '../../operations/services/check-services.ts';
 import { defineCommand } from '../command.ts';
 import type { Context } from '../command-context.ts';
@@ -31,6 +32,8 @@ async function applyAndShow(ctx: Context, args: ApplyArgs, edit?: Edit, resumes:
   const { file, force } = args;
   const timeoutMs = parseDuration(args.timeout, 'timeout');
   const drainMs = parseDuration(args['drain-timeout'], 'drain-timeout');
+  // Planning comes before the first task that reveals the cluster's size.
+  keepHeapSmall();
   const plan = await applyGroups(ctx, { file, force, timeoutMs, drainMs, edit, resumes }, (before) => {
     if (!ctx.ui.json && hasChanges(before)) showGroupsPlan(ctx, before);
   });

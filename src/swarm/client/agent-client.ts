@@ -2,6 +2,8 @@
  * The operator's side of the agents' API: mutual TLS as `belt/1`, one connection per agent, kept while the client
  * lives or until a caller needs it no more.
  */
+import { X509Certificate } from 'node:crypto';
+
 import { assert, BeltError, isBeltError, cmd } from '../../errors.ts';
 import type { CALLS, CallName, CallParams, CallResult } from '../../swarm-agent/protocol/calls.ts';
 import { dial, DialContext, type CallClient, type CallOptions } from '../../swarm-agent/rpc/client.ts';
@@ -70,6 +72,8 @@ export interface AgentClient {
   ): Promise<CallResult<N>>;
   /** Who the agent is, by the certificate of its last connection. Null before the first one. */
   identityOf(agent: AgentEndpoint): CertificateIdentity | null;
+  /** The certificate of its last connection, if `identify` kept it. */
+  certificateOf(agent: AgentEndpoint): X509Certificate | undefined;
   /** Connections to agents that were no managers when they were made are not used any more: their roles may change. */
   dropOthersThanManagers(): void;
   close(): void;
@@ -115,6 +119,10 @@ export function createAgentClient(credentials: OperatorCredentials, options: Age
       });
     },
     identityOf: (agent) => connections.identityOf(agent),
+    certificateOf: (agent) => {
+      const der = connections.identityOf(agent)?.der;
+      return der && new X509Certificate(der);
+    },
     dropOthersThanManagers: () => connections.dropOthersThanManagers(),
     close: () => connections.close(),
   };

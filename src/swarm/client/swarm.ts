@@ -65,7 +65,7 @@ export class Swarm {
       route: async (agent) => this.detours.addressTo(agent.machine) ?? options.route?.(agent) ?? agent.address,
       connectTimeoutMs: PACE.dial,
       idle: options.idle,
-      identify: (x509: X509Certificate) => ({ ...factsOf(x509), x509 }),
+      identify: (x509: X509Certificate) => ({ ...factsOf(x509), der: x509.raw }),
       isRevoked: (serial) => cache.isRevoked(serial),
       // No manager tells a machine that is no node: each operator who comes does. One that cannot hear is no failure.
       onBareMachine: async (connection) => {
@@ -145,7 +145,7 @@ export class Swarm {
 
   /** The certificate that a machine's agent showed on its last connection. */
   shownBy(name: string): X509Certificate | undefined {
-    return this.#client.identityOf(this.endpoint(name))?.x509;
+    return this.#client.certificateOf(this.endpoint(name));
   }
 
   /** Tells a machine to forget the swarm. `certify`: another certificate for the one shown, where its key is pinned. */

@@ -11,8 +11,8 @@ import type { Command } from '../../hint.ts';
 export interface CertificateIdentity extends Identity {
   /** Lower-case hex. */
   readonly serial: string;
-  /** The certificate itself. */
-  readonly x509?: X509Certificate;
+  /** The certificate as DER. A parsed certificate takes too much memory to keep for thousands of machines. */
+  readonly der?: Buffer;
 }
 
 /** Where an agent is, and who it must turn out to be. */

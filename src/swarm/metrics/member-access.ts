@@ -19,8 +19,7 @@ export function memberAccess(
   ownAgent: string,
   log: (message: string) => void,
 ): AgentAccess & Disposable {
-  const identify = (x509: X509Certificate) => ({ ...factsOf(x509), x509 });
-  const client = createAgentClient(credentials, { identify, connectTimeoutMs: PROBE.timeoutMs });
+  const client = createAgentClient(credentials, { identify: factsOf, connectTimeoutMs: PROBE.timeoutMs });
   let managers: readonly KnownManagers[] = [];
   let lastError = '';
   const endpointOf = (name: string): AgentEndpoint => {
