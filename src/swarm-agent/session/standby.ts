@@ -14,6 +14,8 @@ export const STANDBY = {
   pausePerNodeMs: 10,
   /** No connection is opened while the cluster grows by more than this factor in one pause. Joins come first. */
   growthMax: 1.01,
+  /** Extra pause after growth, per node. Workers only hear when the cluster has doubled, which a bulk join does sooner. */
+  settlePerNodeMs: 30,
 } as const;
 
 export interface StandbyOptions {
@@ -34,6 +36,8 @@ export class StandbyConnections {
   /** Cancels the pause or the dial in progress. Null if there is neither. */
   #cancel: (() => void) | null = null;
   #isStopped = false;
+  /** The number of nodes when the last pause began. */
+  #nodes = 0;
 
   constructor(options: StandbyOptions) {
     this.#options = options;
@@ -72,7 +76,9 @@ export class StandbyConnections {
     if (this.#isStopped || (this.#open.size === 0 && nodes() < STANDBY.nodesMin)) return;
     if (this.#pruneAndFindMissing().length === 0 || this.#cancel !== null) return;
     const before = nodes();
-    this.#cancel = clock.after(2 * random() * before * STANDBY.pausePerNodeMs, () => {
+    const settleMs = before > this.#nodes * STANDBY.growthMax ? STANDBY.settlePerNodeMs : 0;
+    this.#nodes = before;
+    this.#cancel = clock.after(before * (settleMs + 2 * random() * STANDBY.pausePerNodeMs), () => {
       const dialing = new AbortController();
       this.#cancel = () => dialing.abort();
       const missing = nodes() > before * STANDBY.growthMax ? [] : this.#pruneAndFindMissing();

@@ -9,9 +9,9 @@ import { HandClock } from '../../clock.ts';
 const managerCalled = (id: string) => ({ id, name: id, address: `${id}:2378` });
 
 /** A worker of a cluster with the managers a, b and c, of which a leads. */
-async function worker(nodes: number) {
+async function worker(nodes: number, settleMs = 400_000) {
   const clock = new HandClock();
-  const cluster = { leader: 'a' as string | null, managers: ['a', 'b', 'c'], dead: new Set<string>() };
+  const cluster = { nodes, leader: 'a' as string | null, managers: ['a', 'b', 'c'], dead: new Set<string>() };
   const connections = [];
   const dial = async ({ id }) => {
     if (cluster.dead.has(id)) throw new BeltError('unreachable', 'refused');
@@ -41,7 +41,7 @@ async function worker(nodes: number) {
     random: () => 0.5,
     peers: { dial, certificateOf: ({ to }) => to },
     managers: () => cluster.managers.map(managerCalled),
-    membership: () => ({ nodes, epoch: 0, version: 1, revoked: { upTo: 0 } }),
+    membership: () => ({ nodes: cluster.nodes, epoch: 0, version: 1, revoked: { upTo: 0 } }),
     self: () => ({ address: 'node0:2378', agentVersion: '0', engine: 'none' }),
     onMembership: () => undefined,
     onMesh: () => undefined,
@@ -61,12 +61,20 @@ async function worker(nodes: number) {
     cluster.dead.add(id);
     for (const one of connections) if (one.to === id) one.close();
   };
-  await pass(200_000);
+  await pass(settleMs);
   return { session, cluster, clock, connections, pass, open, kill };
 }
 
 test('a worker of a small cluster connects only to the leader', async () => {
   expect((await worker(100)).open()).toEqual(['a']);
+});
+
+test('no standby connection competes with a bulk join of 40 nodes a second', async () => {
+  const { cluster, pass, open } = await worker(512, 0);
+  for (; cluster.nodes < 4096; cluster.nodes *= 2) await pass((1000 * cluster.nodes) / 40);
+  expect(open()).toEqual(['a']);
+  await pass(600_000);
+  expect(open()).toEqual(['a', 'b', 'c']);
 });
 
 test('after a failover, a worker of a large cluster opens its session without a handshake', async () => {
