@@ -1,5 +1,5 @@
 /** Replacing the CA, as the leader drives it: by the state alone (`certs/rotation.ts`), so that any leader goes on. */
-import { randomBytes } from 'node:crypto';
+import { randomUUID } from 'node:crypto';
 
 import { nextRotationStep, type RotationNode } from '../../certs/rotation.ts';
 import type { Clock } from '../../concurrency/clock.ts';
@@ -140,7 +140,7 @@ export class AuthorityRotation {
       { type: 'authority.set', authority: { generation, phase, roots, key }, ifRevision: from.revision },
       ...more,
     ];
-    await this.#options.group.write(randomBytes(16).toString('hex'), { type: 'all', changes });
+    await this.#options.group.write(randomUUID(), { type: 'all', changes });
   }
 
   /**

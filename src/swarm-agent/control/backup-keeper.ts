@@ -1,5 +1,5 @@
 /** Schedules backups on the leader, picks the manager and records results. A new leader resumes from the state. */
-import { randomBytes } from 'node:crypto';
+import { randomUUID } from 'node:crypto';
 
 import { asBeltError, isBeltError } from '../../errors.ts';
 import type { Clock } from '../../concurrency/clock.ts';
@@ -164,7 +164,7 @@ export class BackupKeeper {
   }
 
   async #write(made: MadeBackups): Promise<void> {
-    await this.#options.group.write(randomBytes(16).toString('hex'), keepMade(made));
+    await this.#options.group.write(randomUUID(), keepMade(made));
   }
 
   /**

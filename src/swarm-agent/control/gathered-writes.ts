@@ -1,4 +1,4 @@
-import { randomBytes } from 'node:crypto';
+import { randomUUID } from 'node:crypto';
 
 import type { Clock } from '../../concurrency/clock.ts';
 import { isBeltError } from '../../errors.ts';
@@ -54,6 +54,6 @@ export class GatheredWrites {
   }
 
   #write(change: Change): Promise<unknown> {
-    return this.#group.write(randomBytes(16).toString('hex'), change);
+    return this.#group.write(randomUUID(), change);
   }
 }

@@ -1,5 +1,5 @@
 /** Fits the MTU of Docker's own networks to the mesh. With Docker's default of 1500, large packets are fragmented. */
-import { randomBytes } from 'node:crypto';
+import { randomUUID } from 'node:crypto';
 
 import type { Clock } from '../../concurrency/clock.ts';
 import type { RaftGroup } from '../member/group.ts';
@@ -90,7 +90,7 @@ export function ingressWork({
     const mtu = overlayMtu(meshMtu);
     await engine.sizeIngress(mtu, signal);
     const change = { type: 'setting.set', key: SETTING, value: String(mtu) } as const;
-    await group.write(randomBytes(16).toString('hex'), change);
+    await group.write(randomUUID(), change);
     return true;
   };
 }

@@ -1,5 +1,5 @@
 /** Opt-in automatic unlock after an engine restart. Managers hold the keys encrypted in their state and send none. */
-import { randomBytes } from 'node:crypto';
+import { randomUUID } from 'node:crypto';
 
 import { asBeltError, BeltError, cmd } from '../../errors.ts';
 import { type Clock, within } from '../../concurrency/clock.ts';
@@ -111,7 +111,7 @@ export class EngineUnlocker {
     const { engine, group } = this.#options;
     const key = await engine.unlockKey(this.#within(PACE.callMs));
     const keys = this.#keys();
-    if (key !== '' && key !== keys[0]) await group.write(randomBytes(16).toString('hex'), this.#sealed([key, ...keys]));
+    if (key !== '' && key !== keys[0]) await group.write(randomUUID(), this.#sealed([key, ...keys]));
   }
 
   #within(ms: number): AbortSignal {
