@@ -127,12 +127,14 @@ export interface WantedFirewall {
  */
 export async function putFirewall(
   api: DigitalOceanApi,
-  { name, tag, wanted, judgement }: WantedFirewall,
+  firewall: WantedFirewall,
   signal: AbortSignal,
+  known?: Firewall,
 ): Promise<RuleDifference> {
+  const { name, tag, wanted, judgement } = firewall;
   const find = async (): Promise<Firewall | undefined> =>
-    (await api.firewalls(signal)).find((firewall) => firewall.name === name);
-  const there = await find();
+    (await api.firewalls(signal)).find((one) => one.name === name);
+  const there = known ?? (await find());
   const difference = compareRules(there ?? { inbound_rules: [] }, wanted, judgement);
   const { missing, surplus, rules } = difference;
   const tags = there?.tags ?? [];
@@ -155,7 +157,9 @@ export async function putFirewall(
     const body = { name, tags: [tag], inbound_rules: [...wanted], outbound_rules: outboundRules() };
     await api.createFirewall(body, signal);
   } catch (error) {
-    await madeElsewhere(error, find, api.pace, signal);
+    // The firewall was too new to be listed, and may have other rules.
+    const update = await putFirewall(api, firewall, signal, await madeElsewhere(error, find, api.pace, signal));
+    if (update.missing.length + update.surplus.length > 0) return update;
   }
   return difference;
 }

@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 
 import { cloudStage, ec2Stage } from '../../cli/cloud-stage.ts';
 import type { Stage } from '../../cli/line.ts';
@@ -53,6 +53,20 @@ test.each([false, true])(
     }
   },
 );
+
+test('network apply on DigitalOcean updates a firewall that is listed late', async () => {
+  const cloud = await startDigitalOcean({ token: 'right' });
+  onTestFinished(() => cloud.close());
+  const config = 'driver: digitalocean\nallow_from: [203.0.113.7]\nopen: [80]\nopen_from: [192.0.2.0/24]\n';
+  using there = cloudStage(config, { DIGITALOCEAN_ACCESS_TOKEN: 'right', DIGITALOCEAN_API_URL: cloud.apiUrl });
+  expect((await there.belt('create', '512mb', 'node1')).exit).toBe(0);
+  Object.assign(cloud.account.options, { partLagMs: 3000 });
+  for (const part of cloud.account.firewalls.values()) cloud.account.listLate(part);
+  there.env['BELT_OPEN'] = '443';
+  expect((await there.belt('network', 'apply')).stdout).toContain('all: closed tcp 80 192.0.2.0/24');
+  const ports = [...cloud.account.firewalls.values()].flatMap((one) => one.inbound_rules.map((rule) => rule.ports));
+  expect([ports.includes('443'), ports.includes('80')]).toEqual([true, false]);
+});
 
 test('rules that the cloud would not take are told of by form and apply, before any is made', async () => {
   const cloud = await startEc2();
