@@ -96,11 +96,11 @@ describe('the book’s session', () => {
       pricePerHour: number;
     };
     expect([plan.create[0]?.names.length, plan.calls]).toEqual([5000, 507]);
-    // 507 calls, 10 at once and then 240 a minute.
-    expect(plan.leastSeconds).toBeCloseTo(124.25, 1);
+    // 507 calls, 30 at once and then 220 a minute.
+    expect(plan.leastSeconds).toBeCloseTo(130.09, 1);
     expect(plan.pricePerHour).toBeCloseTo(5000 * 0.00893, 1);
     expect(await done('create 1gb big[1:5000] --dry-run')).toContain(
-      "5000 machines, about 507 API calls, at least 2m5s because of the cloud's rate limits, ",
+      "5000 machines, about 507 API calls, at least 2m11s because of the cloud's rate limits, ",
     );
     expect(fake.calls.get('droplets_create')).toBe(before);
   }, 30_000);
