@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { liesOf, watchCreate } from './progress.ts';
 
 test.each([
-  ['digitalocean', 600, 3],
+  ['digitalocean', 600, 1.5],
   ['ec2', 600, 30],
   ['azure', 600, 10],
 ] as const)(
