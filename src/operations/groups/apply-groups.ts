@@ -1,3 +1,4 @@
+/** Applies a cluster file: plans, confirms, stores the declaration and converges. */
 import { BeltError, cmd } from '../../errors.ts';
 import type { GroupEntry } from '../../planning/groups/specification.ts';
 import { replaceFileSync } from '../../files/atomic-file.ts';

@@ -55,7 +55,10 @@ export async function converge(
     } catch (error) {
       // The cluster changed after the round was planned, so observe it again.
       staleRounds += 1;
-      if (!isBeltError(error, 'locked') || staleRounds > STALE_ROUNDS_MAX) throw error;
+      if (!isBeltError(error, 'locked') || staleRounds > STALE_ROUNDS_MAX) {
+        await progress.fail(error);
+        throw error;
+      }
       await realPace.sleep(pollDelayMs(0, 0), ws.signal);
     }
   }

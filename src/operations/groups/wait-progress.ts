@@ -6,7 +6,8 @@ import type { Workspace } from '../../workspace/workspace.ts';
 interface Task {
   readonly title: string;
   readonly report: Report;
-  readonly end: () => Promise<void>;
+  readonly ended: PromiseWithResolvers<void>;
+  readonly running: Promise<void>;
 }
 
 export class WaitProgress implements AsyncDisposable {
@@ -29,18 +30,21 @@ export class WaitProgress implements AsyncDisposable {
       return ended.promise;
     });
     running.catch(started.reject);
-    const end = (): Promise<void> => {
-      ended.resolve();
-      return running;
-    };
-    this.#task = { title, report: await started.promise, end };
+    this.#task = { title, report: await started.promise, ended, running };
     return this.#task.report;
   }
 
   async end(): Promise<void> {
     const task = this.#task;
     this.#task = null;
-    await task?.end();
+    task?.ended.resolve();
+    await task?.running;
+  }
+
+  /** Ends the current task as failed. The caller reports the error. */
+  async fail(error: unknown): Promise<void> {
+    this.#task?.ended.reject(error);
+    await this.end().catch(() => undefined);
   }
 
   [Symbol.asyncDispose](): Promise<void> {

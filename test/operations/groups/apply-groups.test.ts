@@ -34,19 +34,25 @@ test('the wait for booting machines is one task, however often the cloud is poll
     writeFileSync(path.join(cwd, 'belt.cluster.yml'), 'groups:\n  m: { role: manager, topology: 1/1, size: 1gb }\n');
     const stop = new AbortController();
     const driver = memoryDriver(Object.assign(new MemoryCloud(), { bootsSlowly: true }));
-    const list = async (...args) => (await driver.list(...args)).map((one) => ({ ...one, status: 'new' }));
+    // The fake's own creation date is so old that apply would replace the machine.
+    const booting = { status: 'new', createdAt: new Date().toISOString() };
+    const list = async (...args) => (await driver.list(...args)).map((one) => ({ ...one, ...booting }));
     const ports = { cwd, env: {}, now: Date.now, signal: stop.signal, drivers: { local: { ...driver, list } } };
     const waits: string[][] = [];
+    const finished: string[] = [];
     const during = async ({ title }, act) => {
       const notes: string[] = [];
       if (title === 'waiting') waits.push(notes);
-      return act(({ note }) => notes.push(note) === 3 && title === 'waiting' && stop.abort());
+      const result = await act(({ note }) => notes.push(note) === 3 && title === 'waiting' && stop.abort());
+      finished.push(title);
+      return result;
     };
     const ws = new Workspace(ports, { ...SILENT, during, ask: () => Promise.resolve(true) }, {}, 'apply');
     await expect(
       applyGroups(ws, { timeoutMs: 3_600_000, drainMs: 1, force: false }, () => undefined),
     ).rejects.toThrow();
-    expect(waits).toEqual([Array.from({ length: 3 }, () => expect.stringMatching(/^m: .*m\S*\d/))]);
+    expect(waits).toEqual([Array.from({ length: 3 }, () => 'm: waiting for m1 to start')]);
+    expect(finished, 'an interrupted wait must not end as a success').not.toContain('waiting');
   } finally {
     rmSync(cwd, { recursive: true });
   }
