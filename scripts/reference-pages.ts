@@ -96,6 +96,9 @@ export async function configurationPage(schemaTexts: readonly string[]): Promise
   const values = parse(example.replaceAll(/^# \S.*$|^#/gm, '')) as Values;
   const descriptions = exampleDescriptions(example);
   const drivers = (await driverBlocks()).map(({ name }) => name);
+  // A block inserted below another driver's comment takes that comment, which leaves the other driver without one.
+  const undescribed = drivers.filter((name) => !descriptions.has(name));
+  if (undescribed.length > 0) throw new Error(`.belt.yml.example has no comment above ${undescribed.join(', ')}`);
   const headings = ['Key', 'Description', 'Value'];
   const keyTable = (properties: Schema['properties'] = {}, examples: Values = {}): string[] =>
     table(
@@ -109,7 +112,7 @@ export async function configurationPage(schemaTexts: readonly string[]): Promise
     ...keyTable(Object.fromEntries(Object.entries(keys).filter(([key]) => !drivers.includes(key))), values),
     ...drivers.flatMap((name) => [
       `## ${name}\n`,
-      ...(descriptions.has(name) ? [`${descriptions.get(name)}\n`] : []),
+      `${descriptions.get(name)}\n`,
       ...keyTable(keys[name]?.properties, values[name] as Values),
       ...(name === 'generic' ? [`\`\`\`yaml\n${hosts}\`\`\`\n`] : []),
     ]),
