@@ -241,4 +241,4 @@ buildTypes(root);
 await chmod((await agentBundle()).path, 0o644);
 const { version } = JSON.parse(await readFile(at('package.json'), 'utf8')) as { version: string };
 await writeFile(at('dist/belt.1'), await manPage(version));
-console.log('built dist');
+console.log(`built dist (agent: ${Math.round(Buffer.byteLength(agent.program) / 1000)} kB)`);

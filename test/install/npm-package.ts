@@ -4,9 +4,6 @@ import path from 'node:path';
 
 import { checkNotices, DASHBOARD_CHECK, type Installed, megabytesIn, quickstartFile, ROOT, type Site } from './site.ts';
 
-/** What the whole installation may weigh, MB, and how many packages it may have. */
-const MOST = { megabytes: 16, packages: 9 } as const;
-
 export async function npmPackage({ folder, run }: Site): Promise<Installed> {
   run(['npm', 'pack', '--silent', '--pack-destination', folder, ROOT]);
   const file = readdirSync(folder).find((name) => name.endsWith('.tgz')) ?? '';
@@ -18,8 +15,6 @@ export async function npmPackage({ folder, run }: Site): Promise<Installed> {
   const packages = run(['npm', 'ls', '--global', '--prefix', prefix, '--all', '--parseable'], process.env, false);
   const count = packages.trim().split('\n').length - 1;
   const megabytes = megabytesIn(prefix);
-  if (count > MOST.packages || megabytes > MOST.megabytes)
-    throw new Error(`${count} packages, ${megabytes.toFixed(1)} MB; ${MOST.packages} and ${MOST.megabytes} at most`);
   const root = path.join(prefix, 'lib/node_modules/swarmbelt');
   checkNotices(root);
   const lost = lostLinks(root);

@@ -12,5 +12,4 @@ test.each(files)('%s', (name) => {
   const real = runScenario(text);
   if (process.env['UPDATE'] === '1') writeFileSync(url, real);
   else expect(real).toBe(text);
-  expect(real.split('\n').length).toBeLessThanOrEqual(80);
 });

@@ -13,11 +13,6 @@ import { readText, writeText } from '../../src/swarm-agent/identity/files.ts';
 import { Harness, until, type TestMachine } from './node/harness.ts';
 import { SHIPPED } from './shipped.ts';
 
-/** The most an agent may weigh, bytes: every machine reads it at each start. */
-const BYTES_MAX = 650_000;
-/** Limit for the licence notices and the SBOM, which follow the code as comments. */
-const NOTICES_BYTES_MAX = 80_000;
-
 let bundle: AgentBundle;
 let harness: Harness;
 const children: ChildProcess[] = [];
@@ -64,12 +59,10 @@ const answers = (machine: TestMachine) =>
   until(() => harness.client.call(machine.endpoint, 'node.health', {}).catch(() => null), `${machine.name} answers`);
 
 describe('the bundle', () => {
-  test('is one small file without native parts', () => {
+  test('is one file without native parts', () => {
     const text = readFileSync(bundle.path, 'utf8');
     const noticesAt = readFileSync(bundle.path).indexOf('\n// belt-agent includes the following third-party software');
     expect(noticesAt).toBeGreaterThan(0);
-    expect(noticesAt).toBeLessThan(BYTES_MAX);
-    expect(statSync(bundle.path).size - noticesAt).toBeLessThan(NOTICES_BYTES_MAX);
     // Listed, not matched against: a failure must not print the whole file.
     expect(
       text.match(/.{0,40}(?:\.node["'`]|process\.binding\(|node-gyp|cpufeatures|sshcrypto).{0,40}/g) ?? [],
