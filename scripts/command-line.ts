@@ -30,7 +30,7 @@ for(const key of Object.getOwnPropertyNames(from))if(!Object.hasOwn(to,key))
 Object.defineProperty(to,key,{get:()=>from[key],enumerable:Object.prototype.propertyIsEnumerable.call(from,key)});
 return to};`;
 const HELPER =
-  /^var __(?:create|defProp|getOwn\w+|getProtoOf|hasOwnProp|export|copyProps|toESM|toCommonJS) = (?:.*;|[^]*?\n(?:\};|\)\);))$/gm;
+  /^var __(?:create|defProp|getOwn\w+|getProtoOf|hasOwnProp|export|copyProps|toESM|toCommonJS) = (?:.*;|[\s\S]*?\n(?:\};|\)\);))$/gm;
 
 /** Gives a part by its name, made when it is first asked for. */
 const LOAD = `const made={};let parts,hasRest=false;

@@ -48,7 +48,9 @@ function convert(part: Part): Json {
   const { type, pipe, entries = {}, item, key, value, wrapped, options = [] } = part;
   if (pipe !== undefined) {
     const [first, ...actions] = pipe;
-    return actions.reduce<Json>((made, one) => ({ ...made, ...action(one, made) }), convert(first as Part));
+    const schema = { ...convert(first as Part) };
+    for (const one of actions) Object.assign(schema, action(one, schema));
+    return schema;
   }
   if (['string', 'number', 'boolean'].includes(type)) return { type };
   if (type === 'picklist') return { enum: options };

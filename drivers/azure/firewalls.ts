@@ -11,7 +11,8 @@ export function createFirewalls(options: AzureOptions, ports: AzurePorts = {}): 
     limits: RULE_LIMITS,
     async apply(cluster, places, _recorded, signal): Promise<RuleChange[]> {
       if (!options.firewall || places.length === 0) return [];
-      const api = await (opened ??= AzureApi.open(options, ports));
+      opened ??= AzureApi.open(options, ports);
+      const api = await opened;
       const changes: RuleChange[] = [];
       for (const { region, rules, managers, labelled } of places) {
         const wanted = securityRules(rules, { managers: addressesOf(managers), labelled: addressesOf(labelled) });

@@ -18,7 +18,8 @@ export function createFirewalls(options: DigitalOceanOptions, ports: ApiPorts = 
     limits: RULE_LIMITS,
     async apply({ clusterId }, places, recorded, signal): Promise<RuleChange[]> {
       if (!options.firewall || places.length === 0) return [];
-      const api = await (opened ??= DigitalOceanApi.open(options, ports));
+      opened ??= DigitalOceanApi.open(options, ports);
+      const api = await opened;
       const judgement = { dataPathPort: options.data_path_port, recorded, keepOperators: false };
       return [await applyAll(api, clusterId, places, judgement, signal)];
     },

@@ -22,7 +22,10 @@ export interface RefusedLaunch {
 /** The error of a refused launch, with a specific next command where the account is the cause. */
 export async function explainRefusal(error: BeltError, launch: RefusedLaunch): Promise<BeltError> {
   if (error.reason !== FREE_PLAN && error.reason !== 'VcpuLimitExceeded') return error;
-  const types = await launch.types().catch((thrown: unknown) => (failureIn(thrown), null));
+  const types = await launch.types().catch((thrown: unknown) => {
+    failureIn(thrown);
+    return null;
+  });
   if (types === null) return error;
   return error.reason === FREE_PLAN ? onFreePlan(error, launch, types) : overQuota(error, launch, types);
 }

@@ -63,7 +63,8 @@ export class Session {
       const held = this.#token;
       if (held !== undefined && held !== refused && this.#ports.pace.now() < held.freshUntilMs) return held;
       const isOurs = this.#asking === undefined;
-      const asking = (this.#asking ??= { retry, token: this.#ask(signal, retry) });
+      this.#asking ??= { retry, token: this.#ask(signal, retry) };
+      const asking = this.#asking;
       try {
         return await asking.token;
       } catch (error) {
@@ -76,7 +77,8 @@ export class Session {
 
   async #ask(signal: AbortSignal, policy: RetryPolicy): Promise<Token> {
     try {
-      return (this.#token = await withRetry(() => this.#once(signal), signal, { pace: this.#ports.pace, policy }));
+      this.#token = await withRetry(() => this.#once(signal), signal, { pace: this.#ports.pace, policy });
+      return this.#token;
     } catch (error) {
       // A call that needs the token does not begin anew.
       const { code, message, hint } = failureIn(error);

@@ -72,6 +72,7 @@ function scriptFor(machine: Machine, { group, setup, timeoutMs, proxy }: SetupRe
 }
 
 function plainLines(text: string): string[] {
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: matches control characters on purpose
   const lines = redact(text.replaceAll(/\u001b\[[0-9;?]*[A-Za-z]/g, '')).split(/[\r\n]+/);
   return lines
     .map((line) => line.replaceAll(/\p{C}/gu, ' ').trimEnd())

@@ -83,7 +83,7 @@ export interface HostFacts {
 /** Package managers that the survey looks for. */
 const PACKAGERS = /^(apt-get|dnf|yum|zypper|apk|pacman)$/;
 /** Folders that stand in lines to type: none that a shell reads as more than a path. */
-const FOLDER = /^\/[A-Za-z0-9_.\/-]*$/;
+const FOLDER = /^\/[A-Za-z0-9_./-]*$/;
 
 interface Readings {
   readonly all: (name: string) => readonly string[];

@@ -181,7 +181,9 @@ function hangs({ name, sshUser }: Login, { stdout, stderr }: LastWords, patience
 /** The last lines that say something, as one. */
 function endOf(text: string): string {
   const lines = text
+    // biome-ignore lint/suspicious/noControlCharactersInRegex: matches control characters on purpose
     .replaceAll(/\u001b\[[0-9;?]*[A-Za-z]/g, '')
+    // biome-ignore lint/suspicious/noControlCharactersInRegex: matches control characters on purpose
     .replaceAll(/[\u0000-\u0009\u000b-\u001f\u007f]/g, '')
     .split('\n')
     .filter((line) => line.trim() !== '' && !line.startsWith('belt: '));

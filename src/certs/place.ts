@@ -49,10 +49,10 @@ export function placeExtension({
 export function placeIn(certificate: X509Certificate): CertifiedPlace {
   try {
     const body = child(decode(certificate.raw), 0);
-    const extensions = items(child(items(body).at(-1)!, 0));
+    const extensions = items(child(child(body, items(body).length - 1), 0));
     const own = extensions.find((extension) => oidOf(child(extension, 0)) === OID);
     if (own === undefined) return NOWHERE;
-    const values: unknown = JSON.parse(content(decode(content(items(own).at(-1)!))).toString('utf8'));
+    const values: unknown = JSON.parse(content(decode(content(child(own, items(own).length - 1)))).toString('utf8'));
     if (!Array.isArray(values) || !values.every(isText)) return NOWHERE;
     const [driver = null, datacenter = null, region = null, size = null, network = null] = values;
     const [publicIpv4 = null, privateIpv4 = null] = values.slice(5);

@@ -40,7 +40,8 @@ export function fewATurn(
     for (const [whose, acts] of waiting) {
       if (left <= 0) return;
       waiting.delete(whose);
-      const act = acts.shift()!;
+      const act = acts.shift();
+      if (act === undefined) continue;
       // Behind the others, and met again in this loop.
       if (acts.length > 0) waiting.set(whose, acts);
       left -= act();

@@ -12,7 +12,11 @@ export class Waiters {
   /** Resolves when it happens next, at the latest after `ms`. */
   wait(ms: number): Promise<void> {
     return new Promise((resolve) => {
-      const end = (): void => (cancel(), void this.#waiting.delete(end), resolve());
+      const end = (): void => {
+        cancel();
+        this.#waiting.delete(end);
+        resolve();
+      };
       const cancel = this.#clock.after(ms, end);
       this.#waiting.add(end);
     });

@@ -227,7 +227,7 @@ export function refusal(what: string, status: number, text: string): BeltError {
 
 /** `s3://BUCKET/PREFIX` in its parts. Throws `usage`. */
 export function parseStoreUrl(text: string): { readonly bucket: string; readonly prefix: string } {
-  const [, bucket, prefix = ''] = /^s3:\/\/([a-z0-9][a-z0-9.-]{1,61}[a-z0-9])(?:\/([\w.\/-]*))?$/.exec(text) ?? [];
+  const [, bucket, prefix = ''] = /^s3:\/\/([a-z0-9][a-z0-9.-]{1,61}[a-z0-9])(?:\/([\w./-]*))?$/.exec(text) ?? [];
   if (bucket === undefined)
     throw new BeltError('usage', `Invalid S3 URL '${text.slice(0, 100)}'`, {
       hint: 'Use a URL such as s3://backups/swarm2k.',

@@ -89,7 +89,8 @@ function findOpening(folder: string, user: User): { readonly why: string; readon
     const facts = lstatSync(at);
     if (facts.isSymbolicLink()) {
       if (!isOwn(facts, user)) return { why: `Symlink ${at} is owned by another user (${facts.uid})`, fix: LEAVE };
-      if ((links += 1) > LINKS_MAX) return { why: `${folder} has too many levels of symlinks`, fix: LEAVE };
+      links += 1;
+      if (links > LINKS_MAX) return { why: `${folder} has too many levels of symlinks`, fix: LEAVE };
       rest = [...path.resolve(path.dirname(at), readlinkSync(at)).split(path.sep).filter(Boolean), ...rest];
       at = path.sep;
       continue;

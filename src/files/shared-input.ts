@@ -24,7 +24,10 @@ export class SharedInput implements AsyncDisposable {
   /** The whole input from its start. Throws if the source or the temporary file fails. */
   async *read(): AsyncGenerator<Buffer> {
     for (let position = 0; ; ) {
-      while (position === this.#size && !this.#ended) await (this.#reading ??= this.#readMore());
+      while (position === this.#size && !this.#ended) {
+        this.#reading ??= this.#readMore();
+        await this.#reading;
+      }
       if (this.#file === null || position === this.#size) return;
       const buffer = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, this.#size - position));
       const { bytesRead } = await this.#file.read(buffer, 0, buffer.length, position);

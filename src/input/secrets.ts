@@ -8,7 +8,7 @@ const CREDENTIALS = new RegExp(
     /(?:SWMTKN|BELT)-\d-[0-9a-z]{20,}-[\w-]*/,
     /SWMKEY-1-[\w+/=]{8,}/,
     /do[opr]_v1_[0-9a-f]{8,}/,
-    /-----BEGIN [A-Z ]*PRIVATE KEY-----[^]*?(?:-----END [A-Z ]*PRIVATE KEY-----|$)/,
+    /-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]*?(?:-----END [A-Z ]*PRIVATE KEY-----|$)/,
     /(?<=:\/\/[^\s/:@]{1,200}:)[^\s/@]+(?=@)/,
   ]
     .map(({ source }) => source)

@@ -15,12 +15,12 @@ type Environment = Readonly<Record<string, string | undefined>>;
 const CONNECT_MS = 4_000;
 
 /** A variable's value, whichever way it is written. */
-const valueOf = (name: string, env: Environment): string | undefined =>
+const readValue = (name: string, env: Environment): string | undefined =>
   env[name.toLowerCase()] || env[name] || undefined;
 
 /** The variable that names the proxy for calls of the protocol. */
 const variableFor = (protocol: string, env: Environment): string | undefined =>
-  [protocol === 'http:' ? 'HTTP_PROXY' : 'HTTPS_PROXY', 'ALL_PROXY'].find((one) => valueOf(one, env) !== undefined);
+  [protocol === 'http:' ? 'HTTP_PROXY' : 'HTTPS_PROXY', 'ALL_PROXY'].find((one) => readValue(one, env) !== undefined);
 
 /** Node.js speaks to HTTP proxies only: past another one, such as `socks5://`, a cloud is asked directly. */
 const isOther = (proxy: string): boolean => /^(?!https?:)[\w+.-]+:\/\//i.test(proxy);
@@ -28,7 +28,7 @@ const isOther = (proxy: string): boolean => /^(?!https?:)[\w+.-]+:\/\//i.test(pr
 /** What gets further who has only such a proxy; undefined for all others. */
 export function otherProxy(env: Environment): string | undefined {
   const name = variableFor('https:', env);
-  return name !== undefined && isOther(valueOf(name, env) ?? '')
+  return name !== undefined && isOther(readValue(name, env) ?? '')
     ? `belt only supports HTTP proxies, but ${name} specifies another type. Set HTTPS_PROXY=http://HOST:PORT.`
     : undefined;
 }
@@ -37,8 +37,8 @@ export function otherProxy(env: Environment): string | undefined {
 function proxyFor(url: string, env: Environment): URL | null {
   const { protocol, hostname } = new URL(url);
   const name = variableFor(protocol, env);
-  if (name === undefined || isExcepted(hostOf(hostname), valueOf('NO_PROXY', env) ?? '')) return null;
-  const proxy = valueOf(name, env) ?? '';
+  if (name === undefined || isExcepted(hostOf(hostname), readValue('NO_PROXY', env) ?? '')) return null;
+  const proxy = readValue(name, env) ?? '';
   if (isOther(proxy)) return null;
   const text = proxy.includes('://') ? proxy : `http://${proxy}`;
   if (URL.canParse(text)) return new URL(text);

@@ -82,7 +82,11 @@ export class Bastion {
     this.#open -= 1;
     setTimeout(() => {
       if (this.#open > 0 || this.#clients === null) return;
-      void this.#clients.then((clients) => clients.toReversed().forEach((client) => client.end())).catch(() => {});
+      void this.#clients
+        .then((clients) => {
+          for (const client of clients.toReversed()) client.end();
+        })
+        .catch(() => {});
       this.#clients = null;
     }, IDLE_MS);
   }
@@ -94,7 +98,9 @@ export class Bastion {
       const forget = (): void => {
         if (this.#clients === clients) this.#clients = null;
       };
-      clients.then((all) => all.forEach((client) => client.once('close', forget)), forget);
+      clients.then((all) => {
+        for (const client of all) client.once('close', forget);
+      }, forget);
     }
     return this.#clients;
   }

@@ -130,7 +130,12 @@ export class OpenSshWay {
     const timer = setTimeout(() => child.kill(), 2_000 * SECONDS.hop * this.#hops.length);
     // The master, and the ssh of an earlier hop, inherit these pipes and keep them open.
     child.once('exit', (code) =>
-      setTimeout(() => [child.stdout, child.stderr].forEach((pipe) => pipe.destroy()), code === 0 ? 0 : 500),
+      setTimeout(
+        () => {
+          for (const pipe of [child.stdout, child.stderr]) pipe.destroy();
+        },
+        code === 0 ? 0 : 500,
+      ),
     );
     const error = await failure.finally(() => clearTimeout(timer));
     if (error !== null) throw error;

@@ -28,7 +28,10 @@ export function outdatedRecords(listed: readonly Machine[], { machines }: Readon
 /** Stores the {@link outdatedRecords} among `listed`. */
 export async function updateRecords(store: StateStore, listed: readonly Machine[]): Promise<void> {
   const outdated = outdatedRecords(listed, store.state);
-  if (outdated.length > 0) await store.change((state) => outdated.forEach((machine) => record(state, machine)));
+  if (outdated.length > 0)
+    await store.change((state) => {
+      for (const machine of outdated) record(state, machine);
+    });
 }
 
 /** Refreshes booting machines and waits for those in `names`. One that stays down fails later, where it is needed. */

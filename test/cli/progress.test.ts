@@ -36,11 +36,14 @@ const COMMANDS: readonly (readonly [line: string, done: string, partly: string])
 
 /** What stands on the screen in the end: lines that were drawn over are gone. */
 function lastLines(text: string): string[] {
-  return text
-    .replace(/\u001b\[[0-9;?]*[A-Za-z]/g, '\r')
-    .split(/[\r\n]+/)
-    .map((line) => line.trim())
-    .filter((line) => line !== '');
+  return (
+    text
+      // biome-ignore lint/suspicious/noControlCharactersInRegex: matches control characters on purpose
+      .replace(/\u001b\[[0-9;?]*[A-Za-z]/g, '\r')
+      .split(/[\r\n]+/)
+      .map((line) => line.trim())
+      .filter((line) => line !== '')
+  );
 }
 
 /** What is wrong with the progress of one line; null where nothing is. */
@@ -55,6 +58,7 @@ async function flaw(terminal: Terminal, line: string, ends: string, refuses: boo
   const ending = lastLines(stderr).findLast((one) => one.includes(ends));
   if (exit !== (refuses ? 3 : 0)) return `exit ${exit}: ${stderr}`;
   if (ending === undefined || !/\ds\)$/.test(ending)) return `ends otherwise: ${JSON.stringify(stderr)}`;
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: matches control characters on purpose
   const isDrawn = /[✔✖]|\u001b\[\d*[A-K]/.test(stderr);
   if (isDrawn !== terminal.redraws) return `is ${isDrawn ? '' : 'not '}drawn over: ${JSON.stringify(stderr)}`;
   return !isDrawn || ending.startsWith(refuses ? '✖ ' : '✔ ') ? null : `is ticked wrongly: ${ending}`;

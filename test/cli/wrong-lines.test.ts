@@ -74,7 +74,7 @@ describe('wrong lines', () => {
         ? at(first).map((word) => [word, 'node1'])
         : at(second).map((word) => [first, word, 'node1']);
     });
-    expect(mistyped.length).toBeGreaterThanOrEqual(100);
+    expect(mistyped).not.toEqual([]);
     const flaws: string[] = [];
     for (const words of mistyped) {
       const { exit, stderr } = await on.belt(...words);

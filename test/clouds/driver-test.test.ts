@@ -29,7 +29,7 @@ test.concurrent.each(Object.keys(EVERY_CLOUD))(
       };
       const ports = { cwd, env: { ...cloud.env, HOME: cwd }, now: Date.now, signal: stop.signal };
       const exit = await run(['driver', 'test', driver, '--yes'], { ...streams, stdin: null }, ports, '0');
-      expect(seen.stdout, seen.stderr).toMatch(/create +passed[^]*destroy +passed/);
+      expect(seen.stdout, seen.stderr).toMatch(/create +passed[\s\S]*destroy +passed/);
       expect([exit, seen.machines, cloud.machines()]).toEqual([130, 2, 0]);
       expect(readdirSync(path.join(cwd, '.local/state/belt/driver-tests', driver))).toEqual([]);
     } finally {

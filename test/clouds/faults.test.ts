@@ -104,7 +104,7 @@ const FAULTS: Readonly<Record<string, FaultKind>> = {
 };
 
 /** What was said to fail, and the machines afterwards. */
-async function after(cloud: string, command: string, fault: FaultKind | null): Promise<unknown> {
+async function outcomeAfter(cloud: string, command: string, fault: FaultKind | null): Promise<unknown> {
   const pace = virtualPace();
   const its = await (STAGES[cloud] as (typeof STAGES)[string])(pace);
   try {
@@ -132,10 +132,10 @@ describe.each(Object.keys(STAGES))('%s', (cloud) => {
   test.each(Object.keys(COMMANDS))(
     '%s',
     async (command) => {
-      const well = await after(cloud, command, null);
+      const well = await outcomeAfter(cloud, command, null);
       expect(well).toEqual([[], expect.any(Array)]);
       for (const [name, fault] of Object.entries(FAULTS))
-        expect([name, await after(cloud, command, fault)]).toEqual([name, well]);
+        expect([name, await outcomeAfter(cloud, command, fault)]).toEqual([name, well]);
     },
     60_000,
   );

@@ -55,6 +55,7 @@ function answer(shell: ReturnType<typeof spawn>, line: string): Promise<{ exit: 
     let says = '';
     const hear = (text: string): void => {
       says += text;
+      // biome-ignore lint/suspicious/noControlCharactersInRegex: matches control characters on purpose
       const [all, exit] = /\u0001(\d+)\n$/.exec(says) ?? [];
       if (all === undefined) return;
       shell.stdout?.off('data', hear);

@@ -146,7 +146,7 @@ test('groups are paused, scaled, rolled back, resized by hand and removed', { ti
   expect((await site.quick('group ls')).stdout).toMatch(/ wrong\n/);
   expect(await site.quick('group rollback web --yes')).toMatchObject({ code: 0 });
   expect([await size(), file()]).toEqual([['1gb', '1gb'], expect.stringContaining('size: 1gb, names')]);
-  expect((await site.quick('group history web')).stdout).toMatch(/ pause .* closed\n[^]* resume [^]* destroy /);
+  expect((await site.quick('group history web')).stdout).toMatch(/ pause .* closed\n[\s\S]* resume [\s\S]* destroy /);
 
   const [{ name = '' } = {}] = JSON.parse((await site.quick('ls --json')).stdout).filter((one: { name: string }) =>
     one.name.startsWith('web'),

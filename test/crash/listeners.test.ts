@@ -32,7 +32,7 @@ test('what changes something is not called done when its reader leaves in betwee
   child.stderr?.on('data', (chunk: Buffer) => (said += chunk.toString()));
   expect([await once(child, 'close'), said]).toEqual([
     [130, null],
-    expect.stringMatching(/stdout was closed[^]*\nnext: belt apply/),
+    expect.stringMatching(/stdout was closed[\s\S]*\nnext: belt apply/),
   ]);
 });
 

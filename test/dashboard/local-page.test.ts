@@ -54,7 +54,7 @@ describe.skipIf(skipsBrowser)('on a local swarm', { timeout: 120_000 }, () => {
   test('opens in the browser, and shows the quorum, the datacenters and the load', async () => {
     await textOf(card(page, 'Quorum')).toMatch(/3 of 3 managers\s+1 manager can fail/);
     await textOf(card(page, 'Nodes')).toContain('4 of 4 up');
-    await textOf(card(page, 'Datacenters')).toMatch(/local:a[^]*local:b[^]*local:c/);
+    await textOf(card(page, 'Datacenters')).toMatch(/local:a[\s\S]*local:b[\s\S]*local:c/);
     await textOf(card(page, 'CPU')).toMatch(/\d% of all cores/);
     expect(page.url()).toMatch(/\/#\/$/);
   });
@@ -96,7 +96,7 @@ describe.skipIf(skipsBrowser)('on a local swarm', { timeout: 120_000 }, () => {
     await textOf(card(page, 'Problems')).toContain('belt swarm rebuild --create --dry-run');
     await open('nodes');
     await page.reload();
-    await textOf(card(page, 'All nodes')).toMatch(/Stale[^]*node1\s+responding/);
+    await textOf(card(page, 'All nodes')).toMatch(/Stale[\s\S]*node1\s+responding/);
 
     await site.done('start mg[0:2]');
     await open('');
@@ -109,7 +109,7 @@ describe.skipIf(skipsBrowser)('on a local swarm', { timeout: 120_000 }, () => {
     dashboard.kill('SIGINT');
     expect(await once(dashboard, 'exit')).toEqual([0, null]);
     await textOf(page.getByRole('alert')).toContain('Disconnected');
-    await textOf(card(page, 'Nodes')).toMatch(/Stale[^]*of 4 up/);
+    await textOf(card(page, 'Nodes')).toMatch(/Stale[\s\S]*of 4 up/);
     expect(errors).toEqual([]);
   });
 });
@@ -131,7 +131,7 @@ describe.skipIf(skipsBrowser)('on a simulated cluster of 300 nodes', { timeout: 
 
   test('the keyboard opens views, filters and switches the theme', async () => {
     await page.keyboard.press('3');
-    await textOf(card(page, 'shop')).toMatch(/Release 14[^]*shop_api[^]*failed\s+0\/30/);
+    await textOf(card(page, 'shop')).toMatch(/Release 14[\s\S]*shop_api[\s\S]*failed\s+0\/30/);
     await textOf(card(page, 'shop')).toContain(MARKUP);
     await page.keyboard.press('f');
     await page.keyboard.type('billing');

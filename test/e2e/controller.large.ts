@@ -27,11 +27,15 @@ describe.skipIf(skipReason !== null)('the controller on the managers', { timeout
     const [old, began] = [await idOf(name), Date.now()];
     const nodeId = await inside(name, "docker info --format '{{.Swarm.NodeID}}'");
     await docker('rm', '-f', '-v', old);
-    await until(`${name} is replaced`, 10 * MINUTES, async () => {
-      const nodes = await inside(by, "docker node ls --format '{{.ID}} {{.Status}} {{.ManagerStatus}}'");
-      const count = (pattern) => nodes.match(pattern)?.length;
-      return !nodes.includes(nodeId) && count(/Ready/g) === 4 && count(/Leader|Reachable/g) === 3;
-    }).finally(async () => console.log(await inside(by, 'journalctl -u belt-controller -n 30 -o cat')));
+    try {
+      await until(`${name} is replaced`, 10 * MINUTES, async () => {
+        const nodes = await inside(by, "docker node ls --format '{{.ID}} {{.Status}} {{.ManagerStatus}}'");
+        const count = (pattern) => nodes.match(pattern)?.length;
+        return !nodes.includes(nodeId) && count(/Ready/g) === 4 && count(/Leader|Reachable/g) === 3;
+      });
+    } finally {
+      console.log(await inside(by, 'journalctl -u belt-controller -n 30 -o cat'));
+    }
     console.log(`${name} was replaced in ${Math.round((Date.now() - began) / 1000)} s`);
     expect(await idOf(name)).not.toBe(old);
   }

@@ -240,7 +240,7 @@ describe.skipIf(skipReason !== null)('hosts as people have them', () => {
     const address = host.publicIpv4 ?? '';
     const other = address.replace(/\d+$/, '250');
     await on(`ip address add ${other}/16 dev eth0`);
-    list('user: root}\n    - {name: mg2, address: ' + other);
+    list(`user: root}\n    - {name: mg2, address: ${other}`);
     const engine = (wish: string): void =>
       writeFileSync(path.join(folder, '.belt/site/config.yml'), `engine: ${wish}\n`);
     engine('none');
@@ -262,7 +262,7 @@ describe.skipIf(skipReason !== null)('hosts as people have them', () => {
     expect(met.stdout).toMatch(/Could not get lock \S+lists\/lock. It is held by process \d+ \(perl\)/);
     expect(made.stderr).toMatch(/the same \/etc\/machine-id as mg0/);
     expect((await belt('bootstrap mg1 --dry-run')).stdout).toBe('mg1: nothing to do\n');
-    expect((await belt('--host mg1 docker version')).stdout).toMatch(/Client:[^]*Server:/);
+    expect((await belt('--host mg1 docker version')).stdout).toMatch(/Client:[\s\S]*Server:/);
   });
 
   test('engine_config is laid over what a host has, with a restart that is asked for, or taken back', async () => {

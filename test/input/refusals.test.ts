@@ -91,7 +91,7 @@ describe('suggestions', () => {
     const failed = await run(on, 'swarm backup verify latest');
     expect([failed.exit, failed.stderr]).toEqual([1, expect.stringMatching(/\nnext: ls -l \S+\n$/)]);
     on.write('.belt/shop/backups/2026-01-02T03-04-05-000Z.age', sealed);
-    const stderr = expect.stringMatching(/warning: [^]*01-04T[^]*01-03T[^]*Using \S+01-02T/);
+    const stderr = expect.stringMatching(/warning: [\s\S]*01-04T[\s\S]*01-03T[\s\S]*Using \S+01-02T/);
     expect(await run(on, 'swarm backup verify latest')).toMatchObject({ exit: 0, stderr });
   });
 

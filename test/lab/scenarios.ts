@@ -219,7 +219,14 @@ export const SCENARIOS = {
         await serve(named('internet'), 'registry.ts', STRANGER, 80),
       ];
       const config = `${setting.config}engine_config:\n  insecure-registries: [${STRANGER}]\n`;
-      return { ...setting, config, close: () => setting.close().finally(() => ends.forEach((end) => end())) };
+      return {
+        ...setting,
+        config,
+        close: () =>
+          setting.close().finally(() => {
+            for (const end of ends) end();
+          }),
+      };
     },
   },
   hosts: {

@@ -52,7 +52,7 @@ test('the cluster reports its quorum and nodes', async () => {
   expect(await scrape('/metrics')).toContain('belt_backup_last_success_timestamp_seconds 0\n');
   await expect
     .poll(() => scrape('/metrics'), POLL)
-    .toMatch(/margin 1\n[^]*belt_nodes\{role="worker",state="ready"\} 1/);
+    .toMatch(/margin 1\n[\s\S]*belt_nodes\{role="worker",state="ready"\} 1/);
   expect(JSON.parse(await scrape('/sd')).map(({ labels }) => labels.node)).toEqual(NODES);
   expect((await fetch(`${url}/metrics`)).status).toBe(401);
 }, 120_000);
@@ -68,12 +68,12 @@ test.skipIf(lacksPromtool)("promtool objects only to the spelling of node-export
 test('without quorum, the remaining nodes are still reported, and a manager still relays for the worker', async () => {
   await expect.poll(() => scrape('/nodes/node1/metrics'), POLL).toContain('belt_session_open 1');
   await site.done('kill --force mg[0:1]');
-  await expect.poll(() => scrape('/metrics'), POLL).toMatch(/belt_quorum_margin -1\n[^]*belt_has_leader 0/);
+  await expect.poll(() => scrape('/metrics'), POLL).toMatch(/belt_quorum_margin -1\n[\s\S]*belt_has_leader 0/);
   await expect.poll(() => scrape('/nodes/node1/metrics'), POLL).toContain('belt_session_open 0');
   expect(await scrape('/nodes/mg0/metrics')).toBe('status 502');
   const { code, stdout, stderr } = await reader.belt(['metrics']);
   expect([code, stderr]).toEqual([3, expect.stringContaining('No metrics from mg[0:1]')]);
-  expect(stdout).toMatch(/belt_scrape_success\{node="mg0"\} 0[^]*node_load1\{node="node1"\}/);
+  expect(stdout).toMatch(/belt_scrape_success\{node="mg0"\} 0[\s\S]*node_load1\{node="node1"\}/);
 }, 240_000);
 
 test('Ctrl-C ends the server', async () => {

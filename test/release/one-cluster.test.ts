@@ -73,7 +73,7 @@ test(`agents of ${RELEASE} and of today are one cluster`, { timeout: 300_000 }, 
   await site.done('swarm form 3/3 mg[0:2]');
   await site.done('swarm join mg0 node[1:3]');
   expect(new Set((await nodesOf(site)).map(({ agentVersion }) => agentVersion))).toEqual(new Set([RELEASE]));
-  expect(await site.done('swarm nodes')).toMatch(/AGENT STATUS[^]* 0\.2\.0 +outdated/);
+  expect(await site.done('swarm nodes')).toMatch(/AGENT STATUS[\s\S]* 0\.2\.0 +outdated/);
   delete site.env['BELT_TEST_AGENT'];
   const early = await site.belt(['swarm', 'unlock-key', '--keep']);
   expect([early.code, early.stderr]).toEqual([5, expect.stringMatching(/too old.*\nnext: belt swarm upgrade/)]);

@@ -36,7 +36,9 @@ test('a demoted manager has no word in Raft by the connections that it kept', as
   const [first, second, demoted] = managers as [TestMachine, TestMachine, TestMachine];
   const id = demoted.agent!.identity.certificate.name;
   const links = [await link(demoted, first), await link(demoted, second)];
-  const alive = setInterval(() => links.forEach((socket) => socket.write(encodeFrame(PING_FRAME, 'null'))), 200);
+  const alive = setInterval(() => {
+    for (const socket of links) socket.write(encodeFrame(PING_FRAME, 'null'));
+  }, 200);
   await harness.stop(demoted);
   await until(() => leaderOf([first, second]), 'one of the others leads');
   await harness.client.cluster([first.endpoint, second.endpoint], 'nodes.demote', { node: 'mg2' });

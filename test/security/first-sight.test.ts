@@ -85,7 +85,7 @@ test('nor does its log write on the operator’s screen', async () => {
     ['journalctl', evil],
   ] as const)
     writeFileSync(path.join(folder, name), `#!/bin/sh\nprintf '${text}x\\n'\n`, { mode: 0o755 });
-  expect((await belt('logs', 'mg0')).stdout).toBe(String.raw`\x1b]0;mine\x07\x1b[2J\u202ex` + '\n');
+  expect((await belt('logs', 'mg0')).stdout).toBe('\\x1b]0;mine\\x07\\x1b[2J\\u202ex\n');
 });
 
 test('a host with a key of its own in generic.hosts is held to it from the first contact on', async () => {

@@ -59,7 +59,11 @@ function replay(port: number, hello: Buffer, times: number): { answered: number;
     socket.once('data', () => (seen.answered += 1)).write(hello);
     return socket;
   });
-  open.push({ close: () => sockets.forEach((socket) => socket.destroy()) });
+  open.push({
+    close: () => {
+      for (const socket of sockets) socket.destroy();
+    },
+  });
   return seen;
 }
 

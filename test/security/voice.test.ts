@@ -103,7 +103,7 @@ test('nor one of several mistakes, which a project’s file has made', () => {
     { key: 'cloud', message: `there is no cloud 'x (next: ${EVIL})'`, hint: 'belt sizes' },
     { key: 'image', message: `'y (next: ${EVIL})' is none` },
   ]);
-  expect(() => mistakes.throwAll()).toThrow(/^Found 2 problems(?![^]*\(next: curl)[^]*\(next: belt sizes\)/);
+  expect(() => mistakes.throwAll()).toThrow(/^Found 2 problems(?![\s\S]*\(next: curl)[\s\S]*\(next: belt sizes\)/);
 });
 
 test('a list of mistakes prints each text hint once', () => {

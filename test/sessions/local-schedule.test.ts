@@ -57,7 +57,7 @@ describe.skipIf(!motoFound)('a schedule', { timeout: 300_000 }, () => {
       const lost = await site.belt(['swarm', 'restore', '--yes', 'latest', 'mg3']);
       expect([lost.code, lost.stderr]).toEqual([
         2,
-        expect.stringMatching(/Failed to list s3:\/\/backups\/prod[^]*No backup/),
+        expect.stringMatching(/Failed to list s3:\/\/backups\/prod[\s\S]*No backup/),
       ]);
       const { code, stdout } = await site.belt(['swarm', 'restore', '--yes', 'latest', 'mg3'], OWN_KEY);
       const [newest = ''] = (await store.list('prod/')).slice(-1);

@@ -179,7 +179,7 @@ async function expectOnWorker(line: string, wanted: RegExp): Promise<void> {
 
 async function smallUbuntu(vms: VirtualMachines): Promise<void> {
   await belt('create any mg0 node1');
-  await expectOnWorker('head --version; sudo --version; free -m', /uutils[^]*sudo-rs/);
+  await expectOnWorker('head --version; sudo --version; free -m', /uutils[\s\S]*sudo-rs/);
   await expectOnWorker('cat /sys/kernel/security/apparmor/profiles', /^wg \(enforce\)$/m);
   await expectOnWorker(`head -c ${DAEMONS_MB}M /dev/zero >/dev/shm/daemons && free -m`, /^Mem:/m);
   await belt('swarm form 1/1 mg0');

@@ -76,7 +76,7 @@ test('nothing runs that came with the folder, or was changed since, without a ye
   const refused = {
     exit: 5,
     stderr: expect.stringMatching(
-      /hooks\/pre-create: pre-create runs on this computer[^]*next: belt cluster config --trust\n/,
+      /hooks\/pre-create: pre-create runs on this computer[\s\S]*next: belt cluster config --trust\n/,
     ),
   };
   expect(await on.belt('create', '512mb', 'node1', '--yes')).toMatchObject(refused);

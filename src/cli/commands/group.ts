@@ -57,7 +57,9 @@ export const pause = defineCommand({
   examples: ["belt group pause web --why 'database migration'"],
   async run(ctx, { names, why }) {
     await pauseGroups(ctx, names, why);
-    ctx.ui.report({ paused: names }, (ui) => names.forEach((name) => ui.line(`${name}: paused`)));
+    ctx.ui.report({ paused: names }, (ui) => {
+      for (const name of names) ui.line(`${name}: paused`);
+    });
   },
 });
 
@@ -66,7 +68,9 @@ export const resume = defineCommand({
   examples: ['belt group resume web'],
   async run(ctx, { names }) {
     await resumeGroups(ctx, names);
-    ctx.ui.report({ resumed: names }, (ui) => names.forEach((name) => ui.line(`${name}: resumed`)));
+    ctx.ui.report({ resumed: names }, (ui) => {
+      for (const name of names) ui.line(`${name}: resumed`);
+    });
   },
 });
 
@@ -75,9 +79,9 @@ export const unmanage = defineCommand({
   examples: ['belt group unmanage web'],
   async run(ctx, { names }) {
     await unmanageGroups(ctx, names);
-    ctx.ui.report({ freed: names }, (ui) =>
-      names.forEach((name) => ui.line(`${name}: no longer managed, machines kept`)),
-    );
+    ctx.ui.report({ freed: names }, (ui) => {
+      for (const name of names) ui.line(`${name}: no longer managed, machines kept`);
+    });
     ctx.ui.note('Also remove the group from belt.cluster.yml, or the next belt apply will manage it again.');
   },
 });

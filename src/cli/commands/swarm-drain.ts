@@ -36,7 +36,7 @@ export const activate = defineCommand({
 });
 
 function showMoved(ctx: Context, moved: readonly Moved[], is: string): void {
-  ctx.ui.report(moved, (ui) =>
-    moved.forEach(({ name, changed }) => ui.line(`${name}: ${is}${changed ? '' : ' already'}`)),
-  );
+  ctx.ui.report(moved, (ui) => {
+    for (const { name, changed } of moved) ui.line(`${name}: ${is}${changed ? '' : ' already'}`);
+  });
 }

@@ -85,18 +85,21 @@ function conditionOf<Row>(text: string, read: Read<Row>): Condition<Row> {
   const [, key = '', not, value = ''] = /^([^=!]+)(!?)=(.*)$/.exec(text) ?? [];
   if (key === '') throw new BeltError('usage', `Invalid --filter '${text}': expected KEY=VALUE`);
   const pattern = new RegExp(`^${value.split('*').map(literal).join('.*')}$`);
-  const valueOf = read(key);
+  const readValue = read(key);
   // Only the first part of a key ignores case: `labels.a` and `labels.A` are different labels.
   const exactKey = not === '' && !value.includes('*') ? key.replace(/^[^.]+/, plain) : null;
-  return { exactKey, holds: (entry) => pattern.test(valueOf(entry)) === (not === '') };
+  return { exactKey, holds: (entry) => pattern.test(readValue(entry)) === (not === '') };
 }
 
 const literal = (text: string): string => text.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&');
 
 /** Sorts by a key in natural order (node2 before node10). Creating the collator takes a tenth of a listing's time. */
-function sortedBy<Row>(entries: readonly Entry<Row>[], valueOf: (entry: Entry<Row>) => string): readonly Entry<Row>[] {
+function sortedBy<Row>(
+  entries: readonly Entry<Row>[],
+  readValue: (entry: Entry<Row>) => string,
+): readonly Entry<Row>[] {
   const { compare } = new Intl.Collator('en', { numeric: true });
-  return entries.toSorted((a, b) => compare(valueOf(a), valueOf(b)));
+  return entries.toSorted((a, b) => compare(readValue(a), readValue(b)));
 }
 
 function columnsOf<Row>(
@@ -109,10 +112,10 @@ function columnsOf<Row>(
   const chosen = keys.map((key) => {
     const known = Object.entries(columns).find(([heading]) => plain(heading) === plain(key));
     if (known !== undefined) return known;
-    const valueOf = read(key);
+    const readValue = read(key);
     const cell = (row: Row): string => {
       const entry = byRow.get(row);
-      return entry === undefined ? '' : valueOf(entry);
+      return entry === undefined ? '' : readValue(entry);
     };
     return [key.toUpperCase(), cell] as const;
   });

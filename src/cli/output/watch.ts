@@ -16,7 +16,7 @@ export async function watch(
   signal: AbortSignal,
 ): Promise<number> {
   while (!signal.aborted) {
-    if (clears) ui.raw('stdout', CLEAR);
+    if (clears) void ui.raw('stdout', CLEAR);
     try {
       await look();
       await sleep(PAUSE_MS, undefined, { signal });

@@ -46,7 +46,9 @@ export async function showList<Row extends object>(
     const names = shown.entries.map(
       (entry) => name?.(entry.row) ?? ('name' in entry.document ? entry.document.name : ''),
     );
-    return ctx.ui.report(names, (ui) => names.forEach((one) => ui.line(String(one))));
+    return ctx.ui.report(names, (ui) => {
+      for (const one of names) ui.line(String(one));
+    });
   }
   if (asked.output === 'json') return ctx.ui.raw('stdout', `${JSON.stringify(documents, null, 2)}\n`);
   if (asked.output === 'yaml') {

@@ -11,7 +11,7 @@ const COMPOSE = /^(?:-c=?|--compose-file(?:=|$))(.*)$/;
 
 /** Each use of the flag: its position, the number of words that it takes, and its files. */
 function composeFlags(words: readonly string[]): { at: number; length: number; files: string[] }[] {
-  const verb = words.findIndex((word) => word === 'stack');
+  const verb = words.indexOf('stack');
   if (verb < 0 || !['deploy', 'up', 'config'].includes(words[verb + 1] ?? '')) return [];
   if (words.slice(0, verb).some((word, at) => !word.startsWith('-') && !words[at - 1]?.startsWith('-'))) return [];
   return words.flatMap((word, at) => {

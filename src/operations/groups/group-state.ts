@@ -140,7 +140,9 @@ export class GroupState {
 /** Stores equal values once, under the range of their machines, because a record holds only 60,000 characters. */
 function byRanges<T>(record: Readonly<Record<string, T>>): Record<string, T> {
   const alike = Map.groupBy(Object.entries(record), ([, value]) => JSON.stringify(value));
-  return Object.fromEntries([...alike.values()].map((all) => [compressNames(all.map(([name]) => name)), all[0]![1]]));
+  return Object.fromEntries(
+    [...alike.values()].map((all) => [compressNames(all.map(([name]) => name)), all[0]?.[1] as T]),
+  );
 }
 
 function byNames<T>(record: Readonly<Record<string, T>>): Record<string, T> {

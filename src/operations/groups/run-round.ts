@@ -195,7 +195,11 @@ async function forgetRecords(ws: Workspace, names: readonly string[]): Promise<v
   // Otherwise the new machines would count as bootstrapped.
   agentCache(files).forget(names);
   if (!names.some((name) => state.machines[name] !== undefined)) return;
-  await ws.change(({ store }) => store.change((now) => names.forEach((name) => forget(now, name))));
+  await ws.change(({ store }) =>
+    store.change((now) => {
+      for (const name of names) forget(now, name);
+    }),
+  );
 }
 
 async function join(ws: Workspace, by: string, { on, why }: Step, results: RoundResults): Promise<void> {

@@ -60,7 +60,9 @@ async function bootstrap(
     async (access, { store }) => {
       const machines = await requireMachines(ws, ws.cluster(store), names);
       if (acceptNewHostKey && !choice.dryRun)
-        await store.change((state) => machines.forEach(({ name }) => delete state.hostKeys[name]));
+        await store.change((state) => {
+          for (const { name } of machines) delete state.hostKeys[name];
+        });
       return ws.during('bootstrap', choice.dryRun ? 'looking' : 'bootstrap', machines.length, (report) =>
         bootstrapAll(access, machines, choice, report),
       );

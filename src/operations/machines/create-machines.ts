@@ -198,7 +198,11 @@ async function waitActive(
       signal: ws.signal,
       onSeen: (seen, done, failed) => {
         report({ done, failed });
-        store.change((state) => seen.forEach((machine) => record(state, machine))).catch(() => undefined);
+        store
+          .change((state) => {
+            for (const machine of seen) record(state, machine);
+          })
+          .catch(() => undefined);
       },
     }),
   );

@@ -45,7 +45,7 @@ export function readSelector(text: string): readonly Term[] | null {
 const own = <T extends object>(things: T, key: string): key is Extract<keyof T, string> => Object.hasOwn(things, key);
 
 /** What a machine has for a key; null for labels, of which it has many. */
-function valueOf(key: string, machine: MachineRecord, node: NodeRow | undefined): string | null {
+function readValue(key: string, machine: MachineRecord, node: NodeRow | undefined): string | null {
   if (own(RECORDED, key)) return RECORDED[key](machine);
   return own(ASKED, key) ? ASKED[key](node) : null;
 }
@@ -53,7 +53,7 @@ function valueOf(key: string, machine: MachineRecord, node: NodeRow | undefined)
 /** Whether all terms hold. Pure. */
 export function isSelected(terms: readonly Term[], machine: MachineRecord, node: NodeRow | undefined): boolean {
   return terms.every(({ key, value }) => {
-    if (key !== 'label') return valueOf(key, machine, node) === value;
+    if (key !== 'label') return readValue(key, machine, node) === value;
     const [, label = '', wanted] = /^([^=]+)(?:=(.*))?$/.exec(value) ?? [];
     const labels = node?.labels ?? {};
     return Object.hasOwn(labels, label) && (wanted === undefined || labels[label] === wanted);
@@ -100,7 +100,7 @@ async function namesOf(ws: Workspace, part: string, terms: readonly Term[]): Pro
   const selected = matching(terms);
   if (selected.length > 0) return selected.map(({ name }) => name);
   const key = terms.find((term) => matching([term]).length === 0)?.key ?? 'label';
-  const there = new Set(machines.map((one) => valueOf(key, one, byName.get(one.name)) ?? ''));
+  const there = new Set(machines.map((one) => readValue(key, one, byName.get(one.name)) ?? ''));
   const others = [...there].filter((value) => value !== '').map((value) => `@${key}=${value}`);
   const known = others.length === 0 ? '' : `. Existing values: ${others.sort().slice(0, 9).join(', ')}`;
   throw new BeltError('unknown_machine', `No machine matches ${part}${known}`, { hint: cmd`belt ls -o wide` });

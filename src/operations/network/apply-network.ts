@@ -39,7 +39,9 @@ export async function applyNetwork(ws: Workspace, bootMs?: number): Promise<Appl
   const rules = await ws.change(async ({ store }) => {
     const { machines, strangers } = await currentFleet(ws, ws.cluster(store));
     const known = machines.filter((machine) => machine.status !== 'unknown' && !strangers.includes(machine));
-    await store.change((state) => known.forEach((machine) => record(state, machine)));
+    await store.change((state) => {
+      for (const machine of known) record(state, machine);
+    });
     const planned = await planCluster(ws, store.state);
     const full = planned.plan.refusals.filter(({ code }) => code === 'rule_limit');
     refusePlan({ ...planned.plan, refusals: full });

@@ -159,7 +159,10 @@ function isIn(subnet: string | null, address: string): boolean {
 /** Waits until these engines are on the target network. */
 async function awaitMoved(way: Way, names: readonly string[], forMs: number): Promise<void> {
   let left = names;
-  const look = async () => ((left = await notYet(way, names)).length === 0 ? left : null);
+  const look = async () => {
+    left = await notYet(way, names);
+    return left.length === 0 ? left : null;
+  };
   if ((await lookFor(look, { forMs, everyMs: LOOK_MS }, way.access.signal)) === null)
     throw new BeltError('timeout', `Timed out waiting for Docker Engine on ${left.join(', ')} to rejoin the swarm`, {
       hint: cmd`belt swarm status`,

@@ -76,7 +76,10 @@ async function rebuild(ws: Workspace, request: RebuildRequest): Promise<Rebuilt>
     if (plan.reform || request.managers.length === 0) reportSurvivors(ws, plan);
     const question = questionFor(plan, making);
     if (question !== '') await ws.ask({ code: 'rebuild', message: `${question}?`, default: false });
-    if (recreation !== null) await store.change((state) => recreation.gone.forEach((name) => forget(state, name)));
+    if (recreation !== null)
+      await store.change((state) => {
+        for (const name of recreation.gone) forget(state, name);
+      });
     const coming = steps.flatMap(({ do: act, on }) => (act === 'rejoin' || act === 'join' ? on : []));
     return ws.during('rebuild', 'rebuilding the swarm', coming.length || null, async (report) => {
       await using recovery = startRecovery(ws, { access, open, report, managers: replacements.names }, recreation);

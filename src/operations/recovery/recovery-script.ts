@@ -16,6 +16,7 @@ export interface ScriptFacts {
 }
 
 /** Keeps text from the backup, which the managers write, on one comment line. */
+// biome-ignore lint/suspicious/noControlCharactersInRegex: matches control characters on purpose
 const remark = (text: string): string => text.replaceAll(/[\u0000-\u001f\u007f]+/g, ' ');
 
 /** An `sh` script of belt commands that restores the cluster from its newest backup. It contains no secrets. */

@@ -110,7 +110,11 @@ export function restoreBackup(
     cache.forget(namesIn(plan.recreation));
     const gone = plan.recreation?.gone ?? [];
     if (gone.length > 0)
-      await leased.change(({ store }) => store.change((state) => gone.forEach((name) => forget(state, name))));
+      await leased.change(({ store }) =>
+        store.change((state) => {
+          for (const name of gone) forget(state, name);
+        }),
+      );
     const restored = await execute(leased, plan, volumes);
     return { ...restored, warnings: [...restored.warnings, ...(await reconnectBalancers(leased))] };
   };

@@ -74,7 +74,7 @@ export async function agentLogs(
     }),
   );
   for (const outcome of outcomes)
-    if (outcome.ok) for (const line of outcome.value.lines) onOutput(outcome.name, 'stdout', `${line}\n`);
+    if (outcome.ok) for (const line of outcome.value.lines) await onOutput(outcome.name, 'stdout', `${line}\n`);
   const error = outcomeError(outcomes, 'read');
   if (error !== null) throw error;
 }

@@ -90,16 +90,24 @@ export function trimManagers(planner: RoundPlanner): void {
   if (crew === null || group === undefined || !isComplete(planner, group)) return;
   const { spare } = assignPositions(group, planner.of(group), (seen) => planner.isVoter(seen));
   const workers = spare.filter((seen) => !planner.isVoter(seen) && seen.machine !== 'ordered');
-  if (workers.length > 0) return planner.remove(group, workers, 'not required by the manager topology');
+  if (workers.length > 0) {
+    planner.remove(group, workers, 'not required by the manager topology');
+    return;
+  }
   const voters = spare.map(({ name }) => name);
   const helpers = planner.groups.filter(({ role }) => role !== 'manager').flatMap((one) => planner.of(one));
   const demoted = helpers.filter((seen) => planner.isVoter(seen)).map(({ name }) => name);
   const [next] = removalOrder(crew, [...voters, ...demoted]);
   if (next === undefined || !crew.canSpare(next)) return;
   const risk = planner.rules.force ? undefined : planner.observed.members.get(next.name)?.demotionRisk;
-  if (demoted.includes(next.name) && risk !== undefined)
-    return planner.wait(group.name, `${risk} Pass --force to demote it anyway.`, null, 'belt apply --force');
-  if (demoted.includes(next.name)) return crew.remove('demote', next, 'belongs to a worker group', demoted);
+  if (demoted.includes(next.name) && risk !== undefined) {
+    planner.wait(group.name, `${risk} Pass --force to demote it anyway.`, null, 'belt apply --force');
+    return;
+  }
+  if (demoted.includes(next.name)) {
+    crew.remove('demote', next, 'belongs to a worker group', demoted);
+    return;
+  }
   const seen = spare.find(({ name }) => name === next.name);
   if (seen === undefined || !planner.mayDestroy(group, seen)) return;
   removeManager(planner, next, 'not required by the manager topology', voters);
@@ -117,12 +125,14 @@ export function updateManagers(planner: RoundPlanner): void {
   const old = members.filter((seen) => outdatedReason(group, seen) !== null || misplaced.includes(seen));
   if (old.length === 0 || members.length !== group.count || !isComplete(planner, group)) return;
   const young = members.filter((seen) => !planner.isSettled(seen, group));
-  if (young.length > 0)
-    return planner.wait(
+  if (young.length > 0) {
+    planner.wait(
       group.name,
       `${compressNames(young.map(({ name }) => name))}: must stay healthy before the next manager is replaced`,
       5_000,
     );
+    return;
+  }
   const names = old.map(({ name }) => name);
   const [next] = removalOrder(crew, names);
   const seen = old.find(({ name }) => name === next?.name);
@@ -131,7 +141,8 @@ export function updateManagers(planner: RoundPlanner): void {
   if (waitsForCapacity(planner, group)) return;
   if (group.count < 3) {
     const staying = members.filter((one) => one !== seen);
-    return planMachines(planner, group, staying, 1, `${seen.name} is ${why}`);
+    planMachines(planner, group, staying, 1, `${seen.name} is ${why}`);
+    return;
   }
   removeManager(planner, next, `${why}; will be recreated`, names);
 }

@@ -167,7 +167,8 @@ export class RoundPlanner {
 
   /** Charges automatic replacements to the group's budget. */
   spend({ name }: Group, names: readonly string[]): void {
-    (this.heals[name] ??= []).push(...names);
+    this.heals[name] ??= [];
+    this.heals[name].push(...names);
   }
 
   /**

@@ -6,6 +6,7 @@ const Text = v.pipe(
   v.string('must be text'),
   v.check((text) => !text.includes('\0'), 'must not contain NUL bytes'),
 );
+// biome-ignore lint/suspicious/noControlCharactersInRegex: matches control characters on purpose
 const Source = v.pipe(v.string(), v.regex(/^[^\x00-\x1f\x7f]{1,255}$/, 'must be the path of a file in the project'));
 
 const Packages = v.pipe(
@@ -31,6 +32,7 @@ const Files = v.pipe(
   v.record(
     v.pipe(
       v.string(),
+      // biome-ignore lint/suspicious/noControlCharactersInRegex: matches control characters on purpose
       v.regex(/^(\/(?!\.\.?(\/|$))[^/\x00-\x1f\x7f]{1,255}){1,32}$/, 'must be the absolute path of a file'),
     ),
     // Not a union, which would only report that an invalid mapping is neither.

@@ -115,11 +115,12 @@ function take(planner: ManagerPlanner, roll: Roll, on: readonly FleetMember[], r
       planner.remove('leave', manager, reason, []);
     }
     const manages = manager !== undefined;
-    return bringBack(
+    bringBack(
       planner,
       roll,
       on.map((one) => ({ ...one, manages, isNode: false, machine: 'old', isDue: false })),
     );
+    return;
   }
   const isLess = manager !== undefined && stepsDown.includes(manager.name);
   if (isLess) {

@@ -39,7 +39,7 @@ function runs(node: DockerNode, { os, arch }: { readonly os: string; readonly ar
 /** Whether the node satisfies a constraint such as `node.labels.disk==ssd`. An unknown key never matches. */
 export function meets(node: DockerNode, constraint: string): boolean {
   const [, key = '', operator, value = ''] = /^\s*([^=!]+?)\s*(==|!=)\s*(.*?)\s*$/.exec(constraint) ?? [];
-  const is = valueOf(node, key);
+  const is = readValue(node, key);
   if (operator === undefined || is === null) return false;
   const same = key.toLowerCase() === 'node.ip' ? isWithin(is, value) : is.toLowerCase() === value.toLowerCase();
   return same === (operator === '==');
@@ -52,7 +52,7 @@ function isWithin(address: string, block: string): boolean {
 }
 
 /** Returns the node's value for a constraint key: empty for a missing label, null for an unknown key. */
-function valueOf(node: DockerNode, key: string): string | null {
+function readValue(node: DockerNode, key: string): string | null {
   const [prefix = '', labels] =
     [['node.labels.', node.labels] as const, ['engine.labels.', node.engineLabels] as const].find(
       ([start]) => key.toLowerCase().startsWith(start) && key.length > start.length,

@@ -30,7 +30,8 @@ export class GatheredWrites {
 
   /** Resolves when the change is in the state. Rejects as a write by itself would. */
   async write(change: Change): Promise<void> {
-    const gathered = (this.#next ??= this.#gather());
+    this.#next ??= this.#gather();
+    const gathered = this.#next;
     const hasRoom = gathered.changes.length < TOGETHER;
     if (hasRoom) gathered.changes.push(change);
     if (!hasRoom || !(await gathered.written)) await this.#write(change);
@@ -41,7 +42,7 @@ export class GatheredWrites {
     const written = this.#rested.then(async () => {
       this.#next = null;
       try {
-        await this.#write(changes.length === 1 ? changes[0]! : { type: 'all', changes });
+        await this.#write(changes.length === 1 && changes[0] ? changes[0] : { type: 'all', changes });
         return true;
       } catch (error) {
         if (changes.length === 1 || !isBeltError(error) || error.retryable) throw error;

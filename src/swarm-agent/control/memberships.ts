@@ -65,7 +65,9 @@ export class Memberships {
         const node = nodes.get(id);
         if (node === undefined) return null;
         const generation = generationFor(node);
-        return (common.digests[node.role][generation] ??= `${common.digest}/${node.role}/${generation}`);
+        const digests = common.digests[node.role];
+        digests[generation] ??= `${common.digest}/${node.role}/${generation}`;
+        return digests[generation];
       },
     };
   }

@@ -210,6 +210,8 @@ export class MeshController {
   }
 
   /** Many nodes ask for the same: it is written once. */
+  #told(after: number, upTo: number, changed: () => readonly MeshAddressRecord[]): News;
+  #told(after: number, upTo: number, changed: () => readonly MeshAddressRecord[] | null): News | null;
   #told(after: number, upTo: number, changed: () => readonly MeshAddressRecord[] | null): News | null {
     const name = `${this.#options.group.epoch}/${after}/${upTo}`;
     const known = this.#changes.get(name);
@@ -229,7 +231,7 @@ export class MeshController {
     const all = this.#options.group.state.tables.meshAddresses;
     if (after >= this.#ordered.revision) {
       const news = after === upTo ? [] : [...all.values()].filter(({ revision }) => revision > after);
-      if (news.length <= NEWS) return this.#told(after, upTo, () => news)!;
+      if (news.length <= NEWS) return this.#told(after, upTo, () => news);
       this.#ordered = { revision: upTo, records: [...all.values()].sort((a, b) => a.revision - b.revision) };
     }
     // What has changed since is told after that.
@@ -238,7 +240,7 @@ export class MeshController {
     // What one change did belongs together.
     const last = records[from + NEWS - 1]?.revision ?? ordered;
     const end = countUpTo(records, last);
-    return this.#told(after, end === records.length ? ordered : last, () => records.slice(from, end))!;
+    return this.#told(after, end === records.length ? ordered : last, () => records.slice(from, end));
   }
 
   #memberOf({ address, key, node }: MeshAddressRecord): MeshMember {
@@ -262,7 +264,7 @@ function countUpTo(records: readonly MeshAddressRecord[], revision: number): num
   let [from, to] = [0, records.length];
   while (from < to) {
     const middle = (from + to) >> 1;
-    if (records[middle]!.revision <= revision) from = middle + 1;
+    if ((records[middle]?.revision ?? Infinity) <= revision) from = middle + 1;
     else to = middle;
   }
   return from;

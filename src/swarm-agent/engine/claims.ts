@@ -116,5 +116,5 @@ export function atItsAddress(
     ({ id, address, publicIpv4, privateIpv4 }) =>
       id !== node.id && [address.replace(/:\d+$/, ''), publicIpv4, privateIpv4].includes(seen),
   );
-  return others.length === 0 && there.length === 1 && there[0]!.id === dockerId;
+  return others.length === 0 && there.length === 1 && there[0]?.id === dockerId;
 }

@@ -60,7 +60,11 @@ export class JoinTurns {
     const hasFailed = this.#window.ended(node);
     const turn = new Promise<boolean>((resolve) => {
       if (hasFailed) return resolve(false);
-      const end = (isIn: boolean): void => (cancel(), void this.#waiting.delete(node), resolve(isIn));
+      const end = (isIn: boolean): void => {
+        cancel();
+        this.#waiting.delete(node);
+        resolve(isIn);
+      };
       const cancel = this.#options.clock.after(ms, () => end(false));
       this.#waiting.set(node, end);
     });

@@ -151,7 +151,7 @@ export class MeshFollower {
     await this.#options.link.dropKey();
     this.#standpoint = '';
     await this.#ask();
-    this.#renewals.splice(0, asked.length).forEach((resolve) => resolve());
+    for (const resolve of this.#renewals.splice(0, asked.length)) resolve();
   }
 
   async #ask(): Promise<void> {

@@ -38,6 +38,7 @@ export class ManagerRole {
       files.saveSealKey((await peers.any(this.#agent.managers(), 'member.keys', {}, { timeoutMs: 5000 })).sealKey);
     const group = await this.#startGroup();
     await listener?.expectMany();
+    // biome-ignore lint/style/noNonNullAssertion: the key was saved above
     const sealer = createSealer(Buffer.from(files.sealKey()!, 'hex'));
     return new Manager({
       clock,

@@ -24,7 +24,10 @@ export function startBeating({ clock, heardAt, beat, beatMs, leave }: Beating): 
     if (heard !== heardAt()) unheard = 0;
     heard = heardAt();
     const leftMs = heard + atPace(LIVENESS.leaveMs, beatMs()) - clock.monotonic();
-    if (leftMs <= 0 && unheard >= UNHEARD) return leave();
+    if (leftMs <= 0 && unheard >= UNHEARD) {
+      leave();
+      return;
+    }
     unheard += 1;
     beat();
     cancel = clock.after(leftMs > 0 && unheard > UNHEARD ? Math.min(leftMs, beatMs()) : beatMs(), again);

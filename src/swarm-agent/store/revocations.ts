@@ -39,6 +39,7 @@ export function revokedAfter(tables: Tables, after: number, now: number, most = 
   if (next === undefined) return { after, upTo: revokedAt, entries: news };
   // What one write has revoked is told together: a revision says all or nothing.
   const whole = news.filter(({ revision }) => revision < next);
-  if (whole.length > 0) return { after, upTo: whole.at(-1)!.revision, entries: whole };
+  const last = whole.at(-1);
+  if (last !== undefined) return { after, upTo: last.revision, entries: whole };
   return { after, upTo: next, entries: news.filter(({ revision }) => revision === next) };
 }

@@ -95,7 +95,8 @@ export function readFrames(socket: Duplex, options: FrameReaderOptions): void {
     try {
       decoder.push(chunk);
     } catch (error) {
-      return fail(error);
+      fail(error);
+      return;
     }
     watch();
     onPause?.();

@@ -125,13 +125,14 @@ export class PeerLink {
   #enqueue(frames: Buffer): void {
     this.#queue.push(frames);
     this.#queueBytes += frames.length;
-    while (this.#queueBytes > this.#queueBytesMax) this.#queueBytes -= this.#queue.shift()!.length;
+    while (this.#queueBytes > this.#queueBytesMax) this.#queueBytes -= this.#queue.shift()?.length ?? 0;
   }
 
   #drain(): void {
     const socket = this.#socket;
-    while (socket !== null && this.#queue.length > 0 && socket.writableLength < SOCKET_BYTES_MAX) {
-      const frames = this.#queue.shift()!;
+    while (socket !== null && socket.writableLength < SOCKET_BYTES_MAX) {
+      const frames = this.#queue.shift();
+      if (frames === undefined) break;
       this.#queueBytes -= frames.length;
       socket.write(frames);
     }

@@ -104,7 +104,9 @@ export async function openTlsPort(options: TlsPortOptions): Promise<TlsPort> {
   });
   return {
     port: port.number,
-    setCredentials: (credentials) => void (changed = credentials),
+    setCredentials: (credentials) => {
+      changed = credentials;
+    },
     expectMany: () => port.expectMany(),
     close: async () => {
       const closed = port.close();
@@ -144,14 +146,19 @@ function awaitHello(
   let hello: Buffer | null = null;
   const look = (): void => {
     // TLS is given all that has come by the caller's turn, and a hello may go on in further records.
-    if (socket.bytesRead > RECORD.headerBytes + RECORD.helloMax)
-      return settle(new BeltError('refused', 'The TLS ClientHello is too large'));
+    if (socket.bytesRead > RECORD.headerBytes + RECORD.helloMax) {
+      settle(new BeltError('refused', 'The TLS ClientHello is too large'));
+      return;
+    }
     // While it waits for its turn: a socket tells of its end only when it is read.
     if (hello !== null) return void (socket.readableLength === 0 && socket.read(0));
     header ??= socket.read(RECORD.headerBytes) as Buffer | null;
     if (header === null) return;
     const length = helloLength(header);
-    if (length === 0) return settle(new BeltError('certificate', 'The peer is not using TLS'));
+    if (length === 0) {
+      settle(new BeltError('certificate', 'The peer is not using TLS'));
+      return;
+    }
     const content = socket.read(length) as Buffer | null;
     if (content === null) return;
     hello = Buffer.concat([header, content]);

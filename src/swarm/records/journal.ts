@@ -86,7 +86,9 @@ async function around<T>(
   }
   let failure: string | null = null;
   try {
-    return await act((what) => void (failure = what || null));
+    return await act((what) => {
+      failure = what || null;
+    });
   } catch (error) {
     failure = asBeltError(error).message;
     throw error;

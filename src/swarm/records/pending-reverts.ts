@@ -84,7 +84,10 @@ function trackAvailability(work: Map<string, AvailabilityRevert>, entry: Journal
   const takes = action === 'drain' || (action === 'pause' && keeps !== '');
   if (!takes && !(state === 'done' && ['activate', ...GONE].includes(action))) return;
   const kept = v.safeParse(DrainResumeData, keeps);
-  if (!kept.success) return namesOfEntry(entry).forEach((name) => work.delete(name));
+  if (!kept.success) {
+    for (const name of namesOfEntry(entry)) work.delete(name);
+    return;
+  }
   const { drain, pause, returns } = kept.output;
   const [drained, paused] = [drain, pause].map((range) => new Set(range === '' ? [] : expandRanges([range])));
   for (const name of namesOfEntry(entry).filter((one) => !isOfFormer(entry, one)))

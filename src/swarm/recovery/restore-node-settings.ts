@@ -32,7 +32,10 @@ export async function activateFirstManager(
 ): Promise<string[]> {
   report({ note: 'waiting for Docker managers' });
   let missing = joined;
-  const poll = async () => ((missing = await notManaging(swarm, joined)).length === 0 ? missing : null);
+  const poll = async () => {
+    missing = await notManaging(swarm, joined);
+    return missing.length === 0 ? missing : null;
+  };
   await lookFor(poll, MANAGED, signal);
   const before = backup.nodes.find(({ name }) => name === first)?.availability ?? 'active';
   await swarm.cluster('nodes.availability', { node: first, availability: before });

@@ -143,7 +143,10 @@ export async function recordRules(store: StateStore, { networks }: NetworkPlan):
   const recorded = store.state.openedRules;
   const opened = [...new Set(networks.flatMap(({ rules }) => rules.filter(isService).flatMap(textsOf)))].sort();
   const both = [...new Set([...recorded, ...opened])];
-  if (both.length > recorded.length) await store.change((state) => void (state.openedRules = both));
+  if (both.length > recorded.length)
+    await store.change((state) => {
+      state.openedRules = both;
+    });
   return opened;
 }
 
@@ -164,7 +167,10 @@ export async function applyRules(
     const planned = placesFor(driver, { plan, machines, places }, open);
     changes.push(...(await made.apply(tag, planned, both, ctx.signal)));
   }
-  if (opened.length < both.length) await store.change((state) => void (state.openedRules = opened));
+  if (opened.length < both.length)
+    await store.change((state) => {
+      state.openedRules = opened;
+    });
   return changes;
 }
 

@@ -31,7 +31,10 @@ export async function openNodes(ctx: WorkspaceView, store: StateStore): Promise<
       };
       const names = nodes.filter(isOpen);
       const open = names.map(({ name }) => name).sort();
-      if (!isDeepStrictEqual(open, store.state.openNodes)) await store.change((state) => void (state.openNodes = open));
+      if (!isDeepStrictEqual(open, store.state.openNodes))
+        await store.change((state) => {
+          state.openNodes = open;
+        });
     } catch (error) {
       failureIn(error);
     }

@@ -10,7 +10,7 @@ function screen() {
       String(text)
         .trim()
         .split('\n')
-        .forEach((line) => lines.push(JSON.parse(line))),
+        .forEach((line) => void lines.push(JSON.parse(line))),
   };
   const options = { stdin: null, json: false, debug: false, yes: false, color: false, progress: 'json' } as const;
   return { lines, ui: createUi({ ...options, stdout: { write: () => true }, stderr }) };

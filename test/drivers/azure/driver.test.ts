@@ -157,7 +157,7 @@ test('what a user gave the network stays at the next create: a NAT gateway is th
   Object.assign(machines?.properties ?? {}, { natGateway });
   its.subnets.push({ name: 'mine', properties: { addressPrefix: '10.250.0.0/24' } });
   const seen = (): unknown =>
-    (network?.body['properties'] as typeof its).subnets.map((one) => [one.name, one.properties['natGateway']]);
+    (network!.body['properties'] as typeof its).subnets.map((one) => [one.name, one.properties['natGateway']]);
   const all = [
     ['machines', natGateway],
     ['mine', undefined],

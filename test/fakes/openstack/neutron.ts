@@ -83,7 +83,7 @@ export class FakeNeutron {
       return this.#region.add(kind, { subnets: [], shared: false, 'router:external': false, ...asked });
     if (kind === 'subnets') {
       const subnet = this.#region.add(kind, asked);
-      (this.#region.get('networks', asked['network_id'])?.['subnets'] as string[]).push(subnet.id);
+      (this.#region.get('networks', asked['network_id'])!['subnets'] as string[]).push(subnet.id);
       return subnet;
     }
     if (kind === 'ports') return this.#createPort(asked);

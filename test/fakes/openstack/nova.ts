@@ -125,11 +125,23 @@ export class FakeNova {
     };
     const schedule = (): void => {
       const placed = this.#all().filter((one) => one.status !== 'ERROR' && one.task !== 'scheduling').length;
-      if (placed >= this.#settings.room) return fail('No valid host was found. There are not enough hosts available.');
-      if (port['device_id'] !== '') return fail(`Port ${port.id} is still in use.`);
-      if (this.#region.get('ports', port.id) === undefined) return fail(`Port ${port.id} could not be found.`);
+      if (placed >= this.#settings.room) {
+        fail('No valid host was found. There are not enough hosts available.');
+        return;
+      }
+      if (port['device_id'] !== '') {
+        fail(`Port ${port.id} is still in use.`);
+        return;
+      }
+      if (this.#region.get('ports', port.id) === undefined) {
+        fail(`Port ${port.id} could not be found.`);
+        return;
+      }
       Object.assign(port, { device_id: server.id, device_owner: `compute:${server.zone}` });
-      if (asked['block_device_mapping_v2'] === undefined) return spawn();
+      if (asked['block_device_mapping_v2'] === undefined) {
+        spawn();
+        return;
+      }
       server.task = 'block_device_mapping';
       server.next = { atMs: this.#region.clock() + this.#times.scheduleMs, apply: attach };
     };
@@ -139,7 +151,10 @@ export class FakeNova {
     };
     const attach = (): void => {
       const why = this.#region.cinder.attach(server, this.#settings.volumes);
-      if (why === null) return spawn();
+      if (why === null) {
+        spawn();
+        return;
+      }
       Object.assign(server, { status: 'ERROR', task: null, fault: { code: 500, message: why } });
       Object.assign(port, { device_id: '', device_owner: '' });
     };

@@ -101,7 +101,7 @@ export class FakeRegion {
     this.external = this.add('networks', { name: 'public', 'router:external': true, shared: false, subnets: [] }).id;
     this.shared = this.add('networks', { name: 'shared', 'router:external': false, shared: true, subnets: [] }).id;
     const subnet = this.add('subnets', { network_id: this.shared, cidr: '198.18.0.0/16', name: 'shared-v4' });
-    (this.get('networks', this.shared)?.['subnets'] as string[]).push(subnet.id);
+    (this.get('networks', this.shared)!['subnets'] as string[]).push(subnet.id);
     const image = {
       id: randomUUID(),
       name: 'debian-13',

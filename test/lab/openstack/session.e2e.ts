@@ -43,7 +43,7 @@ describe('on a real control plane, by the command line', () => {
   test('killed in the middle and typed again: each machine once', async () => {
     const words = ['create', '512mb', 'kill[1:12]', '--region', REGIONS];
     const dying = line.start(...words);
-    while (!servers('bed').some(({ Name }) => Name.startsWith('kill'))) continue;
+    while (!servers('bed').some(({ Name }) => Name.startsWith('kill')));
     dying.child.kill('SIGKILL');
     await dying.ended;
     expect(well(await line.belt(...words))).toBe('well');

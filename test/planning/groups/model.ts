@@ -253,7 +253,10 @@ export class Model {
     const group = this.groupOf(name);
     const machine = this.machine(name) ?? this.called(name).at(-1);
     const node = this.nodes.get(name);
-    if (group === undefined) return this.fail(`${name} goes, and belongs to nobody`);
+    if (group === undefined) {
+      this.fail(`${name} goes, and belongs to nobody`);
+      return;
+    }
     if (node?.dataAt != null && this.machine(name) !== undefined && !this.isForced && this.now - node.dataAt > RACE_MS)
       this.fail(`${name} goes with data that is nowhere else`);
     const members = this.membersOf(group);
@@ -286,7 +289,10 @@ export class Model {
         this.fail(`${name} goes before ${young} has proved itself`);
       return;
     }
-    if (!isIll && (node === undefined || this.#downMs(name) > RACE_MS)) return this.fail(`${name} goes for no reason`);
+    if (!isIll && (node === undefined || this.#downMs(name) > RACE_MS)) {
+      this.fail(`${name} goes for no reason`);
+      return;
+    }
     if (actor === 'operator') return;
     // One that is gone is replaced at once, and one that came back a moment ago was decided about before.
     const isThere = node !== undefined && this.machine(name) !== undefined && isIll;

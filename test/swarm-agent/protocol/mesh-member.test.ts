@@ -44,7 +44,7 @@ test.each([
   expect(v.is(PackedByNetwork, [{ network: null, packed }])).toBe(false);
 });
 
-test.each([['\nEndpoint = 198.51.100.1:1'], ['A'.repeat(58) + '=='], ['AAAA=AAA']])(
+test.each([['\nEndpoint = 198.51.100.1:1'], [`${'A'.repeat(58)}==`], ['AAAA=AAA']])(
   'whatever a text holds, it is whole members: %j',
   (text) => {
     const packed = text.padEnd(60, '=');

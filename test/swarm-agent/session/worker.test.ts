@@ -22,7 +22,8 @@ function begin() {
       nextId: 1,
       onClose: (handler: (why: BeltError) => void) => onClose.push(handler),
       close: () => (
-        said.push(`${name} closes`), onClose.splice(0).forEach((tell) => tell(new BeltError('unreachable', 'closed')))
+        said.push(`${name} closes`),
+        onClose.splice(0).forEach((tell) => void tell(new BeltError('unreachable', 'closed')))
       ),
       call: () => (said.push(`session on ${name}`), Promise.resolve({ leader })),
       note: () => undefined,

@@ -72,7 +72,7 @@ test('with TLS, the discovered targets use HTTPS too', async () => {
 
 test('without any manager, the quorum is still reported and discovery does not empty the list', async () => {
   const request = await serve({}, []);
-  expect((await request('/metrics')).body).toMatch(/belt_manager_up\{node="mg0"\} 0[^]*belt_quorum_margin -1/);
+  expect((await request('/metrics')).body).toMatch(/belt_manager_up\{node="mg0"\} 0[\s\S]*belt_quorum_margin -1/);
   expect((await request('/sd')).status).toBe(503);
 });
 

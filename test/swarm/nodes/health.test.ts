@@ -30,7 +30,9 @@ test.each<[string, Partial<NodeRow>, (docker: DockerServices) => void, string | 
   [
     'a manager',
     { role: 'manager', managerStatus: 'leader' },
-    (docker) => docker.nodes.forEach((node) => (node.manages = true)),
+    (docker) => {
+      for (const node of docker.nodes) node.manages = true;
+    },
     null,
   ],
   [
@@ -40,7 +42,14 @@ test.each<[string, Partial<NodeRow>, (docker: DockerServices) => void, string | 
     'is not a manager in Docker yet',
   ],
   ['out of Docker’s swarm', {}, (docker) => void docker.nodes.delete('a'), 'has not joined Docker Swarm'],
-  ['its engine is down', {}, (docker) => docker.nodes.forEach((node) => (node.up = false)), 'is down in Docker'],
+  [
+    'its engine is down',
+    {},
+    (docker) => {
+      for (const node of docker.nodes) node.up = false;
+    },
+    'is down in Docker',
+  ],
   [
     'a global service has no task there',
     {},
@@ -52,14 +61,16 @@ test.each<[string, Partial<NodeRow>, (docker: DockerServices) => void, string | 
     { availability: 'drain' },
     (docker) => {
       docker.tasks = [];
-      docker.nodes.forEach((node) => (node.availability = 'drain'));
+      for (const node of docker.nodes) node.availability = 'drain';
     },
     null,
   ],
   [
     'Docker has not heard that it gets work again',
     {},
-    (docker) => docker.nodes.forEach((node) => (node.availability = 'drain')),
+    (docker) => {
+      for (const node of docker.nodes) node.availability = 'drain';
+    },
     'is not active in Docker yet',
   ],
 ])('%s', async (_name, change, harm, why) => {

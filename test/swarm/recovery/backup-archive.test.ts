@@ -185,7 +185,7 @@ describe('a backup of both planes', () => {
 
   test('is refused where its certificate had run out, and so was not revoked, when its signer was shut out', async () => {
     const { notAfter } = factsOf(readPem(operator.cert));
-    const after = (shutOut: Readonly<Record<string, number>>) =>
+    const outcomeAfter = (shutOut: Readonly<Record<string, number>>) =>
       failure(() =>
         readArchive(sealed, 'b.age', {
           identities: () => Promise.resolve(own),
@@ -194,13 +194,13 @@ describe('a backup of both planes', () => {
           shutOut,
         }),
       );
-    expect(await after({ 'operator alice': notAfter })).toEqual([
+    expect(await outcomeAfter({ 'operator alice': notAfter })).toEqual([
       'refused',
       expect.stringContaining('operator alice was revoked'),
     ]);
     // One that held then and was left in force, and those of others.
-    expect(await after({ 'operator alice': notAfter - 1 })).toEqual(['none', '']);
-    expect(await after({ 'operator bob': notAfter, 'manager alice': notAfter })).toEqual(['none', '']);
+    expect(await outcomeAfter({ 'operator alice': notAfter - 1 })).toEqual(['none', '']);
+    expect(await outcomeAfter({ 'operator bob': notAfter, 'manager alice': notAfter })).toEqual(['none', '']);
   });
 
   test('that has the name of a later one is refused: the newest is found by its name', async () => {
