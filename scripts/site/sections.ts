@@ -42,6 +42,7 @@ export const SECTIONS = {
     Authorization: 'docs/internals/authorization.md',
     Drivers: 'docs/internals/drivers.md',
     Testing: 'docs/internals/testing.md',
+    Simulator: 'docs/internals/simulator.md',
   },
   Decisions: {
     'Own Raft': 'docs/adr/0001-own-raft.md',

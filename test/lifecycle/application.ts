@@ -1,0 +1,47 @@
+/** The cluster and the application of every history. The simulator and the replay on real engines share them. */
+
+export const STACK = 'shop';
+export const HOST_PATH = '/srv/files';
+
+/** The images on every node, with their `VOLUME` paths. */
+export const IMAGES = { 'app:1': { volumes: [] }, 'app-with-volume:1': { volumes: ['/data'] } };
+
+const named = (source, target = '/data') => ({ type: 'volume', source, target });
+
+/** One service for each way to store data. Like a database, each one initializes an empty directory when it starts. */
+export const SERVICES = {
+  db: { volumes: [named('data')] },
+  wiki: { volumes: [named('pages'), named('uploads', '/uploads')] },
+  queue: { volumes: [{ type: 'volume', target: '/data' }], isAnonymous: true },
+  search: { image: 'app-with-volume:1', isAnonymous: true },
+  files: { volumes: [{ type: 'bind', source: HOST_PATH, target: '/data' }] },
+  logs: { volumes: [named('logs')], mode: 'global' },
+  web: {},
+};
+
+/** `edits` has the settings of each service in the file: `{ version, crashes, constraint, replicas }`. */
+export function composeFile(edits) {
+  const services = Object.entries(edits).map(([name, { version = 0, crashes, constraint, replicas }]) => {
+    const { image = 'app:1', volumes = [], mode } = SERVICES[name];
+    const placement = { constraints: ['node.role==worker', ...(constraint ? [constraint] : [])] };
+    const environment = { VERSION: String(version), ...(crashes && { CRASH: '1' }) };
+    return [name, { image, environment, volumes, deploy: { ...(mode ? { mode } : { replicas }), placement } }];
+  });
+  const mounts = services
+    .flatMap(([, { volumes }]) => volumes)
+    .filter(({ type, source }) => type === 'volume' && source);
+  return {
+    name: STACK,
+    services: Object.fromEntries(services),
+    volumes: Object.fromEntries(mounts.map(({ source }) => [source, {}])),
+  };
+}
+
+export const clusterFile = ({ managers, workers = 3, size = '1gb', moveVolumes = false }) => `cluster: life${managers}
+driver: docker
+image: debian-13-docker
+groups:
+  managers: { role: manager, topology: ${managers}/1, regions: [a], size: 1gb, names: 'mg[0:9]' }
+  workers:
+    { count: ${workers}, regions: [a], size: ${size}, names: 'node[1:9]', move_volumes: ${moveVolumes}, update: { healthy_for: 1s } }
+`;

@@ -1,0 +1,146 @@
+/**
+ * Histories: plain data, generated from a seed without looking at the cluster. A step is an event (`{ do, ... }`) or a
+ * command (`{ belt, by, during }`). `during: { change, step }` runs another step before the command's nth change.
+ * `@db` is the node where db last started, `@spare` and `@spare2` are other workers, and `%db` is db's volume.
+ */
+import { Random } from '../sim/random.ts';
+import { SERVICES, STACK } from './application.ts';
+
+export const DEPLOY = 'deploy --healthy-for 2s --timeout 90s';
+const NODES = ['node1', 'node2', 'node3', 'node4'];
+
+/** `[weight, generator]` by name. A generator returns a step, a command line, or a list of them. */
+function operations(random, services) {
+  const service = () => (random.chance(0.5) ? services[0] : random.pick(services));
+  const home = () => (random.chance(0.75) ? `@${service()}` : random.pick(NODES));
+  const spare = () => random.pick(['@spare', '@spare', '@spare2', random.pick(NODES)]);
+  const volume = () => (services.includes('wiki') && random.chance(0.2) ? `${STACK}_uploads` : `%${service()}`);
+  const flag = (text, chance) => (random.chance(chance) ? ` ${text}` : '');
+  const deploy = () => DEPLOY + flag('--no-rollback', 0.05);
+  const edit = (set, name = service()) => ({ do: 'edit', service: name, set });
+  const constraints = () => [
+    null,
+    'node.labels.disk==ssd',
+    'node.labels.disk==ssd',
+    `node.hostname${random.pick(['==', '!='])}${random.pick(NODES)}`,
+  ];
+  const restore = () =>
+    `volume restore ${volume()} latest${flag(`--node ${spare()}`, 0.7)}${flag('--overwrite', 0.4)} --timeout 30s`;
+  const wait = (seconds) => ({ do: 'wait', seconds });
+  return {
+    write: [22, () => ({ do: 'write' })],
+    wait: [4, () => wait(random.pick([20, 70, 400]))],
+    deploy: [3, deploy],
+    release: [3, () => [edit({ version: random.int(1, 99) }), deploy()]],
+    badRelease: [1, (name = service()) => [edit({ crashes: true }, name), DEPLOY, edit({ crashes: false }, name)]],
+    constrain: [
+      2,
+      (name = service()) => [
+        edit({ constraint: random.pick(constraints()) }, name),
+        deploy(),
+        ...(random.chance(0.7) ? [edit({ constraint: null }, name)] : []),
+      ],
+    ],
+    suspend: [1, (name = service()) => [edit({ replicas: 0 }, name), deploy(), edit({ replicas: 1 }, name)]],
+    dropService: [1, (name = service()) => [edit(null, name), edit({}, 'web'), deploy(), edit({}, name)]],
+    rollback: [2, () => `stack rollback ${STACK} --healthy-for 2s --timeout 90s`],
+    removeStack: [1, () => `stack rm ${STACK}`],
+    label: [3, () => `swarm label ${random.pick([home(), spare()])} ${random.chance(0.8) ? 'disk=ssd' : 'disk-'}`],
+    move: [4, () => `volume move ${volume()} ${spare()} --timeout 30s`],
+    backUp: [4, () => `volume backup --to @bucket${flag(`--keep ${random.int(1, 2)}`, 0.5)}`],
+    schedule: [1, () => `volume backup --to @bucket --every 1m --keep ${random.int(1, 2)}`],
+    restore: [3, restore],
+    failOver: [2, () => [{ do: 'power-off', node: home() }, wait(20), restore()]],
+    removeVolume: [1, () => `volume rm ${volume()} --node ${random.pick([home(), spare()])}${flag('--force', 0.4)}`],
+    drain: [2, () => `swarm drain ${home()}${flag('--move-volumes', 0.4)} --timeout 30s`],
+    activate: [3, () => 'swarm activate @drained'],
+    stop: [1, () => `stop ${home()}`],
+    start: [1, () => 'start @off'],
+    removeMachine: [1, () => `rm ${home()}${flag('--force', 0.4)}`],
+    scale: [
+      1,
+      () => [
+        { do: 'resize', set: { workers: random.int(2, 4), moveVolumes: random.chance(0.5) } },
+        `apply --timeout 3m --drain-timeout 30s${flag('--force', 0.1)}`,
+      ],
+    ],
+    keep: [3, () => [wait(random.pick([70, 400])), 'keep --once --drain-timeout 30s']],
+    status: [3, () => random.pick(['swarm status --json', 'service ls --json', 'volume ls --json'])],
+    crash: [1, () => ({ do: 'crash', service: service() })],
+    powerOff: [2, () => ({ do: 'power-off', node: random.chance(0.1) ? 'mg0' : home() })],
+    powerOn: [6, () => ({ do: 'power-on' })],
+    destroy: [1, () => ({ do: 'destroy', node: home() })],
+    fillDisk: [1, () => ({ do: 'fill-disk', node: random.pick([home(), spare()]) })],
+    freeDisks: [2, () => ({ do: 'free-disks' })],
+  };
+}
+
+const ALWAYS = ['write', 'deploy', 'powerOn', 'activate', 'freeDisks', 'backUp'];
+const CONCURRENT = [
+  'write',
+  'write',
+  'powerOff',
+  'powerOn',
+  'destroy',
+  'fillDisk',
+  'crash',
+  'backUp',
+  'move',
+  'deploy',
+  'restore',
+];
+
+/** Each seed uses a part of the services and operations, which makes rare combinations likelier. */
+export function generate(seed, length, { without = [], faults = true } = {}) {
+  const random = new Random(seed, 'history');
+  const names = Object.keys(SERVICES);
+  const services = [
+    ...new Set([
+      random.chance(0.6) ? 'db' : random.pick(names.slice(0, -1)),
+      ...names.filter(() => random.chance(0.12)),
+    ]),
+  ];
+  const all = operations(random, services);
+  const urn = Object.keys(all)
+    .filter((name) => !without.includes(name) && (ALWAYS.includes(name) || random.chance(0.6)))
+    .flatMap((name) => Array(all[name][0]).fill(name));
+  const draw = (name) => [all[name][1]()].flat().map((step) => (typeof step === 'string' ? { belt: step } : step));
+  const faultRate = faults ? random.pick([0, 0.15, 0.4]) : 0;
+  const steps = [...services.map((service) => ({ do: 'edit', service, set: {} })), { belt: DEPLOY }];
+  if (random.chance(0.6)) steps.push(...draw('write'), ...draw(random.pick(['backUp', 'schedule'])));
+  while (steps.length < length)
+    for (const step of draw(random.pick(urn))) {
+      steps.push(step);
+      if (step.belt && faults && random.chance(0.25)) step.by = 'bob';
+      if (!step.belt || !random.chance(faultRate)) continue;
+      if (random.chance(0.4)) steps.push({ do: 'rerun' });
+      const [other] = random.chance(0.5)
+        ? [{ do: random.pick(['kill', 'kill', 'ctrl-c']) }]
+        : draw(random.pick(CONCURRENT));
+      if (other.belt && !step.by) other.by = 'bob';
+      step.during = { change: random.int(1, /move|apply|keep|restore/.test(step.belt) ? 24 : 9), step: other };
+    }
+  return { managers: random.chance(0.15) ? 3 : 1, steps: steps.slice(0, length) };
+}
+
+/** Removes steps, faults and the second operator for as long as `stillFails` resolves with true. */
+export async function shrink(history, stillFails) {
+  let best = history;
+  const attempt = async (change) => {
+    const candidate = { ...best, ...change };
+    if (await stillFails(candidate)) best = candidate;
+  };
+  for (let before = null; before !== best; ) {
+    before = best;
+    if (best.managers > 1) await attempt({ managers: 1 });
+    for (const size of [8, 3, 2, 1])
+      for (let at = best.steps.length - size; at >= 0; at -= size)
+        await attempt({ steps: best.steps.toSpliced(at, size) });
+    for (const key of ['during', 'by'])
+      for (const at of best.steps.keys()) {
+        const { [key]: dropped, ...simpler } = best.steps[at];
+        if (dropped) await attempt({ steps: best.steps.with(at, simpler) });
+      }
+  }
+  return best;
+}

@@ -1,0 +1,89 @@
+/** `npm run sim:lifecycle`. See docs/internals/simulator.md. */
+import { readFileSync } from 'node:fs';
+import { parseArgs } from 'node:util';
+
+import { generate, shrink } from './history.ts';
+import { installEdges } from './runtime/edges.ts';
+
+const { values: options } = parseArgs({
+  options: {
+    seeds: { type: 'string', default: '1' },
+    seed: { type: 'string', default: '1' },
+    steps: { type: 'string', default: '40' },
+    failures: { type: 'string', default: '1' },
+    replay: { type: 'string' },
+    verbose: { type: 'boolean' },
+    json: { type: 'boolean' },
+  },
+});
+
+function count(name) {
+  if (!/^[1-9]\d*$/.test(options[name])) throw new Error(`--${name} requires a positive number`);
+  return Number(options[name]);
+}
+
+function* histories() {
+  if (options.replay) return yield* Object.entries(JSON.parse(readFileSync(options.replay, 'utf8')));
+  for (let seed = count('seed'); seed < count('seed') + count('seeds'); seed += 1)
+    yield [`seed ${seed}`, generate(seed, count('steps'))];
+}
+
+function format({ belt, by, exit, output, change, running, name: _name, ...event }) {
+  const words = Object.values(event)
+    .filter((value) => value !== undefined)
+    .map((value) => (typeof value === 'object' ? JSON.stringify(value) : value));
+  const text = belt ? `${by ? `${by}: ` : ''}belt ${belt}  # exit ${exit}` : words.join(' ');
+  const details = options.verbose
+    ? `${output ?? ''}running: ${running?.join(', ') ?? ''}`.replace(/^/gm, '        | ')
+    : '';
+  return `  ${change ? `  before change ${change}: ` : ''}${text}${details && `\n${details}`}`;
+}
+
+async function search(patches) {
+  installEdges(patches);
+  const { simulate } = await import('./simulation.ts');
+  const print = options.json ? () => undefined : console.log;
+  const summary = { histories: 0, failed: 0, writes: 0, commands: {}, failures: [], traces: {} };
+  const kinds = new Set();
+  for (const [name, history] of histories()) {
+    const { violation, trace, writes } = await simulate(history);
+    summary.histories += 1;
+    summary.writes += writes;
+    if (options.replay) summary.traces[name] = trace;
+    for (const { name: command, exit } of trace.filter(({ belt }) => belt)) {
+      summary.commands[command] ??= {};
+      const exits = summary.commands[command];
+      exits[exit] = (exits[exit] ?? 0) + 1;
+    }
+    if (violation === null) {
+      if (options.verbose) print(`${name}: passed\n${trace.map(format).join('\n')}`);
+      continue;
+    }
+    summary.failed += 1;
+    const kind = `${violation.message.replace(/rows? [\d,]+|[\da-f]{64}|\d+/g, '')} ${trace.findLast(({ belt }) => belt).name}`;
+    if (kinds.has(kind) && !options.replay) continue;
+    kinds.add(kind);
+    const short = await shrink(
+      history,
+      async (candidate) => (await simulate(candidate)).violation?.rule === violation.rule,
+    );
+    const result = await simulate(short);
+    const report = `${name}: ${result.violation.rule}: ${result.violation.message}\n${result.trace.map(format).join('\n')}`;
+    print(`${report}\n${JSON.stringify({ [name]: short })}\n`);
+    if (summary.failures.push({ name, ...result.violation, report }) >= count('failures')) break;
+  }
+  for (const [command, exits] of Object.entries(summary.commands).toSorted())
+    print(
+      `${command.padEnd(16)}${Object.entries(exits)
+        .map(([exit, times]) => `exit ${exit}: ${times}`)
+        .join(', ')}`,
+    );
+  const { user, system } = process.cpuUsage();
+  print(
+    `${summary.histories} histories, ${summary.failed} failed, ${summary.writes} writes, ${Math.round((user + system) / 1e6)} s of CPU`,
+  );
+  if (options.json) console.log(JSON.stringify(summary));
+  return summary.failed === 0;
+}
+
+process.exitCode = (await search([])) ? 0 : 1;

@@ -1,0 +1,107 @@
+/** Everything that the simulator replaces in belt. All other code is the real code. */
+import childProcess from 'node:child_process';
+import crypto from 'node:crypto';
+import { setMaxListeners } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
+import net from 'node:net';
+
+import { clock, installClock, processes } from './clock.ts';
+import { installFiles, writeFile } from './files.ts';
+import { installLoader } from './loader.ts';
+
+const current = () => processes.getStore();
+/** Passes the call to a method of the running process's connection to the simulated world (`world/io.ts`). */
+const io =
+  (method) =>
+  () =>
+  (...args) =>
+    current().io[method](...args);
+const constant = (value) => () => () => value;
+
+/** Keeps the results of a slow function whose result depends only on the key. */
+const cached =
+  (keyOf = (first) => first) =>
+  (real) => {
+    const results = new Map();
+    return (...args) => {
+      const key = keyOf(...args);
+      if (!results.has(key)) {
+        if (results.size > 5_000) results.clear();
+        const result = real(...args);
+        results.set(key, result instanceof Promise ? clock.hold(result) : result);
+      }
+      return results.get(key);
+    };
+  };
+const allArguments = (...args) => JSON.stringify(args);
+const byFolder = cached(({ folder }) => folder);
+
+const EDGES = {
+  'swarm/client/agent-client.ts': { createAgentClient: io('agentClient') },
+  'swarm/client/engine-call.ts': { callEngine: io('engine'), openAgentPort: io('stream') },
+  'swarm/client/machine-connections.ts': { openMachine: io('ssh') },
+  'swarm/client/operations.ts': { handOverAuthority: constant(Promise.resolve()) },
+  'bootstrap/bootstrap-machines.ts': { executeBootstrap: io('bootstrap') },
+  'bootstrap/login.ts': { asRoot: () => (_machine, script) => script },
+  'operations/docker/run-docker.ts': { runDocker: io('docker') },
+  'operations/stacks/docker-stack.ts': { engineSocket: constant({ path: '', [Symbol.asyncDispose]: async () => {} }) },
+  'operations/recovery/backup-locations.ts': { storeAt: io('bucket') },
+  'files/object-streams.ts': {
+    putStream: () => async (store, name, chunks) => store.put(name, Buffer.concat(await Array.fromAsync(chunks))),
+  },
+  'swarm/volumes/backup-archive.ts': { encrypt: () => (plain) => plain, decrypt: () => (plain) => plain },
+  'files/atomic-file.ts': {
+    replaceFile: () => async (file, content) => writeFile(file, content),
+    replaceFileSync: () => writeFile,
+    writeBeside: () => (file, content) => {
+      writeFile(`${file}.new`, content);
+      return `${file}.new`;
+    },
+  },
+  'files/user-text.ts': { readHead: () => (file) => readFileSync(file) },
+  'state/lock.ts': { processStartTime: () => (pid) => (current().isRunning(pid) ? '1' : null) },
+  'swarm/records/lease.ts': { thisComputer: () => () => current().operator },
+  'workspace/small-heap.ts': { keepHeapSmall: constant(undefined) },
+  'workspace/hints/resolve-error.ts': {
+    resolveError:
+      (real) =>
+      (error, ...rest) => {
+        current().error = error;
+        return real(error, ...rest);
+      },
+  },
+};
+
+/** No history changes a key or a certificate. */
+const CACHES = {
+  'certs/authority.ts': { readPem: cached() },
+  'cli/args/parse.ts': { parseLine: cached(({ path }, _command, own) => `${path} ${own}`) },
+  'config/settings.ts': {
+    resolveSettings: cached((sources, blocks, reader) => allArguments(sources, blocks.length, !reader)),
+  },
+  'config/cluster-file.ts': { readClusterFile: cached((file) => allArguments(file)) },
+  'config/variables.ts': { unknownVariables: cached(({ HOME }) => HOME) },
+  'state/cluster.ts': { clusterFiles: cached(({ folder }, name) => folder + name) },
+  'files/template.ts': { renderShell: cached(allArguments) },
+  'swarm/recovery/backup-keys.ts': { withOwnRecipient: cached(allArguments) },
+  'workspace/access/ssh-key.ts': { readSshKey: byFolder },
+  'workspace/cluster-credentials.ts': { readCredentials: byFolder, readAuthority: byFolder },
+};
+
+/** Takes over this Node.js process. It must run before any module of belt is loaded. */
+export function installEdges(patches) {
+  installClock();
+  installFiles();
+  installLoader({ ...EDGES, ...CACHES }, patches);
+  setMaxListeners(0);
+  Error.stackTraceLimit = 3;
+  const { pid } = process;
+  Object.defineProperty(process, 'pid', { get: () => current()?.pid ?? pid });
+  crypto.createPrivateKey = cached()(crypto.createPrivateKey);
+  const forbid = (what) => () => current().io.unsupported(what);
+  globalThis.fetch = forbid('fetch');
+  net.Socket.prototype.connect = forbid('a socket');
+  for (const name of ['spawn', 'spawnSync', 'execFile', 'execFileSync']) childProcess[name] = forbid('a child process');
+  syncBuiltinESMExports();
+}

@@ -1,0 +1,223 @@
+/** Runs a history: belt's real command line against the simulated world, with the ledger watching. */
+import { run } from '../../src/cli/run.ts';
+import { BeltError } from '../../src/errors.ts';
+import { Random } from '../sim/random.ts';
+import { clusterFile, composeFile, STACK } from './application.ts';
+import { CLAIMS, consentOf } from './claims.ts';
+import { Ledger } from './ledger.ts';
+import { clock, EPOCH, processes } from './runtime/clock.ts';
+import { files, ROOT, writeFile } from './runtime/files.ts';
+import { storageOf } from './world/disks.ts';
+import { simulatedDriver } from './world/driver.ts';
+import { ProcessIo } from './world/io.ts';
+import { emptyState, LAG_MS, World } from './world/world.ts';
+
+const OPERATORS = ['alice', 'bob'];
+const BUCKET = 's3://backups/volumes';
+/** The pause after each step is shorter than it takes to notice a dead node, or to report new data. */
+const PAUSE_MS = 3_000;
+const HUNG_MS = 2 * 3_600_000;
+let pids = 0;
+
+/** Each event gets the simulation, the step with its `machine`, and the command that it interrupts. */
+const EVENTS = {
+  write: ({ ledger }, _, process) => ledger.write({ isAlone: process === undefined }),
+  wait: (_, { seconds }) => clock.sleep(seconds * 1000),
+  edit: ({ edits }, { service, set }) => {
+    if (set === null) delete edits[service];
+    else edits[service] = { ...edits[service], ...set };
+  },
+  resize: (simulation, { set }) => simulation.writeClusterFile(set),
+  crash: ({ world }, { service }) => {
+    for (const container of world.machines.flatMap(({ containers }) => containers))
+      if (container.service === `${STACK}_${service}` && container.state === 'running') container.state = 'exited';
+    world.disturbedAt = clock.now;
+    world.wake();
+  },
+  'power-off': ({ world }, { machine }) => machine && world.setPower(machine, false),
+  'power-on': ({ world }) => {
+    for (const machine of world.machines) world.setPower(machine, true);
+  },
+  destroy: (simulation, { machine }) => {
+    simulation.audit();
+    if (machine) simulation.world.destroy(machine);
+    simulation.ledger.audit(() => true);
+  },
+  'fill-disk': (_, { machine }) => {
+    if (machine) machine.isFull = true;
+  },
+  'free-disks': ({ world }) => {
+    for (const machine of world.machines) machine.isFull = false;
+  },
+  kill: (_, _step, process) => process.end('killed'),
+  'ctrl-c': (_, _step, process) => process.stop.abort(new BeltError('interrupted', 'Interrupted')),
+};
+
+class Simulation {
+  ledger = new Ledger();
+  edits = {};
+  /** The steps as they ran, with real names, exit codes and output. */
+  trace = [];
+  #running = new Set();
+  #consents = [];
+  #lastCommand;
+
+  constructor(managers, start) {
+    clock.reset(start.now);
+    files.clear();
+    for (const [file, entry] of start.files) files.set(file, entry);
+    const random = new Random(0, 'world');
+    Math.random = new Random(0, 'belt').next;
+    this.world = this.ledger.world = new World(structuredClone(start.state), random, this.ledger);
+    this.writeClusterFile({ managers });
+  }
+
+  writeClusterFile(set) {
+    this.cluster = { ...this.cluster, ...set };
+    for (const operator of OPERATORS) writeFile(`${ROOT}/${operator}/shop/belt.cluster.yml`, clusterFile(this.cluster));
+  }
+
+  /** Replaces the placeholders. Returns undefined if one of them stands for nothing now. */
+  #resolve(text) {
+    const { world } = this;
+    const datasets = [...this.ledger.datasets.values()];
+    const of = (name) => datasets.find(({ service }) => service === name);
+    const home = (of(/%(\w+)/.exec(text)?.[1]) ?? datasets[0])?.node;
+    const spares = world.machines.filter(({ name, isOn }) => isOn && name !== home && name.startsWith('node'));
+    const names = {
+      bucket: BUCKET,
+      spare: spares[0]?.name,
+      spare2: spares.at(-1)?.name,
+      off: world.machines.find(({ isOn }) => !isOn)?.name,
+      drained: world.belt.nodes.find(({ availability }) => availability === 'drain')?.name,
+    };
+    const volumeOf = (name) => (of(name)?.source.startsWith('/') ? undefined : of(name)?.source);
+    const resolved = text.replace(/([@%])(\w+)/g, (_, sign, name) =>
+      sign === '%' ? volumeOf(name) : (names[name] ?? of(name)?.node),
+    );
+    return resolved.includes('undefined') ? undefined : resolved;
+  }
+
+  audit() {
+    this.ledger.audit((place) => this.#consents.some((allows) => allows(place)));
+  }
+
+  async step(step, pauseMs = PAUSE_MS) {
+    const at = this.trace.length;
+    await this.#perform(step.do === 'rerun' ? (this.#lastCommand ?? { do: 'wait', seconds: 0 }) : step);
+    await clock.sleep(pauseMs);
+    this.audit();
+    this.#consents = [];
+    if (at < this.trace.length)
+      this.trace[at].running = this.world
+        .running()
+        .flatMap(({ machine, service, mounts }) =>
+          mounts.map(
+            (mount) => `${service} ${machine.name} ${mount.Destination} ${storageOf(machine, mount).data.rows.length}`,
+          ),
+        )
+        .toSorted();
+  }
+
+  #perform(step, interrupted) {
+    const depth = interrupted && { change: interrupted.changes };
+    if (step.belt) {
+      const line = this.#resolve(step.belt);
+      if (line === undefined) return;
+      if (!interrupted) this.#lastCommand = { belt: line, by: step.by };
+      this.trace.push({ belt: line, by: step.by, ...depth });
+      return this.#command(this.trace.at(-1), step.during, interrupted);
+    }
+    const node = step.node && this.#resolve(step.node);
+    this.trace.push({ ...step, node, ...depth });
+    return EVENTS[step.do](this, { ...step, machine: this.world.named(node) }, interrupted);
+  }
+
+  async #command(entry, during, interrupted) {
+    const { world, ledger } = this;
+    const { belt: line, by: operator = OPERATORS[0] } = entry;
+    const ended = Promise.withResolvers();
+    const startedAt = clock.now;
+    let concurrent = null;
+    const process = {
+      pid: ++pids,
+      operator,
+      line,
+      words: line.split(' '),
+      compose: composeFile(this.edits),
+      stop: new AbortController(),
+      stdout: '',
+      stderr: '',
+      changes: 0,
+      hasEnded: false,
+      isRunning: (pid) => this.#running.has(pid),
+      beforeChange: () => {
+        if (++process.changes === during?.change)
+          concurrent = processes.run(undefined, async () => this.#perform(during.step, process));
+      },
+      end: (exit) => {
+        process.hasEnded = true;
+        this.#running.delete(process.pid);
+        ended.resolve(exit);
+      },
+    };
+    process.io = new ProcessIo(world, process);
+    this.#running.add(process.pid);
+    this.#consents.push(consentOf(process, ledger));
+    clock.after(HUNG_MS, () => process.end('hung'), process);
+    const output = (name) => ({ write: (text) => (process[name] += text) });
+    const terminal = { stdout: output('stdout'), stderr: output('stderr'), stdin: {} };
+    const ports = {
+      cwd: `${ROOT}/${operator}/shop`,
+      env: { HOME: `${ROOT}/${operator}`, BELT_OPERATOR: operator },
+      now: Date.now,
+      signal: process.stop.signal,
+      drivers: { docker: simulatedDriver(world, process.io) },
+    };
+    processes
+      .run(process, () => run([...process.words, '--yes', '--progress=none'], terminal, ports, '0.3.0'))
+      .then(process.end, ended.reject);
+    const exit = await ended.promise;
+    const name = process.words.slice(0, /^(stack|swarm|volume|service) /.test(line) ? 2 : 1).join(' ');
+    Object.assign(entry, { name, exit, output: process.stdout + process.stderr });
+
+    const { error, restored } = process;
+    if (exit === 'hung') ledger.fail('hung', `belt ${line} did not end`);
+    if (error && !(error instanceof BeltError)) ledger.fail('crash', `belt ${line} threw ${error.stack}`);
+    if (exit === 0 && restored?.dataset?.accepted.includes(restored.data.rows))
+      restored.dataset.accepted = [restored.data.rows];
+    // belt cannot know of a fault that the managers have not noticed yet.
+    const isCalm =
+      !concurrent && !interrupted && (world.disturbedAt + LAG_MS.down + 1_000 < startedAt || name === 'rm');
+    const untrue = exit === 0 && isCalm && CLAIMS[name]?.(process, ledger);
+    if (untrue) ledger.fail('untrue', `belt ${name} exited with 0, but ${untrue}`);
+    await concurrent;
+  }
+}
+
+/** Creates the cluster with `belt apply`, and gives the second operator a copy of the folder. */
+async function createCluster(managers) {
+  const simulation = new Simulation(managers, { now: EPOCH, files: [], state: emptyState() });
+  // The first backup creates the backup key.
+  for (const belt of ['apply', 'volume backup']) await clock.run(simulation.step({ belt }, 3_600_000));
+  const { trace, ledger, world } = simulation;
+  if (ledger.violation || trace.some(({ exit }) => exit !== 0))
+    throw new Error(
+      `Failed to create the cluster: ${ledger.violation?.message}\n${trace.map(({ output }) => output).join('')}`,
+    );
+  for (const [file, { text }] of [...files]) writeFile(file.replace('/alice', '/bob'), text);
+  return { now: clock.now, files: [...files], state: world.state };
+}
+
+const clusters = new Map();
+
+/** Resolves with the first violation or null, the trace, and the number of acknowledged writes. */
+export async function simulate({ managers = 1, steps, pauseMs }) {
+  if (!clusters.has(managers)) clusters.set(managers, await createCluster(managers));
+  const simulation = new Simulation(managers, clusters.get(managers));
+  const { ledger, trace } = simulation;
+  for (const step of steps) if (ledger.violation === null) await clock.run(simulation.step(step, pauseMs));
+  // A task that is waiting for its restart delay may still start on the wrong data.
+  await clock.run(clock.sleep(2 * LAG_MS.down));
+  return { violation: ledger.violation, trace, writes: ledger.writes };
+}

@@ -1,0 +1,263 @@
+/** The agents' calls. Raft has its own simulator, so the managers share one state here. */
+import { BeltError } from '../../../src/errors.ts';
+import { bindCandidate, candidatesOf } from '../../../src/planning/volumes/engine-lists.ts';
+import { clock } from '../runtime/clock.ts';
+import { containerList, volumeList } from './disks.ts';
+import { enforceConstraints } from './scheduler.ts';
+import { LAG_MS } from './world.ts';
+
+export const ENGINE_VERSION = '29.9.0';
+const EXPIRES = '2031-01-01T00:00:00.000Z';
+const LOG = {
+  epoch: 0,
+  commitIndex: 1,
+  appliedIndex: 1,
+  lastIndex: 1,
+  logBytes: 1,
+  snapshotIndex: 0,
+  snapshotAgeMs: null,
+};
+const CHANGED = { changed: true };
+
+export const nodeOn = (world, machine) => world.belt.nodes.find(({ id }) => id === machine.nodeId);
+const silentMs = (world, node) => (world.hostOf(node) ? 0 : clock.now - node.seenAt);
+const statusOf = (world, node) => (silentMs(world, node) < LAG_MS.down ? 'ready' : 'down');
+const managerStatus = (world, node) =>
+  node === world.leader ? 'leader' : world.hostOf(node) ? 'reachable' : 'unreachable';
+const member = ({ id, name, address, datacenter }) => ({ id, name, address, datacenter, voter: true, near: null });
+
+const rows = (world) =>
+  world.belt.nodes
+    .map((node) => ({
+      ...node,
+      labels: { ...node.labels },
+      status: statusOf(world, node),
+      silentMs: silentMs(world, node),
+      managerStatus: node.role === 'manager' ? managerStatus(world, node) : null,
+    }))
+    .toSorted((a, b) => (a.name < b.name ? -1 : 1));
+
+/** The leader copies labels, roles and availability to Docker, which therefore lags behind. */
+export function syncNodes(world) {
+  const { docker, belt } = world;
+  const kept = docker.nodes.filter(({ ID }) => belt.nodes.some(({ dockerId }) => dockerId === ID));
+  if (kept.length < docker.nodes.length) world.wake();
+  docker.nodes = kept;
+  for (const node of belt.nodes) {
+    const own = docker.nodes.find(({ ID }) => ID === node.dockerId);
+    const [State, manages] = [statusOf(world, node), node.role === 'manager' && managerStatus(world, node)];
+    const seen = `${node.revision} ${State} ${manages}`;
+    if (own.hidden === seen) continue;
+    Object.assign(world.touch(own), {
+      hidden: seen,
+      Spec: { Labels: { ...node.labels }, Role: node.role, Availability: node.availability },
+      Status: { State, Addr: node.nodeAddress },
+      ManagerStatus: manages
+        ? {
+            Leader: manages === 'leader',
+            Reachability: manages.replace('leader', 'reachable'),
+            Addr: `${node.nodeAddress}:2377`,
+          }
+        : undefined,
+    });
+    enforceConstraints(world, own);
+  }
+}
+
+function scan(machine, paths) {
+  const listed = candidatesOf(volumeList(machine), containerList(machine));
+  for (const { kind, name } of listed) if (kind === 'bind') machine.paths[name].wasMounted = true;
+  const unmounted = Object.keys(machine.paths).filter(
+    (path) => (machine.paths[path].wasMounted || paths.includes(path)) && !listed.some(({ name }) => name === path),
+  );
+  const items = [...listed, ...unmounted.map((path) => bindCandidate(path))].map(({ path: _path, ...item }) => {
+    const { data } = machine.volumes[item.name] ?? machine.paths[item.name];
+    return { ...item, bytes: data ? 2 + 4 * data.rows.length : 0, ignored: item.ignored ?? (data ? null : 'empty') };
+  });
+  return { items: items.toSorted((a, b) => (a.name < b.name ? -1 : 1)), omitted: 0 };
+}
+
+/** An agent reports again only if more than the sizes has changed. */
+export function sendReports(world) {
+  const contentOf = ({ items }) => JSON.stringify(items.map((item) => ({ ...item, bytes: 0 })));
+  for (const machine of world.machines.filter((one) => one.isOn && nodeOn(world, one))) {
+    const [last, now] = [world.belt.reports[machine.name], scan(machine, [])];
+    if (last === undefined || last.at < machine.changedAt || contentOf(last) !== contentOf(now))
+      world.belt.reports[machine.name] = { name: machine.name, at: clock.now, ...now };
+  }
+}
+
+function join(world, machine, role) {
+  const existing = nodeOn(world, machine);
+  if (existing) return { id: existing.id, role: existing.role, already: true };
+  const { name, datacenter, privateIpv4: ip } = machine.listed;
+  if (world.belt.nodes.some((node) => node.name === name)) throw new BeltError('refused', `The name ${name} is in use`);
+  Object.assign(machine, { nodeId: world.id(32), dockerId: world.id() });
+  world.belt.nodes.push({
+    name,
+    id: machine.nodeId,
+    dockerId: machine.dockerId,
+    role,
+    availability: 'active',
+    datacenter,
+    labels: {},
+    engine: 'docker',
+    agentVersion: '0.3.0',
+    address: `${ip}:2380`,
+    nodeAddress: ip,
+    joinedAt: new Date().toISOString(),
+    becoming: null,
+  });
+  world.docker.nodes.push({
+    ID: machine.dockerId,
+    Description: {
+      Hostname: name,
+      Platform: { Architecture: 'x86_64', OS: 'linux' },
+      Resources: { NanoCPUs: 2e9, MemoryBytes: 2 ** 30 },
+      Engine: { EngineVersion: ENGINE_VERSION },
+    },
+  });
+  syncNodes(world);
+  return { id: machine.nodeId, role, already: false };
+}
+
+const findNode = (world, ref) => world.belt.nodes.find(({ name, id }) => name === ref || id === ref);
+
+function changeNode(world, ref, change) {
+  const node = findNode(world, ref);
+  if (node === undefined)
+    throw new BeltError('unknown_machine', `Node ${ref} not found in the cluster`, { machine: ref });
+  const before = JSON.stringify(node);
+  change(node);
+  const changed = JSON.stringify(node) !== before;
+  if (changed) node.revision = world.next();
+  return { changed };
+}
+
+const readNote = ({ belt }, { name }) => ({ text: null, revision: 0, ...belt.notes[name], now: clock.now });
+
+/** Each handler gets the world, the validated parameters and the machine that answers. */
+export const AGENT_CALLS = {
+  'node.health': (world, _, machine) => {
+    const [node, { leader }] = [nodeOn(world, machine), world];
+    const state = node === leader ? 'leader' : 'follower';
+    return {
+      machine: machine.name,
+      nodeId: node?.id ?? null,
+      role: node?.role ?? 'machine',
+      raft:
+        node?.role === 'manager'
+          ? { ...LOG, state, term: 1, lastTerm: 1, leader: leader?.id ?? null, members: world.managers.map(member) }
+          : null,
+      session: node?.role === 'worker' && leader ? { manager: leader.id, sinceMs: 0 } : null,
+      epoch: 0,
+      certificateExpires: EXPIRES,
+      state: null,
+      problems: [],
+      level: 1,
+      mesh: null,
+      storage: null,
+    };
+  },
+  'node.facts': (_world, _, { name, changedAt }) => ({
+    machine: name,
+    hostname: name,
+    engine: 'docker',
+    engineVersion: ENGINE_VERSION,
+    agentVersion: '0.3.0',
+    cpus: 2,
+    memoryMb: 1024,
+    startedAt: new Date(changedAt).toISOString(),
+  }),
+  'node.cluster': (world, _, machine) =>
+    nodeOn(world, machine)
+      ? { asOf: null, nodes: rows(world), managers: world.managers.map(member) }
+      : { asOf: null, nodes: [], managers: [] },
+  'node.network': () => ({ caller: null, interfaces: [], routes: [], engine: null }),
+  'node.reach': () => ({ unreached: [] }),
+  'node.init': (world, _, machine) => join(world, machine, 'manager'),
+  'node.join': (world, { token }, machine) => join(world, machine, token),
+  'node.leave': (_world, _, machine) => Object.assign(machine, { nodeId: null, dockerId: null }) && CHANGED,
+  'node.data': (_world, { paths }, machine) => ({ engine: true, ...scan(machine, paths) }),
+  'node.data-reports': ({ belt }, { names, after }) => ({
+    reports: after ? [] : (names ?? Object.keys(belt.reports)).flatMap((name) => belt.reports[name] ?? []),
+    next: { instance: '0'.repeat(32), sequence: 1 },
+  }),
+  'cluster.nodes': (world) => ({ nodes: rows(world) }),
+  'cluster.status': (world) => {
+    const workers = rows(world).filter(({ role }) => role === 'worker');
+    const managers = world.managers.map((node) => ({
+      ...member(node),
+      status: managerStatus(world, node),
+      matchIndex: 1,
+      lag: 0,
+      rttMs: 1,
+      lastContactMs: 1,
+    }));
+    const [quorum, reachable] = [
+      (managers.length >> 1) + 1,
+      managers.filter(({ status }) => status !== 'unreachable').length,
+    ];
+    return {
+      clusterId: '',
+      leader: world.leader.name,
+      term: 1,
+      managers,
+      quorum,
+      reachable,
+      workers: { ready: workers.filter(({ status }) => status === 'ready').length, total: workers.length },
+      tolerates: { nodes: reachable - quorum, datacenters: [] },
+      warnings: [],
+      rebuilding: false,
+      network: { kind: 'private', subnet: null },
+      backup: null,
+      raft: LOG,
+      engines: {
+        versions: [],
+        down: world.docker.nodes.filter(({ Status }) => Status.State !== 'ready').map(({ ID }) => ID),
+      },
+    };
+  },
+  'token.show': (_world, { role }) => ({ token: role }),
+  'certs.list': () => ({ certificates: [], signed: null }),
+  'certs.record': () => CHANGED,
+  'nodes.label': (world, { node, set, unset }) =>
+    changeNode(world, node, ({ labels }) => {
+      for (const key of unset) delete labels[key];
+      Object.assign(labels, set);
+    }),
+  'nodes.availability': (world, { node, availability }) =>
+    changeNode(world, node, (own) => (own.availability = availability)),
+  'nodes.promote': (world, { node }) => changeNode(world, node, (own) => (own.role = 'manager')),
+  'nodes.demote': (world, { node }) => changeNode(world, node, (own) => (own.role = 'worker')),
+  'nodes.lead': (world, { node }) => changeNode(world, node, ({ id }) => (world.belt.leader = id)),
+  'nodes.remove': (world, { node: ref, leaving, force }) => {
+    const node = findNode(world, ref);
+    if (node && statusOf(world, node) === 'ready' && !leaving && !force)
+      throw new BeltError('refused', `${ref} is still ready`);
+    world.belt.nodes = world.belt.nodes.filter((other) => other !== node);
+    return { changed: node !== undefined };
+  },
+  'notes.read': readNote,
+  'notes.write': (world, { name, text, revision }) => {
+    if (readNote(world, { name }).revision !== revision) throw new BeltError('refused', `Record ${name} has changed`);
+    world.belt.notes[name] = { text, revision: world.next() };
+    return { revision: world.belt.notes[name].revision };
+  },
+  'cluster.journal': ({ belt }, { limit }) => ({
+    entries: belt.journal.slice(0, limit).map((entry) => ({ ...entry })),
+  }),
+  'journal.begin': ({ belt }, { again, ...entry }) => {
+    const now = new Date().toISOString();
+    for (const open of belt.journal)
+      if (again && open.state === 'intended' && open.action === entry.action && open.subject === entry.subject)
+        Object.assign(open, { state: 'failed', endedAt: now });
+    belt.journal.unshift({ ...entry, state: 'intended', by: 'operator', says: '', intendedAt: now, endedAt: null });
+    return CHANGED;
+  },
+  'journal.end': ({ belt }, end) => {
+    const entry = belt.journal.find(({ id, state }) => id === end.id && state === 'intended');
+    if (entry) Object.assign(entry, end, { endedAt: new Date().toISOString() });
+    return { changed: entry !== undefined };
+  },
+};

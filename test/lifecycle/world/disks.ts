@@ -1,0 +1,82 @@
+/** Volumes, host paths and containers on one machine. */
+import { IMAGES } from '../application.ts';
+
+export function createVolume(machine, name, labels = {}) {
+  machine.volumes[name] ??= { labels, data: null };
+  return machine.volumes[name];
+}
+
+/** The volume or host directory behind a container's mount. */
+export const storageOf = (machine, { Type, Name, Source }) =>
+  Type === 'bind' ? machine.paths[Source] : machine.volumes[Name];
+export const usersOf = (machine, volume) =>
+  machine.containers.filter(({ mounts }) => mounts.some(({ Name }) => Name === volume));
+export const imageOf = (reference) => IMAGES[reference.split('@')[0]];
+export const mountpoint = (volume) => `/var/lib/docker/volumes/${volume}/_data`;
+
+/** Creates a task's container and its missing volumes. Returns Docker's error if that fails. */
+export function createContainer(world, machine, task, service) {
+  const { Image, Mounts = [], Env = [], Labels } = task.Spec.ContainerSpec;
+  if (imageOf(Image) === undefined) return `No such image: ${Image}`;
+  const absent = Mounts.find(({ Type, Source }) => Type === 'bind' && !machine.paths[Source]);
+  if (absent) return `invalid mount config for type "bind": bind source path does not exist: ${absent.Source}`;
+  const implicit = imageOf(Image).volumes.filter((target) => !Mounts.some(({ Target }) => Target === target));
+  const mounts = [...Mounts, ...implicit.map((Target) => ({ Type: 'volume', Target }))].map(
+    ({ Type, Source, Target: Destination, ReadOnly, VolumeOptions }) => {
+      if (Type === 'bind') return { Type, Source, Destination, RW: !ReadOnly };
+      const Name = Source || world.id(64);
+      createVolume(
+        machine,
+        Name,
+        Source ? VolumeOptions?.Labels : { ...VolumeOptions?.Labels, 'com.docker.volume.anonymous': '' },
+      );
+      return { Type, Name, Source: mountpoint(Name), Destination, Driver: 'local', RW: !ReadOnly, isOwn: !Source };
+    },
+  );
+  const name = `${service.Spec.Name}.${task.Slot ?? task.NodeID}.${task.ID}`;
+  machine.containers.unshift({
+    id: world.id(64),
+    name,
+    task: task.ID,
+    service: service.Spec.Name,
+    image: Image,
+    state: 'created',
+    env: Env,
+    mounts,
+    labels: {
+      ...Labels,
+      'com.docker.swarm.service.name': service.Spec.Name,
+      'com.docker.swarm.service.id': service.ID,
+      'com.docker.swarm.task.id': task.ID,
+    },
+  });
+}
+
+/** Swarm removes a container together with its anonymous volumes. */
+export function removeContainer(machine, container, { withVolumes }) {
+  machine.containers = machine.containers.filter((other) => other !== container);
+  for (const { Name, isOwn } of container.mounts)
+    if (withVolumes && isOwn && usersOf(machine, Name).length === 0) delete machine.volumes[Name];
+}
+
+export const volumeJson = (machine, Name) => ({
+  Name,
+  Driver: 'local',
+  Mountpoint: mountpoint(Name),
+  Scope: 'local',
+  Labels: machine.volumes[Name].labels,
+  Options: null,
+});
+export const volumeList = (machine) => ({
+  Volumes: Object.keys(machine.volumes).map((name) => volumeJson(machine, name)),
+  Warnings: null,
+});
+export const containerList = (machine) =>
+  machine.containers.map(({ id, name, image, state, labels, mounts }) => ({
+    Id: id,
+    Names: [`/${name}`],
+    Image: image,
+    State: state,
+    Labels: labels,
+    Mounts: mounts,
+  }));

@@ -1,0 +1,146 @@
+/** The Docker Engine API, with the JSON that a real engine returns. */
+import { BeltError } from '../../../src/errors.ts';
+import { ENGINE_VERSION, nodeOn } from './agents.ts';
+import { containerList, imageOf, volumeJson, volumeList } from './disks.ts';
+
+function fail(status, message) {
+  const reason = message.includes('out of sequence') ? 'out of sequence' : undefined;
+  throw new BeltError('engine', `Docker reported: ${message}`, { reason, retryable: status >= 500 });
+}
+
+const idOf = (object) => object.ID ?? object.Id;
+const nameOf = (object) => object.Spec?.Name ?? object.Name;
+
+const FILTERS = {
+  id: (object, id) => idOf(object).startsWith(id),
+  name: (object, name) => nameOf(object).startsWith(name),
+  service: ({ ServiceID }, id, { services }) => ServiceID === (services.find((one) => nameOf(one) === id)?.ID ?? id),
+  node: ({ NodeID }, id) => NodeID === id,
+  role: ({ Spec }, role) => Spec.Role === role,
+  scope: ({ Scope }, scope) => Scope === scope,
+  driver: ({ Driver }, driver) => Driver === driver,
+  status: ({ State }, state) => State === state,
+  'desired-state': ({ DesiredState }, state) => DesiredState === state,
+  label: (object, label, { services }) => {
+    const owner = services.find(({ ID }) => ID === object.ServiceID) ?? object;
+    const [key, value] = label.split('=');
+    const own = (owner.Spec?.Labels ?? owner.Labels)?.[key];
+    return own !== undefined && own === (value ?? own);
+  },
+};
+
+function select(world, objects, query) {
+  const filters = Object.entries(JSON.parse(query.get('filters') ?? '{}'));
+  return objects.filter((object) =>
+    filters.every(([key, values]) =>
+      values[key === 'label' ? 'every' : 'some']((value) => FILTERS[key](object, value, world.docker)),
+    ),
+  );
+}
+
+/** As in Docker, the tasks of a node that is down still count as running. */
+function withStatus(world, service) {
+  const tasks = world.docker.tasks.filter(({ ServiceID }) => ServiceID === service.ID);
+  const DesiredTasks =
+    service.Spec.Mode.Replicated?.Replicas ?? tasks.filter(({ DesiredState }) => DesiredState === 'running').length;
+  const RunningTasks = tasks.filter(({ Status }) => Status.State === 'running').length;
+  return { ...service, ServiceStatus: { RunningTasks, DesiredTasks, CompletedTasks: 0 } };
+}
+
+/** Go's JSON omits empty values. */
+const normalized = (spec) =>
+  JSON.parse(
+    JSON.stringify(spec, (key, value) =>
+      value === null || (Array.isArray(value) && value.length === 0) || (key === 'MaxReplicas' && value === 0)
+        ? undefined
+        : value,
+    ),
+  );
+
+/** Creates or updates the service with the name in `spec`. */
+export function putService(world, spec) {
+  const { services } = world.docker;
+  const service = services.find(({ Spec }) => Spec.Name === spec.Name) ?? {
+    ID: world.id(),
+    Endpoint: { Spec: { Mode: 'vip' } },
+  };
+  if (!services.includes(service)) services.push(service);
+  return Object.assign(world.touch(service), {
+    PreviousSpec: service.Spec,
+    Spec: normalized(spec),
+    UpdateStatus: undefined,
+    hidden: { specVersion: world.next() },
+  });
+}
+
+const shown = ({ hidden: _hidden, ...object }) => object;
+
+function swarmObjects(world, { method, body }, [kind, id], query) {
+  const objects = world.docker[kind];
+  if (id === undefined)
+    return select(world, objects, query).map((object) =>
+      shown(query.has('status') ? withStatus(world, object) : object),
+    );
+  if (id === 'create') {
+    if (objects.some((object) => nameOf(object) === body.Name)) fail(409, `${body.Name} already exists`);
+    if (kind === 'services') return { ID: putService(world, body).ID };
+    objects.push(world.touch({ ID: world.id(), Spec: normalized(body) }));
+    return { ID: objects.at(-1).ID };
+  }
+  const object = objects.find((one) => idOf(one) === id || nameOf(one) === id) ?? fail(404, `${id} not found`);
+  if (method === 'GET') return shown(object);
+  if (method === 'DELETE') objects.splice(objects.indexOf(object), 1);
+  else if (Number(query.get('version')) !== object.Version.Index) fail(500, 'update out of sequence');
+  else if (kind === 'services') putService(world, body);
+  else world.touch(object).Spec = normalized(body);
+  return null;
+}
+
+export function imageJson(reference) {
+  const image = imageOf(reference);
+  const Volumes = image?.volumes.length ? Object.fromEntries(image.volumes.map((path) => [path, {}])) : null;
+  return (
+    image && {
+      Id: `sha256:${'1'.repeat(64)}`,
+      RepoTags: [reference],
+      RepoDigests: [],
+      Architecture: 'amd64',
+      Os: 'linux',
+      Size: 1,
+      Config: { Volumes },
+    }
+  );
+}
+
+/** Returns undefined for a request that is not simulated. */
+export function dockerApi(world, machine, request) {
+  const [path, search] = request.path.split('?');
+  const [parts, query] = [path.split('/').slice(1).map(decodeURIComponent), new URLSearchParams(search)];
+  const [kind, id] = parts;
+  if (kind in world.docker || kind === 'swarm') {
+    if (nodeOn(world, machine)?.role !== 'manager') fail(503, 'This node is not a swarm manager');
+    if (!world.leader) fail(503, 'The swarm does not have a leader');
+    return kind === 'swarm'
+      ? { ID: 'swarm', Spec: {}, DefaultAddrPool: [] }
+      : swarmObjects(world, request, parts, query);
+  }
+  if (request.method !== 'GET') return undefined;
+  if (kind === 'version') return { Version: ENGINE_VERSION, ApiVersion: '1.52', MinAPIVersion: '1.44' };
+  if (kind === 'distribution') fail(403, 'requested access to the resource is denied');
+  if (kind === 'images')
+    return id === 'json' ? [] : (imageJson(parts.slice(1, -1).join('/')) ?? fail(404, 'No such image'));
+  if (kind === 'volumes' && id === undefined) return volumeList(machine);
+  if (kind === 'volumes') return machine.volumes[id] ? volumeJson(machine, id) : fail(404, 'no such volume');
+  if (kind !== 'containers') return undefined;
+  if (id === 'json')
+    return select(world, containerList(machine), query).filter(({ State }) => query.has('all') || State === 'running');
+  const { Id, Image, State, Labels, Mounts } =
+    containerList(machine).find((one) => one.Id === id) ?? fail(404, 'No such container');
+  return {
+    Id,
+    Mounts,
+    Config: { Image, Labels },
+    HostConfig: {},
+    State: { Status: State, Running: State === 'running', ExitCode: 0 },
+  };
+}

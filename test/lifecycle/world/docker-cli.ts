@@ -1,0 +1,75 @@
+/** What `docker compose config` and `docker stack deploy` do with the keys that the simulated application uses. */
+import { putService } from './docker-api.ts';
+
+const NAMESPACE = 'com.docker.stack.namespace';
+const mapValues = (object, change) =>
+  Object.fromEntries(Object.entries(object).map(([key, value]) => [key, change(value, key)]));
+
+export function composeConfig({ name, services, volumes }) {
+  return {
+    name,
+    networks: { default: { name: `${name}_default`, ipam: {} } },
+    services: mapValues(services, (service) => ({
+      command: null,
+      entrypoint: null,
+      ...service,
+      networks: { default: null },
+    })),
+    volumes: mapValues(volumes, (volume, key) => ({ name: `${name}_${key}`, ...volume })),
+  };
+}
+
+function mountOf(stack, file, { type: Type, source, target: Target, read_only: ReadOnly }) {
+  if (Type !== 'volume' || !source) return { Type, Source: source, Target, ReadOnly };
+  const { name = `${stack}_${source}`, external, labels } = file.volumes[source];
+  return {
+    Type,
+    Source: name,
+    Target,
+    ReadOnly,
+    VolumeOptions: external ? {} : { Labels: { ...labels, [NAMESPACE]: stack } },
+  };
+}
+
+export function deployService(world, stack, file, name) {
+  const { networks, services } = world.docker;
+  const [Labels, Name] = [{ [NAMESPACE]: stack }, `${stack}_${name}`];
+  if (!networks.some((network) => network.Name === `${stack}_default`))
+    networks.push({
+      Id: world.id(),
+      Name: `${stack}_default`,
+      Scope: 'swarm',
+      Driver: 'overlay',
+      Labels,
+      IPAM: { Config: [] },
+    });
+  const { image, environment = {}, labels, volumes = [], deploy } = file.services[name];
+  const { mode, replicas = 1, placement, update_config: update } = deploy;
+  putService(world, {
+    Name,
+    Labels: { ...deploy.labels, ...Labels, 'com.docker.stack.image': image },
+    Mode: mode === 'global' ? { Global: {} } : { Replicated: { Replicas: replicas } },
+    UpdateConfig: update && {
+      Parallelism: 1,
+      FailureAction: update.failure_action ?? 'pause',
+      Order: 'stop-first',
+      Monitor: Number.parseFloat(update.monitor) * (/ms$/.test(update.monitor) ? 1e6 : 1e9) || undefined,
+    },
+    EndpointSpec: { Mode: 'vip' },
+    TaskTemplate: {
+      ContainerSpec: {
+        Image: image,
+        Labels: { ...labels, ...Labels },
+        Env: Object.entries(environment)
+          .map(([key, value]) => `${key}=${value}`)
+          .toSorted(),
+        Mounts: volumes.map((volume) => mountOf(stack, file, volume)),
+      },
+      Resources: {},
+      Placement: { Constraints: placement?.constraints, MaxReplicas: placement?.max_replicas_per_node },
+      Networks: [{ Target: networks.find((network) => network.Name === `${stack}_default`).Id, Aliases: [name] }],
+      ForceUpdate: services.find(({ Spec }) => Spec.Name === Name)?.Spec.TaskTemplate.ForceUpdate ?? 0,
+      Runtime: 'container',
+    },
+  });
+}

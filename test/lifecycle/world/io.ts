@@ -1,0 +1,215 @@
+/** Connects one belt process to the simulated world. `runtime/edges.ts` routes belt's I/O to these methods. */
+import { PassThrough, Readable } from 'node:stream';
+
+import * as v from 'valibot';
+
+import { interruption } from '../../../src/concurrency/clock.ts';
+import { BeltError } from '../../../src/errors.ts';
+import { CALLS } from '../../../src/swarm-agent/protocol/calls.ts';
+import { clock } from '../runtime/clock.ts';
+import { AGENT_CALLS, nodeOn } from './agents.ts';
+import { dockerApi } from './docker-api.ts';
+import { composeConfig, deployService } from './docker-cli.ts';
+import { ShellExit, VolumeShell } from './volume-shell.ts';
+
+const LATENCY_MS = { call: 20, engine: 250, ssh: 200, bootstrap: 5_000, unreachable: 1_500 };
+const READ_ONLY_SHELL = new Set(['describe_node', 'describe', 'size']);
+
+const unreachable = (machine) => new BeltError('unreachable', `${machine} is unreachable`, { machine });
+
+export class ProcessIo {
+  constructor(world, process) {
+    Object.assign(this, { world, process });
+  }
+
+  /** Fails the history even if belt catches the error. */
+  unsupported(what) {
+    this.world.observer.fail('simulator', `The simulator does not support ${what}`);
+    throw new BeltError('failed', `Not simulated: ${what}`);
+  }
+
+  /** The way of a request to its receiver. A history can inject a fault before each request that changes something. */
+  async call({ changes = false, signal, ms = LATENCY_MS.call }) {
+    if (changes) this.process.beforeChange();
+    await clock.sleep(ms);
+    if (signal?.aborted) throw interruption(signal);
+    if (changes) this.world.wake();
+  }
+
+  #at(address) {
+    const [ip] = address.split(':');
+    return this.world.machines.find(({ listed, isOn }) => isOn && listed.privateIpv4 === ip);
+  }
+
+  /** Calls `act` with the machine at `address`, or rejects with `unreachable`. */
+  async #on({ machine: name, address }, options, act) {
+    await this.call(options);
+    const machine = this.#at(address);
+    if (machine && (machine.hasAgent || options.isSsh)) return act(machine);
+    await clock.sleep(LATENCY_MS.unreachable);
+    throw unreachable(name);
+  }
+
+  agentClient() {
+    const { world } = this;
+    const call = (agent, name, params, { signal } = {}) =>
+      this.#on(agent, { signal, changes: CALLS[name].write || /^node\.(join|leave)$/.test(name) }, (machine) => {
+        if (machine.nodeId !== null && !nodeOn(world, machine) && !agent.mayBeRevoked)
+          throw new BeltError('certificate', `The certificate of ${machine.name} is revoked`, {
+            machine: machine.name,
+          });
+        if (CALLS[name].plane === 'cluster' && !world.leader)
+          throw new BeltError('no_quorum', 'The swarm has no leader');
+        const handler = AGENT_CALLS[name] ?? this.unsupported(`the agent call ${name}`);
+        return handler(world, v.parse(CALLS[name].params, params), machine);
+      });
+    return {
+      call,
+      cluster: async (managers, ...request) => {
+        for (const manager of managers)
+          try {
+            return await call(manager, ...request);
+          } catch (error) {
+            if (error.code !== 'unreachable') throw error;
+          }
+        throw new BeltError('no_quorum', `None of the ${managers.length} known managers is reachable`);
+      },
+      identityOf: ({ address }) => {
+        const node = world.belt.nodes.find(({ nodeAddress }) => address.startsWith(`${nodeAddress}:`));
+        return node ? { role: node.role, name: node.id } : null;
+      },
+      certificateOf: () => undefined,
+      dropOthersThanManagers: () => undefined,
+      close: () => undefined,
+    };
+  }
+
+  engine(agent, request, { signal }) {
+    return this.#on(agent, { signal, changes: request.method !== 'GET', ms: LATENCY_MS.engine }, (machine) => {
+      const answer = dockerApi(this.world, machine, request);
+      return answer === undefined ? this.unsupported(`${request.method} ${request.path}`) : answer;
+    });
+  }
+
+  /** Container logs and the image store are not simulated. */
+  async stream({ machine }) {
+    throw unreachable(machine);
+  }
+
+  bootstrap({ machines, signal }) {
+    const install = (machine) => {
+      machine.hasAgent = true;
+      return {
+        planned: [],
+        found: null,
+        notes: [],
+        agentKey: machine.listed.id.padEnd(64, '0'),
+        certificateExpires: null,
+        signed: null,
+      };
+    };
+    return Promise.all(
+      machines.map(({ name, privateIpv4: address }) =>
+        this.#on(
+          { machine: name, address },
+          { signal, changes: true, isSsh: true, ms: LATENCY_MS.bootstrap },
+          install,
+        ).then(
+          (value) => ({ name, ok: true, value }),
+          (error) => ({ name, ok: false, error }),
+        ),
+      ),
+    );
+  }
+
+  ssh({ name, privateIpv4: address }, { signal }) {
+    const target = { machine: name, address };
+    const stream = (script, options) => {
+      const line = script.slice(script.lastIndexOf('\n') + 1);
+      const words = [...line.matchAll(/'([^']*)'|\S+/g)].map(([word, quoted]) => quoted ?? word);
+      if (!(words[0] in VolumeShell.prototype)) this.unsupported(`the shell command ${line}`);
+      const call = { ...options, isSsh: true, changes: !READ_ONLY_SHELL.has(words[0]), ms: LATENCY_MS.ssh };
+      return this.#on(target, call, (machine) => this.#shell(machine, words));
+    };
+    const close = async () => undefined;
+    return this.#on(target, { signal, isSsh: true }, ({ listed }) => ({
+      hostKey: { type: 'ssh-ed25519', openssh: `ssh-ed25519 ${listed.id}`, fingerprint: listed.id },
+      exec: (script) => this.unsupported(`the script ${script}`),
+      stream,
+      close,
+      [Symbol.asyncDispose]: close,
+    }));
+  }
+
+  #shell(machine, [name, ...args]) {
+    const [stdout, stderr] = [new Readable({ read() {} }), new Readable({ read() {} })];
+    const input = Promise.withResolvers();
+    let text = '';
+    const stdin = new PassThrough().on('data', (chunk) => (text += chunk)).on('end', () => input.resolve(text));
+    const session = {
+      process: this.process,
+      input: input.promise,
+      print: (out) => stdout.push(out),
+      warn: (out) => stderr.push(out),
+    };
+    const run = async () => {
+      let code = 0;
+      try {
+        await new VolumeShell(this.world, machine, session)[name](...args);
+      } catch (error) {
+        if (!(error instanceof ShellExit)) this.unsupported(error.stack);
+        session.warn(`${error.message}\n`);
+        code = error.status;
+      }
+      stdout.push(null);
+      await clock.sleep(LATENCY_MS.call);
+      if (!machine.isOn) throw unreachable(machine.name);
+      return { code };
+    };
+    return { stdin, stdout, stderr, exit: run(), close: () => undefined };
+  }
+
+  async docker({ signal }, args, { input } = {}) {
+    const done = (stdout) => ({ code: 0, stdout, stderr: '' });
+    const { compose } = this.process;
+    if (args[0] === 'compose' && args.includes('config'))
+      return done(
+        args.includes('--services') ? Object.keys(compose.services).join('\n') : JSON.stringify(composeConfig(compose)),
+      );
+    if (args[0] === 'image' && args[1] === 'inspect') return { code: 1, stdout: '', stderr: 'No such image' };
+    if (!args.includes('deploy')) this.unsupported(`docker ${args.join(' ')}`);
+    const file = JSON.parse(input);
+    for (const name of Object.keys(file.services)) {
+      await this.call({ changes: true, signal, ms: LATENCY_MS.engine });
+      if (!this.world.leader) return { code: 1, stdout: '', stderr: 'The swarm does not have a leader' };
+      deployService(this.world, args.at(-1), file, name);
+    }
+    return done('');
+  }
+
+  async bucket({ signal }, url) {
+    const { bucket, observer } = this.world;
+    const request =
+      (changes, act) =>
+      (...args) =>
+        this.call({ changes, signal }).then(() => act(...args));
+    const store = {
+      signal,
+      put: request(true, (key, body) => {
+        bucket[key] = body.toString();
+        observer.stored(key, this.process);
+      }),
+      remove: request(true, (key) => delete bucket[key]),
+      list: request(false, (prefix) =>
+        Object.keys(bucket)
+          .filter((key) => key.startsWith(prefix))
+          .toSorted(),
+      ),
+      send: request(false, (_get, key) => {
+        if (!(key in bucket)) throw new BeltError('failed', `${key}: The specified key does not exist`);
+        return Buffer.from(bucket[key]);
+      }),
+    };
+    return { store, prefix: url.split('/').slice(3).join('/') };
+  }
+}

@@ -1,0 +1,196 @@
+/** Swarm's orchestrator, scheduler and task runner. Like Swarm, it knows nothing about data. */
+import { isDeepStrictEqual } from 'node:util';
+
+import { clock } from '../runtime/clock.ts';
+import { createContainer, removeContainer } from './disks.ts';
+
+const RESTART_DELAY_MS = 5_000;
+const MONITOR_MS = 5_000;
+const TASK_HISTORY = 5;
+
+const ENDED = new Set(['complete', 'failed', 'rejected', 'shutdown']);
+const hasEnded = ({ Status }) => ENDED.has(Status.State);
+const isWanted = ({ DesiredState }) => DesiredState === 'running' || DesiredState === 'ready';
+const isUp = (node) => node?.Status.State === 'ready';
+const acceptsTasks = (node) => isUp(node) && node.Spec.Availability === 'active';
+const keepsTasks = (node) => isUp(node) && node.Spec.Availability !== 'drain';
+const nodeOf = (world, { NodeID }) => world.docker.nodes.find(({ ID }) => ID === NodeID);
+const slotOf = (task) => task.Slot ?? task.NodeID;
+
+function matches(node, { Placement }) {
+  return (Placement?.Constraints ?? []).every((constraint) => {
+    const [, key, operator, value] = /^\s*(\S+?)\s*(==|!=)\s*(.*)$/.exec(constraint);
+    const facts = { 'node.id': node.ID, 'node.hostname': node.Description.Hostname, 'node.role': node.Spec.Role };
+    return ((facts[key] ?? node.Spec.Labels[key.slice('node.labels.'.length)]) === value) === (operator === '==');
+  });
+}
+
+function setState(world, task, State, more) {
+  const { ContainerStatus } = task.Status;
+  task.Status = { Timestamp: world.touch(task).UpdatedAt, State, Message: State, ContainerStatus, ...more };
+}
+
+function setDesired(world, task, state) {
+  world.touch(task).DesiredState = state;
+}
+
+/** `hidden` has what Swarm stores but the API does not return. */
+function createTask(world, service, slot, delayMs = 0) {
+  const task = {
+    ID: world.id(),
+    ServiceID: service.ID,
+    Labels: {},
+    Spec: service.Spec.TaskTemplate,
+    ...(service.Spec.Mode.Global ? { NodeID: slot } : { Slot: slot }),
+    DesiredState: 'ready',
+    Status: {},
+    hidden: { specVersion: service.hidden.specVersion, startAt: clock.now + delayMs },
+  };
+  setState(world, task, 'pending');
+  world.docker.tasks.push(task);
+  if (delayMs > 0) world.wakeIn(delayMs);
+}
+
+/** A change of the placement alone does not replace a task whose node still matches. */
+function isOutdated(world, task, { Spec: { TaskTemplate }, hidden }) {
+  if (task.hidden.specVersion === hidden.specVersion || isDeepStrictEqual(task.Spec, TaskTemplate)) return false;
+  const node = nodeOf(world, task);
+  return !(
+    node &&
+    matches(node, TaskTemplate) &&
+    isDeepStrictEqual({ ...task.Spec, Placement: null }, { ...TaskTemplate, Placement: null })
+  );
+}
+
+function setUpdate(world, service, State) {
+  const { UpdatedAt } = world.touch(service);
+  service.UpdateStatus = { StartedAt: UpdatedAt, ...service.UpdateStatus, State, Message: `update ${State}` };
+  if (State === 'completed') service.UpdateStatus.CompletedAt = UpdatedAt;
+}
+
+function reconcile(world, service) {
+  const { Mode, TaskTemplate, UpdateConfig } = service.Spec;
+  const own = () => world.docker.tasks.filter(({ ServiceID }) => ServiceID === service.ID);
+  const slots = Mode.Global
+    ? world.docker.nodes.filter((node) => keepsTasks(node) && matches(node, TaskTemplate)).map(({ ID }) => ID)
+    : Array.from({ length: Mode.Replicated.Replicas }, (_, at) => at + 1);
+  for (const task of own().filter(isWanted)) {
+    const node = nodeOf(world, task);
+    if (!slots.includes(slotOf(task))) setDesired(world, task, Mode.Global ? 'shutdown' : 'remove');
+    else if (hasEnded(task) || (task.NodeID && !keepsTasks(node))) {
+      const isNew = task.hidden.specVersion === service.hidden.specVersion;
+      if (
+        hasEnded(task) &&
+        isNew &&
+        service.UpdateStatus?.State === 'updating' &&
+        UpdateConfig?.FailureAction !== 'continue'
+      )
+        setUpdate(world, service, 'paused');
+      setDesired(world, task, 'shutdown');
+      createTask(world, service, slotOf(task), node?.Spec.Availability === 'drain' ? 0 : RESTART_DELAY_MS);
+    }
+  }
+  for (const slot of slots) {
+    const tasks = own().filter((task) => slotOf(task) === slot);
+    if (!tasks.some(isWanted)) createTask(world, service, slot);
+    for (const task of tasks.slice(0, -TASK_HISTORY)) if (hasEnded(task)) setDesired(world, task, 'remove');
+  }
+  update(world, service, own().filter(isWanted));
+}
+
+/** Replaces outdated tasks one at a time, stopping each before its replacement starts. */
+function update(world, service, tasks) {
+  const state = service.UpdateStatus?.State;
+  if (state === 'paused') return;
+  const outdated = tasks.filter((task) => isOutdated(world, task, service));
+  if (state === 'updating' && tasks.some((task) => !outdated.includes(task) && task.Status.State !== 'running')) return;
+  if (outdated.length > 0) {
+    setUpdate(world, service, 'updating');
+    setDesired(world, outdated[0], 'shutdown');
+    createTask(world, service, slotOf(outdated[0]));
+  } else if (state === 'updating') {
+    const monitorMs = service.Spec.UpdateConfig?.Monitor / 1e6 || MONITOR_MS;
+    const leftMs = Math.max(...tasks.map(({ Status }) => Date.parse(Status.Timestamp))) + monitorMs - clock.now;
+    if (leftMs > 0) world.wakeIn(leftMs);
+    else setUpdate(world, service, 'completed');
+  }
+}
+
+/** Spreads by the service's tasks, then by all tasks, then by chance. */
+function schedule(world, task, service) {
+  const { nodes, tasks } = world.docker;
+  const on = ({ ID }) => tasks.filter((other) => other !== task && other.NodeID === ID && isWanted(other));
+  const replicas = (node) => on(node).filter(({ ServiceID }) => ServiceID === service.ID).length;
+  const [best] = nodes
+    .filter((node) => acceptsTasks(node) && matches(node, task.Spec) && (task.NodeID ?? node.ID) === node.ID)
+    .filter((node) => replicas(node) < (task.Spec.Placement?.MaxReplicas || Infinity))
+    .map((node) => ({ node, load: replicas(node) * 100 + on(node).length + world.random.next() }))
+    .toSorted((a, b) => a.load - b.load);
+  if (best !== undefined) {
+    task.NodeID = best.node.ID;
+    setState(world, task, 'assigned');
+  } else if (!task.Status.Err)
+    setState(world, task, 'pending', {
+      Err: `no suitable node (scheduling constraints not satisfied on ${nodes.length} nodes)`,
+    });
+}
+
+/** Takes a task one state further on its node. */
+function advance(world, machine, task, service) {
+  const container = machine.containers.find((one) => one.task === task.ID);
+  const exited = (ExitCode) => container && { ContainerStatus: { ContainerID: container.id, PID: 0, ExitCode } };
+  const { State } = task.Status;
+  if (!isWanted(task)) {
+    if (container) container.state = 'exited';
+    if (!hasEnded(task)) setState(world, task, 'shutdown', exited(0));
+  } else if (State === 'assigned') {
+    const Err = createContainer(world, machine, task, service);
+    setState(world, task, Err ? 'rejected' : 'ready', { Err });
+  } else if (hasEnded(task)) return;
+  else if (container === undefined || container.state === 'exited')
+    setState(world, task, 'failed', { Err: 'task: non-zero exit (1)', ...exited(1) });
+  else if (State === 'ready' && task.DesiredState === 'running') {
+    container.state = container.env.includes('CRASH=1') ? 'exited' : 'running';
+    if (container.state === 'running') world.observer.started(machine, container);
+    setState(world, task, 'running', exited(0));
+  }
+}
+
+/** Rejects the tasks whose constraints a changed node no longer meets. */
+export function enforceConstraints(world, node) {
+  if (node.Spec.Availability !== 'active') return;
+  for (const task of world.docker.tasks) {
+    const service = world.docker.services.find(({ ID }) => ID === task.ServiceID);
+    if (task.NodeID === node.ID && isWanted(task) && service && !matches(node, service.Spec.TaskTemplate))
+      setState(world, task, 'rejected', { Err: 'assigned node no longer meets constraints' });
+  }
+}
+
+export function orchestrate(world) {
+  const { docker } = world;
+  for (const service of docker.services) reconcile(world, service);
+  for (const task of docker.tasks) {
+    const service = docker.services.find(({ ID }) => ID === task.ServiceID);
+    if (service === undefined) task.DesiredState = 'remove';
+    const precedes = (other) =>
+      other.ServiceID === task.ServiceID &&
+      slotOf(other) === slotOf(task) &&
+      other.Status.State === 'running' &&
+      isUp(nodeOf(world, other));
+    if (task.DesiredState === 'ready' && clock.now >= task.hidden.startAt && !docker.tasks.some(precedes))
+      setDesired(world, task, 'running');
+    const machine = world.machines.find(({ dockerId, isOn }) => isOn && dockerId === task.NodeID);
+    if (task.Status.State !== 'pending') {
+      if (machine && isUp(nodeOf(world, task))) advance(world, machine, task, service);
+    } else if (isWanted(task)) schedule(world, task, service);
+    else setState(world, task, 'shutdown');
+  }
+  docker.tasks = docker.tasks.filter(
+    (task) =>
+      !(task.DesiredState === 'remove' && hasEnded(task)) && (!task.NodeID || isWanted(task) || nodeOf(world, task)),
+  );
+  const known = new Set(docker.tasks.map(({ ID }) => ID));
+  for (const machine of world.machines.filter(({ isOn }) => isOn))
+    for (const container of machine.containers)
+      if (!known.has(container.task)) removeContainer(machine, container, { withVolumes: true });
+}

@@ -1,0 +1,149 @@
+/** The shell functions of `templates/volumes`, with their output and exit statuses. */
+import { isDeepStrictEqual } from 'node:util';
+
+import { clock } from '../runtime/clock.ts';
+import { nodeOn } from './agents.ts';
+import { createVolume, removeContainer, usersOf, volumeJson } from './disks.ts';
+
+export class ShellExit extends Error {
+  constructor(message, status = 1) {
+    super(message);
+    this.status = status;
+  }
+}
+
+/** One SSH command. `session` has `print`, `warn`, `input` (all of stdin) and the belt process that opened it. */
+export class VolumeShell {
+  constructor(world, machine, session) {
+    Object.assign(this, { world, machine, session, volumes: machine.volumes });
+  }
+
+  #ready(text = '') {
+    this.session.print(`belt-ready\n${text}`);
+  }
+
+  #home(volume) {
+    if (!this.volumes[volume]) throw new ShellExit(`${volume}: No such file or directory`);
+    return this.volumes[volume];
+  }
+
+  #requireSpace() {
+    if (this.machine.isFull) throw new ShellExit('the disk has 0 MB free, and 64 MB are required', 73);
+  }
+
+  #isBusy(volume) {
+    return usersOf(this.machine, volume).some(({ state }) => state === 'running');
+  }
+
+  #requireIdle(volume) {
+    if (this.#isBusy(volume)) throw new ShellExit('it is still used by a container', 75);
+  }
+
+  describe_node() {
+    const isManager = nodeOn(this.world, this.machine)?.role === 'manager';
+    this.#ready(`${this.machine.listed.privateIpv4} ${isManager} /var/lib/docker\n/usr/bin/rsync\n`);
+  }
+
+  describe(volume) {
+    const definition = this.volumes[volume] ? volumeJson(this.machine, volume) : null;
+    const users = usersOf(this.machine, volume).map(({ name, service }) => `${name} ${service}\n`);
+    this.#ready(`${this.volumes[volume]?.data ? 'data' : 'empty'}\n${JSON.stringify(definition)}\n${users.join('')}`);
+  }
+
+  size() {
+    this.#ready('8\n');
+  }
+
+  prepare(volume, _kb, ...labels) {
+    this.#requireSpace();
+    createVolume(this.machine, volume, Object.fromEntries(labels.map((label) => label.split('=')))).incoming ??= {
+      data: null,
+    };
+  }
+
+  discard(volume) {
+    delete this.volumes[volume]?.incoming;
+  }
+
+  async await_idle(volume, seconds) {
+    for (const end = clock.now + seconds * 1000; this.#isBusy(volume) && clock.now < end; ) await clock.sleep(500);
+    this.#requireIdle(volume);
+  }
+
+  set_aside(volume, name) {
+    if (!this.volumes[volume]?.data) return;
+    if (this.volumes[name] && this.volumes[name].labels['belt.data'] !== 'disposable')
+      throw new ShellExit(`volume ${name} already exists`);
+    this.volumes[name] = { labels: { 'belt.data': 'disposable' }, data: this.volumes[volume].data };
+    this.volumes[volume].data = null;
+  }
+
+  activate(volume, keepAs, ...rest) {
+    this.#requireIdle(volume);
+    const home = this.#home(volume);
+    if (!home.incoming) throw new ShellExit('the copy is missing');
+    if (keepAs) this.set_aside(volume, keepAs, ...rest);
+    if (home.data) throw new ShellExit('mv: Directory not empty');
+    home.data = home.incoming.data;
+    if (home.incoming.isBackup) this.world.observer.restored(this.machine, home.data, this.session.process);
+    delete home.incoming;
+  }
+
+  remove(volume) {
+    this.#requireIdle(volume);
+    for (const container of usersOf(this.machine, volume))
+      removeContainer(this.machine, container, { withVolumes: false });
+    delete this.volumes[volume];
+  }
+
+  retire(volume, ...keepAs) {
+    this.#requireIdle(volume);
+    this.set_aside(volume, ...keepAs);
+    this.remove(volume);
+  }
+
+  async snapshot(_pause, ...volumes) {
+    this.#requireSpace();
+    for (const volume of volumes) {
+      const home = this.#home(volume);
+      home.snapshot = { volume, data: home.data, ...this.world.observer.snapshotTaken(volume, home.data) };
+    }
+    this.#ready();
+    await this.session.input;
+  }
+
+  pack(volume) {
+    const { snapshot } = this.#home(volume);
+    if (!snapshot) throw new ShellExit('tar: belt-snapshot: No such file or directory');
+    this.#ready(JSON.stringify(snapshot));
+  }
+
+  async unpack(volume) {
+    this.#home(volume).incoming = { data: null };
+    this.#ready();
+    const input = await this.session.input;
+    this.#requireSpace();
+    this.#home(volume).incoming = { data: JSON.parse(input.slice(input.indexOf('{'))).data, isBackup: true };
+  }
+
+  async receive(volume, pass) {
+    const { promise, resolve } = Promise.withResolvers();
+    const folder = pass === 'compare' ? this.#home(volume) : this.#home(volume).incoming;
+    this.session.process.receiver = { shell: this, folder, resolve };
+    this.#ready();
+    await Promise.race([promise, this.session.input]);
+    this.#requireSpace();
+  }
+
+  send(volume, pass) {
+    const { shell, folder, resolve } = this.session.process.receiver;
+    this.#ready();
+    resolve();
+    if (shell.machine.isOn) shell.session.print('connected\n');
+    if (!shell.machine.isOn || shell.machine.isFull || !folder)
+      throw new ShellExit('rsync: connection unexpectedly closed', 12);
+    const { data } = this.#home(volume);
+    if (pass !== 'verify' && pass !== 'compare') Object.assign(folder, { data, isBackup: false });
+    else if (!isDeepStrictEqual(folder.data, data)) this.session.warn('belt-differs:>fc:rows\n');
+  }
+}

@@ -1,0 +1,115 @@
+/** The simulated cluster. `state` is plain data, so that every history can start from a copy of it. */
+import { clock } from '../runtime/clock.ts';
+import { sendReports, syncNodes } from './agents.ts';
+import { orchestrate } from './scheduler.ts';
+
+const TICK_MS = 400;
+/** How long the managers take to notice that a node is down, and the interval of an agent's data reports. */
+export const LAG_MS = { down: 15_000, report: 10_000 };
+
+export const emptyState = () => ({
+  serial: 0,
+  /** A machine has `volumes`, host `paths` and `containers`. Data is null (no files) or `{ dataset, source, rows }`. */
+  machines: [],
+  belt: { nodes: [], leader: null, notes: {}, journal: [], reports: {} },
+  docker: { nodes: [], services: [], tasks: [], configs: [], secrets: [], networks: [] },
+  bucket: {},
+});
+
+export class World {
+  /** When a machine last stopped or started. */
+  disturbedAt = 0;
+  #isAwake = false;
+  #isReportDue = false;
+
+  /** `observer` is notified of what happens to data. */
+  constructor(state, random, observer) {
+    Object.assign(this, { state, random, observer, belt: state.belt, docker: state.docker, bucket: state.bucket });
+  }
+
+  get machines() {
+    return this.state.machines;
+  }
+
+  next() {
+    return ++this.state.serial;
+  }
+
+  id(length = 25) {
+    return this.next().toString(16).padStart(6, '0').padEnd(length, 'a');
+  }
+
+  named(name) {
+    return this.machines.find((machine) => machine.name === name);
+  }
+
+  /** The running machine of one of belt's nodes. */
+  hostOf(node) {
+    return this.machines.find(({ nodeId, isOn }) => isOn && nodeId === node?.id);
+  }
+
+  get managers() {
+    return this.belt.nodes.filter(({ role }) => role === 'manager');
+  }
+
+  /** Undefined without quorum. */
+  get leader() {
+    const { managers } = this;
+    const up = managers.filter((node) => this.hostOf(node));
+    if (up.length * 2 <= managers.length) return undefined;
+    return up.find(({ id }) => id === this.belt.leader) ?? up[0];
+  }
+
+  /** The running containers, each with its machine. */
+  running() {
+    return this.machines.flatMap((machine) =>
+      machine.containers.filter(({ state }) => state === 'running').map((container) => ({ machine, ...container })),
+    );
+  }
+
+  setPower(machine, isOn) {
+    if (machine.isOn === isOn) return;
+    machine.isOn = isOn;
+    machine.changedAt = this.disturbedAt = clock.now;
+    for (const container of machine.containers) container.state = 'exited';
+    const node = this.belt.nodes.find(({ id }) => id === machine.nodeId);
+    if (node !== undefined) node.seenAt = clock.now;
+    this.wake();
+    this.wakeIn(LAG_MS.down);
+  }
+
+  destroy(machine) {
+    this.setPower(machine, false);
+    this.state.machines = this.machines.filter((other) => other !== machine);
+  }
+
+  wakeIn(ms) {
+    clock.after(ms, () => this.wake());
+  }
+
+  /** Lets the agents and Swarm react to a change, one step per tick, until nothing changes any more. */
+  wake() {
+    if (!this.#isReportDue)
+      clock.after(LAG_MS.report, () => {
+        this.#isReportDue = false;
+        if (this.leader) sendReports(this);
+      });
+    if (!this.#isAwake)
+      clock.after(TICK_MS, () => {
+        this.#isAwake = false;
+        if (!this.leader) return;
+        orchestrate(this);
+        syncNodes(this);
+      });
+    this.#isAwake = this.#isReportDue = true;
+  }
+
+  /** Gives a Docker object a new version. */
+  touch(object) {
+    object.Version = { Index: this.next() };
+    object.UpdatedAt = new Date().toISOString();
+    object.CreatedAt ??= object.UpdatedAt;
+    this.wake();
+    return object;
+  }
+}
