@@ -6,6 +6,7 @@ import { BeltError, cmd, isBeltError } from '../../errors.ts';
 import { NOTE_MAX } from '../../swarm-agent/protocol/journal-calls.ts';
 import type { AgentCallOptions } from '../client/agent-client.ts';
 import type { Swarm } from '../client/swarm.ts';
+import { refuseNewerFormat } from '../../files/format-version.ts';
 
 /** Prefix of compressed text. JSON never starts with it. */
 const COMPRESSED = '~';
@@ -20,6 +21,8 @@ export interface RecordVersion {
 }
 
 interface RecordOptions<T> {
+  /** The newest format that this release reads. Default: 1, as for a stored value without `version`. */
+  readonly version?: number;
   /** The value of a record that was never written. */
   readonly empty: T;
   /** The value of a record that does not match the schema. Without this option, the read fails. */
@@ -27,6 +30,16 @@ interface RecordOptions<T> {
   /** The error for a value that is too large even when compressed. */
   readonly tooLarge?: () => BeltError;
 }
+
+/** How long a writer without the lease retries after a conflict. */
+export const CONFLICTS = { forMs: 5_000, everyMs: 100 } as const;
+
+function encode(value: unknown): string {
+  const json = JSON.stringify(value);
+  return json.length <= NOTE_MAX ? json : COMPRESSED + deflateRawSync(json).toString('base64');
+}
+
+export const fitsInRecord = (value: unknown): boolean => encode(value).length <= NOTE_MAX;
 
 export class ClusterRecord<T> {
   readonly #name: string;
@@ -51,8 +64,7 @@ export class ClusterRecord<T> {
 
   /** Replaces version `base`, unless `base.text` already matches. Rejects with `refused` if the record has changed. */
   async write(swarm: RecordClient, value: T, base: RecordVersion, options?: AgentCallOptions): Promise<RecordVersion> {
-    const json = JSON.stringify(value);
-    const text = json.length <= NOTE_MAX ? json : COMPRESSED + deflateRawSync(json).toString('base64');
+    const text = encode(value);
     if (text === base.text) return base;
     if (text.length > NOTE_MAX && this.#options.tooLarge) throw this.#options.tooLarge();
     const params = { name: this.#name, text, revision: base.revision };
@@ -73,8 +85,11 @@ export class ClusterRecord<T> {
       const json = text.startsWith(COMPRESSED)
         ? inflateRawSync(Buffer.from(text.slice(1), 'base64'), { maxOutputLength: INFLATED_MAX_BYTES }).toString()
         : text;
-      return v.parse(this.#schema, JSON.parse(json));
+      const value: unknown = JSON.parse(json);
+      refuseNewerFormat(value, this.#options.version ?? 1, `Cluster record '${this.#name}'`);
+      return v.parse(this.#schema, value);
     } catch (cause) {
+      if (isBeltError(cause, 'state_newer')) throw cause;
       if (this.#options.invalid !== undefined) return this.#options.invalid;
       const message = `Cluster record '${this.#name}' is invalid or was written by a newer version of belt`;
       throw new BeltError('state_newer', message, { cause, hint: cmd`belt version` });
