@@ -46,6 +46,8 @@ const OVERDUE_MS = LEASE.renewMs + 5_000;
 /** The leases that this process failed to release, for example because its operation cost the managers their quorum. */
 const abandoned = new Set<string>();
 const identityOf = ({ computer, pid, folder, since }: Held): string => [computer, pid, folder, since].join(' ');
+/** How long a command waits for the controller, which releases the lease after each check. */
+const CONTROLLER_WAIT_MS = 1_800_000;
 const POLL_MS = 1_000;
 const RELEASE_TIMEOUT_MS = 2_000;
 
@@ -184,7 +186,9 @@ export async function acquireLease(swarm: RecordClient, options: LeaseOptions): 
     }
     const isOverdue = (stored.now ?? 0) - (held.renewedAt ?? Number.POSITIVE_INFINITY) > OVERDUE_MS;
     holder = isOverdue ? null : held;
-    if (now - began >= patienceMs && !isOverdue) throw new BeltError('locked', inUse(held), { hint });
+    const isController = held.command === 'keep' && options.command !== 'keep';
+    if (now - began >= Math.max(patienceMs, isController ? CONTROLLER_WAIT_MS : 0) && !isOverdue)
+      throw new BeltError('locked', inUse(held), { hint });
     if (now - began < POLL_MS) options.onWait?.(`Waiting for the cluster lease: ${inUse(held)}`);
     await pace.sleep(POLL_MS, signal);
   }
