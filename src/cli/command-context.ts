@@ -11,8 +11,15 @@ import type { GlobalFlags } from './args/global-options.ts';
 export class Context extends Workspace {
   readonly ui: Ui;
   readonly flags: GlobalFlags;
-  constructor(ports: Ports, ui: Ui, flags: GlobalFlags, command: string, typed: readonly string[] = []) {
-    super(ports, terminalListener(ui, flags), { cluster: flags.cluster, driver: flags.driver, typed }, command);
+  constructor(
+    ports: Ports,
+    ui: Ui,
+    flags: GlobalFlags & { readonly allowDataLoss?: boolean },
+    command: string,
+    typed: readonly string[] = [],
+  ) {
+    const { cluster, driver, allowDataLoss } = flags;
+    super(ports, terminalListener(ui, flags), { cluster, driver, allowDataLoss, typed }, command);
     this.ui = ui;
     this.flags = flags;
   }

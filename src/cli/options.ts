@@ -37,8 +37,14 @@ export const DRAIN_FIRST = { drain: flag('Move tasks to other nodes first') } as
 
 export const KEEP_AGENT = { keep: flag('Leave the agent installed on hosts that belt did not create') } as const;
 
+/** Consent to break the data rules. Operations read it from their workspace. */
+export const DATA_LOSS = {
+  'allow-data-loss': flag('Continue even if data is deleted, or a service starts without its data'),
+} as const;
+
 /** Overrides the data guard. */
 export const DATA_FORCE = {
+  ...DATA_LOSS,
   force: flag('Continue even if data is lost, or a service is rescheduled away from its data'),
 } as const;
 
@@ -96,5 +102,6 @@ export const TRUST_BACKUP = {
 /** For commands that read a cluster file. */
 export const CLUSTER_FILE_OPTIONS = {
   file: { alias: 'f', ...text('Cluster file (default: belt.cluster.yml in this or a parent directory)') },
+  ...DATA_LOSS,
   force: flag("Continue even if the only copy of a service's data is destroyed"),
 } as const;

@@ -80,10 +80,11 @@ interface Line {
 async function runParsed(command: Command, parsed: ParsedLine, { ports, ui, path, argv }: Line): Promise<number> {
   // The help does without, which is half of what there is to load.
   const { Context } = await import('./command-context.ts');
-  const context = new Context(ports, ui, parsed.flags, path, argv);
+  const flags = { ...parsed.flags, allowDataLoss: Boolean(parsed.args['allow-data-loss']) };
+  const context = new Context(ports, ui, flags, path, argv);
   const args = await selected(context, parsed.args);
   // Flags hold ranges too: `belt --host @role=manager docker …`.
-  const selecting = args === parsed.args ? context : new Context(ports, ui, { ...parsed.flags, ...args }, path, argv);
+  const selecting = args === parsed.args ? context : new Context(ports, ui, { ...flags, ...args }, path, argv);
   const status = (await command.run(selecting, args)) ?? EXIT.done;
   if (MOVES_CONTEXT.test(path)) await (await import('../operations/docker/docker-context.ts')).keepContext(selecting);
   // All was done but what the user wants to happen afterwards.

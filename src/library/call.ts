@@ -9,7 +9,7 @@ import type { Names, Workplace } from './workplace.ts';
 
 /** Runs `act` in the workplace. An aborted signal rejects with `interrupted`, as Ctrl-C does for a command. */
 export async function on<T>(place: Workplace, act: (workspace: Workspace) => Promise<T>): Promise<T> {
-  const { folder, cluster, driver, env, signal, listener } = place;
+  const { folder, cluster, driver, env, signal, listener, allowDataLoss } = place;
   const stop = new AbortController();
   const end = (): void => stop.abort(new BeltError('interrupted', 'interrupted', { cause: signal?.reason }));
   if (signal?.aborted === true) end();
@@ -17,7 +17,7 @@ export async function on<T>(place: Workplace, act: (workspace: Workspace) => Pro
   const ports = { cwd: folder ?? process.cwd(), env: env ?? process.env, now: Date.now, signal: stop.signal };
   try {
     stop.signal.throwIfAborted();
-    return await act(new Workspace(ports, completeListener(listener), { cluster, driver }, 'program'));
+    return await act(new Workspace(ports, completeListener(listener), { cluster, driver, allowDataLoss }, 'program'));
   } catch (error) {
     throw stop.signal.aborted && !isBeltError(error) ? stop.signal.reason : readSystemError(error);
   } finally {

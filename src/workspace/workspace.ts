@@ -88,6 +88,8 @@ export interface Choice {
   readonly declared?: ConfigFile | undefined;
   /** A project to use instead of the one that the working directory is in. */
   readonly home?: Home | undefined;
+  /** The operator's consent to break the data rules (planning/volumes/rules.ts). */
+  readonly allowDataLoss?: boolean | undefined;
   /** The cluster's lease is held already by the maker of this workspace. */
   readonly leased?: boolean | undefined;
   /** Set if parts of the command change the cluster concurrently. */

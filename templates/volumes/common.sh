@@ -70,14 +70,16 @@ await_idle() {
   done
 }
 
-# set_aside VOLUME NAME: renames the data into a disposable volume, where no service can start on it.
+# set_aside VOLUME NAME: renames the data into another volume, where no service can start on it. Only the source of a
+# move is disposable, because a verified copy of it exists. The rename fails if NAME has data.
 set_aside() {
   has_data "$1" || return 0
-  if exists "$2"; then
+  case $2 in *.moved) kind=disposable ;; *) kind=superseded ;; esac
+  if [ "$kind" = disposable ] && exists "$2"; then
     [ "$(docker volume inspect --format '{{index .Labels "belt.data"}}' "$2")" = disposable ] || fail "volume $2 already exists"
     docker volume rm "$2" >/dev/null || exit 1
   fi
-  docker volume create --label belt.data=disposable "$2" >/dev/null || exit 1
+  docker volume create --label "belt.data=$kind" "$2" >/dev/null || exit 1
   mv -T "$(home "$1")/_data" "$(home "$2")/_data" || exit 1
   sync "$(home "$1")" "$(home "$2")"
 }
@@ -103,6 +105,22 @@ remove() {
     sleep 0.2
   done
   fail "$why" 75
+}
+
+# carry ANONYMOUS VOLUME NAME: a mount follows its directory through a rename, so a running container keeps writing to
+# the data. Docker later deletes only the empty directory that is left behind.
+carry() {
+  lock transfer
+  exists "$1" || fail 'the task has ended'
+  if [ -d "$(home "$1")/_data" ] && [ ! -e "$(home "$1")/belt-carried" ]; then
+    has_data "$1" || ! has_data "$2" || return 0
+    await_idle "$2" 0
+    docker volume create "$2" >/dev/null || exit 1
+    set_aside "$2" "$3"
+    mv -T "$(home "$1")/_data" "$(home "$2")/_data" || exit 1
+  fi
+  touch "$(home "$1")/belt-carried" && mkdir -p "$(home "$1")/_data" || exit 1
+  sync "$(home "$1")" "$(home "$2")"
 }
 
 # retire VOLUME NAME

@@ -207,17 +207,13 @@ describe.skipIf(skipReason !== null)('stateful services', () => {
   });
 
   test('after a drain, rm still refuses to destroy the only copy', async () => {
-    // With no other worker to go to, the database waits for its node.
-    await session.belt('swarm availability pause node2');
     const drain = await session.tried('swarm drain node1');
-    expect(drain.stderr.replace(/\s+/g, ' ')).toMatch(
-      /db will restart on another node with an empty volume.*stays on node1/,
-    );
+    expect(drain.stderr.replace(/\s+/g, ' ')).toMatch(/db will wait for node1/);
+    expect(drain.code).toBe(0);
     await refused('rm node1 --dry-run', /only copy of volume pg/);
     await refused('rm node1 --yes', /only copy of volume pg/);
     await session.belt('swarm activate node1');
     await writesContinue();
-    await session.belt('swarm activate node2');
   });
 
   test('the data outlives the loss of all managers and a restore', async () => {

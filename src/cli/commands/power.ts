@@ -2,7 +2,7 @@
 import { BeltError, cmd } from '../../errors.ts';
 import { powerMachines, resizeMachines } from '../../operations/machines/power-machines.ts';
 import { defineCommand } from '../command.ts';
-import { DRAIN_FIRST, flag } from '../options.ts';
+import { DATA_LOSS, DRAIN_FIRST, flag } from '../options.ts';
 import { reportDone } from '../views/outcomes.ts';
 
 const FORCE = { force: flag('Continue even if the swarm loses quorum') } as const;
@@ -25,7 +25,7 @@ export const kill = plain('kill', 'killed');
 /** A clean shutdown. */
 export const stop = defineCommand({
   positionals: { ranges: 'many' },
-  options: { ...DRAIN_FIRST, ...FORCE },
+  options: { ...DATA_LOSS, ...DRAIN_FIRST, ...FORCE },
   examples: ["belt stop 'node[1:4]'"],
   async run(ctx, { ranges, force, drain }) {
     reportDone(ctx, await powerMachines(ctx, 'stop', ctx.names(ranges), { force, drain }), 'stopped');

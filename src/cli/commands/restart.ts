@@ -3,11 +3,16 @@ import { restartMachines } from '../../operations/upgrade/restart-machines.ts';
 import { defineCommand } from '../command.ts';
 import { reportDone } from '../views/outcomes.ts';
 import { showChanged } from '../views/steps.ts';
-import { DRAIN_FIRST, DRY_RUN, flag } from '../options.ts';
+import { DATA_LOSS, DRAIN_FIRST, DRY_RUN, flag } from '../options.ts';
 
 export const command = defineCommand({
   positionals: { ranges: 'many' },
-  options: { ...DRY_RUN, ...DRAIN_FIRST, force: flag('Reboot all machines at once, even if the swarm loses quorum') },
+  options: {
+    ...DRY_RUN,
+    ...DRAIN_FIRST,
+    ...DATA_LOSS,
+    force: flag('Reboot all machines at once, even if the swarm loses quorum'),
+  },
   examples: ["belt restart 'node[1:4]'", "belt restart 'mg[0:2]'"],
   async run(ctx, args) {
     const done = await restartMachines(ctx, ctx.names(args.ranges), { ...args, dryRun: args['dry-run'] });

@@ -6,7 +6,7 @@ import { stackConfig } from '../../operations/stacks/stack-file.ts';
 import { parseDuration } from '../../workspace/duration.ts';
 import { defineCommand } from '../command.ts';
 import type { Context } from '../command-context.ts';
-import { flag, text, textOr } from '../options.ts';
+import { DATA_LOSS, flag, text, textOr } from '../options.ts';
 import { showDeployment, showStackPlan, withoutEmpty } from '../views/stacks.ts';
 
 const COMPOSE = {
@@ -21,6 +21,7 @@ const COMPOSE = {
 
 const RELEASE = {
   'dry-run': flag('Show the changes without deploying them'),
+  ...DATA_LOSS,
   timeout: textOr('10m', 'Time limit for the whole command, including a rollback'),
   'healthy-for': textOr('10s', 'Time that every task must stay healthy'),
   rollback: { type: 'boolean', default: true, describe: 'Roll back if a service fails (default: true)' },

@@ -6,6 +6,7 @@ import { defineCommand } from '../command.ts';
 import { flag } from '../options.ts';
 import { minuteOf } from '../output/document.ts';
 import { LIST, showList } from '../views/list.ts';
+import { DATA_LOSS } from '../options.ts';
 
 export const ls = defineCommand({
   options: LIST,
@@ -78,6 +79,7 @@ export const history = defineCommand({
 
 export const rm = defineCommand({
   positionals: { name: 'one' },
+  options: DATA_LOSS,
   examples: ['belt stack rm shop'],
   async run(ctx, { name }) {
     const removed = await removeStack(ctx, name);

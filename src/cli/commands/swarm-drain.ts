@@ -3,12 +3,12 @@ import { activate as giveWork, drain, type Moved, planToDrain } from '../../oper
 import { parseDuration } from '../../workspace/duration.ts';
 import { defineCommand } from '../command.ts';
 import type { Context } from '../command-context.ts';
-import { DRAINING, DRY_RUN, MOVE_VOLUMES } from '../options.ts';
+import { DATA_LOSS, DRAINING, DRY_RUN, MOVE_VOLUMES } from '../options.ts';
 import { showSteps } from '../views/steps.ts';
 
 export const command = defineCommand({
   positionals: { ranges: 'many' },
-  options: { ...DRY_RUN, ...DRAINING, ...MOVE_VOLUMES },
+  options: { ...DRY_RUN, ...DATA_LOSS, ...DRAINING, ...MOVE_VOLUMES },
   examples: [
     'belt swarm drain node1',
     "belt swarm drain --surge 'node[1:3]'",

@@ -9,7 +9,7 @@ import {
 import type { RoleChange } from '../../swarm/nodes/roles.ts';
 import { defineCommand } from '../command.ts';
 import type { Context } from '../command-context.ts';
-import { DRY_RUN, flag } from '../options.ts';
+import { DATA_LOSS, DRY_RUN, flag } from '../options.ts';
 import { reportOutcomes } from '../views/outcomes.ts';
 import { showPreview } from '../views/steps.ts';
 
@@ -34,7 +34,7 @@ async function change(ctx: Context, to: RoleChange, args: RoleArgs): Promise<num
 
 export const promote = defineCommand({
   positionals: { ranges: 'many' },
-  options: { ...DRY_RUN, force: flag('Promote even if a service is rescheduled away from its data') },
+  options: { ...DRY_RUN, ...DATA_LOSS, force: flag('Promote even if a service is rescheduled away from its data') },
   examples: ["belt swarm promote 'mg[3:4]'"],
   run: (ctx, args) => change(ctx, 'promote', args),
 });
@@ -43,6 +43,7 @@ export const demote = defineCommand({
   positionals: { ranges: 'many' },
   options: {
     ...DRY_RUN,
+    ...DATA_LOSS,
     force: flag('Demote even if Docker has lost quorum, or a service is rescheduled away from its data'),
   },
   examples: ["belt swarm demote 'mg[3:4]'"],

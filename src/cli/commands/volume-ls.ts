@@ -22,8 +22,9 @@ export const command = defineCommand({
         SIZE: ({ bytes }) => (bytes === null ? null : formatBytes(bytes)),
         USERS: ({ users }) => users.join(','),
         STATUS: ({ status }) => status,
+        COPY: ({ copy }) => copy,
       },
-      wide: { REPORTED: ({ reportedAt }) => reportedAt },
+      wide: { REPORTED: ({ reportedAt }) => reportedAt, BACKUP: ({ backupAt }) => backupAt },
     });
     if (hidden > 0) ctx.ui.note(`Not shown: ${hidden} empty, disposable or network volumes. Use --all to list them.`);
     return unknown.length === 0 ? EXIT.done : EXIT.partly;

@@ -2,11 +2,11 @@
 import { BeltError, cmd } from '../../errors.ts';
 import { moveVolume } from '../../operations/volumes/move-volume.ts';
 import { removeVolume } from '../../operations/volumes/remove-volume.ts';
-import { movedName } from '../../planning/volumes/move.ts';
+import { movedName } from '../../planning/volumes/locate.ts';
 import { parseDuration } from '../../workspace/duration.ts';
 import { readName } from '../../workspace/ranges.ts';
 import { defineCommand } from '../command.ts';
-import { DRY_RUN, flag, text, textOr } from '../options.ts';
+import { DATA_LOSS, DRY_RUN, flag, text, textOr } from '../options.ts';
 import { showSteps } from '../views/steps.ts';
 
 const ONE_NODE = 'specify one node';
@@ -45,6 +45,7 @@ export const rm = defineCommand({
   positionals: { volume: 'one' },
   options: {
     node: text('Node to remove the volume from (required)'),
+    ...DATA_LOSS,
     force: flag('Also remove a volume that holds data and is not disposable'),
   },
   examples: ['belt volume rm shop_data --node node1'],

@@ -7,6 +7,7 @@ import { counted } from '../../range/counted.ts';
 import { agentCache } from '../../workspace/swarm-session.ts';
 import type { Context } from '../command-context.ts';
 import type { Ui } from '../output/ui.ts';
+import { isBindPath } from '../../planning/volumes/copies.ts';
 
 export function showStackPlan(ui: Ui, { changes, pins }: StackPlan): void {
   if (ui.json) return;
@@ -15,7 +16,8 @@ export function showStackPlan(ui: Ui, { changes, pins }: StackPlan): void {
     CHANGE: ({ change }) => change,
     DETAILS: ({ details }) => details.join(', '),
   });
-  for (const { volume, node } of pins) ui.line(`Volume ${volume} is pinned to ${node}`);
+  for (const { volume, node } of pins)
+    ui.line(`${isBindPath(volume) ? 'Bind mount' : 'Volume'} ${volume} is pinned to ${node}`);
 }
 
 export function showDeployment(ctx: Context, deployment: Deployment): void {

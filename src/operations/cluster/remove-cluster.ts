@@ -15,7 +15,7 @@ import { LIST_LAG_MS, unseenMachines } from '../../provision/create-plan.ts';
 import { driversInPlay, type MachineFleet, isDown, nameOfDown } from '../../provision/fleet.ts';
 import type { Snapshot } from '../../provision/snapshots.ts';
 import { compressNames } from '../../range/compress.ts';
-import { describeRisk, listSome } from '../../planning/volumes/messages.ts';
+import { listSome } from '../../planning/volumes/messages.ts';
 import { withHooks } from '../../workspace/hooks.ts';
 import { currentFleet, forgettingDrivers } from '../../workspace/machines.ts';
 import { refuseProtected } from '../../workspace/protection.ts';
@@ -29,6 +29,7 @@ import { snapshotRanges, snapshotsOn } from '../machines/snapshots.ts';
 import { inspectMachines } from '../volumes/inspect.ts';
 import { describeBalancer, type FoundBalancer } from '../load-balancers/balancer-set.ts';
 import { findBalancers } from '../load-balancers/find-balancers.ts';
+import { whyNotDestroy } from '../../planning/volumes/rules.ts';
 
 export interface RemoveClusterChoice {
   /** Even if a cloud does not answer, or may still make what was asked for. */
@@ -110,7 +111,7 @@ async function describeLostData(ws: WorkspaceView, machines: readonly Machine[])
   const kept = await forgettingDrivers(ws, machines);
   const names = machines.filter(({ driver }) => !kept.has(driver)).map(({ name }) => name);
   const risks = await inspectMachines(ws, names).then(
-    ({ hosts, work }) => hosts.flatMap((host) => describeRisk(host, work) ?? []),
+    ({ hosts, work }) => hosts.flatMap((host) => whyNotDestroy(host, work) ?? []),
     (error: unknown) => {
       if (!isBeltError(error) || error.code === 'interrupted') throw error;
       return [`its machines could not be checked for data (${error.message})`];

@@ -16,6 +16,7 @@ import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { localBackups } from '../recovery/backup-age.ts';
 import { readBackup } from '../recovery/backup-files.ts';
 import { servicesOf } from '../services/check-services.ts';
+import { readDataProblems } from '../volumes/data-problems.ts';
 
 /** A row of `belt doctor --json`. It has the keys of every other finding, and `severity`. */
 export interface Advice extends Partial<Omit<UnhealthyService, 'name'>> {
@@ -23,6 +24,7 @@ export interface Advice extends Partial<Omit<UnhealthyService, 'name'>> {
     | 'unhealthy service'
     | 'unknown services'
     | 'held service'
+    | 'unavailable data'
     | 'unfinished operation'
     | 'rejected backup';
   readonly severity: 'warning';
@@ -53,7 +55,9 @@ export async function adviceFor(ws: WorkspaceView): Promise<Advice[]> {
     const { backup, engines } = await swarm.cluster('cluster.status', {});
     const services = await servicesOf(swarm, ws.signal, engines === null ? null : undefined);
     const unfinished = await readUnfinished(swarm, ws.ports.now(), JOURNAL_MAX);
+    const data = services?.total ? await readDataProblems(swarm, ws.signal) : [];
     return [
+      ...data.map(({ volume, message, next }) => advice('unavailable data', volume, message, next)),
       ...serviceAdvice(services),
       ...(services?.total ? await holdAdvice(swarm) : []),
       ...unfinished.map((one) => advice('unfinished operation', one.action, describeUnfinished(one), one.next)),
@@ -87,7 +91,7 @@ async function holdAdvice(swarm: Swarm): Promise<Advice[]> {
   if (holds.length === 0 || (await isLeaseHeld(swarm))) return [];
   return holds.map(({ service, nodes }) => {
     const range = compressNames(nodes);
-    const message = `${service} is still constrained to ${range} by a restart that did not finish`;
+    const message = `${service} is held on ${range}, which has its data and was drained, stopped or restarted`;
     return advice('held service', service, message, beltLine(['swarm', 'activate', range]));
   });
 }

@@ -42,7 +42,15 @@ export async function converge(
   for (let staleRounds = 0; ; ) {
     ws.signal.throwIfAborted();
     const settlingMs = Math.max(0, settledAt - performance.now());
-    const rules: RoundPolicy = { now: groupState.now(ws.ports), attended: true, since, force, replaces, settlingMs };
+    const rules: RoundPolicy = {
+      now: groupState.now(ws.ports),
+      attended: true,
+      since,
+      force,
+      allowDataLoss: ws.choice.allowDataLoss,
+      replaces,
+      settlingMs,
+    };
     try {
       const waits = await reconcileOnce(ctx, options, rules, () => progress.end());
       staleRounds = 0;

@@ -13,6 +13,7 @@ import { checkIntervalMs } from './check-interval.ts';
 import { checkController } from './controller-checks.ts';
 import { ControllerHook } from './controller-hook.ts';
 import { openAppliedContext } from './context.ts';
+import { followData } from '../volumes/sync-data.ts';
 
 export interface ControllerOptions {
   /** Exit when there is nothing left to do. */
@@ -121,6 +122,7 @@ async function checkOnce(
   await onManager?.beforeCheck(ws);
   const ctx = await openAppliedContext(ws);
   begun();
+  await followData(ws);
   const onPause = (group: string, why: string) =>
     hook.notify(ws, { event: 'paused', cluster: ws.clusterName, group, why });
   const beforeRound = onManager?.beforeRound;

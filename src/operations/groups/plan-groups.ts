@@ -53,7 +53,7 @@ export async function planObserved(
   force: boolean,
 ): Promise<GroupsPlan> {
   const { ws, desired, requests, groupState } = ctx;
-  const rules = { now: groupState.now(ws.ports), attended: true, force };
+  const rules = { now: groupState.now(ws.ports), attended: true, force, allowDataLoss: ws.choice.allowDataLoss };
   const { history } = groupState.current;
   const planned = await sparingData(ws, world, { ...desired, history }, (seen) =>
     forecast(desired, seen, history, rules),

@@ -53,7 +53,13 @@ async function recreate(ws: Workspace, name: string, options: ChangeOptions): Pr
   const ctx = await openAppliedContext(ws);
   const { desired, groupState } = ctx;
   const { world } = await observe(ctx);
-  const rules = { now: groupState.now(ws.ports), attended: true, force, replaces: name };
+  const rules = {
+    now: groupState.now(ws.ports),
+    attended: true,
+    force,
+    allowDataLoss: ws.choice.allowDataLoss,
+    replaces: name,
+  };
   const { history } = groupState.current;
   const { steps, waits } = await sparingData(ws, world, { ...desired, history }, (seen) =>
     forecast(desired, seen, history, rules),

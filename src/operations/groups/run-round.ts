@@ -257,6 +257,7 @@ async function change(
       groups.some((group) => group.names.includes(member.name) && outdatedReason(group, member) === null),
     )
     .map(({ name }) => name);
-  const moveVolumes = nodes.length === 0 ? undefined : { nodes, preferred, isRequired: !force };
+  const moveVolumes =
+    nodes.length === 0 ? undefined : { nodes, preferred, isRequired: !force && !ws.choice.allowDataLoss };
   await changeNodes(ws, prepare, { dryRun: false, timeoutMs: drainMs, force, judged: true, moveVolumes });
 }

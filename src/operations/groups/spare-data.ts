@@ -13,7 +13,7 @@ import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import type { Group } from '../../planning/groups/group.ts';
 import { chooseTargets, type Evacuee, withoutMoved } from '../../planning/volumes/evacuate.ts';
-import { readVolumeView } from '../volumes/volume-access.ts';
+import { readVolumeView } from '../../swarm/volumes/read-view.ts';
 import { inspectHosts, mayHoldData, readClusterWorkload, type ClusterWorkload } from '../volumes/inspect.ts';
 
 interface Decision {

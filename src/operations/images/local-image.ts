@@ -11,10 +11,22 @@ import { Digest, MANIFEST_TYPE } from '../../swarm-agent/protocol/images.ts';
 import type { Ports } from '../../workspace/workspace.ts';
 import { runDocker } from '../docker/run-docker.ts';
 
+/** The `VOLUME` paths in an image's `Config`. */
+export const ImageVolumes = v.pipe(
+  v.nullish(v.object({ Volumes: v.nullish(v.record(v.string(), v.unknown())) }), {}),
+  v.transform(({ Volumes }) => Object.keys(Volumes ?? {})),
+);
+
 const Inspected = v.pipe(
   v.string(),
   v.parseJson(),
-  v.object({ Id: Digest, RepoDigests: v.nullish(v.array(v.string()), []), Architecture: v.string(), Size: v.number() }),
+  v.object({
+    Id: Digest,
+    RepoDigests: v.nullish(v.array(v.string()), []),
+    Architecture: v.string(),
+    Size: v.number(),
+    Config: ImageVolumes,
+  }),
 );
 export type LocalImage = v.InferOutput<typeof Inspected>;
 

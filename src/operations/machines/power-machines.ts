@@ -1,6 +1,6 @@
 /** Power and size of machines that exist: guarded, done with the lock in hand, looked at afterwards. */
 import { asRoot } from '../../bootstrap/login.ts';
-import { BeltError, type Outcome, cmd, type HintInput } from '../../errors.ts';
+import { BeltError, type Outcome, cmd, failureIn, type HintInput } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { onMachines } from '../../provision/bulk.ts';
 import type { PowerAction } from '../../provision/driver.ts';
@@ -16,8 +16,9 @@ import { awaitAgents } from './await-agents.ts';
 import { changeSizes, lookAgain, settleResize } from './resize-machines.ts';
 import { keepWork, type TakeAwayChoice, warnOfStoppedWork } from '../tasks/evacuate.ts';
 import { runOnMachines } from '../remote/run-on-machines.ts';
-import { inspectMachines } from '../volumes/inspect.ts';
+import { inspectMachines, mayHoldData } from '../volumes/inspect.ts';
 import { releaseHoldsOn, withHolds } from '../volumes/restart-holds.ts';
+import { followData } from '../volumes/sync-data.ts';
 
 /** What each action is called while it lasts, and as what the guard knows it; null where no quorum can be lost. */
 const ACTIONS: Readonly<Record<PowerAction, readonly [doing: string, guarded: GuardedAction | null]>> = {
@@ -84,6 +85,8 @@ async function switchPower(
   const on = done.flatMap(({ name, ok }) => (ok ? [name] : []));
   if (action === 'start' && !(await followAddresses(ws, before))) await awaitAgents(ws, on);
   if (action === 'start') await releaseHoldsOn(ws, on);
+  if (action === 'start' && mayHoldData(cluster, on))
+    await withLease(ws, followData, { allowWithoutQuorum: true }).catch(failureIn);
   return names.flatMap((name) => [...hosts, ...done].find((outcome) => outcome.name === name) ?? []);
 }
 

@@ -44,7 +44,7 @@ export async function previewRemove(
 ): Promise<Preview> {
   const { machines } = await selectMachines(ws, ws.cluster(), names);
   const { objections } = await judgeRemoval(ws, machines);
-  const refusal = choice.force ? null : dataRefusal({ objections });
+  const refusal = choice.force || ws.choice.allowDataLoss ? null : dataRefusal({ objections });
   const warnings = refusal === null ? objections.map(({ text }) => text) : [refusedWarning(refusal)];
   return { steps: await planFor(ws, machines, choice), warnings, refused: refusal !== null };
 }
@@ -65,7 +65,7 @@ async function guardData(
   force: boolean,
 ): Promise<DataVerdict & Inspection> {
   const verdict = await judgeRemoval(ws, machines);
-  const refusal = force ? null : dataRefusal(verdict);
+  const refusal = force || ws.choice.allowDataLoss ? null : dataRefusal(verdict);
   if (refusal !== null) throw refusal;
   return verdict;
 }

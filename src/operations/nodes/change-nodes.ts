@@ -40,6 +40,7 @@ import { withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { beltLine } from '../../workspace/hints/command-line.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { LockedCluster, Workspace, WorkspaceView } from '../../workspace/workspace.ts';
+import { withOwnPins } from '../../swarm/volumes/read-data.ts';
 
 export type InheritedSettings = Pick<NodeRow, 'labels' | 'availability'>;
 
@@ -120,9 +121,10 @@ function changeNow(
     const view = await readFleet(swarm);
     const loans = pendingRevertsIn(journal, view.rows, ws.ports.now());
     const succeeded = succeededIn(journal, view.fleet.managers, ws.ports.now());
-    const guardOptions = { force, timeoutMs, signal, report: progress };
+    const acceptsLoss = force || ws.choice.allowDataLoss === true;
+    const guardOptions = { force: acceptsLoss, timeoutMs, signal, report: progress };
     const guard = new PlanGuard(ws, swarm, () => ws.cluster(open.store), view, guardOptions);
-    const fleet = { ...view.fleet, mayEvict: force };
+    const fleet = { ...view.fleet, mayEvict: acceptsLoss };
     const work = moveVolumes && view.work ? withoutPinConstraints(view.work) : view.work;
     const sight = { ...view, work, fleet, access, open, loans, succeeded, journal, guard, timeoutMs, progress };
     const prepared = await prepare(sight);
@@ -258,7 +260,7 @@ function nodeActions(
     label: async ({ on }) => {
       if (heritage === undefined) return;
       for (const node of on) {
-        await swarm.cluster('nodes.label', { node, set: heritage.labels });
+        await swarm.cluster('nodes.label', { node, set: await withOwnPins(access, node, heritage.labels) });
         await swarm.cluster('nodes.availability', { node, availability: heritage.availability });
       }
       await followLabels(ws, store);

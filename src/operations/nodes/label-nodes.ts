@@ -6,6 +6,10 @@ import { parseLabels, requireNodes } from '../../swarm/nodes/roles.ts';
 import { moveLabelled } from '../../workspace/network/network-plan.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
+import { isPinLabel } from '../../planning/volumes/pin-label.ts';
+import { withLease } from '../../workspace/with-lease.ts';
+import { mayHoldData } from '../volumes/inspect.ts';
+import { chooseCopies } from '../volumes/sync-data.ts';
 
 const AT_ONCE = 20;
 
@@ -42,6 +46,8 @@ export async function labelNodes(
   names: readonly string[],
   { set, unset }: Labels,
 ): Promise<Outcome<{ readonly changed: boolean }>[]> {
+  const [pins, [only]] = [Object.keys(set).filter(isPinLabel), names];
+  const isChoice = pins.length > 0 && only !== undefined && names.length === 1 && mayHoldData(ws.cluster(), names);
   const outcomes = await withSwarm(ws, ws.cluster(), async (swarm) => {
     await requireNodes(swarm, names);
     return withJournalEntry(swarm, { action: 'label', subject: names, keeps: {} }, () =>
@@ -52,6 +58,7 @@ export async function labelNodes(
       }),
     );
   });
+  if (isChoice && outcomes.every(({ ok }) => ok)) await withLease(ws, (leased) => chooseCopies(leased, only, pins));
   await moveLabelled(ws);
   return outcomes;
 }

@@ -19,6 +19,7 @@ import { stepsAround, type TakeAwayChoice, warnOfMovedData, warnOfStoppedWork } 
 import type { Preview } from '../preview.ts';
 import { inspectMachines } from '../volumes/inspect.ts';
 import { withdrawIfPossible } from '../load-balancers/maintenance.ts';
+import { holdServices } from '../volumes/restart-holds.ts';
 
 /** Throws `unknown_machine` where a name is neither a machine nor a node. */
 export function previewLeave(ws: Workspace, names: readonly string[], choice: TakeAwayChoice): Promise<Preview> {
@@ -47,6 +48,7 @@ export async function leaveSwarm(
     warnOfMovedData(ws, inspection);
   }
   await ws.ask({ code: 'leave', message, default: false });
+  await holdServices(ws, await inspectMachines(ws, names), true);
   const act = () => withLease(ws, (leased) => leave(leased, names, choice), { allowWithoutQuorum: true });
   return withHooks(ws, { leave: names }, act, (outcomes) => outcomeError(outcomes, 'removed from the swarm'));
 }

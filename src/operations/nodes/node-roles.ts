@@ -111,7 +111,7 @@ async function judgeRoleChange(
   const impact = act === 'promote' ? 'promoted' : 'demoted';
   const { objections, warnings } = judgeImpacts(new Map(names.map((name) => [name, impact])), hosts, work);
   return {
-    refusal: force ? null : dataRefusal({ objections }),
+    refusal: force || ws.choice.allowDataLoss ? null : dataRefusal({ objections }),
     warnings: [...objections.map(({ text }) => text), ...warnings],
   };
 }

@@ -18,6 +18,7 @@ import type { VolumeBackups } from '../../swarm-agent/protocol/volume-backups.ts
 import { volumeBackupWarnings } from '../volumes/backup-status.ts';
 import { servicesOf } from '../services/check-services.ts';
 import { type ControllerStatus, controllerWarnings, readControllerStatus } from '../../swarm/controller/status.ts';
+import { mayHaveDataProblems, readDataProblems } from '../volumes/data-problems.ts';
 
 type Storage = NonNullable<CallResult<'node.health'>['storage']>;
 
@@ -42,7 +43,7 @@ export interface SwarmReport {
 /** Throws `no_quorum` where the managers have none. `withEngines`: also check the nodes' engine versions. */
 export async function reportSwarm(ws: WorkspaceView, withEngines = true): Promise<SwarmReport> {
   const cluster = ws.cluster();
-  const { status, answers, bugs, services, unfinished, volumeBackups, controller } = await withSwarm(
+  const { status, answers, bugs, services, unfinished, volumeBackups, controller, data } = await withSwarm(
     ws,
     cluster,
     async (swarm) => {
@@ -50,15 +51,18 @@ export async function reportSwarm(ws: WorkspaceView, withEngines = true): Promis
         const answers = await swarm.healths(Object.keys(cluster.state.machines));
         throw outOfDate(ws, answers) ?? withoutStopped(answers, error);
       });
-      const [answers, bugs, services, unfinished, volumeBackups, controller] = await Promise.all([
+      const [answers, bugs, services, unfinished, volumeBackups, controller, isDoubtful] = await Promise.all([
         swarm.healths(known.managers.map(({ name }) => name)),
         withEngines ? engineBugsIn(swarm, known, ws.signal) : [],
         servicesOf(swarm, ws.signal, known.engines),
         withEngines ? readUnfinished(swarm, ws.ports.now(), JOURNAL_READ) : [],
         withEngines ? readVolumeBackups(swarm).catch(() => null) : null,
         withEngines ? readControllerStatus(swarm) : null,
+        withEngines && known.engines !== null && mayHaveDataProblems(swarm),
       ]);
-      return { status: known, answers, bugs, services, unfinished, volumeBackups, controller };
+      const isSuspect = isDoubtful || (services?.unhealthy.length ?? 0) + (known.engines?.down.length ?? 0) > 0;
+      const data = withEngines && isSuspect && services?.error === null ? await readDataProblems(swarm, ws.signal) : [];
+      return { status: known, answers, bugs, services, unfinished, volumeBackups, controller, data };
     },
   );
   const expiring = expiryWarnings(cluster.files, ws.ports.now());
@@ -69,6 +73,7 @@ export async function reportSwarm(ws: WorkspaceView, withEngines = true): Promis
     status,
     warnings: [
       ...status.warnings,
+      ...data.map(({ message, next }) => `${message} Run: ${next}`),
       ...problemsOf(answers),
       ...staleBackups(status, ws.ports.now()),
       ...(volumeBackups === null ? [] : volumeBackupWarnings(volumeBackups, ws.ports.now())),

@@ -160,7 +160,7 @@ function execute(ws: Workspace, plan: PlannedRestore, volumes?: VolumeRestore): 
         },
       };
       // Which volumes are restored depends on what every machine holds.
-      const holders = (volumes?.copies ?? []).length > 0 ? namesIn(recreation) : [];
+      const holders = volumes?.isNeeded ? namesIn(recreation) : [];
       const unstarted = await recovery.run(steps, actions, [plan.target.name, ...holders]);
       const imageWarnings = await restoreImages(ws, access.swarm, backup.images);
       const restored = await work.end(context);

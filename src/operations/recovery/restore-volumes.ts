@@ -15,12 +15,13 @@ import type { FullBackup } from '../../swarm/recovery/backup-archive.ts';
 import { readWorkload } from '../../swarm/tasks/read-workload.ts';
 import { recordBackups } from '../../swarm/volumes/backup-record.ts';
 import { readData } from '../../swarm/volumes/read-data.ts';
-import { awaitStarted, pinVolumes, startService, stopService } from '../../swarm/volumes/volume-services.ts';
+import { awaitStarted, setHome, startService, stopService } from '../../swarm/volumes/volume-services.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { knownDestinations } from '../volumes/backup-storage.ts';
 import { findBackups, noVolumeBackup, openVolumeBackup, stageBackup } from '../volumes/restore-copy.ts';
 import type { VolumeAccess } from '../volumes/volume-access.ts';
 import type { OpenOptions } from './backup-files.ts';
+import { pinLabel } from '../../planning/volumes/pin-label.ts';
 
 export interface VolumeOutcome extends VolumeCopy {
   /** `kept`: the node still had data, which is newer than the backup. */
@@ -65,7 +66,7 @@ export class VolumeRestore {
 
   /**
    * Finds a backup for each volume of the cluster backup: the newest one, or the one taken with it if the operator
-   * named a file. Volumes that were never backed up are left out.
+   * named a file. Volumes without a backup are left out, unless they are pinned: their services must not start empty.
    */
   static async find(ws: Workspace, backup: FullBackup, options: VolumeSourceOptions): Promise<VolumeRestore> {
     const included = backup.volumes;
@@ -79,6 +80,7 @@ export class VolumeRestore {
     const unreadable = new Set<string | null>();
     for (const [volume, own] of Map.groupBy(copies, (copy) => copy.volume)) {
       const found = await findBackups(ws, volume, destinations, unreadable);
+      const isPinnedVolume = backup.agents.nodes.some((one) => isPinned(one, volume));
       for (const copy of own) {
         const { node } = copy;
         const stamp = included?.volumes.includes(copy) === true ? included.stamp : null;
@@ -86,7 +88,7 @@ export class VolumeRestore {
         const usable = found.filter((one) => stamp === null || (isExact ? one.stamp === stamp : one.stamp >= stamp));
         const newest = newestOrOwn(usable, node, own.length === 1);
         // A backup that should exist, or may exist, is not mistaken for one that was never taken.
-        if (newest !== undefined || stamp !== null || unreadable.size > 0)
+        if (newest !== undefined || isPinnedVolume || stamp !== null || unreadable.size > 0)
           sources.push({ volume, node, file: newest?.file ?? null, to: newest?.to ?? null });
       }
     }
@@ -95,7 +97,12 @@ export class VolumeRestore {
 
   /** The copies that have a backup. */
   get copies(): readonly VolumeCopy[] {
-    return this.#sources;
+    return this.#sources.filter(({ file }) => file !== null);
+  }
+
+  /** Whether any service may have to wait for its data. */
+  get isNeeded(): boolean {
+    return this.#sources.length > 0;
   }
 
   /** Stops the services whose data is missing. Call it right after Swarm's state is restored. */
@@ -125,10 +132,13 @@ export class VolumeRestore {
     for (const decision of this.#decisions) {
       const { volume, node, action, isHome } = decision;
       const services = servicesUsing(volume, this.#work);
+      const hasBackup = this.#sources.some((one) => one.volume === volume && one.file !== null);
+      const isIncluded = this.#backup.volumes?.volumes.some((one) => one.volume === volume) === true;
+      if (!hasBackup && !isIncluded && services.length === 0) continue;
       try {
         const takenAt = await this.#fill(ws, access, decision, report);
         const isWaiting = action !== 'keep' || services.some(({ labels }) => stoppedIn(labels) !== null);
-        if (isHome && isWaiting) await pinVolumes(access.swarm, [volume], node);
+        if (isHome && isWaiting) await setHome(access.swarm, [volume], node, 'copied');
         for (const service of services)
           if (
             await startService(
@@ -166,7 +176,7 @@ export class VolumeRestore {
     if (other !== undefined)
       throw new BeltError(
         'refused',
-        `${other} has data in this volume that may be newer. To use it, run belt volume move ${volume} ${other}`,
+        `${other} has data in this volume that may be newer. To use it, run belt swarm label ${other} ${pinLabel(volume)}=true, and then belt volume move ${volume} ${other}`,
       );
     await using node = await access.open(name);
     if ((await node.describe(volume)).hasData) return null;
@@ -212,7 +222,7 @@ export function volumeFailure(outcomes: readonly VolumeOutcome[]): BeltError | n
   return new BeltError('partly', lines.join('\n'), {
     hint: {
       commands: [cmd`belt volume restore --help`],
-      text: 'Restore the volume from another backup, or on another node.',
+      text: 'Restore the volume from another backup, or on another node. To start without it, run belt deploy --allow-data-loss.',
     },
   });
 }

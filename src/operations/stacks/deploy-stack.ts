@@ -93,7 +93,13 @@ export function deployStack(
       const file = withImages(built.file, await resolveImages(ws, swarm, planned, dryRun));
       // As in Compose, a service of a profile that is not enabled is left alone.
       const keep = (): Promise<string[]> => allServices(ws, loaded.request);
-      return runRelease(ws, swarm, { ...built, stack, file, keep }, options);
+      const imageVolumes = new Map(
+        Object.entries(built.file.services).flatMap(([service, { image }]) => {
+          const local = images.find(({ name }) => name === image)?.local;
+          return local == null ? [] : [[service, local.Config] as const];
+        }),
+      );
+      return runRelease(ws, swarm, { ...built, stack, file, keep, imageVolumes }, options);
     });
   });
 }
@@ -128,7 +134,7 @@ export function rollBackStack(
       return runRelease(
         ws,
         swarm,
-        { stack, file: { ...target.file, services }, objects: [], pinned: [], description, keep },
+        { stack, file: { ...target.file, services }, objects: [], description, keep },
         options,
       );
     }),

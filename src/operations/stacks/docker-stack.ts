@@ -29,26 +29,28 @@ export async function dockerStackDeploy(
   const survey = await swarm.survey();
   const manager = survey.leader ?? survey.reachable[0];
   if (manager === undefined) throw quorumError(survey, swarm);
-  await using socket = await engineSocket(swarm, manager, ws.signal);
-  const env = Object.fromEntries(Object.entries(ws.ports.env).filter(([name]) => !CONNECTION.test(name)));
   // `changed` pins a new image by digest, and keeps the digest of a tag that has moved since.
-  const args = [
-    '--host',
-    `unix://${socket.path}`,
-    'stack',
-    'deploy',
-    '--compose-file=-',
-    '--resolve-image=changed',
-    '--with-registry-auth',
-    stack,
-  ];
-  const { code, stderr } = await runDocker({ ...ws.ports, env }, args, { input: JSON.stringify(file) });
+  const args = ['stack', 'deploy', '--compose-file=-', '--resolve-image=changed', '--with-registry-auth', stack];
+  const { code, stderr } = await runDockerOn(ws, swarm, manager, args, { input: JSON.stringify(file) });
   if (code === 0) return;
   const lines = messagesIn(stderr).filter((line) => !CHATTER.test(line));
   throw new BeltError('engine', `Docker rejected the stack: ${lines.slice(-5).join(' ')}`, {
     machine: manager,
     hint: cmd`belt stack config --help`,
   });
+}
+
+/** Runs this computer's `docker`, with its registry logins, against a node's engine. */
+export async function runDockerOn(
+  ws: WorkspaceView,
+  swarm: Swarm,
+  node: string,
+  args: readonly string[],
+  options: { readonly input?: string } = {},
+): ReturnType<typeof runDocker> {
+  await using socket = await engineSocket(swarm, node, ws.signal);
+  const env = Object.fromEntries(Object.entries(ws.ports.env).filter(([name]) => !CONNECTION.test(name)));
+  return await runDocker({ ...ws.ports, env }, ['--host', `unix://${socket.path}`, ...args], options);
 }
 
 /** A private Unix socket that leads to the manager's engine, through a bastion if there is one. */

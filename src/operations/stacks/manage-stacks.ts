@@ -15,6 +15,7 @@ import { runPlan } from '../../workspace/run-plan.ts';
 import { withLeasedSwarm } from '../../workspace/with-lease.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { requireEngines, withEngines } from '../services/require-engines.ts';
+import { rescueAnonymous } from './release-data.ts';
 
 export interface StackRow {
   readonly name: string;
@@ -118,6 +119,7 @@ export function removeStack(whole: Workspace, stack: string): Promise<{ readonly
     const message = `Remove stack ${stack} with ${counted(services.length, 'service')}, its secrets and its releases? Named volumes are kept.`;
     await ws.ask({ code: 'destroy', message, default: false });
     const prune = async (): Promise<void> => {
+      await rescueAnonymous(ws, swarm, stack);
       for (const { ID } of services) await swarm.engine({ method: 'DELETE', path: `/services/${ID}` });
       // The releases go last, so that a rerun still finds the stack.
       await pruneReleases(swarm, stack, [], true);

@@ -11,21 +11,21 @@ import {
   modeOf,
   shortName,
 } from '../../planning/stacks/live.ts';
-import { describeStopped, STOPPED_LABEL, stoppedIn } from '../../planning/volumes/stopped.ts';
-import type { PinnedService } from '../../planning/stacks/pins.ts';
+import { describeStopped, stoppedIn } from '../../planning/volumes/stopped.ts';
 import type { StackObservation } from '../../planning/stacks/verdict.ts';
 import { type Step, StepList } from '../../planning/steps/step.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { Release } from '../../swarm/stacks/releases.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { missingPins } from './pin-volumes.ts';
+import { planReleaseData, type ReleaseData } from './release-data.ts';
 import { shortDigest } from './stack-file.ts';
 
 export interface ReleaseRequest {
   readonly stack: string;
   readonly file: StackFile;
   readonly objects: readonly StackObject[];
-  readonly pinned: readonly PinnedService[];
+  /** The `VOLUME` paths of the images on this computer, by service. */
+  readonly imageVolumes?: ReadonlyMap<string, readonly string[]>;
   /** For the history. By default, the changes are listed. */
   readonly description?: string;
   /** Of the services that `file` lacks, those that stay. */
@@ -47,11 +47,13 @@ export async function planRelease(
   ws: Workspace,
   swarm: Swarm,
   request: ReleaseRequest,
-  { services: live }: StackObservation,
+  before: StackObservation,
   releases: readonly Release[],
-): Promise<StackPlan> {
-  const { stack, file } = request;
-  for (const { Spec } of live) refuseStopped(Spec);
+  dryRun: boolean,
+): Promise<{ readonly plan: StackPlan; readonly data: ReleaseData }> {
+  const { stack, file, imageVolumes = new Map() } = request;
+  const { services: live } = before;
+  for (const { Spec } of live) refuseStopped(Spec, ws.choice.allowDataLoss === true);
   const [other] = modeChanges(file, live);
   if (other !== undefined)
     throw new BeltError(
@@ -65,8 +67,8 @@ export async function planRelease(
   const absent = live.map(({ Spec }) => shortName(Spec)).filter((name) => !Object.hasOwn(file.services, name));
   const kept = absent.length === 0 ? [] : ((await request.keep?.(absent)) ?? []);
   const stale = new Map(live.flatMap((service) => whyStale(service, current, releases.at(-1))));
-  const changes = diffStack({ file, live, previous: current?.file ?? null, stale, kept });
-  const blocking = replacedInUse(file, live, named({ changes }, 'remove')).map(({ Name }) => Name);
+  const diff = diffStack({ file, live, previous: current?.file ?? null, stale, kept });
+  const blocking = replacedInUse(file, live, named({ changes: diff }, 'remove')).map(({ Name }) => Name);
   if (blocking.length > 0)
     throw new BeltError(
       'refused',
@@ -78,26 +80,31 @@ export async function planRelease(
         },
       },
     );
-  const pins = [...(await missingPins(swarm, request.pinned, live, ws.signal))].map(([volume, node]) => ({
-    volume,
-    node,
-  }));
+  const data = await planReleaseData(ws, swarm, { stack, file, changes: diff, before, imageVolumes, dryRun });
+  const { pins, carries, repinned } = data;
+  const changes = diff.map(
+    (one): ServiceChange =>
+      one.change === 'unchanged' && repinned.includes(one.service)
+        ? { ...one, change: 'update', details: ['pinned to its data, without a restart'] }
+        : one,
+  );
   const { steps } = new StepList([], [])
+    .add('copy', [...new Set(carries.map(({ node }) => node))], 'keep the data of anonymous volumes')
     .add('label', [...new Set(pins.map(({ node }) => node))], 'record which volumes the node holds')
     .add('deploy', named({ changes }, 'create', 'update'), 'create or update the services')
     .add('verify', Object.keys(file.services), 'wait until the services are healthy')
     .add('prune', named({ changes }, 'remove'), 'remove the services that are no longer in the file');
-  return { stack, changes, pins, steps };
+  return { plan: { stack, changes, pins, steps }, data };
 }
 
 /** A deployment would start a service that is waiting for its data. */
-function refuseStopped({ Name, Labels }: LiveSpec): void {
+function refuseStopped({ Name, Labels }: LiveSpec, allowDataLoss: boolean): void {
   const stopped = stoppedIn(Labels);
-  if (stopped === null) return;
+  if (stopped === null || (allowDataLoss && stopped.from === null)) return;
   throw new BeltError('refused', `Service ${Name} is ${describeStopped(stopped)}`, {
     hint: {
       commands: [cmd`belt volume ls`],
-      text: `To deploy without that data, remove the service's label ${STOPPED_LABEL}.`,
+      text: stopped.from === null ? 'To deploy without that data, pass --allow-data-loss.' : undefined,
     },
   });
 }
@@ -121,6 +128,7 @@ function whyStale(
       ? [[name, 'its last run failed']]
       : [];
   }
+  if (stoppedIn(Spec.Labels) !== null) return [[name, 'it is stopped']];
   if (UpdateStatus?.State === 'paused') return [[name, 'its last update is paused']];
   const recorded = last === current ? current?.deployed[name]?.settings : undefined;
   return recorded !== undefined && recorded !== shortDigest(settingsOf(Spec)) ? [[name, 'changed outside belt']] : [];

@@ -1,11 +1,10 @@
 /** Deploys a release of a stack. `belt stack deploy` and `belt stack rollback` both end here. */
 import { BeltError, cmd, failureIn } from '../../errors.ts';
-import { pick, type StackFile } from '../../planning/stacks/compose.ts';
+import { mapValues, pick, type StackFile } from '../../planning/stacks/compose.ts';
 import { settingsOf } from '../../planning/stacks/diff.ts';
 import { DEFINITION_LABEL, isJob, type LiveService, shortName } from '../../planning/stacks/live.ts';
 import { DeploymentWatch, type StackObservation } from '../../planning/stacks/verdict.ts';
 import type { Actions } from '../../planning/steps/step.ts';
-import { pinLabel } from '../../planning/volumes/pin-label.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { createObjects, pruneReleases } from '../../swarm/stacks/objects.ts';
 import { observeStack } from '../../swarm/stacks/read-stack.ts';
@@ -18,6 +17,10 @@ import { awaitStack, undoRelease } from './await-stack.ts';
 import { dockerStackDeploy } from './docker-stack.ts';
 import { isDefinedBy, named, planRelease, type ReleaseRequest, type StackPlan } from './plan-release.ts';
 import { shortDigest } from './stack-file.ts';
+import { awaitPins, setHome } from '../../swarm/volumes/volume-services.ts';
+import { withVolumeAccess } from '../volumes/volume-access.ts';
+import { carryData } from './anonymous-data.ts';
+import { type ReleaseData, withData } from './release-data.ts';
 
 export interface ReleaseOptions {
   readonly dryRun: boolean;
@@ -53,14 +56,18 @@ export async function runRelease(
     observeStack(swarm, request.stack, new Set()),
     readReleases(swarm, request.stack),
   ]);
-  const plan = await planRelease(ws, swarm, request, before, releases);
+  const { plan, data } = await planRelease(ws, swarm, request, before, releases, options.dryRun);
   options.onPlan(plan);
   if (options.dryRun) return { ...plan, release: null, ports: [] };
-  return new ReleaseRun(ws, swarm, request, options, { plan, before, releases }).run();
+  return new ReleaseRun(ws, swarm, request, options, { plan, data, before, releases }).run();
 }
+
+/** How long Docker may take to show a new node label, ms. */
+const LABEL_MS = 60_000;
 
 interface Planned {
   readonly plan: StackPlan;
+  readonly data: ReleaseData;
   readonly before: StackObservation;
   readonly releases: readonly Release[];
 }
@@ -115,7 +122,7 @@ class ReleaseRun {
 
   /** Records the release before anything changes, with what is needed to undo it. */
   async #begin(last: Release | undefined): Promise<Release> {
-    const [ws, swarm, { stack, file, description }, { plan, before }] = [
+    const [ws, swarm, { stack, file, description }, { plan, data, before }] = [
       this.#ws,
       this.#swarm,
       this.#request,
@@ -124,7 +131,8 @@ class ReleaseRun {
     const specs = new Map(before.services.map(({ Spec }) => [shortName(Spec), Spec]));
     const own = named(plan, 'create', 'update').map((name) => [name, specs.get(name) ?? null] as const);
     // After an interrupted deployment, the state to go back to is the one before that deployment.
-    const undo = { ...Object.fromEntries(own), ...(last?.status === 'deploying' && last.undo) };
+    const earlier = { ...Object.fromEntries(own), ...(last?.status === 'deploying' && last.undo) };
+    const undo = mapValues(earlier, (spec) => spec && withData(spec, data));
     const changes = plan.changes
       .filter(({ change }) => change !== 'unchanged')
       .map(({ change, service }) => `${change} ${service}`);
@@ -142,7 +150,7 @@ class ReleaseRun {
   }
 
   #actions(release: Release | null): Actions {
-    const [ws, swarm, { stack, file, objects }, { plan, before }] = [
+    const [ws, swarm, { stack, file, objects }, { plan, data, before }] = [
       this.#ws,
       this.#swarm,
       this.#request,
@@ -164,15 +172,20 @@ class ReleaseRun {
       changed: named(plan, 'create', 'update'),
     });
     return {
+      copy: () => withVolumeAccess(ws, (access) => carryData(ws, access, data.carries), swarm),
       label: async () => {
-        for (const { volume, node } of plan.pins)
-          await swarm.cluster('nodes.label', { node, set: { [pinLabel(volume)]: 'true' } });
+        for (const [node, pins] of Map.groupBy(plan.pins, (pin) => pin.node)) {
+          const volumes = pins.map(({ volume }) => volume);
+          await setHome(swarm, volumes, node, 'chosen');
+          // Swarm would stop a running task whose node does not have the label yet.
+          await awaitPins(swarm, volumes, node, { timeoutMs: LABEL_MS, signal: ws.signal });
+        }
       },
       deploy: async ({ on }) => {
         try {
           await createObjects(swarm, stack, objects);
           // The client updates every service in the file, and an update runs a job again.
-          const changed = { ...file, services: pick(file.services, on) as StackFile['services'] };
+          const changed = { ...data.file, services: pick(data.file.services, on) as StackFile['services'] };
           await ws.during('change', `deploying ${on.join(', ')}`, null, () =>
             dockerStackDeploy(ws, swarm, stack, changed),
           );

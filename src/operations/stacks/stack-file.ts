@@ -7,7 +7,7 @@ import { needsOverlayMtu } from '../../planning/network/plan.ts';
 import { convertProject, type StackObject } from '../../planning/stacks/convert.ts';
 import { definitionOf } from '../../planning/stacks/diff.ts';
 import { canonical, DEFINITION_LABEL } from '../../planning/stacks/live.ts';
-import { type PinnedService, pinServices } from '../../planning/stacks/pins.ts';
+import { pinServices } from '../../planning/stacks/pins.ts';
 import { planCluster } from '../../workspace/network/network-plan.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { type ComposeRequest, type LoadedProject, readCompose } from './read-compose.ts';
@@ -15,7 +15,6 @@ import { type ComposeRequest, type LoadedProject, readCompose } from './read-com
 export interface BuiltStack {
   readonly file: StackFile;
   readonly objects: readonly StackObject[];
-  readonly pinned: readonly PinnedService[];
   readonly warnings: readonly string[];
 }
 
@@ -47,7 +46,6 @@ export async function buildStack(
   return {
     file: pins.file,
     objects,
-    pinned: pins.pinned,
     warnings: [...loaded.warnings, ...warnings, ...pins.warnings],
   };
 }

@@ -22,8 +22,8 @@ import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Preview } from '../preview.ts';
 import { type Evacuee, withoutMoved } from '../../planning/volumes/evacuate.ts';
 import { evacuateNodes, previewEvacuation } from '../volumes/evacuation.ts';
-import { inspectMachines } from '../volumes/inspect.ts';
-import { releaseHoldsOn } from '../volumes/restart-holds.ts';
+import { type Inspection, inspectMachines } from '../volumes/inspect.ts';
+import { holdServices, releaseHoldsOn } from '../volumes/restart-holds.ts';
 import { BalancerMaintenance } from '../load-balancers/maintenance.ts';
 
 /** How long `activate` waits for a load balancer's health check before it warns, ms. */
@@ -49,7 +49,7 @@ export function planToDrain(
       steps: drainSteps(plan, await swarm.census()),
       warnings: [
         ...(evacuation?.warnings ?? []),
-        ...(await dataWarnings(ctx, names, evacuation?.moves)),
+        ...dataWarnings(ctx, await inspectMachines(ctx, names), evacuation?.moves),
         ...plan.warnings,
       ],
     };
@@ -69,8 +69,11 @@ export function drain(
   return withLeasedSwarm(ws, async (ctx, swarm) => {
     await revertAbandonedSurges(swarm, names, ctx.ports.now());
     if (moveVolumes) await requireNodes(swarm, names).then(() => evacuateNodes(ctx, names, timeoutMs));
+    await requireNodes(swarm, names);
+    const inspection = await inspectMachines(ctx, names);
+    await holdServices(ctx, inspection);
     const plan = await readDrainPlan(swarm, names, surge);
-    for (const warning of [...(await dataWarnings(ctx, names)), ...plan.warnings]) ctx.tell('work_moves', warning);
+    for (const warning of [...dataWarnings(ctx, inspection), ...plan.warnings]) ctx.tell('work_moves', warning);
     // Otherwise the next upgrade would activate a node that an interrupted upgrade had drained first.
     if (plan.already.length > 0)
       await journalDecision(swarm, { action: 'drain', on: plan.already, why: 'already drained' });
@@ -109,15 +112,11 @@ export async function runDrain(
   }
 }
 
-async function dataWarnings(
-  ws: WorkspaceView,
-  names: readonly string[],
-  moves: readonly Evacuee[] = [],
-): Promise<string[]> {
-  const { hosts, work } = await inspectMachines(ws, names);
+function dataWarnings(ws: WorkspaceView, { hosts, work }: Inspection, moves: readonly Evacuee[] = []): string[] {
   return moveWarnings(
     hosts.map((host) => withoutMoved(host, moves)),
     work,
+    !ws.choice.allowDataLoss,
   );
 }
 

@@ -11,6 +11,7 @@ import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { hostsToClear } from '../nodes/clear-hosts.ts';
 import { drain } from './drain.ts';
 import { type Inspection, inspectMachines } from '../volumes/inspect.ts';
+import { holdServices } from '../volumes/restart-holds.ts';
 
 export interface TakeAwayChoice {
   /** Continue even if quorum is lost. */
@@ -41,6 +42,7 @@ export async function keepWork(ctx: Workspace, names: readonly string[], moves: 
   const inspection = await inspectMachines(ctx, names);
   await warnOfStoppedWork(ctx, inspection, { containers: true });
   warnOfMovedData(ctx, inspection);
+  await holdServices(ctx, inspection);
 }
 
 async function nodesAmong(ws: WorkspaceView, names: readonly string[]): Promise<string[]> {
@@ -80,9 +82,9 @@ export async function warnOfStoppedWork(
   for (const warning of strayWarnings(strays)) ws.tell('work_ends', warning);
 }
 
-/** Warns about each service that Swarm will reschedule away from its data on the inspected machines. */
+/** Warns about each service that has data on the inspected machines. */
 export function warnOfMovedData(ws: WorkspaceView, { hosts, work }: Inspection): void {
-  for (const warning of moveWarnings(hosts, work)) ws.tell('work_moves', warning);
+  for (const warning of moveWarnings(hosts, work, !ws.choice.allowDataLoss)) ws.tell('work_moves', warning);
 }
 
 function tasksOn(names: readonly string[], rows: readonly NodeRow[], work: Workload): string | null {

@@ -18,6 +18,7 @@ import { makeMachines } from '../machines/create-machines.ts';
 import { IMAGE_TAG, imageMark } from './image-tag.ts';
 import { createRequestFor } from '../recovery/recreate-machines.ts';
 import { imageOf } from '../machines/snapshots.ts';
+import { withoutPins } from '../../planning/volumes/pin-label.ts';
 
 type Records = Readonly<Record<string, Machine>>;
 
@@ -134,7 +135,8 @@ export function recreateActions(remaking: RecreateContext): Actions {
       await recreateMachines(remaking, places);
     },
     label: async ({ on }) => {
-      for (const node of on) await swarm.cluster('nodes.label', { node, set: { ...seats.get(node)?.labels } });
+      for (const node of on)
+        await swarm.cluster('nodes.label', { node, set: withoutPins(seats.get(node)?.labels ?? {}) });
     },
   };
 }

@@ -9,7 +9,7 @@ import {
   stampOf,
   surplusFiles,
 } from '../../planning/volumes/backups.ts';
-import { requireVolumeName } from '../../planning/volumes/locate.ts';
+import { requireVolumeName, type VolumeView } from '../../planning/volumes/locate.ts';
 import { formatBytes } from '../../planning/volumes/messages.ts';
 import { signerIn } from '../../swarm/recovery/backup-keys.ts';
 import { Checksum, encrypt, signManifest } from '../../swarm/volumes/backup-archive.ts';
@@ -25,7 +25,12 @@ import {
   removeFile,
   writeStream,
 } from './backup-storage.ts';
-import { readVolumeView, type VolumeAccess, withVolumeAccess } from './volume-access.ts';
+import { type VolumeAccess, withVolumeAccess } from './volume-access.ts';
+import { readVolumeView } from '../../swarm/volumes/read-view.ts';
+import type { DataEntry, DataRecord } from '../../planning/volumes/copies.ts';
+import { editDataRecord, readDataRecord, saveDataRecord } from '../../swarm/volumes/data-record.ts';
+import type { LastBackup } from '../../swarm-agent/protocol/volume-backups.ts';
+import { learnShared } from '../../workspace/shared-state.ts';
 
 export interface VolumeBackupRequest {
   /** Empty for all protected named volumes. */
@@ -36,6 +41,8 @@ export interface VolumeBackupRequest {
   readonly recipients: readonly string[];
   /** How many backups of each volume remain. Null deletes none. */
   readonly keep: number | null;
+  /** Skip the copies that have a backup in this destination that is younger than this, ms. */
+  readonly freshMs?: number;
 }
 
 export interface WrittenBackup {
@@ -60,8 +67,9 @@ interface Run extends VolumeBackupRequest {
 }
 
 /** A failure of one volume does not stop the others. Takes no lease, so that healing continues meanwhile. */
-export function backUpVolumes(ws: Workspace, request: VolumeBackupRequest): Promise<VolumeBackupResult> {
+export async function backUpVolumes(ws: Workspace, request: VolumeBackupRequest): Promise<VolumeBackupResult> {
   for (const volume of request.volumes) requireVolumeName(volume);
+  await learnShared(ws);
   return withVolumeAccess(ws, (access) =>
     ws.during('backup', 'Backing up volumes', null, (report) =>
       backUpAll({ ...request, ws, at: ws.ports.now(), report: (note) => report({ note }) }, access),
@@ -70,17 +78,19 @@ export function backUpVolumes(ws: Workspace, request: VolumeBackupRequest): Prom
 }
 
 async function backUpAll(run: Run, access: VolumeAccess): Promise<VolumeBackupResult> {
-  const { ws, at, to } = run;
-  const view = await readVolumeView(access);
-  const snapshots = planBackup(run.volumes, view);
+  const { ws, at, to, freshMs = 0 } = run;
+  const view = await readVolumeView(access, { names: run.volumes, now: at });
+  await saveDataRecord(access.swarm, view);
+  const plan = planBackup(run.volumes, view, (last) => last.to === to && Math.abs(at - last.at) < freshMs);
   const backups: WrittenBackup[] = [];
   const errors = view.hosts.flatMap(({ name, data }) =>
     data.source === 'unknown' && run.volumes.length === 0
       ? [new BeltError('unreachable', `${name} is unreachable and may have volumes`, { machine: name })]
       : [],
   );
+  errors.push(...plan.errors);
   const incomplete = new Set<string>();
-  for (const snapshot of snapshots)
+  for (const snapshot of plan.snapshots)
     try {
       await using node = await access.open(snapshot.node);
       backups.push(...(await backUpSnapshot(run, node, snapshot)));
@@ -95,11 +105,28 @@ async function backUpAll(run: Run, access: VolumeAccess): Promise<VolumeBackupRe
     const complete = new Set(backups.map(({ volume }) => volume).filter((volume) => !incomplete.has(volume)));
     const entries = backups.map(({ volume, node, bytes }) => ({ volume, node, at, bytes, to }));
     // After a complete run of all volumes, any other entry is about a volume that no longer exists.
-    const isWhole = run.volumes.length === 0 && errors.length === 0;
-    await recordBackups(access.swarm, entries, ({ volume }) => isWhole || complete.has(volume));
-    for (const volume of complete) await prune(run, volume);
+    const isWhole = run.volumes.length === 0 && errors.length === 0 && freshMs === 0;
+    await recordBackups(access.swarm, entries, ({ volume }) => isWhole || (freshMs === 0 && complete.has(volume)));
+    const record = await recordCopyBackups(access, view, entries);
+    for (const volume of complete) await prune(run, volume, record.get(volume));
   }
   return { at, backups, failure: failureOf(errors, backups.length) };
+}
+
+/** Notes each backup on the copy that it was taken from, and returns the record. */
+async function recordCopyBackups(
+  { swarm }: VolumeAccess,
+  { hosts }: VolumeView,
+  backups: readonly LastBackup[],
+): Promise<DataRecord> {
+  const nodeIds = new Map(hosts.map(({ name, nodeId }) => [name, nodeId]));
+  await editDataRecord(swarm, (record) => {
+    for (const { volume, node, at, to } of backups) {
+      const copy = record.get(volume)?.copies.find(({ nodeId }) => nodeId === nodeIds.get(node));
+      if (copy !== undefined) copy.backup = { at, node, to };
+    }
+  });
+  return readDataRecord(swarm);
 }
 
 function failureOf(errors: readonly BeltError[], written: number): BeltError | null {
@@ -170,11 +197,11 @@ async function upload(
   return { volume, node: node.name, file, bytes };
 }
 
-async function prune({ ws, at, to, keep }: Run, volume: string): Promise<void> {
+async function prune({ ws, at, to, keep }: Run, volume: string, entry: DataEntry | undefined): Promise<void> {
   if (keep === null) return;
   const folder = folderOf(ws, to, volume);
   try {
-    for (const file of surplusFiles(await listFiles(ws, folder), keep, stampOf(at)))
+    for (const file of surplusFiles(await listFiles(ws, folder), keep, stampOf(at), entry))
       await removeFile(ws, `${folder}/${file}`);
   } catch (error) {
     ws.tell('volume_backup', `Failed to delete older backups of volume ${volume}: ${failureIn(error).message}`);

@@ -54,7 +54,9 @@ export async function runDueVolumeBackup(ws: Workspace): Promise<string | null> 
     return claim.schedule ? { ...claim.schedule, dueAt: now + Math.min(claim.schedule.everyMs, RETRY_MS) } : schedule;
   });
   if (claim.schedule === undefined) return null;
-  const failure = await backUpVolumes(ws, claim.schedule).then((result) => result.failure, failureIn);
+  // A retry that repeated the healthy volumes would use up their history.
+  const freshMs = claim.schedule.problem === null ? 0 : claim.schedule.everyMs;
+  const failure = await backUpVolumes(ws, { ...claim.schedule, freshMs }).then((result) => result.failure, failureIn);
   const problem = failure?.message ?? null;
   await setSchedule(
     ws,

@@ -9,7 +9,9 @@ import { planMove } from '../../planning/volumes/move.ts';
 import type { SwarmAccess } from '../../swarm/client/operations.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { type MoveOptions, runMove } from './move-volume.ts';
-import { readVolumeView, type VolumeAccess, volumeAccess, withVolumeAccess } from './volume-access.ts';
+import { type VolumeAccess, volumeAccess, withVolumeAccess } from './volume-access.ts';
+import { readVolumeView } from '../../swarm/volumes/read-view.ts';
+import { syncData } from './sync-data.ts';
 
 export interface EvacuationChoice {
   /** The nodes whose volumes may move. Default: all that the plan removes. */
@@ -112,6 +114,7 @@ async function evacuate(
   options: MoveOptions & { readonly awaited: readonly string[]; readonly moves: readonly Evacuee[] },
 ): Promise<void> {
   const { awaited, moves } = options;
+  await syncData(ws, access);
   let planned: Evacuee[] = [];
   const isPlaced = ({ to, isMovable }: Evacuee): boolean =>
     !isMovable || awaited.length === 0 || awaited.includes(to ?? '');

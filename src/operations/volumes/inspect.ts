@@ -10,6 +10,10 @@ import type { Workload } from '../../planning/tasks/workload.ts';
 import { currentFleet } from '../../workspace/machines.ts';
 import { agentCache, engineSpec, withSwarm } from '../../workspace/swarm-session.ts';
 import type { ClusterView, WorkspaceView } from '../../workspace/workspace.ts';
+import { copiesIn } from '../../planning/volumes/copies.ts';
+import { indexBy } from '../../planning/volumes/indexed.ts';
+import { lastKnownRecords, readDataRecord } from '../../swarm/volumes/data-record.ts';
+import { copyHostOf } from '../../swarm/volumes/read-view.ts';
 
 /** The nodes, and what Swarm runs on them. `work` is null if there are no engines, or Docker does not answer. */
 export interface ClusterWorkload {
@@ -55,7 +59,15 @@ export async function inspectHosts(
       if (neverHadEngine || !existing.has(name)) data.delete(name);
     }
   }
-  return names.map((name) => ({ name, dockerId: nodes.get(name)?.dockerId ?? null, data: data.get(name) ?? NO_DATA }));
+  const hasItems = [...data.values()].some((one) => 'items' in one && one.items.length > 0);
+  const entries = hasItems ? [...(await readDataRecord(lastKnownRecords(swarm))).values()] : [];
+  const superseded = indexBy(entries, (entry) => copiesIn(entry, 'superseded').flatMap(({ machine }) => machine ?? []));
+  return names.map((name) => ({
+    name,
+    dockerId: nodes.get(name)?.dockerId ?? null,
+    data: data.get(name) ?? NO_DATA,
+    superseded: superseded.get(copyHostOf(swarm, { name, id: '' }).machine ?? '')?.map((entry) => entry.name) ?? [],
+  }));
 }
 
 /** The `names` that never were nodes. Asks the managers, because a controller or colleague may have joined them. */

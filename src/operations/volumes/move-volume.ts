@@ -5,9 +5,9 @@
 import { BeltError, cmd, isBeltError } from '../../errors.ts';
 import { type Actions, type Step, StepList } from '../../planning/steps/step.ts';
 import { activeTasks } from '../../planning/tasks/workload.ts';
-import { requireVolumeName, type VolumeView, volumesOf } from '../../planning/volumes/locate.ts';
+import { movedName, requireVolumeName, type VolumeView, volumesOf } from '../../planning/volumes/locate.ts';
 import { formatBytes } from '../../planning/volumes/messages.ts';
-import { canReturn, movedName, type MovePlan, type MoveRequest, planMove } from '../../planning/volumes/move.ts';
+import { canReturn, type MovePlan, type MoveRequest, planMove } from '../../planning/volumes/move.ts';
 import { stoppedIn } from '../../planning/volumes/stopped.ts';
 import { machineSays } from '../../swarm/client/agent-errors.ts';
 import type { Survey } from '../../swarm/client/survey.ts';
@@ -17,15 +17,18 @@ import type { NodeVolumes } from '../../swarm/volumes/node-volumes.ts';
 import { Transfer } from '../../swarm/volumes/transfer.ts';
 import {
   awaitStarted,
-  awaitUnpinned,
+  awaitPins,
   pinVolumes,
+  setHome,
   startService,
   stopService,
 } from '../../swarm/volumes/volume-services.ts';
 import { runPlan } from '../../workspace/run-plan.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { readVolumeView, tryUndo, type VolumeAccess, withVolumeAccess } from './volume-access.ts';
+import { tryUndo, type VolumeAccess, withVolumeAccess } from './volume-access.ts';
+import { readVolumeView } from '../../swarm/volumes/read-view.ts';
+import { syncData } from './sync-data.ts';
 
 export interface MoveOptions {
   /** The limit for a service to stop or start, ms. */
@@ -42,7 +45,7 @@ export function moveVolume(
   requireVolumeName(request.volume);
   const run = (own: Workspace): Promise<MovePlan> =>
     withVolumeAccess(own, async (access) => {
-      const view = await readVolumeView(access);
+      const view = await (dryRun ? readVolumeView(access) : syncData(own, access));
       const plan = planMove(request, view);
       if (dryRun) return { ...plan, steps: withQuorum(plan.steps, await access.swarm.survey()) };
       if (plan.steps.length === 0) return plan;
@@ -103,10 +106,10 @@ export async function runMove(
       await copy?.copyRest();
     },
     label: async () => {
-      if (copy !== null) await awaitUnpinned(swarm, volumes, null, wait);
+      if (copy !== null) await awaitPins(swarm, volumes, null, wait);
       await copy?.commit();
       report(`pinning the data to ${to}`);
-      await pinVolumes(swarm, volumes, to);
+      await setHome(swarm, volumes, to, 'copied');
       if (from !== to) await followVolumes(swarm, volumes, from, to);
     },
     resume: async () => {

@@ -55,6 +55,14 @@ export async function withHolds<T extends { readonly name: string; readonly ok: 
   return outcomes;
 }
 
+/** Keeps the stateful tasks of machines that are drained, stopped or leave from starting elsewhere without their data. */
+export async function holdServices(ws: WorkspaceView, { hosts, work }: Inspection, leaves = false): Promise<void> {
+  if (work === null || ws.choice.allowDataLoss) return;
+  // A pinned service already waits for its node.
+  const unpinned = { ...work, services: work.services.filter(({ pinned }) => !pinned) };
+  await withSwarm(ws, ws.cluster(), (swarm) => placeHolds(swarm, hosts, unpinned, leaves));
+}
+
 /** When the agent of each machine started; null if it does not answer. */
 async function agentStarts(swarm: Swarm, names: readonly string[]): Promise<Map<string, string | null>> {
   const starts = new Map<string, string | null>();

@@ -1,14 +1,15 @@
 /** `belt volume restore`: restores one volume into a running swarm. */
 import { BeltError, cmd } from '../../errors.ts';
-import { ARCHIVE_SUFFIX, hasOneHome, newestBackup } from '../../planning/volumes/backups.ts';
-import { requireVolumeName, type VolumeView } from '../../planning/volumes/locate.ts';
-import { currentHome, planRestore, replacedName, type RestorePlan } from '../../planning/volumes/restore.ts';
+import { ARCHIVE_SUFFIX, backupsOfHome, newestBackup } from '../../planning/volumes/backups.ts';
+import { currentHome, hasOneHome, requireVolumeName, type VolumeView } from '../../planning/volumes/locate.ts';
+import { planRestore, replacedName, type RestorePlan } from '../../planning/volumes/restore.ts';
 import { withJournalEntry } from '../../swarm/records/journal.ts';
 import { readVolumeBackups } from '../../swarm/volumes/backup-record.ts';
 import {
   awaitStarted,
-  awaitUnpinned,
+  awaitPins,
   pinVolumes,
+  setHome,
   startService,
   stopService,
 } from '../../swarm/volumes/volume-services.ts';
@@ -17,7 +18,9 @@ import type { Workspace } from '../../workspace/workspace.ts';
 import type { OpenOptions } from '../recovery/backup-files.ts';
 import { knownDestinations, resolveLocation } from './backup-storage.ts';
 import { findBackups, noVolumeBackup, type OpenVolumeBackup, openVolumeBackup, stageBackup } from './restore-copy.ts';
-import { readVolumeView, tryUndo, type VolumeAccess, withVolumeAccess } from './volume-access.ts';
+import { tryUndo, type VolumeAccess, withVolumeAccess } from './volume-access.ts';
+import { syncData } from './sync-data.ts';
+import { homeOf } from '../../planning/volumes/copies.ts';
 
 export interface VolumeRestoreRequest extends OpenOptions {
   readonly volume: string;
@@ -25,7 +28,7 @@ export interface VolumeRestoreRequest extends OpenOptions {
   readonly backup: string;
   /** Default: the volume's current node, or else the one that it was backed up on. */
   readonly node: string | undefined;
-  /** Replace existing data, which is kept in a disposable volume. */
+  /** Replace existing data, which is kept in another volume. */
   readonly overwrite: boolean;
   /** The limit for a service to stop or start, ms. */
   readonly timeoutMs: number;
@@ -46,19 +49,19 @@ export function restoreVolume(ws: Workspace, request: VolumeRestoreRequest): Pro
   requireVolumeName(volume);
   return withLease(ws, (leased) =>
     withVolumeAccess(leased, async (access) => {
-      const view = await readVolumeView(access);
+      const view = await syncData(leased, access, { names: [volume] });
       const backup = await chooseBackup(leased, access, request, view);
       const { file, manifest } = backup;
       const plan = planRestore({ ...request, origin: manifest.node }, view);
       const { node, replaces } = plan;
       const message = `Replace the data in volume ${volume} on ${node} with the backup of ${manifest.takenAt}?`;
       if (replaces) await leased.ask({ code: 'restore', message, default: false });
-      await leased.during('restore', `Restoring volume ${volume}`, null, (report) =>
+      const replaced = await leased.during('restore', `Restoring volume ${volume}`, null, (report) =>
         withJournalEntry(access.swarm, { action: 'volume restore', subject: [node], keeps: { volume } }, () =>
           execute(leased, access, plan, backup, { ...request, report: (note) => report({ note }) }),
         ),
       );
-      return { volume, node, file, takenAt: manifest.takenAt, replaced: replaces ? replacedName(volume) : null };
+      return { volume, node, file, takenAt: manifest.takenAt, replaced };
     }),
   );
 }
@@ -70,21 +73,25 @@ async function chooseBackup(ws: Workspace, { swarm }: VolumeAccess, request: Vol
   const known = [null, ...knownDestinations(ws), schedule?.to ?? null, ...last.map(({ to }) => to)];
   const found = await findBackups(ws, volume, backup === 'latest' ? known : [resolveLocation(ws, backup)]);
   const node = request.node ?? currentHome(volume, view)?.name ?? null;
-  const anyNode = hasOneHome(volume, view.work);
+  const entry = view.record.get(volume);
+  const anyNode = entry?.perNode !== true && hasOneHome(volume, view.work);
   if (node === null && !anyNode)
     throw new BeltError('usage', `Each node has its own copy of volume ${volume}. Specify one with --node.`);
-  const newest = newestBackup(found, node, anyNode);
+  const newest = anyNode
+    ? newestBackup(backupsOfHome(found, entry), homeOf(entry)?.node ?? node, true)
+    : newestBackup(found, node, false);
   if (newest === undefined) throw noVolumeBackup(volume, backup === 'latest' ? '' : ` in ${backup}`);
   return openVolumeBackup(ws, newest.file, request, volume);
 }
 
+/** Returns the volume that has the replaced data. */
 async function execute(
   ws: Workspace,
   access: VolumeAccess,
-  { node: name, services, pins, replaces, starts }: RestorePlan,
+  { node: name, services, pins, replaces, starts, isHome }: RestorePlan,
   backup: OpenVolumeBackup,
   options: VolumeRestoreRequest & { readonly report: (note: string) => void },
-): Promise<void> {
+): Promise<string | null> {
   const { swarm, signal } = access;
   const { volume, report, timeoutMs } = options;
   const wait = { timeoutMs, signal, report };
@@ -94,23 +101,24 @@ async function execute(
     throw new BeltError('refused', `Standalone container ${container} uses volume ${volume}. Remove it first.`, {
       hint: cmd`belt volume ls --all ${name}`,
     });
+  const replaced = replaces ? await node.freeName(replacedName(volume)) : null;
   await stageBackup(ws, node, volume, backup, options);
   try {
     report('stopping services');
     for (const service of services) await stopService(swarm, service, { pins: pins ? [volume] : [] });
     await node.awaitIdle(volume, timeoutMs);
-    await node.activate(volume, replaces ? replacedName(volume) : '');
+    await node.activate(volume, replaced ?? '');
   } catch (error) {
     await tryUndo(ws, async (late) => {
-      // The services require the pin label now. Without data here, they must keep waiting for it.
-      if (pins && replaces) await pinVolumes(late, [volume], name);
+      // The services require the pin label now. Without the current data here, they must keep waiting for it.
+      if (pins && replaces && isHome) await pinVolumes(late, [volume], name);
       for (const service of services) await startService(late, service);
     });
     throw error;
   }
   if (pins) {
-    await pinVolumes(swarm, [volume], name);
-    await awaitUnpinned(swarm, [volume], name, wait);
+    await setHome(swarm, [volume], name, 'copied');
+    await awaitPins(swarm, [volume], name, wait);
   }
   const started = [];
   for (const service of services)
@@ -121,4 +129,5 @@ async function execute(
     started.filter((service) => starts.includes(service)),
     wait,
   );
+  return replaced;
 }

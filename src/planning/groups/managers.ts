@@ -99,7 +99,10 @@ export function trimManagers(planner: RoundPlanner): void {
   const demoted = helpers.filter((seen) => planner.isVoter(seen)).map(({ name }) => name);
   const [next] = removalOrder(crew, [...voters, ...demoted]);
   if (next === undefined || !crew.canSpare(next)) return;
-  const risk = planner.rules.force ? undefined : planner.observed.members.get(next.name)?.demotionRisk;
+  const risk =
+    planner.rules.force || planner.rules.allowDataLoss
+      ? undefined
+      : planner.observed.members.get(next.name)?.demotionRisk;
   if (demoted.includes(next.name) && risk !== undefined) {
     planner.wait(group.name, `${risk} Pass --force to demote it anyway.`, null, 'belt apply --force');
     return;

@@ -130,6 +130,8 @@ export interface RoundPolicy {
   readonly since?: number;
   /** Allows destroying machines that hold the only copy of a service's data. */
   readonly force: boolean;
+  /** The part of `force` that concerns data. */
+  readonly allowDataLoss?: boolean | undefined;
   /** Only replace this dead manager, and do not wait for it to return. */
   readonly replaces?: string | undefined;
   /** How much longer agents may be unreachable because of the previous round, such as after a demotion. */

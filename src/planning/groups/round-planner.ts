@@ -196,7 +196,12 @@ export class RoundPlanner {
   }
 
   #mustStay({ node, machine, dataRisk }: ObservedMember): boolean {
-    return (node?.keepsData === true || dataRisk !== undefined) && !this.rules.force && machine !== 'gone';
+    return (
+      (node?.keepsData === true || dataRisk !== undefined) &&
+      !this.rules.force &&
+      !this.rules.allowDataLoss &&
+      machine !== 'gone'
+    );
   }
 
   /** Whether an unhealthy machine has to stay for its data, and the group has a name for its replacement. */

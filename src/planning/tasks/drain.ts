@@ -25,9 +25,9 @@ export function lossesOn(nodes: ReadonlySet<string>, { services, tasks }: Worklo
     .toSorted((a, b) => (a.service.name < b.service.name ? -1 : 1));
 }
 
-/** {@link lossesOn}, without held services: their tasks wait for the node instead of moving. */
+/** {@link lossesOn}, without held and pinned services: their tasks wait for the node instead of moving. */
 export function movingFrom(nodes: ReadonlySet<string>, workload: Workload): Loss[] {
-  return lossesOn(nodes, workload).filter(({ service }) => !service.held);
+  return lossesOn(nodes, workload).filter(({ service }) => !service.held && !service.pinned);
 }
 
 /** Whether a service would briefly have no tasks, because all of them stop together. */

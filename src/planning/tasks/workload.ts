@@ -72,6 +72,8 @@ export interface Service {
   readonly updateState: string;
   /** Whether belt has constrained it to the nodes that have its data (src/planning/volumes/hold.ts). */
   readonly held: boolean;
+  /** Whether it requires the pin label of a volume or bind mount, which only one node has. */
+  readonly pinned: boolean;
   readonly labels: Readonly<Record<string, string>>;
 }
 

@@ -1,6 +1,7 @@
 /** Combines a node's own report with Swarm's services to find the data that needs protection. Pure. */
 import type { DockerTask, Service, ServiceMount, Workload } from '../tasks/workload.ts';
 import type { DataItem, DataUser, NodeData } from './model.ts';
+import { indexed } from './indexed.ts';
 
 /** A machine with what is known about its data. */
 export interface DataHost {
@@ -8,6 +9,8 @@ export interface DataHost {
   /** The node's id in Docker's swarm; null if the machine is not a member. */
   readonly dockerId: string | null;
   readonly data: NodeData;
+  /** The volumes and paths whose copy on this machine is recorded as superseded. */
+  readonly superseded?: readonly string[];
 }
 
 /** The tasks of one replicated service that use data on one node. */
@@ -21,7 +24,7 @@ export interface StatefulTasks {
 const REPORT_LAG_MS = 30_000;
 
 /** Whether a service's mount refers to an item. A source may contain templates such as `{{.Task.Slot}}`. */
-export function refersTo({ kind, source }: ServiceMount, item: Pick<DataItem, 'kind' | 'name'>): boolean {
+function refersTo({ kind, source }: ServiceMount, item: Pick<DataItem, 'kind' | 'name'>): boolean {
   if (kind !== item.kind) return false;
   const [prefix = '', ...rest] = source.split(/\{\{.*?\}\}/);
   return rest.length === 0
@@ -43,13 +46,24 @@ export function itemsOf(host: DataHost, work: Workload | null): DataItem[] {
   });
 }
 
+const TEMPLATE = '{{';
+const bySource = indexed(({ mounts }: Service) =>
+  mounts.map(({ source }) => (source.includes(TEMPLATE) ? TEMPLATE : source)),
+);
+const tasksOn = indexed(({ node }: DockerTask) => [node ?? '']);
+const byId = indexed(({ id }: Service) => [id]);
+const byName = indexed(({ name }: Service) => [name]);
+
+export function servicesMounting(item: Pick<DataItem, 'kind' | 'name'>, services: readonly Service[]): Service[] {
+  const candidates = new Set([...bySource(services, item.name), ...bySource(services, TEMPLATE)]);
+  return [...candidates].filter(({ mounts }) => mounts.some((mount) => refersTo(mount, item)));
+}
+
 function usersOf(item: DataItem, services: readonly Service[]): DataUser[] {
-  const isUser = (service: Service): boolean =>
-    item.users.some(({ kind, name }) => kind === 'service' && name === service.name) ||
-    service.mounts.some((mount) => refersTo(mount, item));
-  const current = services
-    .filter(isUser)
-    .map(({ name, disposable }): DataUser => ({ name, kind: 'service', disposable }));
+  const reported = item.users.flatMap(({ kind, name }) => (kind === 'service' ? byName(services, name) : []));
+  const current = [...new Set([...servicesMounting(item, services), ...reported])].map(
+    ({ name, disposable }): DataUser => ({ name, kind: 'service', disposable }),
+  );
   const others = item.users.filter(({ kind, name }) => kind !== 'service' || !current.some((one) => one.name === name));
   return [...current, ...others];
 }
@@ -63,12 +77,12 @@ function unreportedItems(
   if (work === null || dockerId === null || data.source === 'live' || data.source === 'none') return [];
   const since = data.source === 'report' ? data.at - REPORT_LAG_MS : Number.NEGATIVE_INFINITY;
   const started = new Set(
-    work.tasks
-      .filter(({ node, state, at }) => node === dockerId && state === 'running' && at >= since)
+    tasksOn(work.tasks, dockerId)
+      .filter(({ state, at }) => state === 'running' && at >= since)
       .map(({ service }) => service),
   );
-  const mounts = work.services
-    .flatMap((service) => (started.has(service.id) ? service.mounts : []))
+  const mounts = [...started]
+    .flatMap((id) => byId(work.services, id)[0]?.mounts ?? [])
     .filter((mount) => !reported.some((item) => refersTo(mount, item)));
   return [...new Map(mounts.map((mount) => [mount.source, mount])).values()].map(({ kind, source }) => ({
     kind,

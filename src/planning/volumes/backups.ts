@@ -2,11 +2,19 @@
 import * as v from 'valibot';
 
 import { BeltError, cmd } from '../../errors.ts';
-import type { Service, Workload } from '../tasks/workload.ts';
+import type { Service } from '../tasks/workload.ts';
 import { protectedItems } from './at-risk.ts';
-import { hasData, isVolumeName, servicesUsing, volumeSets, type VolumeView } from './locate.ts';
-import { pinConstraint } from './pin-label.ts';
-import { wantedReplicas } from './stopped.ts';
+import {
+  hasData,
+  isVolumeName,
+  servicesUsing,
+  type VolumeHost,
+  volumeSets,
+  volumesOf,
+  type VolumeView,
+} from './locate.ts';
+import { type BackupRef, copiesIn, type DataEntry, homeOf, isSetAside } from './copies.ts';
+import { isOutdated, protectedBackups, whyNoHome } from './rules.ts';
 
 /** Service labels: a shell command that runs in the container before the copy, and `false` to skip the pause. */
 const LABEL = { dump: 'belt.backup.dump', pause: 'belt.backup.pause' } as const;
@@ -22,14 +30,48 @@ export interface Snapshot {
   readonly pauses: boolean;
 }
 
-/** The snapshots for `names`, or for all protected named volumes if there are none. Throws `failed` for an unknown name. */
-export function planBackup(names: readonly string[], { hosts, work }: VolumeView): Snapshot[] {
-  const missing = names.find((name) => !hosts.some((host) => hasData(host, name)));
-  if (missing !== undefined)
-    throw new BeltError('failed', `Volume ${missing} is empty or does not exist`, { hint: cmd`belt volume ls --all` });
+export interface BackupPlan {
+  readonly snapshots: readonly Snapshot[];
+  /** Why some of the requested data cannot be backed up. */
+  readonly errors: readonly BeltError[];
+}
+
+/** Plans the backup of `names`, or of all protected named volumes. Copies that `isFresh` accepts are skipped. */
+export function planBackup(
+  names: readonly string[],
+  view: VolumeView,
+  isFresh: (last: BackupRef) => boolean = () => false,
+): BackupPlan {
+  const { hosts, work, record } = view;
+  const used = work.services.flatMap((service) => (service.disposable ? [] : volumesOf(service)));
+  const errors = [...new Set(names.length === 0 ? used : names)].flatMap((name) => {
+    const problem = record.get(name)?.perNode === true ? null : whyNoHome(name, view);
+    if (problem?.kind === 'lost')
+      return new BeltError('failed', problem.message, { hint: { commands: [problem.next], verbatim: true } });
+    return names.length === 0 || hosts.some((host) => hasData(host, name) && !isSkipped(host, name, view))
+      ? []
+      : new BeltError('failed', `Volume ${name} is empty or does not exist`, { hint: cmd`belt volume ls --all` });
+  });
+  const isDue = ({ node, volumes }: Snapshot): boolean =>
+    volumes.some((volume) => {
+      const last = record.get(volume)?.copies.find((copy) => copy.node === node && copy.state !== 'lost')?.backup;
+      return last == null || !isFresh(last);
+    });
+  return { snapshots: snapshotsOf(names, view).filter(isDue), errors };
+}
+
+/** A copy that was set aside can be backed up on request, because it has a name of its own. */
+const isSkipped = (host: VolumeHost, name: string, view: VolumeView): boolean =>
+  isOutdated(host, name, view) && !isSetAside(name);
+
+function snapshotsOf(names: readonly string[], view: VolumeView): Snapshot[] {
+  const { hosts, work } = view;
   return hosts.flatMap((host) => {
-    const all = protectedItems(host, work).flatMap(({ kind, name }) => (kind === 'volume' ? name : []));
-    const wanted = names.length === 0 ? all : names.filter((name) => hasData(host, name));
+    const all = protectedItems(host, work).flatMap(({ kind, name }) =>
+      kind === 'volume' && !isOutdated(host, name, view) ? name : [],
+    );
+    const wanted =
+      names.length === 0 ? all : names.filter((name) => hasData(host, name) && !isSkipped(host, name, view));
     return volumeSets(wanted, work).map((set): Snapshot => {
       const volumes = set.volumes.filter((volume) => wanted.includes(volume));
       const dumps = set.services.flatMap((service) => {
@@ -63,9 +105,10 @@ export function parseName(file: string): (BackupName & { readonly suffix: string
 
 /**
  * The files to delete so that `keep` runs remain, manifests first. A backup is complete once its manifest exists. The
- * run `current` always stays, even if a wrong clock has given older runs later names.
+ * run `current` always stays, even if a wrong clock has given older runs later names. So does the last backup of
+ * every copy in `entry`.
  */
-export function surplusFiles(files: readonly string[], keep: number, current: string): string[] {
+export function surplusFiles(files: readonly string[], keep: number, current: string, entry?: DataEntry): string[] {
   const named = files.flatMap((file) => {
     const name = parseName(file);
     return name === null || name.stamp >= current ? [] : [{ file, ...name }];
@@ -73,16 +116,26 @@ export function surplusFiles(files: readonly string[], keep: number, current: st
   const complete = named.filter(({ suffix }) => suffix === MANIFEST_SUFFIX);
   const kept = [...new Set(complete.map(({ stamp }) => stamp))].toSorted((a, b) => (a < b ? 1 : -1)).slice(0, keep - 1);
   const surplus = [...complete, ...named.filter((one) => !complete.includes(one))];
-  return surplus.filter(({ stamp }) => !kept.includes(stamp)).map(({ file }) => file);
+  const spared = new Set(protectedBackups(entry).map(({ at, node }) => baseName({ stamp: stampOf(at), node })));
+  // The record does not know the nodes that were lost before it was filled in, or their backups in other destinations.
+  if (entry?.perNode === true)
+    for (const [node, own] of Map.groupBy(complete, (one) => one.node))
+      if (!files.includes(baseName({ stamp: current, node }) + MANIFEST_SUFFIX))
+        spared.add(own.map(baseName).toSorted().at(-1) ?? '');
+  return surplus.filter((one) => !kept.includes(one.stamp) && !spared.has(baseName(one))).map(({ file }) => file);
 }
 
-/** Whether all tasks that mount `volume` belong on one node. Otherwise each node has its own copy. */
-export function hasOneHome(volume: string, work: Workload): boolean {
-  return servicesUsing(volume, work).every(
-    (service) =>
-      service.mode !== 'global' &&
-      (wantedReplicas(service) <= 1 || service.constraints.includes(pinConstraint(volume))),
-  );
+/** Those of `backups` that hold the data of the entry's home, and not that of an outdated or undecided copy. */
+export function backupsOfHome<T extends BackupName>(backups: readonly T[], entry: DataEntry | undefined): T[] {
+  const home = homeOf(entry);
+  const isRival = ({ node, stamp }: T): boolean =>
+    home !== undefined &&
+    copiesIn(entry, 'undecided').some((copy) => copy.node === node && stamp >= stampOf(copy.since));
+  const isOwn = ({ node, stamp }: T): boolean => {
+    if (home?.backup == null || node === home.node) return true;
+    return stamp < stampOf(home.backup.at) || (stamp === stampOf(home.backup.at) && node === home.backup.node);
+  };
+  return backups.filter((one) => isOwn(one) && !isRival(one));
 }
 
 /**

@@ -6,7 +6,8 @@ import { evictedByRole } from '../tasks/eviction.ts';
 import type { Service, Workload } from '../tasks/workload.ts';
 import { type DataHost, statefulTasks } from './at-risk.ts';
 import { planHold } from './hold.ts';
-import { describeMove, describeRisk, listSome } from './messages.ts';
+import { describeMove, listSome } from './messages.ts';
+import { whyNotDestroy } from './rules.ts';
 
 /**
  * What a plan does to a machine and its tasks:
@@ -69,7 +70,7 @@ export function judgeImpacts(
   for (const host of hosts) {
     const { name: node, dockerId } = host;
     const impact = impacts.get(node);
-    const risk = impact === 'destroyed' ? describeRisk(host, work) : null;
+    const risk = impact === 'destroyed' ? whyNotDestroy(host, work) : null;
     if (risk !== null) objections.push({ node, text: `${risk}.` });
     if (impact !== undefined && impact !== 'destroyed' && work === null && mayRunStatefulTasks(host))
       objections.push({
@@ -103,13 +104,19 @@ export function judgeImpacts(
 
 /** Whether a running node has data that a task could be using. */
 function mayRunStatefulTasks(host: DataHost): boolean {
-  return host.dockerId !== null && host.data.source === 'live' && describeRisk(host, null) !== null;
+  return host.dockerId !== null && host.data.source === 'live' && whyNotDestroy(host, null) !== null;
 }
 
-/** A warning for each service that would restart without its data if `hosts` were drained. */
-export function moveWarnings(hosts: readonly DataHost[], work: Workload | null): string[] {
-  const { objections } = judgeImpacts(new Map(hosts.map(({ name }) => [name, 'emptied'])), hosts, work);
-  return objections.map(({ text }) => text);
+/** What happens to each stateful service when `hosts` are drained or stopped. With `holds`, it waits for its node. */
+export function moveWarnings(hosts: readonly DataHost[], work: Workload | null, holds = false): string[] {
+  const judge = (impact: Impact): DataVerdict =>
+    judgeImpacts(new Map(hosts.map(({ name }) => [name, impact])), hosts, work);
+  const verdict = judge(holds ? 'restarted' : 'emptied');
+  const waiting = verdict.holds.map(
+    ({ node, service }) =>
+      `Service ${service.name} will wait for ${node}, because its data stays on ${node}. To run it elsewhere, use belt volume move.`,
+  );
+  return [...verdict.objections.map(({ text }) => text), ...waiting];
 }
 
 /** The error for a verdict with objections; null if there are none. */
@@ -122,7 +129,7 @@ export function dataRefusal({ objections }: Pick<DataVerdict, 'objections'>): Be
     ' ',
   );
   const ways =
-    'Move the data with belt volume move. Pass --force to continue anyway, or label the volume or service belt.data=disposable.';
+    'Move the data with belt volume move, or with move_volumes in the cluster file. Pass --allow-data-loss (or --force) to continue anyway, or label the volume or service belt.data=disposable.';
   return new BeltError('refused', `${reasons} ${ways}`, {
     machine: nodes.length === 1 ? nodes[0] : undefined,
     hint: cmd`belt volume ls ${compressNames(nodes)}`,

@@ -1,17 +1,27 @@
 /** Finds the nodes and services of named volumes. Pure. */
 import { BeltError, cmd } from '../../errors.ts';
-import { activeTasks, type Service, type Workload } from '../tasks/workload.ts';
-import { type DataHost, refersTo } from './at-risk.ts';
-import { pinLabel } from './pin-label.ts';
+import { activeTasks, type DockerNode, type Service, type Workload } from '../tasks/workload.ts';
+import { type DataHost, servicesMounting } from './at-risk.ts';
+import { isPinLabel, pinLabel, requiresPin } from './pin-label.ts';
+import { meets } from '../tasks/place.ts';
+import { type CopyHost, type DataCopy, type DataRecord, homeOf, isBindPath } from './copies.ts';
+import { indexed } from './indexed.ts';
+import type { DataItem } from './model.ts';
+import { wantedReplicas } from './stopped.ts';
 
-export interface VolumeHost extends DataHost {
+export interface VolumeHost extends DataHost, CopyHost {
   readonly labels: Readonly<Record<string, string>>;
 }
 
-/** The nodes with their data, and what Swarm runs on them. */
+/** The nodes with their data, what Swarm runs on them, and the up-to-date data record. */
 export interface VolumeView {
   readonly hosts: readonly VolumeHost[];
   readonly work: Workload;
+  readonly record: DataRecord;
+  /** Whether the machine of a copy exists, even outside the swarm. */
+  readonly machineExists: (copy: DataCopy) => boolean;
+  /** ms since 1970. */
+  readonly now: number;
 }
 
 /** Volumes and services that depend on each other, so they are moved and backed up together. */
@@ -39,7 +49,17 @@ export const volumesOf = ({ mounts }: Service): string[] =>
   mounts.flatMap(({ kind, source }) => (kind === 'volume' ? source : []));
 
 export const servicesUsing = (volume: string, { services }: Workload): Service[] =>
-  services.filter(({ mounts }) => mounts.some((mount) => refersTo(mount, { kind: 'volume', name: volume })));
+  servicesMounting({ kind: isBindPath(volume) ? 'bind' : 'volume', name: volume }, services);
+
+/** Whether all tasks that mount `volume` belong on one node. Otherwise each node has its own copy. */
+export function hasOneHome(volume: string, work: Workload): boolean {
+  return servicesUsing(volume, work).every(
+    (service) => service.mode !== 'global' && (wantedReplicas(service) <= 1 || requiresPin(service, volume)),
+  );
+}
+
+/** The disposable volume in which the source of a move is kept. */
+export const movedName = (volume: string): string => `${volume}.moved`;
 
 /** `volume`, the services that mount it, their other volumes, and so on. */
 export function volumeSet(volume: string, work: Workload): VolumeSet {
@@ -61,8 +81,10 @@ export function volumeSets(volumes: readonly string[], work: Workload): VolumeSe
   return sets;
 }
 
-export function itemOn({ data }: DataHost, volume: string) {
-  return 'items' in data ? data.items.find(({ kind, name }) => kind === 'volume' && name === volume) : undefined;
+const itemsNamed = indexed(({ kind, name }: DataItem) => (kind === 'anonymous' ? [] : [name]));
+
+export function itemOn({ data }: DataHost, volume: string): DataItem | undefined {
+  return 'items' in data ? itemsNamed(data.items, volume)[0] : undefined;
 }
 
 /** Whether a host has files in the volume, or had them at its last report. */
@@ -78,4 +100,34 @@ export function hostsRunning(services: readonly Service[], { hosts, work }: Volu
   const tasks = activeTasks(work.tasks);
   const ids = new Set(services.flatMap(({ id }) => tasks.get(id) ?? []).map(({ node }) => node));
   return hosts.filter(({ dockerId }) => dockerId !== null && ids.has(dockerId));
+}
+
+const hostsWithId = indexed(({ nodeId }: VolumeHost) => [nodeId]);
+const nodesWithId = indexed(({ id }: DockerNode) => [id]);
+
+export const hostOf = ({ nodeId }: DataCopy, { hosts }: VolumeView): VolumeHost | undefined =>
+  hostsWithId(hosts, nodeId)[0];
+
+export const dockerNodeOf = ({ dockerId }: DataHost, { work }: VolumeView): DockerNode | undefined =>
+  nodesWithId(work.nodes, dockerId ?? '')[0];
+
+/** The node that has the one current copy. */
+export function currentHome(volume: string, view: VolumeView): VolumeHost | undefined {
+  const home = homeOf(view.record.get(volume));
+  return home?.state === 'current' ? hostOf(home, view) : undefined;
+}
+
+/** The available nodes that meet `constraints`. Those with fewer pins come first, and workers before managers. */
+export function eligibleHosts(
+  constraints: readonly string[],
+  view: VolumeView,
+  planned: readonly string[] = [],
+): VolumeHost[] {
+  const ranked = view.hosts.flatMap((host) => {
+    const node = dockerNodeOf(host, view);
+    if (!node?.ready || node.availability !== 'active' || !constraints.every((one) => meets(node, one))) return [];
+    const pins = Object.keys(host.labels).filter(isPinLabel).length + planned.filter((one) => one === host.name).length;
+    return { host, load: pins + (node.role === 'manager' ? 0.5 : 0) };
+  });
+  return ranked.toSorted((a, b) => a.load - b.load).map(({ host }) => host);
 }

@@ -1,6 +1,4 @@
-/** Describes node-local data in warnings and errors. Pure. */
-import type { Workload } from '../tasks/workload.ts';
-import { type DataHost, protectedItems, type StatefulTasks } from './at-risk.ts';
+import type { StatefulTasks } from './at-risk.ts';
 import type { DataItem } from './model.ts';
 
 const LISTED_MAX = 5;
@@ -23,7 +21,7 @@ function itemName({ kind, name }: DataItem): string {
   return kind === 'bind' ? `bind mount ${name}` : `volume ${name}`;
 }
 
-function describeItem(item: DataItem): string {
+export function describeItem(item: DataItem): string {
   const users = item.users.map(({ name }) => name);
   const details = [
     ...(item.bytes === null ? [] : [formatBytes(item.bytes)]),
@@ -32,21 +30,11 @@ function describeItem(item: DataItem): string {
   return details.length === 0 ? itemName(item) : `${itemName(item)} (${details.join(', ')})`;
 }
 
-/** Why destroying a host may lose data; null if it is known to hold none. */
-export function describeRisk(host: DataHost, work: Workload | null): string | null {
-  const { name, data } = host;
-  if (data.source === 'none') return null;
-  if (data.source === 'unknown')
-    return `${name} may hold data: it has never reported its volumes and cannot be checked now (${data.cause})`;
-  const items = protectedItems(host, work);
-  if (items.length + data.omitted === 0) return null;
-  const age = data.source === 'report' ? `, according to its last report (${new Date(data.at).toISOString()})` : '';
-  return `${name} holds the only copy of ${listSome(items.map(describeItem), data.omitted)}${age}`;
-}
-
 /** The warning for tasks that Swarm will reschedule away from their data. */
 export function describeMove(node: string, { service, items }: StatefulTasks): string {
   const names = listSome(items.map(({ kind, name }) => (kind === 'anonymous' ? name.slice(0, 12) : name)));
+  if (service.pinned)
+    return `Service ${service.name} will stop until ${node} is available again, because its data (${names}) stays on ${node}.`;
   const stays = items.every(({ kind }) => kind === 'anonymous') ? 'is lost with the task on' : 'stays on';
   return `Service ${service.name} will restart on another node with an empty volume. Its data (${names}) ${stays} ${node}.`;
 }

@@ -9,7 +9,9 @@ import { whyUnschedulable } from '../tasks/place.ts';
 import { activeTasks, type Service } from '../tasks/workload.ts';
 import { protectedItems } from './at-risk.ts';
 import {
+  currentHome,
   hasData,
+  movedName,
   hostsRunning,
   isPinned,
   itemOn,
@@ -19,8 +21,10 @@ import {
   volumeSet,
   type VolumeView,
 } from './locate.ts';
-import { isPin, namesNode } from './pin-label.ts';
+import { isPin, namesNode, pinLabel } from './pin-label.ts';
 import { stoppedIn } from './stopped.ts';
+import { copiesIn } from './copies.ts';
+import { isOutdated, whyNoHome } from './rules.ts';
 
 export interface MoveRequest {
   readonly volume: string;
@@ -38,9 +42,6 @@ export interface MovePlan extends VolumeSet {
   readonly warnings: readonly string[];
 }
 
-/** The disposable volume in which the source of a move is kept. */
-export const movedName = (volume: string): string => `${volume}.moved`;
-
 const STACK_LABEL = 'com.docker.stack.namespace';
 
 /** Throws `failed` if the volume does not exist, `usage` if its node is ambiguous, and `refused` with every reason. */
@@ -57,10 +58,9 @@ export function planMove(request: MoveRequest, view: VolumeView): MovePlan {
       hint: cmd`belt volume ls --all ${compressNames([...new Set([source.name, target.name])])}`,
     });
   const steps = stepsOf(set, source, target);
-  const unpinned = set.services.filter(({ labels, constraints }) => STACK_LABEL in labels && !constraints.some(isPin));
-  const warnings = (source === target ? [] : unpinned).map(
-    ({ name }) =>
-      `Service ${name} gets a placement constraint for ${target.name}. Deploying its stack may remove the constraint.`,
+  const placed = set.services.filter(({ labels, constraints }) => STACK_LABEL in labels && constraints.some(namesNode));
+  const warnings = (source === target ? [] : placed).map(
+    ({ name }) => `Service ${name} has a constraint that names its node. Update the Compose file before you deploy it.`,
   );
   return { ...set, from: source.name, to: target.name, steps, warnings };
 }
@@ -83,22 +83,30 @@ function namedSource(request: MoveRequest, set: VolumeSet, view: VolumeView): Vo
   throw volumeNotFound(request.volume, source.name);
 }
 
-/** The node with the current copy: the first of these clues that exists decides. */
+/** The node with the current copy. During an interrupted move, that is the source until its copy has been renamed. */
 function sourceOf({ volume, to }: MoveRequest, set: VolumeSet, view: VolumeView): VolumeHost {
   const { hosts } = view;
-  const holders = hosts.filter((host) => holds(host, set));
+  const holders = hosts.filter((host) => set.volumes.some((one) => hasData(host, one) && !isOutdated(host, one, view)));
   const origins = set.services.map(({ labels }) => stoppedIn(labels)?.from);
-  const awaitsRestore = set.services.some(({ labels }) => (stoppedIn(labels)?.awaits.length ?? 0) > 0);
-  const clues = [
-    hostsRunning(set.services, view),
-    hosts.filter((host) => isPinned(host, volume) && (!awaitsRestore || holds(host, set))),
-    holders.filter(({ name }) => origins.includes(name)),
-    holders.filter(({ name }) => name === to && origins.some((origin) => origin != null)),
-    holders.filter(({ name }) => name !== to),
+  const home = currentHome(volume, view);
+  const isInterrupted = origins.some((origin) => origin != null);
+  const isDecided = home !== undefined && copiesIn(view.record.get(volume), 'undecided').length === 0;
+  const interrupted = [
+    hosts.filter((host) => isPinned(host, volume) && holds(host, set)),
+    hosts.filter((host) => origins.includes(host.name) && holds(host, set)),
+    hosts.filter((host) => host.name === to && holders.includes(host)),
+  ];
+  const problem =
+    isInterrupted || home !== undefined || holders.some(({ name }) => name === to) ? null : whyNoHome(volume, view);
+  if (problem?.kind === 'lost')
+    throw new BeltError('refused', problem.message, { hint: { commands: [problem.next], verbatim: true } });
+  const candidates = [
+    ...(isInterrupted ? interrupted : isDecided ? [[home]] : []),
     holders,
+    hostsRunning(set.services, view),
     hosts.filter((host) => itemOn(host, volume) !== undefined),
   ];
-  const found = clues.find((clue) => clue.length > 0) ?? [];
+  const found = candidates.find((some) => some.length > 0) ?? [];
   if (found[0] === undefined) throw volumeNotFound(volume);
   if (found.length === 1) return found[0];
   const names = compressNames(found.map(({ name }) => name));
@@ -123,7 +131,7 @@ export function sourceProblems(set: VolumeSet, source: VolumeHost, view: VolumeV
     if (mode === 'global') return [`Service ${name} is global, so each node has its own copy.`];
     if (mode === 'job') return running.length > 0 ? [`Job ${name} is running.`] : [];
     if (elsewhere.length > 0) return [`Service ${name} uses a separate copy on ${compressNames(elsewhere)}.`];
-    if (service.held) return [`Service ${name} is waiting for a node to restart.`];
+    if (service.held && service.replicas > 1) return [`Service ${name} is waiting for a node to restart.`];
     if (service.updating && !service.updatePaused && stopped === null) return [`Service ${name} is being updated.`];
     if (missing !== undefined) return [`Service ${name} is waiting for volume ${missing.volume} to be restored.`];
     return left === undefined ? [] : [`Service ${name} also has data in ${left.name}, which cannot be moved.`];
@@ -134,6 +142,10 @@ export function sourceProblems(set: VolumeSet, source: VolumeHost, view: VolumeV
     if (item?.ignored === 'network') return [`Volume ${volume} is not stored on the node.`];
     const home = view.hosts.find((host) => host !== source && isPinned(host, volume) && hasData(host, volume));
     if (home !== undefined) return [`Volume ${volume} is pinned to ${home.name}, which has the current copy.`];
+    if (hasData(source, volume) && view.record.has(volume) && isOutdated(source, volume, view))
+      return [
+        `The copy of volume ${volume} on ${source.name} is superseded. To use it, label the node ${pinLabel(volume)}=true.`,
+      ];
     const container = item?.users.find(({ kind }) => kind === 'container');
     return container === undefined ? [] : [`Standalone container ${container.name} uses volume ${volume}.`];
   };
@@ -164,9 +176,8 @@ export function placementProblems(services: readonly Service[], target: VolumeHo
   );
   return services.flatMap((service) => {
     if (service.mode !== 'replicated') return [];
-    // The next deployment would restore a constraint from the stack file, and start the service without its data.
-    const isReplaced = (one: string): boolean => isPin(one) || (namesNode(one) && !(STACK_LABEL in service.labels));
-    const constraints = service.constraints.filter((one) => !isReplaced(one));
+    // The pin replaces a constraint that names the node. A deployment that restores the constraint is refused.
+    const constraints = service.constraints.filter((one) => !isPin(one) && !namesNode(one));
     const why = whyUnschedulable({ ...service, constraints }, node, others);
     others.push(service);
     return why === null ? [] : [`Service ${service.name} cannot run on ${target.name}: ${why}.`];

@@ -1,11 +1,11 @@
 /** Decides where a volume backup may be restored. A restore never overwrites data unless it is asked to. Pure. */
 import { BeltError, cmd } from '../../errors.ts';
 import { compressNames } from '../../range/compress.ts';
-import type { Service } from '../tasks/workload.ts';
-import { hasOneHome } from './backups.ts';
+import type { Service, Workload } from '../tasks/workload.ts';
 import {
+  currentHome,
   hasData,
-  hostsRunning,
+  hasOneHome,
   isPinned,
   servicesUsing,
   type VolumeHost,
@@ -16,7 +16,7 @@ import { placementProblems } from './move.ts';
 import { pinConstraint } from './pin-label.ts';
 import { stoppedIn } from './stopped.ts';
 
-/** The disposable volume in which overwritten data is kept. */
+/** The volume in which overwritten data is kept. If it exists, a number is appended. */
 export const replacedName = (volume: string): string => `${volume}.replaced`;
 
 export interface RestoreRequest {
@@ -36,17 +36,8 @@ export interface RestorePlan {
   readonly pins: boolean;
   /** Whether the node has data in the volume. */
   readonly replaces: boolean;
-}
-
-/** The only node that a volume is pinned to, used on or stored on, in that order. */
-export function currentHome(volume: string, view: VolumeView): VolumeHost | undefined {
-  const clues = [
-    view.hosts.filter((host) => isPinned(host, volume)),
-    hostsRunning(servicesUsing(volume, view.work), view),
-    view.hosts.filter((host) => hasData(host, volume)),
-  ];
-  const [home, other] = clues.find((clue) => clue.length > 0) ?? [];
-  return other === undefined ? home : undefined;
+  /** Whether the node has the current copy before the restore. */
+  readonly isHome: boolean;
 }
 
 /** Throws `usage` if the node has to be specified, and `refused` with every reason. */
@@ -60,14 +51,15 @@ export function planRestore({ volume, node: named, origin, overwrite }: RestoreR
     });
   }
   const services = servicesUsing(volume, view.work);
-  const pins = hasOneHome(volume, view.work);
+  const pins = view.record.get(volume)?.perNode !== true && hasOneHome(volume, view.work);
   const replaces = hasData(host, volume);
-  const running = hostsRunning(services, view);
-  const isCurrent = (other: VolumeHost): boolean => isPinned(other, volume) || running.includes(other);
+  const isCurrent = (other: VolumeHost): boolean => other === currentHome(volume, view);
   const others = view.hosts.filter(
     (other) => pins && other !== host && other.data.source === 'live' && hasData(other, volume) && isCurrent(other),
   );
-  const moving = services.find(({ labels }) => stoppedIn(labels)?.from != null);
+  const moving = services.find(({ labels }) =>
+    view.hosts.some(({ name, data }) => name === stoppedIn(labels)?.from && data.source === 'live'),
+  );
   const isStopped = replaces && services.some(({ labels }) => stoppedIn(labels) !== null);
   const resume = isStopped ? ` To start its services with that data, run belt volume move ${volume} ${node}.` : '';
   const problems = [
@@ -87,7 +79,7 @@ export function planRestore({ volume, node: named, origin, overwrite }: RestoreR
   const isElsewhere = ({ constraints }: Service, other: string): boolean =>
     other !== volume && constraints.includes(pinConstraint(other)) && !isPinned(host, other);
   const starts = services.filter((service) => !volumesOf(service).some((other) => isElsewhere(service, other)));
-  return { node, services, starts, pins, replaces };
+  return { node, services, starts, pins, replaces, isHome: isCurrent(host) };
 }
 
 /** A copy of a volume that a cluster backup lists. */
@@ -111,18 +103,23 @@ export interface CopyDecision extends VolumeCopy {
 export function decideCopies(
   copies: readonly VolumeCopy[],
   pinned: readonly VolumeCopy[],
-  view: VolumeView,
+  view: { readonly hosts: readonly Omit<VolumeHost, 'nodeId' | 'machine'>[]; readonly work: Workload },
 ): CopyDecision[] {
-  return copies.map(({ volume, node }) => {
-    const nodes = copies.filter((copy) => copy.volume === volume).map((copy) => copy.node);
-    const home = pinned.find((copy) => copy.volume === volume)?.node ?? (nodes.length === 1 ? node : null);
-    const isHome = home === node && hasOneHome(volume, view.work);
-    const holders = view.hosts.filter((host) => host.data.source === 'live' && hasData(host, volume));
-    if (holders.some(({ name }) => name === node)) return { volume, node, isHome, action: 'keep' };
-    const other = isHome ? holders.find(({ name }) => !nodes.includes(name)) : undefined;
-    if (other === undefined) return { volume, node, isHome, action: 'restore' };
-    // An operator has already chosen that node, and the restore is being rerun.
-    if (isPinned(other, volume)) return { volume, node: other.name, isHome, action: 'keep' };
-    return { volume, node, isHome, action: 'conflict', other: other.name };
-  });
+  // A pinned volume has one current copy. The backup may also list outdated ones.
+  const isOutdated = ({ volume, node }: VolumeCopy): boolean =>
+    hasOneHome(volume, view.work) && (pinned.find((copy) => copy.volume === volume)?.node ?? node) !== node;
+  return copies
+    .filter((copy) => !isOutdated(copy))
+    .map(({ volume, node }) => {
+      const nodes = copies.filter((copy) => copy.volume === volume).map((copy) => copy.node);
+      const home = pinned.find((copy) => copy.volume === volume)?.node ?? (nodes.length === 1 ? node : null);
+      const isHome = home === node && hasOneHome(volume, view.work);
+      const holders = view.hosts.filter((host) => host.data.source === 'live' && hasData(host, volume));
+      const other = isHome ? holders.find(({ name }) => !nodes.includes(name)) : undefined;
+      if (other === undefined)
+        return { volume, node, isHome, action: holders.some(({ name }) => name === node) ? 'keep' : 'restore' };
+      // An operator has already chosen that node, and the restore is being rerun.
+      if (isPinned(other, volume)) return { volume, node: other.name, isHome, action: 'keep' };
+      return { volume, node, isHome, action: 'conflict', other: other.name };
+    });
 }

@@ -38,6 +38,10 @@ export class DataService {
         ? { engine: false, items: [], omitted: 0 }
         : { engine: true, ...(await this.#scanner.scan({ paths, measure: true })) },
     'node.data-reports': async ({ after, names }) => this.#store().store.page(after, names),
+    'node.data-record': async ({ name }) => {
+      const note = this.#store().manager.group.state.tables.settings.get(`note/${name}`);
+      return { text: note?.value ?? null, revision: note?.revision ?? 0 };
+    },
     'member.data': async (scan, { caller }) => {
       const { manager, store } = this.#store();
       const node = manager.group.state.tables.nodes.get(caller.name);

@@ -67,6 +67,14 @@ export const DATA_CALLS = {
     result: v.object({ reports: v.pipe(v.array(DataReport), v.maxLength(DATA_LIMITS.page)), next: Cursor }),
     does: 'list the last data reports that this manager has',
   },
+  'node.data-record': {
+    plane: 'node',
+    roles: ['operator', 'reader'],
+    write: false,
+    params: v.object({ name: v.optional(v.pipe(v.string(), v.regex(/^(data(-\d{1,3})?|volume-backups)$/)), 'data') }),
+    result: v.object({ text: v.nullable(v.string()), revision: Count }),
+    does: "read this manager's copy of the records of data and volume backups",
+  },
   'member.data': {
     plane: 'node',
     roles: ['manager', 'worker'],

@@ -90,7 +90,7 @@ function warningsOf(ids: ReadonlySet<string>, nameOf: ReadonlyMap<string, string
   const tasks = workload.tasks.filter(({ node }) => node === null || !ids.has(node));
   return lossesOn(ids, workload).flatMap(({ service, tasks: lost, wasShort }) => {
     const { name, mode } = service;
-    if (mode === 'global') return [];
+    if (mode === 'global' || service.held) return [];
     const where = compressNames(
       workload.tasks.flatMap((task) => (task.service === service.id ? (nameOf.get(task.node ?? '') ?? []) : [])),
     );

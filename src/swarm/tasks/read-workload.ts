@@ -16,6 +16,7 @@ import type {
   DockerNode,
 } from '../../planning/tasks/workload.ts';
 import type { EngineRequest } from '../client/engine-call.ts';
+import { isPin } from '../../planning/volumes/pin-label.ts';
 
 /** Sends a request to Docker's API on a manager. */
 export type EngineClient = (request: EngineRequest) => Promise<unknown>;
@@ -165,6 +166,7 @@ function toService({ ID, Spec, Endpoint, UpdateStatus }: ApiService): Service {
     updating: UPDATING.includes(UpdateStatus?.State ?? ''),
     updatePaused: UpdateStatus?.State === 'paused' || UpdateStatus?.State === 'rollback_paused',
     updateState: UpdateStatus?.State ?? '',
+    pinned: (Constraints ?? []).some(isPin),
     held: Spec.Labels?.[HOLD_LABEL] !== undefined,
     labels: Spec.Labels ?? {},
   };

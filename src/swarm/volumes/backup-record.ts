@@ -2,12 +2,10 @@
 import { whileFailing } from '../../concurrency/poll.ts';
 import { NOTE_MAX } from '../../swarm-agent/protocol/journal-calls.ts';
 import { type LastBackup, VOLUME_BACKUP_RECORD, VolumeBackups } from '../../swarm-agent/protocol/volume-backups.ts';
-import { ClusterRecord, managersTooOld, type RecordClient } from '../records/cluster-record.ts';
+import { ClusterRecord, CONFLICTS, managersTooOld, type RecordClient } from '../records/cluster-record.ts';
 
 const EMPTY: VolumeBackups = { version: 1, schedule: null, last: [] };
 const RECORD = new ClusterRecord<VolumeBackups>(VOLUME_BACKUP_RECORD, VolumeBackups, { empty: EMPTY });
-/** Backups run without the lease, so writes can conflict. */
-const CONFLICTS = { forMs: 5_000, everyMs: 100 } as const;
 
 export async function readVolumeBackups(swarm: RecordClient): Promise<VolumeBackups> {
   return (await RECORD.read(swarm))?.value ?? EMPTY;

@@ -72,7 +72,7 @@ export async function placeHolds(
       const running = tasks.every(({ state }) => state === 'running');
       const node = { name: host.name, tasks: tasks.length, running, rejoins };
       const entry = randomBytes(16).toString('hex');
-      const why = `keeps its tasks with their data while ${host.name} restarts`;
+      const why = `keeps its tasks with their data while ${host.name} is unavailable`;
       // This also ends the entry of an earlier hold of the service, which the new one extends.
       await swarm.cluster('journal.begin', { id: entry, action: 'hold', subject: service.name, why }).catch(ignoreOld);
       await updateService(swarm, service.id, (spec) => withHold(spec, hold, node, entry));
@@ -108,7 +108,13 @@ function withHold(spec: ServiceSpec, hold: Hold, node: Stored['nodes'][number], 
   };
 }
 
-function withoutHold(spec: ServiceSpec): ServiceSpec | null {
+/** Ends the journal entry of the hold that a service had when its `labels` were read. */
+export async function endHoldEntry(swarm: Pick<Swarm, 'cluster'>, labels: Service['labels']): Promise<void> {
+  const id = storedIn(labels)?.entry;
+  if (id !== undefined) await swarm.cluster('journal.end', { id, state: 'done' }).catch(() => undefined);
+}
+
+export function withoutHold(spec: ServiceSpec): ServiceSpec | null {
   const stored = storedIn(spec.Labels);
   if (stored === null) return null;
   const { [HOLD_LABEL]: _hold, ...Labels } = spec.Labels ?? {};
@@ -154,7 +160,7 @@ export async function settleHolds(
     await updateService(swarm, held.service.id, withoutHold);
     // Swarm keeps the previous specification. A second update stops `docker service rollback` from restoring the hold.
     await updateService(swarm, held.service.id, (spec) => spec);
-    await swarm.cluster('journal.end', { id: held.hold.entry, state: 'done' }).catch(() => undefined);
+    await endHoldEntry(swarm, held.service.labels);
   }
   return remaining;
 }

@@ -49,6 +49,7 @@ export interface CallOptions {
 /** The longest time for a function that transfers no data, ms. Some of them walk or flush a whole volume. */
 const CALL_MS = 3_600_000;
 const OUTPUT_MAX = 1024 * 1024;
+const SET_ASIDE_MAX = 100;
 const READY = 'belt-ready\n';
 const CODES: Readonly<Record<number, ErrorCode>> = { 73: 'disk', 75: 'locked' };
 
@@ -150,7 +151,24 @@ export class NodeVolumes implements AsyncDisposable {
     await this.run(`activate the copy of volume ${volume}`, ['activate', volume, keepAs]);
   }
 
-  /** Removes a volume, and keeps its data in the disposable volume `keepAs`. */
+  /** `name`, or `name-2` and so on if a volume of that name exists. */
+  async freeName(name: string): Promise<string> {
+    for (let number = 1; number <= SET_ASIDE_MAX; number += 1) {
+      const candidate = number === 1 ? name : `${name}-${number}`;
+      if (!(await this.describe(candidate)).exists) return candidate;
+    }
+    throw new BeltError('refused', `${this.name} already has ${SET_ASIDE_MAX} volumes named ${name}-N. Remove some.`, {
+      hint: cmd`belt volume ls ${this.name}`,
+    });
+  }
+
+  /** Gives the data of an anonymous volume to `volume`, even while it is in use. Earlier data is kept as `keepAs`. */
+  async carry(anonymous: string, volume: string, keepAs: string): Promise<void> {
+    requireVolumeName(anonymous);
+    await this.run(`keep an anonymous volume as ${volume}`, ['carry', anonymous, volume, keepAs]);
+  }
+
+  /** Removes a volume, and keeps its data in the volume `keepAs`. */
   async retire(volume: string, keepAs: string): Promise<void> {
     await this.run(`rename volume ${volume}`, ['retire', volume, keepAs]);
   }

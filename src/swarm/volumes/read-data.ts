@@ -7,6 +7,7 @@ import { candidatesOf, ENGINE_LISTS, unreadItem, volumeSizes } from '../../plann
 import type { NodeData } from '../../planning/volumes/model.ts';
 import type { Workload } from '../../planning/tasks/workload.ts';
 import type { Swarm } from '../client/swarm.ts';
+import { isPinLabel, pinLabel } from '../../planning/volumes/pin-label.ts';
 
 export type DataSwarm = Pick<Swarm, 'node' | 'former' | 'engineOn' | 'endpoint' | 'survey' | 'machine'>;
 
@@ -26,9 +27,10 @@ export async function readData(
   targets: readonly DataTarget[],
   work: Workload | null,
   signal: AbortSignal,
+  morePaths: readonly string[] = [],
 ): Promise<Map<string, NodeData>> {
   const binds = (work?.services ?? []).flatMap(({ mounts }) => mounts.filter(({ kind }) => kind === 'bind'));
-  const paths = [...new Set(binds.map(({ source }) => source))].slice(0, DATA_LIMITS.paths);
+  const paths = [...new Set([...morePaths, ...binds.map(({ source }) => source)])].slice(0, DATA_LIMITS.paths);
   const options = { limit: CONCURRENCY, signal, nameOf: ({ name }: DataTarget) => name };
   const answers = await runAll(targets, (target) => askNode(swarm, target, paths), options);
   const reports = await readReportedData(
@@ -43,6 +45,17 @@ export async function readData(
       return [answer.name, reports.get(answer.name) ?? { source: 'unknown', cause: answer.error.message }];
     }),
   );
+}
+
+/** `labels`, without the pins of data that the node lacks. A machine can be recreated under its old name. */
+export async function withOwnPins(
+  { swarm }: { readonly swarm: DataSwarm },
+  name: string,
+  labels: Readonly<Record<string, string>>,
+): Promise<Record<string, string>> {
+  const data = Object.keys(labels).some(isPinLabel) ? await askNode(swarm, { name, isNode: true }, []) : null;
+  const own = new Set(data?.source === 'live' ? data.items.map((item) => pinLabel(item.name)) : []);
+  return Object.fromEntries(Object.entries(labels).filter(([key]) => !isPinLabel(key) || own.has(key)));
 }
 
 async function askNode(swarm: DataSwarm, { name, isNode }: DataTarget, paths: string[]): Promise<NodeData> {

@@ -9,6 +9,11 @@ import { machineSays } from '../client/agent-errors.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { type ServiceSpec, updateService } from '../services/service-update.ts';
 import { awaitWorkload, type WaitOptions } from '../tasks/await-tasks.ts';
+import { withHome } from '../../planning/volumes/copies.ts';
+import { requireAmong } from '../client/nodes.ts';
+import { editDataRecord } from './data-record.ts';
+import { endHoldEntry, withoutHold } from './holds.ts';
+import { copyHostOf } from './read-view.ts';
 
 type Cluster = Pick<Swarm, 'cluster' | 'engine'>;
 
@@ -37,7 +42,7 @@ export interface StopReason extends Partial<Pick<Stopped, 'from' | 'awaits'>> {
 }
 
 /** Stops a service, and records how to start it. Does not wait for its containers. Jobs are left alone. */
-export async function stopService(swarm: Cluster, { id, mode }: Service, reason: StopReason): Promise<void> {
+export async function stopService(swarm: Cluster, { id, mode, labels }: Service, reason: StopReason): Promise<void> {
   if (mode === 'job') return;
   const { from = null, awaits = [], pins = [] } = reason;
   await updateService(swarm, id, (spec) => {
@@ -47,10 +52,9 @@ export async function stopService(swarm: Cluster, { id, mode }: Service, reason:
     const all = new Map([...(before?.awaits ?? []), ...awaits].map((one) => [`${one.volume} ${one.node}`, one]));
     const recorded = withRecord(spec, { version: 1, replicas, from, awaits: [...all.values()] });
     if (mode === 'global') return withConstraints(recorded, (own) => [...own, NOWHERE]);
-    return withConstraints(withReplicas(recorded, 0), (own) =>
-      pins.length === 0 ? [...own] : [...own.filter((one) => !namesNode(one)), ...pins.map(pinConstraint)],
-    );
+    return withPins(withReplicas(recorded, 0), pins);
   });
+  if (pins.length > 0) await endHoldEntry(swarm, labels);
 }
 
 /** Starts a stopped service, unless it still awaits a copy that `isBack` does not accept. Returns whether it did. */
@@ -73,6 +77,48 @@ export async function startService(
   return isStarted;
 }
 
+/** Makes a running service require the pin labels of `volumes`. */
+export async function pinService(swarm: Cluster, { id, mode }: Service, volumes: readonly string[]): Promise<void> {
+  if (mode === 'replicated') await updateService(swarm, id, (spec) => withPins(spec, volumes));
+}
+
+/** Pins replace a hold, and any other constraint that names a node. */
+function withPins(spec: ServiceSpec, pins: readonly string[]): ServiceSpec {
+  if (pins.length === 0) return spec;
+  return withConstraints(withoutHold(spec) ?? spec, (own) => [
+    ...own.filter((one) => !namesNode(one)),
+    ...pins.map(pinConstraint),
+  ]);
+}
+
+/**
+ * Records that `node` has the current copy of `volumes`, and then moves their pin labels. `copied`: the node has
+ * received the data. `chosen`: the node starts with whatever it has.
+ */
+export async function setHome(
+  swarm: Cluster & Pick<Swarm, 'machine'>,
+  volumes: readonly string[],
+  node: string,
+  how: 'copied' | 'chosen',
+): Promise<void> {
+  const { nodes } = await swarm.cluster('cluster.nodes', {});
+  requireAmong([node], nodes);
+  const hosts = nodes.filter(({ name }) => name === node).map((row) => copyHostOf(swarm, row));
+  await editDataRecord(swarm, (record) => {
+    for (const host of hosts)
+      for (const name of volumes) {
+        const entry = record.get(name) ?? { name, perNode: false, copies: [], retained: [] };
+        record.set(name, withHome(entry, host, Date.now(), how === 'copied'));
+      }
+  });
+  await pinVolumes(swarm, volumes, node);
+  // From now on, a label on one of the other nodes is an operator's choice.
+  await editDataRecord(swarm, (record) => {
+    for (const name of volumes)
+      for (const copy of record.get(name)?.copies ?? []) copy.pinned &&= copy.state === 'current';
+  });
+}
+
 /** Leaves the pin labels of `volumes` on `node` only, or on no node. Docker follows within a second. */
 export async function pinVolumes(swarm: Cluster, volumes: readonly string[], node: string | null): Promise<void> {
   const keys = volumes.map(pinLabel);
@@ -83,18 +129,18 @@ export async function pinVolumes(swarm: Cluster, volumes: readonly string[], nod
     await swarm.cluster('nodes.label', { node, set: Object.fromEntries(keys.map((key) => [key, 'true'])) });
 }
 
-/** Waits until Docker has the pin labels of `volumes` on no node, except `except`. */
-export async function awaitUnpinned(
+/** Waits until Docker has the pin labels of `volumes` on `node` only, or on no node. */
+export async function awaitPins(
   swarm: Cluster,
   volumes: readonly string[],
-  except: string | null,
+  node: string | null,
   options: WaitOptions,
 ): Promise<void> {
-  const rows = except === null ? [] : (await swarm.cluster('cluster.nodes', {})).nodes;
-  const kept = rows.find(({ name }) => name === except)?.dockerId;
-  const isPinned = ({ nodes }: Workload): boolean =>
-    nodes.some(({ id, labels }) => id !== kept && volumes.some((volume) => pinLabel(volume) in labels));
-  return awaitWorkload(swarm, options, (work) => (isPinned(work) ? 'waiting' : null), {
+  const rows = node === null ? [] : (await swarm.cluster('cluster.nodes', {})).nodes;
+  const kept = rows.find(({ name }) => name === node)?.dockerId;
+  const isPending = ({ nodes }: Workload): boolean =>
+    nodes.some(({ id, labels }) => volumes.some((volume) => pinLabel(volume) in labels !== (id === kept)));
+  return awaitWorkload(swarm, options, (work) => (isPending(work) ? 'waiting' : null), {
     report: () => undefined,
     late: () =>
       new BeltError('timeout', 'Timed out waiting for Docker to update node labels', { hint: { rerun: true } }),

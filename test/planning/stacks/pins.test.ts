@@ -1,8 +1,9 @@
 /** Which services are pinned, and to which node. */
 import { expect, test } from 'vitest';
 
-import { type PinCandidate, pinServices, planPins } from '../../../src/planning/stacks/pins.ts';
-import type { DockerNode } from '../../../src/planning/tasks/workload.ts';
+import { planHomes } from '../../../src/planning/stacks/homes.ts';
+import { live, node, observed, service, task, volume } from '../volumes/builders.ts';
+import { dataUses, pinServices } from '../../../src/planning/stacks/pins.ts';
 import { told } from '../../thrown.ts';
 import { convert } from './project.ts';
 
@@ -31,26 +32,67 @@ test.each<[string, object, object, string[] | undefined]>([
 });
 
 test('several replicas get a warning instead of a pin', () => {
-  expect(pin({ scale: 2 })).toMatchObject({ pinned: [], warnings: [expect.stringMatching(/2 replicas.*shop_data/)] });
+  const { file, warnings } = pin({ scale: 2 });
+  expect([file.services['web']?.deploy.placement, warnings]).toEqual([
+    undefined,
+    [expect.stringMatching(/2 replicas.*shop_data/)],
+  ]);
 });
 
-function node(name: string, own: Partial<PinCandidate> = {}, docker: Partial<DockerNode> = {}): PinCandidate {
-  const usual = { hostname: name, role: 'worker', ready: true, availability: 'active', resources: { memory: 1e9 } };
-  return { name, labels: {}, inUse: [], withData: [], docker: { ...usual, ...docker } as DockerNode, ...own };
-}
-const data = ['shop_data'];
+const data = [volume('shop_data')];
+const home = { items: data, labels: { [LABEL]: 'true' } };
+const ssd = { docker: { labels: { disk: 'ssd' } } };
+const onSsd = placed('node.labels.disk==ssd');
+const bind = { volumes: [{ type: 'bind', source: '/srv/db', target: '/data' }] };
+const path = (more = {}) => ({ items: [volume('/srv/db', [], { kind: 'bind', ...more })] });
 
-test.each<[string, PinCandidate[], RegExp, string[]?]>([
-  ['prefers a worker', [node('a', {}, { role: 'manager' }), node('b')], /^b$/],
-  ['prefers fewer pins', [node('a', { labels: { 'belt.volume.other': 'true' } }), node('b')], /^b$/],
-  ['skips a drained node', [node('a', {}, { availability: 'drain' }), node('b')], /^b$/],
-  ['follows the data to a node that is down', [node('a'), node('b', { withData: data }, { ready: false })], /^b$/],
-  ['prefers the copy in use', [node('a', { withData: data }), node('b', { inUse: data })], /^b$/],
-  ['never moves a pin', [node('a', { inUse: data }), node('b', { labels: { [LABEL]: 'true' } })], /^$/],
-  ['refuses two copies', [node('a', { withData: data }), node('b', { withData: data })], /^refused: .*a, b$/],
-  ['refuses to start empty after the node is gone', [node('a')], /^refused: .*no longer in the swarm/, [LABEL]],
-  ['refuses if a node cannot be checked', [node('a'), node('b', { withData: null })], /^refused: .*whether b has/],
-  ['fails without an eligible node', [node('a', {}, { ready: false })], /^unplaced: .*service web/],
-])('the choice of a node %s', (_what, nodes, expected, before = []) => {
-  expect(told(() => [...planPins(pin({}).pinned, nodes, new Set(before)).values()])).toMatch(expected);
+/** `a` and `b` describe the nodes. `deployed` has the constraints of the deployed service, which runs on `on`. */
+function plan({ a = {}, b = {}, file = {}, deployed = null, on = null, allowDataLoss = false }) {
+  const specs = Object.entries({ a, b });
+  const hosts = specs.map(([name, { items = [], docker: _, ...own }]) => ({ ...live(name, ...items), ...own }));
+  const mounts = [{ kind: 'volume', source: 'shop_data' }];
+  const work = {
+    nodes: specs.map(([name, { docker }]) => node(name, docker)),
+    services: deployed ? [service('shop_web', { mounts, constraints: deployed })] : [],
+    tasks: on ? [task('shop_web', on)] : [],
+  };
+  const uses = dataUses(pin(file).file);
+  const request = { stack: 'shop', uses, starting: new Set(['web']), carried: new Map(), allowDataLoss };
+  return planHomes(request, observed({ hosts, work, names: uses.flatMap(({ names }) => names) }));
+}
+
+test.each([
+  ['prefers a worker', { a: { docker: { role: 'manager' } } }, /^b$/],
+  ['prefers fewer pins', { a: { labels: { 'belt.volume.other': 'true' } } }, /^b$/],
+  ['skips a drained node', { a: { docker: { availability: 'drain' } } }, /^b$/],
+  ['follows the data', { b: { items: data } }, /^b$/],
+  ['follows the data among the nodes that match', { a: ssd, b: { ...ssd, items: data }, file: onSsd }, /^b$/],
+  ['follows a bind mount', { a: path({ ignored: 'empty' }), b: path(), file: bind }, /^b$/],
+  ['ignores a shared file system', { a: path({ ignored: 'network' }), file: bind }, /^$/],
+  ['never moves a pin', { a: { items: data }, b: home }, /^$/],
+  [
+    'refuses while the data is on a node that is down',
+    { b: { items: data, docker: { ready: false } } },
+    /^refused: .*b, which is down/,
+  ],
+  ['refuses two copies', { a: { items: data }, b: { items: data } }, /^refused: .*a, b\./],
+  [
+    'refuses two copies of which one is in use',
+    { a: { items: data }, b: { items: data }, deployed: [], on: 'b' },
+    /^refused: .*a, b\./,
+  ],
+  ['refuses a constraint that excludes the data', { a: home, b: ssd, file: onSsd }, /^refused: .*is on a.*disk==ssd/],
+  ['accepts that constraint with consent', { a: home, b: ssd, file: onSsd, allowDataLoss: true }, /^b$/],
+  ['accepts that constraint for an empty volume', { a: { ...home, items: [] }, b: ssd, file: onSsd }, /^b$/],
+  ['refuses a second replica that would start empty', { a: home, file: { scale: 2 } }, /^refused: .*other nodes/],
+  ['refuses to start empty after the node is gone', { deployed: [PIN] }, /^refused: .*no longer in the swarm/],
+  [
+    'refuses a leftover copy after the node is gone',
+    { a: { items: data }, deployed: [PIN] },
+    /^refused: .*may be outdated/,
+  ],
+  ['refuses if a node cannot be checked', { b: { data: { source: 'unknown' } } }, /^refused: .*whether b has/],
+  ['fails without an eligible node', { file: onSsd }, /^unplaced: .*service web/],
+])('the choice of a node %s', (_what, state, expected) => {
+  expect(told(() => [...plan(state).labels.values()])).toMatch(expected);
 });

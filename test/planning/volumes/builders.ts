@@ -1,4 +1,5 @@
 /** Small builders for what the data guard is given. */
+import { reconcileData } from '../../../src/planning/volumes/reconcile.ts';
 
 export const node = (id, more = {}) => ({
   id,
@@ -64,3 +65,10 @@ export const volume = (name, users = [], more = {}) => ({
 });
 
 export const live = (name, ...items) => ({ name, dockerId: name, data: { source: 'live', items, omitted: 0 } });
+
+/** A view whose record is `stored`, updated from the hosts and the workload. A host's identity defaults to its name. */
+export function observed({ hosts: given, work, stored = new Map(), backups = [], names = [], now = 0 }) {
+  const hosts = given.map((host) => ({ nodeId: host.name, machine: `m-${host.name}`, labels: {}, ...host }));
+  const view = { hosts, work, now, machineExists: (copy) => hosts.some(({ machine }) => machine === copy.machine) };
+  return { ...view, record: reconcileData(stored, { ...view, backups, names }) };
+}

@@ -4,7 +4,7 @@ import { newestBackup, parseName, planBackup, surplusFiles } from '../../../src/
 import { chooseTargets, withoutMoved } from '../../../src/planning/volumes/evacuate.ts';
 import { canReturn, planMove } from '../../../src/planning/volumes/move.ts';
 import { decideCopies, planRestore } from '../../../src/planning/volumes/restore.ts';
-import { live, node, service, task, volume } from './builders.ts';
+import { live, node, observed, service, task, volume } from './builders.ts';
 
 const PIN = { 'belt.volume.pg': 'true' };
 const mounts = (...names) => names.map((source) => ({ kind: 'volume', source }));
@@ -29,7 +29,7 @@ function view({
     const host = { ...live(name, ...(data[name] ?? [])), labels: name === pin ? PIN : {} };
     return down.includes(name) ? { ...host, data: { ...host.data, source: 'report', at: 0 } } : host;
   });
-  return { hosts, work: { nodes: hosts.map(({ name }) => node(name, nodes[name])), services, tasks } };
+  return observed({ hosts, work: { nodes: hosts.map(({ name }) => node(name, nodes[name])), services, tasks } });
 }
 
 const refusal = (code, pattern) => expect.objectContaining({ code, message: expect.stringMatching(pattern) });
@@ -87,7 +87,7 @@ describe('a move', () => {
     [{ nodes: { b: { availability: 'drain' } } }, /db cannot run on b/],
     [{ services: [db({ mode: 'global' })] }, /global/],
     [{ services: [db({ updating: true })] }, /being updated/],
-    [{ services: [db({ constraints: ['node.hostname==a'], labels: stack })] }, /node\.hostname==a/],
+    [{ services: [db({ constraints: ['node.labels.disk==ssd'], labels: stack })] }, /disk==ssd/],
     [{ data: { a: [pg, volume('/srv', ['db'], { kind: 'bind' })] } }, /also has data in \/srv/],
     [{ data: { a: [volume('pg', [], container)] } }, /container psql/],
     [{ services: [db({ mounts: mounts('p{{.Task.Slot}}') })] }, /template/],
@@ -141,7 +141,7 @@ describe('a backup', () => {
       ],
     };
     const services = [db({ mounts: mounts('pg', 'wal'), labels: { 'belt.backup.dump': 'pg_dumpall' } })];
-    expect(planBackup([], view({ data, services }))).toEqual([
+    expect(planBackup([], view({ data, services })).snapshots).toEqual([
       {
         node: 'a',
         volumes: ['pg', 'wal'],
@@ -149,12 +149,15 @@ describe('a backup', () => {
         pauses: true,
       },
     ]);
-    expect(() => planBackup(['typo'], view())).toThrow(refusal('failed', /typo/));
+    expect(planBackup(['typo', 'pg'], view())).toMatchObject({
+      errors: [refusal('failed', /typo/)],
+      snapshots: [{ volumes: ['pg'] }],
+    });
   });
 
   test('skips the pause only if every service opts out', () => {
     const out = db({ labels: { 'belt.backup.pause': 'false' } });
-    const pauses = (...services) => planBackup([], view({ services }))[0].pauses;
+    const pauses = (...services) => planBackup([], view({ services })).snapshots[0].pauses;
     expect([pauses(out), pauses(out, service('other', { mounts: mounts('pg') })), pauses()]).toEqual([
       false,
       true,

@@ -1,0 +1,218 @@
+/**
+ * Keeps a stack's data through a release. The volumes and pins that are added here depend on the cluster, so they are
+ * not part of a service's definition: they never restart an unchanged service, and a rollback gets them too.
+ */
+import { isBeltError } from '../../errors.ts';
+import {
+  anonymousTargets,
+  keptTargets,
+  mountsOf,
+  withKeptMounts,
+  withKeptVolumes,
+} from '../../planning/stacks/anonymous.ts';
+import { type StackFile, unescaped } from '../../planning/stacks/compose.ts';
+import type { ServiceChange } from '../../planning/stacks/diff.ts';
+import { planHomes, unusedWarnings } from '../../planning/stacks/homes.ts';
+import { isJob, type LiveSpec, shortName } from '../../planning/stacks/live.ts';
+import { type DataUse, dataUses, optsOut, withPins } from '../../planning/stacks/pins.ts';
+import type { StackObservation } from '../../planning/stacks/verdict.ts';
+import { itemOn, type VolumeView } from '../../planning/volumes/locate.ts';
+import { isDisposable } from '../../planning/volumes/model.ts';
+import { pinConstraint, pinLabel, requiresPin } from '../../planning/volumes/pin-label.ts';
+import { cleanPath } from '../../planning/volumes/storage-kinds.ts';
+import type { NodeRow } from '../../swarm/client/nodes.ts';
+import type { Swarm } from '../../swarm/client/swarm.ts';
+import { readVolumeView } from '../../swarm/volumes/read-view.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
+import { syncData } from '../volumes/sync-data.ts';
+import { withVolumeAccess } from '../volumes/volume-access.ts';
+import { type Carry, carryData, findAnonymous, imageVolumesOn } from './anonymous-data.ts';
+import { observeStack } from '../../swarm/stacks/read-stack.ts';
+
+export interface DataRequest {
+  readonly stack: string;
+  readonly file: StackFile;
+  readonly changes: readonly ServiceChange[];
+  readonly before: StackObservation;
+  /** The `VOLUME` paths of the images on this computer, by service. */
+  readonly imageVolumes: ReadonlyMap<string, readonly string[]>;
+  readonly dryRun: boolean;
+}
+
+export interface ReleaseData {
+  /** The file with the added volumes and pins, which is what Docker gets. */
+  readonly file: StackFile;
+  /** The volumes and paths that get a node. */
+  readonly pins: readonly { readonly volume: string; readonly node: string }[];
+  readonly carries: readonly Carry[];
+  /** The volumes and paths whose services are pinned. */
+  readonly pinned: ReadonlySet<string>;
+  /** The unchanged services that get a pin. Swarm restarts no task for that. */
+  readonly repinned: readonly string[];
+}
+
+/** Changes for which Swarm keeps the running tasks. */
+const KEEPS_TASKS = /^deploy\.(labels|update_config|rollback_config)\b/;
+
+const constraintsOf = (spec: LiveSpec | undefined): string[] => spec?.TaskTemplate.Placement?.Constraints ?? [];
+
+/** Throws as {@link planHomes} does. Unless it is a dry run, the data record is updated first. */
+export async function planReleaseData(ws: Workspace, swarm: Swarm, request: DataRequest): Promise<ReleaseData> {
+  const { stack, changes, before, dryRun } = request;
+  const specs = new Map(before.services.map(({ Spec }) => [shortName(Spec), Spec]));
+  const restarts = ({ change, details }: ServiceChange): boolean =>
+    change === 'remove' || details.some((one) => !KEEPS_TASKS.test(one));
+  const changing = new Set(changes.filter(restarts).map(({ service }) => service));
+  const needsNodes = changing.size > 0 || [...specs.values()].some((spec) => mountsOf(spec).length > 0);
+  const nodes = needsNodes ? (await swarm.cluster('cluster.nodes', {})).nodes : [];
+  const { file, carries } = await keepAnonymous(ws, swarm, request, changing, nodes);
+  const uses = dataUses(file);
+  const names = [...new Set(uses.flatMap((use) => use.names))];
+  const hasPin = ({ service }: DataUse, name: string): boolean =>
+    requiresPin({ constraints: constraintsOf(specs.get(service)) }, name);
+  const labelled = (name: string): NodeRow[] => nodes.filter(({ labels }) => pinLabel(name) in labels);
+  const isInPlace = (use: DataUse, name: string): boolean =>
+    hasPin(use, name) &&
+    labelled(name)
+      .map(({ status }) => status)
+      .join() === 'ready';
+  const isSettled = (use: DataUse): boolean =>
+    !changing.has(use.service) && (!use.isSingle || use.names.every((name) => isInPlace(use, name)));
+  const dropped = [...specs]
+    .flatMap(([service, spec]) => (changing.has(service) ? mountsOf(spec).map(({ Source }) => cleanPath(Source)) : []))
+    .filter((name) => name !== '' && !names.includes(name) && !isMounted(file, name));
+  if (uses.every(isSettled) && dropped.length === 0)
+    return { file: withPins(file, hasPin), pins: [], carries, pinned: new Set(), repinned: [] };
+
+  const relevant = [...names, ...dropped];
+  const homes = relevant.every((name) => labelled(name).length > 0)
+    ? new Set(relevant.flatMap(labelled).map(({ name }) => name))
+    : null;
+  const options = {
+    names,
+    scan: ({ name, status }: NodeRow): boolean => status !== 'down' && (homes?.has(name) ?? true),
+  };
+  const view = await withVolumeAccess(
+    ws,
+    (access) => (dryRun ? readVolumeView(access, options) : syncData(ws, access, options)),
+    swarm,
+  );
+  const starting = new Set([...changing].filter((service) => file.services[service]?.deploy.replicas !== 0));
+  const carried = new Map(carries.map(({ volume, node }) => [volume, node]));
+  const allowDataLoss = ws.choice.allowDataLoss === true;
+  const { pinned, labels, warnings } = planHomes({ stack, uses, starting, carried, allowDataLoss }, view);
+  for (const warning of [...warnings, ...unusedWarnings(stack, dropped, view), ...externalWarnings(file, names, view)])
+    ws.tell('stack_warning', warning);
+  // An update would run a job again.
+  const lacksPin = (use: DataUse): boolean =>
+    use.isSingle && !use.isJob && use.names.some((name) => pinned.has(name) && !hasPin(use, name));
+  return {
+    file: withPins(file, (use, name) => pinned.has(name) || hasPin(use, name)),
+    pins: [...labels].map(([volume, node]) => ({ volume, node })),
+    carries,
+    pinned,
+    repinned: uses.filter(lacksPin).map(({ service }) => service),
+  };
+}
+
+const isMounted = ({ services, volumes }: StackFile, name: string): boolean =>
+  Object.values(services).some((service) =>
+    service.volumes.some(({ source = '' }) => (volumes[source]?.name ?? cleanPath(unescaped(source))) === name),
+  );
+
+function externalWarnings({ volumes }: StackFile, used: readonly string[], { hosts }: VolumeView): string[] {
+  return Object.entries(volumes)
+    .flatMap(([key, { name = key, external }]) => (external === true && used.includes(name) ? name : []))
+    .filter((name) => !hosts.some((host) => itemOn(host, name) !== undefined))
+    .map((name) => `External volume ${name} does not exist on any node, so Swarm creates it empty. Check its name.`);
+}
+
+/** Replaces the anonymous volumes of the `changing` services with named ones, and finds the data to carry over. */
+async function keepAnonymous(
+  ws: Workspace,
+  swarm: Swarm,
+  { stack, file, before, imageVolumes, dryRun }: DataRequest,
+  changing: ReadonlySet<string>,
+  nodes: readonly NodeRow[],
+): Promise<Pick<ReleaseData, 'file' | 'carries'>> {
+  const targets = new Map<string, readonly string[]>();
+  const carries: Carry[] = [];
+  const warn = (message: string): void => ws.tell('stack_warning', message);
+  const [puller] = nodes
+    .filter(
+      ({ status, availability, dockerId }) => status === 'ready' && availability === 'active' && dockerId !== null,
+    )
+    .toSorted((a, b) => Number(a.role === 'manager') - Number(b.role === 'manager'));
+  for (const name of new Set([...Object.keys(file.services), ...changing])) {
+    const [service, live] = [file.services[name], before.services.find(({ Spec }) => shortName(Spec) === name)];
+    const kept = keptTargets(live?.Spec);
+    if (!changing.has(name)) targets.set(name, kept);
+    const isSkipped = service
+      ? optsOut(service) || service.deploy.mode?.endsWith('-job')
+      : live && !keepsData(live.Spec);
+    if (!changing.has(name) || isSkipped) continue;
+    const sample = (live?.Spec.Mode.Replicated?.Replicas ?? 1) > 1;
+    const found = await (live
+      ? findAnonymous(swarm, live, { tasks: before.tasks, nodes, sample })
+      : Promise.resolve([])
+    ).catch((error: unknown) => {
+      if (ws.choice.allowDataLoss && isBeltError(error, 'refused')) return [];
+      throw error;
+    });
+    const isScaled = (service?.deploy.replicas ?? 1) > 1;
+    const declared =
+      imageVolumes.get(name) ??
+      (service && puller && !live
+        ? await imageVolumesOn(ws, swarm, puller.name, service.image, !dryRun && !isScaled)
+        : []);
+    const wanted = service
+      ? anonymousTargets(service, [...kept, ...declared, ...found.map(({ target }) => target)])
+      : [];
+    const unkept = sample ? found.map(({ target }) => target) : [];
+    if (!sample) carries.push(...found);
+    if (isScaled) unkept.push(...wanted);
+    else targets.set(name, wanted);
+    if (unkept.length > 0)
+      warn(
+        `Service ${name} has several replicas, so Swarm deletes the anonymous volume at ${[...new Set(unkept)].join(', ')} with each task. Mount a named volume, or label the service belt.data=disposable.`,
+      );
+    for (const { target, volume, node } of sample ? [] : found)
+      if (!targets.get(name)?.includes(target))
+        warn(`The data of service ${name} at ${target} is no longer used. It is kept in volume ${volume} on ${node}.`);
+  }
+  return { file: withKeptVolumes(file, stack, targets), carries };
+}
+
+/** Gives names to the anonymous volumes of a stack that is about to be removed, so that their data outlives its tasks. */
+export async function rescueAnonymous(ws: Workspace, swarm: Swarm, stack: string): Promise<void> {
+  const before = await observeStack(swarm, stack, new Set());
+  const file = { version: '', services: {}, networks: {}, volumes: {}, configs: {}, secrets: {} };
+  const request = { stack, file, before, changes: [], imageVolumes: new Map(), dryRun: false };
+  const names = new Set(before.services.map(({ Spec }) => shortName(Spec)));
+  const { carries } = await keepAnonymous(ws, swarm, request, names, (await swarm.cluster('cluster.nodes', {})).nodes);
+  await withVolumeAccess(ws, (access) => carryData(ws, access, carries), swarm);
+}
+
+/** Whether the anonymous volumes of a deployed service are worth keeping. */
+function keepsData(spec: LiveSpec): boolean {
+  const labels = spec.TaskTemplate.ContainerSpec['Labels'] as Record<string, string> | undefined;
+  return !isJob(spec) && !isDisposable(spec.Labels) && !isDisposable(labels);
+}
+
+/** A service's earlier specification, with the volumes and pins that keep it with its data if the release is undone. */
+export function withData(earlier: LiveSpec, { carries, pinned }: ReleaseData): LiveSpec {
+  const own = carries.filter(({ service }) => service === shortName(earlier));
+  const spec = withKeptMounts(
+    earlier,
+    own.map(({ target }) => target),
+  );
+  const pins = mountsOf(spec)
+    .map(({ Source }) => cleanPath(Source))
+    .filter((name) => pinned.has(name));
+  if (pins.length === 0 || (spec.Mode.Replicated?.Replicas ?? 2) > 1) return spec;
+  const Constraints = [...new Set([...constraintsOf(spec), ...pins.map(pinConstraint)])];
+  return {
+    ...spec,
+    TaskTemplate: { ...spec.TaskTemplate, Placement: { ...spec.TaskTemplate.Placement, Constraints } },
+  };
+}

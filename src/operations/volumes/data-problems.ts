@@ -1,0 +1,57 @@
+/** The services that cannot use their data, for `belt swarm status`, `belt doctor` and the dashboard. */
+import { failureIn } from '../../errors.ts';
+import { formatCommand } from '../../hint.ts';
+import { homeOf } from '../../planning/volumes/copies.ts';
+import { hostsRunning, servicesUsing, type VolumeView } from '../../planning/volumes/locate.ts';
+import { requiresPin } from '../../planning/volumes/pin-label.ts';
+import { type DataProblem, whyNoHome } from '../../planning/volumes/rules.ts';
+import type { Swarm } from '../../swarm/client/swarm.ts';
+import { lastKnownRecords, readDataRecord } from '../../swarm/volumes/data-record.ts';
+import { readVolumeView } from '../../swarm/volumes/read-view.ts';
+
+export interface ServiceDataProblem extends Omit<DataProblem, 'next'> {
+  readonly services: readonly string[];
+  /** When the last backup was taken (ISO 8601). */
+  readonly backupAt: string | null;
+  readonly next: string;
+}
+
+export function dataProblemsIn(view: VolumeView): ServiceDataProblem[] {
+  const mounted = view.work.services.flatMap(({ mounts, disposable }) => (disposable ? [] : mounts));
+  return [...new Set(mounted.map(({ source }) => source))].flatMap((volume) => {
+    const entry = view.record.get(volume);
+    const users = servicesUsing(volume, view.work).filter((one) => entry?.perNode !== true || requiresPin(one, volume));
+    const problem = users.length === 0 ? null : whyNoHome(volume, view);
+    if (problem === null) return [];
+    const services = users.map(({ name }) => name);
+    const effect = hostsRunning(users, view).length > 0 ? 'may be running without its data' : 'is waiting for its data';
+    const backup = homeOf(entry)?.backup;
+    return {
+      ...problem,
+      services,
+      message: `Service ${services.join(', ')} ${effect}. ${problem.message}`,
+      backupAt: backup ? new Date(backup.at).toISOString() : null,
+      next: formatCommand(problem.next),
+    };
+  });
+}
+
+/** Contacts only the managers. Returns nothing if Docker does not answer, which the service report already shows. */
+export async function readDataProblems(swarm: Swarm, signal: AbortSignal): Promise<ServiceDataProblem[]> {
+  try {
+    const records = lastKnownRecords(swarm);
+    return dataProblemsIn(await readVolumeView({ swarm, signal }, { scan: () => false, records }));
+  } catch (error) {
+    failureIn(error);
+    return [];
+  }
+}
+
+/** Whether the record has a copy that is lost or undecided, or one that no pin label keeps its service on. */
+export async function mayHaveDataProblems(swarm: Swarm): Promise<boolean> {
+  const record = await readDataRecord(lastKnownRecords(swarm)).catch((error: unknown) => void failureIn(error));
+  return [...(record?.values() ?? [])].some(
+    ({ perNode, copies }) =>
+      !perNode && copies.some(({ state, pinned }) => (state === 'current' ? !pinned : state !== 'superseded')),
+  );
+}

@@ -1,0 +1,84 @@
+/** Keeps the data record, the pin labels and the nodes' volumes in agreement. Every function requires the lease. */
+import { failureIn } from '../../errors.ts';
+import { hostsRunning, servicesUsing } from '../../planning/volumes/locate.ts';
+import { pinLabel } from '../../planning/volumes/pin-label.ts';
+import { type Repair, repairsFor } from '../../planning/volumes/rules.ts';
+import { journalDecision } from '../../swarm/records/journal.ts';
+import { changedNames, saveDataRecord } from '../../swarm/volumes/data-record.ts';
+import { type ObservedView, readVolumeView, type ViewOptions } from '../../swarm/volumes/read-view.ts';
+import { pinService, setHome } from '../../swarm/volumes/volume-services.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
+import { mayHoldData } from './inspect.ts';
+import { type VolumeAccess, withVolumeAccess } from './volume-access.ts';
+
+/** Updates the record, derives the pin labels from it and sets outdated copies aside. Returns the resulting view. */
+export async function syncData(ws: Workspace, access: VolumeAccess, options: ViewOptions = {}): Promise<ObservedView> {
+  const observe = async (): Promise<ObservedView> => {
+    const view = await readVolumeView(access, options);
+    await saveDataRecord(access.swarm, view);
+    return view;
+  };
+  const view = await observe();
+  const repairs = repairsFor(view);
+  for (const one of repairs) await repair(ws, access, one);
+  return repairs.length === 0 ? view : observe();
+}
+
+async function repair(ws: Workspace, access: VolumeAccess, { action, volume, node }: Repair): Promise<void> {
+  const { swarm } = access;
+  if (action !== 'set aside') {
+    const key = pinLabel(volume);
+    await swarm.cluster(
+      'nodes.label',
+      action === 'pin' ? { node, set: { [key]: 'true' } } : { node, set: {}, unset: [key] },
+    );
+    return;
+  }
+  try {
+    await using session = await access.open(node);
+    const { hasData, containers } = await session.describe(volume);
+    if (!hasData || containers.length > 0) return;
+    const kept = await session.freeName(`${volume}.superseded`);
+    await session.retire(volume, kept);
+    const why = `The outdated copy of volume ${volume} on ${node} was renamed to ${kept}`;
+    await journalDecision(swarm, { action: 'volume set aside', on: [node], why });
+    ws.tell(
+      'work_moves',
+      `${why}. It stays protected until you run belt volume rm ${kept} --node ${node} --allow-data-loss.`,
+    );
+  } catch (error) {
+    // The record and the pin label already keep services and backups away from the copy.
+    ws.tell('work_moves', `Failed to rename the outdated copy of volume ${volume}: ${failureIn(error).message}`);
+  }
+}
+
+/**
+ * {@link syncData} for operations on nodes, which must also work while Docker does not. Scans only the nodes whose
+ * reports differ from the record.
+ */
+export async function followData(ws: Workspace): Promise<void> {
+  if (!mayHoldData(ws.cluster(), Object.keys(ws.cluster().state.machines))) return;
+  await withVolumeAccess(ws, async (access) => {
+    if ((await access.swarm.survey()).leader === null) return;
+    const view = await readVolumeView(access, { scan: () => false });
+    const names = [...changedNames(view.stored, view.record), ...repairsFor(view).map(({ volume }) => volume)];
+    const nodes = new Set(names.flatMap((name) => view.record.get(name)?.copies.map(({ node }) => node) ?? []));
+    if (names.length > 0)
+      await syncData(ws, access, { scan: ({ name, status }) => status !== 'down' && nodes.has(name) });
+  }).catch(failureIn);
+}
+
+/** Makes `node` the home of the data whose pin labels an operator has just set there, and sends its services there. */
+export function chooseCopies(ws: Workspace, node: string, labels: readonly string[]): Promise<void> {
+  return withVolumeAccess(ws, async (access) => {
+    const view = await readVolumeView(access, { scan: ({ status }) => status !== 'down' });
+    await saveDataRecord(access.swarm, view);
+    const chosen = [...view.record.values()].filter(({ name, perNode }) => !perNode && labels.includes(pinLabel(name)));
+    for (const { name } of chosen) {
+      await setHome(access.swarm, [name], node, 'chosen');
+      for (const service of servicesUsing(name, view.work))
+        if (hostsRunning([service], view).some((host) => host.name !== node))
+          await pinService(access.swarm, service, [name]);
+    }
+  });
+}

@@ -1,0 +1,75 @@
+/**
+ * Keeps the data of anonymous volumes. Compose hands such a volume to the next container, but Swarm deletes it with its
+ * task. belt therefore mounts a named volume in its place. Pure.
+ */
+import * as v from 'valibot';
+
+import { pathName } from '../volumes/pin-label.ts';
+import { cleanPath } from '../volumes/storage-kinds.ts';
+import { escaped, mapValues, type StackFile, type StackService, unescaped } from './compose.ts';
+import type { LiveSpec } from './live.ts';
+
+/** The volume that replaces the anonymous one at `target`. `service` includes the stack's name. */
+export const keptVolume = (service: string, target: string): string => service + pathName(cleanPath(target));
+
+const Mounts = v.fallback(
+  v.array(v.looseObject({ Type: v.optional(v.string()), Source: v.optional(v.string(), ''), Target: v.string() })),
+  [],
+);
+
+export const mountsOf = (spec: LiveSpec): v.InferOutput<typeof Mounts> =>
+  v.parse(Mounts, spec.TaskTemplate.ContainerSpec['Mounts']);
+
+/** The paths at which a deployed service already has a volume in place of an anonymous one. */
+export const keptTargets = (spec: LiveSpec | undefined): string[] =>
+  spec === undefined
+    ? []
+    : mountsOf(spec).flatMap(({ Source, Target }) =>
+        Source === keptVolume(spec.Name, Target) ? cleanPath(Target) : [],
+      );
+
+const isAnonymous = ({ type, source }: StackService['volumes'][number]): boolean => type === 'volume' && !source;
+const targetOf = ({ target }: StackService['volumes'][number]): string => cleanPath(unescaped(target));
+
+/** The paths that would get an anonymous volume: the file's own, and those of `implicit` that it mounts nothing on. */
+export function anonymousTargets({ volumes }: StackService, implicit: readonly string[]): string[] {
+  const covered = volumes.map(targetOf);
+  const own = volumes.filter(isAnonymous).map(targetOf);
+  const others = implicit.map(cleanPath).filter((target) => target.startsWith('/') && !covered.includes(target));
+  return [...new Set([...own, ...others])].toSorted();
+}
+
+/** Mounts a named volume at each of a service's `targets`. */
+export function withKeptVolumes(
+  file: StackFile,
+  stack: string,
+  targets: ReadonlyMap<string, readonly string[]>,
+): StackFile {
+  const volumes = { ...file.volumes };
+  const services = mapValues(file.services, (service, name) => {
+    const own = targets.get(name) ?? [];
+    const added = own.map((target) => {
+      const source = keptVolume(`${stack}_${name}`, target);
+      volumes[source] = { name: source };
+      return {
+        ...service.volumes.find((mount) => targetOf(mount) === target),
+        type: 'volume',
+        source,
+        target: escaped(target),
+      };
+    });
+    return { ...service, volumes: [...service.volumes.filter((mount) => !own.includes(targetOf(mount))), ...added] };
+  });
+  return { ...file, services, volumes };
+}
+
+/** A deployed specification with named volumes at `targets`, so that a rollback finds the data that was carried over. */
+export function withKeptMounts(spec: LiveSpec, targets: readonly string[]): LiveSpec {
+  if (targets.length === 0) return spec;
+  const { TaskTemplate } = spec;
+  const all = [
+    ...mountsOf(spec).filter(({ Target }) => !targets.includes(cleanPath(Target))),
+    ...[...new Set(targets)].map((Target) => ({ Type: 'volume', Source: keptVolume(spec.Name, Target), Target })),
+  ];
+  return { ...spec, TaskTemplate: { ...TaskTemplate, ContainerSpec: { ...TaskTemplate.ContainerSpec, Mounts: all } } };
+}

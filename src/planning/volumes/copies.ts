@@ -1,0 +1,95 @@
+/** The data record: which copies of each volume and bind mount exist, and which of them is current. Pure. */
+import * as v from 'valibot';
+
+const Time = v.pipe(v.number(), v.minValue(0), v.maxValue(8.64e15));
+
+/** One volume backup: its time in ms since 1970, the node that it was taken on, and its destination. */
+const BackupRef = v.object({ at: Time, node: v.string(), to: v.nullable(v.string()) });
+export type BackupRef = v.InferOutput<typeof BackupRef>;
+
+const DataCopy = v.object({
+  /** The node's name. Names are reused, so a copy is identified by `nodeId`, and after a rejoin by `machine`. */
+  node: v.string(),
+  nodeId: v.string(),
+  machine: v.nullable(v.string()),
+  /**
+   * - `superseded`: another copy has replaced it.
+   * - `lost`: it was deleted, or its machine is no longer in the swarm.
+   * - `undecided`: it may be the real one, and only an operator knows.
+   */
+  state: v.picklist(['current', 'superseded', 'lost', 'undecided']),
+  /** When the copy was first recorded, ms since 1970. */
+  since: Time,
+  /** False until Docker has created the volume. */
+  created: v.boolean(),
+  /** Whether the node had the pin label. A label that the record does not know is an operator's choice. */
+  pinned: v.boolean(),
+  /** The newest backup of this data, which may be from before a move or restore. */
+  backup: v.nullable(BackupRef),
+});
+export type DataCopy = v.InferOutput<typeof DataCopy>;
+export type CopyState = DataCopy['state'];
+
+export const DataEntry = v.object({
+  /** A volume's name, or the host path of a bind mount. */
+  name: v.string(),
+  /** Whether each node has data of its own, as with a global service. Several copies are then current. */
+  perNode: v.boolean(),
+  copies: v.array(DataCopy),
+  /** The last backups of copies that no longer exist. Retention keeps them. */
+  retained: v.array(BackupRef),
+});
+export type DataEntry = v.InferOutput<typeof DataEntry>;
+
+/** The entries by name. */
+export type DataRecord = ReadonlyMap<string, DataEntry>;
+
+export type CopyHost = Pick<DataCopy, 'nodeId' | 'machine'> & { readonly name: string };
+
+export const isBindPath = (name: string): boolean => name.startsWith('/');
+
+/** `volume pg` or `bind mount /srv/db`. */
+export const describeData = (name: string): string => `${isBindPath(name) ? 'bind mount' : 'volume'} ${name}`;
+
+/** Whether a volume has the name under which belt keeps outdated or overwritten data. */
+export const isSetAside = (name: string): boolean => !isBindPath(name) && /\.(superseded|replaced)(-\d+)?$/.test(name);
+
+export const copiesIn = (entry: DataEntry | undefined, state: CopyState): DataCopy[] =>
+  entry?.copies.filter((copy) => copy.state === state) ?? [];
+
+/** The copy that a service with one replica must use, even if that copy is lost. */
+export function homeOf(entry: DataEntry | undefined): DataCopy | undefined {
+  const [current, lost] = [copiesIn(entry, 'current'), copiesIn(entry, 'lost')];
+  const pinned = [...current, ...lost].filter((copy) => copy.pinned);
+  if (entry?.perNode === true && pinned.length > 0) return pinned[0];
+  return current.length > 1 ? undefined : (current[0] ?? lost[0]);
+}
+
+export function newCopy({ name, nodeId, machine }: CopyHost, since: number): DataCopy {
+  return { node: name, nodeId, machine, state: 'current', since, created: false, pinned: false, backup: null };
+}
+
+export const newerBackup = (a: BackupRef | null, b: BackupRef | null | undefined): BackupRef | null =>
+  b != null && b.at > (a?.at ?? -1) ? b : a;
+
+/**
+ * The entry after `host` has become the data's home. With `continues`, the host has received the data by a move or
+ * restore, and takes over the backups of the previous home.
+ */
+export function withHome(entry: DataEntry, host: CopyHost, now: number, continues: boolean): DataEntry {
+  const before = homeOf(entry);
+  const own = entry.copies.find(({ nodeId }) => nodeId === host.nodeId) ?? newCopy(host, now);
+  const restarts = own.state === 'lost' && !continues;
+  const others = entry.copies
+    .filter((copy) => copy !== own)
+    .map((copy): DataCopy => {
+      if (entry.perNode && !copy.pinned) return copy;
+      return { ...copy, state: 'superseded', backup: continues && copy === before ? null : copy.backup };
+    });
+  const backup = continues ? (before?.backup ?? own.backup) : restarts ? null : own.backup;
+  return {
+    ...entry,
+    copies: [{ ...own, state: 'current', created: own.created && !restarts, pinned: true, backup }, ...others],
+    retained: own.backup === null || own.backup === backup ? entry.retained : [own.backup, ...entry.retained],
+  };
+}

@@ -1,0 +1,214 @@
+/**
+ * The rules that every plan follows. Only `--allow-data-loss` overrides them. Pure.
+ *
+ * 1. No service starts on an empty or superseded copy while its data exists elsewhere: {@link whyNoHome}, {@link whyNotOn}.
+ * 2. No only copy is deleted: {@link whyNotDestroy}, {@link protectedBackups}.
+ * 3. An outdated copy is set aside, and never used or backed up: {@link isOutdated}, {@link repairsFor}.
+ */
+import { BeltError, cmd } from '../../errors.ts';
+import type { Command } from '../../hint.ts';
+import { compressNames } from '../../range/compress.ts';
+import { spanOf } from '../../range/counted.ts';
+import { meets } from '../tasks/place.ts';
+import type { Workload } from '../tasks/workload.ts';
+import { type DataHost, protectedItems } from './at-risk.ts';
+import {
+  type BackupRef,
+  type CopyState,
+  copiesIn,
+  type DataEntry,
+  describeData,
+  homeOf,
+  isBindPath,
+  isSetAside,
+} from './copies.ts';
+import {
+  dockerNodeOf,
+  eligibleHosts,
+  hasData,
+  hostOf,
+  isPinned,
+  servicesUsing,
+  type VolumeHost,
+  type VolumeView,
+} from './locate.ts';
+import { describeItem, listSome } from './messages.ts';
+import { isPin, namesNode, pinLabel, requiresPin } from './pin-label.ts';
+import { stoppedIn } from './stopped.ts';
+
+/** Why a service cannot use its data, and the command that fixes it. */
+export interface DataProblem {
+  readonly kind: 'lost' | 'unreachable' | 'undecided' | 'misplaced';
+  /** A volume's name, or the host path of a bind mount. */
+  readonly volume: string;
+  readonly message: string;
+  readonly next: Command;
+}
+
+/** Why data has no single copy that a service could start on. Null if it has one, or if the data is new. */
+export function whyNoHome(volume: string, view: VolumeView): DataProblem | null {
+  const entry = view.record.get(volume);
+  const home = homeOf(entry);
+  const what = describeData(volume);
+  const rivals = [...copiesIn(entry, 'undecided'), ...(home === undefined ? copiesIn(entry, 'current') : [])];
+  const host = home?.state === 'current' ? hostOf(home, view) : undefined;
+  const node = host && dockerNodeOf(host, view);
+  const isUp = node?.ready === true || node?.registering === true;
+  if (rivals[0] !== undefined && (home === undefined || isUp)) {
+    const nodes = [...(home === undefined ? [] : [home]), ...rivals].map((copy) => copy.node);
+    const doubt =
+      nodes.length > 1 ? `Several nodes have data in ${what}` : `The only remaining copy of ${what} may be outdated`;
+    const message = `${doubt}: ${listSome(nodes)}. Label the node whose copy you want to keep.`;
+    return { kind: 'undecided', volume, message, next: labelCommand((home ?? rivals[0]).node, volume) };
+  }
+  if (isUp) return null;
+  const isRequired = servicesUsing(volume, view.work).some((service) => requiresPin(service, volume));
+  const isRecoverable =
+    home !== undefined && (home.backup !== null || (!hostOf(home, view) && view.machineExists(home)));
+  const others = [...rivals, ...copiesIn(entry, 'superseded').filter((copy) => hostOf(copy, view))].map(
+    (copy) => copy.node,
+  );
+  if (host === undefined && !isRequired && !isRecoverable && others.length === 0) return null;
+  const cause =
+    host !== undefined
+      ? `The current copy of ${what} is on ${host.name}, which is down.`
+      : home !== undefined && hostOf(home, view) !== undefined
+        ? `The data of ${what} is missing on ${home.node}.`
+        : `The machine that held ${what}${home === undefined ? '' : ` (${home.node})`} is no longer in the swarm.`;
+  const backup = home?.backup
+    ? `Last backup: ${spanOf(Math.max(0, view.now - home.backup.at))} ago.`
+    : 'No backup is recorded.';
+  const elsewhere = others.length === 0 ? '' : ` ${compressNames(others)} has another copy, which may be outdated.`;
+  const fallback = host === undefined ? cmd`belt volume ls --all` : cmd`belt start ${host.name}`;
+  return {
+    kind: host === undefined ? 'lost' : 'unreachable',
+    volume,
+    message: `${cause} ${backup}${elsewhere}`,
+    next: (home?.backup && restoreCommand(volume, view)) || fallback,
+  };
+}
+
+export const labelCommand = (node: string, volume: string): Command =>
+  cmd`belt swarm label ${node} ${`${pinLabel(volume)}=true`}`;
+
+/** Restores to a node that can run the volume's services, next to those of their volumes that are already back. */
+function restoreCommand(volume: string, view: VolumeView): Command | undefined {
+  const constraints = servicesUsing(volume, view.work).flatMap((service) => service.constraints);
+  const own = constraints.filter((one) => !isPin(one));
+  const hosts = [own, own.filter((one) => !namesNode(one))].flatMap((some) => eligibleHosts(some, view));
+  const withSiblings = constraints.filter(isPin).flatMap((pin) => eligibleHosts([...own, pin], view));
+  const target = withSiblings[0] ?? hosts[0];
+  return (
+    target && cmd`belt volume restore ${volume} --node ${target.name} ${hasData(target, volume) ? ['--overwrite'] : []}`
+  );
+}
+
+/** Why a service with `constraints` would start away from the copies on `holders`. Null if it can run on one of them. */
+export function whyNotOn(
+  volume: string,
+  holders: readonly VolumeHost[],
+  constraints: readonly string[],
+  view: VolumeView,
+): DataProblem | null {
+  const unmet = holders.map((host) => {
+    const node = dockerNodeOf(host, view);
+    return node && constraints.find((constraint) => !meets(node, constraint));
+  });
+  if (holders.length === 0 || unmet.includes(undefined)) return null;
+  const [target] = eligibleHosts(constraints, view);
+  const where = compressNames(holders.map(({ name }) => name));
+  const isMovable = target !== undefined && holders.length === 1 && !isBindPath(volume);
+  const copy =
+    target && isBindPath(volume) ? ` Copy the files to ${target.name}, then label it ${pinLabel(volume)}=true.` : '';
+  return {
+    kind: 'misplaced',
+    volume,
+    message: `The data of ${describeData(volume)} is on ${where}, which does not meet the constraint ${unmet[0]}.${copy}`,
+    next: isMovable ? cmd`belt volume move ${volume} ${target.name}` : cmd`belt swarm nodes`,
+  };
+}
+
+/** The error for a plan that would start services without their data. */
+export function startRefusal(problems: readonly DataProblem[]): BeltError {
+  return new BeltError('refused', listSome([...new Set(problems.map(({ message }) => message))], 0, '\n'), {
+    hint: {
+      commands: problems.slice(0, 1).map(({ next }) => next),
+      text: 'To start without that data, pass --allow-data-loss.',
+      verbatim: true,
+    },
+  });
+}
+
+/** Why destroying a host may lose data; null if it is known to hold none. */
+export function whyNotDestroy(host: DataHost, work: Workload | null): string | null {
+  const { name, data, superseded = [] } = host;
+  if (data.source === 'none') return null;
+  if (data.source === 'unknown')
+    return `${name} may hold data: it has never reported its volumes and cannot be checked now (${data.cause})`;
+  const { current = [], outdated = [] } = Object.groupBy(protectedItems(host, work), (item) =>
+    superseded.includes(item.name) || isSetAside(item.name) ? 'outdated' : 'current',
+  );
+  const parts = [
+    ...(current.length + data.omitted > 0
+      ? [`the only copy of ${listSome(current.map(describeItem), data.omitted)}`]
+      : []),
+    ...(outdated.length > 0
+      ? [`a superseded copy of ${listSome(outdated.map(describeItem))}, which may have writes that no backup has`]
+      : []),
+  ];
+  const age = data.source === 'report' ? `, according to its last report (${new Date(data.at).toISOString()})` : '';
+  return parts.length === 0 ? null : `${name} holds ${parts.join(', and ')}${age}`;
+}
+
+/** The backups that retention must keep: the last one of every copy, whether or not the copy still exists. */
+export const protectedBackups = (entry: DataEntry | undefined): BackupRef[] => [
+  ...(entry?.copies.flatMap(({ backup }) => backup ?? []) ?? []),
+  ...(entry?.retained ?? []),
+];
+
+/** The state of the data on a host. Data that the record does not track has no rival, so it is current. */
+function stateOn(
+  { nodeId }: Pick<VolumeHost, 'nodeId'>,
+  volume: string,
+  { record }: Pick<VolumeView, 'record'>,
+): CopyState {
+  const copy = record.get(volume)?.copies.find((one) => one.nodeId === nodeId);
+  return copy?.state ?? (isSetAside(volume) ? 'superseded' : 'current');
+}
+
+export const isOutdated = (host: VolumeHost, volume: string, view: VolumeView): boolean =>
+  stateOn(host, volume, view) === 'superseded';
+
+export interface Repair {
+  readonly action: 'unpin' | 'pin' | 'set aside';
+  readonly volume: string;
+  readonly node: string;
+}
+
+/** What makes the pin labels and the nodes' volumes agree with the record. Labels are removed before any is set. */
+export function repairsFor(view: VolumeView): Repair[] {
+  return [...view.record.values()].flatMap((entry) => {
+    const { name: volume } = entry;
+    const services = servicesUsing(volume, view.work);
+    // A move or restore that has stopped the services sets the labels itself.
+    if (services.some(({ labels }) => stoppedIn(labels) !== null)) return [];
+    const on = (action: Repair['action'], hosts: readonly VolumeHost[]): Repair[] =>
+      hosts.map(({ name: node }) => ({ action, volume, node }));
+    const [current = [], superseded = [], lost = []] = (['current', 'superseded', 'lost'] as const).map((state) =>
+      copiesIn(entry, state).flatMap((copy) => hostOf(copy, view) ?? []),
+    );
+    const needsPin = !entry.perNode && services.some((service) => requiresPin(service, volume));
+    const isUp = (host: VolumeHost): boolean => dockerNodeOf(host, view)?.ready === true;
+    const isHolder = (host: VolumeHost): boolean => isUp(host) && hasData(host, volume);
+    // While the current copy is unavailable or empty, an operator may still want to choose the outdated one.
+    const outdated = !isBindPath(volume) && current.some(isHolder) ? superseded.filter(isHolder) : [];
+    return [
+      ...on(
+        'unpin',
+        [...superseded, ...lost].filter((host) => isPinned(host, volume)),
+      ),
+      ...on('pin', needsPin ? current.filter((host) => !isPinned(host, volume)) : []),
+      ...on('set aside', outdated),
+    ];
+  });
+}

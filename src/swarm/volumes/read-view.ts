@@ -1,0 +1,89 @@
+/** Reads the nodes, their data and the data record, which every decision about data is based on. */
+import { BeltError, cmd } from '../../errors.ts';
+import { machineKey } from '../../machines/machine.ts';
+import type { Workload } from '../../planning/tasks/workload.ts';
+import { type CopyHost, type DataCopy, type DataRecord, isBindPath } from '../../planning/volumes/copies.ts';
+import type { VolumeView } from '../../planning/volumes/locate.ts';
+import type { NodeData } from '../../planning/volumes/model.ts';
+import { reconcileData } from '../../planning/volumes/reconcile.ts';
+import type { VolumeBackups } from '../../swarm-agent/protocol/volume-backups.ts';
+import type { NodeRow } from '../client/nodes.ts';
+import type { Swarm } from '../client/swarm.ts';
+import type { RecordClient } from '../records/cluster-record.ts';
+import { readWorkload } from '../tasks/read-workload.ts';
+import { readVolumeBackups } from './backup-record.ts';
+import { readDataRecord } from './data-record.ts';
+import { readData, readReportedData } from './read-data.ts';
+
+export interface ViewOptions {
+  /** Selects the nodes that are scanned. The others are judged by their last reports. Default: all. */
+  readonly scan?: (node: NodeRow) => boolean;
+  /** Volumes and paths of interest that no service may use yet. */
+  readonly names?: readonly string[];
+  /** Where the records are read. Default: from the leader. */
+  readonly records?: RecordClient;
+  readonly now?: number;
+}
+
+/** `stored` is the record as it was read, and `record` is the result of updating it. */
+export type ObservedView = VolumeView & { readonly stored: DataRecord };
+
+const RETRIES = 2;
+
+export function copyHostOf(swarm: Pick<Swarm, 'machine'>, { name, id }: Pick<NodeRow, 'name' | 'id'>): CopyHost {
+  const machine = swarm.machine(name);
+  return { name, nodeId: id, machine: machine === undefined ? null : machineKey(machine) };
+}
+
+/** Changes nothing. Requires quorum, and throws `no_engine` if no node has an engine. */
+export async function readVolumeView(
+  { swarm, signal }: { readonly swarm: Swarm; readonly signal: AbortSignal },
+  options: ViewOptions = {},
+): Promise<ObservedView> {
+  const { scan = () => true, names = [], records = swarm } = options;
+  // The record comes first. An observation that is older than the record would look like an operator's change.
+  const [stored, backups] = await Promise.all([readDataRecord(records), readVolumeBackups(records)]);
+  const { nodes: rows } = await swarm.cluster('cluster.nodes', {});
+  const engines = rows.filter(({ engine }) => engine === 'docker');
+  if (engines.length === 0)
+    throw new BeltError('no_engine', 'No node has a Docker Engine, so there are no volumes', {
+      hint: cmd`belt swarm nodes`,
+    });
+  const work = await readWorkload(swarm);
+  const unscanned = engines.filter((row) => !scan(row)).map(({ name }) => name);
+  const data = await readReportedData(swarm, unscanned, signal);
+  for (const name of unscanned) if (!data.has(name)) data.set(name, { source: 'unknown', cause: 'it has no report' });
+  // A connection through a bastion or to a busy node can miss its short time limit once.
+  for (let attempt = 0, open = engines.filter(scan); attempt <= RETRIES && open.length > 0; attempt += 1) {
+    const targets = open.map(({ name }) => ({ name, isNode: true }));
+    for (const [name, own] of await readData(swarm, targets, work, signal, names.filter(isBindPath)))
+      data.set(name, own);
+    open = open.filter(({ name, status }) => data.get(name)?.source !== 'live' && status === 'ready');
+  }
+  return viewOf(swarm, { rows, work, data, stored, backups }, options);
+}
+
+interface Readings {
+  readonly rows: readonly NodeRow[];
+  readonly work: Workload;
+  readonly data: ReadonlyMap<string, NodeData>;
+  readonly stored: DataRecord;
+  readonly backups: VolumeBackups;
+}
+
+export function viewOf(
+  swarm: Pick<Swarm, 'machine'>,
+  { rows, work, data, stored, backups }: Readings,
+  { names = [], now = Date.now() }: ViewOptions = {},
+): ObservedView {
+  const hosts = rows.map((row) => ({
+    ...copyHostOf(swarm, row),
+    dockerId: row.dockerId,
+    labels: row.labels,
+    data: data.get(row.name) ?? ({ source: 'none' } as const),
+  }));
+  const machineExists = ({ node, machine }: DataCopy): boolean =>
+    machine !== null && copyHostOf(swarm, { name: node, id: '' }).machine === machine;
+  const record = reconcileData(stored, { hosts, work, backups: backups.last, names, machineExists, now });
+  return { hosts, work, record, stored, machineExists, now };
+}
