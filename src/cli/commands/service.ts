@@ -5,8 +5,6 @@ import { execInService } from '../../operations/services/exec-service.ts';
 import { withEngines } from '../../operations/services/require-engines.ts';
 import { type LogLine, readServiceLogs } from '../../operations/services/service-logs.ts';
 import { shortImage } from '../../planning/stacks/diff.ts';
-import { hasAllTasks, isJob, modeOf, STACK_LABEL } from '../../planning/stacks/live.ts';
-import { readLiveServices } from '../../swarm/stacks/read-stack.ts';
 import { parseDuration } from '../../workspace/duration.ts';
 import { typedNumber } from '../../workspace/parse-number.ts';
 import { defineCommand } from '../command.ts';
@@ -14,6 +12,10 @@ import { flag, numberOr, text } from '../options.ts';
 import { ownStreams } from '../run-on-machines.ts';
 import { needNoEnd } from '../until-interrupted.ts';
 import { LIST, showList } from '../views/list.ts';
+import { isJob, modeOf, STACK_LABEL } from '../../planning/docker/objects.ts';
+import { readServiceStates } from '../../swarm/services/read-health.ts';
+import { hasCompleted } from '../../planning/docker/health.ts';
+import { hasContainer } from '../../planning/stacks/live.ts';
 
 /** The most log lines in one JSON document. */
 const JSON_LINES_MAX = 100_000;
@@ -22,13 +24,15 @@ export const ls = defineCommand({
   options: LIST,
   examples: ['belt service ls', 'belt service ls --filter stack=shop'],
   async run(ctx, args) {
-    const rows = (await withEngines(ctx, (swarm) => readLiveServices(swarm, null))).map((service) => {
+    const rows = (await withEngines(ctx, (swarm) => readServiceStates(swarm))).flatMap((state) => {
+      const { service, running, unhealthy } = state;
+      if (!hasContainer(service)) return [];
       const { ID: id, Spec, ServiceStatus, Endpoint } = service;
-      const { RunningTasks: running = 0, DesiredTasks: desired = 0 } = ServiceStatus ?? {};
+      const desired = isJob(Spec) ? (ServiceStatus?.DesiredTasks ?? 0) : state.desired;
       const ports = Endpoint.Ports.map(
         ({ PublishedPort, TargetPort, Protocol }) => `${PublishedPort ?? '*'}:${TargetPort}/${Protocol}`,
       );
-      const [good, bad] = isJob(Spec) ? ['complete', running > 0 ? 'running' : 'incomplete'] : ['healthy', 'unhealthy'];
+      const progress = hasCompleted(service) ? 'complete' : running > 0 ? 'running' : 'incomplete';
       const [stack, image] = [Spec.Labels[STACK_LABEL] ?? null, Spec.TaskTemplate.ContainerSpec.Image];
       return {
         name: Spec.Name,
@@ -37,7 +41,7 @@ export const ls = defineCommand({
         mode: modeOf(Spec),
         running,
         desired,
-        status: hasAllTasks(service) ? good : bad,
+        status: isJob(Spec) ? progress : unhealthy === null ? 'healthy' : 'unhealthy',
         image,
         ports,
       };

@@ -22,21 +22,11 @@ const AUTOMATIC_AFTER_MS = 86_400_000;
 const UNUSED_MAX = 30;
 const NODES_AT_ONCE = 50;
 
-const Previous = v.object({
-  PreviousSpec: v.nullish(
-    v.object({ TaskTemplate: v.object({ ContainerSpec: v.optional(v.object({ Image: v.string() })) }) }),
-  ),
-});
-
 /** The images that services run, that `docker service rollback` needs, and that belt's releases need. */
 async function neededImages(swarm: Swarm): Promise<{ readonly all: string[]; readonly users: Map<string, string[]> }> {
-  const [services, previous, releases] = await Promise.all([
-    readLiveServices(swarm, null),
-    readList(swarm, '/services', Previous),
-    readReleases(swarm, null),
-  ]);
+  const [services, releases] = await Promise.all([readLiveServices(swarm, null), readReleases(swarm, null)]);
   const current = services.map(({ Spec }) => [Spec.TaskTemplate.ContainerSpec.Image, Spec.Name] as const);
-  const earlier = previous.flatMap(({ PreviousSpec }) => PreviousSpec?.TaskTemplate.ContainerSpec?.Image ?? []);
+  const earlier = services.flatMap(({ PreviousSpec }) => PreviousSpec?.TaskTemplate.ContainerSpec?.Image ?? []);
   const users = new Map(
     [...Map.groupBy(current, ([image]) => storedDigest(image) ?? image)].map(([image, uses]) => [
       image,

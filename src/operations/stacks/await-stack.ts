@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { within } from '../../concurrency/clock.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import { failureIn } from '../../errors.ts';
-import { DEFINITION_LABEL, hasAllTasks, isJob, type LiveService, shortName } from '../../planning/stacks/live.ts';
+import { DEFINITION_LABEL, type LiveService, shortName } from '../../planning/stacks/live.ts';
 import { DeploymentWatch, type ServiceProblem, type StackObservation } from '../../planning/stacks/verdict.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { type ServiceSpec, updateService } from '../../swarm/services/service-update.ts';
@@ -12,6 +12,9 @@ import { diagnose } from '../../swarm/stacks/diagnose.ts';
 import { observeStack, readNodeNames } from '../../swarm/stacks/read-stack.ts';
 import type { Release } from '../../swarm/stacks/releases.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
+import { isJob } from '../../planning/docker/objects.ts';
+import { hasCompleted } from '../../planning/docker/health.ts';
+import { exitChecker } from './exited-tasks.ts';
 
 const POLL_MS = 200;
 /** How often the list of nodes is read again. It is large in a large cluster. */
@@ -38,6 +41,7 @@ export function awaitStack(
       services: [],
       problems: [],
     };
+    const checkExits = exitChecker(swarm);
     let unreadable = '';
     for (let isFirst = true; isFirst || performance.now() < deadline; isFirst = false) {
       if (!isFirst) await sleep(POLL_MS, undefined, { signal: ws.signal });
@@ -46,7 +50,7 @@ export function awaitStack(
           nodes = { ...(await readNodeNames(swarm)), readAt: performance.now() };
         const signal = within(Math.max(2_000, Math.ceil(deadline - performance.now())), ws.signal);
         const observed = await observeStack({ engine: (request) => swarm.engine(request, signal) }, stack, nodes.down);
-        const verdict = watch.observe(observed, ws.ports.now());
+        const verdict = watch.observe(await checkExits(observed, nodes.names), ws.ports.now());
         if (verdict.state === 'healthy') return { services: observed.services, problems: [] };
         last = { services: observed.services, problems: verdict.problems };
         if (verdict.state === 'failed') return { ...last, problems: await explain(ws, swarm, last, nodes.names) };
@@ -100,7 +104,7 @@ export async function undoRelease(
     const name = shortName(Spec);
     const earlier = Object.hasOwn(undo, name) ? undo[name] : undefined;
     if (earlier === undefined) continue;
-    if (earlier === null || (isJob(earlier) && !hasAllTasks(service)))
+    if (earlier === null || (isJob(earlier) && !hasCompleted(service)))
       await swarm.engine({ method: 'DELETE', path: `/services/${ID}` });
     else if (!isJob(earlier)) {
       await updateService(swarm, ID, () => earlier as ServiceSpec);

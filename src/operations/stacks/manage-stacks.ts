@@ -3,12 +3,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import * as v from 'valibot';
 
 import { BeltError, cmd } from '../../errors.ts';
-import { hasAllTasks, STACK_LABEL } from '../../planning/stacks/live.ts';
 import { StepList } from '../../planning/steps/step.ts';
 import { counted } from '../../range/counted.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { pruneReleases, removeUnlessInUse } from '../../swarm/stacks/objects.ts';
-import { filtered, readList, readLiveServices, readLiveTasks, readNodeNames } from '../../swarm/stacks/read-stack.ts';
+import { readList, readLiveServices, readLiveTasks, readNodeNames } from '../../swarm/stacks/read-stack.ts';
 import { type Release, readReleases } from '../../swarm/stacks/releases.ts';
 import { refuseProtected } from '../../workspace/protection.ts';
 import { runPlan } from '../../workspace/run-plan.ts';
@@ -16,6 +15,9 @@ import { withLeasedSwarm } from '../../workspace/with-lease.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { requireEngines, withEngines } from '../services/require-engines.ts';
 import { rescueAnonymous } from './release-data.ts';
+import { STACK_LABEL, filtered } from '../../planning/docker/objects.ts';
+import { readServiceStates } from '../../swarm/services/read-health.ts';
+import { isHealthy } from '../../planning/docker/health.ts';
 
 export interface StackRow {
   readonly name: string;
@@ -29,18 +31,15 @@ export interface StackRow {
 
 export function listStacks(ws: WorkspaceView): Promise<StackRow[]> {
   return withEngines(ws, async (swarm) => {
-    const [services, releases] = await Promise.all([readLiveServices(swarm, null), readReleases(swarm, null)]);
-    const names = new Set([
-      ...services.flatMap(({ Spec }) => Spec.Labels[STACK_LABEL] ?? []),
-      ...releases.map(({ stack }) => stack),
-    ]);
+    const [services, releases] = await Promise.all([readServiceStates(swarm), readReleases(swarm, null)]);
+    const names = new Set([...services.flatMap(({ stack }) => stack ?? []), ...releases.map(({ stack }) => stack)]);
     return [...names].toSorted().map((name) => {
-      const own = services.filter(({ Spec }) => Spec.Labels[STACK_LABEL] === name);
+      const own = services.filter(({ stack }) => stack === name);
       const { number = null, status = null, createdAt = null } = releases.findLast(({ stack }) => stack === name) ?? {};
       return {
         name,
         services: own.length,
-        healthy: own.filter(hasAllTasks).length,
+        healthy: own.filter(isHealthy).length,
         release: number,
         status,
         updatedAt: createdAt,

@@ -3,14 +3,7 @@ import { BeltError, cmd } from '../../errors.ts';
 import type { StackFile } from '../../planning/stacks/compose.ts';
 import type { StackObject } from '../../planning/stacks/convert.ts';
 import { diffStack, modeChanges, replacedInUse, type ServiceChange, settingsOf } from '../../planning/stacks/diff.ts';
-import {
-  DEFINITION_LABEL,
-  isJob,
-  type LiveService,
-  type LiveSpec,
-  modeOf,
-  shortName,
-} from '../../planning/stacks/live.ts';
+import { DEFINITION_LABEL, type LiveService, type LiveSpec, shortName } from '../../planning/stacks/live.ts';
 import { describeStopped, stoppedIn } from '../../planning/volumes/stopped.ts';
 import type { StackObservation } from '../../planning/stacks/verdict.ts';
 import { type Step, StepList } from '../../planning/steps/step.ts';
@@ -19,6 +12,7 @@ import type { Release } from '../../swarm/stacks/releases.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { planReleaseData, type ReleaseData } from './release-data.ts';
 import { shortDigest } from './stack-file.ts';
+import { isJob, modeOf } from '../../planning/docker/objects.ts';
 
 export interface ReleaseRequest {
   readonly stack: string;

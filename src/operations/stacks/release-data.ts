@@ -13,7 +13,7 @@ import {
 import { type StackFile, unescaped } from '../../planning/stacks/compose.ts';
 import type { ServiceChange } from '../../planning/stacks/diff.ts';
 import { planHomes, unusedWarnings } from '../../planning/stacks/homes.ts';
-import { isJob, type LiveSpec, shortName } from '../../planning/stacks/live.ts';
+import { type LiveSpec, shortName } from '../../planning/stacks/live.ts';
 import { type DataUse, dataUses, optsOut, withPins } from '../../planning/stacks/pins.ts';
 import type { StackObservation } from '../../planning/stacks/verdict.ts';
 import { itemOn, type VolumeView } from '../../planning/volumes/locate.ts';
@@ -28,6 +28,7 @@ import { syncData } from '../volumes/sync-data.ts';
 import { withVolumeAccess } from '../volumes/volume-access.ts';
 import { type Carry, carryData, findAnonymous, imageVolumesOn } from './anonymous-data.ts';
 import { observeStack } from '../../swarm/stacks/read-stack.ts';
+import { isJob } from '../../planning/docker/objects.ts';
 
 export interface DataRequest {
   readonly stack: string;

@@ -2,7 +2,7 @@
 import { BeltError, cmd, failureIn } from '../../errors.ts';
 import { mapValues, pick, type StackFile } from '../../planning/stacks/compose.ts';
 import { settingsOf } from '../../planning/stacks/diff.ts';
-import { DEFINITION_LABEL, isJob, type LiveService, shortName } from '../../planning/stacks/live.ts';
+import { DEFINITION_LABEL, type LiveService, shortName } from '../../planning/stacks/live.ts';
 import { DeploymentWatch, type StackObservation } from '../../planning/stacks/verdict.ts';
 import type { Actions } from '../../planning/steps/step.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
@@ -21,6 +21,8 @@ import { awaitPins, setHome } from '../../swarm/volumes/volume-services.ts';
 import { withVolumeAccess } from '../volumes/volume-access.ts';
 import { carryData } from './anonymous-data.ts';
 import { type ReleaseData, withData } from './release-data.ts';
+import { isJob } from '../../planning/docker/objects.ts';
+import { labelOneTime } from './exited-tasks.ts';
 
 export interface ReleaseOptions {
   readonly dryRun: boolean;
@@ -199,6 +201,7 @@ class ReleaseRun {
           title: 'waiting for services',
         });
         if (problems.length > 0) throw await this.#fail(release, problems);
+        await labelOneTime(ws, swarm, watch.finished, named(plan, 'create', 'update'));
         this.#services = services;
       },
       prune: async ({ on }) => {

@@ -47,9 +47,10 @@ export async function readDataProblems(swarm: Swarm, signal: AbortSignal): Promi
   }
 }
 
-/** Whether the record has a copy that is lost or undecided, or one that no pin label keeps its service on. */
-export async function mayHaveDataProblems(swarm: Swarm): Promise<boolean> {
+/** Whether the record has a copy that is lost, undecided or not pinned. During an outage, any copy is suspect. */
+export async function mayHaveDataProblems(swarm: Swarm, hasOutage = false): Promise<boolean> {
   const record = await readDataRecord(lastKnownRecords(swarm)).catch((error: unknown) => void failureIn(error));
+  if (hasOutage && record?.size) return true;
   return [...(record?.values() ?? [])].some(
     ({ perNode, copies }) =>
       !perNode && copies.some(({ state, pinned }) => (state === 'current' ? !pinned : state !== 'superseded')),

@@ -1,24 +1,18 @@
-/**
- * Keeps the data of anonymous volumes. Compose hands such a volume to the next container, but Swarm deletes it with its
- * task. belt therefore mounts a named volume in its place. Pure.
- */
-import * as v from 'valibot';
-
 import { pathName } from '../volumes/pin-label.ts';
 import { cleanPath } from '../volumes/storage-kinds.ts';
 import { escaped, mapValues, type StackFile, type StackService, unescaped } from './compose.ts';
 import type { LiveSpec } from './live.ts';
+import type { ApiMount } from '../docker/objects.ts';
 
 /** The volume that replaces the anonymous one at `target`. `service` includes the stack's name. */
 export const keptVolume = (service: string, target: string): string => service + pathName(cleanPath(target));
 
-const Mounts = v.fallback(
-  v.array(v.looseObject({ Type: v.optional(v.string()), Source: v.optional(v.string(), ''), Target: v.string() })),
-  [],
-);
-
-export const mountsOf = (spec: LiveSpec): v.InferOutput<typeof Mounts> =>
-  v.parse(Mounts, spec.TaskTemplate.ContainerSpec['Mounts']);
+export const mountsOf = ({ TaskTemplate }: LiveSpec): (ApiMount & { Source: string; Target: string })[] =>
+  (TaskTemplate.ContainerSpec.Mounts ?? []).map((one) => ({
+    ...one,
+    Source: one.Source ?? '',
+    Target: one.Target ?? '',
+  }));
 
 /** The paths at which a deployed service already has a volume in place of an anonymous one. */
 export const keptTargets = (spec: LiveSpec | undefined): string[] =>

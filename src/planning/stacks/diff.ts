@@ -1,7 +1,8 @@
 /** Compares a stack file with what is deployed. Pure. */
 import { storedDigest } from '../images/reference.ts';
 import { pick, type StackFile, type StackService } from './compose.ts';
-import { canonical, DEFINITION_LABEL, type LiveService, type LiveSpec, modeOf, shortName } from './live.ts';
+import { canonical, DEFINITION_LABEL, type LiveService, type LiveSpec, shortName } from './live.ts';
+import { modeOf } from '../docker/objects.ts';
 
 export interface ServiceChange {
   readonly service: string;

@@ -1,6 +1,8 @@
 /** Decides from successive observations whether a deployment has succeeded or failed. Pure. */
 import { pick } from './compose.ts';
-import { canonical, DEFINITION_LABEL, isJob, type LiveService, type LiveTask, modeOf, shortName } from './live.ts';
+import { canonical, DEFINITION_LABEL, type LiveService, type LiveTask, shortName } from './live.ts';
+import { isJob, modeOf } from '../docker/objects.ts';
+import { conditionOf, countedTasks, hasEnded, isUpdating, mayFinish, type TaskCondition } from '../docker/health.ts';
 
 /** Failed tasks of one service after which a deployment fails. A pull error is less likely to go away than a crash. */
 const FAILURES_MAX = { crashes: 3, rejections: 2 } as const;
@@ -41,16 +43,13 @@ interface Progress {
   readonly starting: readonly LiveTask[];
 }
 
-const ENDED = new Set(['complete', 'failed', 'rejected', 'shutdown', 'orphaned', 'remove']);
-const isUpdating = ({ UpdateStatus }: LiveService): boolean =>
-  UpdateStatus?.State === 'updating' || UpdateStatus?.State === 'rollback_started';
-const isWanted = ({ DesiredState }: LiveTask): boolean => !['shutdown', 'remove'].includes(DesiredState);
-
 /** The parts of a task's specification that Swarm changes only by replacing the task. */
 const taskTemplateOf = (spec: Record<string, unknown>): string =>
   canonical(pick(spec, ['ContainerSpec', 'Resources', 'Networks', 'LogDriver']));
 
 export class DeploymentWatch {
+  /** The services with a task that had exited with 0 at the last observation. */
+  finished: readonly LiveService[] = [];
   readonly #healthyMs: number;
   /** The definition digest that each service must have, by short name. */
   readonly #expected: ReadonlyMap<string, string | undefined>;
@@ -70,7 +69,7 @@ export class DeploymentWatch {
     options: { readonly healthyMs: number; readonly now: number; readonly changed: readonly string[] },
   ) {
     [this.#expected, this.#healthyMs] = [expected, options.healthyMs];
-    this.#old = new Set(before.tasks.filter(({ Status }) => ENDED.has(Status.State)).map(({ ID }) => ID));
+    this.#old = new Set(before.tasks.filter(hasEnded).map(({ ID }) => ID));
     this.#unchanged = new Set([...expected.keys()].filter((name) => !options.changed.includes(name)));
     const unchanged = new Set(
       before.services.filter(({ Spec }) => this.#unchanged.has(shortName(Spec))).map(({ ID }) => ID),
@@ -92,6 +91,7 @@ export class DeploymentWatch {
     const all = [...byName]
       .filter(([name]) => this.#expected.has(name))
       .map(([, service]) => this.#progressOf(service, tasks.get(service.ID) ?? [], stack.downNodes));
+    this.finished = all.filter(({ good }) => good.some(hasEnded)).map(({ service }) => service);
     if (all.some(({ isReady, failures }) => !isReady && failures.length === 0))
       for (const { ID } of all.flatMap(({ failures }) => failures)) this.#excused.add(ID);
     const problems = all.flatMap((progress) => this.#failureOf(progress, now) ?? []);
@@ -124,28 +124,20 @@ export class DeploymentWatch {
         : taskTemplateOf(task.Spec) === template;
     const sorted = tasks.toSorted((a, b) => Date.parse(a.Status.Timestamp) - Date.parse(b.Status.Timestamp));
     const current = sorted.filter(isCurrent);
-    // Swarm also reports a task as complete if it stopped an unhealthy container that then exited with 0.
-    const isOneShot =
-      (TaskTemplate.RestartPolicy?.Condition ?? 'any') !== 'any' && TaskTemplate.ContainerSpec['Healthcheck'] == null;
-    const mayExit = isJob(service.Spec) || isOneShot;
-    const isUp = (task: LiveTask): boolean =>
-      isWanted(task) && !ENDED.has(task.Status.State) && !downNodes.has(task.NodeID);
-    const isFinished = ({ Status }: LiveTask): boolean => mayExit && Status.State === 'complete';
-    // Only the newest task of each slot or node counts.
-    const slots = new Map(
-      current.filter((task) => isUp(task) || isFinished(task)).map((task) => [task.Slot ?? task.NodeID, task]),
-    );
-    const good = [...slots.values()].filter(
-      (task) => isFinished(task) || (!isJob(service.Spec) && task.Status.State === 'running'),
+    const mayExit = mayFinish(service.Spec);
+    const condition = (task: LiveTask): TaskCondition => conditionOf(task, mayExit, downNodes);
+    const isUp = (task: LiveTask): boolean => ['starting', 'running'].includes(condition(task));
+    const slots = countedTasks(current, mayExit, downNodes);
+    const good = slots.filter(
+      (task) => condition(task) === 'finished' || (!isJob(service.Spec) && condition(task) === 'running'),
     );
     const outdated = isJob(service.Spec) ? [] : tasks.filter((task) => isUp(task) && !isCurrent(task));
     const wanted =
       Mode.Replicated?.Replicas ??
       Mode.ReplicatedJob?.TotalCompletions ??
-      Math.max(1, slots.size, modeOf(service.Spec) === 'global' ? (service.ServiceStatus?.DesiredTasks ?? 0) : 0);
-    const hasFailed = ({ ID, Status: { State } }: LiveTask): boolean =>
-      !this.#old.has(ID) && (State === 'failed' || State === 'rejected' || (State === 'complete' && !mayExit));
-    const starting = [...slots.values()].filter((task) => !good.includes(task));
+      Math.max(1, slots.length, modeOf(service.Spec) === 'global' ? (service.ServiceStatus?.DesiredTasks ?? 0) : 0);
+    const hasFailed = (task: LiveTask): boolean => !this.#old.has(task.ID) && condition(task) === 'failed';
+    const starting = slots.filter((task) => !good.includes(task));
     // During a scale-down, the surplus tasks still run.
     const isReady =
       outdated.length === 0 && (mayExit ? good.length >= wanted && starting.length === 0 : good.length === wanted);

@@ -4,6 +4,7 @@ import * as v from 'valibot';
 import { listSome } from './messages.ts';
 import type { DataItem } from './model.ts';
 import { storedDigest } from '../images/reference.ts';
+import { ApiSpec } from '../docker/objects.ts';
 
 /** Entries of each list in a backup. */
 const ENTRIES_MAX = 1_000;
@@ -19,11 +20,7 @@ export const Excluded = v.object({
 });
 export type Excluded = v.InferOutput<typeof Excluded>;
 
-const ServiceImages = v.array(
-  v.object({
-    Spec: v.object({ TaskTemplate: v.object({ ContainerSpec: v.optional(v.object({ Image: v.string() })) }) }),
-  }),
-);
+const ServiceImages = v.array(v.object({ Spec: v.pick(ApiSpec, ['TaskTemplate']) }));
 
 /** Volumes are sorted by node, then by name. `services` is the Engine API's list of services. */
 export function excludedFrom(
@@ -38,7 +35,7 @@ export function excludedFrom(
     )
     .toSorted((a, b) => compare(a.node, b.node) || compare(a.name, b.name));
   const used = v.is(ServiceImages, services)
-    ? services.flatMap(({ Spec }) => Spec.TaskTemplate.ContainerSpec?.Image ?? [])
+    ? services.flatMap(({ Spec }) => Spec.TaskTemplate?.ContainerSpec?.Image ?? [])
     : [];
   const isExcluded = (image: string): boolean => {
     const digest = storedDigest(image);

@@ -1,47 +1,24 @@
 /**
  * Counts each service's running and desired tasks from Docker's status counts. Tasks are fetched only where the counts
- * are wrong or short, so healthy tasks add no cost. Health reports and metrics both use this.
+ * are wrong or short, so healthy tasks add no cost. Lists, health reports and metrics all use this.
  */
 import * as v from 'valibot';
 
 import { BeltError } from '../../errors.ts';
 import { describeStopped, stoppedIn } from '../../planning/volumes/stopped.ts';
+import { ApiService, ApiTask, filtered, STACK_LABEL } from '../../planning/docker/objects.ts';
+import { countedTasks, desiredTasks, hasEnded, isStranded, ONE_TIME_LABEL } from '../../planning/docker/health.ts';
 
 /** Ids in one filter, and services whose tasks are fetched. */
 const LIMITS = { filter: 100, detailed: 100 } as const;
 
-const text = v.optional(v.string(), '');
-const count = v.optional(v.number(), 0);
 const Services = v.array(
-  v.object({
-    ID: v.string(),
-    Spec: v.object({
-      Name: v.string(),
-      Labels: v.nullish(v.record(v.string(), v.string())),
-      Mode: v.object({
-        Replicated: v.optional(v.unknown()),
-        Global: v.optional(v.unknown()),
-        ReplicatedJob: v.optional(v.object({ TotalCompletions: v.optional(v.number(), 1) })),
-      }),
-      TaskTemplate: v.nullish(v.object({ Networks: v.nullish(v.array(v.object({ Target: text }))) })),
-    }),
-    Endpoint: v.nullish(v.object({ VirtualIPs: v.nullish(v.array(v.object({ NetworkID: text }))) })),
-    UpdateStatus: v.nullish(v.object({ State: text })),
-    ServiceStatus: v.object({ RunningTasks: count, DesiredTasks: count, CompletedTasks: count }),
-  }),
+  v.object({ ...ApiService.entries, ServiceStatus: v.unwrap(ApiService.entries.ServiceStatus) }),
 );
-type ListedService = v.InferOutput<typeof Services>[number];
-const Tasks = v.array(
-  v.object({
-    ServiceID: text,
-    NodeID: text,
-    DesiredState: text,
-    Status: v.object({ State: text, Err: text, Timestamp: text }),
-  }),
-);
-export type CountedTask = v.InferOutput<typeof Tasks>[number];
+const Tasks = v.array(ApiTask);
 
 export interface ServiceCount {
+  readonly service: ApiService;
   readonly name: string;
   readonly stack: string | null;
   readonly running: number;
@@ -51,9 +28,9 @@ export interface ServiceCount {
   /** The IDs of its networks. */
   readonly networks: readonly string[];
   /** All its tasks if the service is short of running ones, and otherwise none. */
-  readonly tasks: readonly CountedTask[];
+  readonly tasks: readonly ApiTask[];
   /** The newest task with an error among `tasks`. */
-  readonly failure: CountedTask | undefined;
+  readonly failure: ApiTask | undefined;
   /** Why belt has stopped the service. Its tasks still count as desired, so that the outage is reported. */
   readonly stopped: string | null;
 }
@@ -70,9 +47,6 @@ export function validatingGet(get: (path: string) => Promise<unknown>): EngineGe
   };
 }
 
-export const filtered = (path: string, filters: object): string =>
-  `${path}?filters=${encodeURIComponent(JSON.stringify(filters))}`;
-
 /** `downNodes` are Docker's IDs of the nodes that are down. A function is called only if there are services. */
 export async function countServices(
   get: EngineGet,
@@ -81,7 +55,7 @@ export async function countServices(
   const services = await get('/services?status=true', Services);
   if (services.length === 0) return [];
   const down = typeof downNodes === 'function' ? await downNodes() : downNodes;
-  const globals = services.filter(({ Spec }) => Spec.Mode.Global !== undefined).map(({ ID }) => ID);
+  const globals = services.filter(({ Spec }) => Spec.Mode['Global'] !== undefined).map(({ ID }) => ID);
   const [stranded, restarting] = await Promise.all([
     // Docker still counts the tasks of a node that is down as running.
     tasksBy(get, 'node', down),
@@ -93,23 +67,27 @@ export async function countServices(
   const counted = services.map((service) => {
     const running = Math.max(0, service.ServiceStatus.RunningTasks - (lost.get(service.ID)?.length ?? 0));
     const desired = desiredTasks(service) + (delayed.get(service.ID)?.length ?? 0);
-    const hasNoTask = desired === 0 && running === 0 && service.Spec.Mode.Global !== undefined;
+    const hasNoTask = desired === 0 && running === 0 && service.Spec.Mode['Global'] !== undefined;
     return { service, running, desired, isSuspect: running < desired || hasNoTask };
   });
   const suspects = counted.filter(({ isSuspect }) => isSuspect).map(({ service }) => service.ID);
   const details = byService(await tasksBy(get, 'service', suspects.slice(0, LIMITS.detailed)));
   const isDown = new Set(down);
-  return counted.map(({ service: { ID, Spec, Endpoint, UpdateStatus }, running, desired }) => {
+  return counted.map(({ service, running, desired: all }) => {
+    const { ID, Spec, Endpoint, UpdateStatus } = service;
     const tasks = details.get(ID) ?? [];
-    const failure = lastFailure(tasks, isDown);
+    const finished = countedTasks(tasks, Spec.Labels[ONE_TIME_LABEL] === 'true', isDown).filter(hasEnded).length;
+    const desired = Math.max(0, all - finished);
+    const failure = finished > 0 && running >= desired ? undefined : lastFailure(tasks, isDown);
     const networks = [
-      ...(Spec.TaskTemplate?.Networks ?? []).map(({ Target }) => Target),
+      ...(Spec.TaskTemplate?.Networks ?? []).map(({ Target = '' }) => Target),
       ...(Endpoint?.VirtualIPs ?? []).map(({ NetworkID }) => NetworkID),
     ];
     const stopped = desired === 0 ? stoppedIn(Spec.Labels) : null;
     return {
+      service,
       name: Spec.Name,
-      stack: Spec.Labels?.['com.docker.stack.namespace'] ?? null,
+      stack: Spec.Labels[STACK_LABEL] ?? null,
       running,
       // A global service without tasks is healthy if no node matches it, and not if Docker gave up restarting it.
       desired: failure === undefined && stopped === null ? desired : desired || stopped?.replicas || 1,
@@ -122,36 +100,25 @@ export async function countServices(
   });
 }
 
-/** A job needs a running task only until it has completed. */
-function desiredTasks({ Spec: { Mode }, ServiceStatus }: ListedService): number {
-  if (Mode.Replicated !== undefined || Mode.Global !== undefined) return ServiceStatus.DesiredTasks;
-  if (Mode.ReplicatedJob === undefined) return Math.min(1, ServiceStatus.DesiredTasks);
-  return ServiceStatus.CompletedTasks < Mode.ReplicatedJob.TotalCompletions ? 1 : 0;
-}
-
 async function tasksBy(
   get: EngineGet,
   key: 'node' | 'service',
   ids: readonly string[],
   more: object = {},
-): Promise<CountedTask[]> {
-  const pages: CountedTask[][] = [];
+): Promise<ApiTask[]> {
+  const pages: ApiTask[][] = [];
   for (let start = 0; start < ids.length; start += LIMITS.filter)
     pages.push(await get(filtered('/tasks', { [key]: ids.slice(start, start + LIMITS.filter), ...more }), Tasks));
   return pages.flat();
 }
 
-const byService = (tasks: readonly CountedTask[]): Map<string, CountedTask[]> =>
+const byService = (tasks: readonly ApiTask[]): Map<string, ApiTask[]> =>
   Map.groupBy(tasks, ({ ServiceID }) => ServiceID);
 
 /** A task that was running on a node that is down counts as failed. */
-function lastFailure(tasks: readonly CountedTask[], down: ReadonlySet<string>): CountedTask | undefined {
+function lastFailure(tasks: readonly ApiTask[], down: ReadonlySet<string>): ApiTask | undefined {
   return tasks
-    .map((task) =>
-      task.Status.State === 'running' && down.has(task.NodeID)
-        ? { ...task, Status: { ...task.Status, Err: 'node is down' } }
-        : task,
-    )
+    .map((task) => (isStranded(task, down) ? { ...task, Status: { ...task.Status, Err: 'node is down' } } : task))
     .filter(({ Status }) => Status.Err !== '')
     .toSorted((a, b) => Date.parse(a.Status.Timestamp) - Date.parse(b.Status.Timestamp))
     .at(-1);

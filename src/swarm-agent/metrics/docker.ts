@@ -3,16 +3,10 @@ import * as v from 'valibot';
 
 import { parseCidr, sizeOf } from '../../net/cidr.ts';
 import { gauge, type Metric } from '../../planning/metrics/exposition.ts';
-import { countServices, type EngineGet, filtered, type ServiceCount } from '../engine/service-counts.ts';
+import { countServices, type EngineGet, type ServiceCount } from '../engine/service-counts.ts';
+import { ApiNode, filtered } from '../../planning/docker/objects.ts';
 
-const Nodes = v.array(
-  v.object({
-    ID: v.string(),
-    Spec: v.object({ Role: v.string(), Availability: v.string() }),
-    Status: v.object({ State: v.string() }),
-    ManagerStatus: v.nullish(v.object({ Leader: v.optional(v.boolean(), false), Reachability: v.string() })),
-  }),
-);
+const Nodes = v.array(v.pick(ApiNode, ['ID', 'Spec', 'Status', 'ManagerStatus']));
 type Nodes = v.InferOutput<typeof Nodes>;
 const Networks = v.array(
   v.object({

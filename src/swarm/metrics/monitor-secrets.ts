@@ -4,7 +4,8 @@ import * as v from 'valibot';
 
 import { updateService } from '../services/service-update.ts';
 import { removeUnlessInUse } from '../stacks/objects.ts';
-import { type EngineApi, filtered, readList } from '../stacks/read-stack.ts';
+import { type EngineApi, readList } from '../stacks/read-stack.ts';
+import { filtered } from '../../planning/docker/objects.ts';
 
 export const MONITOR_STACK = 'monitoring';
 export type SecretRole = 'credentials' | 'token' | 'alertmanager' | 'grafana_password';
@@ -51,6 +52,7 @@ export async function pruneMonitorSecrets(swarm: EngineApi): Promise<void> {
 }
 
 const WithSecrets = v.looseObject({
+  Image: v.string(),
   Secrets: v.array(v.looseObject({ SecretID: v.string(), SecretName: v.string() })),
 });
 

@@ -3,6 +3,7 @@ import * as v from 'valibot';
 
 import { hostOf } from '../../net/addresses.ts';
 import { quorumOf } from '../../planning/topology/quorum.ts';
+import { ApiNode } from '../../planning/docker/objects.ts';
 
 /** A Docker manager on one of the cluster's machines. */
 export interface DockerManager {
@@ -14,14 +15,7 @@ export interface DockerManager {
   readonly reachable: boolean;
 }
 
-const ApiManagers = v.array(
-  v.object({
-    ID: v.string(),
-    ManagerStatus: v.optional(
-      v.nullable(v.object({ Addr: v.string(), Reachability: v.string(), Leader: v.optional(v.boolean(), false) })),
-    ),
-  }),
-);
+const ApiManagers = v.array(v.pick(ApiNode, ['ID', 'ManagerStatus']));
 
 /** Parses the managers in `GET /nodes`. `machines` maps Docker IDs to names. Throws if the list is invalid. */
 export function dockerManagers(list: unknown, machines: ReadonlyMap<string, string>): DockerManager[] {

@@ -5,17 +5,21 @@ import { within } from '../../concurrency/clock.ts';
 import { isBeltError } from '../../errors.ts';
 import { asHostName } from '../../net/host-name.ts';
 import type { ServiceHealth, UnhealthyService } from '../../planning/tasks/service-health.ts';
-import { countServices, type EngineGet, filtered, validatingGet } from '../../swarm-agent/engine/service-counts.ts';
+import {
+  countServices,
+  type EngineGet,
+  type ServiceCount,
+  validatingGet,
+} from '../../swarm-agent/engine/service-counts.ts';
 import type { Swarm } from '../client/swarm.ts';
+import { ApiNode, filtered } from '../../planning/docker/objects.ts';
+import { isHealthy } from '../../planning/docker/health.ts';
 
 /** Docker blocks for 20 s when it has no quorum, and a status report must not. */
 const TIMEOUT_MS = 10_000;
 const ERROR_LENGTH_MAX = 300;
 
-const text = v.optional(v.string(), '');
-const Nodes = v.array(
-  v.object({ ID: v.string(), Description: v.nullish(v.object({ Hostname: text })), Status: v.object({ State: text }) }),
-);
+const Nodes = v.array(v.pick(ApiNode, ['ID', 'Description', 'Status']));
 
 /** `down`: Docker's ids of the nodes that are down, if already known. Rejects only with `interrupted`. */
 export async function readServiceHealth(
@@ -24,9 +28,9 @@ export async function readServiceHealth(
   down?: readonly string[],
 ): Promise<ServiceHealth> {
   const limit = within(TIMEOUT_MS, signal);
-  const get = validatingGet((path) => swarm.engine({ method: 'GET', path }, limit));
   try {
-    return await read(get, down);
+    const services = await readServiceStates({ engine: (request) => swarm.engine(request, limit) }, down);
+    return { total: services.length, unhealthy: services.flatMap(({ unhealthy }) => unhealthy ?? []), error: null };
   } catch (error) {
     if (signal.aborted || !isBeltError(error)) throw error;
     const cause = limit.aborted ? `Docker did not respond within ${TIMEOUT_MS / 1000}s` : error.message;
@@ -34,20 +38,32 @@ export async function readServiceHealth(
   }
 }
 
-async function read(get: EngineGet, knownDown: readonly string[] | undefined): Promise<ServiceHealth> {
+export interface ServiceState extends ServiceCount {
+  /** Null for a healthy service. */
+  readonly unhealthy: UnhealthyService | null;
+}
+
+/** Every service with its health, sorted by name. Rejects if Docker does not answer. */
+export async function readServiceStates(
+  swarm: Pick<Swarm, 'engine'>,
+  knownDown?: readonly string[],
+): Promise<ServiceState[]> {
+  const get = validatingGet((path) => swarm.engine({ method: 'GET', path }));
   const readDown = async (): Promise<string[]> =>
     (await get('/nodes', Nodes)).filter(({ Status }) => Status.State !== 'ready').map(({ ID }) => ID);
   const services = await countServices(get, knownDown ?? readDown);
-  const short = services.filter(({ running, desired }) => running < desired);
+  const short = services.filter((service) => !isHealthy(service));
   const hostnames = await hostnamesOf(
     get,
     short.flatMap(({ failure }) => failure?.NodeID || []),
   );
-  const unhealthy = short.map(({ name, running, desired, failure, stopped }): UnhealthyService => {
+  const states = services.map((service): ServiceState => {
+    const { name, running, desired, failure, stopped } = service;
     const error = stopped ?? failure?.Status.Err.replace(/\s+/g, ' ').slice(0, ERROR_LENGTH_MAX) ?? null;
-    return { name, running, desired, error, node: hostnames.get(failure?.NodeID ?? '') ?? null };
+    const node = hostnames.get(failure?.NodeID ?? '') ?? null;
+    return { ...service, unhealthy: isHealthy(service) ? null : { name, running, desired, error, node } };
   });
-  return { total: services.length, unhealthy: unhealthy.toSorted((a, b) => (a.name < b.name ? -1 : 1)), error: null };
+  return states.toSorted((a, b) => (a.name < b.name ? -1 : 1));
 }
 
 async function hostnamesOf(get: EngineGet, ids: readonly string[]): Promise<Map<string, string>> {

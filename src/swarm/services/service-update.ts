@@ -4,21 +4,10 @@ import * as v from 'valibot';
 import { BeltError, isBeltError } from '../../errors.ts';
 import { OUTDATED } from '../client/engine-call.ts';
 import type { Swarm } from '../client/swarm.ts';
+import { ApiService, type ApiSpec } from '../../planning/docker/objects.ts';
 
-const Inspected = v.object({
-  Version: v.object({ Index: v.number() }),
-  Spec: v.looseObject({
-    Labels: v.nullish(v.record(v.string(), v.string())),
-    Mode: v.looseObject({ Replicated: v.optional(v.looseObject({ Replicas: v.optional(v.number()) })) }),
-    TaskTemplate: v.looseObject({
-      ForceUpdate: v.optional(v.number()),
-      Placement: v.nullish(
-        v.looseObject({ Constraints: v.nullish(v.array(v.string())), MaxReplicas: v.optional(v.number()) }),
-      ),
-    }),
-  }),
-});
-export type ServiceSpec = v.InferOutput<typeof Inspected>['Spec'];
+const Inspected = v.pick(ApiService, ['Version', 'Spec']);
+export type ServiceSpec = ApiSpec;
 
 /** Attempts when another client changes the service between the read and the write. */
 const ATTEMPTS = 5;

@@ -4,9 +4,9 @@ import * as v from 'valibot';
 
 import { isBeltError } from '../../errors.ts';
 import type { ObjectKind, StackObject } from '../../planning/stacks/convert.ts';
-import { STACK_LABEL } from '../../planning/stacks/live.ts';
-import { type EngineApi, filtered, readList } from './read-stack.ts';
+import { type EngineApi, readList } from './read-stack.ts';
 import { isRestorable, type Release, StoredConfig } from './releases.ts';
+import { STACK_LABEL, filtered } from '../../planning/docker/objects.ts';
 
 /** Marks what belt created for a stack. Nothing else is ever removed. */
 const OWNER_LABEL = 'belt.stack';

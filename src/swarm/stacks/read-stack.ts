@@ -2,16 +2,12 @@
 import * as v from 'valibot';
 
 import { BeltError } from '../../errors.ts';
-import { LiveService, LiveTask, STACK_LABEL } from '../../planning/stacks/live.ts';
+import { hasContainer, type LiveService, LiveTask } from '../../planning/stacks/live.ts';
 import type { StackObservation } from '../../planning/stacks/verdict.ts';
 import type { Swarm } from '../client/swarm.ts';
+import { ApiNode, ApiService, filtered, STACK_LABEL } from '../../planning/docker/objects.ts';
 
 export type EngineApi = Pick<Swarm, 'engine'>;
-
-/** A path with a filter in Docker's format. */
-export function filtered(path: string, filters: Readonly<Record<string, readonly string[]>>): string {
-  return `${path}${path.includes('?') ? '&' : '?'}filters=${encodeURIComponent(JSON.stringify(filters))}`;
-}
 
 /** Throws `engine` if the answer does not match `item`. */
 export async function readList<S extends v.GenericSchema>(
@@ -28,26 +24,12 @@ export async function readList<S extends v.GenericSchema>(
   );
 }
 
-/** Plugin services and network attachments have no container, and belt ignores them. */
-const orOther = <S extends v.GenericSchema>(item: S, isOther: v.GenericSchema) =>
-  v.union([
-    item,
-    v.pipe(
-      isOther,
-      v.transform(() => null),
-    ),
-  ]);
-const NoContainer = v.object({ ContainerSpec: v.optional(v.undefined()) });
-
 /** The services of a stack, or all services for null, with their task counts. */
 export async function readLiveServices(swarm: EngineApi, stack: string | null): Promise<LiveService[]> {
   const path = filtered('/services?status=true', stack === null ? {} : { label: [`${STACK_LABEL}=${stack}`] });
-  const services = await readList(
-    swarm,
-    path,
-    orOther(LiveService, v.object({ Spec: v.object({ TaskTemplate: NoContainer }) })),
-  );
-  return services.filter((service) => service !== null).toSorted((a, b) => (a.Spec.Name < b.Spec.Name ? -1 : 1));
+  return (await readList(swarm, path, ApiService))
+    .filter(hasContainer)
+    .toSorted((a, b) => (a.Spec.Name < b.Spec.Name ? -1 : 1));
 }
 
 export async function readLiveTasks(swarm: EngineApi, services: readonly LiveService[]): Promise<LiveTask[]> {
@@ -68,7 +50,7 @@ export async function readNodeNames(
   };
 }
 
-const NodeState = v.object({ Status: v.object({ State: v.string() }) });
+const NodeState = v.pick(ApiNode, ['Status']);
 /** The most nodes that are looked up in one observation. */
 const SUSPECTS_MAX = 20;
 

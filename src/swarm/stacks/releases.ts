@@ -7,8 +7,8 @@ import * as v from 'valibot';
 
 import { BeltError, cmd } from '../../errors.ts';
 import { StackFile } from '../../planning/stacks/compose.ts';
-import { LiveService } from '../../planning/stacks/live.ts';
-import { type EngineApi, filtered, readList } from './read-stack.ts';
+import { type EngineApi, readList } from './read-stack.ts';
+import { ContainerServiceSpec, filtered } from '../../planning/docker/objects.ts';
 
 const LABEL = {
   stack: 'belt.release.stack',
@@ -25,7 +25,7 @@ const Content = v.object({
   description: v.string(),
   file: StackFile,
   /** What a failure restores: the earlier specification of each changed service, or null for a new one. */
-  undo: v.record(v.string(), v.nullable(LiveService.entries.Spec)),
+  undo: v.record(v.string(), v.nullable(ContainerServiceSpec)),
 });
 export type ReleaseContent = v.InferOutput<typeof Content>;
 

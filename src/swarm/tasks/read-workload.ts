@@ -17,85 +17,11 @@ import type {
 } from '../../planning/tasks/workload.ts';
 import type { EngineRequest } from '../client/engine-call.ts';
 import { isPin } from '../../planning/volumes/pin-label.ts';
+import { type ApiMount, ApiNode, ApiService, ApiTask } from '../../planning/docker/objects.ts';
+import { hasEnded, isWanted } from '../../planning/docker/health.ts';
 
 /** Sends a request to Docker's API on a manager. */
 export type EngineClient = (request: EngineRequest) => Promise<unknown>;
-
-const text = v.optional(v.string(), '');
-const labels = v.optional(v.nullable(v.record(v.string(), v.string())));
-const amount = v.object({ NanoCPUs: v.optional(v.number(), 0), MemoryBytes: v.optional(v.number(), 0) });
-
-const ApiNode = v.object({
-  ID: v.string(),
-  UpdatedAt: text,
-  Spec: v.object({ Role: v.string(), Availability: v.picklist(['active', 'pause', 'drain']), Labels: labels }),
-  Description: v.optional(
-    v.object({
-      Hostname: text,
-      Platform: v.optional(v.object({ Architecture: text, OS: text })),
-      Resources: v.optional(amount),
-      Engine: v.optional(v.object({ EngineVersion: text, Labels: labels })),
-    }),
-  ),
-  Status: v.object({ State: text, Addr: text }),
-  ManagerStatus: v.optional(v.nullable(v.object({ Reachability: text, Leader: v.optional(v.boolean(), false) }))),
-});
-
-const Mount = v.object({
-  Type: text,
-  Source: text,
-  ReadOnly: v.optional(v.boolean(), false),
-  VolumeOptions: v.optional(
-    v.nullable(v.object({ Labels: labels, DriverConfig: v.nullish(v.object({ Name: text, Options: labels })) })),
-  ),
-});
-const ApiService = v.object({
-  ID: v.string(),
-  Spec: v.looseObject({
-    Name: v.string(),
-    Labels: labels,
-    Mode: v.looseObject({
-      Replicated: v.optional(v.object({ Replicas: v.optional(v.number(), 1) })),
-      Global: v.optional(v.unknown()),
-    }),
-    TaskTemplate: v.looseObject({
-      ContainerSpec: v.optional(v.looseObject({ Labels: labels, Mounts: v.optional(v.nullable(v.array(Mount))) })),
-      Placement: v.optional(
-        v.nullable(
-          v.looseObject({
-            Constraints: v.optional(v.nullable(v.array(v.string()))),
-            MaxReplicas: v.optional(v.number(), 0),
-            Platforms: v.optional(v.nullable(v.array(v.object({ Architecture: text, OS: text })))),
-          }),
-        ),
-      ),
-      Resources: v.optional(v.nullable(v.looseObject({ Reservations: v.optional(v.nullable(amount)) }))),
-    }),
-  }),
-  Endpoint: v.optional(
-    v.looseObject({
-      Spec: v.optional(
-        v.looseObject({
-          Ports: v.optional(
-            v.nullable(
-              v.array(v.object({ Protocol: text, PublishedPort: v.optional(v.number(), 0), PublishMode: text })),
-            ),
-          ),
-        }),
-      ),
-    }),
-  ),
-  UpdateStatus: v.optional(v.nullable(v.object({ State: text }))),
-});
-type ApiService = v.InferOutput<typeof ApiService>;
-
-const ApiTask = v.object({
-  ID: text,
-  ServiceID: text,
-  NodeID: text,
-  DesiredState: text,
-  Status: v.object({ State: text, Err: text, Timestamp: text }),
-});
 
 function checked<S extends v.GenericSchema>(schema: S, value: unknown, what: string): v.InferOutput<S> {
   const result = v.safeParse(schema, value);
@@ -107,18 +33,11 @@ function checked<S extends v.GenericSchema>(schema: S, value: unknown, what: str
   );
 }
 
-function resources(reported: v.InferOutput<typeof amount> | null | undefined): Resources {
+function resources(reported: NonNullable<ApiNode['Description']>['Resources'] | null): Resources {
   return { cpus: reported?.NanoCPUs ?? 0, memory: reported?.MemoryBytes ?? 0 };
 }
 
-function toNode({
-  ID,
-  UpdatedAt,
-  Spec,
-  Description,
-  Status,
-  ManagerStatus,
-}: v.InferOutput<typeof ApiNode>): DockerNode {
+function toNode({ ID, UpdatedAt, Spec, Description, Status, ManagerStatus }: ApiNode): DockerNode {
   const changedAt = Date.parse(UpdatedAt);
   return {
     id: ID,
@@ -150,19 +69,19 @@ function toService({ ID, Spec, Endpoint, UpdateStatus }: ApiService): Service {
   return {
     id: ID,
     name: Spec.Name,
-    mode: Mode.Replicated !== undefined ? 'replicated' : Mode.Global !== undefined ? 'global' : 'job',
+    mode: Mode.Replicated !== undefined ? 'replicated' : Mode['Global'] !== undefined ? 'global' : 'job',
     replicas: Mode.Replicated?.Replicas ?? 0,
     constraints: Constraints ?? [],
     perNode: MaxReplicas,
-    platforms: (Platforms ?? []).map(({ OS, Architecture }) => ({ os: OS, arch: Architecture })),
+    platforms: (Platforms ?? []).map(({ OS = '', Architecture = '' }) => ({ os: OS, arch: Architecture })),
     hostPorts: ports
-      .filter(({ PublishMode, PublishedPort }) => PublishMode === 'host' && PublishedPort > 0)
-      .map(({ Protocol, PublishedPort }): HostPort => `${Protocol}/${PublishedPort}`),
+      .filter(({ PublishMode, PublishedPort = 0 }) => PublishMode === 'host' && PublishedPort > 0)
+      .map(({ Protocol, PublishedPort = 0 }): HostPort => `${Protocol}/${PublishedPort}`),
     reserves: resources(TaskTemplate.Resources?.Reservations),
     mounts: mounts.flatMap(localMount),
     disposable: isDisposable(Spec.Labels) || isDisposable(TaskTemplate.ContainerSpec?.Labels),
-    writes: mounts.some(({ ReadOnly, Type }) => !ReadOnly && ['volume', 'bind', 'cluster'].includes(Type)),
-    usesEngine: mounts.some(({ Type, Source }) => Type === 'bind' && Source.endsWith('/docker.sock')),
+    writes: mounts.some(({ ReadOnly, Type = '' }) => !ReadOnly && ['volume', 'bind', 'cluster'].includes(Type)),
+    usesEngine: mounts.some(({ Type, Source = '' }) => Type === 'bind' && Source.endsWith('/docker.sock')),
     updating: UPDATING.includes(UpdateStatus?.State ?? ''),
     updatePaused: UpdateStatus?.State === 'paused' || UpdateStatus?.State === 'rollback_paused',
     updateState: UpdateStatus?.State ?? '',
@@ -172,22 +91,21 @@ function toService({ ID, Spec, Endpoint, UpdateStatus }: ApiService): Service {
   };
 }
 
-function localMount({ Type, Source, ReadOnly, VolumeOptions }: v.InferOutput<typeof Mount>): ServiceMount[] {
+function localMount({ Type, Source = '', ReadOnly, VolumeOptions }: ApiMount): ServiceMount[] {
   if (Type === 'bind') return ReadOnly || isSystemPath(Source) ? [] : [{ kind: 'bind', source: cleanPath(Source) }];
   const { Labels, DriverConfig } = VolumeOptions ?? {};
   const isLocal = volumeKind(DriverConfig?.Name, DriverConfig?.Options) === 'local' && !isDisposable(Labels);
   return Type === 'volume' && Source !== '' && isLocal ? [{ kind: 'volume', source: Source }] : [];
 }
 
-const ENDED = ['complete', 'shutdown', 'failed', 'rejected', 'remove', 'orphaned'];
-
-function toTask({ ID, ServiceID, NodeID, DesiredState, Status }: v.InferOutput<typeof ApiTask>): DockerTask {
+function toTask(task: ApiTask): DockerTask {
+  const { ID, ServiceID, NodeID, Status } = task;
   return {
     id: ID,
     service: ServiceID,
     node: NodeID === '' ? null : NodeID,
-    wanted: ['running', 'ready', 'accepted', 'complete'].includes(DesiredState),
-    state: Status.State === 'running' ? 'running' : ENDED.includes(Status.State) ? 'ended' : 'waiting',
+    wanted: isWanted(task),
+    state: Status.State === 'running' ? 'running' : hasEnded(task) ? 'ended' : 'waiting',
     reason: Status.Err,
     at: Date.parse(Status.Timestamp) || 0,
   };

@@ -6,6 +6,7 @@ import { within } from '../../concurrency/clock.ts';
 import { isBeltError } from '../../errors.ts';
 import type { NodeRow } from '../client/nodes.ts';
 import type { Swarm } from '../client/swarm.ts';
+import { ApiNode } from '../../planning/docker/objects.ts';
 
 /** Docker blocks for 20 s when it has no quorum, which is when operators need `swarm status` most. */
 const TIMEOUT_MS = 2_000;
@@ -14,12 +15,7 @@ const VERSION = /^[\w.+~-]{1,64}$/;
 
 export const isEngineVersion = (text: string): boolean => VERSION.test(text);
 
-const DockerNodes = v.array(
-  v.object({
-    ID: v.string(),
-    Description: v.nullish(v.object({ Engine: v.nullish(v.object({ EngineVersion: v.nullish(v.string()) })) })),
-  }),
-);
+const DockerNodes = v.array(v.pick(ApiNode, ['ID', 'Description']));
 
 /** The nodes whose version is in `versions`, which is keyed by Docker's node ID. */
 export function matchEngines(

@@ -1,13 +1,14 @@
 /** Services and tasks of stack `shop`, as the Engine API reports them. */
 import * as v from 'valibot';
 
-import { DEFINITION_LABEL, LiveService, LiveTask, STACK_LABEL } from '../../../src/planning/stacks/live.ts';
+import { DEFINITION_LABEL, LiveTask } from '../../../src/planning/stacks/live.ts';
+import { ApiService, STACK_LABEL } from '../../../src/planning/docker/objects.ts';
 
 export function liveService(
   name: string,
   { definition = 'new', Mode = { Replicated: {} }, ...rest }: Record<string, unknown> = {},
 ) {
-  return v.parse(LiveService, {
+  return v.parse(ApiService, {
     ID: name,
     Version: { Index: 1 },
     Spec: {

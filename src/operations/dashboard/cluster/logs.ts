@@ -4,11 +4,11 @@ import * as v from 'valibot';
 import { runAll } from '../../../concurrency/run-all.ts';
 import { BeltError } from '../../../errors.ts';
 import type { Swarm } from '../../../swarm/client/swarm.ts';
-import { filtered } from '../../../swarm/stacks/read-stack.ts';
 import { withSwarm } from '../../../workspace/swarm-session.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
 import { type LogLine, readLog, readServiceLogs } from '../../services/service-logs.ts';
 import type { LogEntry, TaskView } from '../model.ts';
+import { filtered } from '../../../planning/docker/objects.ts';
 
 export interface LogRequest {
   /** `SERVICE` or `SERVICE.SLOT`. */

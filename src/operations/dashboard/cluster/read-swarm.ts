@@ -2,19 +2,21 @@
 import { within } from '../../../concurrency/clock.ts';
 import { BeltError, failureIn } from '../../../errors.ts';
 import { countOf, namesOf } from '../../../planning/groups/specification.ts';
-import { hasAllTasks, isJob, type LiveService, modeOf, STACK_LABEL } from '../../../planning/stacks/live.ts';
-import type { UnhealthyService } from '../../../planning/tasks/service-health.ts';
+import { hasContainer, type LiveService } from '../../../planning/stacks/live.ts';
 import type { Survey } from '../../../swarm/client/survey.ts';
 import type { Swarm } from '../../../swarm/client/swarm.ts';
 import { readUnfinished, type UnfinishedOperation } from '../../../swarm/records/unfinished.ts';
-import { readServiceHealth } from '../../../swarm/services/read-health.ts';
-import { type EngineApi, readLiveServices } from '../../../swarm/stacks/read-stack.ts';
+import { readServiceStates, type ServiceState } from '../../../swarm/services/read-health.ts';
+import type { EngineApi } from '../../../swarm/stacks/read-stack.ts';
 import { readReleases } from '../../../swarm/stacks/releases.ts';
 import type { SwarmStatus } from '../../../swarm-agent/protocol/shapes.ts';
 import { GroupState } from '../../groups/group-state.ts';
 import { problemsOf } from '../../nodes/swarm-report.ts';
 import { engineBugsIn } from '../../upgrade/engine-warnings.ts';
 import type { GroupView, JournalView, ReleaseView, ServiceView } from '../model.ts';
+import { isJob, modeOf, STACK_LABEL } from '../../../planning/docker/objects.ts';
+import { hasCompleted, isUpdating, ONE_TIME_LABEL } from '../../../planning/docker/health.ts';
+import { mayHaveDataProblems, readDataProblems, type ServiceDataProblem } from '../../volumes/data-problems.ts';
 
 /** A frozen leader must not hide an election. Docker blocks for 20 s without quorum. */
 const TIMEOUT_MS = { status: 2_000, engine: 10_000 } as const;
@@ -66,33 +68,24 @@ export async function readServices(
   down: readonly string[] | undefined,
   previous: readonly Service[] | null,
 ): Promise<Service[]> {
-  const api = boundedEngine(swarm, signal);
-  // Both readers start from the list of services. One request keeps their counts consistent.
-  let list: Promise<unknown> | undefined;
-  const engine: EngineApi['engine'] = (request) => {
-    if (!request.path.startsWith('/services?')) return api.engine(request);
-    list ??= api.engine(request);
-    return list;
-  };
-  const services = await readLiveServices({ engine }, null);
-  const health = await readServiceHealth({ engine }, signal, down);
-  if (health.error !== null) throw new BeltError('engine', health.error);
-  const unhealthy = new Map(health.unhealthy.map((service) => [service.name, service]));
+  const states = await readServiceStates(boundedEngine(swarm, signal), down);
   const before = new Map(previous?.map((service) => [service.id, service]));
-  return services.map((live) => toService(live, unhealthy.get(live.Spec.Name), before.get(live.ID)));
+  return states.flatMap((state) =>
+    hasContainer(state.service) ? toService(state.service, state, before.get(state.service.ID)) : [],
+  );
 }
 
-function toService(live: LiveService, unhealthy: UnhealthyService | undefined, before: Service | undefined): Service {
-  const { ID, Spec, Endpoint, ServiceStatus, UpdateStatus } = live;
-  const running = unhealthy?.running ?? ServiceStatus?.RunningTasks ?? 0;
-  const desired = unhealthy?.desired ?? (isJob(Spec) ? running : (ServiceStatus?.DesiredTasks ?? 0));
+function toService(live: LiveService, state: ServiceState, before: Service | undefined): Service {
+  const { ID, Spec, Endpoint, UpdateStatus } = live;
+  const { running, unhealthy } = state;
+  const desired = unhealthy === null && isJob(Spec) ? running : state.desired;
   const error = unhealthy?.error == null ? null : (unhealthy.node ? `${unhealthy.node}: ` : '') + unhealthy.error;
   const update = UpdateStatus?.State || null;
   const failedAt = error === null ? (before?.failedAt ?? 0) : Date.now();
   const stateOf = (): Service['state'] => {
-    if (error === null && (update === 'updating' || update === 'rollback_started')) return 'updating';
-    if (unhealthy !== undefined) return running === 0 && error !== null ? 'failed' : 'degraded';
-    if (isJob(Spec) && hasAllTasks(live)) return 'completed';
+    if (error === null && isUpdating(live)) return 'updating';
+    if (unhealthy !== null) return running === 0 && error !== null ? 'failed' : 'degraded';
+    if (hasCompleted(live) || (desired === 0 && ONE_TIME_LABEL in Spec.Labels)) return 'completed';
     if (desired === 0) return 'stopped';
     return Date.now() - failedAt < RECOVERY_MS ? 'recovering' : 'healthy';
   };
@@ -173,14 +166,22 @@ export interface Checks {
   /** What the managers' own agents report as wrong. */
   readonly agents: readonly { readonly name: string; readonly problems: readonly string[] }[];
   readonly engineBugs: readonly string[];
+  readonly data: readonly ServiceDataProblem[];
 }
 
-export async function readChecks(swarm: Swarm, signal: AbortSignal, managers: Managers | null): Promise<Checks> {
+export async function readChecks(
+  swarm: Swarm,
+  signal: AbortSignal,
+  managers: Managers | null,
+  hasOutage: boolean,
+): Promise<Checks> {
   const answers = await swarm.healths((await swarm.survey()).voters.map(({ name }) => name));
   const status = managers?.error === null ? managers.status : null;
+  const isSuspect = status?.engines != null && (await mayHaveDataProblems(swarm, hasOutage));
   return {
     agents: answers.map((answer) => ({ name: answer.machine, problems: problemsOf([answer]) })),
     // Without the leader's summary, the check would list all of Docker's nodes.
     engineBugs: status?.engines == null ? [] : await engineBugsIn(swarm, status, signal),
+    data: isSuspect ? await readDataProblems(swarm, signal) : [],
   };
 }

@@ -1,33 +1,22 @@
-/** The tasks of one node or service. They are read on demand, because a list of all tasks can be tens of megabytes. */
-import * as v from 'valibot';
-
 import { compareNames } from '../../../provision/fleet.ts';
 import type { TaskUsage } from '../../../swarm/metrics/usage.ts';
-import { type EngineApi, filtered, readList } from '../../../swarm/stacks/read-stack.ts';
+import { type EngineApi, readList } from '../../../swarm/stacks/read-stack.ts';
 import type { Subject, TaskList, TaskView } from '../model.ts';
 import type { Observed } from './watcher.ts';
+import { ApiTask, filtered } from '../../../planning/docker/objects.ts';
+import { isStranded, isWanted } from '../../../planning/docker/health.ts';
 
 const TASKS_MAX = 500;
-
-const text = v.optional(v.string(), '');
-/** Leaves out the task's specification, which contains its environment. */
-const Task = v.object({
-  ID: v.string(),
-  ServiceID: text,
-  NodeID: text,
-  Slot: v.optional(v.number()),
-  DesiredState: text,
-  Status: v.object({ State: text, Err: text, Timestamp: text }),
-});
 
 /** Rejects if Docker cannot be asked. */
 export async function readTasks(api: EngineApi, observed: Observed, { kind, name }: Subject): Promise<TaskList> {
   const nodes = new Map(observed.nodes?.nodes.map((node) => [node.dockerId, node.name]));
   const services = new Map(observed.services?.map((service) => [service.id, service.name]));
   const [id] = [...(kind === 'node' ? nodes : services)].find(([, own]) => own === name) ?? [];
-  const tasks = id == null ? [] : await readList(api, filtered('/tasks', { [kind]: [id] }), Task);
+  const tasks = id == null ? [] : await readList(api, filtered('/tasks', { [kind]: [id] }), ApiTask);
   const down = new Set(observed.managers?.status?.engines?.down);
-  const views = tasks.flatMap(({ ID, ServiceID, NodeID, Slot, DesiredState, Status }): TaskView[] => {
+  const views = tasks.flatMap((own): TaskView[] => {
+    const { ID, ServiceID, NodeID, Slot, Status } = own;
     const [service, node = null] = [services.get(ServiceID), nodes.get(NodeID)];
     if (service === undefined) return [];
     const usage = observed.usage?.nodes.get(node ?? '')?.tasks.find(({ task }) => task === ID);
@@ -37,9 +26,8 @@ export async function readTasks(api: EngineApi, observed: Observed, { kind, name
         name: `${service}.${Slot ?? node}`,
         service,
         node,
-        // Docker keeps the last state that a node reported.
-        state: Status.State === 'running' && down.has(NodeID) ? 'node down' : Status.State,
-        isCurrent: DesiredState !== 'shutdown' && DesiredState !== 'remove',
+        state: isStranded(own, down) ? 'node down' : Status.State,
+        isCurrent: isWanted(own),
         since: Date.parse(Status.Timestamp) || null,
         error: Status.Err || null,
         cpu: usage?.cpuPercent ?? null,

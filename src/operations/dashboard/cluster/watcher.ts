@@ -142,7 +142,17 @@ export class Watcher {
       journal: new Source({ everyMs: 3_000, read: viaManagers(readJournal) }),
       groups: new Source({ everyMs: 5_000, read: viaManagers(readGroups) }),
       releases: new Source({ everyMs: 10_000, read: viaEngines((swarm) => readLastReleases(swarm, signal)) }),
-      checks: new Source({ everyMs: 10_000, read: viaManagers((swarm) => readChecks(swarm, signal, managers())) }),
+      checks: new Source({
+        everyMs: 10_000,
+        read: viaManagers((swarm) =>
+          readChecks(
+            swarm,
+            signal,
+            managers(),
+            this.sources.services.value?.some(({ running, desired }) => running < desired) === true,
+          ),
+        ),
+      }),
       doctor: new Source({ everyMs: 5 * MINUTE_MS, slowMs: 2 * MINUTE_MS, read: examine }),
       prices: new Source({ everyMs: 30 * MINUTE_MS, slowMs: 2 * MINUTE_MS, read: () => access.prices() }),
     };

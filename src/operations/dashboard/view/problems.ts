@@ -188,6 +188,10 @@ function upkeepProblems({ observed: { machines, managers, journal, groups, check
       problem('warning', text, backup),
     ),
     ...(machines?.certificateWarnings ?? []).map((text) => problem('warning', text, [cmd`belt certs ls`])),
+    ...(checks?.data ?? []).slice(0, SERVICES_MAX).map(({ volume, message, next }) => ({
+      ...problem('critical', `The data in ${volume} requires attention`, [], message),
+      commands: [next],
+    })),
     ...(checks?.engineBugs ?? []).map((text) =>
       problem('notice', 'A Docker Engine version has a known bug', [cmd`belt swarm nodes -o wide`], text, { id: text }),
     ),

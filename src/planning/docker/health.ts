@@ -1,0 +1,64 @@
+/** The health rule of deployments, lists, status reports, the dashboard and metrics. Pure. */
+import { type ApiService, type ApiSpec, type ApiTask, isJob, modeOf } from './objects.ts';
+
+/** The service label of a one-time task that is not declared as a job. A deployment sets it when it sees the task finish. */
+export const ONE_TIME_LABEL = 'belt.one-time';
+
+const ENDED = new Set(['complete', 'failed', 'rejected', 'shutdown', 'orphaned', 'remove']);
+
+export const hasEnded = ({ Status }: ApiTask): boolean => ENDED.has(Status.State);
+export const isWanted = ({ DesiredState }: ApiTask): boolean =>
+  !['shutdown', 'remove', 'orphaned'].includes(DesiredState);
+
+/** Swarm keeps listing the tasks of a node that is down as running. */
+export const isStranded = (task: ApiTask, down: ReadonlySet<string>): boolean =>
+  task.Status.State === 'running' && down.has(task.NodeID);
+
+export const isUpdating = ({ UpdateStatus }: ApiService): boolean =>
+  UpdateStatus?.State === 'updating' || UpdateStatus?.State === 'rollback_started';
+
+/** Whether an exit with 0 can be intended. Swarm also reports one after it has stopped an unhealthy container. */
+export const mayFinish = (spec: ApiSpec): boolean =>
+  isJob(spec) ||
+  ((spec.TaskTemplate.RestartPolicy?.Condition ?? 'any') !== 'any' &&
+    spec.TaskTemplate.ContainerSpec?.['Healthcheck'] == null);
+
+export type TaskCondition = 'running' | 'starting' | 'finished' | 'failed' | 'gone';
+
+/** `finishes`: whether the service's tasks are meant to exit. `down` has Docker's IDs of the nodes that are down. */
+export function conditionOf(task: ApiTask, finishes: boolean, down: ReadonlySet<string>): TaskCondition {
+  const { State } = task.Status;
+  if (State === 'complete') return finishes ? 'finished' : 'failed';
+  if (State === 'failed' || State === 'rejected') return 'failed';
+  if (hasEnded(task) || !isWanted(task) || down.has(task.NodeID)) return 'gone';
+  return State === 'running' ? 'running' : 'starting';
+}
+
+/** The tasks that count: of each slot or node, the newest one that is starting, running or has finished as intended. */
+export function countedTasks<T extends ApiTask>(
+  tasks: readonly T[],
+  finishes: boolean,
+  down: ReadonlySet<string>,
+): T[] {
+  const live = tasks
+    .filter((task) => !['failed', 'gone'].includes(conditionOf(task, finishes, down)))
+    .toSorted((a, b) => Date.parse(a.Status.Timestamp) - Date.parse(b.Status.Timestamp));
+  return [...new Map(live.map((task) => [task.Slot ?? task.NodeID, task])).values()];
+}
+
+/** How many tasks must be running, by Docker's counts. A job needs a running task only until it has completed. */
+export function desiredTasks({ Spec, ServiceStatus }: ApiService): number {
+  const { DesiredTasks = 0, CompletedTasks = 0 } = ServiceStatus ?? {};
+  if (!isJob(Spec)) return DesiredTasks;
+  if (modeOf(Spec) === 'global-job') return Math.min(1, DesiredTasks);
+  return CompletedTasks < (Spec.Mode.ReplicatedJob?.TotalCompletions ?? 1) ? 1 : 0;
+}
+
+/** Whether a job has no task left to run. */
+export const hasCompleted = ({ Spec, ServiceStatus }: ApiService): boolean =>
+  isJob(Spec) &&
+  ServiceStatus?.RunningTasks === 0 &&
+  ServiceStatus.CompletedTasks >= (Spec.Mode.ReplicatedJob?.TotalCompletions ?? 1);
+
+export const isHealthy = ({ running, desired }: { readonly running: number; readonly desired: number }): boolean =>
+  running >= desired;
