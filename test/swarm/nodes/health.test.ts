@@ -31,7 +31,7 @@ test.each<[string, Partial<NodeRow>, (docker: DockerServices) => void, string | 
     'a manager',
     { role: 'manager', managerStatus: 'leader' },
     (docker) => {
-      for (const node of docker.nodes) node.manages = true;
+      for (const node of docker.nodes.values()) node.manages = true;
     },
     null,
   ],
@@ -46,7 +46,7 @@ test.each<[string, Partial<NodeRow>, (docker: DockerServices) => void, string | 
     'its engine is down',
     {},
     (docker) => {
-      for (const node of docker.nodes) node.up = false;
+      for (const node of docker.nodes.values()) node.up = false;
     },
     'is down in Docker',
   ],
@@ -61,7 +61,7 @@ test.each<[string, Partial<NodeRow>, (docker: DockerServices) => void, string | 
     { availability: 'drain' },
     (docker) => {
       docker.tasks = [];
-      for (const node of docker.nodes) node.availability = 'drain';
+      for (const node of docker.nodes.values()) node.availability = 'drain';
     },
     null,
   ],
@@ -69,7 +69,7 @@ test.each<[string, Partial<NodeRow>, (docker: DockerServices) => void, string | 
     'Docker has not heard that it gets work again',
     {},
     (docker) => {
-      for (const node of docker.nodes) node.availability = 'drain';
+      for (const node of docker.nodes.values()) node.availability = 'drain';
     },
     'is not active in Docker yet',
   ],
