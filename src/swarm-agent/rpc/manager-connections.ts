@@ -57,8 +57,8 @@ export class ManagerConnections {
   }
 
   /**
-   * The first answer of `managers`, asked one after another: the next is asked where one is unreachable or has no
-   * quorum.
+   * The first answer of `managers`, asked one after another: the next is asked where one is unreachable, has no
+   * quorum, or is no longer that manager.
    */
   async any<N extends CallName>(
     managers: readonly ManagerAddress[],
@@ -67,15 +67,20 @@ export class ManagerConnections {
     options: CallOptions = {},
   ): Promise<CallResult<N>> {
     let last = new BeltError('unreachable', 'No manager is known');
+    let untrusted: BeltError | undefined;
     for (const manager of managers) {
+      let client: CallClient | undefined;
       try {
-        return await this.call(manager, name, params, options);
+        client = await this.connect(manager);
+        return await client.call(name, params, options);
       } catch (error) {
-        if (!isBeltError(error) || !error.retryable) throw error;
-        last = error;
+        if (!isBeltError(error)) throw error;
+        if (error.retryable) last = error;
+        else if (client === undefined && error.code === 'certificate') untrusted ??= error;
+        else throw error;
       }
     }
-    throw last;
+    throw untrusted ?? last;
   }
 
   connect(named: ManagerAddress): Promise<CallClient> {
