@@ -13,6 +13,7 @@ import { needOwnFolder } from '../../src/files/own-folder.ts';
 import { joinHostPort, splitHostPort } from '../../src/net/addresses.ts';
 import type { ClusterTag, Machine } from '../../src/machines/machine.ts';
 import { fanOut } from '../../src/concurrency/fan-out.ts';
+import { refuseNewerFormat } from '../../src/files/format-version.ts';
 
 const Claim = v.object({
   name: v.string(),
@@ -141,8 +142,11 @@ export class Claims {
   async #read(file: string): Promise<Claim | null> {
     const path = join(this.#folder, file);
     try {
-      return v.parse(Claim, JSON.parse(await readFile(path, 'utf8')));
+      const claim: unknown = JSON.parse(await readFile(path, 'utf8'));
+      refuseNewerFormat(claim, 1, path);
+      return v.parse(Claim, claim);
     } catch (error) {
+      if (error instanceof BeltError) throw error;
       if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
       throw new BeltError('driver', `${path} is corrupt`, {
         cause: error,

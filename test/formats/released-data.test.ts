@@ -23,7 +23,7 @@ const NODES = [
 const byName = <T extends { name: string }>(nodes: Iterable<T>) =>
   [...nodes].sort((a, b) => a.name.localeCompare(b.name));
 
-describe.each(['15f9483', '2e1f4e6b', '623212b7'])('data of %s', (commit) => {
+describe.each(['15f9483', '2e1f4e6b', '623212b7', '078ddfa0'])('data of %s', (commit) => {
   test('the cluster folder', () => {
     const folder = path.join(releasedData(commit).folder, '.belt/default');
     const state = decodeState(text(folder, 'state.json'), 'state.json');
@@ -41,7 +41,8 @@ describe.each(['15f9483', '2e1f4e6b', '623212b7'])('data of %s', (commit) => {
     expect(files.config()).toMatchObject(JSON.parse(text(files.paths.config)));
     const node = JSON.parse(text(files.paths.node));
     expect(files.node()).toMatchObject({ ...node, membership: { ...node.membership, revoked: { entries: [] } } });
-    const stored = JSON.parse(text(files.paths.revoked)) as (string | [string, number])[];
+    // From version 2 on, the first entry holds the version.
+    const stored = JSON.parse(text(files.paths.revoked)).filter((entry) => entry[2]?.version === undefined);
     expect(stored).not.toEqual([]);
     const revoked = files.revoked();
     expect(revoked).toEqual(stored.map((entry) => (typeof entry === 'string' ? [entry, Date.UTC(2100, 0)] : entry)));
@@ -50,7 +51,7 @@ describe.each(['15f9483', '2e1f4e6b', '623212b7'])('data of %s', (commit) => {
   });
 
   test('the Raft log and a snapshot', () => {
-    const { folder } = releasedData(commit);
+    const { folder } = releasedData(commit, { withLog: true });
     const disk = new NodeDisk(path.join(folder, 'mg0/var/lib/belt/raft/log'));
     const storage = new RaftStorage({ disk, onDurable: () => {}, onFailed: () => {} });
     const replayed = storage.foresee(new ReplicatedState());
@@ -67,7 +68,7 @@ describe.each(['15f9483', '2e1f4e6b', '623212b7'])('data of %s', (commit) => {
 
   test('the backup', async () => {
     const { folder } = releasedData(commit);
-    const isEncrypted = commit === '623212b7';
+    const isEncrypted = !['15f9483', '2e1f4e6b'].includes(commit);
     const backup = await readArchive(readFileSync(path.join(folder, 'backup')), 'backup', {
       identities: async () => readIdentities(text(folder, '.belt/default/backup.key'), 'backup.key'),
       roots: isEncrypted ? [text(folder, '.belt/default/ca.crt')] : null,

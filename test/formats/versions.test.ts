@@ -26,6 +26,10 @@ import { decodeBackup } from '../../src/swarm/recovery/backup-file.ts';
 import { readIdentities, recipientsOf, seal } from '../../src/swarm/recovery/backup-keys.ts';
 import { CrashSite } from '../crash/crash.ts';
 import { releasedData } from './released.ts';
+import { Claims } from '../../drivers/generic/claims.ts';
+import { placeClaims } from '../../src/operations/recovery/backup-locations.ts';
+import { decryptSecrets, encryptSecrets } from '../../src/swarm/controller/secrets.ts';
+import { rememberDestination } from '../../src/operations/volumes/backup-storage.ts';
 
 const NEWER = '{ "anything": [], "version": 99 }';
 const newer = expect.objectContaining({ code: 'state_newer' });
@@ -50,6 +54,8 @@ test.each<[string, (folder: string) => unknown, string?]>([
   ['var/lib/belt/join.json', (root) => new AgentFiles(root).joinNonce(() => '')],
   ['var/lib/belt/pki/revoked.json', (root) => new AgentFiles(root).revoked()],
   ['var/lib/belt/pki/revoked.json', (root) => new AgentFiles(root).revoked(), '[["0",0,{"version":3}],{}]'],
+  ['backups.json', (folder) => placeClaims({ folder })],
+  ['volume-backups.json', (folder) => rememberDestination({ cluster: () => ({ files: { folder } }) }, '/mnt')],
   ['epoch.json', readEpochs],
   ['pending.jsonl', (folder) => new PendingCertificates(path.join(folder, 'pending.jsonl'))],
   ['memory.json', (folder) => new LogMemory(folder, 0, clock)],
@@ -62,6 +68,12 @@ test.each<[string, (folder: string) => unknown, string?]>([
 
 test('a machine of the local driver that a newer belt created is reported as newer', async () => {
   await expect(loadRecords(folderWith('machines/l-0123456789abcdef/machine.json', NEWER))).rejects.toEqual(newer);
+});
+
+test("a host claim and the controller's secrets of a newer belt are reported as newer", async () => {
+  await expect(new Claims(folderWith('host_22.json', NEWER)).all()).rejects.toEqual(newer);
+  const key = 'ab'.repeat(32);
+  expect(() => decryptSecrets(encryptSecrets(JSON.parse(NEWER), key), key)).toThrow(newer);
 });
 
 test('a Raft log segment is newer only if its header is intact', () => {
@@ -84,7 +96,7 @@ test.each([
   ['without a version opens', {}, 0, ''],
   ['of this version opens', { comment: 'belt-export 1' }, 0, ''],
   ['of a newer belt is reported as newer', { comment: 'belt-export 2' }, 1, 'was written by a newer version of belt'],
-])('an exported cluster %s', { timeout: 60_000 }, async (_, pax, code, message) => {
+])('an exported cluster %s', async (_, pax, code, message) => {
   const cluster = path.join(releasedData('623212b7').folder, '.belt/default');
   const key = path.join(cluster, 'backup.key');
   const body = readFileSync(path.join(cluster, 'state.json'));

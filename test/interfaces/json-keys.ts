@@ -21,7 +21,7 @@ const RECOVERY = `create 512mb mg[0:1],node[1:2]; swarm init mg0; swarm join mg0
   swarm rebuild --dry-run; swarm rebuild; rm --force mg[0:1]; swarm restore latest --create --dry-run;
   swarm restore latest --create`;
 
-const GROUPS = `apply; group ls; group show web; group scale web=2; group pause web; group resume web; group history;
+const GROUPS = `apply; group ls; group show web; group scale web=2; group pause web; group resume web; group history web;
   keep --once; group rm web`;
 
 const SMALL_CLUSTER_FILE = `cluster: default
@@ -55,7 +55,7 @@ function documentIn({ stdout, stderr }) {
   return undefined;
 }
 
-async function keysPrinted(script, belt, failing = 0) {
+export async function keysPrinted(script, belt, failing = 0) {
   const commands = script.split(/;\s+/);
   const found = [];
   for (const [index, command] of commands.entries()) {

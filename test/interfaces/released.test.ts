@@ -5,13 +5,13 @@ import { expect, test } from 'vitest';
 import { missingKeys, offlineKeys } from './json-keys.ts';
 import { declaredSurface, recorded, RELEASES } from './surface.ts';
 
-test('commands, flags, codes, configuration keys and exports', { timeout: 120_000 }, async () => {
+test('commands, flags, codes, configuration keys and exports', async () => {
   const current = new Set(await declaredSurface(process.cwd()));
   const released = RELEASES.flatMap((commit) => recorded(`${commit}.declared.txt`));
   expect(released.filter((entry) => !current.has(entry))).toEqual([]);
 });
 
-test('JSON keys', { timeout: 120_000 }, async () => {
+test('JSON keys', async () => {
   const released = RELEASES.flatMap((commit) => recorded(`${commit}.json.txt`));
   expect(missingKeys(released, await offlineKeys(process.cwd()))).toEqual([]);
 });
@@ -22,7 +22,7 @@ test('a renamed JSON key, or a command that prints nothing, is noticed', () => {
   expect(missingKeys(released, ['json ls: ?'])).toEqual(released);
 });
 
-test('a program written for the released types still compiles', { timeout: 180_000 }, () => {
+test('a program written for the released types still compiles', () => {
   const words = ['node_modules/typescript/bin/tsc', '-p', 'test/interfaces/tsconfig.json'];
   const { status, stdout } = spawnSync(process.execPath, words, { encoding: 'utf8' });
   expect([status, stdout]).toEqual([0, '']);

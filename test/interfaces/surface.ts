@@ -1,5 +1,5 @@
 /** Lists the public interfaces of a checkout of belt, one entry per line. Works on released checkouts too. */
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, globSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 
 /** Imports the first of these files that the checkout has. */
@@ -30,7 +30,15 @@ function keys(at, schema) {
 const entries = (prefix, schemas) =>
   Object.entries(schemas).flatMap(([key, schema]) => [prefix + key, ...keys(prefix + key, schema)]);
 
-/** Commands, flags, codes, configuration keys, variables and library exports. */
+/** The metric names that are written out in the modules that report them. */
+function metrics(root) {
+  const texts = globSync('src/**/metrics/*.ts', { cwd: root }).map((file) =>
+    readFileSync(path.join(root, file), 'utf8'),
+  );
+  return [...texts.join('').matchAll(/'((?:belt|container|node)_\w+)'/g)].map(([, name]) => `metric ${name}`);
+}
+
+/** Commands, flags, codes, configuration keys, variables, metrics and library exports. */
 export async function declaredSurface(root) {
   const { ALL_COMMANDS } = await load(root, 'src/cli/commands.ts');
   const { GLOBAL_OPTIONS } = await load(
@@ -52,6 +60,7 @@ export async function declaredSurface(root) {
   const types = [...library.matchAll(/^export (?:interface|type) (\w+)/gm)].map(([, name]) => name);
   return [
     ...found,
+    ...metrics(root),
     ...Object.entries(EXIT).map(([name, status]) => `exit ${name}=${status}`),
     ...Object.entries(ERROR_CODES).map(([code, { exit }]) => `error ${code} (exit ${exit})`),
     ...Object.keys(EVENTS).map((code) => `event ${code}`),
@@ -72,4 +81,4 @@ export const recorded = (file) =>
     .split('\n')
     .filter((line) => line !== '');
 
-export const RELEASES = ['2e1f4e6b', '623212b7'];
+export const RELEASES = ['2e1f4e6b', '623212b7', '078ddfa0'];

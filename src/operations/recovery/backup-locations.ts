@@ -15,6 +15,7 @@ import { needYes } from '../../workspace/consent.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { readBackupBytes } from './backup-input.ts';
+import { refuseNewerJson } from '../../files/format-version.ts';
 
 export interface FoundBackup {
   /** The display name. */
@@ -41,8 +42,10 @@ const placesFile = ({ folder }: ClusterFiles): string => path.join(folder, 'back
 function placesOf(files: ClusterFiles): readonly Place[] {
   const file = placesFile(files);
   if (!existsSync(file)) return [];
+  const text = readFileSync(file, 'utf8');
+  refuseNewerJson(text, 1, file);
   try {
-    return v.parse(Places, JSON.parse(readFileSync(file, 'utf8')));
+    return v.parse(Places, JSON.parse(text));
   } catch (error) {
     throw new BeltError('state_damaged', `${file} is corrupt`, { cause: error, hint: cmd`rm ${file}` });
   }

@@ -18,6 +18,7 @@ import {
 } from '../../planning/volumes/backups.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { storeAt } from '../recovery/backup-locations.ts';
+import { refuseNewerJson } from '../../files/format-version.ts';
 
 export interface StoredBackup extends BackupName {
   /** The location of the archive. */
@@ -125,10 +126,9 @@ const destinationsFile = (ws: WorkspaceView): string => path.join(ws.cluster().f
 /** The destinations that this folder has used. They are kept here because a lost cluster cannot name them. */
 export function knownDestinations(ws: WorkspaceView): string[] {
   const file = destinationsFile(ws);
-  const parsed = v.safeParse(
-    v.pipe(v.string(), v.parseJson(), Destinations),
-    existsSync(file) && readFileSync(file, 'utf8'),
-  );
+  const text = existsSync(file) ? readFileSync(file, 'utf8') : null;
+  refuseNewerJson(text, 1, file);
+  const parsed = v.safeParse(v.pipe(v.string(), v.parseJson(), Destinations), text);
   return parsed.success ? parsed.output.destinations : [];
 }
 

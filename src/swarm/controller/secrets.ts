@@ -4,6 +4,7 @@ import { gunzipSync, gzipSync } from 'node:zlib';
 import * as v from 'valibot';
 
 import { createSealer, type Sealer } from '../../swarm-agent/store/sealer.ts';
+import { refuseNewerFormat } from '../../files/format-version.ts';
 
 const Secrets = v.object({
   cluster: v.string(),
@@ -24,8 +25,10 @@ export function encryptSecrets(secrets: ControllerSecrets, key: string): string 
   return sealerOf(key).seal(PURPOSE, gzipSync(JSON.stringify(secrets)).toString('base64'));
 }
 
-/** Throws `failed` if the text was modified or belongs to another key. */
+/** Throws `failed` if the text was modified or belongs to another key, and `state_newer`. */
 export function decryptSecrets(text: string, key: string): ControllerSecrets {
   const packed = sealerOf(key).open(PURPOSE, text.trim() as ReturnType<Sealer['seal']>);
-  return v.parse(Secrets, JSON.parse(gunzipSync(Buffer.from(packed, 'base64')).toString()));
+  const secrets: unknown = JSON.parse(gunzipSync(Buffer.from(packed, 'base64')).toString());
+  refuseNewerFormat(secrets, 1, "The controller's secrets file");
+  return v.parse(Secrets, secrets);
 }

@@ -1,0 +1,14 @@
+import { expect, test } from 'vitest';
+
+import { engineKeys } from '../interfaces/engine-keys.ts';
+import { missingKeys } from '../interfaces/json-keys.ts';
+import { recorded } from '../interfaces/surface.ts';
+import { skipReason } from './stage.ts';
+
+test.skipIf(skipReason !== null)(
+  'commands that require an engine print the released JSON keys',
+  { timeout: 900_000 },
+  async () => {
+    expect(missingKeys(recorded('078ddfa0.engine-json.txt'), await engineKeys(process.cwd()))).toEqual([]);
+  },
+);
