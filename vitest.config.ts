@@ -1,3 +1,5 @@
+import { globSync, readFileSync } from 'node:fs';
+import path from 'node:path';
 import { defineConfig } from 'vitest/config';
 
 /** Whole scenarios on `local`, on the cloud fakes and on clusters of agents: `npm run test:integration`. */
@@ -5,7 +7,11 @@ const INTEGRATION = [
   'test/{clouds,crash,faults,release,sessions,soak}/**/*.test.ts',
   'test/swarm-agent/{node/cluster,node/many,mesh/migration,recovery/rejoin}.test.ts',
   'test/**/local-*.test.ts',
-  'test/{cli/odd-places,conformance/azure,conformance/local,drivers/local/host}.test.ts',
+  'test/conformance/*.test.ts',
+  // These start many processes, or large ones such as moto and the clouds' Python clients.
+  'test/cli/{cp,full-disk,odd-places,other-folder}.test.ts',
+  'test/{drivers/ec2/driver,drivers/local/host,fakes/independent-clients,files/object-streams}.test.ts',
+  'test/swarm/recovery/swarm-folder.test.ts',
 ];
 
 /** Tests that mostly run in memory: `npm run test:unit`. */
@@ -16,22 +22,45 @@ const UNIT = [
   'test/swarm-agent/{protocol,raft,store}/**/*.test.ts',
 ];
 
-const project = (name: string, include: string[], exclude: string[]) =>
-  ({ extends: true, test: { name, include, exclude } }) as const;
+const filesWith = (pattern: RegExp): string[] =>
+  globSync('test/**/*.test.ts', { cwd: import.meta.dirname }).filter((file) =>
+    pattern.test(readFileSync(path.join(import.meta.dirname, file), 'utf8')),
+  );
 
-/** `npm test` runs `unit` and `component`. Tests that require root or Docker Engine are in `test/e2e`. */
+/** Files that replace modules, which requires Vitest's module loader. */
+const MOCKED = filesWith(/\bvi\.(mock|doMock)\(/);
+/** Files that change their process, and so cannot share it. */
+const ISOLATED = [...MOCKED, ...filesWith(/\bvi\.(spyOn|stub)|node:v8|XDG_CACHE_HOME|\/workbench\.ts/)];
+
+/** Node.js imports belt's modules itself, which is much faster than Vitest's loader but rules out `vi.mock`. */
+const NATIVE = {
+  server: { deps: { external: [new RegExp(`^${RegExp.escape(import.meta.dirname)}/(src|drivers)/`)] } },
+};
+const SHARED = { ...NATIVE, isolate: false };
+
+const project = (name: string, include: string[], exclude: string[], options = {}) =>
+  ({ extends: true, test: { name, include, exclude: [...exclude, 'test/e2e/**'], ...options } }) as const;
+
+/** `npm test` runs all but `integration`. Tests that require root or Docker Engine are in `test/e2e`. */
 export default defineConfig({
   test: {
     projects: [
-      project('unit', UNIT, INTEGRATION),
-      project('component', ['test/**/*.test.ts'], [...UNIT, ...INTEGRATION, 'test/e2e/**']),
-      project('integration', INTEGRATION, ['test/e2e/**']),
+      project('unit', UNIT, [...ISOLATED, ...INTEGRATION], SHARED),
+      project('component', ['test/**/*.test.ts'], [...UNIT, ...ISOLATED, ...INTEGRATION], SHARED),
+      project('isolated', ISOLATED, [...MOCKED, ...INTEGRATION], NATIVE),
+      project('mocked', MOCKED, INTEGRATION),
+      project('integration', INTEGRATION, [], NATIVE),
     ],
+    setupFiles: ['test/setup.ts'],
     pool: 'forks',
+    // A command that runs in a worker stops V8's young generation from growing, which would slow all later tests.
+    execArgv: ['--min-semi-space-size=32', '--max-semi-space-size=32'],
     // Much of the time is spent waiting for cloud fakes and elections, so two cores can run three files at once.
     maxWorkers: 3,
-    testTimeout: 30_000,
-    hookTimeout: 60_000,
+    // These limits only catch hangs, so they leave room for a slow, busy machine.
+    testTimeout: 180_000,
+    hookTimeout: 180_000,
+    expect: { poll: { timeout: 60_000 } },
     retry: 0,
     // A failure message has belt's whole output, because the CI log is often all that is kept.
     chaiConfig: { truncateThreshold: 1000 },

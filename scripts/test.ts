@@ -1,17 +1,44 @@
 /**
- * Runs Vitest with the given arguments (`npm test -- test/range`), or the `unit` and `component` projects without any.
+ * Runs Vitest with the given arguments (`npm test -- test/range`), or every project except `integration` without any.
  * BELT_TEST_RESULTS names a file for a JSON report.
+ *
+ * A run of whole projects first builds the CLI, which then starts several times faster than the sources. A run of
+ * paths below `test/` uses the sources, unless `--built` is passed.
  */
-import { spawnSync } from 'node:child_process';
-import { fileURLToPath } from 'node:url';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { cpSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+
+import { agentBundle } from '../src/swarm-agent/bundle.ts';
+
+const root = path.dirname(import.meta.dirname);
+
+/** Builds the CLI and the agent into `folder`, laid out like the installed package. */
+async function buildInto(folder: string): Promise<void> {
+  execFileSync(process.execPath, [path.join(root, 'scripts/build.ts'), folder], { stdio: 'inherit' });
+  cpSync((await agentBundle()).path, path.join(folder, 'dist/belt-agent.mjs'));
+  for (const name of ['package.json', 'templates', 'bin/belt', 'bin/node'])
+    cpSync(path.join(root, name), path.join(folder, name), { recursive: true });
+  symlinkSync(path.join(root, 'node_modules'), path.join(folder, 'node_modules'));
+}
 
 const results = process.env['BELT_TEST_RESULTS'];
-const reporters =
-  results === undefined || results === ''
-    ? []
-    : ['--reporter=default', '--reporter=json', `--outputFile.json=${results}`];
-const vitest = fileURLToPath(new URL('../node_modules/vitest/vitest.mjs', import.meta.url));
-const asked = process.argv.slice(2);
-const which = asked.length === 0 ? ['--project=unit', '--project=component'] : asked;
-const { status, signal } = spawnSync(process.execPath, [vitest, 'run', ...reporters, ...which], { stdio: 'inherit' });
-process.exitCode = status ?? (signal === 'SIGINT' ? 130 : 1);
+const reporters = results ? ['--reporter=default', '--reporter=json', `--outputFile.json=${results}`] : [];
+const vitest = path.join(root, 'node_modules/vitest/vitest.mjs');
+const asked = process.argv.slice(2).filter((word) => word !== '--built');
+const which = asked.length === 0 ? ['--project=!integration'] : asked;
+const isBuilt = process.argv.includes('--built') || !asked.some((word) => word.includes('test/') || word === 'unit');
+const build = isBuilt ? mkdtempSync(path.join(tmpdir(), 'belt-test-build-')) : undefined;
+// Ctrl-C stops Vitest. This process stays to remove the build.
+process.on('SIGINT', () => undefined);
+try {
+  if (build !== undefined) await buildInto(build);
+  const { status, signal } = spawnSync(process.execPath, [vitest, 'run', ...reporters, ...which], {
+    stdio: 'inherit',
+    env: { ...process.env, BELT_TEST_BUILD: build },
+  });
+  process.exitCode = status ?? (signal === 'SIGINT' ? 130 : 1);
+} finally {
+  if (build !== undefined) rmSync(build, { recursive: true, force: true });
+}

@@ -17,7 +17,7 @@ function emptyFolder(): string {
   return folder;
 }
 
-test('the example makes a swarm and removes it', { timeout: 120_000 }, () => {
+test('the example makes a swarm and removes it', () => {
   const line = ['--conditions=source', at('examples/make-swarm.ts')];
   const { stdout, stderr, status } = spawnSync(process.execPath, line, { cwd: emptyFolder(), encoding: 'utf8' });
   expect({ stdout, status }, stderr).toEqual({
@@ -52,7 +52,7 @@ test('what a signal ends is interrupted, and every mistake is a rejection', asyn
   await expect(formSwarm(here, { topology: '1/1', names: 'a[2:1]' })).rejects.toMatchObject({ code: 'range' });
 });
 
-test('nothing is destroyed where nobody says yes', { timeout: 60_000 }, async () => {
+test('nothing is destroyed where nobody says yes', async () => {
   const here = { folder: emptyFolder(), driver: 'local', env: process.env };
   await createMachines(here, { size: '512mb', names: 'a' });
   await expect(removeMachines(here, 'a')).rejects.toMatchObject({ code: 'protected' });

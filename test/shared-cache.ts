@@ -5,4 +5,8 @@ import path from 'node:path';
  * Environment for a belt process that has a temporary home. With a cache of its own, each test would compile belt and
  * the agent again, and compress Node.js again.
  */
-export const SHARED_CACHE = { XDG_CACHE_HOME: path.join(tmpdir(), `belt-test-cache-${process.getuid?.()}`) };
+export const SHARED_CACHE = {
+  XDG_CACHE_HOME: path.join(tmpdir(), `belt-test-cache-${process.getuid?.()}`),
+  // On a terminal, a built belt would ask the registry for a newer release.
+  BELT_UPDATE_NOTICE: 'no',
+};

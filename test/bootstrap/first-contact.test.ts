@@ -74,7 +74,7 @@ describe.skipIf(SSHD_MISSING !== false)(
           // Of driver `local`: the test may run as anybody.
           machine: { name: 'node1', driver: 'local', sshUser: sshd.user },
           connection,
-          signal: AbortSignal.timeout(30_000),
+          signal: AbortSignal.timeout(180_000),
           injected,
           pin,
           now: () => 0,

@@ -30,7 +30,7 @@ function loginBy(script: string, path = process.env['PATH'] ?? '') {
 
 async function speak(conversation: Conversation): Promise<string> {
   await conversation.send("printf 'belt: here %s\\n' yes\n");
-  const said = await conversation.next(10_000, AbortSignal.timeout(10_000));
+  const said = await conversation.next(10_000, AbortSignal.timeout(180_000));
   conversation.close();
   return `${said.word} ${said.rest}`;
 }
@@ -46,13 +46,13 @@ describe('logins that get a shell', () => {
     ['a slow profile', `sleep 1; ${run}`],
     ['noise on the other stream', `echo 'stty: not a terminal' >&2; ${run}`],
   ])('%s', async (_what, script) => {
-    expect(await speak(await openShell(loginBy(script), local, AbortSignal.timeout(30_000), QUICK))).toBe('here yes');
+    expect(await speak(await openShell(loginBy(script), local, AbortSignal.timeout(180_000), QUICK))).toBe('here yes');
   });
 });
 
 test('a login that says much in our words and then nothing is given up', async () => {
   const script = "for i in $(seq 30); do echo 'belt: hum'; done; exec sleep 20";
-  const opening = openShell(loginBy(script), local, AbortSignal.timeout(10_000), QUICK);
+  const opening = openShell(loginBy(script), local, AbortSignal.timeout(180_000), QUICK);
   await expect(opening).rejects.toMatchObject({ code: 'no_shell' });
 });
 
@@ -159,7 +159,7 @@ describe('logins that get none', () => {
       /Log in as root/,
     ],
   ])('%s', async (_what, script, path, code, message, next) => {
-    const opening = openShell(loginBy(script, path || undefined), ops, AbortSignal.timeout(40_000), QUICK);
+    const opening = openShell(loginBy(script, path || undefined), ops, AbortSignal.timeout(180_000), QUICK);
     const error = await opening.then(
       () => null,
       (thrown: unknown) => thrown,

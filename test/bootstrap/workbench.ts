@@ -119,7 +119,7 @@ export class Workbench {
       signer: this.signer,
       standingOf: () => this.standing,
       engineOf: () => ({ kind: 'none', version: '', installUrl: '' }),
-      signal: AbortSignal.timeout(60_000),
+      signal: AbortSignal.timeout(180_000),
       now: () => this.nowMs(),
       connect: async (machine) => ({
         stream: async (command) => this.#shell(machine.name, command),

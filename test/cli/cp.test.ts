@@ -100,7 +100,7 @@ test('a file that cannot be read to its end takes the place of none', async () =
   expect([code, stderr]).toEqual([1, expect.stringContaining('EIO')]);
   // The shell over there tidies up by itself, when belt has gone already.
   const there = async () => (await site.belt(['exec', 'node1', '--', 'cat whole; ls whole*'])).stdout;
-  await vi.waitFor(async () => expect(await there()).toBe('wholewhole\n'), 10_000);
+  await vi.waitFor(async () => expect(await there()).toBe('wholewhole\n'), 60_000);
 });
 
 test('exec on one machine prints what its command prints, byte for byte, however long a line is', () => {
@@ -139,7 +139,7 @@ test.skipIf(SSHD_MISSING !== false)('half a file takes the place of none where b
   await vi.waitFor(isUnderWay, { timeout: 30_000, interval: 5 });
   child.kill('SIGKILL');
   await once(child, 'exit');
-  await vi.waitFor(() => expect(beside()).toEqual([]), { timeout: 10_000 });
+  await vi.waitFor(() => expect(beside()).toEqual([]), 60_000);
   expect(readFileSync(path.join(far, 'data')).subarray(0, 10).toString()).toBe('old');
   rack.remove();
 });

@@ -81,5 +81,5 @@ describe.skipIf(process.getuid?.() !== 0)('a full disk', () => {
     expect((await on('belt group ls')).typed[0]?.says).toContain('has no groups');
     spawnSync('mount', ['-o', 'remount,rw', disk]);
     expect((await on('belt cluster rm still --yes')).errors).toEqual([]);
-  }, 120_000);
+  });
 });

@@ -11,7 +11,7 @@ const early = new CrashSite(mine);
 afterAll(async () => {
   await keeper.belt(['cluster', 'rm', 'default', '--yes', '--force']);
   for (const site of [mine, keeper, early]) site.remove();
-}, 60_000);
+});
 
 const copy = (from: CrashSite, to: CrashSite): void => {
   const [source, target] = [from, to].map(({ folder }) => path.join(folder, '.belt')) as [string, string];
@@ -19,7 +19,7 @@ const copy = (from: CrashSite, to: CrashSite): void => {
   cpSync(source, target, { recursive: true });
 };
 
-test('the address of now, and all machines, wherever they were made', { timeout: 120_000 }, async () => {
+test('the address of now, and all machines, wherever they were made', async () => {
   await mine.done('create 512mb a b');
   await mine.done('exec a b -- true');
   for (const site of [keeper, early]) copy(mine, site);

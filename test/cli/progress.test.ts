@@ -78,4 +78,4 @@ test('the last line is how it ended', async () => {
     }),
   );
   expect(flaws.flat()).toEqual([]);
-}, 60_000);
+});

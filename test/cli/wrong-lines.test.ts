@@ -60,7 +60,7 @@ describe('wrong lines', () => {
       if (why !== null) flaws.push(`${words.join(' ')} → ${line}: ${why}`);
     }
     expect(flaws).toEqual([]);
-  }, 120_000);
+  });
 
   test('a hundred mistyped commands are answered with nothing that destroys, and keep the words after them', async () => {
     const mistyped = ALL_COMMANDS.flatMap(({ path }) => {
@@ -84,7 +84,7 @@ describe('wrong lines', () => {
     }
     expect(flaws).toEqual([]);
     expect(on.cloud.names()).toEqual(['mg0', 'node1', 'node2', 'node3']);
-  }, 120_000);
+  });
 });
 
 describe('the table of errors', () => {

@@ -6,11 +6,9 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { fileURLToPath } from 'node:url';
 
 import { SHARED_CACHE } from '../shared-cache.ts';
-
-const BELT = fileURLToPath(new URL('../../bin/belt', import.meta.url));
+import { BELT, SOURCE_BELT } from '../program.ts';
 
 export interface Ran {
   /** Null: ended by a signal. */
@@ -46,7 +44,12 @@ export function commandLine(config: string, env: Readonly<Record<string, string>
   if (config !== '') writeFileSync(path.join(folder, '.belt.yml'), config);
   const all: Record<string, string> = { PATH: process.env['PATH'] ?? '', HOME: folder, ...SHARED_CACHE, ...env };
   const start = (words: readonly string[]): Running => {
-    const child = spawn(BELT, words, { cwd: folder, env: all, stdio: ['ignore', 'pipe', 'pipe'] });
+    // Only the sources show which modules a command loads.
+    const child = spawn('BELT_TEST_MODULES' in all ? SOURCE_BELT : BELT, words, {
+      cwd: folder,
+      env: all,
+      stdio: ['ignore', 'pipe', 'pipe'],
+    });
     const ended = new Promise<Ran>((resolve, reject) => {
       const text = { stdout: '', stderr: '' };
       child.stdout.setEncoding('utf8').on('data', (chunk: string) => (text.stdout += chunk));

@@ -1,11 +1,12 @@
 /** A person's session: one shell, into which lines are typed one after another, as they stand in a script. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { fileURLToPath } from 'node:url';
+import path from 'node:path';
 
 import { SHARED_CACHE } from '../shared-cache.ts';
+import { BELT } from '../program.ts';
 
-const BIN = fileURLToPath(new URL('../../bin', import.meta.url));
+const BIN = path.dirname(BELT);
 
 export interface Typed {
   readonly line: string;

@@ -1,7 +1,7 @@
 /** Waits that end by themselves, and times as text. */
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import fc from 'fast-check';
+import fc from '../property.ts';
 import { expect, test } from 'vitest';
 
 import { isoTime, untilAborted, within } from '../../src/concurrency/clock.ts';

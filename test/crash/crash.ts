@@ -11,9 +11,10 @@ import { fileURLToPath } from 'node:url';
 
 import { run } from '../../src/cli/run.ts';
 import { SHARED_CACHE } from '../shared-cache.ts';
+import { MAIN } from '../program.ts';
 
-/** The main file of belt. */
-export const MAIN = fileURLToPath(new URL('../../src/cli/main.ts', import.meta.url));
+export { MAIN };
+
 const DIE_AT = fileURLToPath(new URL('./die-at.ts', import.meta.url));
 
 export interface Ended {

@@ -7,9 +7,10 @@ import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 
 import { startServer } from '../../src/operations/dashboard/http/server.ts';
-import { CrashSite, MAIN } from '../crash/crash.ts';
+import { CrashSite } from '../crash/crash.ts';
 import { card, launchBrowser, openPage, skipsBrowser } from './browser.ts';
 import { SimulatedCluster } from './simulated-cluster.ts';
+import { SOURCE_MAIN } from '../program.ts';
 
 const MARKUP = '<img/src=x/onerror=alert(1)><b>bold</b>';
 const WAIT = { timeout: 45_000 };
@@ -34,7 +35,7 @@ describe.skipIf(skipsBrowser)('on a local swarm', { timeout: 120_000 }, () => {
     await site.done(`swarm label node1 note=${MARKUP}`);
     const [program, opened] = ['browser', 'opened'].map((name) => path.join(site.folder, name));
     writeFileSync(program, '#!/bin/sh\necho "$1" > opening && mv opening opened\n', { mode: 0o755 });
-    dashboard = spawn(process.execPath, [MAIN, 'dashboard'], {
+    dashboard = spawn(process.execPath, [SOURCE_MAIN, 'dashboard'], {
       cwd: site.folder,
       env: { ...site.env, BROWSER: program },
       stdio: ['ignore', 'pipe', 'ignore'],

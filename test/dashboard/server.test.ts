@@ -25,7 +25,7 @@ async function serve(cluster, signal) {
         check(document);
         return document;
       },
-      { timeout: 25_000 },
+      { timeout: 60_000 },
     );
   const openLog = (stop) => fetch(`${origin}/api/logs?target=shop_web`, { headers: { authorization }, signal: stop });
   return { origin, port, authorization, oneTimeUrl, send, get, until, openLog };
@@ -125,7 +125,7 @@ describe('access', () => {
     const { value } = await logs[0].body.getReader().read();
     expect(Buffer.from(value).toString()).toContain('joining with [redacted]');
     closed.abort();
-    await vi.waitFor(() => expect(cluster.openLogs).toBe(0), { timeout: 10_000 });
+    await vi.waitFor(() => expect(cluster.openLogs).toBe(0), 60_000);
   });
 
   test('reports a port that is in use', async () => {

@@ -121,13 +121,13 @@ describe('the Azure fake', () => {
       for await (const vm of compute.virtualMachines.list('rg')) names.add(vm.name);
       return names.size;
     };
-    await expect.poll(listed, { timeout: 10_000 }).toBe(120);
+    await expect.poll(listed, { timeout: 60_000 }).toBe(120);
     const assigned = async (): Promise<number> => {
       const addresses = new Set<string>();
       for await (const { ipAddress } of network.publicIPAddresses.list('rg')) if (ipAddress) addresses.add(ipAddress);
       return addresses.size;
     };
-    await expect.poll(assigned, { timeout: 10_000 }).toBe(120);
+    await expect.poll(assigned, { timeout: 60_000 }).toBe(120);
     await expect(
       compute.virtualMachineScaleSets.beginCreateOrUpdateAndWait(
         'rg',

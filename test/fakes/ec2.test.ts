@@ -127,5 +127,5 @@ describe('the EC2 fake', () => {
       { env },
     );
     expect(Number(stdout.trim().split('\n')[0])).toBe(3);
-  }, 60_000);
+  });
 });

@@ -78,7 +78,6 @@ test.skipIf(doPython === null)(
       await fake.close();
     }
   },
-  90_000,
 );
 
 const EC2 = `
@@ -104,30 +103,26 @@ print(json.dumps(dict(same=sorted(first) == sorted(again), mismatch=mismatch, na
 `;
 
 const botoPython = await pythonWith('boto3');
-test.skipIf(botoPython === null)(
-  'boto3 on the EC2 fake',
-  async () => {
-    const fake = await startEc2({ ...INSTANT_EC2, shortPages: true });
-    try {
-      const env = {
-        AWS_ENDPOINT_URL: fake.url,
-        AWS_ACCESS_KEY_ID: 'AKIAFAKE',
-        AWS_SECRET_ACCESS_KEY: 'x',
-        IMAGE: FAKE_IMAGE,
-        ...(process.env['PYENV_ROOT'] === undefined ? {} : { PYENV_ROOT: process.env['PYENV_ROOT'] }),
-      };
-      expect(await say(botoPython as string, EC2, env)).toEqual({
-        same: true,
-        mismatch: 'IdempotentParameterMismatch',
-        name: ['x'],
-        nano: true,
-      });
-    } finally {
-      await fake.close();
-    }
-  },
-  90_000,
-);
+test.skipIf(botoPython === null)('boto3 on the EC2 fake', async () => {
+  const fake = await startEc2({ ...INSTANT_EC2, shortPages: true });
+  try {
+    const env = {
+      AWS_ENDPOINT_URL: fake.url,
+      AWS_ACCESS_KEY_ID: 'AKIAFAKE',
+      AWS_SECRET_ACCESS_KEY: 'x',
+      IMAGE: FAKE_IMAGE,
+      ...(process.env['PYENV_ROOT'] === undefined ? {} : { PYENV_ROOT: process.env['PYENV_ROOT'] }),
+    };
+    expect(await say(botoPython as string, EC2, env)).toEqual({
+      same: true,
+      mismatch: 'IdempotentParameterMismatch',
+      name: ['x'],
+      nano: true,
+    });
+  } finally {
+    await fake.close();
+  }
+});
 
 const AZURE = `
 import json, os
@@ -221,7 +216,6 @@ test.skipIf(azurePython === null)(
       rmSync(folder, { recursive: true });
     }
   },
-  90_000,
 );
 
 const HCLOUD = `
@@ -261,24 +255,20 @@ print(json.dumps(dict(team=team, first=first, refused=refused, after=after, left
 `;
 
 const hcloudPython = await pythonWith('hcloud');
-test.skipIf(hcloudPython === null)(
-  'hcloud-python (Debian’s python3-hcloud) on the Hetzner fake',
-  async () => {
-    const fake = await startHetzner({ speed: 400, pageSizeMax: 2 });
-    try {
-      const env = { ENDPOINT: fake.apiUrl, PYTHONPATH: process.env['PYTHONPATH'] ?? '' };
-      expect(await say(hcloudPython as string, HCLOUD, env)).toEqual({
-        team: ['a1', 'a2', 'a3'],
-        first: ['running', '10.70.0.5', 'applied', 'group'],
-        refused: ['uniqueness_error', 'server_not_stopped', 'resource_in_use'],
-        after: ['cx33', 'available'],
-        left: 0,
-      });
-      // The client sends numbers for fields that the contract describes as "ID or name" but types as strings.
-      expect(fake.violations.filter((one) => !one.endsWith('must be string'))).toEqual([]);
-    } finally {
-      await fake.close();
-    }
-  },
-  90_000,
-);
+test.skipIf(hcloudPython === null)('hcloud-python (Debian’s python3-hcloud) on the Hetzner fake', async () => {
+  const fake = await startHetzner({ speed: 400, pageSizeMax: 2 });
+  try {
+    const env = { ENDPOINT: fake.apiUrl, PYTHONPATH: process.env['PYTHONPATH'] ?? '' };
+    expect(await say(hcloudPython as string, HCLOUD, env)).toEqual({
+      team: ['a1', 'a2', 'a3'],
+      first: ['running', '10.70.0.5', 'applied', 'group'],
+      refused: ['uniqueness_error', 'server_not_stopped', 'resource_in_use'],
+      after: ['cx33', 'available'],
+      left: 0,
+    });
+    // The client sends numbers for fields that the contract describes as "ID or name" but types as strings.
+    expect(fake.violations.filter((one) => !one.endsWith('must be string'))).toEqual([]);
+  } finally {
+    await fake.close();
+  }
+});

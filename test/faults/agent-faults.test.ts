@@ -2,12 +2,13 @@ import { describe, expect, test } from 'vitest';
 
 import { commonState, judgeStates, runAgentFaults } from './agent-faults.ts';
 import { Ledger, type Told } from './ledger.ts';
+import { Random } from '../sim/random.ts';
 
 test('five agents of the real bundle, killed and frozen at random under load, keep every promise', {
   timeout: 180_000,
 }, async () => {
   const atLeast = { writes: 201, faults: 3 };
-  const result = await runAgentFaults({ seconds: 8, writers: 8, atLeast, random: Math.random });
+  const result = await runAgentFaults({ seconds: 8, writers: 8, atLeast, random: new Random(1).next });
   expect(result.broken).toEqual([]);
   expect(result.acknowledged).toBeGreaterThan(200);
   expect(result.kills + result.freezes).toBeGreaterThan(2);

@@ -7,7 +7,6 @@ import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 
 import { machinePaths } from '../../drivers/local/machine-record.ts';
 import { readPem } from '../../src/certs/authority.ts';
@@ -20,8 +19,7 @@ import {
 } from '../../src/swarm/client/agent-client.ts';
 import { agentPaths } from '../../src/swarm-agent/identity/files.ts';
 import { SHARED_CACHE } from '../shared-cache.ts';
-
-const MAIN = fileURLToPath(new URL('../../src/cli/main.ts', import.meta.url));
+import { MAIN } from '../program.ts';
 
 export interface Ended {
   readonly code: number;

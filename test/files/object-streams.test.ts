@@ -19,7 +19,7 @@ describe.skipIf(!motoFound)('large objects on moto', () => {
     await fetch(`${moto.url}/backups`, { method: 'PUT' });
     const place = { bucket: 'backups', endpoint: proxy.url, region: 'us-east-1' };
     store = new ObjectStore(place, { id: 'A', secret: 'b' }, new AbortController().signal);
-  }, 180_000);
+  });
 
   afterAll(async () => {
     proxy?.close();

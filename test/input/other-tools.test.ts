@@ -45,7 +45,7 @@ describe('AWS profiles', () => {
     } finally {
       await fake.close();
     }
-  }, 60_000);
+  });
 
   test('the default profile applies, except to a cluster that an older belt created', () => {
     using on = project({ config: CONFIG });

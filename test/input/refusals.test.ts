@@ -55,7 +55,7 @@ describe('validation', () => {
     } finally {
       await fake.close();
     }
-  }, 60_000);
+  });
 
   test.each([
     ['--log-driver', { 'log-driver': 'local' }, 'refuse'],

@@ -106,29 +106,25 @@ const FAULTS = {
   ControllerStopped: { [cluster('belt_controller_last_check_timestamp_seconds')]: '60' },
 };
 
-test.skipIf(lacksPromtool)(
-  'each fault fires its own alert and no other',
-  { timeout: 120_000 },
-  ({ onTestFinished }) => {
-    const tests = RULES.map(({ alert }) => ({
-      name: alert,
-      interval: '1m',
-      input_series: Object.entries({ ...HEALTHY, ...FAULTS[alert] }).map(([series, values]) => ({ series, values })),
-      promql_expr_test: [
-        {
-          expr: 'count by (alertname) (ALERTS{alertstate="firing"})',
-          eval_time: `${END}m`,
-          exp_samples: [...new Set(['Watchdog', alert])].map((name) => ({ labels: `{alertname="${name}"}`, value: 1 })),
-        },
-      ],
-    }));
-    const folder = mkdtempSync(path.join(tmpdir(), 'belt-alerts-'));
-    onTestFinished(() => rmSync(folder, { recursive: true }));
-    const file = path.join(folder, 'test.yml');
-    writeFileSync(file, JSON.stringify({ rule_files: [RULES_FILE], evaluation_interval: '5m', tests }));
-    expect(promtool(['test', 'rules', file])).toEqual({ status: 0, output: expect.stringContaining('SUCCESS') });
-  },
-);
+test.skipIf(lacksPromtool)('each fault fires its own alert and no other', ({ onTestFinished }) => {
+  const tests = RULES.map(({ alert }) => ({
+    name: alert,
+    interval: '1m',
+    input_series: Object.entries({ ...HEALTHY, ...FAULTS[alert] }).map(([series, values]) => ({ series, values })),
+    promql_expr_test: [
+      {
+        expr: 'count by (alertname) (ALERTS{alertstate="firing"})',
+        eval_time: `${END}m`,
+        exp_samples: [...new Set(['Watchdog', alert])].map((name) => ({ labels: `{alertname="${name}"}`, value: 1 })),
+      },
+    ],
+  }));
+  const folder = mkdtempSync(path.join(tmpdir(), 'belt-alerts-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const file = path.join(folder, 'test.yml');
+  writeFileSync(file, JSON.stringify({ rule_files: [RULES_FILE], evaluation_interval: '5m', tests }));
+  expect(promtool(['test', 'rules', file])).toEqual({ status: 0, output: expect.stringContaining('SUCCESS') });
+});
 
 test.each([...new Set(RULES.map(({ annotations }) => annotations.command))])(
   '%s is a valid command',

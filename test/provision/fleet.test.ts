@@ -1,5 +1,5 @@
 /** The order in which machines are shown. */
-import fc from 'fast-check';
+import fc from '../property.ts';
 import { describe, expect, test } from 'vitest';
 
 import { compareNames } from '../../src/provision/fleet.ts';

@@ -39,7 +39,7 @@ beforeAll(async () => {
   );
   // Whatever a node shows, no other id of its engine is believed sooner: what is tried below would be refused for that.
   await new Promise((resolve) => setTimeout(resolve, 5_100));
-}, 90_000);
+});
 afterAll(() => harness.close());
 
 const row = async (name: string) => (await harness.nodes(managers[0]!)).find((node) => node.name === name)!;
@@ -64,7 +64,7 @@ beforeEach(async () => {
     identity: { key, cert: certificate.pem },
     roots: [harness.ca.certificate],
     verify: () => undefined,
-    timeoutMs: 3000,
+    timeoutMs: 30_000,
   });
 });
 
@@ -72,7 +72,7 @@ beforeEach(async () => {
 async function outcome(): Promise<unknown> {
   const { role, dockerId } = await row(liar.name);
   const csr = createCsr(createPrivateKey(liar.agent!.identity.key), idOf(liar));
-  const { certificate } = await client.call('member.renew', { csr }, { timeoutMs: 3000 });
+  const { certificate } = await client.call('member.renew', { csr }, { timeoutMs: 30_000 });
   return { role, dockerId, certificate: factsOf(readPem(certificate)).role };
 }
 const AS_IT_WAS = (): unknown => ({
@@ -132,7 +132,7 @@ describe('a worker that says it is somebody else’s engine', () => {
       'the operator’s word makes it one',
       30_000,
     );
-  }, 60_000);
+  });
 });
 
 describe('the proof of an engine', () => {

@@ -128,7 +128,7 @@ async function held(shown: Shown): Promise<() => void> {
 /** So many callers shake hands up to their certificates, and all send them at the same moment. */
 async function together(count: number, shown: Shown): Promise<void> {
   for (const send of await Promise.all(Array.from({ length: count }, () => held(shown)))) send();
-  await vi.waitFor(() => expect(told).toHaveLength(count), 15_000);
+  await vi.waitFor(() => expect(told).toHaveLength(count), 60_000);
 }
 
 test('handshakes of many certificates end before these are looked at, the first too, and others come through', async () => {
@@ -138,19 +138,19 @@ test('handshakes of many certificates end before these are looked at, the first 
   const request = 'belt'.repeat(50_000);
   expect(await say(pki.issue('operator', 'ann'), request)).toBe(request);
   expect(came).toEqual([`ann from ${HOST}`]);
-}, 20_000);
+});
 
 test('short handshakes that are slow, and go on at the same moment, take turns', async () => {
   await together(12, chainOf(3));
   expect(told.filter(({ why }) => !why.includes('certificate was rejected'))).toEqual([]);
   const most = Math.max(...told.map((one) => told.filter((other) => other.turn === one.turn).length));
   expect(most).toBeLessThanOrEqual(3);
-}, 20_000);
+});
 
 test('of a caller without a certificate no more is read than a join is long', async () => {
   const socket = connect({ host: HOST, port: listener.port, ...TERMS, ALPNProtocols: [ALPN.join] });
   socket.on('error', () => undefined).write(Buffer.alloc(100_000));
-  await vi.waitFor(() => expect(joiners[0]?.bytesRead).toBeGreaterThanOrEqual(FRAME_LIMITS.join));
+  await vi.waitFor(() => expect(joiners[0]?.bytesRead).toBeGreaterThanOrEqual(FRAME_LIMITS.join), 60_000);
   // Another's handshake and answer take several turns.
   await say(pki.issue('operator', 'ann'), 'x');
   expect(joiners[0]?.bytesRead).toBeLessThan(3 * FRAME_LIMITS.join);

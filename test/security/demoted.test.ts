@@ -15,7 +15,7 @@ let managers: TestMachine[];
 beforeAll(async () => {
   harness = new Harness();
   ({ managers } = await harness.cluster(3));
-}, 60_000);
+});
 afterAll(() => harness.close());
 
 /** A connection of Raft as the manager `from` opens it. */
@@ -47,9 +47,10 @@ test('a demoted manager has no word in Raft by the connections that it kept', as
   const before = raft().map(({ term }) => term);
   const to = { from: id, to: '', term: 1_000_000 };
   const lie = { type: 'append-reply', ...to, ok: false, index: 0, conflictTerm: 0, conflictIndex: 0 } as const;
-  for (const socket of links) socket.write(encodeMessages([lie]));
-  await new Promise((resolve) => setTimeout(resolve, 1_000));
   clearInterval(alive);
+  // A manager closes its end once it has refused the link or read all that was sent.
+  for (const socket of links) socket.resume().end(encodeMessages([lie]));
+  await until(() => links.every(({ closed }) => closed), 'the managers have closed the links');
   expect(raft().map(({ term }) => term)).toEqual(before);
   for (const socket of links) socket.destroy();
-}, 60_000);
+});

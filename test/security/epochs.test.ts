@@ -28,7 +28,7 @@ beforeAll(async () => {
   const made = await harness.cluster(3, 1);
   ({ managers } = made);
   worker = made.workers[0]!;
-}, 60_000);
+});
 afterAll(() => harness.close());
 
 interface Shown {
@@ -43,13 +43,13 @@ const open = (shown: Shown, machine: TestMachine): Promise<CallClient> =>
     identity: shown,
     roots: [harness.ca.certificate],
     verify: () => undefined,
-    timeoutMs: 3000,
+    timeoutMs: 30_000,
   });
 /** The code that the call ends with, `ok` where it is answered. */
 async function outcome(shown: Shown, machine: TestMachine, name: CallName, params: unknown): Promise<string> {
   const client = await open(shown, machine);
   return client
-    .call(name, params as never, { timeoutMs: 3000 })
+    .call(name, params as never, { timeoutMs: 30_000 })
     .then(
       () => 'ok',
       (error: unknown) => (error as { code: string }).code,
@@ -182,4 +182,4 @@ test('whatever a liar has written, the operator goes on: a damaged record is men
   } finally {
     await own.close();
   }
-}, 30_000);
+});

@@ -40,7 +40,7 @@ async function belt(...words: string[]) {
     write: (text: string | Uint8Array) => void (said[name] += String(text)),
   });
   const env = { BELT_GENERIC_HOME: path.join(folder, 'claims'), XDG_CACHE_HOME: path.join(folder, 'cache') };
-  const ports = { cwd: folder, env, now: Date.now, signal: AbortSignal.timeout(20_000) };
+  const ports = { cwd: folder, env, now: Date.now, signal: AbortSignal.timeout(180_000) };
   const exit = await run(words, { stdout: to('stdout'), stderr: to('stderr'), stdin: null }, ports, '0.0.0');
   return { exit, ...said };
 }

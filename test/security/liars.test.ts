@@ -10,7 +10,7 @@ import { createAgentClient } from '../../src/swarm/client/agent-client.ts';
 import { planRebuild } from '../../src/swarm/recovery/rebuild-plan.ts';
 import { Swarm } from '../../src/swarm/client/swarm.ts';
 import { judgeLoss } from '../../src/planning/topology/quorum.ts';
-import { Harness, type TestMachine } from '../swarm-agent/node/harness.ts';
+import { Harness, until, type TestMachine } from '../swarm-agent/node/harness.ts';
 import { type LyingAgent, startLyingAgent } from './lying-agent.ts';
 
 const LIAR = 'e'.repeat(32);
@@ -26,7 +26,7 @@ let shown: { key: string; cert: string; serial: string };
 beforeAll(async () => {
   harness = new Harness();
   ({ managers } = await harness.cluster(3));
-}, 60_000);
+});
 afterAll(() => harness.close());
 afterEach(async () => {
   swarm.close();
@@ -94,7 +94,7 @@ async function remember(role: 'worker' | 'manager' | 'machine', claims: object =
     peerings: [],
     active: null,
     met: [],
-    signal: AbortSignal.timeout(60_000),
+    signal: AbortSignal.timeout(180_000),
     warn: () => undefined,
   });
 }
@@ -134,7 +134,12 @@ describe.each(['worker', 'manager'] as const)('a demoted manager, with the certi
 
   test('does not become the only one that is remembered', async () => {
     await remember(role);
-    await swarm.survey();
+    // A survey that ends before the managers agree leaves the cache as it is.
+    await until(async () => {
+      swarm.forgetSurvey();
+      await swarm.survey();
+      return cache.managers.length !== 4;
+    }, 'the cache is updated');
     expect(cache.managers.map(({ name }) => name)).toEqual(['mg0', 'mg1', 'mg2']);
     expect(cache.epoch).toBe(0);
   });

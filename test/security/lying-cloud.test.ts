@@ -117,7 +117,7 @@ test('a list of EC2 that never ends is given up', async () => {
   sent.mockImplementation(async () => ({ $metadata: {}, InstanceTypes: [], Reservations: [], NextToken: 'again' }));
   const options = v.parse(Ec2Options, { access_key_id: 'A', secret_access_key: 'b', region: 'eu-west-1' });
   const region = await Ec2Region.open('eu-west-1', options, { pace: new HandPace() });
-  const signal = AbortSignal.timeout(5_000);
+  const signal = AbortSignal.timeout(180_000);
   await expect(listTypes(region, signal)).rejects.toMatchObject({ code: 'driver' });
   await expect(region.instances({}, signal)).rejects.toMatchObject({ code: 'driver' });
   sent.mockRestore();
@@ -131,7 +131,7 @@ test('a create that DigitalOcean answers with none of its droplets is a failure,
   await once(server, 'listening');
   const api_url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/v2/`;
   const api = await DigitalOceanApi.open(v.parse(DigitalOceanOptions, { token: 'right', api_url }));
-  await expect(api.createDroplets({ names: ['node1'] } as never, AbortSignal.timeout(5_000))).rejects.toMatchObject({
+  await expect(api.createDroplets({ names: ['node1'] } as never, AbortSignal.timeout(180_000))).rejects.toMatchObject({
     error: { code: 'driver_unavailable' },
   });
 });

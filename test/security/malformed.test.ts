@@ -23,7 +23,7 @@ beforeAll(async () => {
   const made = await harness.cluster(2, 1);
   managers = made.managers;
   worker = made.workers[0]!;
-}, 60_000);
+});
 afterAll(() => harness.close());
 
 type Shown = { readonly key: string; readonly cert: string } | null;
@@ -110,21 +110,17 @@ async function records(): Promise<unknown[]> {
   return (await harness.nodes(managers[0]!)).map((row) => ({ ...row, silentMs: null }));
 }
 
-test.each(['operator', 'worker', 'nobody'] as const)(
-  'frames that are none, from %s',
-  async (who) => {
-    const shown = { operator: harness.credentials('operator', 'ann'), worker: shownBy(worker), nobody: null }[who];
-    const before = standing();
-    const rows = await records();
-    const random = chanceOf(seed);
-    await inLanes(cases(700, 60), 8, () =>
-      send(managers[0]!, who === 'nobody' ? 'belt-join/1' : 'belt/1', shown, malformed(random)),
-    );
-    expect(standing(), `BELT_SEED=${seed}`).toEqual({ ...(before as object), bugs: [] });
-    expect(await records(), `BELT_SEED=${seed}`).toEqual(rows);
-  },
-  120_000,
-);
+test.each(['operator', 'worker', 'nobody'] as const)('frames that are none, from %s', async (who) => {
+  const shown = { operator: harness.credentials('operator', 'ann'), worker: shownBy(worker), nobody: null }[who];
+  const before = standing();
+  const rows = await records();
+  const random = chanceOf(seed);
+  await inLanes(cases(700, 60), 8, () =>
+    send(managers[0]!, who === 'nobody' ? 'belt-join/1' : 'belt/1', shown, malformed(random)),
+  );
+  expect(standing(), `BELT_SEED=${seed}`).toEqual({ ...(before as object), bugs: [] });
+  expect(await records(), `BELT_SEED=${seed}`).toEqual(rows);
+});
 
 test('Raft frames that are none, with a true manager’s certificate', async () => {
   const [to, as] = managers as [TestMachine, TestMachine];
@@ -154,4 +150,4 @@ test('Raft frames that are none, with a true manager’s certificate', async () 
     send(to, 'belt-raft/1', shownBy(as), pick([wildHello, torn, torn, snapshot, () => malformed(random)])()),
   );
   expect(standing(), `BELT_SEED=${seed}`).toEqual({ ...(before as object), bugs: [] });
-}, 60_000);
+});

@@ -23,7 +23,7 @@ beforeAll(async () => {
   harness = new Harness();
   const { managers, workers } = await harness.cluster(1, 1);
   agents = [...managers, ...workers];
-}, 60_000);
+});
 afterAll(() => harness.close());
 
 type Shown = { readonly key: string; readonly cert: string } | null;
@@ -133,19 +133,15 @@ test.each(Object.keys(KINDS))('%s, on belt/1', async (kind) => {
 });
 
 /** One call a connection; the certificate counts for nothing there. */
-test.each(isLong ? Object.keys(KINDS) : ['an operator'])(
-  '%s, on belt-join/1',
-  async (kind) => {
-    const shown = KINDS[kind]![1]();
-    for (const agent of agents) {
-      const opened: CallName[] = [];
-      await inLanes(CALL_NAMES.length, 4, async (index) => {
-        const client = await open(shown, 'belt-join/1', agent).catch(() => null);
-        if (client !== null && (await cell(client, CALL_NAMES[index]!)) === 'open') opened.push(CALL_NAMES[index]!);
-        client?.close();
-      });
-      expect(opened.sort()).toEqual(['join', 'roots']);
-    }
-  },
-  60_000,
-);
+test.each(isLong ? Object.keys(KINDS) : ['an operator'])('%s, on belt-join/1', async (kind) => {
+  const shown = KINDS[kind]![1]();
+  for (const agent of agents) {
+    const opened: CallName[] = [];
+    await inLanes(CALL_NAMES.length, 4, async (index) => {
+      const client = await open(shown, 'belt-join/1', agent).catch(() => null);
+      if (client !== null && (await cell(client, CALL_NAMES[index]!)) === 'open') opened.push(CALL_NAMES[index]!);
+      client?.close();
+    });
+    expect(opened.sort()).toEqual(['join', 'roots']);
+  }
+});

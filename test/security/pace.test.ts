@@ -34,7 +34,7 @@ const connect = (identity: { key: string; cert: string }): Promise<CallClient> =
     identity,
     roots: [harness.ca.certificate],
     verify: () => undefined,
-    timeoutMs: 3000,
+    timeoutMs: 30_000,
   });
 
 test.each([

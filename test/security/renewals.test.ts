@@ -38,7 +38,7 @@ function connect(shown: { key: string; cert: string } | null): Promise<CallClien
     identity: shown,
     roots: [harness.ca.certificate],
     verify: () => undefined,
-    timeoutMs: 3000,
+    timeoutMs: 30_000,
   });
 }
 

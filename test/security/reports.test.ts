@@ -28,7 +28,7 @@ beforeAll(async () => {
   const made = await harness.cluster(1, 2);
   mg0 = made.managers[0]!;
   [liar, other] = made.workers as [TestMachine, TestMachine];
-}, 30_000);
+});
 afterAll(() => harness.close());
 
 const open = (identity: { key: string; cert: string } | null): Promise<CallClient> =>
@@ -39,7 +39,7 @@ const open = (identity: { key: string; cert: string } | null): Promise<CallClien
     identity,
     roots: [harness.ca.certificate],
     verify: () => undefined,
-    timeoutMs: 3000,
+    timeoutMs: 30_000,
   });
 const asLiar = (): Promise<CallClient> => {
   const { key, certificate } = liar.agent!.identity;
@@ -117,9 +117,10 @@ test('member.session: address, version, engine and beats of others change no rec
   const others = { address: mg0.endpoint.address, agentVersion: '99', engine: 'docker' as const };
   const id = client.nextId;
   const greatest = Number.MAX_SAFE_INTEGER;
-  await client.call('member.session', { ...others, epoch: 0, revokedUpTo: greatest }, { timeoutMs: 3000 });
+  await client.call('member.session', { ...others, epoch: 0, revokedUpTo: greatest }, { timeoutMs: 30_000 });
   for (const version of [1e300, Number.MAX_SAFE_INTEGER, -1, 0.5, null, 'x', {}]) client.note(id, { version });
-  await new Promise((resolve) => setTimeout(resolve, 200));
+  // The agent handles a connection's frames in order, so this answer follows the notes.
+  await client.call('member.membership', {} as never);
   expect(await rows()).toEqual(before);
   expect(other.agent!.session?.current()).not.toBeNull();
   client.close();
@@ -169,7 +170,7 @@ test('join: the place is that of the certificate, whatever the joiner says; a ce
       engine: 'none' as const,
       ...lies,
     };
-    const { id } = await client.call('join', request, { timeoutMs: 3000 });
+    const { id } = await client.call('join', request, { timeoutMs: 30_000 });
     const node = mg0.agent!.manager!.group.state.tables.nodes.get(id);
     expect(node).toMatchObject(given ?? NOWHERE);
     client.close();

@@ -25,7 +25,7 @@ let mg0: TestMachine;
 beforeAll(async () => {
   harness = new Harness();
   mg0 = (await harness.cluster(1)).managers[0]!;
-}, 30_000);
+});
 afterAll(() => harness.close());
 
 /** A join by whoever holds these: no agent, no operator. */
@@ -37,7 +37,7 @@ async function rejoin(token: string, held: { name: string; key: string; cert: st
     identity: null,
     roots: [harness.ca.certificate],
     verify: () => undefined,
-    timeoutMs: 3000,
+    timeoutMs: 30_000,
   });
   const request = {
     token,
@@ -51,7 +51,7 @@ async function rejoin(token: string, held: { name: string; key: string; cert: st
     engine: 'none' as const,
   };
   return client
-    .call('join', request, { timeoutMs: 3000 })
+    .call('join', request, { timeoutMs: 30_000 })
     .then(
       () => 'joined',
       (error: Error) => error.message,
@@ -107,7 +107,7 @@ test('a certificate that nobody has written down is revoked by its number', asyn
   await harness.client.cluster([mg0.endpoint], 'certs.revoke', { which: serial });
   // An agent gathers news of the state for some milliseconds before it looks.
   await expect
-    .poll(() => codeOf(harness.clientWith(key, cert).call(mg0.endpoint, 'node.facts', {})), { timeout: 2000 })
+    .poll(() => codeOf(harness.clientWith(key, cert).call(mg0.endpoint, 'node.facts', {})), { timeout: 60_000 })
     .toBe('certificate');
 });
 
@@ -203,7 +203,7 @@ test('a machine joins no CA that it was not given, though its operator’s certi
       bare.endpoint,
       'node.join',
       { managers: [liar.address], token },
-      { timeoutMs: 3000 },
+      { timeoutMs: 30_000 },
     );
     expect(await codeOf(asked)).toBe('certificate');
     expect(liar.heard.filter(({ call }) => call === 'join')).toEqual([]);

@@ -8,8 +8,9 @@ import { createServer, connect as connectPlain, type Server, type Socket } from 
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { setImmediate as turn } from 'node:timers/promises';
 import { connect, type TLSSocket } from 'node:tls';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { startSshServer } from '../../src/ssh/server.ts';
 import { openEngineProxy } from '../../src/swarm-agent/engine/proxy.ts';
 import { refuse } from '../../src/swarm-agent/rpc/server.ts';
@@ -19,6 +20,8 @@ import { testPki } from '../swarm-agent/transport/pki.ts';
 
 const HOST = '127.0.0.1';
 const HANDSHAKE_MS = 300;
+/** A deadline that no test reaches, for handshakes that must complete. */
+const NEVER_MS = 3_600_000;
 const pki = testPki();
 const server = pki.issue('manager', 'm1');
 
@@ -57,6 +60,7 @@ beforeEach(async () => {
 });
 const open: { close(): unknown }[] = [];
 afterEach(async () => {
+  vi.useRealTimers();
   for (const one of open.splice(0)) await one.close();
   engine.close();
   rmSync(folder, { recursive: true });
@@ -78,18 +82,37 @@ async function enginePort(limits: Partial<AdmissionLimits> = {}): Promise<Port> 
 
 const PORTS = { 2378: agentPort, 2376: enginePort } as const;
 
-/** Resolves when the connection is gone, a reset included: `once` would reject with it. */
-const closed = (socket: Socket): Promise<void> =>
-  new Promise((resolve) => (socket.closed ? resolve() : socket.once('close', () => resolve())));
+const realTimers = { setInterval, clearInterval };
+const useVirtualTime = () =>
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval'] });
 
-/** The ms until the agent has closed the connection. */
-async function lifetime(socket: Socket | TLSSocket): Promise<number> {
+/** Waits until `isDone`. Virtual time advances between turns of I/O, and stops after `limitMs`. */
+async function advanceUntil(isDone: () => boolean, limitMs = Number.POSITIVE_INFINITY): Promise<void> {
+  const hung = AbortSignal.timeout(60_000);
+  for (let ms = 1; !isDone() && !hung.aborted; ms += 1) {
+    await turn();
+    if (ms < limitMs) vi.advanceTimersByTime(1);
+  }
+  expect(isDone(), `done within ${limitMs} ms of virtual time`).toBe(true);
+}
+
+/** A client that keeps its half open learns of the end by writing. The last writes do not wait for virtual time. */
+async function expectResetWithin(socket: Socket, ms: number): Promise<void> {
+  const poke = () => void socket.write(' ');
+  const [virtual, real] = [setInterval(poke, 100), realTimers.setInterval(poke, 100)];
+  await advanceUntil(() => socket.closed, ms).finally(() => {
+    clearInterval(virtual);
+    realTimers.clearInterval(real);
+  });
+}
+
+const alive = (sockets: Socket[]): number => sockets.filter((one) => !one.destroyed && !one.readableEnded).length;
+
+async function expectClosedWithin(socket: Socket, ms: number): Promise<void> {
   socket.on('error', () => undefined);
   socket.on('end', () => socket.destroy());
   socket.resume();
-  const start = performance.now();
-  await closed(socket);
-  return performance.now() - start;
+  await advanceUntil(() => socket.closed, ms);
 }
 
 /** The first bytes of a real hello. */
@@ -127,34 +150,37 @@ describe.each([2378, 2376] as const)('port %i before the handshake is done', (wh
     'no TLS': (socket) => void socket.write('GET / HTTP/1.1\r\n\r\n'),
   };
   test.each(Object.keys(states))('%s: the connection ends', async (state) => {
+    useVirtualTime();
     const { port, told, close } = await PORTS[which]();
     open.push({ close });
     const socket = await plain(port);
     states[state]!(socket, await helloBytes());
-    expect(await lifetime(socket)).toBeLessThan(HANDSHAKE_MS * 4);
+    await expectClosedWithin(socket, HANDSHAKE_MS * 4);
     expect(told.length).toBe(1);
   });
 
   test('a hello longer than any there is: none of it is waited for', async () => {
+    useVirtualTime();
     const { port, close } = await PORTS[which]();
     open.push({ close });
     expect((await helloBytes()).length).toBeLessThan(3_000);
     const socket = await plain(port);
     socket.write(Buffer.from([22, 3, 1, 0x40, 0, 1]));
-    expect(await lifetime(socket)).toBeLessThan(HANDSHAKE_MS);
+    await expectClosedWithin(socket, HANDSHAKE_MS);
   });
 
   test('who only looks whether the port is open makes no line in the log', async () => {
+    useVirtualTime();
     const { port, told, close } = await PORTS[which]();
     open.push({ close });
     const socket = await plain(port);
     socket.end();
-    await lifetime(socket);
+    await expectClosedWithin(socket, HANDSHAKE_MS);
     expect(told).toEqual([]);
   });
 
   test('more handshakes than there is room for: the oldest ends, and a caller that is meant comes through', async () => {
-    const { port, close } = await PORTS[which]({ handshakeMs: 20_000, handshakes: 8, handshakesPerAddress: 8 });
+    const { port, close } = await PORTS[which]({ handshakeMs: NEVER_MS, handshakes: 8, handshakesPerAddress: 8 });
     open.push({ close });
     const silent = await Promise.all(Array.from({ length: 40 }, () => plain(port)));
     open.push({ close: () => silent.map((socket) => socket.destroy()) });
@@ -169,9 +195,8 @@ describe.each([2378, 2376] as const)('port %i before the handshake is done', (wh
       ALPNProtocols: which === 2378 ? [ALPN.call] : [],
     });
     await once(socket, 'secureConnect');
-    await new Promise((resolve) => setTimeout(resolve, 50));
+    await expect.poll(() => alive(silent)).toBeLessThanOrEqual(8);
     expect(socket.destroyed).toBe(false);
-    expect(silent.filter((one) => !one.destroyed && !one.readableEnded).length).toBeLessThanOrEqual(8);
     socket.destroy();
   });
 });
@@ -180,7 +205,8 @@ describe('after the handshake, without a certificate', () => {
   test.each([ALPN.raft, ALPN.call])(
     '%s: refused, and gone although the client keeps its half open',
     async (protocol) => {
-      const { port, close } = await agentPort();
+      useVirtualTime();
+      const { port, told, close } = await agentPort({ handshakeMs: NEVER_MS });
       open.push({ close });
       const socket = connect({
         host: HOST,
@@ -192,19 +218,13 @@ describe('after the handshake, without a certificate', () => {
       } as never);
       socket.on('error', () => undefined);
       socket.resume();
-      const gone = closed(socket);
-      const start = performance.now();
-      await once(socket, 'secureConnect');
-      // A client that keeps its half open learns of the end by writing.
-      const poke = setInterval(() => void socket.write('x'), 100);
-      await gone;
-      clearInterval(poke);
-      expect(performance.now() - start).toBeLessThan(HANDSHAKE_MS * 5);
+      await Promise.all([once(socket, 'secureConnect'), advanceUntil(() => told.length > 0)]);
+      await expectResetWithin(socket, HANDSHAKE_MS * 5);
     },
   );
 
   test('strangers have a number of their own', async () => {
-    const { port, close } = await agentPort({ strangers: 5 });
+    const { port, close } = await agentPort({ handshakeMs: NEVER_MS, strangers: 5 });
     open.push({ close });
     const sockets = await Promise.all(
       Array.from({ length: 12 }, async () => {
@@ -221,8 +241,7 @@ describe('after the handshake, without a certificate', () => {
         return socket;
       }),
     );
-    await new Promise((resolve) => setTimeout(resolve, 100));
-    expect(sockets.filter((socket) => !socket.destroyed && !socket.readableEnded).length).toBe(5);
+    await expect.poll(() => alive(sockets)).toBe(5);
     for (const socket of sockets) socket.destroy();
   });
 });
@@ -230,7 +249,7 @@ describe('after the handshake, without a certificate', () => {
 describe('with a certificate', () => {
   test('one holder has so many connections, and a manager comes in although workers fill their share', async () => {
     const perCaller = { operator: 4, reader: 4, manager: 4, worker: 3, machine: 1 };
-    const { port, close } = await agentPort({ connections: 10, reserved: 4, perCaller });
+    const { port, close } = await agentPort({ handshakeMs: NEVER_MS, connections: 10, reserved: 4, perCaller });
     open.push({ close });
     const come = async (role: 'worker' | 'manager', name: string): Promise<TLSSocket> => {
       const { key, cert } = pki.issue(role, name);
@@ -253,9 +272,7 @@ describe('with a certificate', () => {
     const others = [];
     for (let i = 0; i < 6; i += 1) others.push(await come('worker', `w${i + 2}`));
     const manager = await come('manager', 'm2');
-    await new Promise((resolve) => setTimeout(resolve, HANDSHAKE_MS * 2));
-    const alive = (list: TLSSocket[]): number => list.filter((one) => !one.destroyed && !one.readableEnded).length;
-    expect([alive(greedy), alive(others), alive([manager])]).toEqual([3, 3, 1]);
+    await expect.poll(() => [alive(greedy), alive(others), alive([manager])]).toEqual([3, 3, 1]);
     for (const socket of [...greedy, ...others, manager]) socket.destroy();
   });
 });
@@ -280,18 +297,15 @@ describe('the SSH port of a machine on this computer, which all its users reach'
     ['no byte', ''],
     ['a name and no more', 'SSH-2.0-x\r\n'],
   ])('%s: the connection ends, although the client keeps its half open', async (_, said) => {
+    useVirtualTime();
     const socket = connectPlain({ port: await sshPort(HANDSHAKE_MS), host: HOST, allowHalfOpen: true });
     socket.on('error', () => undefined).resume();
-    const start = performance.now();
     socket.write(said);
-    const poke = setInterval(() => void socket.write(' '), 100);
-    await closed(socket);
-    clearInterval(poke);
-    expect(performance.now() - start).toBeLessThan(HANDSHAKE_MS * 4);
+    await expectResetWithin(socket, HANDSHAKE_MS * 4);
   });
 
   test('more silent callers than there is room for: who comes is answered', async () => {
-    const port = await sshPort(60_000);
+    const port = await sshPort(NEVER_MS);
     const silent = await Promise.all(Array.from({ length: 70 }, () => plain(port)));
     open.push({ close: () => silent.map((socket) => socket.destroy()) });
     const socket = await plain(port);

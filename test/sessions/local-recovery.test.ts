@@ -6,8 +6,8 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, expect, test } from 'vitest';
 
 import { CrashSite } from '../crash/crash.ts';
+import { MAIN } from '../program.ts';
 
-const MAIN = fileURLToPath(new URL('../../src/cli/main.ts', import.meta.url));
 const example = (name: string): string => fileURLToPath(new URL(`../../examples/recovery/${name}.sh`, import.meta.url));
 
 const site = new CrashSite();

@@ -1,7 +1,6 @@
 /** Managers back the cluster up by themselves, into a store that belt's authors did not write; then all of them are gone. */
 import { execFile } from 'node:child_process';
 import path from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, describe, expect, test } from 'vitest';
 
@@ -9,8 +8,8 @@ import { ObjectStore } from '../../src/files/object-store.ts';
 import { CrashSite } from '../crash/crash.ts';
 import { motoFound, startMoto } from '../fakes/moto.ts';
 import { before } from '../fakes/weary-store.ts';
+import { MAIN } from '../program.ts';
 
-const MAIN = fileURLToPath(new URL('../../src/cli/main.ts', import.meta.url));
 const KEY = { id: 'AKIAFAKE', secret: 'x' };
 const OWN_KEY = { AWS_ACCESS_KEY_ID: KEY.id, AWS_SECRET_ACCESS_KEY: KEY.secret };
 

@@ -134,7 +134,7 @@ describe.skipIf(SSHD_MISSING !== false)('a bastion', () => {
     const way = await bastion.forward('127.0.0.1', port);
     await once(way, 'readable');
     way.destroy();
-    await once(way, 'close', { signal: AbortSignal.timeout(5_000) });
+    await once(way, 'close', { signal: AbortSignal.timeout(180_000) });
     // The same of a port of ours that leads there.
     const bridged = Promise.withResolvers<Duplex>();
     await using bridge = await openBridge(async () => {
@@ -145,7 +145,7 @@ describe.skipIf(SSHD_MISSING !== false)('a bastion', () => {
     const socket = connect(Number(bridge.address.split(':')[1]), '127.0.0.1');
     await once(socket, 'data');
     socket.destroy();
-    await once(await bridged.promise, 'close', { signal: AbortSignal.timeout(5_000) });
+    await once(await bridged.promise, 'close', { signal: AbortSignal.timeout(180_000) });
     server.close();
   });
 

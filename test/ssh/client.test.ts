@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { createServer, type Socket } from 'node:net';
 import { once } from 'node:events';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { connectSsh } from '../../src/ssh/client.ts';
 import { waitForSsh } from '../../src/ssh/wait.ts';
 import { generateSshKeyPair } from '../../src/ssh/key-pair.ts';
@@ -56,11 +56,13 @@ test.skipIf(SSHD_MISSING !== false)('a machine that is frozen keeps nobody who h
   const session = [...first, ...childrenOf(first)];
   session.forEach((pid) => process.kill(pid, 'SIGSTOP'));
   try {
-    const began = performance.now();
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    const ended = expect(stream.exit).rejects.toMatchObject({ code: 'unreachable' });
     stop.abort();
-    await expect(stream.exit).rejects.toMatchObject({ code: 'unreachable' });
-    expect(performance.now() - began).toBeLessThan(10_000);
+    await vi.advanceTimersByTimeAsync(10_000);
+    await ended;
   } finally {
+    vi.useRealTimers();
     session.forEach((pid) => process.kill(pid, 'SIGCONT'));
   }
 });

@@ -52,7 +52,7 @@ test('a neighbour that has an IPv6 address alone is named as URLs name it', asyn
     until: async () => ({ word: said.shift(), rest: '2377' }),
   } as unknown as Conversation;
   const archive = { format: 'gz', path: import.meta.filename, bytes: 1, archiveSha256: 'x', sha256: 'x' };
-  const signal = AbortSignal.timeout(10_000);
+  const signal = AbortSignal.timeout(180_000);
   await deliverRuntime(conversation, seeds, { archive, place: 'a', address: '2001:db8::7', signal });
   expect(await seeds.claim('a')).toMatchObject({ from: 'seed', seed: { address: '[2001:db8::7]:2377' } });
 });

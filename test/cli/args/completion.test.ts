@@ -111,35 +111,31 @@ const INTERACTIVE = {
 
 describe.each(Object.entries(INTERACTIVE))('in a real %s at a terminal', (shell, [program, line]) => {
   const hasScript = existsSync('/usr/bin/script');
-  test.skipIf(!existsSync(program) || !hasScript)(
-    'a Tab puts the word in',
-    async () => {
-      const folder = mkdtempSync(path.join(tmpdir(), 'belt-tab-'));
-      writeFileSync(path.join(folder, 'belt'), STUB, { mode: 0o755 });
-      writeFileSync(path.join(folder, 'rc'), COMPLETION_SCRIPTS[shell as keyof typeof INTERACTIVE]);
-      const env = { PATH: `${folder}:/usr/bin:/bin`, HOME: folder, TERM: 'dumb', PS1: 'READY> ' };
-      const child = spawn('/usr/bin/script', ['-qec', line, '/dev/null'], { env, cwd: folder, timeout: 50_000 });
-      // Each is typed when the shell has shown what comes before it.
-      const steps: [shown: RegExp, typed: string][] = [
-        [/[>#$]/, '. ./rc; echo LOA""DED\n'],
-        [/LOADED/, 'belt ls no\t'],
-        [/node1/, '\n'],
-        [/ran <[^>]*>/, 'exit\n'],
-      ];
-      let said = '';
-      let last = '';
-      child.stdout.on('data', (chunk: Buffer) => {
-        said += chunk.toString();
-        const shown = steps[0]?.[0].exec(said)?.[0];
-        if (shown === undefined) return;
-        child.stdin.write(steps.shift()?.[1] ?? '');
-        last = shown;
-        said = '';
-      });
-      await once(child, 'exit');
-      rmSync(folder, { recursive: true, force: true });
-      expect(last).toBe('ran <ls node1>');
-    },
-    60_000,
-  );
+  test.skipIf(!existsSync(program) || !hasScript)('a Tab puts the word in', async () => {
+    const folder = mkdtempSync(path.join(tmpdir(), 'belt-tab-'));
+    writeFileSync(path.join(folder, 'belt'), STUB, { mode: 0o755 });
+    writeFileSync(path.join(folder, 'rc'), COMPLETION_SCRIPTS[shell as keyof typeof INTERACTIVE]);
+    const env = { PATH: `${folder}:/usr/bin:/bin`, HOME: folder, TERM: 'dumb', PS1: 'READY> ' };
+    const child = spawn('/usr/bin/script', ['-qec', line, '/dev/null'], { env, cwd: folder, timeout: 50_000 });
+    // Each is typed when the shell has shown what comes before it.
+    const steps: [shown: RegExp, typed: string][] = [
+      [/[>#$]/, '. ./rc; echo LOA""DED\n'],
+      [/LOADED/, 'belt ls no\t'],
+      [/node1/, '\n'],
+      [/ran <[^>]*>/, 'exit\n'],
+    ];
+    let said = '';
+    let last = '';
+    child.stdout.on('data', (chunk: Buffer) => {
+      said += chunk.toString();
+      const shown = steps[0]?.[0].exec(said)?.[0];
+      if (shown === undefined) return;
+      child.stdin.write(steps.shift()?.[1] ?? '');
+      last = shown;
+      said = '';
+    });
+    await once(child, 'exit');
+    rmSync(folder, { recursive: true, force: true });
+    expect(last).toBe('ran <ls node1>');
+  });
 });

@@ -85,7 +85,7 @@ test.each([
     await driverWith().list(CLUSTER, never);
     return ['Compute/virtualMachines', 'Network/networkInterfaces', 'Network/publicIPAddresses'].map(count);
   };
-  await expect.poll(left, { timeout: 10_000 }).toEqual([2, 2, 2]);
+  await expect.poll(left, { timeout: 60_000 }).toEqual([2, 2, 2]);
 });
 
 test('the interface of a machine that was refused is reserved for three minutes, and goes after them', async () => {

@@ -31,7 +31,7 @@ test.each([
   }).listen(socket);
   await once(engine, 'listening');
   const options = v.parse(DockerOptions, { host: `unix://${socket}` });
-  const found = await validateHost(options, {}, AbortSignal.timeout(10_000), 'linux');
+  const found = await validateHost(options, {}, AbortSignal.timeout(180_000), 'linux');
   engine.close();
   engine.closeAllConnections();
   rmSync(folder, { recursive: true });

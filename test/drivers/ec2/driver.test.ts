@@ -548,14 +548,14 @@ describe('the ec2 driver on the fake', () => {
     }
     fake.settings.downRegion = null;
     expect((await driver.list(CLUSTER, never)).map((m) => m.name).sort()).toEqual(['a2', 'a4', 'b1', 'b3']);
-  }, 30_000);
+  });
 });
 
 describe.skipIf(!motoFound)('the ec2 driver on moto (needs moto_server)', () => {
   let moto: Moto;
   beforeAll(async () => {
     moto = await startMoto();
-  }, 40_000);
+  });
   afterAll(() => moto.close());
 
   test('creates, lists, stops, resizes, starts and ends machines, and leaves nothing', async () => {
@@ -595,5 +595,5 @@ describe.skipIf(!motoFound)('the ec2 driver on moto (needs moto_server)', () => 
       ).every((o) => o.ok),
     ).toBe(true);
     expect(await driver.list(CLUSTER, never)).toEqual([]);
-  }, 60_000);
+  });
 });

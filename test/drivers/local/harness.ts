@@ -41,7 +41,7 @@ export function makeLocalHome(): LocalHome {
       ? readdirSync(join(home, 'machines')).filter((name) => !name.startsWith('.'))
       : [];
   const close = async (): Promise<void> => {
-    const signal = AbortSignal.timeout(20_000);
+    const signal = AbortSignal.timeout(180_000);
     if (existsSync(join(home, 'host.sock'))) {
       await driver().destroy(folders(), signal);
       for await (const _ of askHost({ home, sshPort: 2222 }, { op: 'retire' }, signal));
@@ -60,7 +60,7 @@ export async function makeLocalHarness(): Promise<DriverHarness> {
   const place = makeLocalHome();
   const faults: { fault: Extract<DriverFault, { kind: 'lost-reply' | 'slow' }>; left: number }[] = [];
   // A question starts the host, so that there is a socket to stand before.
-  for await (const _ of askHost({ home: place.home, sshPort: 2222 }, { op: 'hello' }, AbortSignal.timeout(20_000)));
+  for await (const _ of askHost({ home: place.home, sshPort: 2222 }, { op: 'hello' }, AbortSignal.timeout(180_000)));
   const socket = join(place.home, 'host.sock');
   const real = join(place.home, 'real.sock');
   renameSync(socket, real);

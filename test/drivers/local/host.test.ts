@@ -16,7 +16,7 @@ import { makeLocalHome, type LocalHome } from './harness.ts';
 const CLUSTER = { cluster: 'test', clusterId: 'c0ffee' };
 const pair = generateSshKeyPair('test');
 const homes: LocalHome[] = [];
-const signal = (): AbortSignal => AbortSignal.timeout(20_000);
+const signal = (): AbortSignal => AbortSignal.timeout(180_000);
 /** Processes are found by their machine's id in the whole computer, and that id is made of the order's. */
 const newId = (): string => randomBytes(8).toString('hex');
 

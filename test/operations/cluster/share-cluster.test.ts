@@ -78,7 +78,7 @@ test('--with-keys gives what cannot be taken back, and a CI job brings its key b
   expect((await job.belt('create', '512mb', 'node2')).exit).toBe(0);
 });
 
-test('keys that a killed import leaves are gone with a later command', { timeout: 120_000 }, async () => {
+test('keys that a killed import leaves are gone with a later command', async () => {
   const mine = new CrashSite();
   const hers = new CrashSite(mine);
   const home = path.join(hers.folder, '.belt');

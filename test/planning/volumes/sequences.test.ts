@@ -1,5 +1,5 @@
 /** Without --force, no sequence of commands and failures destroys the only copy of data or restarts a task without it. */
-import fc from 'fast-check';
+import fc from '../../property.ts';
 import { expect, test } from 'vitest';
 
 import { ClusterModel, currentGuard, SERVICES, taskBasedGuard, WORKERS } from './cluster-model.ts';

@@ -50,7 +50,7 @@ beforeEach(async () => {
     identity: { config: { clusterId: 'c1', machine: 'mg0' }, key, certificate: { pem: '' } },
     engine: { kind: 'none' },
     sealer: { open: (_purpose: string, text: string) => text },
-    signal: AbortSignal.timeout(60_000),
+    signal: AbortSignal.timeout(180_000),
   } as unknown as BackupMakerOptions);
 });
 afterEach(() => {
@@ -60,7 +60,7 @@ afterEach(() => {
 
 async function make(): Promise<{ state: string; says: string }> {
   const order = { name: NEW, index: 7, drop: [OLD], stray: [STRAY] } as Parameters<BackupMaker['make']>[0];
-  await expect.poll(() => maker.make(order).state, { timeout: 20_000 }).not.toBe('working');
+  await expect.poll(() => maker.make(order).state, { timeout: 60_000 }).not.toBe('working');
   return maker.make(order);
 }
 const names = (): string[] => [...kept.keys()].map((path) => path.slice('/backups/c1/'.length, -'.age'.length));

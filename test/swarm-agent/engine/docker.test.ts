@@ -26,7 +26,7 @@ let socketPath: string;
 let server: Server;
 let calls: Call[];
 let answers: Record<string, Reply[]>;
-const signal = (): AbortSignal => AbortSignal.timeout(5_000);
+const signal = (): AbortSignal => AbortSignal.timeout(180_000);
 
 beforeEach(async () => {
   folder = mkdtempSync(path.join(tmpdir(), 'belt-engine-'));

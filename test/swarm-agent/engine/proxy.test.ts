@@ -151,7 +151,7 @@ describe('an operator', () => {
         .map((line) => line.trim().split(/\s+/))
         .find(([, own, other]) => own?.endsWith(hex(proxy.port)) && other.endsWith(hex(socket.localPort)))?.[5];
     // The kernel lists the keepalive timer as 02.
-    await vi.waitFor(() => expect(timerOfServer()).toMatch(/^02:/), 5_000);
+    await vi.waitFor(() => expect(timerOfServer()).toMatch(/^02:/), 60_000);
   });
 
   test('sends, ends its half, and still gets the answer that comes after (docker exec -i, docker load)', async () => {

@@ -56,7 +56,7 @@ beforeAll(async () => {
   const cluster = await harness.cluster(3, 1);
   [managers, first, worker] = [cluster.managers, cluster.managers[0]!, cluster.workers[0]!];
   for (const { digest, size, stream } of [config, layer, manifest]) await storeOn(first).upload(digest, size, stream());
-}, 60_000);
+});
 afterAll(async () => {
   for (const server of servers) server.close();
   await harness.close();
@@ -148,4 +148,4 @@ test('the other managers copy a listed image without the operator, and serve it 
   await harness.stop(first);
   for (const manager of managers.slice(1)) expect((await storeOn(manager).status()).complete).toEqual([digest]);
   expect(hasLayer(worker)).toBe(false);
-}, 60_000);
+});

@@ -23,7 +23,7 @@ beforeAll(async () => {
   await harness.join(mg1, 'manager', mg0);
   worker = await harness.machine('node0');
   await harness.join(worker, 'worker', mg0);
-}, 60_000);
+});
 
 afterAll(() => harness.close());
 
@@ -53,13 +53,13 @@ test('a worker hears of a new member by its session, and asks nothing', async ()
   const isKnown = (name: string): boolean => linkOf(name).peers.includes('100.71.0.4');
   await until(() => !['node0', 'mg0', 'mg1'].some(isKnown), 'it is gone from all');
   expect(asked).not.toHaveBeenCalledWith('mesh.report', expect.anything());
-}, 30_000);
+});
 
 test('a worker gains nothing by another’s key, an endpoint of its own, or a thousand keys', async () => {
   const { agent } = worker;
   const managers = agent!.managers();
   const report = (key: string, more = {}) =>
-    agent!.peers.any(managers, 'mesh.report', { key, epoch: 0, applied: 0, ...more }, { timeoutMs: 5000 });
+    agent!.peers.any(managers, 'mesh.report', { key, epoch: 0, applied: 0, ...more }, { timeoutMs: 30_000 });
   await expect(report(keyOf('mg00'))).rejects.toMatchObject({ message: 'The mesh key is already used by mg0' });
   const told = await report(await linkOf('node0').key(), { publicIpv4: '203.0.113.66', address: '100.71.0.1' });
   expect(told.address).toBe('100.71.0.3');
@@ -86,7 +86,7 @@ test('an engine that left is let in again by a leader who has heard nothing of t
   await engine.leave();
   await harness.start(worker);
   await until(async () => (await engine.info())?.swarm === 'active', 'the engine is back', 20_000);
-}, 60_000);
+});
 
 test('who leaves is gone from all peers, and has its address again when it comes back', async () => {
   await harness.client.cluster([mg0.endpoint], 'nodes.remove', { node: 'node0', leaving: true });
@@ -99,7 +99,7 @@ test('who leaves is gone from all peers, and has its address again when it comes
   await harness.client.cluster([mg0.endpoint], 'nodes.inherit', { name: 'node2', of: 'node0' });
   await harness.join(await harness.machine('node2'), 'worker', mg0);
   expect(linkOf('node2').setup?.address).toBe('100.71.0.3');
-}, 30_000);
+});
 
 test('a node whose key another has taken before it came makes itself another', async () => {
   const thief = linkOf('node1');
@@ -108,8 +108,8 @@ test('a node whose key another has taken before it came makes itself another', a
   const { agent } = harness.machines.get('node1')!;
   await until(async () => {
     const told = { key: await thief.key(), epoch: 0, applied: 0 };
-    return agent!.peers.any(agent!.managers(), 'mesh.report', told, { timeoutMs: 5000 }).then(Boolean, () => false);
+    return agent!.peers.any(agent!.managers(), 'mesh.report', told, { timeoutMs: 30_000 }).then(Boolean, () => false);
   }, 'the thief has the key');
   await harness.join(await harness.machine('node3'), 'worker', mg0);
   expect([linkOf('node3').secret, linkOf('node3').setup?.address]).toEqual([1, '100.71.0.6']);
-}, 30_000);
+});

@@ -23,7 +23,7 @@ beforeAll(async () => {
   await harness.init(mg0);
   for (const name of ['mg1', 'mg2']) await harness.join(await harness.machine(name), 'manager', mg0);
   await harness.join(await harness.machine('node0'), 'worker', mg0);
-}, 120_000);
+});
 afterAll(() => harness.close());
 
 /** The leader's own engine is moved after it has handed over. */

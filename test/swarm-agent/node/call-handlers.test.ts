@@ -28,4 +28,4 @@ test('a manager that was off follows one that leads now and was a worker to it, 
     await harness.stop(late);
   }
   expect(late.lines.join('\n')).not.toMatch(/bug/);
-}, 60_000);
+});

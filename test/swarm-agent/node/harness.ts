@@ -22,6 +22,7 @@ import { systemClock } from '../../../src/concurrency/clock.ts';
 import { needHostPort } from '../../../src/net/addresses.ts';
 import type { AgentPorts } from '../../../src/swarm-agent/recovery/agent-handle.ts';
 import { freePort } from './ports.ts';
+import { Random } from '../../sim/random.ts';
 
 /** One machine of the harness: bootstrapped, its agent running or not. */
 export interface TestMachine {
@@ -35,16 +36,20 @@ export interface TestMachine {
 /** What a machine's agent is given beside its files; the defaults are a machine without engine and mesh. */
 export type AgentParts = Partial<Pick<AgentPorts, 'engine' | 'mesh' | 'enginePort' | 'version' | 'lifetimeMs'>>;
 
+/** Seeds each agent, so that a restarted one does not repeat its numbers. */
+let starts = 0;
+
 /** The agent of a bootstrapped machine, in this process, over real TLS. */
 export function startAgent(name: string, files: AgentFiles, lines: string[], parts: AgentParts = {}): Promise<Agent> {
+  const random = new Random(starts++, name).next;
   return Agent.start({
     files,
     clock: systemClock,
-    random: Math.random,
+    random,
     log: (line) => void lines.push(`${Math.round(performance.now())} ${line}`),
     logTail: (count) => lines.slice(-count),
     engine: noEngine(name),
-    startGroup: groupStarter(systemClock, Math.random),
+    startGroup: groupStarter(systemClock, random),
     reformGroup,
     version: '0.0.0-test',
     lifetimeMs: 30 * 86_400_000,
@@ -275,7 +280,7 @@ export function leaderOf(machines: readonly TestMachine[]): TestMachine | undefi
 export async function until<T>(
   check: () => T | Promise<T>,
   what: string,
-  deadlineMs = 10_000,
+  deadlineMs = 90_000,
 ): Promise<Exclude<T, false | null | undefined>> {
   const end = performance.now() + deadlineMs;
   for (;;) {

@@ -7,6 +7,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { LogMemory } from '../../../src/swarm-agent/node/log-memory.ts';
 import { HandClock } from '../../clock.ts';
 import { Harness, until, type TestMachine } from './harness.ts';
+import { readText } from '../../../src/swarm-agent/identity/files.ts';
 
 describe('the memory of a manager', () => {
   const folder = mkdtempSync(join(tmpdir(), 'belt-memory-'));
@@ -34,7 +35,7 @@ describe('the memory of a manager', () => {
   });
 });
 
-describe('a disk that was put back', { timeout: 120_000 }, () => {
+describe('a disk that was put back', () => {
   let harness: Harness;
   beforeEach(() => {
     harness = new Harness();
@@ -52,7 +53,14 @@ describe('a disk that was put back', { timeout: 120_000 }, () => {
   const write = async (via: TestMachine, times = 5): Promise<void> => {
     for (let i = 0; i < times; i += 1)
       await harness.client.cluster([via.endpoint], 'nodes.label', { node: 'mg0', set: { n: `${times} ${i}` } });
-    await new Promise((resolve) => setTimeout(resolve, 1_500));
+    const names = await reachable(via);
+    const managers = names.map((name) => harness.machines.get(name)!);
+    const applied = Math.max(...managers.map(({ agent }) => agent!.manager!.group.status().applied));
+    const hasHeard = ({ files }: TestMachine): boolean => {
+      const { others = [] } = JSON.parse(readText(join(files.paths.raft, 'memory.json')) ?? '{}');
+      return others.filter(([, { committed }]) => committed >= applied).length >= names.length - 1;
+    };
+    await until(() => managers.every(hasHeard), 'each manager has recorded the positions of the others');
   };
   const copy = async (machine: TestMachine): Promise<void> => {
     await harness.stop(machine);

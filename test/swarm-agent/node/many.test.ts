@@ -14,9 +14,7 @@ beforeEach(() => {
 });
 afterEach(() => harness.close());
 
-test(`${WORKERS} workers join in bulk, one dies and is seen to, and all find the next leader`, {
-  timeout: 180_000,
-}, async () => {
+test(`${WORKERS} workers join in bulk, one dies and is seen to, and all find the next leader`, async () => {
   const { managers, workers } = await harness.cluster(3, WORKERS);
   const [mg0] = managers;
   const ready = async (via = mg0!) =>

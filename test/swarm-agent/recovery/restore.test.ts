@@ -38,9 +38,7 @@ test('a backup holds nodes and certificates, and no secret', async () => {
   expect(text).not.toMatch(/PRIVATE KEY|"1\.[0-9a-f]{16}\./);
 });
 
-test('when all managers are gone one machine goes on: workers keep identity and labels, the lost are believed no more', {
-  timeout: 60_000,
-}, async () => {
+test('when all managers are gone one machine goes on: workers keep identity and labels, the lost are believed no more', async () => {
   const {
     managers,
     workers: [node0, node1],
@@ -150,4 +148,4 @@ test('a worker’s engine is led to the manager that is left, and a manager’s 
   } finally {
     await engines.close();
   }
-}, 60_000);
+});

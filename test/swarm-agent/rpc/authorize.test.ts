@@ -32,13 +32,13 @@ function connect(shown: Shown, protocol: 'belt/1' | 'belt-join/1', machine = mg0
     identity: shown,
     roots: [harness.ca.certificate],
     verify: () => undefined,
-    timeoutMs: 3000,
+    timeoutMs: 30_000,
   });
 }
 
 /** The code a call ends with; its parameters are never valid, so that an allowed call does nothing. */
 async function outcome(client: CallClient, name: CallName): Promise<string> {
-  return client.call(name, 'nothing that fits' as never, { timeoutMs: 3000 }).then(
+  return client.call(name, 'nothing that fits' as never, { timeoutMs: 30_000 }).then(
     () => 'ok',
     (error: unknown) => (isBeltError(error) ? error.code : String(error)),
   );
@@ -73,7 +73,7 @@ describe('the authorization table', () => {
 describe('turned away, with the reason', () => {
   const refusal = async (shown: Shown): Promise<{ code: string; message: string }> => {
     const client = await connect(shown, 'belt/1');
-    return client.call('node.facts', {}, { timeoutMs: 3000 }).then(
+    return client.call('node.facts', {}, { timeoutMs: 30_000 }).then(
       () => ({ code: 'ok', message: '' }),
       (error: unknown) => error as { code: string; message: string },
     );

@@ -8,9 +8,7 @@ import { Harness, leaderOf } from '../node/harness.ts';
 let harness: Harness;
 afterEach(() => (harness as Harness | undefined)?.close());
 
-test('a repeat is told from a first try by its age, also through a manager that does not lead', {
-  timeout: 60_000,
-}, async () => {
+test('a repeat is told from a first try by its age, also through a manager that does not lead', async () => {
   harness = new Harness();
   const { managers } = await harness.cluster(3);
   const leader = leaderOf(managers)!;

@@ -199,8 +199,10 @@ describe('dialing', () => {
 
   test('the probes of a network check are not logged as refusals', async () => {
     const { port, refusals } = await greeter();
-    const probes = Array.from({ length: 100 }, () => ({ kind: 'tls', address: `${HOST}:${port}`, sizes: [] }));
-    expect(new Set((await attemptAll(probes)).outcomes)).toEqual(new Set(['open']));
+    const probes = Array.from({ length: 5 }, () => ({ kind: 'tls', address: `${HOST}:${port}`, sizes: [] }));
+    // In batches, because a probe's own time limit includes its wait for the others.
+    for (let batch = 0; batch < 20; batch += 1)
+      expect(new Set((await attemptAll(probes)).outcomes)).toEqual(new Set(['open']));
     // The listener has read the earlier connections once it answers this one.
     expect(await hear(port, { ALPNProtocols: ['belt-join/1'] })).toBe('join');
     expect(refusals).toEqual([]);

@@ -1,6 +1,6 @@
 /** Calls of the Engine API over real TLS. */
 import { createServer } from 'node:https';
-import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 
 import { callEngine } from '../../../src/swarm/client/engine-call.ts';
 import { updateService } from '../../../src/swarm/services/service-update.ts';
@@ -22,7 +22,12 @@ const engine = (request) =>
   });
 
 test('an answer may take longer than the limit for connecting', async () => {
-  onRequest = (_request, response) => setTimeout(() => response.end('[1]'), 5_500);
+  vi.useFakeTimers({ toFake: ['setTimeout'] });
+  onTestFinished(() => void vi.useRealTimers());
+  onRequest = (_request, response) => {
+    vi.advanceTimersByTime(5_500);
+    response.end('[1]');
+  };
   expect(await engine({ method: 'GET', path: '/tasks' })).toEqual([1]);
 });
 

@@ -58,7 +58,7 @@ test('the configuration’s own pool is held against every machine’s routes, e
     chooseBlocks({
       swarm: { ...having(route), cache: { bootstrapped: ['mg0'] }, privateAddresses: () => ['172.31.0.7'] } as never,
       cluster: { id: 'c', name: 'c', docker: pools && { pools } },
-      signal: AbortSignal.timeout(5_000),
+      signal: AbortSignal.timeout(180_000),
       limit: 5,
     });
   await expect(choose('10.210.8.0/24', ['10.210.0.0/16 26'])).rejects.toMatchObject({ code: 'config', machine: 'mg0' });
@@ -102,7 +102,7 @@ test('a mesh beside another VPN has no addresses that overlay networks have, or 
       privateAddresses: () => [],
     } as never,
     cluster: { id: 'c', name: 'c', mesh: true, docker: pools && { pools } },
-    signal: AbortSignal.timeout(5_000),
+    signal: AbortSignal.timeout(180_000),
     limit: 5,
   });
   const { mesh = '' } = await chooseBlocks(access(docker));

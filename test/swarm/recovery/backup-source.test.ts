@@ -1,5 +1,5 @@
 /** Which manager a backup is copied from. */
-import fc from 'fast-check';
+import fc from '../../property.ts';
 import { describe, expect, test } from 'vitest';
 
 import {

@@ -24,7 +24,7 @@ import { checkFolder } from '../../../src/swarm/recovery/backup-archive.ts';
 import { copySwarm, putSwarm, reviveSwarm } from '../../../src/swarm/recovery/swarm-folder.ts';
 
 const MACHINE = { name: 'mg1', driver: 'docker', sshUser: 'root' } as Machine;
-const SIGNAL = AbortSignal.timeout(30_000);
+const SIGNAL = AbortSignal.timeout(180_000);
 const FROZEN = { cold: false, signal: SIGNAL };
 let root: string;
 let daemon: ChildProcess;
@@ -103,7 +103,7 @@ describe('a copy', () => {
 
   test('is refused on a new manager that does not have the log yet', async () => {
     writeFileSync(path.join(root, 'behind'), '');
-    await expect(copySwarm(connection, MACHINE, { cold: false, signal: AbortSignal.timeout(30_000) })).rejects.toThrow(
+    await expect(copySwarm(connection, MACHINE, { cold: false, signal: AbortSignal.timeout(180_000) })).rejects.toThrow(
       'has not caught up',
     );
     expect(readdirSync(root).filter((name) => name.startsWith('swarm.copy.d'))).toEqual([]);
@@ -123,7 +123,7 @@ describe('a copy', () => {
   test('whose shell is killed leaves no engine frozen', async () => {
     stub('cp', 'kill -9 $PPID $(ps -o ppid= -p $PPID); exec sleep 4 >/dev/null 2>&1');
     await expect(copySwarm(connection, MACHINE, FROZEN)).rejects.toThrow('Failed to copy');
-    await expect.poll(() => stateOf(daemon.pid ?? 0), { timeout: 10_000 }).toBe('S');
+    await expect.poll(() => stateOf(daemon.pid ?? 0), { timeout: 60_000 }).toBe('S');
   });
 
   test('of a directory that is too large for that is offered, and the engine is stopped for it alone', async () => {
@@ -139,7 +139,7 @@ describe('a copy', () => {
     rmSync(path.join(root, 'units'));
     stub('cp', 'kill -9 $PPID $(ps -o ppid= -p $PPID); exec sleep 4 >/dev/null 2>&1');
     await expect(copySwarm(connection, MACHINE, { cold: true, signal: SIGNAL })).rejects.toThrow('Failed to copy');
-    await expect.poll(units, { timeout: 10_000 }).toContain('start docker.socket docker');
+    await expect.poll(units, { timeout: 60_000 }).toContain('start docker.socket docker');
   });
 
   test('is refused where the engine manages nothing', async () => {
