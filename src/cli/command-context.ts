@@ -3,7 +3,7 @@ import type { Driver } from '../provision/driver.ts';
 import { compressNames } from '../range/compress.ts';
 import type { Ui } from './output/ui.ts';
 import type { Listener } from '../workspace/listener.ts';
-import { type Ports, Workspace } from '../workspace/workspace.ts';
+import { type Choice, type Ports, Workspace } from '../workspace/workspace.ts';
 import { keepHeapSmall, MANY_MACHINES } from '../workspace/small-heap.ts';
 import { type RangeOptions, readRanges } from '../workspace/ranges.ts';
 import type { GlobalFlags } from './args/global-options.ts';
@@ -14,12 +14,12 @@ export class Context extends Workspace {
   constructor(
     ports: Ports,
     ui: Ui,
-    flags: GlobalFlags & { readonly allowDataLoss?: boolean },
+    flags: GlobalFlags & Pick<Choice, 'allowDataLoss' | 'dryRun' | 'proposed'>,
     command: string,
     typed: readonly string[] = [],
   ) {
-    const { cluster, driver, allowDataLoss } = flags;
-    super(ports, terminalListener(ui, flags), { cluster, driver, allowDataLoss, typed }, command);
+    const { cluster, driver, allowDataLoss, dryRun, proposed } = flags;
+    super(ports, terminalListener(ui, flags), { cluster, driver, allowDataLoss, dryRun, proposed, typed }, command);
     this.ui = ui;
     this.flags = flags;
   }

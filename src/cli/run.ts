@@ -14,6 +14,7 @@ import type { ParsedLine } from './args/parse.ts';
 import { splitLine } from './args/split.ts';
 import { isSelector } from '../range/selector.ts';
 import { secretsIn } from '../input/secrets.ts';
+import { DryRun } from '../workspace/propose.ts';
 
 export type Terminal = Pick<UiOptions, 'stdout' | 'stderr' | 'stdin' | 'showAfterMs'>;
 
@@ -80,13 +81,24 @@ interface Line {
 async function runParsed(command: Command, parsed: ParsedLine, { ports, ui, path, argv }: Line): Promise<number> {
   // The help does without, which is half of what there is to load.
   const { Context } = await import('./command-context.ts');
-  const flags = { ...parsed.flags, allowDataLoss: Boolean(parsed.args['allow-data-loss']) };
+  const flags = {
+    ...parsed.flags,
+    allowDataLoss: Boolean(parsed.args['allow-data-loss']),
+    dryRun: Boolean(parsed.args['dry-run']),
+    proposed: [],
+  };
   const context = new Context(ports, ui, flags, path, argv);
   const args = await selected(context, parsed.args);
   // Flags hold ranges too: `belt --host @role=manager docker …`.
   const selecting = args === parsed.args ? context : new Context(ports, ui, { ...flags, ...args }, path, argv);
-  const status = (await command.run(selecting, args)) ?? EXIT.done;
-  if (MOVES_CONTEXT.test(path)) await (await import('../operations/docker/docker-context.ts')).keepContext(selecting);
+  const { withCommandJournal } = await import('../workspace/command-journal.ts');
+  const showPlan = async (error: unknown): Promise<void> => {
+    if (!(error instanceof DryRun)) throw error;
+    (await import('./views/steps.ts')).showSteps(selecting, error.steps);
+  };
+  const status = (await withCommandJournal(selecting, () => command.run(selecting, args)).catch(showPlan)) ?? EXIT.done;
+  if (!flags.dryRun && MOVES_CONTEXT.test(path))
+    await (await import('../operations/docker/docker-context.ts')).keepContext(selecting);
   // All was done but what the user wants to happen afterwards.
   return status === EXIT.done && ui.warned.has('hook_failed') ? EXIT.partly : status;
 }

@@ -6,6 +6,7 @@ import { completeListener } from '../workspace/listener.ts';
 import { readSystemError } from '../workspace/hints/system-error.ts';
 import { Workspace } from '../workspace/workspace.ts';
 import type { Names, Workplace } from './workplace.ts';
+import { withCommandJournal } from '../workspace/command-journal.ts';
 
 /** Runs `act` in the workplace. An aborted signal rejects with `interrupted`, as Ctrl-C does for a command. */
 export async function on<T>(place: Workplace, act: (workspace: Workspace) => Promise<T>): Promise<T> {
@@ -17,7 +18,13 @@ export async function on<T>(place: Workplace, act: (workspace: Workspace) => Pro
   const ports = { cwd: folder ?? process.cwd(), env: env ?? process.env, now: Date.now, signal: stop.signal };
   try {
     stop.signal.throwIfAborted();
-    return await act(new Workspace(ports, completeListener(listener), { cluster, driver, allowDataLoss }, 'program'));
+    const ws = new Workspace(
+      ports,
+      completeListener(listener),
+      { cluster, driver, allowDataLoss, proposed: [] },
+      'program',
+    );
+    return await withCommandJournal(ws, () => act(ws));
   } catch (error) {
     throw stop.signal.aborted && !isBeltError(error) ? stop.signal.reason : readSystemError(error);
   } finally {

@@ -6,6 +6,7 @@ import { journaled, type StepJournal } from '../swarm/records/journal.ts';
 import type { Listener } from './listener.ts';
 import { withLease } from './with-lease.ts';
 import type { Workspace } from './workspace.ts';
+import { endDryRun, propose } from './propose.ts';
 
 export interface Plan {
   /** The steps that `--dry-run` prints. */
@@ -19,8 +20,8 @@ export interface Plan {
   readonly managers: ManagersBefore | null;
   /** Accept steps that cost the managers their quorum. */
   readonly force?: boolean;
-  /** Null if the steps are not journaled, usually because the plan creates or ends the swarm that keeps the journal. */
-  readonly journal: StepJournal | null;
+  /** Journals each step. By default the plan gets one entry, when the command ends. `caller`: the caller journals it. */
+  readonly journal?: StepJournal | 'caller';
   /** Do not take the lease, because the plan waits for something that another command may have to do. */
   readonly withoutLease?: true;
   readonly onStep?: (step: Step, index: number) => void;
@@ -36,17 +37,19 @@ export function checkPlan({ steps, managers, force }: Pick<Plan, 'steps' | 'mana
     throw new BeltError('locked', `The plan is out of date (${problem})`, { hint: cmd`belt swarm status` });
 }
 
-/** Checks the plan, takes the lease unless `ws` holds it, and executes the steps until one fails. */
+/** Checks the plan, ends a dry run, takes the lease unless `ws` holds it, and executes the steps until one fails. */
 export async function runPlan(ws: Workspace, plan: Plan): Promise<void> {
   for (const step of plan.steps) assert(step.do in plan.actions, `a plan with '${step.do}' has an action for it`);
   checkPlan(plan);
+  if (plan.journal === undefined) propose(ws, plan.steps);
+  else endDryRun(ws, plan.steps);
   const run = (): Promise<void> => execute(ws.listener, plan);
   await (plan.withoutLease ? run() : withLease(ws, run, { allowWithoutQuorum: plan.managers === null }));
 }
 
 async function execute(listener: Listener, { steps, actions, journal, onStep }: Plan): Promise<void> {
   const events = following.has(listener) ? null : listener;
-  const recorded = journal === null ? actions : journaled(journal, actions);
+  const recorded = typeof journal === 'object' ? journaled(journal, actions) : actions;
   following.add(listener);
   try {
     for (const [index, step] of steps.entries()) {

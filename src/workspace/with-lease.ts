@@ -38,7 +38,7 @@ export async function withLease<T>(
   act: (ws: Workspace) => Promise<T>,
   { waitMs: patienceMs = WAIT_MS, allowWithoutQuorum: mends = false }: LeaseOptions = {},
 ): Promise<T> {
-  if (ws.choice.leased === true || !clusterExists(ws.home, ws.clusterName)) return act(ws);
+  if (ws.choice.leased === true || ws.choice.dryRun === true || !clusterExists(ws.home, ws.clusterName)) return act(ws);
   if (!mends) await meetCluster(ws);
   const { files } = ws.cluster();
   const isFormed = mends ? agentCache(files).managers.length > 0 : await hasSwarm(ws);

@@ -37,6 +37,8 @@ import type { SharedLock } from '../state/shared-lock.ts';
 import { openPatiently } from './open-with-wait.ts';
 import { readSettings } from './read-settings.ts';
 import { type EventCode, EVENTS, type Listener, type Question, type TaskCode } from './listener.ts';
+import type { Step } from '../planning/steps/step.ts';
+import { DryRun } from './propose.ts';
 
 /** The world outside, given by `main.ts`, and by tests. */
 export interface Ports {
@@ -88,6 +90,10 @@ export interface Choice {
   readonly declared?: ConfigFile | undefined;
   /** A project to use instead of the one that the working directory is in. */
   readonly home?: Home | undefined;
+  /** Operations end before their first change, and take no lease (propose.ts). */
+  readonly dryRun?: boolean | undefined;
+  /** Receives the steps that are journaled when the command ends. */
+  readonly proposed?: Step[] | undefined;
   /** The operator's consent to break the data rules (planning/volumes/rules.ts). */
   readonly allowDataLoss?: boolean | undefined;
   /** The cluster's lease is held already by the maker of this workspace. */
@@ -141,7 +147,14 @@ export class Workspace {
 
   /** Runs what takes time, with the listener told how far it is. */
   during<T>(code: TaskCode, title: string, total: number | null, act: (report: Report) => Promise<T>): Promise<T> {
-    return this.listener.during({ code, title, total }, act);
+    const task = { code, title, total };
+    if (this.choice.dryRun !== true) return this.listener.during(task, act);
+    // The end of a dry run must not be shown as a failed task.
+    const endsWell = (error: unknown): DryRun | Promise<never> =>
+      error instanceof DryRun ? error : Promise.reject(error);
+    return this.listener
+      .during(task, (report) => act(report).catch(endsWell))
+      .then((result) => (result instanceof DryRun ? Promise.reject(result) : result));
   }
 
   get signal(): AbortSignal {

@@ -21,7 +21,7 @@ function stage() {
 test('steps run in order, and the first failure ends the plan', async () => {
   const { log, ws, action } = stage();
   const { steps } = list().add('leave', ['w1'], '').add('leave', ['bad'], '').add('leave', ['w3'], '');
-  const run = runPlan(ws, { steps, actions: { leave: action }, managers: TWO, journal: null });
+  const run = runPlan(ws, { steps, actions: { leave: action }, managers: TWO });
   await expect(run).rejects.toThrow('bad stays');
   expect(log).toEqual(['begin leave w1', 'run leave w1', 'end leave w1', 'begin leave bad']);
 });
@@ -29,14 +29,14 @@ test('steps run in order, and the first failure ends the plan', async () => {
 test('a step without an action is found before the first step runs', async () => {
   const { log, ws, action } = stage();
   const { steps } = list().add('leave', ['w1'], '').add('stop', ['w2'], '');
-  const run = runPlan(ws, { steps, actions: { leave: action }, managers: TWO, journal: null });
+  const run = runPlan(ws, { steps, actions: { leave: action }, managers: TWO });
   await expect(run).rejects.toThrow("plan with 'stop'");
   expect(log).toEqual([]);
 });
 
 test('a plan that loses quorum requires force, and a plan for other managers never runs', async () => {
   const { log, ws, action } = stage();
-  const plan = { steps: list().add('reboot', ['m2'], '').steps, actions: { reboot: action }, journal: null };
+  const plan = { steps: list().add('reboot', ['m2'], '').steps, actions: { reboot: action } };
   await expect(runPlan(ws, { ...plan, managers: TWO })).rejects.toMatchObject({ code: 'locked' });
   const one = { managers: ['m2'], reachable: ['m2'], leader: 'm2' };
   await expect(runPlan(ws, { ...plan, managers: one, force: true })).rejects.toMatchObject({ code: 'locked' });
@@ -59,7 +59,7 @@ test('steps are journaled, except those that the plan exempts', async () => {
 
 test('a plan inside a step emits no events, and the next plan does again', async () => {
   const { log, ws, action } = stage();
-  const rest = { managers: null, journal: null };
+  const rest = { managers: null };
   const inner = () =>
     runPlan(ws, { steps: list().add('pause', ['w1'], '').steps, actions: { pause: action }, ...rest });
   await runPlan(ws, { steps: list().add('drain', ['w1'], '').steps, actions: { drain: inner }, ...rest });

@@ -10,11 +10,12 @@ import { keepHeapSmall } from '../../workspace/small-heap.ts';
 import { checkServices } from '../../operations/services/check-services.ts';
 import { defineCommand } from '../command.ts';
 import type { Context } from '../command-context.ts';
-import { CLUSTER_FILE_OPTIONS, textOr } from '../options.ts';
+import { DRY_RUN, CLUSTER_FILE_OPTIONS, textOr } from '../options.ts';
 import { showGroupsPlan } from '../views/groups.ts';
 import { showServices } from '../views/services.ts';
 
 const OPTIONS = {
+  ...DRY_RUN,
   ...CLUSTER_FILE_OPTIONS,
   timeout: textOr('1h', 'Time limit for the whole command'),
   'drain-timeout': textOr('10m', 'Time limit for draining nodes that are removed'),
@@ -35,8 +36,9 @@ async function applyAndShow(ctx: Context, args: ApplyArgs, edit?: Edit, resumes:
   // Planning comes before the first task that reveals the cluster's size.
   keepHeapSmall();
   const plan = await applyGroups(ctx, { file, force, timeoutMs, drainMs, edit, resumes }, (before) => {
-    if (!ctx.ui.json && hasChanges(before)) showGroupsPlan(ctx, before);
+    if (ctx.choice.dryRun || (!ctx.ui.json && hasChanges(before))) showGroupsPlan(ctx, before);
   });
+  if (ctx.choice.dryRun) return;
   const services = await checkServices(ctx);
   ctx.ui.report({ ...plan, done: true, services }, (ui) => {
     ui.line(`Cluster ${plan.cluster} matches the cluster file`);

@@ -4,6 +4,7 @@ import { bootstrapDocument, bootstrapMachines } from '../../operations/machines/
 import { grouped } from '../output/document.ts';
 import { defineCommand } from '../command.ts';
 import { flag, resetFlags, text } from '../options.ts';
+import { propose, stepOn } from '../../workspace/propose.ts';
 
 export const command = defineCommand({
   positionals: { ranges: 'many' },
@@ -25,6 +26,15 @@ export const command = defineCommand({
       acceptNewHostKey: args['accept-new-host-key'],
     };
     const outcomes = await bootstrapMachines(ctx, ctx.names(args.ranges), choice);
+    if (!dryRun)
+      propose(
+        ctx,
+        stepOn(
+          'bootstrap',
+          outcomes.map(({ name }) => name),
+          'install or update the agent',
+        ),
+      );
     const document = outcomes.map((outcome) => bootstrapDocument(outcome, dryRun));
     ctx.ui.report(document, (ui) => {
       const done = document.filter(({ ok }) => ok);

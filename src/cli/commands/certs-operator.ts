@@ -2,11 +2,13 @@
 import { issueCertificate, readOther, revokeOperator } from '../../operations/certs/operators.ts';
 import { minuteOf } from '../output/document.ts';
 import { defineCommand } from '../command.ts';
-import { flag, oneOf, text } from '../options.ts';
+import { DRY_RUN, flag, oneOf, text } from '../options.ts';
+import { propose, stepOn } from '../../workspace/propose.ts';
 
 export const command = defineCommand({
   positionals: { name: 'optional' },
   options: {
+    ...DRY_RUN,
     out: text('Directory for the credentials (default: ./NAME)'),
     role: {
       ...oneOf(['operator', 'reader'], 'Role of the certificate. A reader has read-only access'),
@@ -28,6 +30,7 @@ export const command = defineCommand({
         ui.line(`${named}: ${serials.length === 0 ? 'nothing to revoke' : `revoked ${serials.join(', ')}`}`),
       );
     }
+    propose(ctx, stepOn('update', [named ?? ctx.clusterName], `issue a certificate with the role ${role}`));
     const issued = await issueCertificate(ctx, other);
     const { name, folder, notAfter } = issued;
     ctx.ui.report(issued, (ui) =>

@@ -2,11 +2,12 @@
 import { removeCluster } from '../../operations/cluster/remove-cluster.ts';
 import { defineCommand } from '../command.ts';
 import { Context } from '../command-context.ts';
-import { flag, oneOf } from '../options.ts';
+import { DRY_RUN, flag, oneOf } from '../options.ts';
 
 export const command = defineCommand({
   positionals: { name: 'one' },
   options: {
+    ...DRY_RUN,
     force: flag('Remove even if a cloud is unreachable or may still be creating machines'),
     backups: oneOf(['keep', 'remove'], 'Keep or remove the local backups and their key (default: keep)'),
     snapshots: oneOf(
@@ -17,7 +18,12 @@ export const command = defineCommand({
   examples: ['belt cluster rm staging', 'belt cluster rm --yes --snapshots remove staging'],
   async run(outer, args) {
     // All below is about the named cluster, whichever is current.
-    const ctx = new Context(outer.ports, outer.ui, { ...outer.flags, cluster: args.name }, outer.command);
+    const ctx = new Context(
+      outer.ports,
+      outer.ui,
+      { ...outer.flags, cluster: args.name, dryRun: args['dry-run'] },
+      outer.command,
+    );
     const { name } = args;
     const removed = await removeCluster(ctx, args);
     if (removed === null)

@@ -7,7 +7,7 @@ import {
 } from '../../operations/cluster/configure-cluster.ts';
 import { fetchSecrets } from '../../workspace/assignments.ts';
 import { defineCommand } from '../command.ts';
-import { flag, text } from '../options.ts';
+import { DRY_RUN, flag, text } from '../options.ts';
 
 /** With its CA, keys and configuration; it becomes the current one. */
 export const create = defineCommand({
@@ -39,6 +39,7 @@ export const create = defineCommand({
 /** `KEY=` removes a key. */
 export const update = defineCommand({
   positionals: { assignments: 'many' },
+  options: DRY_RUN,
   examples: [
     'belt cluster update region=sgp1',
     'belt cluster update ec2.disk_gb=40 image=',

@@ -7,6 +7,7 @@ import { defineCommand } from '../command.ts';
 import { flag, text, textOr } from '../options.ts';
 import { showMachines } from '../views/machines.ts';
 import { showPlan } from '../views/show-plan.ts';
+import { propose, stepOn } from '../../workspace/propose.ts';
 
 export const command = defineCommand({
   positionals: { size: 'one', ranges: 'many' },
@@ -30,6 +31,14 @@ export const command = defineCommand({
     if (args['dry-run']) return showPlan(ctx, await previewCreate(ctx, asked));
     await agreeToCreate(ctx, asked);
     const { machines, failure } = await createMachines(ctx, asked, args);
+    propose(
+      ctx,
+      stepOn(
+        'create',
+        machines.map(({ name }) => name),
+        'create the machines',
+      ),
+    );
     // Where nothing is there, what failed says it all.
     if (failure === null || ctx.ui.json || machines.length > 0) await showMachines(ctx, machines);
     ctx.signal.throwIfAborted();

@@ -10,11 +10,12 @@ import { fixNodes, mendFindings } from '../../operations/doctor/fix-findings.ts'
 import { counted } from '../../range/counted.ts';
 import { printableLine } from '../output/printable.ts';
 import { defineCommand } from '../command.ts';
-import { flag } from '../options.ts';
+import { DRY_RUN, flag } from '../options.ts';
 
 export const command = defineCommand({
   positionals: { names: 'any' },
   options: {
+    ...DRY_RUN,
     adopt: flag('Adopt unknown machines, complete partial cloud resources and drop stale records'),
     fix: flag('Like --adopt, and also remove nodes whose machines no longer exist'),
     strict: flag('Also exit with 1 for unhealthy services, unfinished operations and rejected backups'),
@@ -30,6 +31,8 @@ export const command = defineCommand({
     const advice = names.length > 0 || isSilent ? [] : await adviceFor(ctx);
     const healthy = strict && advice.length > 0 ? EXIT.failed : EXIT.done;
     const mends = adopt || fix || remove;
+    // A dry run prints its steps instead of the findings.
+    if (mends && ctx.choice.dryRun === true) await mendFindings(ctx, findings, remove, fix);
     ctx.ui.report([...rows, ...advice], (ui) => {
       for (const { finding, message, next } of advice) {
         ui.line(printableLine(`${finding}: ${message}`));
@@ -50,7 +53,7 @@ export const command = defineCommand({
     });
     if (rows.length === 0) return healthy;
     if (!mends) return EXIT.failed;
-    const { done, left } = await mendFindings(ctx, findings, remove);
+    const { done, left } = await mendFindings(ctx, findings, remove, fix);
     const fixed = fix ? await fixNodes(ctx, names) : 0;
     ctx.ui.note(`Fixed ${done + fixed} of ${counted(rows.length, 'problem')}`);
     if (left > 0)

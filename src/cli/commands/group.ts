@@ -9,7 +9,7 @@ import {
 } from '../../operations/groups/manage-groups.ts';
 import { compressNames } from '../../range/compress.ts';
 import { defineCommand } from '../command.ts';
-import { numberOr, textOr } from '../options.ts';
+import { DRY_RUN, numberOr, textOr } from '../options.ts';
 import { showJournal } from '../views/journal.ts';
 import { LIST, showList } from '../views/list.ts';
 import { controllerWarnings } from '../../swarm/controller/status.ts';
@@ -53,7 +53,7 @@ export const show = defineCommand({
 
 export const pause = defineCommand({
   positionals: { names: 'many' },
-  options: { why: textOr('by an operator', 'Reason to show to other operators') },
+  options: { ...DRY_RUN, why: textOr('by an operator', 'Reason to show to other operators') },
   examples: ["belt group pause web --why 'database migration'"],
   async run(ctx, { names, why }) {
     await pauseGroups(ctx, names, why);
@@ -65,6 +65,7 @@ export const pause = defineCommand({
 
 export const resume = defineCommand({
   positionals: { names: 'many' },
+  options: DRY_RUN,
   examples: ['belt group resume web'],
   async run(ctx, { names }) {
     await resumeGroups(ctx, names);
@@ -76,6 +77,7 @@ export const resume = defineCommand({
 
 export const unmanage = defineCommand({
   positionals: { names: 'many' },
+  options: DRY_RUN,
   examples: ['belt group unmanage web'],
   async run(ctx, { names }) {
     await unmanageGroups(ctx, names);

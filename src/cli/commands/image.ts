@@ -6,13 +6,14 @@ import { formatBytes } from '../../planning/volumes/messages.ts';
 import { compressNames } from '../../range/compress.ts';
 import { counted } from '../../range/counted.ts';
 import { defineCommand } from '../command.ts';
-import { flag } from '../options.ts';
+import { DRY_RUN, flag } from '../options.ts';
 import { minuteOf } from '../output/document.ts';
 import { LIST, showList } from '../views/list.ts';
 import { outcomeDocument } from '../views/outcomes.ts';
 
 export const push = defineCommand({
   positionals: { images: 'many' },
+  options: DRY_RUN,
   examples: ['belt image push shop-web:1.4', 'belt docker service create --name web "$(belt image push shop-web:1.4)"'],
   async run(ctx, { images }) {
     const pushed = await pushImages(ctx, images);

@@ -1,17 +1,18 @@
 /** `belt keep`: heals and updates the declared cluster, within its bounds. */
-import { BeltError } from '../../errors.ts';
+import { cmd, BeltError } from '../../errors.ts';
 import { onDeclared } from '../../operations/groups/declared.ts';
 import { keepGroups } from '../../operations/groups/keep-groups.ts';
 import { policyInUse } from '../../operations/groups/controller-policy.ts';
 import { compressNames } from '../../range/compress.ts';
 import { parseDuration } from '../../workspace/duration.ts';
 import { defineCommand } from '../command.ts';
-import { flag, text, textOr } from '../options.ts';
+import { DRY_RUN, flag, text, textOr } from '../options.ts';
 
 const MODES = ['once', 'policy', 'install', 'uninstall'] as const;
 
 export const command = defineCommand({
   options: {
+    ...DRY_RUN,
     install: flag('Run the controller on the managers, or replace its credentials and hooks'),
     uninstall: flag('Remove the controller and its credentials from the managers'),
     env: {
@@ -50,6 +51,8 @@ export const command = defineCommand({
       const line = `${args.install ? 'Installed the controller on' : 'Removed the controller from'} ${compressNames(managers)}`;
       return ctx.ui.report({ cluster: ws.clusterName, installed: args.install, managers }, (ui) => ui.line(line));
     }
+    if (args['dry-run'])
+      throw new BeltError('usage', '--dry-run requires --install or --uninstall', { hint: cmd`belt plan` });
     const cluster = await keepGroups(ctx, { ...options, once: args.once });
     ctx.ui.report({ cluster, done: true }, (ui) => ui.line(`${cluster}: no pending changes`));
   },

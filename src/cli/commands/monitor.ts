@@ -9,7 +9,7 @@ import { alertmanagerConfig } from '../../planning/metrics/alertmanager.ts';
 import { parseDuration } from '../../workspace/duration.ts';
 import { defineCommand } from '../command.ts';
 import type { Context } from '../command-context.ts';
-import { flag, text, textOr } from '../options.ts';
+import { DRY_RUN, flag, text, textOr } from '../options.ts';
 import { showDeployment, showStackPlan } from '../views/stacks.ts';
 
 const EXCLUSIVE = ['remove', 'renew', 'webhook', 'alertmanager-config'] as const;
@@ -43,6 +43,7 @@ async function renew(ctx: Context): Promise<void> {
 
 export const command = defineCommand({
   options: {
+    ...DRY_RUN,
     webhook: text('URL that Alertmanager sends alerts to (default: keep the current receivers)'),
     'alertmanager-config': text('Alertmanager configuration file, for other receivers'),
     'compose-file': {

@@ -9,10 +9,11 @@ import { planCluster } from '../../workspace/network/network-plan.ts';
 import { defineCommand } from '../command.ts';
 import { changeChoice, DATA_FORCE, DRY_RUN, flag, ROLLING } from '../options.ts';
 import { closedPaths } from '../../operations/network/blocked-flows.ts';
-import { showChanged } from '../views/steps.ts';
+import { showPreview, showChanged } from '../views/steps.ts';
 import { showCheck } from '../views/network-check.ts';
 import { networkDocument } from '../../planning/network/document.ts';
 import { showNetwork } from '../views/network.ts';
+import { propose, stepOn } from '../../workspace/propose.ts';
 
 export const command = defineCommand({
   options: { check: flag('Test every required connection from the machines') },
@@ -34,9 +35,14 @@ export const command = defineCommand({
 
 /** Rules and endpoints follow the clouds' lists again. */
 export const apply = defineCommand({
+  options: DRY_RUN,
   examples: ['belt network apply'],
   async run(ctx) {
     needCluster(ctx);
+    const { state } = ctx.cluster();
+    const steps = stepOn('open', [ctx.clusterName], "update the firewall rules and the nodes' addresses");
+    if (ctx.choice.dryRun) return showPreview(ctx, { steps, network: await planCluster(ctx, state) });
+    propose(ctx, steps);
     const { rules, moved, untold } = await applyNetwork(ctx);
     const changes = rules.flatMap(({ region, added, removed }) => [
       ...added.map((rule) => `${region}: opened ${rule}`),

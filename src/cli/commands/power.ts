@@ -2,7 +2,7 @@
 import { BeltError, cmd } from '../../errors.ts';
 import { powerMachines, resizeMachines } from '../../operations/machines/power-machines.ts';
 import { defineCommand } from '../command.ts';
-import { DATA_LOSS, DRAIN_FIRST, flag } from '../options.ts';
+import { DRY_RUN, DATA_LOSS, DRAIN_FIRST, flag } from '../options.ts';
 import { reportDone } from '../views/outcomes.ts';
 
 const FORCE = { force: flag('Continue even if the swarm loses quorum') } as const;
@@ -11,7 +11,7 @@ const FORCE = { force: flag('Continue even if the swarm loses quorum') } as cons
 const plain = (act: 'start' | 'kill', did: string) =>
   defineCommand({
     positionals: { ranges: 'many' },
-    options: FORCE,
+    options: { ...DRY_RUN, ...FORCE },
     examples: [`belt ${act} 'node[1:4]'`],
     async run(ctx, { ranges, force }) {
       reportDone(ctx, await powerMachines(ctx, act, ctx.names(ranges), { force, drain: false }), did);
@@ -25,7 +25,7 @@ export const kill = plain('kill', 'killed');
 /** A clean shutdown. */
 export const stop = defineCommand({
   positionals: { ranges: 'many' },
-  options: { ...DATA_LOSS, ...DRAIN_FIRST, ...FORCE },
+  options: { ...DRY_RUN, ...DATA_LOSS, ...DRAIN_FIRST, ...FORCE },
   examples: ["belt stop 'node[1:4]'"],
   async run(ctx, { ranges, force, drain }) {
     reportDone(ctx, await powerMachines(ctx, 'stop', ctx.names(ranges), { force, drain }), 'stopped');
@@ -35,7 +35,7 @@ export const stop = defineCommand({
 /** Where the driver can. */
 export const pause = defineCommand({
   positionals: { ranges: 'many' },
-  options: { undo: flag('Unpause the machines'), ...FORCE },
+  options: { ...DRY_RUN, undo: flag('Unpause the machines'), ...FORCE },
   examples: ['belt pause node1', 'belt pause --undo node1'],
   async run(ctx, { ranges, undo, force }) {
     const act = undo ? 'unpause' : 'pause';
@@ -46,7 +46,7 @@ export const pause = defineCommand({
 
 export const resize = defineCommand({
   positionals: { ranges: 'many' },
-  options: { force: flag('Continue even if the swarm loses quorum while the machines restart') },
+  options: { ...DRY_RUN, force: flag('Continue even if the swarm loses quorum while the machines restart') },
   examples: ["belt resize 'node[1:4]' 16gb"],
   async run(ctx, args) {
     const size = args.ranges.at(-1) ?? '';

@@ -3,13 +3,13 @@ import { listSnapshots } from '../../operations/machines/snapshots.ts';
 import { removeSnapshots, snapshotMachines } from '../../operations/machines/take-snapshots.ts';
 import { minuteOf } from '../output/document.ts';
 import { defineCommand } from '../command.ts';
-import { text } from '../options.ts';
+import { DRY_RUN, text } from '../options.ts';
 import { reportDone } from '../views/outcomes.ts';
 import { LIST, showList } from '../views/list.ts';
 
 export const command = defineCommand({
   positionals: { ranges: 'many' },
-  options: { label: text("Label of the snapshots (default: today's date in UTC)") },
+  options: { ...DRY_RUN, label: text("Label of the snapshots (default: today's date in UTC)") },
   examples: [
     "belt snapshot 'node[1:3]' --label before-upgrade",
     "belt create 2gb 'copy[1:3]' --image node1@before-upgrade",
@@ -42,6 +42,7 @@ export const ls = defineCommand({
 /** `RANGE@LABEL`; one that is absent is "already gone". */
 export const rm = defineCommand({
   positionals: { snapshots: 'many' },
+  options: DRY_RUN,
   examples: ["belt snapshot rm 'node[1:3]@before-upgrade'"],
   async run(ctx, args) {
     reportDone(ctx, await removeSnapshots(ctx, args.snapshots), 'removed');

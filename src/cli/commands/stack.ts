@@ -3,7 +3,7 @@ import { listReleases, listStacks, listStackTasks, removeStack } from '../../ope
 import { shortImage } from '../../planning/stacks/diff.ts';
 import { spanOf } from '../../range/counted.ts';
 import { defineCommand } from '../command.ts';
-import { flag } from '../options.ts';
+import { DRY_RUN, flag } from '../options.ts';
 import { minuteOf } from '../output/document.ts';
 import { LIST, showList } from '../views/list.ts';
 import { DATA_LOSS } from '../options.ts';
@@ -79,7 +79,7 @@ export const history = defineCommand({
 
 export const rm = defineCommand({
   positionals: { name: 'one' },
-  options: DATA_LOSS,
+  options: { ...DRY_RUN, ...DATA_LOSS },
   examples: ['belt stack rm shop'],
   async run(ctx, { name }) {
     const removed = await removeStack(ctx, name);

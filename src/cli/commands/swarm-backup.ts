@@ -8,12 +8,14 @@ import { newBackupFile, type OpenOptions, verifyBackup, writeBackup } from '../.
 import { validateRecipients } from '../../swarm/recovery/backup-keys.ts';
 import { defineCommand } from '../command.ts';
 import type { Context } from '../command-context.ts';
-import { flag, IDENTITY, RECIPIENT, TRUST_BACKUP } from '../options.ts';
+import { DRY_RUN, flag, IDENTITY, RECIPIENT, TRUST_BACKUP } from '../options.ts';
 import { SCHEDULE, setSchedule } from '../schedule-backups.ts';
+import { endDryRun, stepOn } from '../../workspace/propose.ts';
 
 export const command = defineCommand({
   positionals: { words: 'any' },
   options: {
+    ...DRY_RUN,
     ...IDENTITY,
     ...TRUST_BACKUP,
     ...SCHEDULE,
@@ -43,6 +45,14 @@ export const command = defineCommand({
     if (named === 'verify') return verify(ctx, words.slice(1), { identity, force });
     if (more !== undefined)
       throw new BeltError('usage', `Unexpected argument '${more}'`, { hint: cmd`belt swarm backup --help` });
+    endDryRun(
+      ctx,
+      stepOn(
+        'copy',
+        [ctx.clusterName],
+        `back up the cluster${images ? ', its images' : ''}${volumes ? ', its volumes' : ''} to ${named ?? 'its backups directory'}`,
+      ),
+    );
     const file = named === '-' ? null : newBackupFile(ctx, named); // `-` is stdout, as everywhere.
     const { sealed, backup, quorum, failure, volumeFailure, warnings } = await backUpSwarm(ctx, {
       recipients,

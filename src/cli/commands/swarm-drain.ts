@@ -31,6 +31,7 @@ export const command = defineCommand({
 
 export const activate = defineCommand({
   positionals: { ranges: 'many' },
+  options: DRY_RUN,
   examples: ["belt swarm activate 'node[1:3]'"],
   run: async (ctx, { ranges }) => showMoved(ctx, await giveWork(ctx, ctx.names(ranges)), 'active'),
 });

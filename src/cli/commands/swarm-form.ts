@@ -23,7 +23,7 @@ export const command = defineCommand({
 
 export const init = defineCommand({
   positionals: { name: 'one' },
-  options: RESET,
+  options: { ...DRY_RUN, ...RESET },
   examples: ['belt swarm init mg0'],
   async run(ctx, { name, reset, anew }) {
     const { already } = await beginSwarm(ctx, name, reset || anew);

@@ -2,9 +2,11 @@
 import { leadBy } from '../../operations/nodes/lead.ts';
 import { readName } from '../../workspace/ranges.ts';
 import { defineCommand } from '../command.ts';
+import { DRY_RUN } from '../options.ts';
 
 export const command = defineCommand({
   positionals: { node: 'one' },
+  options: DRY_RUN,
   examples: ['belt swarm lead mg1'],
   async run(ctx, args) {
     const led = await leadBy(ctx, readName(ctx, args.node, 'only one manager can be the leader'));

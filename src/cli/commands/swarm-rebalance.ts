@@ -3,6 +3,7 @@ import { rebalance } from '../../operations/tasks/rebalance.ts';
 import { parseDuration } from '../../workspace/duration.ts';
 import { defineCommand } from '../command.ts';
 import { DRY_RUN, textOr } from '../options.ts';
+import { propose, stepOn } from '../../workspace/propose.ts';
 
 export const command = defineCommand({
   positionals: { services: 'any' },
@@ -12,6 +13,15 @@ export const command = defineCommand({
     const dryRun = args['dry-run'];
     const timeoutMs = parseDuration(args.timeout, 'timeout');
     const spread = await rebalance(ctx, args.services, { dryRun, timeoutMs });
+    if (!dryRun)
+      propose(
+        ctx,
+        stepOn(
+          'update',
+          spread.map(({ service }) => service),
+          'spread the tasks',
+        ),
+      );
     ctx.ui.report(spread, (ui) => {
       if (spread.length === 0) ui.line('All services are balanced');
       for (const { service, most, fewest, why } of spread) {

@@ -52,6 +52,7 @@ export const demote = defineCommand({
 
 export const availability = defineCommand({
   positionals: { availability: 'one', ranges: 'many' },
+  options: { ...DRY_RUN, ...DATA_LOSS },
   examples: ["belt swarm availability drain 'mg[0:4]'"],
   async run(ctx, args) {
     const wanted = readAvailability(args.availability);

@@ -2,10 +2,11 @@
 import { BeltError, cmd } from '../../errors.ts';
 import { keepUnlockKeys } from '../../operations/nodes/unlock-keys.ts';
 import { defineCommand } from '../command.ts';
-import { flag } from '../options.ts';
+import { DRY_RUN, flag } from '../options.ts';
 
 export const command = defineCommand({
   options: {
+    ...DRY_RUN,
     keep: flag('Store the key, encrypted, so that managers unlock Docker after a restart'),
     forget: flag('Delete the stored key, so that a restarted manager requires docker swarm unlock'),
   },

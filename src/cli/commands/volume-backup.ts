@@ -13,13 +13,15 @@ import { typedNumber } from '../../workspace/parse-number.ts';
 import { readName } from '../../workspace/ranges.ts';
 import { defineCommand } from '../command.ts';
 import type { Context } from '../command-context.ts';
-import { flag, IDENTITY, RECIPIENT, text, textOr } from '../options.ts';
+import { DRY_RUN, flag, IDENTITY, RECIPIENT, text, textOr } from '../options.ts';
+import { propose, stepOn } from '../../workspace/propose.ts';
 
 const KEEP = { scheduled: 10, max: 1000 } as const;
 
 export const backup = defineCommand({
   positionals: { volumes: 'any' },
   options: {
+    ...DRY_RUN,
     to: text("Directory or s3://BUCKET/PREFIX (default: the cluster's backups directory)"),
     every: text('Also have belt keep repeat the backup at this interval (6h); off removes the schedule'),
     keep: {
@@ -43,6 +45,7 @@ export const backup = defineCommand({
     await validateRecipients(recipient);
     const { backupKey } = needCluster(ctx).files;
     if (every === 'off') {
+      propose(ctx, stepOn('update', [ctx.clusterName], 'disable scheduled volume backups'));
       await endVolumeSchedule(ctx);
       return ctx.ui.report({ schedule: null }, (ui) => ui.text('Scheduled volume backups are disabled.'));
     }
@@ -69,9 +72,10 @@ function show(ctx: Context, { at, backups, failure }: VolumeBackupResult): void 
 export const restore = defineCommand({
   positionals: { volume: 'one', backup: 'optional' },
   options: {
+    ...DRY_RUN,
     ...IDENTITY,
     node: text("Node to restore on (default: the volume's node)"),
-    overwrite: flag('Replace existing data, and keep it in a disposable volume'),
+    overwrite: flag('Replace existing data, and keep it in another volume'),
     force: flag('Accept a backup of another cluster, or one signed under a previous CA'),
     timeout: textOr('10m', 'Longest wait for a service to stop or start'),
   },
@@ -86,8 +90,7 @@ export const restore = defineCommand({
     const restored = await restoreVolume(ctx, { volume, backup, node, identity, overwrite, force, timeoutMs });
     ctx.ui.report(restored, (ui) => {
       ui.line(`${volume}: restored on ${restored.node} from the backup of ${restored.takenAt}`);
-      if (restored.replaced !== null)
-        ui.note(`The previous data is kept in the disposable volume ${restored.replaced}.`);
+      if (restored.replaced !== null) ui.note(`The previous data is kept in volume ${restored.replaced}.`);
     });
   },
 });

@@ -44,6 +44,7 @@ export const move = defineCommand({
 export const rm = defineCommand({
   positionals: { volume: 'one' },
   options: {
+    ...DRY_RUN,
     node: text('Node to remove the volume from (required)'),
     ...DATA_LOSS,
     force: flag('Also remove a volume that holds data and is not disposable'),

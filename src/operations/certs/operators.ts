@@ -18,6 +18,7 @@ import { withSwarmAccess, withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import type { ClusterState } from '../../state/state.ts';
 import { encodeState } from '../../state/state-file.ts';
+import { propose, stepOn } from '../../workspace/propose.ts';
 
 /** Another operator, whose certificate, key and root go into a folder. */
 export interface Other {
@@ -109,7 +110,7 @@ async function recorded(
 export async function revokeOperator(ws: WorkspaceView, which: string): Promise<readonly string[]> {
   const { files } = ws.cluster();
   const own = existsSync(files.operatorCertificate) ? ownCertificate(files) : null;
-  if (own !== null && [own.name, own.serial].includes(which)) {
+  if (!ws.choice.dryRun && own !== null && [own.name, own.serial].includes(which)) {
     const after = 'With the CA key, belt certs operator can issue a new one.';
     const message = `This command is using the certificate of ${which}. ${after} Revoke it?`;
     await ws.ask({ code: 'revoke_own', message, default: false });
@@ -122,6 +123,7 @@ export async function revokeOperator(ws: WorkspaceView, which: string): Promise<
       throw new BeltError('failed', `No operator certificate has the name or serial number ${which}`, {
         hint: cmd`belt certs ls`,
       });
+    propose(ws, stepOn('update', [which], 'revoke the certificate'));
     const { serials } = await swarm.cluster('certs.revoke', { which: isName ? `operator:${which}` : which });
     if (isName) swarm.cache.shutOutOperator(which, ws.ports.now());
     const untold = await swarm.tellRevoked();

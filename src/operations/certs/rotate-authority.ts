@@ -70,7 +70,7 @@ async function rotate(ctx: Workspace, timeoutMs: number, report: Report): Promis
     if (phases.length === 0) await dropOld(ctx, next, ask);
   };
   try {
-    await runPlan(ctx, { steps, actions: { rotate: follow }, managers: null, journal: null, withoutLease: true });
+    await runPlan(ctx, { steps, actions: { rotate: follow }, managers: null, withoutLease: true });
   } catch (error) {
     if (!isBeltError(error, 'partly')) throw error;
     report({ failed: status.total - status.renewed });

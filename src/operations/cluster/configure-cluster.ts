@@ -25,6 +25,7 @@ import { SILENT } from '../../workspace/listener.ts';
 import { Workspace, type WorkspaceView } from '../../workspace/workspace.ts';
 import { placeClaims } from '../recovery/backup-locations.ts';
 import { lineToFollow } from './config-follow-up.ts';
+import { endDryRun, stepOn } from '../../workspace/propose.ts';
 
 /** Creates and selects a cluster (`already` if an identical one exists). Throws `usage` or `config` beforehand. */
 export async function makeCluster(
@@ -81,6 +82,8 @@ export async function configureCluster(ws: Workspace, assignments: readonly stri
   const words = [...given, ...(choice?.words ?? [])];
   for (const [, port] of words.flatMap((word) => [/^(?:\w+\.)?data_path_port=(\d*)$/.exec(word) ?? []]))
     if (port !== undefined) await needSwarmsPort(ws, Number(port || DATA_PATH_PORT));
+  // Only the keys, because a value can be a secret.
+  endDryRun(ws, stepOn('update', [ws.clusterName], `set ${words.map((word) => word.split('=')[0]).join(', ')}`));
   const already = await ws.establish(async ({ files }) => {
     const before = readOrNone(files.config);
     const after = editConfig(before, words, blocks, driver, path.relative(ws.ports.cwd, files.config));

@@ -30,6 +30,7 @@ import { inspectMachines } from '../volumes/inspect.ts';
 import { describeBalancer, type FoundBalancer } from '../load-balancers/balancer-set.ts';
 import { findBalancers } from '../load-balancers/find-balancers.ts';
 import { whyNotDestroy } from '../../planning/volumes/rules.ts';
+import { endDryRun, stepOn } from '../../workspace/propose.ts';
 
 export interface RemoveClusterChoice {
   /** Even if a cloud does not answer, or may still make what was asked for. */
@@ -71,6 +72,15 @@ async function remove(ws: Workspace, choice: RemoveClusterChoice): Promise<strin
   const { backups = 'keep' } = choice;
   const effects = `${await describeLostData(ws, machines)}${describeBackups(ws, found.cluster, backups)}`;
   const message = `${effects}Remove cluster ${name} with ${count}, ${describeBalancers(found.balancers)}its CA and keys?`;
+  if (ws.choice.dryRun && effects !== '') ws.tell('work_ends', effects.trim());
+  const hosts = await forgettingDrivers(ws, machines);
+  const named = (isHost: boolean): string[] =>
+    machines.filter(({ driver }) => hosts.has(driver) === isHost).map((one) => one.name);
+  endDryRun(ws, [
+    ...stepOn('clear', named(true), 'uninstall belt'),
+    ...stepOn('destroy', named(false), 'destroy the machines and their data'),
+    ...stepOn('prune', [name], `remove ${describeBalancers(found.balancers)}its cloud resources, its CA and keys`),
+  ]);
   await ws.ask({ code: 'destroy', message, default: false });
   await withHooks(ws, { rm: names }, async () => {
     await leaveHostsAsBefore(ws, names);

@@ -31,6 +31,7 @@ import { configText } from '../cluster/share-cluster.ts';
 import { GroupState } from '../groups/group-state.ts';
 import { clusterKeys, collectSecrets, type SecretsRequest } from './collect-secrets.ts';
 import { type Program, packController, readProgram } from './program.ts';
+import { endDryRun, stepOn } from '../../workspace/propose.ts';
 
 export interface InstallRequest extends Omit<SecretsRequest, 'usesS3'>, Pick<Installation, 'everyMs' | 'drainMs'> {}
 
@@ -71,6 +72,7 @@ export async function installController(ws: Workspace, request: InstallRequest):
     'controller',
     `The controller stores the following, encrypted, on every current and future manager:\n${list}`,
   );
+  endDryRun(ws, stepOn('setup', names, 'install the controller'));
   await ws.ask({ code: 'controller', message: `Install the controller on ${compressNames(names)}?`, default: false });
   const program = await ws.during('look', 'packing belt', null, readProgram);
   const { text: config } = await configText(await ws.settings(), false);
@@ -187,6 +189,14 @@ async function deploy(
 export function uninstallController(here: Workspace): Promise<string[]> {
   const uninstall = async (ws: Workspace): Promise<string[]> => {
     const { reached, away } = await managersOf(ws);
+    endDryRun(
+      ws,
+      stepOn(
+        'clear',
+        reached.map(({ name }) => name),
+        'remove the controller and revoke its certificates',
+      ),
+    );
     const failure = await withSwarmAccess(ws, async (access) => {
       const { swarm } = access;
       await installationRecord.update(swarm, () => null);

@@ -8,6 +8,8 @@ import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import { act, amend, examine, remedy, stillSo } from './doctor.ts';
 import type { Finding } from './findings.ts';
+import { propose, stepOn } from '../../workspace/propose.ts';
+import type { Step } from '../../planning/steps/step.ts';
 
 export interface Mended {
   /** Findings that something was done about. */
@@ -17,8 +19,21 @@ export interface Mended {
 }
 
 /** Throws `protected` where what destroys is not confirmed, and the error of what could not be mended. */
-export async function mendFindings(ws: Workspace, findings: readonly Finding[], remove: boolean): Promise<Mended> {
+export async function mendFindings(
+  ws: Workspace,
+  findings: readonly Finding[],
+  remove: boolean,
+  fixesNodes = false,
+): Promise<Mended> {
   const doing = findings.filter((finding) => remedy(finding, remove) !== null);
+  const stepOf = (finding: Finding): Step[] =>
+    stepOn(
+      'update',
+      [finding.document.name ?? finding.document.id ?? ws.clusterName],
+      `${finding.document.finding}: ${remedy(finding, remove) ?? 'remove the node'}`,
+    );
+  const nodes = findings.filter((finding) => fixesNodes && finding.about === 'node' && finding.mend !== undefined);
+  propose(ws, [...doing, ...nodes].flatMap(stepOf));
   if (remove && doing.some((finding) => remedy(finding, true) !== 'forget'))
     await ws.ask({ code: 'destroy', message: await question(ws, doing), default: false });
   if (doing.length > 0) await withLease(ws, (leased) => mend(leased, doing, remove), { allowWithoutQuorum: true });

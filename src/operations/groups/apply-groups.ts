@@ -61,6 +61,7 @@ export async function applyGroups(
   resumeGroups();
   const plan = await planObserved(ctx, await observe(ctx), request.force);
   show(plan);
+  if (ws.choice.dryRun) return plan;
   const isChanged = hasChanges(plan);
   const trust = quoteCommand([
     'belt',

@@ -22,6 +22,7 @@ import { openAppliedContext } from './context.ts';
 import { SETUP_KEYS } from '../../planning/groups/setup-specification.ts';
 import { isPlain, plainHealth } from '../../planning/groups/setup-state.ts';
 import { type ControllerStatus, readControllerStatus } from '../../swarm/controller/status.ts';
+import { endDryRun, stepOn } from '../../workspace/propose.ts';
 
 export interface GroupRow {
   readonly group: string;
@@ -153,6 +154,7 @@ async function updateGroups(
     const groups = everDeclared(groupState.current);
     const unknown = names.filter((name) => !Object.hasOwn(groups, name));
     if (unknown.length > 0) throw noGroup(unknown);
+    endDryRun(ws, stepOn('update', names, `${action === 'free' ? 'unmanage' : action} the group (${why})`));
     groupState.update(change(groupState.current, groupState.now(ws.ports)));
     await groupState.write(swarm);
     for (const name of names) await journalDecision(swarm, { action, on: machineNames(name, groups[name]), why });

@@ -114,7 +114,7 @@ export async function runRound(
   };
   const plan = { steps, actions, managers: { managers, reachable, leader } };
   const run = (swarm: Swarm) => runPlan(ws, { ...plan, journal: { swarm, except: ['join', 'activate'] } });
-  await (managers.length === 0 ? runPlan(ws, { ...plan, journal: null }) : withSwarm(ws, ws.cluster(), run));
+  await (managers.length === 0 ? runPlan(ws, plan) : withSwarm(ws, ws.cluster(), run));
   const created = steps.filter((step) => step.do === 'create').flatMap(({ on }) => on);
   if (options.awaitsBoot === true) await awaitMachinesUp(ws, created);
 }

@@ -15,6 +15,7 @@ import type { StoredImage } from '../../swarm-agent/protocol/images.ts';
 import { withLeasedSwarm } from '../../workspace/with-lease.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { requireEngines, withEngines } from '../services/require-engines.ts';
+import { propose, stepOn } from '../../workspace/propose.ts';
 
 /** A deployment removes unused stored images only after this long, because `belt image push` may precede their use. */
 const AUTOMATIC_AFTER_MS = 86_400_000;
@@ -130,6 +131,7 @@ export function pruneImages(
       message: `Remove ${counted(count, 'unused image')} from the nodes and ${stored.length} from the cluster's store?`,
       default: false,
     });
+    propose(ws, stepOn('prune', names, `remove ${counted(count + stored.length, 'unused image')}`));
     const byNode = new Map<string, Outcome<NodeImage[]>>(found.map((one) => [one.name, one]));
     const removed = await onNodes('removing images', async (name) => {
       const listed = byNode.get(name);

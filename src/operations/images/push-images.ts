@@ -13,6 +13,7 @@ import { withLeasedSwarm } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { requireEngines } from '../services/require-engines.ts';
 import { type Blob, inspectLocalImage, saveLocalImage } from './local-image.ts';
+import { propose, stepOn } from '../../workspace/propose.ts';
 
 export interface PushedImage {
   readonly name: string;
@@ -31,6 +32,7 @@ export async function pushImages(ws: Workspace, names: readonly string[]): Promi
     throw new BeltError('usage', `Image ${missing.join(', ')} not found on this computer`, {
       hint: cmd`docker image ls`,
     });
+  propose(ws, stepOn('copy', names, 'upload the images to the managers'));
   return withLeasedSwarm(ws, (leased, swarm) => uploadImages(leased, swarm, images, { renew: true }));
 }
 

@@ -12,6 +12,7 @@ import { withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { needConfiguredPort } from '../../workspace/network/data-path-port.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
+import { propose, stepOn } from '../../workspace/propose.ts';
 
 interface BootstrapChoice {
   readonly dryRun: boolean;
@@ -76,6 +77,8 @@ export async function renewMachines(
   ws: Workspace,
   names: readonly string[],
 ): Promise<Outcome<{ readonly certificateExpires: string | null }>[]> {
+  await requireMachines(ws, ws.cluster(), names);
+  propose(ws, stepOn('rotate', names, 'renew the certificates'));
   return withSwarmAccess(ws, async (access, { store }) => {
     const machines = await requireMachines(ws, ws.cluster(store), names);
     return ws.during('renew', 'renewing certificates', machines.length, (report) =>

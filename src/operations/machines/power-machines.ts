@@ -14,11 +14,12 @@ import type { LockedCluster, Workspace, WorkspaceView } from '../../workspace/wo
 import { followAddresses } from '../network/apply-network.ts';
 import { awaitAgents } from './await-agents.ts';
 import { changeSizes, lookAgain, settleResize } from './resize-machines.ts';
-import { keepWork, type TakeAwayChoice, warnOfStoppedWork } from '../tasks/evacuate.ts';
+import { keepWork, type TakeAwayChoice, warnOfMovedData, warnOfStoppedWork } from '../tasks/evacuate.ts';
 import { runOnMachines } from '../remote/run-on-machines.ts';
 import { inspectMachines, mayHoldData } from '../volumes/inspect.ts';
 import { releaseHoldsOn, withHolds } from '../volumes/restart-holds.ts';
 import { followData } from '../volumes/sync-data.ts';
+import { propose, stepOn } from '../../workspace/propose.ts';
 
 /** What each action is called while it lasts, and as what the guard knows it; null where no quorum can be lost. */
 const ACTIONS: Readonly<Record<PowerAction, readonly [doing: string, guarded: GuardedAction | null]>> = {
@@ -29,6 +30,15 @@ const ACTIONS: Readonly<Record<PowerAction, readonly [doing: string, guarded: Gu
   pause: ['pausing', 'pause'],
   unpause: ['unpausing', null],
 };
+
+const STEPS = {
+  start: 'start',
+  stop: 'stop',
+  reboot: 'reboot',
+  kill: 'stop',
+  pause: 'suspend',
+  unpause: 'resume',
+} as const;
 
 /** Hosts that are told over SSH together. */
 const HOSTS_AT_ONCE = 50;
@@ -48,6 +58,13 @@ export async function powerMachines(
   const known = await requireMachines(ws, cluster, names);
   if (action === 'pause' || action === 'unpause') await requireAbility(ws, known, 'pause', cmd`belt stop --help`);
   if (action === 'stop' || action === 'reboot') await guardQuorum(ws, cluster, names, 'stop', force);
+  if (ws.choice.dryRun === true && (action === 'kill' || action === 'pause'))
+    await guardQuorum(ws, cluster, names, action, force);
+  if (ws.choice.dryRun === true && action === 'stop') warnOfMovedData(ws, await inspectMachines(ws, names));
+  propose(ws, [
+    ...stepOn('drain', drain ? names : [], 'move the tasks to other nodes'),
+    ...stepOn(STEPS[action], names, `${action} the machines`),
+  ]);
   if (action === 'stop') await keepWork(ws, names, drain);
   if (action !== 'reboot') return switchPower(ws, action, known, force);
   const inspection = await inspectMachines(ws, names);
@@ -130,6 +147,7 @@ export async function resizeMachines(
   // Some clouds give a machine that was off for it another public address.
   const before = new Map(machines.map(({ name, publicIpv4 }) => [name, publicIpv4]));
   await guardQuorum(ws, cluster, names, 'resize', force);
+  propose(ws, stepOn('resize', names, `change the size to ${[...types.values()].join(', ')}`));
   return withHolds(ws, await inspectMachines(ws, names), 'resize', async () => {
     const outcomes = await withLease(ws, (leased) => leased.change(act), { allowWithoutQuorum: true });
     await followAddresses(ws, before);

@@ -205,7 +205,7 @@ async function remove(ws: Workspace, names: readonly string[], choice: TakeAwayC
       );
     },
   };
-  await runPlan(ws, { steps: await planFor(ws, machines, choice), actions, managers: null, journal: null });
+  await runPlan(ws, { steps: await planFor(ws, machines, choice), actions, managers: null });
   forgetHere(
     ws,
     [...outcomes.values()].flatMap(({ ok, name }) => (ok ? [name] : [])),

@@ -7,6 +7,7 @@ import { requireMachines } from '../../workspace/machines.ts';
 import { refuseProtected } from '../../workspace/protection.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { checkLabel, listSnapshots, noSnapshots, snapshotNames } from './snapshots.ts';
+import { propose, stepOn } from '../../workspace/propose.ts';
 
 /** Takes snapshots, named after the UTC date by default. Throws `usage`, `unknown_machine`, `failed` (unsupported). */
 export async function snapshotMachines(
@@ -23,6 +24,7 @@ export async function snapshotMachines(
     if (snapshots === null) throw noSnapshots(driver);
     groups.push({ group, snapshots });
   }
+  propose(ws, stepOn('copy', names, `take snapshots labeled ${label}`));
   const byName = new Map<string, Outcome<Snapshot>>();
   await ws.during('snapshot', 'taking snapshots', names.length, async (report) => {
     for (const { group, snapshots } of groups) {
@@ -49,6 +51,14 @@ export async function removeSnapshots(ws: WorkspaceView, texts: readonly string[
   const outcomes: Outcome[] = [];
   if (found.length > 0) {
     await refuseProtected(ws, found.length === 1 ? 'its snapshot is' : 'its snapshots are');
+    propose(
+      ws,
+      stepOn(
+        'prune',
+        found.map(({ name }) => name),
+        'remove the snapshots',
+      ),
+    );
     const what = found.length === 1 ? `snapshot ${found[0]?.name}` : `${found.length} snapshots`;
     await ws.ask({ code: 'destroy', message: `Remove ${what} of cluster ${cluster.name}?`, default: false });
     await ws.during('remove', 'removing snapshots', found.length, async () => {

@@ -16,6 +16,7 @@ import { withSwarm } from '../../workspace/swarm-session.ts';
 import { withLeasedSwarm } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { makeForOther } from '../certs/operators.ts';
+import { propose, stepOn } from '../../workspace/propose.ts';
 
 /** The labels of the credentials secret. */
 export const FACTS = { serial: 'belt.serial', expires: 'belt.expires', roots: 'belt.roots' } as const;
@@ -61,6 +62,7 @@ export async function renewExporterCertificate(whole: Workspace, force = false):
     return nodes.some(({ dockerId }) => dockerId !== null) && (await credentialsIn(swarm)) !== undefined;
   });
   if (!isDeployed) return null;
+  if (force) propose(whole, stepOn('rotate', ['exporter'], 'renew its certificate'));
   return withLeasedSwarm(whole, async (ws, swarm) => {
     const credentials = await validCredentials(ws, swarm, await credentialsIn(swarm), force);
     const hasExporter = await useCredentials(swarm, credentials);

@@ -25,6 +25,7 @@ import { removeStack } from '../stacks/manage-stacks.ts';
 import type { Deployment } from '../stacks/run-release.ts';
 import { FACTS, validCredentials } from './exporter-certificate.ts';
 import { storeExporterImage } from './exporter-image.ts';
+import { endDryRun, propose, stepOn } from '../../workspace/propose.ts';
 
 export interface MonitorOptions extends Pick<DeployOptions, 'timeoutMs' | 'healthyMs' | 'onPlan'> {
   /** Compose files to use in place of the built-in project. */
@@ -46,6 +47,7 @@ export function deployMonitor(
     const [{ nodes }, existing] = await Promise.all([swarm.cluster('cluster.nodes', {}), listMonitorSecrets(swarm)]);
     await refuseForeignStack(swarm, existing);
     const arch = await requireCurrentAgents(swarm, nodes);
+    endDryRun(ws, stepOn('deploy', [MONITOR_STACK], 'create or update the monitoring stack and its secrets'));
     try {
       const secrets = await prepareSecrets(ws, swarm, existing, alertmanager);
       const env = {
@@ -80,6 +82,14 @@ export function removeMonitor(whole: Workspace): ReturnType<typeof removeStack> 
     const secrets = await listMonitorSecrets(swarm);
     await refuseForeignStack(swarm, secrets);
     const removed = await removeStack(ws, MONITOR_STACK);
+    propose(
+      ws,
+      stepOn(
+        'prune',
+        secrets.map(({ name }) => name),
+        'remove the secrets of the monitoring stack',
+      ),
+    );
     for (const which of secrets.flatMap(({ facts }) => facts[FACTS.serial] ?? []))
       await swarm.cluster('certs.revoke', { which });
     await pruneMonitorSecrets(swarm);

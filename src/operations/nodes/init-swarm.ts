@@ -11,13 +11,16 @@ import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { askAnew, giveUp, planAnew } from './reset-swarm.ts';
 import { warnAfterJoin } from '../upgrade/engine-warnings.ts';
+import { propose, stepOn } from '../../workspace/propose.ts';
 
 /** Makes `name` the first manager. `anew` discards a lost swarm. Throws `refused` (other managers), `usage` (range). */
-export function beginSwarm(ws: Workspace, name: string, anew: boolean): Promise<{ readonly already: boolean }> {
+export async function beginSwarm(ws: Workspace, name: string, anew: boolean): Promise<{ readonly already: boolean }> {
   if (/[[,]/.test(name))
     throw new BeltError('usage', `Expected one machine, but '${name}' is a range`, {
       hint: cmd`belt swarm form <topology> ${name}`,
     });
+  if (ws.choice.dryRun) await requireMachines(ws, ws.cluster(), [name]);
+  propose(ws, stepOn('init', [name], 'create the swarm, unless it exists'));
   const act = () => withLease(ws, (leased) => makeFirst(leased, name, anew), { allowWithoutQuorum: true });
   return withHooks(ws, joining(ws, [name]), act);
 }

@@ -3,6 +3,7 @@ import { BeltError, cmd } from '../../errors.ts';
 import { closest } from '../../input/closest.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
+import { propose, stepOn } from '../../workspace/propose.ts';
 
 /** That of a role, a new one where it is to be replaced. Throws `usage` for another role. */
 export async function joinToken(ws: WorkspaceView, of: string, rotate: boolean) {
@@ -12,6 +13,7 @@ export async function joinToken(ws: WorkspaceView, of: string, rotate: boolean) 
       hint: cmd`belt swarm token worker`,
       slip: { typed: of, meant: closest(of, ['worker', 'manager']) ?? 'worker' },
     });
+  if (rotate) propose(ws, stepOn('rotate', [ws.clusterName], `replace the ${role} join token`));
   const call = rotate ? 'token.rotate' : 'token.show';
   const { token } = await withSwarm(ws, ws.cluster(), (swarm) => swarm.cluster(call, { role }));
   return { role, token };

@@ -10,6 +10,7 @@ import { isPinLabel } from '../../planning/volumes/pin-label.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import { mayHoldData } from '../volumes/inspect.ts';
 import { chooseCopies } from '../volumes/sync-data.ts';
+import { endDryRun, stepOn } from '../../workspace/propose.ts';
 
 const AT_ONCE = 20;
 
@@ -50,6 +51,11 @@ export async function labelNodes(
   const isChoice = pins.length > 0 && only !== undefined && names.length === 1 && mayHoldData(ws.cluster(), names);
   const outcomes = await withSwarm(ws, ws.cluster(), async (swarm) => {
     await requireNodes(swarm, names);
+    const changes = [
+      ...Object.entries(set).map(([key, value]) => `set ${key}=${value}`),
+      ...unset.map((key) => `remove ${key}`),
+    ];
+    endDryRun(ws, stepOn('label', names, changes.join(', ')));
     return withJournalEntry(swarm, { action: 'label', subject: names, keeps: {} }, () =>
       runAll(names, (node) => swarm.cluster('nodes.label', { node, set, unset: [...unset] }), {
         limit: AT_ONCE,

@@ -4,6 +4,7 @@ import { withJournalEntry } from '../../swarm/records/journal.ts';
 import { readFleet } from '../../swarm/nodes/read-fleet.ts';
 import { withLeasedSwarm } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
+import { endDryRun, stepOn } from '../../workspace/propose.ts';
 
 export interface Led {
   readonly name: string;
@@ -21,6 +22,7 @@ export function leadBy(ws: Workspace, name: string): Promise<Led> {
       throw new BeltError('refused', `${name} is not a manager, so it cannot be the leader`, {
         hint: `Specify one of ${voters.map((one) => one.name).join(', ')}.`,
       });
+    endDryRun(ws, stepOn('lead', [name], 'transfer the leadership'));
     const give = () => swarm.cluster('nodes.lead', { node: name });
     const { changed } = await withJournalEntry(swarm, { action: 'lead', subject: [name], keeps: {} }, give);
     swarm.forgetSurvey();

@@ -74,7 +74,7 @@ function leave(ws: Workspace, names: readonly string[], choice: TakeAwayChoice):
       },
     };
     const steps = leaveSteps(names, await swarm.census(), await stepsAround(ws, names, choice));
-    await runPlan(ws, { steps, actions, managers: null, journal: null });
+    await runPlan(ws, { steps, actions, managers: null });
     return work.end();
   });
 }

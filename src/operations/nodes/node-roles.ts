@@ -17,8 +17,9 @@ import type { Workspace } from '../../workspace/workspace.ts';
 import { warnOfMovedData } from '../tasks/evacuate.ts';
 import type { Preview } from '../preview.ts';
 import { inspectMachines } from '../volumes/inspect.ts';
-import { releaseHoldsOn } from '../volumes/restart-holds.ts';
+import { holdServices, releaseHoldsOn } from '../volumes/restart-holds.ts';
 import { BalancerMaintenance, WITHOUT_WAITING } from '../load-balancers/maintenance.ts';
+import { endDryRun, stepOn } from '../../workspace/propose.ts';
 
 const NODES_AT_ONCE = 20;
 
@@ -63,7 +64,7 @@ export function changeNodeRoles(
       const action: Action = ({ on }) => apply(on);
       // guardLoss has checked a demotion, and the managers journal role changes themselves.
       const managers = act === 'promote' ? managersOf(survey) : null;
-      await runPlan(ws, { steps, actions: { [act]: action }, managers, journal: null });
+      await runPlan(ws, { steps, actions: { [act]: action }, managers, journal: 'caller' });
     });
     const changed = outcomes.toSorted((a, b) => names.indexOf(a.name) - names.indexOf(b.name));
     if (act === 'demote') await movePaths(ws, { leaving: changed.filter(({ ok }) => ok).map(({ name }) => name) });
@@ -124,13 +125,16 @@ export function changeAvailability(
 ): Promise<Outcome<boolean>[]> {
   return withLeasedSwarm(ws, async (leased, swarm) => {
     await requireNodes(swarm, names);
-    if (availability === 'drain') warnOfMovedData(leased, await inspectMachines(leased, names));
+    const inspection = availability === 'drain' ? await inspectMachines(leased, names) : null;
+    if (inspection !== null) warnOfMovedData(leased, inspection);
+    const action = availability === 'active' ? 'activate' : availability;
+    endDryRun(ws, stepOn(action, names, `set the availability to ${availability}`));
+    if (inspection !== null) await holdServices(leased, inspection);
     const balancers = await BalancerMaintenance.open({ ws: leased, swarm }, WITHOUT_WAITING);
     if (availability === 'drain') await balancers.withdraw(names);
     const set = async (node: string): Promise<boolean> =>
       (await swarm.cluster('nodes.availability', { node, availability })).changed;
     const all = { limit: NODES_AT_ONCE, signal: leased.signal, nameOf: (name: string) => name };
-    const action = availability === 'active' ? 'activate' : availability;
     const outcomes = await withJournalEntry(swarm, { action, subject: names, keeps: {} }, () =>
       runAll(names, set, all),
     );

@@ -119,7 +119,6 @@ export function startRecovery(
           steps,
           actions: { ...pipeline.around(actions, required), create },
           managers: null,
-          journal: null,
         });
       } catch (error) {
         const names = namesIn(recreation).filter((name) => open.store.state.machines[name] !== undefined);

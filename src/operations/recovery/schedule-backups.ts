@@ -15,6 +15,7 @@ import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { ClusterView, Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { folderOf } from './back-up-swarm.ts';
 import { rememberPlaces } from './backup-locations.ts';
+import { propose, stepOn } from '../../workspace/propose.ts';
 
 export interface ScheduleRequest {
   readonly everyMs: number;
@@ -47,6 +48,10 @@ export async function scheduleBackups(ws: Workspace, request: ScheduleRequest): 
   const policy = policyFor(places, cluster.tag.clusterId);
   return withSwarm(ws, cluster, async (swarm) => {
     await requireManagers(swarm, places);
+    propose(
+      ws,
+      stepOn('update', [ws.clusterName], `schedule backups to ${request.to.join(', ')}, keeping ${request.keep}`),
+    );
     const own = await recipientsOf(await ownIdentities(cluster.files.backupKey));
     const recipients = [...new Set([...own, ...request.recipients])];
     const { everyMs, keep, key } = request;
@@ -60,6 +65,7 @@ export async function scheduleBackups(ws: Workspace, request: ScheduleRequest): 
 
 /** Removes the schedule, and keeps the existing backups. */
 export function endSchedule(ws: Workspace): Promise<void> {
+  propose(ws, stepOn('update', [ws.clusterName], 'disable scheduled backups'));
   return withSwarm(ws, ws.cluster(), (swarm) => setSchedule(swarm, null, null));
 }
 

@@ -3,7 +3,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import * as v from 'valibot';
 
 import { BeltError, cmd } from '../../errors.ts';
-import { StepList } from '../../planning/steps/step.ts';
 import { counted } from '../../range/counted.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { pruneReleases, removeUnlessInUse } from '../../swarm/stacks/objects.ts';
@@ -18,6 +17,7 @@ import { rescueAnonymous } from './release-data.ts';
 import { STACK_LABEL, filtered } from '../../planning/docker/objects.ts';
 import { readServiceStates } from '../../swarm/services/read-health.ts';
 import { isHealthy } from '../../planning/docker/health.ts';
+import { endDryRun, stepOn } from '../../workspace/propose.ts';
 
 export interface StackRow {
   readonly name: string;
@@ -115,6 +115,12 @@ export function removeStack(whole: Workspace, stack: string): Promise<{ readonly
     ]);
     if (services.length + releases.length + networks.length === 0) return null;
     await refuseProtected(ws, `stack ${stack} is`);
+    const steps = stepOn(
+      'prune',
+      [stack],
+      `remove ${counted(services.length, 'service')}, with the stack's networks, secrets and releases`,
+    );
+    endDryRun(ws, steps);
     const message = `Remove stack ${stack} with ${counted(services.length, 'service')}, its secrets and its releases? Named volumes are kept.`;
     await ws.ask({ code: 'destroy', message, default: false });
     const prune = async (): Promise<void> => {
@@ -125,9 +131,8 @@ export function removeStack(whole: Workspace, stack: string): Promise<{ readonly
       for (const network of networks) await removeNetwork(ws, swarm, network);
       await pruneReleases(swarm, stack, releases, true);
     };
-    const { steps } = new StepList([], []).add('prune', [stack], 'remove the stack');
     await ws.during('remove', `removing stack ${stack}`, null, () =>
-      runPlan(ws, { steps, actions: { prune }, managers: null, journal: null }),
+      runPlan(ws, { steps, actions: { prune }, managers: null }),
     );
     return { services: services.map(({ Spec }) => Spec.Name) };
   });

@@ -23,6 +23,7 @@ import { carryData } from './anonymous-data.ts';
 import { type ReleaseData, withData } from './release-data.ts';
 import { isJob } from '../../planning/docker/objects.ts';
 import { labelOneTime } from './exited-tasks.ts';
+import { withJournalEntry } from '../../swarm/records/journal.ts';
 
 export interface ReleaseOptions {
   readonly dryRun: boolean;
@@ -101,7 +102,11 @@ class ReleaseRun {
         },
       );
     const release = isSettled ? null : await this.#begin(last);
-    await runPlan(this.#ws, { steps: plan.steps, actions: this.#actions(release), managers: null, journal: null });
+    const execute = (): Promise<void> =>
+      runPlan(this.#ws, { steps: plan.steps, actions: this.#actions(release), managers: null, journal: 'caller' });
+    const command = `release ${release?.number ?? current?.number}: ${release?.description ?? 'pin volumes'}`;
+    const entry = { action: 'stack deploy', subject: [plan.stack], keeps: {}, command };
+    await (release === null && plan.pins.length === 0 ? execute() : withJournalEntry(swarm, entry, execute));
     const services = this.#services.filter(({ Spec }) => !named(plan, 'remove').includes(shortName(Spec)));
     if (release !== null) {
       const deployed = services.map(

@@ -25,6 +25,7 @@ import { evacuateNodes, previewEvacuation } from '../volumes/evacuation.ts';
 import { type Inspection, inspectMachines } from '../volumes/inspect.ts';
 import { holdServices, releaseHoldsOn } from '../volumes/restart-holds.ts';
 import { BalancerMaintenance } from '../load-balancers/maintenance.ts';
+import { endDryRun, stepOn } from '../../workspace/propose.ts';
 
 /** How long `activate` waits for a load balancer's health check before it warns, ms. */
 const HEALTHY_MS = 120_000;
@@ -123,6 +124,7 @@ function dataWarnings(ws: WorkspaceView, { hosts, work }: Inspection, moves: rea
 export function activate(ws: Workspace, names: readonly string[]): Promise<Moved[]> {
   return withLeasedSwarm(ws, async (leased, swarm) => {
     await requireNodes(swarm, names);
+    endDryRun(ws, stepOn('activate', names, 'accept tasks again, and start the services that wait for these nodes'));
     await revertAbandonedSurges(swarm, names, leased.ports.now());
     const give = () => setAvailability(swarm, names, 'active', leased.signal);
     const changed = await withJournalEntry(swarm, { action: 'activate', subject: names, keeps: {} }, give);

@@ -31,6 +31,7 @@ import type { DataEntry, DataRecord } from '../../planning/volumes/copies.ts';
 import { editDataRecord, readDataRecord, saveDataRecord } from '../../swarm/volumes/data-record.ts';
 import type { LastBackup } from '../../swarm-agent/protocol/volume-backups.ts';
 import { learnShared } from '../../workspace/shared-state.ts';
+import { propose, stepOn } from '../../workspace/propose.ts';
 
 export interface VolumeBackupRequest {
   /** Empty for all protected named volumes. */
@@ -80,8 +81,14 @@ export async function backUpVolumes(ws: Workspace, request: VolumeBackupRequest)
 async function backUpAll(run: Run, access: VolumeAccess): Promise<VolumeBackupResult> {
   const { ws, at, to, freshMs = 0 } = run;
   const view = await readVolumeView(access, { names: run.volumes, now: at });
-  await saveDataRecord(access.swarm, view);
   const plan = planBackup(run.volumes, view, (last) => last.to === to && Math.abs(at - last.at) < freshMs);
+  if (ws.choice.dryRun && plan.errors[0] !== undefined) throw plan.errors[0];
+  const retention = run.keep === null ? '' : `, keeping ${run.keep}`;
+  propose(
+    ws,
+    plan.snapshots.flatMap(({ node, volumes }) => stepOn('copy', [node], `back up ${volumes.join(', ')}${retention}`)),
+  );
+  await saveDataRecord(access.swarm, view);
   const backups: WrittenBackup[] = [];
   const errors = view.hosts.flatMap(({ name, data }) =>
     data.source === 'unknown' && run.volumes.length === 0

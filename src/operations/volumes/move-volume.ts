@@ -123,7 +123,7 @@ export async function runMove(
   };
   try {
     const operation = { action: 'volume move', subject: [...new Set([from, to])], keeps: { volumes } };
-    await withJournalEntry(swarm, operation, () => runPlan(ws, { steps, actions, managers: null, journal: null }));
+    await withJournalEntry(swarm, operation, () => runPlan(ws, { steps, actions, managers: null, journal: 'caller' }));
   } catch (error) {
     if (hasStopped && !hasStarted) {
       const isBack = copy?.targetHasData === false && (await returnToSource(ws, plan, view));

@@ -19,6 +19,7 @@ import type { Workspace } from '../../workspace/workspace.ts';
 import { type VolumeAccess, withVolumeAccess } from './volume-access.ts';
 import { saveDataRecord } from '../../swarm/volumes/data-record.ts';
 import { type ObservedView, readVolumeView } from '../../swarm/volumes/read-view.ts';
+import { endDryRun, stepOn } from '../../workspace/propose.ts';
 
 export interface RemoveRequest {
   readonly volume: string;
@@ -64,6 +65,7 @@ async function remove(ws: Workspace, access: VolumeAccess, { volume: asked, node
       );
     await refuseProtected(ws, `volume ${volume} is`);
   }
+  endDryRun(ws, stepOn('prune', [node], `remove volume ${volume}${state.hasData ? ' and its data' : ''}`));
   await ws.ask({ code: 'destroy', message: `Remove volume ${volume} and its data from ${node}?`, default: false });
   await withJournalEntry(swarm, { action: 'volume rm', subject: [node], keeps: { volume } }, async () => {
     await saveDataRecord(swarm, view);

@@ -21,6 +21,7 @@ import { findBackups, noVolumeBackup, type OpenVolumeBackup, openVolumeBackup, s
 import { tryUndo, type VolumeAccess, withVolumeAccess } from './volume-access.ts';
 import { syncData } from './sync-data.ts';
 import { homeOf } from '../../planning/volumes/copies.ts';
+import { endDryRun, stepOn } from '../../workspace/propose.ts';
 
 export interface VolumeRestoreRequest extends OpenOptions {
   readonly volume: string;
@@ -54,6 +55,13 @@ export function restoreVolume(ws: Workspace, request: VolumeRestoreRequest): Pro
       const { file, manifest } = backup;
       const plan = planRestore({ ...request, origin: manifest.node }, view);
       const { node, replaces } = plan;
+      const services = plan.services.map(({ name }) => name);
+      const kept = replaces ? ', and keep its current data in another volume' : '';
+      endDryRun(ws, [
+        ...stepOn('suspend', services, 'stop the services'),
+        ...stepOn('restore', [node], `restore ${volume} from the backup of ${manifest.takenAt}${kept}`),
+        ...stepOn('resume', services, `start the services on ${node}`),
+      ]);
       const message = `Replace the data in volume ${volume} on ${node} with the backup of ${manifest.takenAt}?`;
       if (replaces) await leased.ask({ code: 'restore', message, default: false });
       const replaced = await leased.during('restore', `Restoring volume ${volume}`, null, (report) =>

@@ -49,7 +49,9 @@ export type Act =
   // The services of a stack.
   | 'deploy'
   | 'verify'
-  | 'prune';
+  | 'prune'
+  // A setting, record or certificate of the cluster.
+  | 'update';
 
 /** The managers at one point of a plan. */
 export interface Quorum {

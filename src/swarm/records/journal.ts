@@ -7,6 +7,7 @@ import { compressNames } from '../../range/compress.ts';
 import { expandRanges } from '../../range/expand.ts';
 import type { JournalEntry } from '../../swarm-agent/protocol/journal-calls.ts';
 import type { Swarm } from '../client/swarm.ts';
+import { nameProblem } from '../../range/names.ts';
 
 /** The maximum lengths of a subject and of a text. */
 const LENGTH = { subject: 1024, text: 4096 } as const;
@@ -55,9 +56,14 @@ function partsOf(names: readonly string[], keepsOf: KeepsOf = () => ''): Pick<Jo
   return [...partsOf(names.slice(0, half), keepsOf), ...partsOf(names.slice(half), keepsOf)];
 }
 
-/** The nodes of an entry, or none if its subject was truncated. */
+/** The nodes of an entry, or none if its subject was truncated or names something else, such as a volume. */
 export function namesOfEntry({ subject }: JournalEntry): string[] {
-  return subject === '' || subject.length >= LENGTH.subject ? [] : expandRanges([subject]);
+  try {
+    return subject === '' || subject.length >= LENGTH.subject ? [] : expandRanges([subject]);
+  } catch (error) {
+    if (isBeltError(error)) return [];
+    throw error;
+  }
 }
 
 interface Entry {
@@ -69,10 +75,15 @@ interface Entry {
 /** Runs `act` inside a journal entry, which ends as failed if `act` throws or reports a partial failure to `miss`. */
 async function around<T>(
   swarm: Pick<Swarm, 'cluster'>,
-  { action, on, why }: Entry,
+  { action, on: subjects, why: reason }: Entry,
   act: (miss: (what: string) => void) => Promise<T>,
   keepsOf?: KeepsOf,
 ): Promise<T> {
+  // Earlier releases expand every subject as a range, so other names go into the reason.
+  const { nodes: on = [], others = [] } = Object.groupBy(subjects, (name) =>
+    nameProblem(name) === null ? 'nodes' : 'others',
+  );
+  const why = others.length === 0 ? reason : `${others.join(', ')}: ${reason}`;
   const ids: string[] = [];
   try {
     for (const part of partsOf(on, keepsOf)) {
@@ -100,8 +111,11 @@ async function around<T>(
 }
 
 /** Journals a decision that has no further steps. */
-export const journalDecision = (swarm: Pick<Swarm, 'cluster'>, decision: Entry): Promise<void> =>
-  around(swarm, decision, () => Promise.resolve());
+export const journalDecision = (
+  swarm: Pick<Swarm, 'cluster'>,
+  decision: Entry,
+  failure: string | null = null,
+): Promise<void> => around(swarm, decision, (miss) => Promise.resolve(miss(failure ?? '')));
 
 /** An operation as the journal stores it. Its action and subject identify a rerun. */
 export interface JournaledOperation {

@@ -1,0 +1,32 @@
+/** The point between an operation's checks and its first change. A dry run ends there. */
+import type { Act, Step } from '../planning/steps/step.ts';
+
+interface Proposer {
+  readonly choice: { readonly dryRun?: boolean | undefined; readonly proposed?: Step[] | undefined };
+}
+
+/** Ends a dry run with its plan. It is not a `BeltError`, so that no operation handles it as a failure. */
+export class DryRun extends Error {
+  readonly steps: readonly Step[];
+
+  constructor(steps: readonly Step[]) {
+    super('The dry run has ended');
+    this.steps = steps;
+  }
+}
+
+/** A plan with one step, or with none if there is nothing to act on. */
+export const stepOn = (act: Act, on: readonly string[], why: string): Step[] =>
+  on.length === 0 ? [] : [{ do: act, on, why, before: null }];
+
+/** Throws {@link DryRun} in a dry run. For an operation that writes its own journal entries. */
+export function endDryRun({ choice }: Proposer, steps: readonly Step[]): void {
+  if (choice.dryRun === true) throw new DryRun(steps);
+}
+
+/** Like {@link endDryRun}. Otherwise the command's first proposal is journaled with its result (command-journal.ts). */
+export function propose(ws: Proposer, steps: readonly Step[]): void {
+  endDryRun(ws, steps);
+  const { proposed } = ws.choice;
+  if (proposed?.length === 0) proposed.push(...steps);
+}
