@@ -52,6 +52,8 @@ export default defineConfig({
       project('integration', INTEGRATION, [], NATIVE),
     ],
     setupFiles: ['test/setup.ts'],
+    // Without credentials, the AWS SDK would ask this machine's metadata service.
+    env: { AWS_EC2_METADATA_DISABLED: 'true' },
     pool: 'forks',
     // A command that runs in a worker stops V8's young generation from growing, which would slow all later tests.
     execArgv: ['--min-semi-space-size=32', '--max-semi-space-size=32'],

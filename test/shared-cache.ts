@@ -9,4 +9,5 @@ export const SHARED_CACHE = {
   XDG_CACHE_HOME: path.join(tmpdir(), `belt-test-cache-${process.getuid?.()}`),
   // On a terminal, a built belt would ask the registry for a newer release.
   BELT_UPDATE_NOTICE: 'no',
+  AWS_EC2_METADATA_DISABLED: 'true',
 };

@@ -92,7 +92,8 @@ describe('the table of errors', () => {
     expect(await flaw(next)).toBeNull();
   });
 
-  test('belt ssh ends as ssh does, and has a line to type all the same', async () => {
+  // These two wait 15 seconds for machines that refuse connections.
+  test.concurrent('belt ssh ends as ssh does, and has a line to type all the same', async () => {
     const { exit, stderr } = await on.belt('--cluster', 'default', 'ssh', 'node1');
     expect([exit, stderr]).toEqual([
       255,
@@ -100,7 +101,7 @@ describe('the table of errors', () => {
     ]);
   });
 
-  test('a line on several machines that fails ends in a document too', async () => {
+  test.concurrent('a line on several machines that fails ends in a document too', async () => {
     const { exit, stderr, stdout } = await on.belt('--cluster', 'default', 'exec', 'node[1:2]', '--json', '--', 'true');
     expect([exit, JSON.parse(stdout), JSON.parse(stderr.trimEnd().split('\n').at(-1) ?? '')]).toEqual([
       1,

@@ -85,7 +85,7 @@ describe('the book’s session', () => {
 
   test('belt ls loads this cloud’s SDK and no other', async () => {
     expect(await sdksLoaded(line, ['ls'])).toEqual(['digitalocean']);
-  }, 30_000);
+  });
 
   test('a dry run tells machines, calls, time and price, and makes nothing', async () => {
     const before = fake.calls.get('droplets_create');
@@ -103,7 +103,7 @@ describe('the book’s session', () => {
       "5000 machines, about 507 API calls, at least 2m11s because of the cloud's rate limits, ",
     );
     expect(fake.calls.get('droplets_create')).toBe(before);
-  }, 30_000);
+  });
 
   test('the account is full: what was made is kept, each machine that was not is named with its reason, exit 3', async () => {
     (fake.account.options as { dropletLimit: number }).dropletLimit = fake.account.droplets.size + 2;
@@ -121,7 +121,7 @@ describe('the book’s session', () => {
       expect(ran.stderr).toMatch(new RegExp(`${name}\\b.*|late\\[\\d:\\d\\].*`));
     expect(ran.stderr).toMatch(/droplet limit/);
     expect(await done(`rm ${made.join(',')} --yes`)).toContain('removed');
-  }, 30_000);
+  });
 
   test('--rollback removes what this run made, and nothing else', async () => {
     const before = [...fake.account.droplets.keys()];
@@ -137,7 +137,7 @@ describe('the book’s session', () => {
       'node3',
       'node4',
     ]);
-  }, 30_000);
+  });
 
   test('a cloud that is down is shown as such, with the machines as they are remembered', async () => {
     fake.settings.token = 'revoked';
@@ -146,5 +146,5 @@ describe('the book’s session', () => {
     expect(rows(ran.stdout)[1]?.at(-1)).toBe('unknown');
     expect(ran.stderr).toMatch(/digitalocean.*authenticate/i);
     expect(ran.stderr).not.toContain('right');
-  }, 30_000);
+  });
 });

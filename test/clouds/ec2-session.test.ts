@@ -12,7 +12,7 @@ describe.skipIf(!motoFound)('a session on EC2 (needs moto_server)', () => {
   beforeAll(async () => {
     moto = await startMoto();
     line = motoLine(moto);
-  }, 40_000);
+  });
   afterAll(async () => {
     line.remove();
     await moto.close();

@@ -11,9 +11,6 @@ import type { Result, Stage } from '../cli/line.ts';
 import { commandLine } from './command-line.ts';
 import { type AnyCloud, EVERY_CLOUD } from './every-cloud.ts';
 
-/** An error ends at once when it takes less, ms; a machine that is busy is slow to load an SDK. */
-const AT_ONCE_MS = 10_000;
-
 describe.each(Object.entries(EVERY_CLOUD))('on %s', (_name, start) => {
   let cloud: AnyCloud;
   let on: Stage;
@@ -21,11 +18,10 @@ describe.each(Object.entries(EVERY_CLOUD))('on %s', (_name, start) => {
   const config = (more: readonly string[]): string =>
     `driver: ${cloud.driver}\n${cloud.driver}:\n${[`region: ${cloud.region}`, ...cloud.block, ...more].map((line) => `  ${line}\n`).join('')}`;
   /** What another user types, with another configuration or environment. */
-  const elsewhere = async (more: readonly string[], env: object, line: string): Promise<Result & { ms: number }> => {
+  const elsewhere = async (more: readonly string[], env: object, line: string): Promise<Result> => {
     using other = cloudStage(config(more), { ...cloud.env, ...env });
     await other.belt('cluster', 'new', 'other');
-    const startMs = performance.now();
-    return { ...(await other.belt(...line.split(' '))), ms: performance.now() - startMs };
+    return await other.belt(...line.split(' '));
   };
   beforeAll(async () => {
     cloud = await start();
@@ -55,8 +51,12 @@ describe.each(Object.entries(EVERY_CLOUD))('on %s', (_name, start) => {
   });
 
   test('waiting for machines without credentials ends at once', async () => {
-    const said = await elsewhere(['allow_from: 203.0.113.7'], { [cloud.secret]: '' }, 'status --wait active=3');
-    expect([said.exit, said.ms < AT_ONCE_MS, said.stderr]).toEqual([2, true, expect.stringContaining(cloud.secret)]);
+    const said = await elsewhere(
+      ['allow_from: 203.0.113.7'],
+      { [cloud.secret]: '' },
+      'status --wait active=3 --timeout 1h',
+    );
+    expect([said.exit, said.stderr]).toEqual([2, expect.stringContaining(cloud.secret)]);
   });
 
   test('an image that the line names and the cloud has not is put right in the line', async () => {

@@ -62,12 +62,12 @@ describe('several clouds', () => {
       { eu1: 'active', eu2: 'active', mg0: 'active', node1: 'active', node2: 'active', us1: 'active', us2: 'active' },
     ]);
     expect((await belt('status')).stdout).toMatch(/^active +7 +eu\[1:2\],mg0,node\[1:2\],us\[1:2\]$/m);
-  }, 30_000);
+  });
 
   test('a create that finds its names on another cloud says where', async () => {
     const { exit, stderr } = await belt('-d digitalocean create 1gb eu1');
     expect([exit, stderr]).toEqual([0, expect.stringMatching(/^eu1: already created as \S+ on ec2, skipping$/m)]);
-  }, 30_000);
+  });
 
   test('a cloud that fails is said to be down; its machines are unknown, all others as they are', async () => {
     ocean.faults.add({ kind: 'answer', status: 503, times: 1_000 });
@@ -104,7 +104,7 @@ describe('several clouds', () => {
       { mg0: 'active', node1: 'unknown', node2: 'unknown' },
       [expect.stringMatching(/^digitalocean is unreachable.*ECONNRESET/)],
     ]);
-  }, 30_000);
+  });
 
   test('a region that is down is said to be down; the other regions answer, and machines are made in them', async () => {
     ec2.settings.downRegion = 'us-east-1';
@@ -150,7 +150,7 @@ describe('several clouds', () => {
     expect(warnings(ran)).toHaveLength(3);
     ocean.faults.clear();
     ec2.settings.accessKey = 'AKIAFAKE';
-  }, 30_000);
+  });
 
   test('cluster ls counts clusters of several drivers, whichever cloud is down', async () => {
     expect((await belt('--cluster other cluster new other -d local')).exit).toBe(0);
@@ -161,5 +161,5 @@ describe('several clouds', () => {
       ['other *', '-', '-', '-', '0 / 0'],
     ]);
     ocean.faults.clear();
-  }, 30_000);
+  });
 });

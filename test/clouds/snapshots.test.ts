@@ -359,7 +359,7 @@ describe.skipIf(!motoFound)('on moto (needs moto_server)', () => {
   beforeAll(async () => {
     moto = await startMoto();
     line = motoLine(moto);
-  }, 40_000);
+  });
   afterAll(async () => {
     line.remove();
     await moto.close();
@@ -398,4 +398,4 @@ test('where belt takes none it says so', async () => {
   } finally {
     line.remove();
   }
-}, 30_000);
+});

@@ -29,14 +29,10 @@ beforeAll(async () => {
   ({ engines } = world);
   ({ managers } = made);
   liar = made.workers[0]!;
-  await until(
-    async () => {
-      const nodes = await harness.nodes(managers[0]!);
-      return nodes.every(({ dockerId, becoming }) => dockerId !== null && becoming === null);
-    },
-    'every engine is believed, and has its role',
-    40_000,
-  );
+  await until(async () => {
+    const nodes = await harness.nodes(managers[0]!);
+    return nodes.every(({ dockerId, becoming }) => dockerId !== null && becoming === null);
+  }, 'every engine is believed, and has its role');
   // Whatever a node shows, no other id of its engine is believed sooner: what is tried below would be refused for that.
   await new Promise((resolve) => setTimeout(resolve, 5_100));
 });
@@ -116,22 +112,14 @@ describe('a worker that says it is somebody else’s engine', () => {
   test('its own engine, made a manager with docker by hand, makes it no manager: the operator is asked', async () => {
     const { dockerId } = engines.get('node1')!;
     await engines.get('mg0')!.updateNode(dockerId!, { role: 'manager' });
-    const warning = await until(
-      async () => {
-        const { warnings } = await harness.client.cluster([managers[0]!.endpoint], 'cluster.status', {});
-        return warnings.find((line) => line.includes('belt swarm promote node1'));
-      },
-      'the operator is asked',
-      20_000,
-    );
+    const warning = await until(async () => {
+      const { warnings } = await harness.client.cluster([managers[0]!.endpoint], 'cluster.status', {});
+      return warnings.find((line) => line.includes('belt swarm promote node1'));
+    }, 'the operator is asked');
     expect(warning).toContain('was promoted with docker');
     expect((await row('node1')).role).toBe('worker');
     await harness.client.cluster([managers[0]!.endpoint], 'nodes.promote', { node: 'node1' });
-    await until(
-      async () => (await row('node1')).managerStatus === 'reachable',
-      'the operator’s word makes it one',
-      30_000,
-    );
+    await until(async () => (await row('node1')).managerStatus === 'reachable', 'the operator’s word makes it one');
   });
 });
 

@@ -90,7 +90,11 @@ export async function startSshd({
 
 function makeHostKey(folder: string, type: string): string {
   const file = join(folder, type);
-  const made = spawnSync('ssh-keygen', ['-q', '-t', type, '-N', '', '-C', '', '-f', file], { encoding: 'utf8' });
+  const made = spawnSync(
+    'ssh-keygen',
+    ['-q', '-t', type, ...(type === 'rsa' ? ['-b', '2048'] : []), '-N', '', '-C', '', '-f', file],
+    { encoding: 'utf8' },
+  );
   if (made.status !== 0) throw new Error(`ssh-keygen: ${made.stderr}`);
   const shown = spawnSync('ssh-keygen', ['-y', '-f', file], { encoding: 'utf8' });
   return shown.stdout.trim().split(' ').slice(0, 2).join(' ');

@@ -86,14 +86,10 @@ describe('renewal', () => {
     const seen = new Map([...managers, node0!].map((machine) => [machine, new Set<string>()]));
     await Promise.race([
       writes,
-      until(
-        () => {
-          for (const [machine, serials] of seen) serials.add(machine.agent!.identity.certificate.serial);
-          return [...seen.values()].every(({ size }) => size >= 4);
-        },
-        'four certificates each',
-        25_000,
-      ),
+      until(() => {
+        for (const [machine, serials] of seen) serials.add(machine.agent!.identity.certificate.serial);
+        return [...seen.values()].every(({ size }) => size >= 4);
+      }, 'four certificates each'),
     ]);
     done = true;
     expect(await writes).toBeGreaterThan(20);
@@ -180,7 +176,6 @@ describe('rotation of the CA', () => {
     await until(
       async () => (await status()).phase === 'reissue' && (await status()).waiting.join() === 'node1',
       'all but the node that is off are renewed',
-      20_000,
     );
     done = true;
     expect(await writes).toBeGreaterThan(10);
@@ -193,7 +188,7 @@ describe('rotation of the CA', () => {
     harness.ca = next;
     operator = harness.clientAs('operator', 'after');
     await harness.start(node1!);
-    await until(async () => (await status()).phase === 'none', 'the old root is gone', 20_000);
+    await until(async () => (await status()).phase === 'none', 'the old root is gone');
     for (const machine of [...managers, node0!, node1!]) {
       await until(
         () => machine.agent!.identity.roots.join('').trim() === next.certificate.trim(),
@@ -224,7 +219,7 @@ describe('rotation of the CA', () => {
     await harness.client.cluster([endpoint], 'ca.rotate', { certificate: next.certificate, key: exportKey(next) });
     const isDone = ({ agent }: TestMachine): boolean =>
       agent!.identity.roots.join('').trim() === next.certificate.trim();
-    await until(() => workers.every(isDone), 'all trust the new root alone', 30_000);
+    await until(() => workers.every(isDone), 'all trust the new root alone');
     harness.ca = next;
     const operator = harness.clientAs('operator', 'after');
     const { nodes } = await operator.cluster([endpoint], 'cluster.nodes', {});

@@ -144,7 +144,7 @@ test('the other managers copy a listed image without the operator, and serve it 
     { name: 'web', id: config.digest, digest, bytes: 7, pushedAt: 0 },
   ]);
   const hasLayer = ({ files }: TestMachine) => existsSync(join(files.paths.images, layer.digest.slice(7)));
-  await until(() => managers.every(hasLayer), 'all managers have the layer', 45_000);
+  await until(() => managers.every(hasLayer), 'all managers have the layer');
   await harness.stop(first);
   for (const manager of managers.slice(1)) expect((await storeOn(manager).status()).complete).toEqual([digest]);
   expect(hasLayer(worker)).toBe(false);

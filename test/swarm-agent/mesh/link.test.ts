@@ -85,7 +85,7 @@ test('an engine that left is let in again by a leader who has heard nothing of t
   const engine = world.engines.get('node0')!;
   await engine.leave();
   await harness.start(worker);
-  await until(async () => (await engine.info())?.swarm === 'active', 'the engine is back', 20_000);
+  await until(async () => (await engine.info())?.swarm === 'active', 'the engine is back');
 });
 
 test('who leaves is gone from all peers, and has its address again when it comes back', async () => {
