@@ -44,7 +44,8 @@ test(`the CLI and controller of ${RELEASE} operate an upgraded cluster`, { timeo
   expect(await json('swarm backup verify old.age')).toMatchObject({ nodes: 3 });
   expect(JSON.parse(await old('swarm backup verify new.age --json'))).toMatchObject({ nodes: 3 });
 
-  // The old controller replaces a lost worker.
+  // The upgrade included the controller. The old CLI installs its own again, which replaces a lost worker.
+  await old('keep --install --every 1s --yes');
   const lost = (await nodes()).web1.id;
   const { machines } = JSON.parse(readFileSync(path.join(site.folder, '.belt/default/state.json'), 'utf8')).body;
   await createDriver({ home: site.env.BELT_LOCAL_HOME, ssh_port: 2222 }).destroy([machines.web1.id], signal);
