@@ -34,12 +34,14 @@ const ISOLATED = [...MOCKED, ...filesWith(/\bvi\.(spyOn|stub)|node:v8|XDG_CACHE_
 
 /** Node.js imports belt's modules itself, which is much faster than Vitest's loader but rules out `vi.mock`. */
 const NATIVE = {
-  server: { deps: { external: [new RegExp(`^${RegExp.escape(import.meta.dirname)}/(src|drivers)/`)] } },
+  server: { deps: { external: [new RegExp(`^${import.meta.dirname.replaceAll(/\W/g, '\\$&')}/(src|drivers)/`)] } },
 };
 const SHARED = { ...NATIVE, isolate: false };
 
-const project = (name: string, include: string[], exclude: string[], options = {}) =>
-  ({ extends: true, test: { name, include, exclude: [...exclude, 'test/e2e/**'], ...options } }) as const;
+const project = (name: string, include: string[], exclude: string[], options = {}) => ({
+  extends: true as const,
+  test: { name, include, exclude: [...exclude, 'test/e2e/**'], ...options },
+});
 
 /** `npm test` runs all but `integration`. Tests that require root or Docker Engine are in `test/e2e`. */
 export default defineConfig({
