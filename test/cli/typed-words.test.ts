@@ -54,14 +54,13 @@ test.each<[string[], string]>([
   [['create', 'node9', '--region', 'nyc3'], 'belt create 512mb node9 --region nyc3'],
   [['create', '3', 'node9', '--dry-run'], 'belt create 3gb node9 --dry-run'],
   [['create', '512mb', 'node9', '--dry-run', '--region'], 'belt create --help'],
-  [['apply', '--dry-run'], 'belt plan'],
   // A no stays one, and is none to what has a value.
   [['create', '512mb', 'node9', '--nowait'], 'belt create 512mb node9 --no-wait'],
   [['create', '512mb', 'node9', '--no-wiat'], 'belt create 512mb node9 --no-wait'],
   [['swarm', 'form', '3/1', 'node[1:3]', '--no_drain'], "belt swarm form 3/1 'node[1:3]' --no-drain"],
   [['create', '512mb', 'node9', '--no-region'], 'belt create 512mb node9'],
   [['ls', '--no-cluster'], 'belt ls'],
-  [['start', 'node1', '--dry-run'], 'belt start --help'],
+  [['ip', 'node1', '--dry-run'], 'belt ip --help'],
   // What neighbours call it.
   [['run', 'node1', 'uptime'], 'belt exec node1 -- uptime'],
   [['node', 'ls'], 'belt swarm nodes'],

@@ -10,7 +10,7 @@ afterEach(() => (harness as Harness | undefined)?.close());
 
 test('a repeat is told from a first try by its age, also through a manager that does not lead', async () => {
   // The managers share one event loop, which the writes below block. That must not start an election.
-  harness = new Harness({ raft: { electionMsMin: 8_000 } });
+  harness = new Harness({ raft: { electionMsMin: 4_000 } });
   const { managers } = await harness.cluster(3);
   const leader = leaderOf(managers)!;
   const follower = managers.find((machine) => machine !== leader)!;

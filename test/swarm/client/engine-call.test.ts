@@ -7,7 +7,7 @@ import { updateService } from '../../../src/swarm/services/service-update.ts';
 import { selfSigned } from '../../fakes/self-signed.ts';
 
 const SPEC =
-  '{"Labels":{"n":"9223372036854775807"},"Mode":{"Replicated":{"Replicas":1}},"TaskTemplate":{"ContainerSpec":{"Ulimits":[{"Soft":-9223372036854775808,"Hard":9223372036854775807}],"Ratio":0.12345678901234568}}}';
+  '{"Name":"web","Labels":{"n":"9223372036854775807"},"Mode":{"Replicated":{"Replicas":1}},"TaskTemplate":{"ContainerSpec":{"Image":"web","Ulimits":[{"Soft":-9223372036854775808,"Hard":9223372036854775807}],"Ratio":0.12345678901234568}}}';
 const { key, cert } = selfSigned();
 let onRequest;
 const server = createServer({ key, cert }, (request, response) => onRequest(request, response));
