@@ -151,12 +151,15 @@ export async function goOver(stage: Stage, kind: 'mesh' | 'private'): Promise<vo
   await stage.belt('network apply');
   await stage.lab.settled();
   const ended = askAllTheTime(machines.map(({ publicIpv4 }) => `http://${publicIpv4}:8080/`));
-  try {
-    await migrated(stage, kind, nodes);
-  } finally {
+  const report = async () => {
     const { times, missed, longestMs } = await ended();
     stage.say(`asked ${times} times, ${missed} without an answer, ${longestMs} ms the longest without one`);
     if (missed > 0) throw new Error('the service was away');
+  };
+  try {
+    await migrated(stage, kind, nodes);
+  } finally {
+    await report();
   }
 }
 
