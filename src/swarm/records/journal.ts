@@ -104,7 +104,10 @@ async function around<T>(
     failure = asBeltError(error).message;
     throw error;
   } finally {
-    const end = { state: failure === null ? 'done' : 'failed', says: (failure ?? '').slice(0, LENGTH.text) } as const;
+    const end = {
+      state: failure === null ? 'done' : 'failed',
+      says: (failure ?? '').replaceAll(/\s*\n\s*/g, ' ').slice(0, LENGTH.text),
+    } as const;
     // If this fails, the entry shows as begun. That must not change the result of the step.
     for (const id of ids) await swarm.cluster('journal.end', { id, ...end }).catch(() => undefined);
   }
