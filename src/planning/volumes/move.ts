@@ -24,7 +24,7 @@ import {
 import { isPin, namesNode, pinLabel } from './pin-label.ts';
 import { stoppedIn } from './stopped.ts';
 import { copiesIn } from './copies.ts';
-import { isOutdated, whyNoHome } from './rules.ts';
+import { isOutdated, whyNoHome, whyNotMoved } from './rules.ts';
 
 export interface MoveRequest {
   readonly volume: string;
@@ -51,6 +51,7 @@ export function planMove(request: MoveRequest, view: VolumeView): MovePlan {
   const source = request.from === undefined ? sourceOf(request, set, view) : namedSource(request, set, view);
   const problems = [
     ...sourceProblems(set, source, view),
+    ...set.volumes.flatMap((volume) => whyNotMoved(volume, [source, target], view) ?? []),
     ...(source === target ? [] : targetProblems(set, source, target, view)),
   ];
   if (problems.length > 0)

@@ -1,7 +1,8 @@
 /**
  * The rules that every plan follows. Only `--allow-data-loss` overrides them. Pure.
  *
- * 1. No service starts on an empty or superseded copy while its data exists elsewhere: {@link whyNoHome}, {@link whyNotOn}.
+ * 1. No service starts on an empty or superseded copy while its data exists elsewhere: {@link whyNoHome}, {@link whyNotOn},
+ *    {@link whyNotMoved}.
  * 2. No only copy is deleted: {@link whyNotDestroy}, {@link protectedBackups}.
  * 3. An outdated copy is set aside, and never used or backed up: {@link isOutdated}, {@link repairsFor}.
  */
@@ -126,6 +127,16 @@ export function whyNotOn(
     message: `The data of ${describeData(volume)} is on ${where}, which does not meet the constraint ${unmet[0]}.${copy}`,
     next: isMovable ? cmd`belt volume move ${volume} ${target.name}` : cmd`belt swarm nodes`,
   };
+}
+
+/** Why a move between `ends` would pin a volume to a node that lacks its data. Null if the move has the data, or none exists. */
+export function whyNotMoved(volume: string, ends: readonly VolumeHost[], view: VolumeView): string | null {
+  const holders = view.hosts.filter((host) => hasData(host, volume) && !isOutdated(host, volume, view));
+  if (holders.some((host) => ends.includes(host))) return null;
+  const problem = whyNoHome(volume, view);
+  if (problem !== null) return problem.message;
+  const where = compressNames(holders.map(({ name }) => name));
+  return holders.length === 0 ? null : `The data of volume ${volume} is on ${where}.`;
 }
 
 /** The error for a plan that would start services without their data. */
