@@ -4,14 +4,12 @@ import { readWorkload } from '../../swarm/tasks/read-workload.ts';
 import { listNodes, type NodeRow } from '../../swarm/client/nodes.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { neverReported, readData } from '../../swarm/volumes/read-data.ts';
-import type { DataHost } from '../../planning/volumes/at-risk.ts';
+import { type DataHost, withRecordedCopies } from '../../planning/volumes/at-risk.ts';
 import type { NodeData } from '../../planning/volumes/model.ts';
 import type { Workload } from '../../planning/tasks/workload.ts';
 import { currentFleet } from '../../workspace/machines.ts';
 import { agentCache, engineSpec, withSwarm } from '../../workspace/swarm-session.ts';
 import type { ClusterView, WorkspaceView } from '../../workspace/workspace.ts';
-import { copiesIn } from '../../planning/volumes/copies.ts';
-import { indexBy } from '../../planning/volumes/indexed.ts';
 import { lastKnownRecords, readDataRecord } from '../../swarm/volumes/data-record.ts';
 import { copyHostOf } from '../../swarm/volumes/read-view.ts';
 
@@ -59,15 +57,25 @@ export async function inspectHosts(
       if (neverHadEngine || !existing.has(name)) data.delete(name);
     }
   }
-  const hasItems = [...data.values()].some((one) => 'items' in one && one.items.length > 0);
+  const hasItems = [...data.values()].some(
+    (one) => one.source === 'report' || ('items' in one && one.items.length > 0),
+  );
   const entries = hasItems ? [...(await readDataRecord(lastKnownRecords(swarm))).values()] : [];
-  const superseded = indexBy(entries, (entry) => copiesIn(entry, 'superseded').flatMap(({ machine }) => machine ?? []));
-  return names.map((name) => ({
-    name,
-    dockerId: nodes.get(name)?.dockerId ?? null,
-    data: data.get(name) ?? NO_DATA,
-    superseded: superseded.get(copyHostOf(swarm, { name, id: '' }).machine ?? '')?.map((entry) => entry.name) ?? [],
-  }));
+  const copies = Map.groupBy(
+    entries.flatMap(({ name, copies: all }) => all.map((copy) => ({ ...copy, name }))),
+    ({ machine }) => machine,
+  );
+  return names.map((name) => {
+    const own = copies.get(copyHostOf(swarm, { name, id: '' }).machine ?? '') ?? [];
+    // The copies of a machine that has left the swarm are recorded as lost.
+    const expected = own.filter(({ state }) => state !== 'lost' || !nodes.has(name));
+    return {
+      name,
+      dockerId: nodes.get(name)?.dockerId ?? null,
+      data: withRecordedCopies(data.get(name) ?? NO_DATA, expected),
+      superseded: own.filter(({ state }) => state === 'superseded').map((copy) => copy.name),
+    };
+  });
 }
 
 /** The `names` that never were nodes. Asks the managers, because a controller or colleague may have joined them. */

@@ -1,6 +1,7 @@
 /** Combines a node's own report with Swarm's services to find the data that needs protection. Pure. */
 import type { DockerTask, Service, ServiceMount, Workload } from '../tasks/workload.ts';
 import type { DataItem, DataUser, NodeData } from './model.ts';
+import { type DataCopy, isBindPath } from './copies.ts';
 import { indexed } from './indexed.ts';
 
 /** A machine with what is known about its data. */
@@ -91,6 +92,24 @@ function unreportedItems(
     ignored: null,
     users: [],
   }));
+}
+
+/**
+ * A node's data with the recorded `copies` that its last report may have missed. A report that shows no files does not
+ * count against a copy that is about as new as the report, or that has a backup.
+ */
+export function withRecordedCopies(
+  data: NodeData,
+  copies: readonly (DataCopy & { readonly name: string })[],
+): NodeData {
+  if (data.source !== 'report') return data;
+  const items = new Map(data.items.map((item) => [item.name, item]));
+  for (const { name, since, backup } of copies) {
+    const { ignored = 'empty', users = [] } = items.get(name) ?? {};
+    if (ignored === 'empty' && (since >= data.at - REPORT_LAG_MS || backup !== null))
+      items.set(name, { kind: isBindPath(name) ? 'bind' : 'volume', name, bytes: null, ignored: null, users });
+  }
+  return { ...data, items: [...items.values()] };
 }
 
 /** The items of a host that need protection. */
