@@ -78,27 +78,42 @@ export async function findAnonymous(
   return carries;
 }
 
-/** The `VOLUME` paths of a registry's image, read on `node`. Empty if the image cannot be pulled, as its tasks then fail. */
+/** How many nodes are asked about an image. A node that has just failed is still listed as ready. */
+const INSPECTIONS_MAX = 5;
+
+/**
+ * The `VOLUME` paths of a registry's image, read on the first of `nodes` that has or can pull it. Empty if none can, as
+ * the tasks then fail. Throws `refused` if no node answers.
+ */
 export async function imageVolumesOn(
   ws: Workspace,
   swarm: Swarm,
-  node: string,
+  nodes: readonly string[],
   image: string,
   pull: boolean,
 ): Promise<string[]> {
-  const inspect = async (): Promise<string[] | null> => {
-    const answer = await get(swarm, node, `/images/${encodeURI(image)}/json`).catch(
-      (error: unknown) => void failureIn(error),
-    );
+  const inspect = async (node: string): Promise<string[] | 'missing' | 'unknown'> => {
+    const answer = await get(swarm, node, `/images/${encodeURI(image)}/json`).catch(failureIn);
+    if (isBeltError(answer)) return answer.code === 'engine' && !answer.retryable ? 'missing' : 'unknown';
     const parsed = v.safeParse(v.object({ Config: ImageVolumes }), answer);
-    return parsed.success ? parsed.output.Config : null;
+    return parsed.success ? parsed.output.Config : 'unknown';
   };
-  const known = await inspect();
-  if (known !== null || !pull) return known ?? [];
-  await ws.during('copy', `pulling ${image} on ${node}`, null, () =>
-    runDockerOn(ws, swarm, node, ['pull', '--quiet', '--', image]),
-  );
-  return (await inspect()) ?? [];
+  let isMissing = false;
+  for (const node of nodes.slice(0, INSPECTIONS_MAX)) {
+    let found = await inspect(node);
+    if (found === 'missing' && pull && !isMissing) {
+      await ws.during('copy', `pulling ${image} on ${node}`, null, () =>
+        runDockerOn(ws, swarm, node, ['pull', '--quiet', '--', image]),
+      );
+      found = await inspect(node);
+    }
+    if (Array.isArray(found)) return found;
+    isMissing ||= found === 'missing';
+  }
+  if (isMissing || !pull || nodes.length === 0 || ws.choice.allowDataLoss) return [];
+  throw new BeltError('refused', `Cannot check whether image ${image} declares a volume, because no node answered`, {
+    hint: { commands: [cmd`belt swarm nodes`], text: 'To deploy without that check, pass --allow-data-loss.' },
+  });
 }
 
 /** Renames each anonymous volume's data into its named volume. The tasks keep running. */

@@ -139,11 +139,12 @@ async function keepAnonymous(
   const targets = new Map<string, readonly string[]>();
   const carries: Carry[] = [];
   const warn = (message: string): void => ws.tell('stack_warning', message);
-  const [puller] = nodes
+  const pullers = nodes
     .filter(
       ({ status, availability, dockerId }) => status === 'ready' && availability === 'active' && dockerId !== null,
     )
-    .toSorted((a, b) => Number(a.role === 'manager') - Number(b.role === 'manager'));
+    .toSorted((a, b) => Number(a.role === 'manager') - Number(b.role === 'manager'))
+    .map(({ name }) => name);
   for (const name of new Set([...Object.keys(file.services), ...changing])) {
     const [service, live] = [file.services[name], before.services.find(({ Spec }) => shortName(Spec) === name)];
     const kept = keptTargets(live?.Spec);
@@ -163,9 +164,7 @@ async function keepAnonymous(
     const isScaled = (service?.deploy.replicas ?? 1) > 1;
     const declared =
       imageVolumes.get(name) ??
-      (service && puller && !live
-        ? await imageVolumesOn(ws, swarm, puller.name, service.image, !dryRun && !isScaled)
-        : []);
+      (service && !live ? await imageVolumesOn(ws, swarm, pullers, service.image, !dryRun && !isScaled) : []);
     const wanted = service
       ? anonymousTargets(service, [...kept, ...declared, ...found.map(({ target }) => target)])
       : [];
