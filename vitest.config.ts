@@ -4,7 +4,7 @@ import { defineConfig } from 'vitest/config';
 
 /** Whole scenarios on `local`, on the cloud fakes and on clusters of agents: `npm run test:integration`. */
 const INTEGRATION = [
-  'test/{clouds,crash,faults,release,sessions,soak}/**/*.test.ts',
+  'test/{clouds,crash,faults,lifecycle,release,sessions,soak}/**/*.test.ts',
   'test/swarm-agent/{node/cluster,node/many,mesh/migration,recovery/rejoin}.test.ts',
   'test/**/local-*.test.ts',
   'test/conformance/*.test.ts',

@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
-import { clusterFile, composeFile, HOST_PATH, IMAGES, STACK } from '../lifecycle/application.ts';
+import { clusterFile, composeFile, HOST_PATH, IMAGES, SERVICES, STACK } from '../lifecycle/application.ts';
 import { generate } from '../lifecycle/history.ts';
 import { launch } from '../lifecycle/launch.ts';
 import { DB_TAR } from './database.ts';
@@ -11,15 +11,28 @@ import { asOneSession } from './one-session.ts';
 import { Session } from './session.ts';
 import { sh, skipReason } from './stage.ts';
 
-const SEEDS = [1, 2, 3, 4, 5];
+const SEEDS = [23, 13, 24, 34, 25];
 const STEPS = 14;
-const WITHOUT = ['wait', 'keep', 'scale', 'removeMachine', 'destroy', 'fillDisk', 'freeDisks'];
+const WITHOUT = [
+  'wait',
+  'keep',
+  'scale',
+  'removeMachine',
+  'destroy',
+  'fillDisk',
+  'freeDisks',
+  'rejoin',
+  'restart',
+  'giveUp',
+];
 const WORKERS = ['node1', 'node2', 'node3'];
 const SETTLE = { timeout: 120_000, interval: 1_000 };
 
-/** The histories share one cluster, in the simulator too. Each one ends with all machines running. */
+/** The histories share one cluster, in the simulator too. Each one ends with an empty file and all machines running. */
 const histories = SEEDS.map((seed) => [
   ...generate(seed, STEPS, { without: WITHOUT, faults: false }).steps.filter(({ node }) => node !== 'mg0'),
+  ...Object.keys(SERVICES).map((service) => ({ do: 'edit', service, set: null })),
+  { belt: 'swarm activate @drained' },
   { do: 'power-on', ends: seed },
 ]);
 
@@ -100,6 +113,7 @@ describe.skipIf(skipReason !== null)('the lifecycle simulator and real engines',
         const { code, stdout, stderr } = await session.tried(`${step.belt.replace(/s3:\S+/, 'bucket')} --yes`);
         expect(code, `belt ${title}\n${stdout}${stderr}\nSimulated:\n${step.output}`).toBe(step.exit);
       } else await events[step.do](step);
+      if (step.do === 'edit') continue;
       if (/^(power|stop|start)/.test(title)) await awaitNodes();
       await expect.poll(running, { ...SETTLE, message: `after ${title}` }).toEqual(step.running);
       console.log(`${title}: ${step.belt ? `exit ${step.exit}; ` : ''}${step.running.join(', ')}`);

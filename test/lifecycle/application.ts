@@ -12,8 +12,8 @@ const named = (source, target = '/data') => ({ type: 'volume', source, target })
 export const SERVICES = {
   db: { volumes: [named('data')] },
   wiki: { volumes: [named('pages'), named('uploads', '/uploads')] },
-  queue: { volumes: [{ type: 'volume', target: '/data' }], isAnonymous: true },
-  search: { image: 'app-with-volume:1', isAnonymous: true },
+  queue: { volumes: [{ type: 'volume', target: '/data' }] },
+  search: { image: 'app-with-volume:1' },
   files: { volumes: [{ type: 'bind', source: HOST_PATH, target: '/data' }] },
   logs: { volumes: [named('logs')], mode: 'global' },
   web: {},

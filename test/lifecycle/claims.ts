@@ -1,13 +1,11 @@
 /** What each command consents to, and what its exit code 0 claims. */
-import { SERVICES, STACK } from './application.ts';
-
-const ANONYMOUS = /^[0-9a-f]{64} /;
+import { STACK } from './application.ts';
 
 /** Records a command's consent to start on other data. Returns a test for the places whose data it may delete. */
-export function consentOf({ line, words, compose }, ledger) {
+export function consentOf({ line, words }, ledger) {
   const isForced = /--force|--allow-data-loss/.test(line);
   if (/^(deploy|stack rollback) /.test(line) && isForced) ledger.waive(() => true);
-  if (line.startsWith('swarm label')) ledger.waive(({ source }) => line.includes(`belt.volume.${source}=`));
+  if (line.startsWith('swarm label')) ledger.waive(({ source }) => line.includes(`belt.volume.${source}=`), words[2]);
   if (line.startsWith('volume rm') && isForced) {
     ledger.waive(
       ({ source }) =>
@@ -20,16 +18,9 @@ export function consentOf({ line, words, compose }, ledger) {
     );
     return (place) => place.startsWith(words[2]) && words.includes(place.split(' ').at(-1));
   }
-  if (line.startsWith('volume restore') && line.includes('--overwrite'))
-    return (place) => place.startsWith(`${words[2]} `);
   if (line.startsWith('rm ') && isForced) return (place) => place.endsWith(` ${words[1]}`);
   if (line.startsWith('apply') && isForced) return (place) => place !== 'a backup';
-  // As under Compose, an anonymous volume need not outlive its service.
-  const mayRemove = (service) =>
-    /^stack (rm|rollback)/.test(line) || (words[0] === 'deploy' && !compose.services[service]);
-  const isDropped = ({ service, source }) => ANONYMOUS.test(`${source} `) && mayRemove(service);
-  ledger.waive(isDropped);
-  return (place) => ANONYMOUS.test(place) && ledger.datasets.values().some(isDropped);
+  return () => false;
 }
 
 const tasksOf = (world, service) => world.running().filter((container) => container.service === service);
@@ -62,7 +53,13 @@ export const CLAIMS = {
   'volume move': ({ words: [, , volume, node] }, ledger) => {
     const current = ledger
       .copies()
-      .filter(({ name, data }) => name === volume && data.rows.length > 0 && ledger.isCurrent(data));
+      .filter(
+        ({ name, data }) =>
+          name === volume &&
+          data.rows.length > 0 &&
+          ledger.isCurrent(data) &&
+          !ledger.datasets.get(data.dataset).isWaived,
+      );
     return (
       current.length > 0 &&
       !current.some(({ machine }) => machine.name === node) &&
@@ -73,7 +70,6 @@ export const CLAIMS = {
     const written = ledger.backups().filter((backup) => backup.process === process);
     const missed = ledger.world
       .running()
-      .filter(({ service }) => !SERVICES[service.slice(STACK.length + 1)].isAnonymous)
       .flatMap(({ machine, mounts }) => mounts.flatMap(({ Name }) => machine.volumes[Name]?.data ?? []))
       .find(({ rows }) => rows.length > 0 && !written.some(({ data }) => data?.rows.includes(rows.at(-1))));
     return missed && `${missed.dataset} was not backed up`;

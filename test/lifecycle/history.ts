@@ -2,11 +2,12 @@
  * Histories: plain data, generated from a seed without looking at the cluster. A step is an event (`{ do, ... }`) or a
  * command (`{ belt, by, during }`). `during: { change, step }` runs another step before the command's nth change.
  * `@db` is the node where db last started, `@spare` and `@spare2` are other workers, and `%db` is db's volume.
+ * With `adopts`, plain Docker has deployed the stack before the command.
  */
 import { Random } from '../sim/random.ts';
 import { SERVICES, STACK } from './application.ts';
 
-export const DEPLOY = 'deploy --healthy-for 2s --timeout 90s';
+const DEPLOY = 'deploy --healthy-for 2s --timeout 90s';
 const NODES = ['node1', 'node2', 'node3', 'node4'];
 
 /** `[weight, generator]` by name. A generator returns a step, a command line, or a list of them. */
@@ -16,7 +17,7 @@ function operations(random, services) {
   const spare = () => random.pick(['@spare', '@spare', '@spare2', random.pick(NODES)]);
   const volume = () => (services.includes('wiki') && random.chance(0.2) ? `${STACK}_uploads` : `%${service()}`);
   const flag = (text, chance) => (random.chance(chance) ? ` ${text}` : '');
-  const deploy = () => DEPLOY + flag('--no-rollback', 0.05);
+  const deploy = () => DEPLOY + flag('--no-rollback', 0.05) + flag('--allow-data-loss', 0.05);
   const edit = (set, name = service()) => ({ do: 'edit', service: name, set });
   const constraints = () => [
     null,
@@ -46,6 +47,8 @@ function operations(random, services) {
     rollback: [2, () => `stack rollback ${STACK} --healthy-for 2s --timeout 90s`],
     removeStack: [1, () => `stack rm ${STACK}`],
     label: [3, () => `swarm label ${random.pick([home(), spare()])} ${random.chance(0.8) ? 'disk=ssd' : 'disk-'}`],
+    pin: [1, () => `swarm label ${spare()} belt.volume.${volume()}=true`],
+    unpin: [1, () => `swarm label ${home()} belt.volume.${volume()}-`],
     move: [4, () => `volume move ${volume()} ${spare()} --timeout 30s`],
     backUp: [4, () => `volume backup --to @bucket${flag(`--keep ${random.int(1, 2)}`, 0.5)}`],
     schedule: [1, () => `volume backup --to @bucket --every 1m --keep ${random.int(1, 2)}`],
@@ -55,26 +58,38 @@ function operations(random, services) {
     drain: [2, () => `swarm drain ${home()}${flag('--move-volumes', 0.4)} --timeout 30s`],
     activate: [3, () => 'swarm activate @drained'],
     stop: [1, () => `stop ${home()}`],
+    restart: [1, () => `restart ${home()}`],
+    rejoin: [1, (node = home()) => [`swarm leave ${node}${flag('--force', 0.7)}`, `swarm join mg0 ${node}`]],
     start: [1, () => 'start @off'],
     removeMachine: [1, () => `rm ${home()}${flag('--force', 0.4)}`],
+    giveUp: [2, (node = home()) => [{ do: 'power-off', node }, `rm ${node}`]],
     scale: [
       1,
       () => [
-        { do: 'resize', set: { workers: random.int(2, 4), moveVolumes: random.chance(0.5) } },
+        {
+          do: 'resize',
+          set: { workers: random.int(2, 4), size: random.pick(['1gb', '1gb', '2gb']), moveVolumes: random.chance(0.5) },
+        },
         `apply --timeout 3m --drain-timeout 30s${flag('--force', 0.1)}`,
       ],
     ],
     keep: [3, () => [wait(random.pick([70, 400])), 'keep --once --drain-timeout 30s']],
     status: [3, () => random.pick(['swarm status --json', 'service ls --json', 'volume ls --json'])],
     crash: [1, () => ({ do: 'crash', service: service() })],
-    powerOff: [2, () => ({ do: 'power-off', node: random.chance(0.1) ? 'mg0' : home() })],
+    powerOff: [
+      2,
+      () => ({ do: 'power-off', node: random.chance(0.1) ? 'mg0' : random.pick([home(), home(), spare()]) }),
+    ],
     powerOn: [6, () => ({ do: 'power-on' })],
-    destroy: [1, () => ({ do: 'destroy', node: home() })],
+    destroy: [1, () => ({ do: 'destroy', node: random.pick([home(), home(), spare()]) })],
     fillDisk: [1, () => ({ do: 'fill-disk', node: random.pick([home(), spare()]) })],
     freeDisks: [2, () => ({ do: 'free-disks' })],
   };
 }
 
+/** About how many changes the longer commands make. */
+const CHANGES = { move: 26, apply: 30, keep: 20, restore: 16 };
+const FAVORED = ['move', 'restore', 'failOver', 'keep', 'scale', 'destroy', 'drain', 'removeStack'];
 const ALWAYS = ['write', 'deploy', 'powerOn', 'activate', 'freeDisks', 'backUp'];
 const CONCURRENT = [
   'write',
@@ -96,31 +111,35 @@ export function generate(seed, length, { without = [], faults = true } = {}) {
   const names = Object.keys(SERVICES);
   const services = [
     ...new Set([
-      random.chance(0.6) ? 'db' : random.pick(names.slice(0, -1)),
+      random.chance(0.6) ? random.pick(['db', 'db', 'wiki']) : random.pick(names.slice(0, -1)),
       ...names.filter(() => random.chance(0.12)),
     ]),
   ];
   const all = operations(random, services);
   const urn = Object.keys(all)
     .filter((name) => !without.includes(name) && (ALWAYS.includes(name) || random.chance(0.6)))
-    .flatMap((name) => Array(all[name][0]).fill(name));
+    .flatMap((name) => Array(all[name][0] * (FAVORED.includes(name) && random.chance(0.4) ? 4 : 1)).fill(name));
   const draw = (name) => [all[name][1]()].flat().map((step) => (typeof step === 'string' ? { belt: step } : step));
   const faultRate = faults ? random.pick([0, 0.15, 0.4]) : 0;
-  const steps = [...services.map((service) => ({ do: 'edit', service, set: {} })), { belt: DEPLOY }];
-  if (random.chance(0.6)) steps.push(...draw('write'), ...draw(random.pick(['backUp', 'schedule'])));
-  while (steps.length < length)
-    for (const step of draw(random.pick(urn))) {
+  const steps = services.map((service) => ({ do: 'edit', service, set: {} }));
+  const add = (name) => {
+    for (const step of draw(name)) {
       steps.push(step);
       if (step.belt && faults && random.chance(0.25)) step.by = 'bob';
-      if (!step.belt || !random.chance(faultRate)) continue;
-      if (random.chance(0.4)) steps.push({ do: 'rerun' });
+      if (!step.belt || !random.chance(faultRate * (/move|restore/.test(step.belt) ? 2 : 1))) continue;
+      if (random.chance(0.3)) steps.push({ do: 'rerun' });
       const [other] = random.chance(0.5)
         ? [{ do: random.pick(['kill', 'kill', 'ctrl-c']) }]
         : draw(random.pick(CONCURRENT));
       if (other.belt && !step.by) other.by = 'bob';
-      step.during = { change: random.int(1, /move|apply|keep|restore/.test(step.belt) ? 24 : 9), step: other };
+      step.during = { change: random.int(1, CHANGES[/move|apply|keep|restore/.exec(step.belt)] ?? 12), step: other };
     }
-  return { managers: random.chance(0.15) ? 3 : 1, steps: steps.slice(0, length) };
+  };
+  if (faults && random.chance(0.2)) steps.push({ belt: DEPLOY, adopts: true });
+  else add('deploy');
+  if (random.chance(0.7)) steps.push(...draw('write'), ...draw(random.pick(['backUp', 'schedule'])));
+  while (steps.length < length) add(random.pick(urn));
+  return { managers: random.chance(0.15) ? 3 : 1, pauseMs: random.pick([500, 3_000]), steps: steps.slice(0, length) };
 }
 
 /** Removes steps, faults and the second operator for as long as `stillFails` resolves with true. */
@@ -136,7 +155,7 @@ export async function shrink(history, stillFails) {
     for (const size of [8, 3, 2, 1])
       for (let at = best.steps.length - size; at >= 0; at -= size)
         await attempt({ steps: best.steps.toSpliced(at, size) });
-    for (const key of ['during', 'by'])
+    for (const key of ['during', 'by', 'adopts'])
       for (const at of best.steps.keys()) {
         const { [key]: dropped, ...simpler } = best.steps[at];
         if (dropped) await attempt({ steps: best.steps.with(at, simpler) });

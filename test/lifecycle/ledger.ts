@@ -97,13 +97,16 @@ export class Ledger {
           this.fail('wrong-copy', `${container.service} accepted a write on the superseded copy on ${machine.name}`);
         storage.data = { dataset: dataset.key, rows: [...storage.data.rows, ++this.writes] };
         dataset.accepted = [storage.data.rows];
-        if (isAlone) dataset.isWaived = false;
+        if (isAlone && (dataset.chosenNode ?? machine.name) === machine.name)
+          Object.assign(dataset, { isWaived: false, chosenNode: undefined });
         this.#protected.set(this.writes, `${dataset.source} on ${machine.name}`);
       }
   }
 
-  waive(isMeant) {
-    for (const dataset of this.datasets.values()) if (isMeant(dataset)) dataset.isWaived = true;
+  /** The consent lasts until the next write, or with `chosenNode` until the next write on that node. */
+  waive(isMeant, chosenNode) {
+    for (const dataset of this.datasets.values())
+      if (isMeant(dataset)) Object.assign(dataset, { isWaived: true, chosenNode: chosenNode ?? dataset.chosenNode });
   }
 
   /** A restore is consent to continue from the backup's content. */

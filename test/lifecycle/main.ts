@@ -3,19 +3,25 @@ import { readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 
 import { generate, shrink } from './history.ts';
+import { launch } from './launch.ts';
+import { PLANTED } from './planted.ts';
 import { installEdges } from './runtime/edges.ts';
 
 const { values: options } = parseArgs({
   options: {
-    seeds: { type: 'string', default: '1' },
+    seeds: { type: 'string' },
     seed: { type: 'string', default: '1' },
     steps: { type: 'string', default: '40' },
     failures: { type: 'string', default: '1' },
     replay: { type: 'string' },
+    planted: { type: 'boolean' },
+    plant: { type: 'string' },
     verbose: { type: 'boolean' },
     json: { type: 'boolean' },
   },
 });
+
+options.seeds ??= options.planted || options.plant ? '1000' : '1';
 
 function count(name) {
   if (!/^[1-9]\d*$/.test(options[name])) throw new Error(`--${name} requires a positive number`);
@@ -86,4 +92,23 @@ async function search(patches) {
   return summary.failed === 0;
 }
 
-process.exitCode = (await search([])) ? 0 : 1;
+/** Each fault needs its own process, because a module is only loaded once. */
+async function findPlanted() {
+  let areAllFound = true;
+  for (const [name, { rule }] of Object.entries(PLANTED)) {
+    const { failures } = await launch(
+      '--plant',
+      name,
+      ...['seed', 'seeds', 'steps'].map((flag) => `--${flag}=${options[flag]}`),
+    );
+    const isFound = failures[0]?.rule === rule;
+    console.log(`${name}: ${isFound ? 'found' : 'NOT FOUND'}\n${failures[0]?.report ?? ''}\n`);
+    areAllFound &&= isFound;
+  }
+  return areAllFound;
+}
+
+if (options.plant && !PLANTED[options.plant])
+  throw new Error(`--plant requires one of ${Object.keys(PLANTED).join(', ')}`);
+const hasPassed = await (options.planted ? findPlanted() : search(PLANTED[options.plant]?.patches ?? []));
+process.exitCode = hasPassed ? 0 : 1;

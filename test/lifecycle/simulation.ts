@@ -8,6 +8,7 @@ import { Ledger } from './ledger.ts';
 import { clock, EPOCH, processes } from './runtime/clock.ts';
 import { files, ROOT, writeFile } from './runtime/files.ts';
 import { storageOf } from './world/disks.ts';
+import { deployService } from './world/docker-cli.ts';
 import { simulatedDriver } from './world/driver.ts';
 import { ProcessIo } from './world/io.ts';
 import { emptyState, LAG_MS, World } from './world/world.ts';
@@ -103,6 +104,7 @@ class Simulation {
   }
 
   async step(step, pauseMs = PAUSE_MS) {
+    if (step.adopts) await this.#deployWithDocker();
     const at = this.trace.length;
     await this.#perform(step.do === 'rerun' ? (this.#lastCommand ?? { do: 'wait', seconds: 0 }) : step);
     await clock.sleep(pauseMs);
@@ -117,6 +119,18 @@ class Simulation {
           ),
         )
         .toSorted();
+  }
+
+  /** An earlier version of the stack, with data and without belt's pins and named volumes. */
+  async #deployWithDocker() {
+    const file = composeFile(this.edits);
+    for (const [name, service] of Object.entries(file.services)) {
+      service.environment.VERSION = 'docker';
+      deployService(this.world, STACK, file, name);
+    }
+    await clock.sleep(PAUSE_MS);
+    this.trace.push({ do: 'docker stack deploy' });
+    this.#perform({ do: 'write' });
   }
 
   #perform(step, interrupted) {

@@ -99,6 +99,9 @@ export function installEdges(patches) {
   const { pid } = process;
   Object.defineProperty(process, 'pid', { get: () => current()?.pid ?? pid });
   crypto.createPrivateKey = cached()(crypto.createPrivateKey);
+  // Request IDs need not be secret here.
+  let serial = 0;
+  crypto.randomBytes = (length) => Buffer.alloc(length, `${++serial}.`);
   const forbid = (what) => () => current().io.unsupported(what);
   globalThis.fetch = forbid('fetch');
   net.Socket.prototype.connect = forbid('a socket');

@@ -238,6 +238,7 @@ export const AGENT_CALLS = {
     world.belt.nodes = world.belt.nodes.filter((other) => other !== node);
     return { changed: node !== undefined };
   },
+  'node.data-record': readNote,
   'notes.read': readNote,
   'notes.write': (world, { name, text, revision }) => {
     if (readNote(world, { name }).revision !== revision) throw new BeltError('refused', `Record ${name} has changed`);

@@ -8,7 +8,7 @@ export function createVolume(machine, name, labels = {}) {
 
 /** The volume or host directory behind a container's mount. */
 export const storageOf = (machine, { Type, Name, Source }) =>
-  Type === 'bind' ? machine.paths[Source] : machine.volumes[Name];
+  Type === 'bind' ? machine.paths[Source] : machine.volumes[machine.volumes[Name].carriedTo ?? Name];
 export const usersOf = (machine, volume) =>
   machine.containers.filter(({ mounts }) => mounts.some(({ Name }) => Name === volume));
 export const imageOf = (reference) => IMAGES[reference.split('@')[0]];

@@ -176,7 +176,7 @@ export class ProcessIo {
       return done(
         args.includes('--services') ? Object.keys(compose.services).join('\n') : JSON.stringify(composeConfig(compose)),
       );
-    if (args[0] === 'image' && args[1] === 'inspect') return { code: 1, stdout: '', stderr: 'No such image' };
+    if (args.includes('inspect') || args.includes('pull')) return { code: 1, stdout: '', stderr: 'No such image' };
     if (!args.includes('deploy')) this.unsupported(`docker ${args.join(' ')}`);
     const file = JSON.parse(input);
     for (const name of Object.keys(file.services)) {

@@ -72,17 +72,18 @@ export class VolumeShell {
 
   set_aside(volume, name) {
     if (!this.volumes[volume]?.data) return;
-    if (this.volumes[name] && this.volumes[name].labels['belt.data'] !== 'disposable')
+    const [kind, old] = [name.endsWith('.moved') ? 'disposable' : 'superseded', this.volumes[name]];
+    if (old && (kind === 'disposable' ? old.labels['belt.data'] !== kind : old.data))
       throw new ShellExit(`volume ${name} already exists`);
-    this.volumes[name] = { labels: { 'belt.data': 'disposable' }, data: this.volumes[volume].data };
+    this.volumes[name] = { labels: { 'belt.data': kind }, data: this.volumes[volume].data };
     this.volumes[volume].data = null;
   }
 
-  activate(volume, keepAs, ...rest) {
+  activate(volume, keepAs) {
     this.#requireIdle(volume);
     const home = this.#home(volume);
     if (!home.incoming) throw new ShellExit('the copy is missing');
-    if (keepAs) this.set_aside(volume, keepAs, ...rest);
+    if (keepAs) this.set_aside(volume, keepAs);
     if (home.data) throw new ShellExit('mv: Directory not empty');
     home.data = home.incoming.data;
     if (home.incoming.isBackup) this.world.observer.restored(this.machine, home.data, this.session.process);
@@ -96,9 +97,19 @@ export class VolumeShell {
     delete this.volumes[volume];
   }
 
-  retire(volume, ...keepAs) {
+  /** A running container's mount follows the renamed directory. */
+  carry(anonymous, volume, keepAs) {
+    const home = this.#home(anonymous);
+    if (home.carriedTo || (!home.data && this.volumes[volume]?.data)) return;
     this.#requireIdle(volume);
-    this.set_aside(volume, ...keepAs);
+    this.set_aside(volume, keepAs);
+    createVolume(this.machine, volume).data = home.data;
+    Object.assign(home, { data: null, carriedTo: volume });
+  }
+
+  retire(volume, keepAs) {
+    this.#requireIdle(volume);
+    this.set_aside(volume, keepAs);
     this.remove(volume);
   }
 

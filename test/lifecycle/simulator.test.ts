@@ -1,0 +1,27 @@
+import { fileURLToPath } from 'node:url';
+import { describe, expect, test } from 'vitest';
+
+import { launch } from './launch.ts';
+import { PLANTED } from './planted.ts';
+
+const REGRESSIONS = fileURLToPath(new URL('regressions.json', import.meta.url));
+const reportsOf = ({ failures }) => failures.map(({ report }) => report).join('\n\n');
+
+describe('the lifecycle simulator', { timeout: 600_000 }, () => {
+  test('finds no fault in 150 histories, in which every command succeeds at least once', async () => {
+    const summary = await launch('--seeds', '150');
+    expect(reportsOf(summary)).toBe('');
+    expect(summary.writes).toBeGreaterThan(1_000);
+    expect(Object.entries(summary.commands).filter(([, exits]) => !exits[0])).toEqual([]);
+  });
+
+  test('passes the histories that once failed', async () => {
+    const summary = await launch('--replay', REGRESSIONS, '--failures', '100');
+    expect(reportsOf(summary)).toBe('');
+    expect(summary.writes).toBeGreaterThan(0);
+  });
+
+  test.each(Object.entries(PLANTED))('finds the planted fault %s', async (name, { rule }) => {
+    expect((await launch('--plant', name)).failures).toMatchObject([{ rule }]);
+  });
+});
