@@ -74,6 +74,7 @@ export async function planReleaseData(ws: Workspace, swarm: Swarm, request: Data
   const labelled = (name: string): NodeRow[] => nodes.filter(({ labels }) => pinLabel(name) in labels);
   const isInPlace = (use: DataUse, name: string): boolean =>
     hasPin(use, name) &&
+    use.names.every((other) => labelled(other)[0] === labelled(name)[0]) &&
     labelled(name)
       .map(({ status }) => status)
       .join() === 'ready';

@@ -49,21 +49,25 @@ export function planMove(request: MoveRequest, view: VolumeView): MovePlan {
   const set = volumeSet(request.volume, view.work);
   const target = hostNamed(request.to, view);
   const source = request.from === undefined ? sourceOf(request, set, view) : namedSource(request, set, view);
+  // After a restore of only some of its volumes, a service has data on both nodes.
+  const hasArrived = (volume: string): boolean =>
+    source !== target && currentHome(volume, view) === target && !hasData(source, volume);
+  const pending = { ...set, volumes: set.volumes.filter((volume) => !hasArrived(volume)) };
   const problems = [
-    ...sourceProblems(set, source, view),
+    ...sourceProblems(pending, source, view),
     ...set.volumes.flatMap((volume) => whyNotMoved(volume, [source, target], view) ?? []),
-    ...(source === target ? [] : targetProblems(set, source, target, view)),
+    ...(source === target ? [] : targetProblems(pending, source, target, view)),
   ];
   if (problems.length > 0)
     throw new BeltError('refused', `Cannot move volume ${request.volume} to ${target.name}. ${problems.join(' ')}`, {
       hint: cmd`belt volume ls --all ${compressNames([...new Set([source.name, target.name])])}`,
     });
-  const steps = stepsOf(set, source, target);
+  const steps = stepsOf(pending, source, target);
   const placed = set.services.filter(({ labels, constraints }) => STACK_LABEL in labels && constraints.some(namesNode));
   const warnings = (source === target ? [] : placed).map(
     ({ name }) => `Service ${name} has a constraint that names its node. Update the Compose file before you deploy it.`,
   );
-  return { ...set, from: source.name, to: target.name, steps, warnings };
+  return { ...pending, from: source.name, to: target.name, steps, warnings };
 }
 
 function hostNamed(name: string, { hosts }: VolumeView): VolumeHost {
