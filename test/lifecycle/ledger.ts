@@ -76,7 +76,9 @@ export class Ledger {
           data.rows.length > 0 &&
           (data.rows.some((row) => missing.includes(row)) || this.isCurrent(data));
         const better = [...this.copies().filter(({ isDisposable }) => !isDisposable), ...this.backups()].find(isBetter);
-        if (better && !dataset.isWaived)
+        // A global service cannot follow a copy that an operator has moved to another node.
+        const wasMoved = dataset.isPerNode && better?.machine !== undefined && better.machine !== machine;
+        if (better && !dataset.isWaived && !wasMoved)
           this.fail(
             'wrong-copy',
             `${container.service} started on ${machine.name} with ${show(rows)} in ${mount.Destination}, but ${better.place} has ${show(better.data.rows)}`,

@@ -69,10 +69,11 @@ async function search(patches) {
     const kind = `${violation.message.replace(/rows? [\d,]+|[\da-f]{64}|\d+/g, '')} ${trace.findLast(({ belt }) => belt).name}`;
     if (kinds.has(kind) && !options.replay) continue;
     kinds.add(kind);
-    const short = await shrink(
-      history,
-      async (candidate) => (await simulate(candidate)).violation?.rule === violation.rule,
-    );
+    // An expected exit code only holds after all earlier steps.
+    const short =
+      violation.rule === 'exit'
+        ? history
+        : await shrink(history, async (candidate) => (await simulate(candidate)).violation?.rule === violation.rule);
     const result = await simulate(short);
     const report = `${name}: ${result.violation.rule}: ${result.violation.message}\n${result.trace.map(format).join('\n')}`;
     print(`${report}\n${JSON.stringify({ [name]: short })}\n`);

@@ -140,14 +140,14 @@ class Simulation {
       if (line === undefined) return;
       if (!interrupted) this.#lastCommand = { belt: line, by: step.by };
       this.trace.push({ belt: line, by: step.by, ...depth });
-      return this.#command(this.trace.at(-1), step.during, interrupted);
+      return this.#command(this.trace.at(-1), step, interrupted);
     }
     const node = step.node && this.#resolve(step.node);
     this.trace.push({ ...step, node, ...depth });
     return EVENTS[step.do](this, { ...step, machine: this.world.named(node) }, interrupted);
   }
 
-  async #command(entry, during, interrupted) {
+  async #command(entry, { during, exit: expected }, interrupted) {
     const { world, ledger } = this;
     const { belt: line, by: operator = OPERATORS[0] } = entry;
     const ended = Promise.withResolvers();
@@ -196,6 +196,7 @@ class Simulation {
     Object.assign(entry, { name, exit, output: process.stdout + process.stderr });
 
     const { error, restored } = process;
+    if (exit !== (expected ?? exit)) ledger.fail('exit', `belt ${line} exited with ${exit}, not ${expected}`);
     if (exit === 'hung') ledger.fail('hung', `belt ${line} did not end`);
     if (error && !(error instanceof BeltError)) ledger.fail('crash', `belt ${line} threw ${error.stack}`);
     if (exit === 0 && restored?.dataset?.accepted.includes(restored.data.rows))

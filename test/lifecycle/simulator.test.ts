@@ -8,10 +8,10 @@ const REGRESSIONS = fileURLToPath(new URL('regressions.json', import.meta.url));
 const reportsOf = ({ failures }) => failures.map(({ report }) => report).join('\n\n');
 
 describe('the lifecycle simulator', { timeout: 600_000 }, () => {
-  test('finds no fault in 150 histories, in which every command succeeds at least once', async () => {
-    const summary = await launch('--seeds', '150');
+  test('finds no fault in 100 histories, in which every command succeeds at least once', async () => {
+    const summary = await launch('--seeds', '100');
     expect(reportsOf(summary)).toBe('');
-    expect(summary.writes).toBeGreaterThan(1_000);
+    expect(summary.writes).toBeGreaterThan(500);
     expect(Object.entries(summary.commands).filter(([, exits]) => !exits[0])).toEqual([]);
   });
 

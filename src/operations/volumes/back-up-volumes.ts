@@ -9,7 +9,8 @@ import {
   stampOf,
   surplusFiles,
 } from '../../planning/volumes/backups.ts';
-import { requireVolumeName, type VolumeView } from '../../planning/volumes/locate.ts';
+import { stoppedIn } from '../../planning/volumes/stopped.ts';
+import { requireVolumeName, servicesUsing, type VolumeView } from '../../planning/volumes/locate.ts';
 import { formatBytes } from '../../planning/volumes/messages.ts';
 import { signerIn } from '../../swarm/recovery/backup-keys.ts';
 import { Checksum, encrypt, signManifest } from '../../swarm/volumes/backup-archive.ts';
@@ -123,13 +124,18 @@ async function backUpAll(run: Run, access: VolumeAccess): Promise<VolumeBackupRe
 /** Notes each backup on the copy that it was taken from, and returns the record. */
 async function recordCopyBackups(
   { swarm }: VolumeAccess,
-  { hosts }: VolumeView,
+  { hosts, work }: VolumeView,
   backups: readonly LastBackup[],
 ): Promise<DataRecord> {
   const nodeIds = new Map(hosts.map(({ name, nodeId }) => [name, nodeId]));
   await editDataRecord(swarm, (record) => {
     for (const { volume, node, at, to } of backups) {
-      const copy = record.get(volume)?.copies.find(({ nodeId }) => nodeId === nodeIds.get(node));
+      const { copies = [] } = record.get(volume) ?? {};
+      // The target of an unfinished move is not recorded yet, and has the data of the source.
+      const sources = servicesUsing(volume, work).map(({ labels }) => stoppedIn(labels)?.from);
+      const copy =
+        copies.find(({ nodeId }) => nodeId === nodeIds.get(node)) ??
+        copies.find((one) => one.state === 'current' && sources.includes(one.node));
       if (copy !== undefined) copy.backup = { at, node, to };
     }
   });

@@ -71,7 +71,7 @@ function isPerNode(
   { work }: Observation,
 ): boolean {
   if (services.length === 0)
-    return !sightings.some(({ isPinned }) => isPinned) && (before?.perNode ?? sightings.length > 1);
+    return before?.perNode ?? (sightings.length > 1 && !sightings.some(({ isPinned }) => isPinned));
   if (!hasOneHome(name, work)) return true;
   // Separate services can use one name on different nodes.
   const areIndependent = services.length > 1 && !services.every((service) => requiresPin(service, name));
@@ -141,12 +141,22 @@ function chooseHome(
   const previous = known ?? candidates.find(({ copy }) => copy.state === 'lost');
   const successor = only(rivals.length > 0 ? rivals : usable.filter(({ seen }) => seen?.isRunning));
   // A service that requires a pin label, which no node has, has lost a node that the record does not know.
-  const isFollowed = previous === undefined ? !isPinRequired : hasMoved(name, previous, successor, before);
+  const isFollowed =
+    previous === undefined
+      ? !isPinRequired
+      : hasMoved(name, previous, successor, before) ||
+        (before !== undefined && isMoveTarget(previous, successor, services));
   const home = chosen ?? (isFollowed ? successor : undefined) ?? known;
   for (const one of candidates)
     if (one === home) one.copy.state = 'current';
     else if (rivals.includes(one)) one.copy.state = 'undecided';
     else if (home !== undefined || one.copy.state !== 'lost') one.copy.state = 'superseded';
+}
+
+/** Whether a copy appeared while a move from `source` had stopped the services. A move only activates a verified copy. */
+function isMoveTarget(source: Candidate, to: Candidate | undefined, services: Evidence['services']): boolean {
+  const isNew = to?.seen?.content === 'data' && to.seen.recorded === undefined;
+  return isNew && services.some(({ labels }) => stoppedIn(labels)?.from === source.copy.node);
 }
 
 /** Whether the data has left its home for `to`: by hand, or by a move that was interrupted at its very end. */
