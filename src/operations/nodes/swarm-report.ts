@@ -58,7 +58,7 @@ export async function reportSwarm(ws: WorkspaceView, withEngines = true): Promis
         withEngines ? readUnfinished(swarm, ws.ports.now(), JOURNAL_READ) : [],
         withEngines ? readVolumeBackups(swarm).catch(() => null) : null,
         withEngines ? readControllerStatus(swarm) : null,
-        withEngines && known.engines !== null && mayHaveDataProblems(swarm),
+        withEngines && known.engines != null && mayHaveDataProblems(swarm, ws.signal),
       ]);
       const isSuspect = isDoubtful || (services?.unhealthy.length ?? 0) + (known.engines?.down.length ?? 0) > 0;
       const data = withEngines && isSuspect && services?.error === null ? await readDataProblems(swarm, ws.signal) : [];

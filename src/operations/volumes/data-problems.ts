@@ -6,8 +6,13 @@ import { hostsRunning, servicesUsing, type VolumeView } from '../../planning/vol
 import { requiresPin } from '../../planning/volumes/pin-label.ts';
 import { type DataProblem, whyNoHome } from '../../planning/volumes/rules.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
-import { lastKnownRecords, readDataRecord } from '../../swarm/volumes/data-record.ts';
+import { lastKnownRecords } from '../../swarm/volumes/data-record.ts';
 import { readVolumeView } from '../../swarm/volumes/read-view.ts';
+import { within } from '../../concurrency/clock.ts';
+import { readServices } from '../../swarm/tasks/read-workload.ts';
+
+/** Docker blocks for 20 s when it has no quorum. */
+const SERVICES_MS = 5_000;
 
 export interface ServiceDataProblem extends Omit<DataProblem, 'next'> {
   readonly services: readonly string[];
@@ -47,12 +52,12 @@ export async function readDataProblems(swarm: Swarm, signal: AbortSignal): Promi
   }
 }
 
-/** Whether the record has a copy that is lost, undecided or not pinned. During an outage, any copy is suspect. */
-export async function mayHaveDataProblems(swarm: Swarm, hasOutage = false): Promise<boolean> {
-  const record = await readDataRecord(lastKnownRecords(swarm)).catch((error: unknown) => void failureIn(error));
-  if (hasOutage && record?.size) return true;
-  return [...(record?.values() ?? [])].some(
-    ({ perNode, copies }) =>
-      !perNode && copies.some(({ state, pinned }) => (state === 'current' ? !pinned : state !== 'superseded')),
+/** Whether a service has data that it could be running without. Outside an outage, a pinned service is with its data. */
+export async function mayHaveDataProblems(swarm: Swarm, signal: AbortSignal, hasOutage = false): Promise<boolean> {
+  const limit = within(SERVICES_MS, signal);
+  const services = await readServices({ engine: (request) => swarm.engine(request, limit) }).catch(() => []);
+  return services.some(
+    ({ mounts, disposable, pinned, replicas }) =>
+      mounts.length > 0 && !disposable && (hasOutage || (replicas === 1 && !pinned)),
   );
 }

@@ -177,7 +177,7 @@ export async function readChecks(
 ): Promise<Checks> {
   const answers = await swarm.healths((await swarm.survey()).voters.map(({ name }) => name));
   const status = managers?.error === null ? managers.status : null;
-  const isSuspect = status?.engines != null && (await mayHaveDataProblems(swarm, hasOutage));
+  const isSuspect = status?.engines != null && (await mayHaveDataProblems(swarm, signal, hasOutage));
   return {
     agents: answers.map((answer) => ({ name: answer.machine, problems: problemsOf([answer]) })),
     // Without the leader's summary, the check would list all of Docker's nodes.
