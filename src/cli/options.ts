@@ -37,6 +37,10 @@ export const DRAIN_FIRST = { drain: flag('Move tasks to other nodes first') } as
 
 export const KEEP_AGENT = { keep: flag('Leave the agent installed on hosts that belt did not create') } as const;
 
+export const DISSOLVE = {
+  dissolve: flag('Erase a swarm that belt did not create, with its services and secrets'),
+} as const;
+
 /** Consent to break the data rules. Operations read it from their workspace. */
 export const DATA_LOSS = {
   'allow-data-loss': flag('Continue even if data is deleted, or a service starts without its data'),

@@ -2,12 +2,13 @@
 import { removeCluster } from '../../operations/cluster/remove-cluster.ts';
 import { defineCommand } from '../command.ts';
 import { Context } from '../command-context.ts';
-import { DRY_RUN, flag, oneOf } from '../options.ts';
+import { DISSOLVE, DRY_RUN, flag, oneOf } from '../options.ts';
 
 export const command = defineCommand({
   positionals: { name: 'one' },
   options: {
     ...DRY_RUN,
+    ...DISSOLVE,
     force: flag('Remove even if a cloud is unreachable or may still be creating machines'),
     backups: oneOf(['keep', 'remove'], 'Keep or remove the local backups and their key (default: keep)'),
     snapshots: oneOf(

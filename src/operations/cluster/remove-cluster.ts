@@ -31,8 +31,9 @@ import { describeBalancer, type FoundBalancer } from '../load-balancers/balancer
 import { findBalancers } from '../load-balancers/find-balancers.ts';
 import { whyNotDestroy } from '../../planning/volumes/rules.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
+import { type DissolveChoice, guardForeignSwarm } from './foreign-swarm.ts';
 
-export interface RemoveClusterChoice {
+export interface RemoveClusterChoice extends DissolveChoice {
   /** Even if a cloud does not answer, or may still make what was asked for. */
   readonly force: boolean;
   /** What becomes of snapshots; they stop the removal where nothing is said. */
@@ -69,6 +70,7 @@ async function remove(ws: Workspace, choice: RemoveClusterChoice): Promise<strin
   const count = machines.length === 1 ? 'its machine' : `its ${machines.length} machines`;
   // No quorum to guard: no node is left that needs it, and the question says that all of it goes.
   const names = machines.map((machine) => machine.name);
+  await guardForeignSwarm(ws, names, choice);
   const { backups = 'keep' } = choice;
   const effects = `${await describeLostData(ws, machines)}${describeBackups(ws, found.cluster, backups)}`;
   const message = `${effects}Remove cluster ${name} with ${count}, ${describeBalancers(found.balancers)}its CA and keys?`;

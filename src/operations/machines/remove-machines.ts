@@ -35,6 +35,7 @@ import type { Preview } from '../preview.ts';
 import { type Inspection, inspectMachines, mayHoldData } from '../volumes/inspect.ts';
 import { releaseHoldsOn } from '../volumes/restart-holds.ts';
 import { withdrawIfPossible } from '../load-balancers/maintenance.ts';
+import { guardForeignSwarm } from '../cluster/foreign-swarm.ts';
 
 /** What `removeMachines` would do. Names that no machine has are left out. */
 export async function previewRemove(
@@ -43,6 +44,7 @@ export async function previewRemove(
   choice: TakeAwayChoice,
 ): Promise<Preview> {
   const { machines } = await selectMachines(ws, ws.cluster(), names);
+  if (machines.length > 0 && !choice.keep) await guardForeignSwarm(ws, names, choice);
   const { objections } = await judgeRemoval(ws, machines);
   const refusal = choice.force || ws.choice.allowDataLoss ? null : dataRefusal({ objections });
   const warnings = refusal === null ? objections.map(({ text }) => text) : [refusedWarning(refusal)];
@@ -129,6 +131,7 @@ async function agreeToRemove(ws: Workspace, names: readonly string[], choice: Ta
   tellOfNear(ws, cluster, names, present);
   if (present.length === 0) return [];
   await refuseProtected(ws, `${compressNames(present)} ${present.length === 1 ? 'is' : 'are'}`);
+  if (!choice.keep) await guardForeignSwarm(ws, present, choice);
   await guardQuorum(ws, cluster, present, 'rm', choice.force);
   const destroyed = await destroyable(ws, machines);
   const message = `${whatHappens(machines, destroyed)} of cluster ${cluster.name}?`;

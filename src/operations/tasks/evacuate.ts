@@ -20,6 +20,8 @@ export interface TakeAwayChoice {
   readonly drain: boolean;
   /** Whether the agent stays installed on hosts that belt did not create. */
   readonly keep?: boolean;
+  /** Accept that a swarm which belt did not create is erased. */
+  readonly dissolve?: boolean | undefined;
 }
 
 /**

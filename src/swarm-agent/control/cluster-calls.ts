@@ -14,6 +14,7 @@ import { summarizeEngines } from '../engine/summary.ts';
 import type { RaftGroup } from '../member/group.ts';
 import { detailText, journalEntries, leftOpen, readDetail } from './journal.ts';
 import { nodeRow, nodeRows, swarmStatus, type Sight } from './view.ts';
+import { isAdopted } from '../engine/swarm-record.ts';
 
 export interface ClusterCallsOptions {
   readonly group: RaftGroup;
@@ -67,7 +68,13 @@ export class ClusterCalls {
     const status = swarmStatus(this.#options.sight());
     const { warnings, rebuilding } = this.#options.engines();
     const engines = summarizeEngines([...this.#options.group.state.tables.nodes.values()], this.#options.dockerNodes());
-    return { ...status, warnings: [...status.warnings, ...warnings], rebuilding, engines };
+    return {
+      ...status,
+      warnings: [...status.warnings, ...warnings],
+      rebuilding,
+      engines,
+      adopted: isAdopted(this.#options.group),
+    };
   }
 
   async journal({ limit }: CheckedParams<'cluster.journal'>): Promise<CallResult<'cluster.journal'>> {

@@ -10,6 +10,7 @@ import type { Change } from '../store/commands.ts';
 import type { Sealer } from '../store/sealer.ts';
 import { chosenPools, isMoving, LEFT_BEHIND, leaveBehind, LOCKED_BY } from '../store/engine-settings.ts';
 import type { EngineNode, EngineTokens } from './engine.ts';
+import { RESTORE_SETTINGS } from '../store/backup.ts';
 
 const KEY = { founder: 'engine.founder', epoch: 'engine.epoch', byHand: 'engine.by-hand' } as const;
 /** So many are remembered: an engine that was removed long before and still stands there can be told by hand. */
@@ -19,6 +20,10 @@ const BY_HAND_MAX = 256;
 
 /** A name that gives a key of 256 random bits not away. */
 const nameOf = (key: string): string => createHash('sha256').update(key).digest('hex').slice(0, 16);
+
+/** Whether belt found Docker's swarm instead of creating it. Unknown after a restore, which always finds one. */
+export const isAdopted = ({ state: { tables } }: RaftGroup): boolean | undefined =>
+  tables.settings.has(RESTORE_SETTINGS.begun) ? undefined : tables.settings.has(KEY.byHand);
 
 export class SwarmRecorder {
   readonly #group: RaftGroup;

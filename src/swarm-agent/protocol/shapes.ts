@@ -235,6 +235,8 @@ export const SwarmStatus = v.object({
   warnings: v.array(v.string()),
   /** Whether the engines' half of a rebuild is still to come by itself. */
   rebuilding: v.optional(v.boolean(), false),
+  /** Whether Docker's swarm existed before belt. Missing after a restore, and with earlier releases. */
+  adopted: v.optional(v.boolean()),
   network: v.optional(NetworkStatus, { kind: 'private', subnet: null }),
   /** Backups that managers make by themselves; null: they make none. */
   backup: v.optional(v.nullable(BackupStatus), null),
