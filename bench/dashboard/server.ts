@@ -1,5 +1,5 @@
 /** Serves a simulated cluster in a process of its own, so that its memory and CPU time can be measured. */
-import { redact } from '../../src/cli/output/redact.ts';
+import { redact } from '../../src/input/secrets.ts';
 import { startServer } from '../../src/operations/dashboard/http/server.ts';
 import { keepHeapSmall } from '../../src/workspace/small-heap.ts';
 import { SimulatedCluster } from '../../test/dashboard/simulated-cluster.ts';
