@@ -1,6 +1,6 @@
 /**
  * The first hour of a new user, recorded: from a clone to a swarm that answers on this computer, and to machines of
- * one's own on every cloud's fake. `test/e2e/first-hour.e2e.ts` goes on to a service in containers.
+ * one's own on every cloud's fake. `test/e2e/first-hour.large.ts` goes on to a service in containers.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';

@@ -17,7 +17,8 @@ import { clear, clusterTag, make, OPTIONS, order, sh, skipReason, sshKey, until 
 
 describe.skipIf(skipReason !== null)('machines of the docker driver', () => {
   const tag = clusterTag('e2e-driver');
-  const driver = createDriver(OPTIONS);
+  // The end of the pool: a cluster of another test file must not get this subnet while its partition rules exist.
+  const driver = createDriver({ ...OPTIONS, subnet: '198.19.192.0/18' });
   const folder = mkdtempSync(path.join(tmpdir(), 'belt-e2e-'));
   let machines: Machine[] = [];
   let ssh: Awaited<ReturnType<typeof sshKey>>['ssh'];
@@ -131,8 +132,10 @@ describe.skipIf(skipReason !== null)('machines of the docker driver', () => {
 
   test('nothing is left: no container, volume, network or rule', async () => {
     const docker = connect(OPTIONS);
-    const volumes = async (): Promise<number> => (await docker.listVolumes()).Volumes.length;
-    const before = await volumes();
+    const containers = await docker.listContainers({ all: true, filters: clusterFilter(tag) });
+    const mounted = containers.flatMap(({ Mounts }) => Mounts.map(({ Name }) => Name));
+    const volumes = async () => (await docker.listVolumes()).Volumes.filter(({ Name }) => mounted.includes(Name));
+    expect(await volumes()).toHaveLength(6);
     await partition(docker, tag, 'y', true);
     const rules = async (): Promise<string> => (await sh('ebtables-nft', ['-L', 'FORWARD'])).stdout;
     const slice = c().publicIpv4!.replace(/\d+$/, '0/24');
@@ -142,7 +145,7 @@ describe.skipIf(skipReason !== null)('machines of the docker driver', () => {
     expect(await rules()).not.toContain(slice);
     expect(await docker.listContainers({ all: true, filters: clusterFilter(tag) })).toEqual([]);
     expect(await docker.listNetworks({ filters: clusterFilter(tag) })).toEqual([]);
-    expect(before - (await volumes())).toBe(6);
+    expect(await volumes()).toEqual([]);
     expect(
       await driver.destroy(
         machines.map((machine) => machine.id),

@@ -1,21 +1,10 @@
 /** Security updates on a real Debian machine: new package revisions of runc, containerd and the engine. */
 import { afterAll, describe, expect, test } from 'vitest';
 
+import { offerPatches } from './next-packages.ts';
 import { asOneSession } from './one-session.ts';
 import { Session } from './session.ts';
 import { skipReason } from './stage.ts';
-
-/** Offers the installed packages again, with a higher revision, in a local repository. */
-const offer = (packages) => `set -e; mkdir -p /opt/patches; cd /opt/patches
-for name in ${packages}; do
-  apt-get -q download $name; dpkg-deb -R \${name}_*.deb files; rm \${name}_*.deb
-  sed -i 's/^Version: .*/&+patch1/' files/DEBIAN/control
-  dpkg-deb -Znone -b files $name.deb; rm -r files
-done
-for file in *.deb; do
-  dpkg-deb -f $file; echo "Filename: $file"; echo "Size: $(stat -c %s $file)"; echo "SHA256: $(sha256sum <$file | cut -c1-64)"; echo
-done >Packages
-echo 'deb [trusted=yes] copy:/opt/patches ./' >/etc/apt/sources.list.d/patches.list`;
 
 describe.skipIf(skipReason !== null)('patches of the same version', { timeout: 600_000 }, () => {
   const session = new Session('patches');
@@ -34,7 +23,7 @@ describe.skipIf(skipReason !== null)('patches of the same version', { timeout: 6
   });
 
   test('--os patches containerd, and leaves the engine’s package alone', async () => {
-    await session.on('mg0', offer('containerd docker.io'));
+    await session.on('mg0', offerPatches('containerd docker.io'));
     const before = await pid('containerd');
     await session.belt('swarm upgrade --os --force mg0');
     expect(await version('containerd')).toContain('+patch1');
@@ -43,7 +32,7 @@ describe.skipIf(skipReason !== null)('patches of the same version', { timeout: 6
   });
 
   test('--engine patches runc, and restarts the daemon for a new revision', async () => {
-    await session.on('mg0', offer('runc'));
+    await session.on('mg0', offerPatches('runc'));
     const before = await pid('docker');
     await session.belt(ENGINE);
     for (const name of ['runc', 'docker.io']) expect(await version(name)).toContain('+patch1');

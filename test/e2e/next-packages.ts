@@ -61,3 +61,15 @@ export async function offerNext(session: Session, machines: readonly string[]): 
     if (said.code !== 0) throw new Error(`${machine}: ${said.stderr}`);
   }
 }
+
+/** Offers the installed packages again, with a higher revision, in a local repository. */
+export const offerPatches = (packages) => `set -e; mkdir -p /opt/patches; cd /opt/patches
+for name in ${packages}; do
+  apt-get -q download $name; dpkg-deb -R \${name}_*.deb files; rm \${name}_*.deb
+  sed -i 's/^Version: .*/&+patch1/' files/DEBIAN/control
+  dpkg-deb -Znone -b files $name.deb; rm -r files
+done
+for file in *.deb; do
+  dpkg-deb -f $file; echo "Filename: $file"; echo "Size: $(stat -c %s $file)"; echo "SHA256: $(sha256sum <$file | cut -c1-64)"; echo
+done >Packages
+echo 'deb [trusted=yes] copy:/opt/patches ./' >/etc/apt/sources.list.d/patches.list`;

@@ -58,11 +58,12 @@ export function query(address, statement) {
 /** Inserts rows on every address that answers, so that a second, diverging server would get rows of its own. */
 export class PostgresWriter {
   acknowledged = [];
-  #next = 1;
+  #next;
   #stopped = false;
   #running;
 
-  constructor(addresses) {
+  constructor(addresses, firstId = 1) {
+    this.#next = firstId;
     this.#running = this.#run(addresses);
   }
 

@@ -28,18 +28,14 @@ export interface Node {
 }
 
 export class Session {
-  readonly folder = mkdtempSync(path.join(tmpdir(), 'belt-session-'));
-  readonly env: NodeJS.ProcessEnv = {
-    ...process.env,
-    HOME: this.folder,
-    ...SHARED_CACHE,
-    SHELL: '/bin/bash',
-    DOCKER_API_VERSION: '1.41',
-  };
+  readonly folder: string;
+  readonly env: NodeJS.ProcessEnv;
   readonly cluster: string;
 
-  constructor(cluster: string) {
+  constructor(cluster: string, folder?: string) {
     this.cluster = cluster;
+    this.folder = folder || mkdtempSync(path.join(tmpdir(), 'belt-session-'));
+    this.env = { ...process.env, HOME: this.folder, ...SHARED_CACHE, SHELL: '/bin/bash', DOCKER_API_VERSION: '1.41' };
   }
 
   /** A line of shell in the session's folder. */

@@ -4,6 +4,7 @@
  */
 import { connect } from '../../drivers/docker/driver.ts';
 import { ensureImage } from '../../drivers/docker/image.ts';
+import { prepareImage } from '../lab/lab.ts';
 import { healLeft } from './partition.ts';
 import { OPTIONS, skipReason } from './stage.ts';
 
@@ -22,4 +23,7 @@ export default async function setup(): Promise<void> {
   console.log(`machine image ${tag} is there after ${((Date.now() - started) / 1000).toFixed(1)} s`);
 }
 
-if (import.meta.main) await setup();
+if (import.meta.main) {
+  await setup();
+  if (skipReason === null) await prepareImage();
+}

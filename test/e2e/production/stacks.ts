@@ -1,20 +1,9 @@
-/** An application from its Compose file through updates, failures, new nodes and a restore, on real engines. */
-import { writeFileSync } from 'node:fs';
-import path from 'node:path';
-import { afterAll, describe, expect, test } from 'vitest';
+/** An application from its Compose file through updates, failures and new nodes. It starts without workers. */
+import { afterAll, expect, test } from 'vitest';
 
-import { asOneSession } from './one-session.ts';
-import { Session } from './session.ts';
-import { writeWebContext } from './stack-images.ts';
-import { noMesh, sh, skipReason, until } from './stage.ts';
+import { writeWebContext } from '../stack-images.ts';
+import { noMesh, sh, until } from '../stage.ts';
 
-const CLUSTER_FILE = `cluster: apps
-driver: docker
-image: debian-13-docker
-groups:
-  managers: { role: manager, topology: 3/3, regions: [a, b, c], size: 1gb, names: 'mg[0:9]' }
-  workers: { count: 0, regions: [a], size: 1gb, names: 'node[1:9]' }
-`;
 const IMAGE = 'belt-test-web';
 const IDLE = ['sh', '-c', "trap 'exit 0' TERM; sleep 9999 & wait"];
 const QUICK = { restart_policy: { delay: '1s' } };
@@ -47,45 +36,35 @@ const shop = (web = {}) => ({
   secrets: { password: { file: 'password.txt' } },
 });
 
-describe.skipIf(skipReason !== null)('stacks', { timeout: 600_000 }, () => {
-  asOneSession();
-  const session = new Session('apps');
-  const write = (name, content) =>
-    writeFileSync(path.join(session.folder, name), typeof content === 'string' ? content : JSON.stringify(content));
-  const json = async (command) => JSON.parse(await session.belt(`${command} --json`));
+export function stacks(cluster) {
+  const { write, json } = cluster;
   const tasks = async () => Object.fromEntries((await json('stack ps shop')).map((task) => [task.service, task]));
   const changesOf = ({ changes }) => Object.fromEntries(changes.map(({ service, change }) => [service, change]));
-  const inDb = (script) => session.belt(`service exec shop_db -- sh -c '${script}' </dev/null`);
-  const webAddress = async () => (await session.belt(`ip ${(await tasks()).shop_web.node}`)).trim();
+  const inDb = (script) => cluster.belt(`service exec shop_db -- sh -c '${script}' </dev/null`);
+  const webAddress = async () => (await cluster.belt(`ip ${(await tasks()).shop_web.node}`)).trim();
   const page = async (file = '', address = webAddress()) => {
     const url = `http://${await address}:8080/${file}`;
     return (await fetch(url, { signal: AbortSignal.timeout(5_000), headers: { connection: 'close' } })).text();
   };
 
   async function fails(command) {
-    const { code, stderr } = await session.tried(command);
+    const { code, stderr } = await cluster.tried(command);
     console.log(stderr);
     expect(code, stderr).toBe(1);
     return stderr;
   }
 
-  afterAll(async () => {
-    await session.tried('cluster rm --yes --force apps');
-    await session.close();
-    await sh('docker', ['image', 'rm', '-f', IMAGE]);
-  });
+  afterAll(() => sh('docker', ['image', 'rm', '-f', IMAGE]));
 
   test('a Compose project is built, uploaded and deployed in one command', async () => {
-    write('belt.cluster.yml', CLUSTER_FILE);
-    await session.belt('apply --yes');
-    writeWebContext(path.join(session.folder, 'web'), 'one');
+    writeWebContext(cluster.file('web'), 'one');
     write('compose.yaml', shop());
     write('.env', 'GREETING="hello there"\n');
     write('password.txt', 'first-password');
     write('motd.txt', 'welcome');
     expect(changesOf(await json('deploy --dry-run'))).toEqual({ web: 'create', db: 'create', migrate: 'create' });
     expect(await json('stack ls')).toEqual([]);
-    expect(await session.belt(`${DEPLOY} --build`)).toMatch(/Deployed release 1 of stack shop.*\n.*web: .*8080/);
+    expect(await cluster.belt(`${DEPLOY} --build`)).toMatch(/Deployed release 1 of stack shop.*\n.*web: .*8080/);
     expect(await until('the page', 30_000, page)).toBe('one');
     expect(await page('motd.txt')).toBe('welcome');
     expect(await inDb('echo kept >/data/row; echo $GREETING $PRICE $(cat /run/secrets/password)')).toBe(
@@ -107,7 +86,7 @@ describe.skipIf(skipReason !== null)('stacks', { timeout: 600_000 }, () => {
   test('a changed secret restarts its service on the same node, and its value is printed and recorded nowhere', async () => {
     const before = await tasks();
     write('password.txt', 'second-password');
-    const { stdout, stderr, code } = await session.tried(`${DEPLOY} --debug`);
+    const { stdout, stderr, code } = await cluster.tried(`${DEPLOY} --debug`);
     expect([code, stdout], stderr).toEqual([0, expect.stringMatching(/db +update +secrets changed \(password\)/)]);
     expect(await inDb('cat /run/secrets/password /data/row')).toBe('second-passwordkept\n');
     expect(await tasks()).toMatchObject({
@@ -115,12 +94,12 @@ describe.skipIf(skipReason !== null)('stacks', { timeout: 600_000 }, () => {
       shop_migrate: before.shop_migrate,
       shop_db: { node: before.shop_db.node },
     });
-    const record = await session.docker(
+    const record = await cluster.docker(
       'mg0',
       "config inspect belt-release-shop-2 --format '{{json .Spec.Data}}' | tr -d '\"' | base64 -d | gunzip",
     );
     expect(record).toContain('shop_password_');
-    for (const text of [stdout, stderr, record, await session.belt('stack config')])
+    for (const text of [stdout, stderr, record, await cluster.belt('stack config')])
       expect(text).not.toMatch(/second-password|c2Vjb25kLXBhc3N3b3Jk/);
   });
 
@@ -185,18 +164,18 @@ describe.skipIf(skipReason !== null)('stacks', { timeout: 600_000 }, () => {
       services: 0,
       status: 'rolled back',
     });
-    await session.belt('stack rm bad --yes');
+    await cluster.belt('stack rm bad --yes');
     expect((await json('stack ls')).map(({ name }) => name)).toEqual(['shop']);
   });
 
   test('a deployment that is killed is finished by a rerun, which uploads only the changed layer', async () => {
-    writeWebContext(path.join(session.folder, 'web'), 'two');
-    await session.shell('docker compose build');
+    writeWebContext(cluster.file('web'), 'two');
+    await cluster.shell('docker compose build');
     expect((await json(`image push ${IMAGE}`))[0].uploadedBytes).toBeLessThan(10_000);
-    const first = session.begin('deploy --healthy-for 5m');
+    const first = cluster.begin('deploy --healthy-for 5m');
     await until('the new page', 60_000, async () => (await page()) === 'two');
     first.kill('SIGKILL');
-    await session.belt(DEPLOY);
+    await cluster.belt(DEPLOY);
     expect((await json('stack history shop')).map(({ status }) => status)).toEqual([
       'deployed',
       'deployed',
@@ -207,32 +186,30 @@ describe.skipIf(skipReason !== null)('stacks', { timeout: 600_000 }, () => {
   });
 
   test('a new node pulls the image from the managers, although one of them is gone', async () => {
-    await session.belt('group scale workers=1 --yes');
+    await cluster.belt('group scale workers=2 --yes');
     const { shop_db: db, shop_web: web } = await tasks();
     const spare = ['mg1', 'mg2', 'mg0'].find((name) => name !== db.node && name !== web.node);
-    await session.belt(`exec ${spare} -- systemctl stop belt-agent </dev/null`);
-    await session.belt(
+    await cluster.belt(`exec ${spare} -- systemctl stop belt-agent </dev/null`);
+    await cluster.belt(
       `docker service create -q --name late --constraint node.hostname==node1 ${web.image} </dev/null`,
     );
-    expect(await session.belt('service exec late -- cat /www/index.html </dev/null')).toBe('two');
-    await session.belt(`exec ${spare} -- systemctl start belt-agent </dev/null`);
-    await session.belt('docker service rm late </dev/null');
+    expect(await cluster.belt('service exec late -- cat /www/index.html </dev/null')).toBe('two');
+    await cluster.belt(`exec ${spare} -- systemctl start belt-agent </dev/null`);
+    await cluster.belt('docker service rm late </dev/null');
   });
 
   test('prune keeps what a rollback needs, and a rollback brings back the earlier image', async () => {
-    await session.belt('image prune --yes');
+    await cluster.belt('image prune --yes');
     expect((await json('image ls')).map(({ status }) => status)).toEqual(['kept for rollback', 'in use']);
-    expect(await session.belt('stack rollback shop --healthy-for 2s')).toContain('Deployed release 6');
+    expect(await cluster.belt('stack rollback shop --healthy-for 2s')).toContain('Deployed release 6');
     expect(await page()).toBe('one');
     expect(await inDb('cat /data/row')).toBe('kept\n');
   });
 
-  test('after the loss of every machine, a backup with --images brings back the application and its releases', async () => {
-    await session.belt('swarm backup --images');
-    await sh('docker', ['rm', '-fv', ...['mg0', 'mg1', 'mg2', 'node1'].map((name) => session.container(name))]);
-    await session.belt('swarm restore latest --create --yes');
-    expect(await until('the page', 180_000, page)).toBe('one');
-    expect((await json('stack history shop')).at(-1)).toMatchObject({ release: 6, status: 'deployed' });
-    expect(await json('image ls')).toHaveLength(2);
+  test('stack rm keeps the volume, and lets prune remove the images', async () => {
+    await cluster.belt('stack rm shop --yes');
+    expect(await json('volume ls')).toMatchObject([{ name: 'shop_data' }]);
+    await cluster.purge('shop');
+    expect([await json('stack ls'), await json('image ls')]).toEqual([[], []]);
   });
-});
+}

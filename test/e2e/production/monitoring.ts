@@ -2,22 +2,12 @@
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
-import path from 'node:path';
 import { json as readJson } from 'node:stream/consumers';
-import { afterAll, describe, expect, test } from 'vitest';
+import { afterAll, expect, test } from 'vitest';
 
-import { writeProgramContext } from './monitoring-images.ts';
-import { asOneSession } from './one-session.ts';
-import { Session } from './session.ts';
-import { sh, skipReason, until } from './stage.ts';
+import { writeProgramContext } from '../monitoring-images.ts';
+import { sh, until } from '../stage.ts';
 
-const CLUSTER_FILE = `cluster: watched
-driver: docker
-image: debian-13-docker
-groups:
-  managers: { role: manager, topology: 3/3, regions: [a, b, c], size: 1gb, names: 'mg[0:9]' }
-  workers: { count: 2, regions: [a], size: 1gb, names: 'node[1:9]' }
-`;
 const IMAGES = { prometheus: 'belt-test-prometheus', alertmanager: 'belt-test-alertmanager' };
 const MONITOR = 'monitor -c monitoring/compose.yaml -c monitoring/debian.yaml --healthy-for 3s';
 const NODES = ['mg0', 'mg1', 'mg2', 'node1', 'node2'];
@@ -32,23 +22,20 @@ const seriesIn = (text) =>
     }),
   );
 
-describe.skipIf(skipReason !== null)('monitoring', { timeout: 600_000 }, () => {
-  asOneSession();
-  const session = new Session('watched');
+export function monitoring(cluster) {
+  const { file, json, inside } = cluster;
   const alerts = [];
   const webhook = createServer(async (request, response) => {
     alerts.push(...(await readJson(request)).alerts);
     response.end();
   });
-  const file = (name) => path.join(session.folder, name);
-  const json = async (command) => JSON.parse(await session.belt(`${command} --json`));
   let prometheusNode;
 
-  /** Runs a command on a machine without belt, so that it also works while the managers are down. */
-  async function inside(machine, script) {
-    const { code, stdout, stderr } = await sh('docker', ['exec', session.container(machine), 'sh', '-c', script]);
-    if (code !== 0) throw new Error(`${script}: ${stderr}`);
-    return stdout;
+  /** Adds or deletes a rule so that, as in a cloud, only the operator reaches the workers' agents. */
+  async function firewall(action) {
+    const machines = (await cluster.belt(`ip ${NODES.join(' ')}`)).match(/\d+(\.\d+){3}/g);
+    for (const worker of ['node1', 'node2'])
+      await inside(worker, `iptables ${action} INPUT -i eth0 -s ${machines} -p tcp --dport 2378 -j DROP`);
   }
 
   async function query(expression) {
@@ -70,21 +57,14 @@ describe.skipIf(skipReason !== null)('monitoring', { timeout: 600_000 }, () => {
 
   afterAll(async () => {
     webhook.close().closeAllConnections();
-    await session.tried('cluster rm --yes --force watched');
-    await session.close();
     await sh('docker', ['image', 'rm', '-f', ...Object.values(IMAGES)]);
   });
 
   test('belt monitor deploys the stack, and Prometheus discovers workers whose agents it cannot reach', async () => {
-    writeFileSync(file('belt.cluster.yml'), CLUSTER_FILE);
-    await session.belt('apply --yes');
-    // As in a cloud, only the operator reaches the workers' agents.
-    const machines = (await session.belt(`ip ${NODES.join(' ')}`)).match(/\d+(\.\d+){3}/g);
-    for (const worker of ['node1', 'node2'])
-      await inside(worker, `iptables -I INPUT -i eth0 -s ${machines} -p tcp --dport 2378 -j DROP`);
-    const operator = /via (\S+)/.exec(await inside('node1', 'ip route show default'))[1];
-    await once(webhook.listen(0, operator), 'listening');
-    await session.belt('stack init monitoring');
+    await cluster.apply();
+    await firewall('--insert');
+    await once(webhook.listen(0, cluster.gateway), 'listening');
+    await cluster.belt('stack init monitoring');
     writeProgramContext(file('monitoring/prometheus'), '/usr/bin/prometheus', '/prometheus');
     writeProgramContext(file('monitoring/alertmanager'), '/usr/bin/prometheus-alertmanager', '/alertmanager');
     const built = Object.entries(IMAGES).map(([name, image]) => [name, { image, build: name }]);
@@ -93,22 +73,22 @@ describe.skipIf(skipReason !== null)('monitoring', { timeout: 600_000 }, () => {
     // The alert rules are unchanged, but the test need not wait as long for each scrape.
     const config = readFileSync(file('monitoring/prometheus.yml'), 'utf8');
     writeFileSync(file('monitoring/prometheus.yml'), config.replace(/: \d+s/g, ': 7s'));
-    await session.belt(`${MONITOR} --webhook http://${operator}:${webhook.address().port}/`);
+    await cluster.belt(`${MONITOR} --webhook http://${cluster.gateway}:${webhook.address().port}/`);
     const tasks = await json('stack ps monitoring');
     prometheusNode = tasks.find(({ service, state }) => service.endsWith('prometheus') && state === 'running').node;
     expect(prometheusNode).toMatch(/^node/);
-    expect(await session.docker('mg0', "service ls --format '{{.Ports}}'")).not.toMatch(/\d/);
+    expect(await cluster.docker('mg0', "service ls --format '{{.Ports}}'")).not.toMatch(/\d/);
     await hasResults('up == 1', 1 + NODES.length);
     expect((await query('node_load1')).map(({ metric }) => metric.node).sort()).toEqual(NODES);
   });
 
   test('host counters lie between two readings of node-exporter, and gauges agree within 5%', async () => {
-    await sh('docker', ['cp', '/usr/bin/prometheus-node-exporter', `${session.container('mg0')}:/usr/local/bin/`]);
+    await sh('docker', ['cp', '/usr/bin/prometheus-node-exporter', `${cluster.container('mg0')}:/usr/local/bin/`]);
     await inside('mg0', 'systemd-run /usr/local/bin/prometheus-node-exporter --web.listen-address=:9100');
-    const url = `http://${(await session.belt('ip mg0')).trim()}:9100/metrics`;
+    const url = `http://${(await cluster.belt('ip mg0')).trim()}:9100/metrics`;
     const peer = async () => seriesIn(await (await fetch(url, { signal: AbortSignal.timeout(20_000) })).text());
     const before = await until('node-exporter', MINUTE, peer);
-    const own = seriesIn((await session.tried('metrics mg0')).stdout);
+    const own = seriesIn((await cluster.tried('metrics mg0')).stdout);
     const after = await peer();
     const shared = [...own.keys()].filter((series) => before.has(series) && after.has(series));
     for (const name of ['cpu_seconds_total', 'memory_MemAvailable_bytes', 'network_receive_bytes_total', 'load1'])
@@ -124,12 +104,12 @@ describe.skipIf(skipReason !== null)('monitoring', { timeout: 600_000 }, () => {
   });
 
   test("task figures agree with Docker's, and belt top shows them", async () => {
-    const image = await session.docker(
+    const image = await cluster.docker(
       'mg0',
       "service inspect monitoring_alertmanager -f '{{.Spec.TaskTemplate.ContainerSpec.Image}}'",
     );
     const load = "-c 'dd if=/dev/zero of=/dev/shm/ballast bs=1M count=40; while :; do :; done'";
-    await session.docker(
+    await cluster.docker(
       'mg0',
       `service create -d --no-resolve-image --name busy --constraint node.hostname==node1 --limit-cpu 0.1 --limit-memory 100M --stop-grace-period 1s --entrypoint sh ${image.trim()} ${load}`,
     );
@@ -145,7 +125,7 @@ describe.skipIf(skipReason !== null)('monitoring', { timeout: 600_000 }, () => {
         ),
       );
     const before = await stats();
-    const own = seriesIn((await session.tried('metrics --relay node1')).stdout);
+    const own = seriesIn((await cluster.tried('metrics --relay node1')).stdout);
     const after = await stats();
     const seconds = own.get('container_cpu_usage_seconds_total{service="busy",slot="1"}');
     expect(seconds).toBeGreaterThanOrEqual(before.cpu_stats.cpu_usage.total_usage / 1e9);
@@ -155,14 +135,14 @@ describe.skipIf(skipReason !== null)('monitoring', { timeout: 600_000 }, () => {
     expect(task).toMatchObject({ name: 'busy.1', node: 'node1', memoryLimitBytes: 100 * 2 ** 20 });
     expect(task.cpuPercent).toBeGreaterThan(0);
     expect(Math.abs(task.memoryBytes / 2 ** 20 / Number.parseFloat(shown) - 1)).toBeLessThan(0.05);
-    expect(await session.belt('top services')).toMatch(/monitoring_prometheus +1 +[\d.]+% +[\d.]+MB/);
+    expect(await cluster.belt('top services')).toMatch(/monitoring_prometheus +1 +[\d.]+% +[\d.]+MB/);
     expect((await json('top')).map(({ name }) => name)).toEqual(NODES);
-    await session.docker('mg0', 'service rm busy');
+    await cluster.docker('mg0', 'service rm busy');
   });
 
   test("every query of Grafana's dashboard returns data", async () => {
     expect((await alertArrives('Watchdog')).annotations.command).toBe('belt stack ps monitoring');
-    await session.belt('swarm backup');
+    await cluster.belt('swarm backup');
     await hasResults('belt_backup_last_success_timestamp_seconds > 0', 1);
     const { panels } = JSON.parse(readFileSync(file('monitoring/grafana/belt.json'), 'utf8'));
     for (const { expr } of panels.flatMap(({ targets }) => targets)) {
@@ -175,31 +155,33 @@ describe.skipIf(skipReason !== null)('monitoring', { timeout: 600_000 }, () => {
     const { changes } = await json(MONITOR);
     expect(changes.map(({ change }) => change)).toEqual(['unchanged', 'unchanged', 'unchanged']);
     const [{ value: before }] = await query('belt_client_certificate_expiry_timestamp_seconds');
-    await session.belt('certs rotate --yes');
+    await cluster.belt('certs rotate --yes');
     await hasResults(`belt_client_certificate_expiry_timestamp_seconds > ${before[1]}`, 1);
     await hasResults('belt_quorum_margin == 1', 1);
   });
 
   test('lost managers fire alerts that reach the webhook, and workers are still scraped without quorum', async () => {
     await hasResults('up == 1', 1 + NODES.length);
-    await sh('docker', ['kill', session.container('mg0'), session.container('mg1')]);
+    await sh('docker', ['kill', cluster.container('mg0'), cluster.container('mg1')]);
     const down = await alertArrives('ManagerDown', { node: 'mg0' });
     expect(down.annotations).toEqual({ summary: 'Manager mg0 is unreachable', command: 'belt swarm status' });
     await alertArrives('QuorumLost');
     // The nodes' own clocks show that these samples are new.
     await hasResults(`node_time_seconds > ${Date.now() / 1000}`, 3);
-    const top = await session.tried('top --json');
+    const top = await cluster.tried('top --json');
     expect([top.code, JSON.parse(top.stdout).map(({ name }) => name)]).toEqual([3, ['mg2', 'node1', 'node2']]);
   });
 
   test('belt monitor --remove leaves no service, secret or valid certificate', async () => {
-    await session.belt('start mg0 mg1');
-    await session.shown('mg2', 3, 5);
-    await session.belt('monitor --remove --yes');
-    expect([await session.docker('mg2', 'service ls -q'), await session.docker('mg2', 'secret ls -q')]).toEqual([
+    await cluster.belt('start mg0 mg1');
+    await cluster.shown('mg2', 3, 5);
+    await cluster.belt('monitor --remove --yes');
+    expect([await cluster.docker('mg2', 'service ls -q'), await cluster.docker('mg2', 'secret ls -q')]).toEqual([
       '',
       '',
     ]);
-    expect(await session.belt('certs ls')).not.toMatch(/reader\.monitor.*valid/);
+    expect(await cluster.belt('certs ls')).not.toMatch(/reader\.monitor.*valid/);
+    await firewall('--delete');
+    await cluster.purge('monitoring');
   });
-});
+}

@@ -1,0 +1,47 @@
+/**
+ * One cluster on real engines through its whole life. Add a story as a chapter, instead of creating another cluster.
+ * BELT_E2E_KEEP=DIR keeps the cluster, so that `-t 'production NAME:'` can run one chapter on it.
+ */
+import { afterAll, beforeAll, beforeEach, describe } from 'vitest';
+
+import { asOneSession } from './one-session.ts';
+import { application } from './production/application.ts';
+import { backups } from './production/backups.ts';
+import { ProductionCluster } from './production/cluster.ts';
+import { controller } from './production/controller.ts';
+import { https } from './production/https.ts';
+import { monitoring } from './production/monitoring.ts';
+import { rebuild, restore } from './production/recovery.ts';
+import { removal } from './production/removal.ts';
+import { rotation } from './production/rotation.ts';
+import { stacks } from './production/stacks.ts';
+import { upgrades } from './production/upgrades.ts';
+import { skipReason } from './stage.ts';
+
+/** In order. Each chapter leaves three healthy managers and two workers. */
+const CHAPTERS = {
+  // These two remove what they deploy.
+  stacks,
+  monitoring,
+  // These share the stack `app`, and must keep every row of its database.
+  application,
+  upgrades,
+  backups,
+  controller,
+  rotation,
+  rebuild,
+  restore,
+  // These remove the application, and then the cluster.
+  https,
+  removal,
+};
+
+describe.skipIf(skipReason !== null)('production', { timeout: 900_000 }, () => {
+  const cluster = new ProductionCluster(process.env['BELT_E2E_KEEP']);
+  asOneSession();
+  beforeAll(() => cluster.open());
+  beforeEach(({ onTestFailed }) => onTestFailed(() => cluster.printDiagnostics()));
+  afterAll(() => cluster.close());
+
+  for (const [name, chapter] of Object.entries(CHAPTERS)) describe(`${name}:`, () => chapter(cluster));
+});

@@ -1,0 +1,29 @@
+/** Rolling maintenance while the application is in use. */
+import { expect, test } from 'vitest';
+
+import { offerPatches } from '../next-packages.ts';
+import { balancer, databaseNode, withRequests, withWrites } from './clients.ts';
+
+export function upgrades(cluster) {
+  const underLoad = (command) => withWrites(cluster, () => withRequests(cluster, () => cluster.belt(command)));
+
+  test('a rolling reboot of all workers fails no request and loses no row', async () => {
+    const { address } = await balancer(cluster);
+    await underLoad(`swarm upgrade --reboot --yes --healthy-for 1s ${(await cluster.workers()).join(' ')}`);
+    expect(await balancer(cluster)).toMatchObject({ address, members: [{ health: 'healthy' }, { health: 'healthy' }] });
+  });
+
+  test("upgrade --engine installs a new package revision on the leader and on the database's node", async () => {
+    const names = [(await cluster.read('swarm status')).leader, await databaseNode(cluster)];
+    const onBoth = (script) => Promise.all(names.map((name) => cluster.inside(name, script)));
+    const daemons = () => onBoth('systemctl show -p InvocationID --value docker');
+    await onBoth(`apt-get -q update; ${offerPatches('docker.io')}`);
+    const before = await daemons();
+    const command = `swarm upgrade --engine 26.1 --yes --healthy-for 1s ${names.join(' ')}`;
+    await underLoad(command);
+    for (const version of await onBoth('dpkg-query -W docker.io')) expect(version).toContain('+patch1');
+    for (const daemon of await daemons()) expect(before).not.toContain(daemon);
+    await cluster.shown('mg0', 3, 5);
+    expect(await cluster.belt(command)).toContain('nothing to do');
+  });
+}
