@@ -1,24 +1,43 @@
+import path from 'node:path';
 import { defineConfig } from 'vitest/config';
+import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
 const results = process.env['BELT_TEST_RESULTS'];
+const isLarge = process.env['BELT_E2E'] === 'large';
+
+/** The longest files start first, so that both lanes end at about the same time. */
+const LONGEST = ['production', 'data-safety', 'volumes', 'lab-mesh', 'book', 'swarm', 'hosts'];
+
+function rank({ moduleId }: TestSpecification): number {
+  const index = LONGEST.indexOf(path.basename(moduleId, '.e2e.ts'));
+  return index === -1 ? LONGEST.length : index;
+}
+
+class LongestFirst extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    return files.toSorted((a, b) => rank(a) - rank(b) || a.moduleId.localeCompare(b.moduleId));
+  }
+}
 
 /**
- * `npm run test:e2e`: real systemd, sshd and Docker Engines in machines of the docker driver. One file after another: the machines share this box.
- * `npm run test:e2e:large` takes the long drills (`*.large.ts`) instead.
+ * `npm run test:e2e`: real systemd, sshd and Docker Engines in machines of the docker driver, two files at a time.
+ * `npm run test:e2e:large` runs the long scenarios (`*.large.ts`) instead, one at a time.
  */
 export default defineConfig({
   test: {
-    include: [process.env['BELT_E2E'] === 'large' ? 'test/e2e/**/*.large.ts' : 'test/e2e/**/*.e2e.ts'],
+    include: [isLarge ? 'test/e2e/**/*.large.ts' : 'test/e2e/**/*.e2e.ts'],
     globalSetup: ['test/e2e/setup.ts'],
     pool: 'forks',
-    fileParallelism: false,
-    testTimeout: 500_000,
-    hookTimeout: 500_000,
+    maxWorkers: isLarge ? 1 : 2,
+    sequence: { sequencer: LongestFirst },
+    testTimeout: 900_000,
+    hookTimeout: 900_000,
     teardownTimeout: 60_000,
     retry: 0,
     bail: 0,
     // The CI log is often all that is kept of a failure.
     chaiConfig: { truncateThreshold: 1000 },
-    reporters: results === undefined ? ['verbose'] : ['verbose', ['json', { outputFile: results }]],
+    reporters: ['verbose', './scripts/failure-reporter.ts', ...(results ? ['json'] : [])],
+    outputFile: results ? { json: results } : {},
   },
 });

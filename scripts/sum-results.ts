@@ -1,57 +1,84 @@
 /**
- * Ends the gate's output with one line, `N passed, N failed, N skipped`, from the JSON reports of the suites. A report
- * that is missing or empty is a failure: a suite that was meant to run and did not must not look green. What failed
- * comes last, so that it stands in the end of a long log, which is often all that is kept. Exits 1 when anything failed.
+ * `sum-results.ts FOLDER SECONDS` ends a CI run with its times, its failures and `N passed, N failed, N skipped`.
+ * FOLDER has the `steps.tsv` of `.ci/steps.sh`. A missing or empty report is a failure, and so is a skip that
+ * `test/skips.json` does not list. Failures come last, because often only the end of a log is kept.
  */
 import { readFileSync } from 'node:fs';
+import path from 'node:path';
+import type { JsonTestResult, JsonTestResults } from 'vitest/reporters';
 
-interface Report {
-  numPassedTests: number;
-  numFailedTests: number;
-  numPendingTests: number;
-  numTodoTests: number;
-  numFailedTestSuites: number;
-  testResults: { name: string; message?: string; assertionResults: Assertion[] }[];
+interface AllowedSkip {
+  readonly file?: string;
+  /** A part of the test's full name. */
+  readonly title?: string;
+  /** The step that runs the test instead, and must not skip it. */
+  readonly runsIn?: string;
+  readonly reason: string;
 }
 
-interface Assertion {
-  status: string;
-  fullName: string;
-  failureMessages?: string[];
-}
+const SLOWEST_FILES = 25;
+const ALLOWED = JSON.parse(readFileSync(new URL('../test/skips.json', import.meta.url), 'utf8')) as AllowedSkip[];
 
-const [failedSteps, ...files] = process.argv.slice(2);
 const failures: string[] = [];
-/** The first lines of a failure's message, which say what was wanted and what came; the log has the rest. */
-const firstLines = (text: string): string => text.split('\n').slice(0, 12).join('\n    ').slice(0, 1500);
-const total = { passed: 0, failed: Number(failedSteps), skipped: 0 };
-for (const file of files) {
-  let report: Report;
-  try {
-    report = JSON.parse(readFileSync(file, 'utf8')) as Report;
-  } catch (error) {
-    failures.push(`no report in ${file}: ${(error as Error).message}`);
-    total.failed += 1;
-    continue;
-  }
-  if (report.numPassedTests === 0) {
-    failures.push(`${file}: no test passed`);
-    total.failed += 1;
-  }
-  total.passed += report.numPassedTests;
-  total.failed += report.numFailedTests;
-  total.skipped += report.numPendingTests + report.numTodoTests;
-  for (const suite of report.testResults) {
-    if (suite.message) failures.push(`${suite.name}\n    ${firstLines(suite.message)}`);
-    for (const test of suite.assertionResults) {
-      if (test.status === 'pending' || test.status === 'skipped' || test.status === 'todo')
-        console.log(`skipped: ${test.fullName}`);
-      if (test.status === 'failed')
-        failures.push(`${suite.name}: ${test.fullName}\n    ${firstLines(test.failureMessages?.[0] ?? '')}`);
+const skipReasons: string[] = [];
+const fileTimes: { readonly seconds: number; readonly label: string }[] = [];
+let passed = 0;
+
+function fail(what: string, message = ''): void {
+  failures.push([what, ...message.slice(0, 1500).split('\n', 12)].join('\n    ').trimEnd());
+}
+
+function listedReason(step: string, file: string, name: string): string | undefined {
+  return ALLOWED.find((skip) => (skip.file ?? file) === file && name.includes(skip.title ?? '') && skip.runsIn !== step)
+    ?.reason;
+}
+
+function addFile(step: string, result: JsonTestResult): void {
+  const file = result.name.replace(/^.*\/(?=test\/)/, '');
+  const hasFailed = result.status === 'failed';
+  const failuresBefore = failures.length;
+  fileTimes.push({ seconds: Math.round((result.endTime - result.startTime) / 1000), label: `${file} (${step})` });
+  for (const { status, fullName, failureMessages } of result.assertionResults) {
+    if (status === 'passed') passed += 1;
+    else if (status === 'failed') fail(`${file}: ${fullName}`, failureMessages?.[0]);
+    else {
+      const reason = listedReason(step, file, fullName) ?? (hasFailed ? 'An earlier test or hook failed.' : '');
+      if (reason) skipReasons.push(reason);
+      else fail(`${file}: ${fullName}`, `Skipped in step ${step}, which test/skips.json does not allow.`);
     }
   }
+  if (result.message || (hasFailed && failures.length === failuresBefore)) fail(file, result.message);
 }
+
+function addReport(step: string, report: string): void {
+  try {
+    const { numPassedTests, testResults } = JSON.parse(readFileSync(report, 'utf8')) as JsonTestResults;
+    if (numPassedTests === 0) fail(`no test passed in step ${step}`);
+    for (const result of testResults) addFile(step, result);
+  } catch (error) {
+    fail(`step ${step} has no valid report`, String(error));
+  }
+}
+
+const row = (figure: number | string, text: string): void => console.log(`${String(figure).padStart(7)}  ${text}`);
+
+const [folder = '.', totalSeconds = ''] = process.argv.slice(2);
+console.log('\nSECONDS  LIMIT  STEP');
+for (const line of readFileSync(path.join(folder, 'steps.tsv'), 'utf8').split('\n').filter(Boolean)) {
+  const [step = '', seconds = '', limit = '', status, report] = line.split('\t');
+  row(seconds, `${limit.padStart(5)}  ${step}${status === '0' ? '' : '  FAILED'}`);
+  if (report) addReport(step, report);
+  if (status !== '0') fail(`step ${step} ${status === '124' ? 'timed out' : `exited with ${status}`}`);
+}
+row(totalSeconds, '       total');
+
+if (fileTimes.length > 0) console.log('\nSECONDS  SLOWEST FILES');
+for (const { seconds, label } of fileTimes.sort((a, b) => b.seconds - a.seconds).slice(0, SLOWEST_FILES))
+  row(seconds, label);
+if (skipReasons.length > 0) console.log('\nSKIPPED  REASON');
+for (const [reason, all] of Map.groupBy(skipReasons, String)) row(all.length, reason);
+
+console.log();
 for (const failure of failures) console.log(`FAILED: ${failure}`);
-if (Number(failedSteps) > 0) console.log(`FAILED: ${failedSteps} steps of the gate ("=== … FAILED" above)`);
-console.log(`${total.passed} passed, ${total.failed} failed, ${total.skipped} skipped`);
-process.exit(total.failed === 0 ? 0 : 1);
+console.log(`${passed} passed, ${failures.length} failed, ${skipReasons.length} skipped`);
+process.exitCode = failures.length === 0 ? 0 : 1;

@@ -24,7 +24,8 @@ async function buildInto(folder: string): Promise<void> {
 }
 
 const results = process.env['BELT_TEST_RESULTS'];
-const reporters = results ? ['--reporter=default', '--reporter=json', `--outputFile.json=${results}`] : [];
+const REPORTERS = ['--reporter=default', '--reporter=./scripts/failure-reporter.ts', '--reporter=json'];
+const reporters = results ? [...REPORTERS, `--outputFile.json=${results}`] : [];
 const vitest = path.join(root, 'node_modules/vitest/vitest.mjs');
 const asked = process.argv.slice(2).filter((word) => word !== '--built');
 const which = asked.length === 0 ? ['--project=!integration'] : asked;

@@ -1,13 +1,13 @@
-name: gate
+name: CI
 on:
   push: { branches: [main] }
   pull_request:
 permissions: { contents: read }
 jobs:
-  gate:
+  ci:
     runs-on: ubuntu-latest
     timeout-minutes: 90
-    # The gate is written for a fresh Debian machine and root; it installs what it needs.
+    # .ci/run is written for a fresh Debian machine and root; it installs what it needs.
     container: { image: 'node:20-trixie', options: '--privileged --cgroupns=host --volume /sys/fs/cgroup:/sys/fs/cgroup' }
     steps:
       - uses: actions/checkout@v4
