@@ -19,7 +19,7 @@ describe.skipIf(skipReason !== null)('patches of the same version', { timeout: 6
     await session.belt('cluster new --driver docker patches');
     await session.belt('create 1gb mg0');
     await session.belt('swarm init mg0');
-    expect(await session.belt(ENGINE)).toBe('nothing to do\n');
+    expect(await session.belt(ENGINE)).toMatch(/^Nothing to do\n/);
   });
 
   test('--os patches containerd, and leaves the engine’s package alone', async () => {
@@ -37,7 +37,7 @@ describe.skipIf(skipReason !== null)('patches of the same version', { timeout: 6
     await session.belt(ENGINE);
     for (const name of ['runc', 'docker.io']) expect(await version(name)).toContain('+patch1');
     expect(await pid('docker')).not.toBe(before);
-    expect(await session.belt(ENGINE)).toBe('nothing to do\n');
+    expect(await session.belt(ENGINE)).toMatch(/^Nothing to do\n/);
   });
 
   test('a daemon that still runs the replaced program is restarted', async () => {

@@ -232,7 +232,7 @@ describe.skipIf(skipReason !== null)(`a living swarm of ${TOPOLOGY}+${COUNT}`, {
     await belt(`swarm upgrade --engine 26.1 --dry-run ${ALL}`);
     await unnoticed(`swarm upgrade --engine 26.1 --surge --parallel ${WORKERS} ${ALL}`, CUTS);
     expect((await engines()).match(/ 26\.1/g)).toHaveLength(MANAGERS + WORKERS);
-    expect(await belt(`swarm upgrade --engine 26.1 ${ALL}`)).toBe('nothing to do\n');
+    expect(await belt(`swarm upgrade --engine 26.1 ${ALL}`)).toMatch(/^Nothing to do\n/);
     await session.shown('mg0', MANAGERS, MANAGERS + WORKERS + 1);
   });
 

@@ -24,6 +24,6 @@ export function upgrades(cluster) {
     for (const version of await onBoth('dpkg-query -W docker.io')) expect(version).toContain('+patch1');
     for (const daemon of await daemons()) expect(before).not.toContain(daemon);
     await cluster.shown('mg0', 3, 5);
-    expect(await cluster.belt(command)).toContain('nothing to do');
+    expect(await cluster.belt(command)).toContain('Nothing to do');
   });
 }
