@@ -9,6 +9,7 @@ import { application } from './production/application.ts';
 import { backups } from './production/backups.ts';
 import { ProductionCluster } from './production/cluster.ts';
 import { controller } from './production/controller.ts';
+import { data } from './production/data.ts';
 import { https } from './production/https.ts';
 import { monitoring } from './production/monitoring.ts';
 import { rebuild, restore } from './production/recovery.ts';
@@ -20,9 +21,10 @@ import { skipReason } from './stage.ts';
 
 /** In order. Each chapter leaves three healthy managers and two workers. */
 const CHAPTERS = {
-  // These two remove what they deploy.
+  // These remove what they deploy.
   stacks,
   monitoring,
+  data,
   // These share the stack `app`, and must keep every row of its database.
   application,
   upgrades,

@@ -76,7 +76,7 @@ describe.skipIf(skipReason !== null)(`a swarm of release ${RELEASE}`, { timeout:
     // Nothing was done where the managers had no leader for a moment.
     expect(new Set([5, ...written.refused])).toEqual(new Set([5]));
     expect((await nodes()).find(({ name }) => name === 'node1')?.labels['count']).toBe(String(written.last));
-    expect(await session.belt(`swarm upgrade --agent ${ALL}`)).toBe('nothing to do\n');
+    expect(await session.belt(`swarm upgrade --agent ${ALL}`)).toMatch(/^Nothing to do\n/);
     await session.belt('swarm unlock-key --keep');
     await session.shown('mg0', 3, 6);
   });

@@ -90,13 +90,13 @@ describe.skipIf(skipReason !== null)('hosts with RPM packages', { timeout: 10 * 
     const upgrade = 'swarm upgrade --engine 20.10 --force fedora';
     const daemon = () => session.on('fedora', 'systemctl show -p MainPID --value docker');
     const before = await daemon();
-    expect(await session.belt(upgrade)).toBe('nothing to do\n');
+    expect(await session.belt(upgrade)).toMatch(/^Nothing to do\n/);
     await session.on('fedora', 'cp -a /root/revised/. /opt/rpms');
     await session.belt(upgrade);
     expect(await session.on('fedora', 'rpm -q moby-engine docker-cli')).toMatch(
       /engine-20.10.24-2.*\n.*cli-20.10.24-2/,
     );
     expect(await daemon()).not.toBe(before);
-    expect(await session.belt(upgrade)).toBe('nothing to do\n');
+    expect(await session.belt(upgrade)).toMatch(/^Nothing to do\n/);
   });
 });

@@ -6,15 +6,14 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { fileURLToPath } from 'node:url';
 
 import { expect } from 'vitest';
 
 import type { ClusterTag } from '../../src/machines/machine.ts';
+import { BELT } from '../program.ts';
 import { SHARED_CACHE } from '../shared-cache.ts';
 import { sh, until, type Said } from './stage.ts';
 
-const BELT = fileURLToPath(new URL('../../bin/belt', import.meta.url));
 const MINUTES = 60_000;
 
 /** A row of `belt swarm nodes --json`, as far as drills look at it. */
