@@ -11,8 +11,7 @@ import { sh, until } from '../stage.ts';
 
 export const MANAGERS = ['mg0', 'mg1', 'mg2'];
 const FILE = 'belt.cluster.yml';
-const DECLARATION = `cluster: production
-driver: docker
+const DECLARATION = `driver: docker
 image: debian-13-docker
 groups:
   managers: { role: manager, topology: 3/3, regions: [a, b, c], size: 2gb, names: 'mg[0:9]' }
@@ -22,6 +21,12 @@ groups:
 /** Like `until`, for checks that start a process: it pauses between them, and leaves the cores to the cluster. */
 export const eventually = (what, check) => until(what, 300_000, async () => (await check()) || delay(1_500, false));
 
+/** The name of the kept cluster, or a new one. belt refuses a name that another directory uses on the same engine. */
+function nameIn(folder) {
+  const file = folder && path.join(folder, FILE);
+  return file && existsSync(file) ? parse(readFileSync(file, 'utf8')).cluster : `production-${process.pid}`;
+}
+
 export class ProductionCluster extends Session {
   /** This computer's address on the cluster's network. */
   gateway;
@@ -29,15 +34,15 @@ export class ProductionCluster extends Session {
   #isKept;
 
   constructor(keptFolder) {
-    super('production', keptFolder && path.resolve(keptFolder));
+    super(nameIn(keptFolder), keptFolder && path.resolve(keptFolder));
     this.#isKept = Boolean(keptFolder);
   }
 
   /** Creates the managers, unless an earlier run has kept them, and starts the S3 server. */
   async open() {
-    if (!existsSync(this.file('.belt/production'))) {
-      this.write(FILE, DECLARATION);
-      await this.belt('cluster new --driver docker production');
+    if (!existsSync(this.file(`.belt/${this.cluster}`))) {
+      this.write(FILE, `cluster: ${this.cluster}\n${DECLARATION}`);
+      await this.belt(`cluster new --driver docker ${this.cluster}`);
       await this.belt('cluster update docker.share_socket=true');
       await this.belt('apply --yes');
     }
@@ -49,7 +54,7 @@ export class ProductionCluster extends Session {
   async close() {
     await this.s3?.stop();
     if (this.#isKept) return;
-    await this.tried('cluster rm --yes --force production');
+    await this.tried(`cluster rm --yes --force ${this.cluster}`);
     await super.close();
   }
 
