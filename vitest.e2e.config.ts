@@ -27,6 +27,8 @@ export default defineConfig({
   test: {
     include: [isLarge ? 'test/e2e/**/*.large.ts' : 'test/e2e/**/*.e2e.ts'],
     globalSetup: ['test/e2e/setup.ts'],
+    // Without credentials, the AWS SDK would ask this machine's metadata service.
+    env: { AWS_EC2_METADATA_DISABLED: 'true' },
     pool: 'forks',
     maxWorkers: isLarge ? 1 : 2,
     sequence: { sequencer: LongestFirst },

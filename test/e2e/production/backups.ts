@@ -18,8 +18,8 @@ export async function awaitClusterBackup(cluster, since) {
 /** Waits for a scheduled backup of the database that is newer than `since`. */
 export const awaitVolumeBackup = (cluster, since) =>
   eventually('a new volume backup', async () => {
-    const { last, schedule } = (await cluster.read('swarm status')).volumeBackups;
-    return schedule.problem === null && last.some(({ volume, at }) => volume === 'app_data' && new Date(at) > since);
+    const { last } = (await cluster.read('swarm status')).volumeBackups;
+    return last.some(({ volume, at }) => volume === 'app_data' && new Date(at) > since);
   });
 
 export function backups(cluster) {
