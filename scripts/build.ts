@@ -220,10 +220,10 @@ const results = await Promise.all([
     plugins: [schemasOfWords],
   }),
 ]);
-if (elsewhere !== undefined) process.exit(0);
-const agent = await bundleWithNotices(at('src/swarm-agent/main.ts'), buildVersion());
 const exporter = await bundleWithNotices(at('src/swarm/metrics/exporter-main.ts'), buildVersion());
 await writeFile(at('dist/belt-exporter.mjs'), exporter.program);
+if (elsewhere !== undefined) process.exit(0);
+const agent = await bundleWithNotices(at('src/swarm-agent/main.ts'), buildVersion());
 const page = await bundlePage();
 await mkdir(at('dist/dashboard'));
 for (const [name, content] of page.files) await writeFile(at(`dist/dashboard/${name}`), content);

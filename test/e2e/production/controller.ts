@@ -34,6 +34,8 @@ export function controller(cluster) {
       });
     });
     await awaitCheck(cluster);
+    // `lb ls` only knows the new machine after a command that takes the lease.
+    expect(await cluster.apply()).not.toMatch(/create|destroy/);
     expect((await cluster.json('ls')).map(({ status }) => status)).toEqual(Array(5).fill('active'));
     await expectPages(cluster);
   });
