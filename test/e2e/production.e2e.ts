@@ -29,9 +29,10 @@ const CHAPTERS = {
   application,
   upgrades,
   backups,
+  // Before the controller, which would not learn the host keys of the recreated managers.
+  rebuild,
   controller,
   rotation,
-  rebuild,
   restore,
   // These remove the application, and then the cluster.
   https,

@@ -4,23 +4,20 @@ import { expect, test } from 'vitest';
 import { awaitClusterBackup, awaitVolumeBackup } from './backups.ts';
 import { balancer, expectPages, withWrites } from './clients.ts';
 import { MANAGERS } from './cluster.ts';
-import { awaitCheck } from './controller.ts';
 
 export function rebuild(cluster) {
   test('swarm rebuild recreates two lost managers, and restarts no task', async () => {
     const workers = await cluster.workers();
     const containers = () => Promise.all(workers.map((name) => cluster.inside(name, 'docker ps -qf name=app_')));
     const before = await containers();
-    const { standby } = (await cluster.read('swarm status')).controller;
     const since = Date.now();
     await withWrites(cluster, async () => {
-      await cluster.destroy(...standby);
+      await cluster.destroy('mg0', 'mg2');
       await cluster.belt('swarm rebuild --create --yes');
       await cluster.shown('mg0', 3, 5);
     });
     expect(await containers()).toEqual(before);
     await expectPages(cluster);
-    await awaitCheck(cluster);
     await awaitClusterBackup(cluster, since);
   });
 }
