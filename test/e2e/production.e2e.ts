@@ -10,7 +10,6 @@ import { backups } from './production/backups.ts';
 import { ProductionCluster } from './production/cluster.ts';
 import { controller } from './production/controller.ts';
 import { data } from './production/data.ts';
-import { https } from './production/https.ts';
 import { monitoring } from './production/monitoring.ts';
 import { rebuild, restore } from './production/recovery.ts';
 import { removal } from './production/removal.ts';
@@ -19,7 +18,7 @@ import { stacks } from './production/stacks.ts';
 import { upgrades } from './production/upgrades.ts';
 import { skipReason } from './stage.ts';
 
-/** In order. Each chapter leaves three healthy managers and two workers. */
+/** In order. Each chapter but the last leaves three healthy managers and two workers. */
 const CHAPTERS = {
   // These remove what they deploy.
   stacks,
@@ -34,8 +33,6 @@ const CHAPTERS = {
   controller,
   rotation,
   restore,
-  // These remove the application, and then the cluster.
-  https,
   removal,
 };
 
