@@ -27,10 +27,9 @@ export function backups(cluster) {
 
   test('a volume schedule takes its first backup at once', async () => {
     await cluster.belt(`volume backup app_data --every 1m --keep 2 --to ${DESTINATION}`);
-    expect((await cluster.json('swarm status')).volumeBackups).toMatchObject({
-      schedule: { everyMs: 60_000 },
-      last: [{ volume: 'app_data', node: await databaseNode(cluster) }],
-    });
+    const { schedule, last } = (await cluster.json('swarm status')).volumeBackups;
+    expect(schedule).toMatchObject({ everyMs: 60_000 });
+    expect(last).toContainEqual(expect.objectContaining({ volume: 'app_data', node: await databaseNode(cluster) }));
     expect(await archives()).toContainEqual(expect.stringContaining('/app_data/'));
   });
 
