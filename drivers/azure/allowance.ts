@@ -1,9 +1,9 @@
-/** How many vCPUs the subscription may have in each region, and has. */
+/** The subscription's vCPU quota and usage in each region. */
 import type { Allowance, Allowances } from '../../src/provision/allowance.ts';
 import { AzureApi, type AzurePorts } from './api.ts';
 import type { AzureOptions } from './options.ts';
 
-/** One call a region. Spot machines have a limit of their own, and do not count for that of the others. */
+/** Makes one call per region. Spot machines have a separate quota and do not count toward the regular one. */
 export function createAllowances(options: AzureOptions, ports: AzurePorts = {}): Allowances {
   return async (regions, signal, spot) => {
     const api = (await AzureApi.open(options, ports)).look();

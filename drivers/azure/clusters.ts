@@ -1,10 +1,10 @@
-/** Clusters of a name, found by the tags of what they have. */
+/** Finds clusters by name, using the tags of their resources. */
 import type { VirtualMachine } from '@azure/arm-compute';
 import type { ClusterName, ClusterTag, Machine } from '../../src/machines/machine.ts';
 import type { AzureApi } from './api.ts';
 import { type Sweep, sweepCluster } from './sweep.ts';
 
-/** All machines of the cluster, or of all clusters of a name, each made by `machineOf` of what one sweep has shown. */
+/** Lists the machines of the cluster, or of all clusters with a name. `machineOf` builds each from one listing. */
 export async function sweepAll(
   api: AzureApi,
   wanted: ClusterTag | ClusterName,
@@ -22,7 +22,9 @@ export async function sweepAll(
   return found;
 }
 
-/** The cluster itself, or all of its name that have machines: members of a scale set may lack its tags for a while. */
+/**
+ * Returns the cluster, or all clusters with its name that have machines. Scale set members may lack tags for a while.
+ */
 async function clustersOf(
   api: AzureApi,
   { cluster, clusterId }: ClusterTag | ClusterName,

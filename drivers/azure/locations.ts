@@ -1,9 +1,9 @@
-/** The locations in which the subscription may make machines. */
+/** The locations in which the subscription can create machines. */
 import type { RegionList } from '../../src/provision/places.ts';
 import { AzureApi, type AzurePorts } from './api.ts';
 import type { AzureOptions } from './options.ts';
 
-/** Asks for the locations, by the names that configurations have: `West Europe` is `westeurope`. */
+/** Lists the locations by their configuration names: `West Europe` is `westeurope`. */
 export function createRegionList(options: AzureOptions, ports: AzurePorts = {}): RegionList {
   return async (signal) => {
     const api = (await AzureApi.open(options, ports)).look();

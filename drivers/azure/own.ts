@@ -1,12 +1,12 @@
-/** What in a cluster's resource group is belt's: users put things of their own there too. Pure. */
+/** Identifies belt's resources in a cluster's resource group, where users also put their own. Pure. */
 
 /**
- * As `setName` calls a scale set, after which Azure calls its members and their disks; and as Azure calls their
- * interfaces and addresses. These may lack the set's tags.
+ * Matches scale set names from `setName`, and the names that Azure derives for members, disks, interfaces and
+ * addresses. These resources may lack the set's tags.
  */
 const OF_A_SET = /^set-[0-9a-f]{12}-|^(nic|ip)-(set-[0-9a-f]{12}-.*)?[0-9a-f]{8}$/i;
 
-/** Whether belt made it, or Azure did for a scale set of belt's. A machine's disk is born with the machine's tags. */
+/** Whether belt created the resource, directly or through a scale set. A disk inherits its machine's tags. */
 export function isOwn(one: {
   readonly name?: string | undefined;
   readonly tags?: Readonly<Record<string, string>> | undefined;

@@ -3,12 +3,12 @@ import type { ComputeManagementClient } from '@azure/arm-compute';
 import type { ResourceManagementClient } from '@azure/arm-resources';
 import { proxyAgents } from '../../src/provision/reach.ts';
 
-/** One request is given this long, ms; the SDKs have no limit of their own. */
+/** The timeout of one request. The SDKs have none of their own. */
 const REQUEST_TIMEOUT_MS = 60_000;
 
 type Policy = Parameters<ResourceManagementClient['pipeline']['addPolicy']>[0];
 
-/** A proxy's page with a status of 200 is no answer: the SDK reads it as a resource without an id. */
+/** Rejects a proxy's page with status 200, which the SDK would parse as a resource without an id. */
 const onlyJson: Policy['sendRequest'] = async (request, next) => {
   const response = await next(request);
   const isPage = response.status < 300 && /html/.test(response.headers.get('content-type') ?? '');
@@ -22,11 +22,8 @@ const unconditionalPolls: Policy['sendRequest'] = (request, next) => {
   return next(request);
 };
 
-/**
- * The SDK's own `timeout` ends with the answer's headers, and after a connection that broke it keeps the process from
- * ending until it is over.
- */
-function givenAtMost(ms: number): Policy['sendRequest'] {
+/** The SDK's `timeout` only covers the response headers, and keeps the process alive after a broken connection. */
+function timeoutPolicy(ms: number): Policy['sendRequest'] {
   return async (request, next) => {
     const late = new AbortController();
     const timer = setTimeout(() => late.abort(), ms);
@@ -42,9 +39,8 @@ function givenAtMost(ms: number): Policy['sendRequest'] {
 }
 
 /**
- * How the SDKs reach Azure. They would read a proxy's variables in their own way, which takes no address without
- * `http://`, no domain in NO_PROXY and no `ca`: `proxyOptions` keep them from it, and the policy chooses as for all
- * clouds.
+ * The SDKs' transport options. Their own proxy handling supports neither addresses without `http://`, domains in
+ * NO_PROXY, nor `ca`. `proxyOptions` disables it, and the policy selects the proxy as for other clouds.
  */
 export function wayThere(ca: string | undefined) {
   const agents = new Map<string, ReturnType<typeof proxyAgents>>();
@@ -67,12 +63,12 @@ export function wayThere(ca: string | undefined) {
   };
 }
 
-/** Has requests end in time, and takes no answer for JSON that is none. */
+/** Adds a request timeout, and rejects responses that are not JSON. */
 export function boundRequests(
   pipeline: ComputeManagementClient['pipeline'],
   requestTimeoutMs = REQUEST_TIMEOUT_MS,
 ): void {
-  pipeline.addPolicy({ name: 'requestTimeout', sendRequest: givenAtMost(requestTimeoutMs) });
+  pipeline.addPolicy({ name: 'requestTimeout', sendRequest: timeoutPolicy(requestTimeoutMs) });
   pipeline.addPolicy({ name: 'onlyJson', sendRequest: onlyJson }, { afterPhase: 'Deserialize' });
   pipeline.addPolicy({ name: 'unconditionalPolls', sendRequest: unconditionalPolls });
 }

@@ -1,4 +1,4 @@
-/** A machine asked for by its name, with the interface and the address that are made before it. */
+/** Creates a named machine, after its interface and address. */
 import { eachOf } from '../../src/concurrency/fan-out.ts';
 import { type BeltError, failureIn } from '../../src/errors.ts';
 import type { OrderedMachine } from '../../src/machines/machine.ts';
@@ -9,7 +9,7 @@ import { ensureInterface, groupOf, removeInterface } from './network.ts';
 import type { AzureOptions } from './options.ts';
 import { isSizeRefusal } from './refusals.ts';
 
-/** Ends when Azure has accepted it; {@link clearRefused} is for one that it refuses. Throws `BeltError`. */
+/** Returns once Azure accepts the request. Call {@link clearRefused} after a rejection. Throws `BeltError`. */
 export async function putMachine(
   api: AzureApi,
   order: CreateOrder,
@@ -29,8 +29,8 @@ export async function putMachine(
 }
 
 /**
- * Removes interface and address of machines that were refused, by name. That takes up to three minutes, for which
- * Azure reserves an interface. What stays is found by `belt doctor`; throws only `interrupted`.
+ * Removes the interfaces and addresses of rejected machines, by name. Azure reserves an interface for up to three
+ * minutes, so this can take as long. `belt doctor` finds leftovers. Throws only `interrupted`.
  */
 export async function clearRefused(
   api: AzureApi,
@@ -39,7 +39,7 @@ export async function clearRefused(
   { fallback_types: types }: AzureOptions,
   signal: AbortSignal,
 ): Promise<void> {
-  // The next type takes the same interface over; after the last one its address would cost money without a machine.
+  // The next type reuses the interface. After the last type, the unused address would still be billed.
   const hasNext = order.type !== (types.at(-1) ?? order.type);
   const left = [...refused].filter(([, error]) => !error.retryable && !(isSizeRefusal(error) && hasNext));
   await eachOf(left, ([name]) => removeInterface(api, groupOf(order.clusterId), name, signal)).catch(failureIn);

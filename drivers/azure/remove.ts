@@ -1,6 +1,6 @@
 /**
- * Machines taken away one by one. What Azure has accepted takes a minute: until then it lets nothing be made that has
- * the machine's name, interface or address.
+ * Removes individual machines. An accepted deletion takes a minute, during which Azure blocks reuse of the machine's
+ * name, interface and address.
  */
 import type { VirtualMachine } from '@azure/arm-compute';
 import type { Pace } from '../../src/concurrency/clock.ts';
@@ -20,15 +20,15 @@ import { disksIn, resourcesIn, unlessNoGroup } from './sweep.ts';
 const POLL_MS = 5_000;
 const GONE_MS = 900_000;
 
-/** Ends when Azure has accepted it. `id`: `group/name`. */
+/** Returns once Azure accepts the deletion. `id` is `group/name`. */
 async function deleteMachine(api: AzureApi, id: string, signal: AbortSignal): Promise<void> {
   const { group, name } = placeOf(id);
   const { virtualMachines } = api.compute;
-  const ask = () => virtualMachines.delete(group, name, { abortSignal: signal }).submitted();
-  await api.call('deleteVm', ask, signal);
+  const request = () => virtualMachines.delete(group, name, { abortSignal: signal }).submitted();
+  await api.call('deleteVm', request, signal);
 }
 
-/** A machine whose making failed is still a resource, and would be in the way of the next try. Gives why. */
+/** Removes a machine that failed to provision, since it would block a retry. Returns the cause of the failure. */
 export async function removeFailed(
   api: AzureApi,
   cluster: ClusterTag,
@@ -49,14 +49,14 @@ export async function removeFailed(
   return operationError(instanceStateOf(view).failure, name);
 }
 
-/** Ends when all are gone, or were refused; outcomes in the order of the ids. */
+/** Waits until every deletion has finished or been rejected. Outcomes are in the order of the ids. */
 export async function removeMachines(
   api: AzureApi,
   ids: readonly string[],
   pace: Pace,
   signal: AbortSignal,
 ): Promise<Outcome[]> {
-  const look = async (those: readonly string[]): Promise<{ found: Map<string, VirtualMachine> }> => {
+  const poll = async (those: readonly string[]): Promise<{ found: Map<string, VirtualMachine> }> => {
     const found = new Map<string, VirtualMachine>();
     for (const group of new Set(those.map((id) => placeOf(id).group))) {
       const list = () => api.compute.virtualMachines.list(group, { abortSignal: signal });
@@ -65,7 +65,7 @@ export async function removeMachines(
     }
     return { found };
   };
-  const view = { noun: 'machine', look, pace, window: CONCURRENCY, pollMs: POLL_MS, settleMs: GONE_MS };
+  const view = { noun: 'machine', look: poll, pace, window: CONCURRENCY, pollMs: POLL_MS, settleMs: GONE_MS };
   const change = {
     word: 'gone',
     already: () => null,
@@ -76,28 +76,28 @@ export async function removeMachines(
   return (await changeMachines(view, ids, change, signal)).outcomes;
 }
 
-/** The outcomes, with what keeps the group of the last machines from going. */
+/** Annotates the outcomes with the resources that prevent deletion of the resource group. */
 export function staying(gone: readonly Outcome[], group: string, others: readonly string[]): Outcome[] {
   if (others.length === 0) return [...gone];
   return noteLeft(gone, usedByOthers(`resource group ${group}`, others));
 }
 
-/** What belt makes in a cluster's group besides machines and their disks. */
-const MADE = new Set([
+/** Resource types that belt creates in a cluster's group, besides machines and disks. */
+const MANAGED_TYPES = new Set([
   'microsoft.compute/virtualmachinescalesets',
   'microsoft.network/networkinterfaces',
   'microsoft.network/networksecuritygroups',
   'microsoft.network/publicipaddresses',
   'microsoft.network/virtualnetworks',
 ]);
-/** These are judged by lists of their own, and extensions of machines with their machines. */
-const LISTED_APART = /^microsoft\.compute\/(disks|virtualmachines)(\/|$)/i;
+/** Disks and machines are checked through separate lists. Extensions are checked with their machines. */
+const LISTED_SEPARATELY = /^microsoft\.compute\/(disks|virtualmachines)(\/|$)/i;
 
-/** Names of what a group holds of users' own, besides machines. */
+/** Returns the names of user-owned resources in a group, excluding machines. */
 export async function othersIn(api: AzureApi, group: string, signal: AbortSignal): Promise<string[]> {
   const disks = (await disksIn(api, group, signal)).filter((disk) => disk.osType === undefined || !isOwn(disk));
   const rest = (await resourcesIn(api, group, signal)).filter(
-    ({ type = '', ...one }) => !LISTED_APART.test(type) && !(MADE.has(type.toLowerCase()) && isOwn(one)),
+    ({ type = '', ...one }) => !LISTED_SEPARATELY.test(type) && !(MANAGED_TYPES.has(type.toLowerCase()) && isOwn(one)),
   );
   const names = [...disks, ...rest].map(({ name = '' }) => name);
   return names.length > 0 || (await readsEverything(api, group, signal))

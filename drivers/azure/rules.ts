@@ -1,11 +1,11 @@
-/** Planned rules as a network security group has them, and whose are those that it has. Pure. */
+/** Converts planned rules to network security group rules, and determines who owns existing rules. Pure. */
 import type { SecurityRule } from '@azure/arm-network';
 import { canonicalCidr, contains, formatCidr, needCidr } from '../../src/net/cidr.ts';
 import type { Protocol } from '../../src/net/ports.ts';
 import type { RuleLimits } from '../../src/planning/network/limits.ts';
 import type { Rule } from '../../src/planning/network/rules.ts';
 
-/** What Azure takes: rules of a group; addresses and networks in all of a group's rules (4,000) stay below it. */
+/** Azure's limit on rules per group. Addresses and networks stay below their own limit of 4,000 per group. */
 export const RULE_LIMITS: RuleLimits = { rules: 1000, sources: null };
 
 /** The names that belt gives its rules. */
@@ -19,20 +19,20 @@ const LEGACY = new Set([
   'members-esp 140 Esp',
 ]);
 const OPERATOR_RULES = /^(belt-base-tcp-(22|2376|2378)(-\d+)?|operators|docker)$/;
-/** Priorities of belt's rules start here, one a rule; a user's own may stand before or after them. */
+/** The first priority of belt's rules, which take one each. Users may place their rules before or after them. */
 const FIRST_PRIORITY = 1000;
-/** Sources that one rule names. */
-const SOURCES_A_RULE = 500;
-/** The last that a rule may have: Azure's own default lets every machine of the network reach every port. */
+/** Maximum number of sources per rule. */
+const SOURCES_PER_RULE = 500;
+/** The last valid priority. Azure's default rule lets every machine in the network reach every port. */
 const LAST_PRIORITY = 4096;
 
 /** Rule to be written; `name` and `priority` are belt's. */
-type Wanted = SecurityRule & { readonly name: string; readonly priority: number };
+type DesiredRule = SecurityRule & { readonly name: string; readonly priority: number };
 
 const PROTOCOL: Readonly<Record<Protocol, string>> = { tcp: 'Tcp', udp: 'Udp', esp: 'Esp', icmp: 'Icmp' };
 
-/** Azure lets all in one virtual network reach each other unless a rule says no. */
-const CLOSE_MEMBERS: Wanted = {
+/** Azure allows all traffic within a virtual network unless a rule denies it. */
+const CLOSE_MEMBERS: DesiredRule = {
   name: 'belt-close-members',
   priority: LAST_PRIORITY,
   protocol: '*',
@@ -44,14 +44,14 @@ const CLOSE_MEMBERS: Wanted = {
   destinationPortRange: '*',
 };
 
-/** Each block once, without those that lie in another: Azure refuses a rule whose sources overlap. */
+/** Drops duplicate and nested blocks, because Azure rejects a rule whose sources overlap. */
 function outermost(texts: readonly string[]): string[] {
   const blocks = [...new Set(texts.map(canonicalCidr))].map(needCidr);
   const networks = blocks.filter(({ prefix }) => prefix < 32);
   return blocks.filter((one) => !networks.some((other) => other !== one && contains(other, one))).map(formatCidr);
 }
 
-/** The sources of a rule, as many lists as Azure needs rules: a tag stands alone in one. */
+/** Splits a rule's sources into one list per Azure rule. A service tag requires a separate rule. */
 function prefixesOf({ sources }: Rule): string[][] {
   const blocks = outermost(sources.flatMap((source) => (source.kind === 'block' ? [source.cidr] : [])));
   // Azure's `Internet` would leave out the machines of the network itself.
@@ -60,14 +60,13 @@ function prefixesOf({ sources }: Rule): string[][] {
 }
 
 /**
- * Planned rules as inbound rules. Those for some machines only name their private addresses (`behind`) as their
- * destination, since one group stands before the whole subnet. The last rule closes what Azure leaves open between
- * machines of a network.
+ * Planned rules as inbound rules. One group covers the whole subnet, so a rule for specific machines uses their private
+ * addresses (`behind`) as its destination. The last rule closes what Azure leaves open between machines of a network.
  */
 export function securityRules(
   rules: readonly Rule[],
   behind: Readonly<Partial<Record<Rule['to'], readonly string[]>>> = {},
-): Wanted[] {
+): DesiredRule[] {
   const addressesOf = ({ to }: Rule): readonly string[] => (to === 'members' ? ['*'] : (behind[to] ?? []));
   const needed = rules.filter((rule) => addressesOf(rule).length > 0);
   const named = new Map<string, number>();
@@ -90,28 +89,28 @@ export function securityRules(
       };
     });
   });
-  return [...allowed.map((rule, at): Wanted => ({ ...rule, priority: FIRST_PRIORITY + at })), CLOSE_MEMBERS];
+  return [...allowed.map((rule, at): DesiredRule => ({ ...rule, priority: FIRST_PRIORITY + at })), CLOSE_MEMBERS];
 }
 
 function chunks(blocks: readonly string[]): string[][] {
-  return Array.from({ length: Math.ceil(blocks.length / SOURCES_A_RULE) }, (_, at) =>
-    blocks.slice(at * SOURCES_A_RULE, (at + 1) * SOURCES_A_RULE),
+  return Array.from({ length: Math.ceil(blocks.length / SOURCES_PER_RULE) }, (_, at) =>
+    blocks.slice(at * SOURCES_PER_RULE, (at + 1) * SOURCES_PER_RULE),
   );
 }
 
-/** How a group's inbound rules, as Azure tells them, differ from those that are wanted; by name. */
+/** The difference between a group's actual and desired inbound rules, by name. */
 export interface RuleDifference {
   readonly missing: string[];
   readonly surplus: string[];
-  /** Rules of others. */
+  /** Rules that belt does not own. */
   readonly foreign: string[];
-  /** All rules as they should be: the wanted ones and those of others, which keep their priorities. */
+  /** The complete target list: desired rules plus foreign rules, which keep their priorities. */
   readonly rules: SecurityRule[];
 }
 
 /**
- * Which sets of belt's rules are judged: a create knows the base only. `keepOperators`: nothing is known of operators,
- * and their rules are left alone.
+ * The rule sets to compare. A create only knows the base set. `keepOperators` leaves operator rules unchanged when the
+ * operators are unknown.
  */
 export interface Judgement {
   readonly all: boolean;
@@ -128,21 +127,21 @@ function isOurs(rule: SecurityRule): boolean {
 
 export function compareRules(
   have: readonly SecurityRule[],
-  planned: readonly Wanted[],
+  planned: readonly DesiredRule[],
   { all, keepOperators }: Judgement,
 ): RuleDifference {
   const inbound = have.filter(({ direction }) => direction !== 'Outbound');
-  const isJudged = ({ name = '' }: SecurityRule): boolean =>
+  const isCompared = ({ name = '' }: SecurityRule): boolean =>
     (all || !/^belt-(managers|peers|services)-/.test(name)) && !(keepOperators && OPERATOR_RULES.test(name));
   const foreign = have.filter((rule) => !isOurs(rule));
-  const kept = inbound.filter((rule) => isOurs(rule) && !isJudged(rule));
-  const wanted = apart(planned, inbound, [...foreign, ...kept]);
+  const kept = inbound.filter((rule) => isOurs(rule) && !isCompared(rule));
+  const wanted = assignPriorities(planned, inbound, [...foreign, ...kept]);
   const wantedTexts = new Map(wanted.map((rule) => [rule.name, textOf(rule)]));
-  const there = new Map(inbound.map((rule) => [rule.name ?? '', textOf(rule)]));
+  const existing = new Map(inbound.map((rule) => [rule.name ?? '', textOf(rule)]));
   return {
-    missing: wanted.filter(({ name }) => !there.has(name)).map(({ name }) => name),
+    missing: wanted.filter(({ name }) => !existing.has(name)).map(({ name }) => name),
     surplus: inbound
-      .filter((rule) => isOurs(rule) && isJudged(rule) && wantedTexts.get(rule.name ?? '') !== textOf(rule))
+      .filter((rule) => isOurs(rule) && isCompared(rule) && wantedTexts.get(rule.name ?? '') !== textOf(rule))
       .map(described),
     foreign: inbound.filter((rule) => !isOurs(rule)).map(described),
     rules: [...wanted, ...kept, ...foreign],
@@ -150,7 +149,11 @@ export function compareRules(
 }
 
 /** Assigns priorities. An existing rule keeps its own, since users place their rules before and after it. */
-function apart(wanted: readonly Wanted[], inbound: readonly SecurityRule[], others: readonly SecurityRule[]): Wanted[] {
+function assignPriorities(
+  wanted: readonly DesiredRule[],
+  inbound: readonly SecurityRule[],
+  others: readonly SecurityRule[],
+): DesiredRule[] {
   const current = new Map(inbound.map(({ name, priority }) => [name, priority]));
   const taken = new Set([
     ...others.filter(({ direction }) => direction !== 'Outbound').map(({ priority }) => priority),
@@ -171,7 +174,7 @@ function free(from: number, step: number, taken: ReadonlySet<number | undefined>
   return priority;
 }
 
-/** What a rule does, the same text for the same; priorities are belt's to choose. */
+/** Returns a canonical description of a rule's effect. Omits the priority, which belt chooses. */
 function textOf(rule: SecurityRule): string {
   const list = (one: string | undefined, several: readonly string[] | undefined): string[] =>
     [one ?? [], several ?? []].flat().map(canonicalCidr).sort();

@@ -1,4 +1,4 @@
-/** What is wrong with the `azure:` block by itself, and by Azure's word. */
+/** Validates the `azure:` block, locally and against Azure. */
 import { cmd } from '../../src/errors.ts';
 import type { Problem } from '../../src/provision/driver.ts';
 import { firewallProblems } from '../../src/provision/firewall.ts';
@@ -6,7 +6,7 @@ import { askFor } from '../../src/provision/reach.ts';
 import { type AzureOptions, DEFAULT_REGION } from './options.ts';
 import { RULE_LIMITS } from './rules.ts';
 
-/** What a service principal is made of. */
+/** The fields of a service principal. */
 const PRINCIPAL = [
   ['tenant_id', 'AZURE_TENANT_ID'],
   ['client_id', 'AZURE_CLIENT_ID'],
@@ -39,7 +39,7 @@ export function optionProblems(options: AzureOptions): Problem[] {
   ];
 }
 
-/** An image is named as the marketplace does, or by the id of a resource. */
+/** An image must be a marketplace name or a resource id. */
 export function imageProblems(image: string): Problem[] {
   return /^(\/.+|[^:]+:[^:]+:[^:]+:[^:]+)$/.test(image)
     ? []
@@ -59,7 +59,7 @@ export const noMachinesIn = (region: string): Problem => ({
   hint: cmd`belt cluster update azure.region=${DEFAULT_REGION}`,
 });
 
-/** The image is not to be had in these regions. */
+/** The image is unavailable in these regions. */
 export const noImage = (image: string, regions: readonly string[]): Problem => ({
   key: 'image',
   message: `Azure has no image ${image} in ${regions.join(', ')}`,

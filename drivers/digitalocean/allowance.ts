@@ -1,9 +1,9 @@
-/** How many droplets the account may have, and has. */
+/** The account's droplet quota and usage. */
 import type { Allowances } from '../../src/provision/allowance.ts';
 import { type ApiPorts, DigitalOceanApi } from './api.ts';
 import type { DigitalOceanOptions } from './options.ts';
 
-/** Two calls, whatever the regions. */
+/** Makes two calls, regardless of the number of regions. */
 export function createAllowances(options: DigitalOceanOptions, ports: ApiPorts = {}): Allowances {
   return async (_regions, signal) => {
     const api = (await DigitalOceanApi.open(options, ports)).look();

@@ -1,4 +1,4 @@
-/** What DigitalOcean's API answers, as far as belt reads it. */
+/** Schemas for the fields that belt reads from DigitalOcean's API responses. */
 import * as v from 'valibot';
 import { BeltError } from '../../src/errors.ts';
 
@@ -41,23 +41,23 @@ export const Vpc = v.object({
   name: v.string(),
   region: v.string(),
   ip_range: v.string(),
-  /** The first of a region, for good: it cannot be deleted. */
+  /** A region's first VPC is its permanent default and cannot be deleted. */
   default: v.optional(v.boolean(), false),
 });
 export const Member = v.object({ urn: v.string(), name: v.string() });
 const Action = v.object({ id: v.number(), status: v.string(), type: v.string(), resource_id: v.number() });
 export type Action = v.InferOutput<typeof Action>;
-// Loose: a rule of others is written back with every field that it had.
+// Loose, so that a foreign rule is written back with all its fields.
 const FoundRule = v.looseObject({
   protocol: v.string(),
   ports: v.string(),
-  // Loose: what others let in (droplets, load balancers) is kept as it is.
+  // Loose, so that sources added by users (droplets, load balancers) are preserved.
   sources: v.looseObject({
     addresses: v.exactOptional(v.nullable(v.array(v.string()))),
     tags: v.exactOptional(v.nullable(v.array(v.string()))),
   }),
 });
-/** A rule as the API tells it. */
+/** A rule as the API returns it. */
 export interface FoundRule {
   readonly [field: string]: unknown;
   readonly protocol: string;
@@ -78,7 +78,7 @@ export const Firewall = v.object({
 export type Firewall = v.InferOutput<typeof Firewall>;
 export const Account = v.object({ account: v.object({ droplet_limit: v.number(), status: v.string() }) });
 
-/** An answer as its schema has it. Throws `driver` for one that is not what the API's documentation says. */
+/** Parses a response. Throws `driver` if the response does not match the documented schema. */
 export function check<S extends v.GenericSchema>(schema: S, reply: unknown, path: string): v.InferOutput<S> {
   const checked = v.safeParse(schema, reply);
   if (checked.success) return checked.output;

@@ -1,5 +1,5 @@
 /**
- * The cluster's firewalls: one on all droplets, and one for each other set of rules. DigitalOcean knows droplets by
+ * The cluster's firewalls: one on all droplets, and one for each other set of rules. DigitalOcean selects droplets by
  * tag.
  */
 import { RULE_SETS } from '../../src/planning/network/rules.ts';
@@ -29,11 +29,11 @@ export function createFirewalls(options: DigitalOceanOptions, ports: ApiPorts = 
 interface RulesOfSet {
   readonly set: (typeof RULE_SETS)[number];
   readonly rules: ReturnType<typeof merged>;
-  /** Of the machines that they are for. */
+  /** The ids of the machines that the rules apply to. */
   readonly ids: ReadonlySet<string>;
 }
 
-/** A firewall stands over all regions, so the rules of a set are those of all places. */
+/** A firewall spans all regions, so each set combines the rules of all locations. */
 function setsOver(places: readonly PlannedPlace[]): RulesOfSet[] {
   return RULE_SETS.map((set) => {
     const parts = places.map((place) => setIn(place, set));
@@ -42,7 +42,7 @@ function setsOver(places: readonly PlannedPlace[]): RulesOfSet[] {
   });
 }
 
-/** Firewalls are of the account, not of a region: the rules of all places are one list. */
+/** Firewalls belong to the account rather than a region, so the rules of all locations form one list. */
 async function applyAll(
   api: DigitalOceanApi,
   clusterId: string,
@@ -64,7 +64,7 @@ async function applyAll(
     change.foreign.push(...difference.foreign);
   };
   const tagged = sets.filter(({ set }) => tags[set] !== tag).map(({ set, ids }) => ({ tag: tags[set], ids }));
-  // What moves from one firewall to another is open in both for a moment, and never in none.
+  // A rule that moves between firewalls briefly exists in both, so its port is never closed.
   const isNew = ({ set, rules }: RulesOfSet): boolean => set !== 'base' && rules.length > 0;
   for (const one of sets.filter(isNew)) await put(one);
   await retag(api, clusterId, tagged, true, signal);
@@ -73,7 +73,7 @@ async function applyAll(
   return change;
 }
 
-/** One rule for each port, of the sources of all places. */
+/** Returns one rule per port, with the sources of all locations. */
 function merged(rules: readonly PlannedPlace['rules'][number][]): PlannedPlace['rules'][number][] {
   const groups = Map.groupBy(rules, ({ protocol, first, last }) => `${protocol} ${first} ${last}`);
   return [...groups.values()].map((same) => ({
@@ -82,7 +82,7 @@ function merged(rules: readonly PlannedPlace['rules'][number][]): PlannedPlace['
   }));
 }
 
-/** Puts each tag on the droplets that shall have it, or (`isOn` false) takes it off the others. */
+/** Adds each tag to the droplets that require it or, if `isOn` is false, removes it from the others. */
 async function retag(
   api: DigitalOceanApi,
   clusterId: string,

@@ -1,10 +1,10 @@
-/** The image that droplets are made of, looked for before anything is made. */
+/** Validates the droplet image before anything is created. */
 import { isBeltError } from '../../src/errors.ts';
 import type { Problem } from '../../src/provision/driver.ts';
 import type { DigitalOceanApi } from './api.ts';
 import { ANOTHER_IMAGE, IMAGE } from './errors.ts';
 
-/** An image that there is not. Where the token may not look, a create tells. */
+/** Reports a missing image. If the token cannot read images, the create call reports it instead. */
 export async function imageProblems(api: DigitalOceanApi, image: string, signal: AbortSignal): Promise<Problem[]> {
   try {
     if ((await api.find(`images/${encodeURIComponent(image)}`, signal)) !== null) return [];

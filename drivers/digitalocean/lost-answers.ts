@@ -1,4 +1,4 @@
-/** Droplets of calls whose answer was lost: there is no way to ask for them again but to look what is there. */
+/** Finds droplets after a lost response. Create calls are not idempotent, so a retry must first check what exists. */
 import type { Pace } from '../../src/concurrency/clock.ts';
 import { eachOf } from '../../src/concurrency/fan-out.ts';
 import { failureIn, isBeltError } from '../../src/errors.ts';
@@ -7,10 +7,10 @@ import type { Droplet } from './answers.ts';
 import type { DigitalOceanApi } from './api.ts';
 import { orderTag } from './tags.ts';
 
-/** How often, and how far apart, the droplets are looked for. Tags can lag behind the droplet. */
+/** The number of lookups and their interval. Tags can lag behind the droplet. */
 const LOOKUPS = 3;
 export const LOOKUP_GAP_MS = 2_000;
-/** A gateway gives up on a call long before the call does: its droplets may come up so late, ms. */
+/** A gateway times out long before the call ends, so its droplets can appear this late. */
 const LATE_MS = 30_000;
 
 interface Ordered {
@@ -19,7 +19,7 @@ interface Ordered {
   readonly pace: Pace;
 }
 
-/** Droplets that the order has already, by name; after a run that died tags can lag behind as after a lost answer. */
+/** Returns the order's existing droplets by name. Tags can lag after a crashed run, as after a lost response. */
 export async function madeBefore(
   { api, orderId, pace }: Ordered,
   isResumed: boolean,
@@ -33,12 +33,12 @@ export async function madeBefore(
     droplets = await api.dropletsByTag(orderTag(orderId), signal);
     if (droplets.length >= ((await api.tagged(orderTag(orderId), signal)) ?? 0)) break;
   }
-  const there = new Map<string, Droplet>();
-  for (const droplet of droplets) if (!there.has(droplet.name)) there.set(droplet.name, droplet);
-  return there;
+  const existing = new Map<string, Droplet>();
+  for (const droplet of droplets) if (!existing.has(droplet.name)) existing.set(droplet.name, droplet);
+  return existing;
 }
 
-/** Droplets of these names by the order's tag, and by name for what the tag does not find yet. */
+/** Finds the named droplets by order tag, then by name if the tag does not list them yet. */
 export async function lookUp(
   names: readonly string[],
   { api, orderId, pace }: Ordered,
@@ -58,32 +58,32 @@ export async function lookUp(
   return [...found.values()];
 }
 
-/** Gives what was made. After a lost answer second droplets of a name that come up late are removed in the end. */
+/** Yields the created droplets. After a lost response, finishes by removing duplicates that appeared late. */
 export async function* withoutDoubles(
   made: AsyncIterable<Created>,
   hasLost: () => boolean,
   { api, orderId, pace }: Ordered,
   signal: AbortSignal,
 ): AsyncIterable<Created> {
-  const told = new Map<string, string | null>();
+  const reported = new Map<string, string | null>();
   for await (const one of made) {
-    if ('failed' in one) told.set(one.failed, null);
-    else told.set(one.name, one.id);
+    if ('failed' in one) reported.set(one.failed, null);
+    else reported.set(one.name, one.id);
     yield one;
   }
   if (!hasLost()) return;
   await pace.sleep(LATE_MS, signal);
   const all = await api.dropletsByTag(orderTag(orderId), signal);
-  const late = all.filter(({ name, id }) => told.has(name) && told.get(name) !== String(id));
-  // What cannot be removed is found by `belt doctor`; it is no fault of the machines that were made.
+  const late = all.filter(({ name, id }) => reported.has(name) && reported.get(name) !== String(id));
+  // A failed removal must not fail the created machines. `belt doctor` finds the leftovers.
   await eachOf(late, ({ id }) => api.destroy(String(id), signal)).catch((error: unknown) => {
     if (isBeltError(error, 'interrupted')) throw error;
   });
 }
 
 /**
- * After a create call failed with `error`: the resource, if another run or a call whose reply was lost has made it.
- * Such a resource can be listed late. Throws `error` if `find` does not get it.
+ * Looks for a resource after its create call failed with `error`. Another run, or a call whose response was lost, may
+ * have created it, and it can be listed late. Throws `error` if `find` returns nothing.
  */
 export async function madeElsewhere<T>(
   error: unknown,
@@ -91,11 +91,11 @@ export async function madeElsewhere<T>(
   pace: Pace,
   signal: AbortSignal,
 ): Promise<T> {
-  const looks = failureIn(error).code === 'driver' ? LOOKUPS : 1;
-  for (let look = 1; ; look += 1) {
+  const lookups = failureIn(error).code === 'driver' ? LOOKUPS : 1;
+  for (let attempt = 1; ; attempt += 1) {
     const found = await find();
     if (found !== undefined) return found;
-    if (look === looks) throw error;
+    if (attempt === lookups) throw error;
     await pace.sleep(LOOKUP_GAP_MS, signal);
   }
 }

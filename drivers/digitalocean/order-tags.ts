@@ -1,12 +1,12 @@
-/** The tags of orders. Nothing but its droplets leads to such a tag, so it has to go before the last of them does. */
+/** Order tags can only be found through their droplets, so a tag must be deleted before its last droplet. */
 import { failureIn } from '../../src/errors.ts';
 import type { Droplet } from './answers.ts';
 import type { DigitalOceanApi } from './api.ts';
 import { isOrderTag } from './tags.ts';
 
 /**
- * Removes the tags of orders that only the droplets `going` carry. A tag that cannot go now holds up no droplet:
- * it is tried again after them. Throws only `interrupted`.
+ * Removes the order tags that only the droplets in `going` carry. A failure does not block droplet removal, and is
+ * retried afterwards. Throws only `interrupted`.
  */
 export async function removeOrderTags(
   api: DigitalOceanApi,

@@ -5,7 +5,7 @@ import { check } from './answers.ts';
 
 const PAGE = 200;
 const ITEMS_MAX = 20_000;
-/** A list that grows shorter all the time is taken as it comes after so many more readings. */
+/** A list that keeps shrinking is accepted after this many rereads. */
 const REREADS = 3;
 
 /** Every item under `key`. Throws `driver_unavailable` rather than return fewer than the list's total. */
@@ -23,7 +23,7 @@ export async function allPages<S extends v.GenericSchema>(
     const checked = check(Page, answer, path) as Record<string, v.InferOutput<S>[]> & { meta?: { total: number } };
     const items = checked[key] as v.InferOutput<S>[];
     const total = checked.meta?.total ?? 0;
-    // What was deleted since the last page has moved another item back onto that page, which was read before.
+    // A deletion since the last page has shifted an item back onto a page that was already read.
     if (found.length > 0 && total < before && rereads < REREADS) {
       [page, rereads] = [1, rereads + 1];
       found.length = 0;
@@ -31,9 +31,9 @@ export async function allPages<S extends v.GenericSchema>(
     }
     before = total;
     found.push(...items);
-    // The API may give smaller pages than it was asked for: its total says when all are here.
+    // The API may return smaller pages than requested, so the total determines when the list is complete.
     if (found.length >= total) return found;
-    // A page that is empty before its time hides machines, which would be made twice: it is requested again.
+    // Retry a prematurely empty page. It hides machines, which would then be created twice.
     [page, empty] = items.length === 0 ? [page, empty + 1] : [page + 1, 0];
     if (empty > REREADS)
       throw new BeltError('driver_unavailable', `DigitalOcean returned only ${found.length} of ${total} ${key}`);

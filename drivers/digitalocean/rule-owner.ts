@@ -26,7 +26,7 @@ export interface Judgement {
   readonly isForManagers?: boolean;
   /** Rules that were planned before, as `tcp 80 0.0.0.0/0`. */
   readonly recorded: readonly string[];
-  /** The plan knows of no operators: their rules are left alone. */
+  /** Leaves operator rules unchanged when the plan has no operators. */
   readonly keepOperators: boolean;
 }
 

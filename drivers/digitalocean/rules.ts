@@ -1,14 +1,14 @@
-/** Planned rules as a firewall has them, and whose are those that it has. Pure. */
+/** Converts planned rules to firewall rules, and determines who owns existing rules. Pure. */
 import { canonicalCidr } from '../../src/net/cidr.ts';
 import type { RuleLimits } from '../../src/planning/network/limits.ts';
 import type { Rule } from '../../src/planning/network/rules.ts';
 import type { Firewall, FoundRule } from './answers.ts';
 import { allows, type Judgement, namesOf, ownerIn, plainRules, portOf, SOURCES_MAX } from './rule-owner.ts';
 
-/** What DigitalOcean takes: rules of a firewall, sources of a rule. */
+/** DigitalOcean's limits on rules per firewall and sources per rule. */
 export const RULE_LIMITS: RuleLimits = { rules: 50, sources: SOURCES_MAX };
 
-/** A rule as belt makes it. */
+/** A rule as belt creates it. */
 export type InboundRule = {
   readonly protocol: string;
   readonly ports: string;
@@ -18,17 +18,17 @@ export type InboundRule = {
 /** How a firewall's rules differ from those that are planned. */
 export interface RuleDifference {
   readonly missing: string[];
-  /** Rules that belt made, or an earlier release would have made, and that are not planned. */
+  /** Unplanned rules that belt created, or that match those of an earlier release. */
   readonly surplus: string[];
-  /** Rules of others, each as `tcp 80 0.0.0.0/0` or `deny tcp 80 0.0.0.0/0`. */
+  /** Rules that belt does not own, each as `tcp 80 0.0.0.0/0` or `deny tcp 80 0.0.0.0/0`. */
   readonly foreign: string[];
-  /** All rules as they should be: the planned ones and those of others. */
+  /** The complete target list: planned rules plus foreign rules. */
   readonly rules: (InboundRule | FoundRule)[];
 }
 
 /**
- * Compares what a firewall has with what is planned. A rule of others is kept as it was read. A rule of belt's to which
- * a user added sources loses only belt's surplus ones.
+ * Compares a firewall with the plan. Foreign rules are kept unchanged. If a user added sources to one of belt's rules,
+ * only belt's surplus sources are removed.
  */
 export function compareRules(
   firewall: Pick<Firewall, 'inbound_rules'>,
@@ -65,7 +65,7 @@ export function compareRules(
   };
 }
 
-/** The droplets, load balancers and Kubernetes clusters of a rule as one text; empty where it names none. */
+/** Formats a rule's droplets, load balancers and Kubernetes clusters as one string, empty if there are none. */
 function resourcesOf({ sources: { addresses: _addresses, tags: _tags, ...rest } }: FoundRule): string[] {
   const named = Object.entries(rest).filter(([, ids]) => Array.isArray(ids) && ids.length > 0);
   return named.length === 0 ? [] : [named.flat(2).join(' ')];
@@ -82,8 +82,8 @@ function without(rule: FoundRule, isRemoved: (name: string) => boolean): FoundRu
 }
 
 /**
- * Planned rules as inbound rules, `members` being the networks that the cluster's machines stand in. Firewalls know no
- * ESP, and the world is that of IPv6 too.
+ * Converts planned rules to inbound rules. `members` lists the networks of the cluster's machines. Firewalls do not
+ * support ESP, and public rules also cover IPv6.
  */
 export function inboundRules(rules: readonly Rule[], members: readonly string[]): InboundRule[] {
   return rules.flatMap(({ protocol, first, last, sources }) => {
@@ -103,7 +103,7 @@ export function inboundRules(rules: readonly Rule[], members: readonly string[])
   });
 }
 
-/** The text of each source of rules. */
+/** Returns one string per rule source. */
 export function ruleTexts(rules: readonly FoundRule[]): string[] {
   return rules.flatMap((rule) => namesOf(rule).map((name) => `${portOf(rule)} ${name}`));
 }

@@ -1,4 +1,4 @@
-/** One call for all droplets of a cluster: 5,000 calls would eat the hour's limit. */
+/** Acts on all droplets of a cluster in one call, because 5,000 calls would exhaust the hourly rate limit. */
 import { BeltError } from '../../src/errors.ts';
 import type { CloudRequest } from '../../src/provision/change.ts';
 import type { Droplet } from './answers.ts';
@@ -7,8 +7,8 @@ import { BATCH } from './estimate.ts';
 import { clusterTag, readTags } from './tags.ts';
 
 /**
- * A call for each droplet, or one for all where they are every droplet with a cluster's tag. `byTag`: null where the
- * cloud has no such call.
+ * Makes one call per droplet, or a single call if the droplets are exactly those with a cluster's tag. `byTag` is null
+ * if the API has no bulk call.
  */
 export function wholesale(
   api: DigitalOceanApi,
@@ -23,9 +23,9 @@ export function wholesale(
     act: async (ids, found) => {
       const tag = tagOf(ids, found);
       if (tag === null) return one(ids[0] ?? '');
-      // A user's droplet has the tag to stand behind the cluster's firewall. After a refusal each is asked for alone.
-      const asked = new Set(ids);
-      if ((await api.dropletsByTag(tag, signal)).some(({ id }) => !asked.has(String(id))))
+      // A user's droplet may carry the tag to use the cluster's firewall. A rejected bulk call is retried per droplet.
+      const requested = new Set(ids);
+      if ((await api.dropletsByTag(tag, signal)).some(({ id }) => !requested.has(String(id))))
         throw new BeltError('driver', `Other droplets also have the tag ${tag}`);
       return byTag?.(tag);
     },
@@ -33,15 +33,16 @@ export function wholesale(
 }
 
 /**
- * The tag of the cluster whose droplets are exactly these, null where they are not, or where some have GPUs: no list
- * finds these by a tag.
+ * Returns the tag of the cluster that consists of exactly these droplets, or null. Also returns null if any has a GPU,
+ * because GPU droplets cannot be listed by tag.
  */
 function wholeCluster(before: ReadonlyMap<string, Droplet>, ids: readonly string[]): string | null {
   const clusterId = readTags((before.get(ids[0] as string) as Droplet).tags)['belt.cluster-id'];
   if (clusterId === undefined) return null;
   const tag = clusterTag(clusterId);
   const members = [...before.values()].filter((droplet) => droplet.tags.includes(tag));
-  const asked = new Set(ids);
-  const isMeant = ({ id, size_slug: size }: Droplet): boolean => asked.has(String(id)) && !size.startsWith('gpu-');
-  return members.length === ids.length && members.every(isMeant) ? tag : null;
+  const requested = new Set(ids);
+  const isSelected = ({ id, size_slug: size }: Droplet): boolean =>
+    requested.has(String(id)) && !size.startsWith('gpu-');
+  return members.length === ids.length && members.every(isSelected) ? tag : null;
 }

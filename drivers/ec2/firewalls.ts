@@ -1,4 +1,4 @@
-/** The cluster's security groups by the plan of paths, and the machines with the groups of their role. */
+/** Applies the network plan to the cluster's security groups, and assigns groups to machines by role. */
 import type * as Sdk from '@aws-sdk/client-ec2';
 
 import type { Rule, RuleSet } from '../../src/planning/network/rules.ts';
@@ -57,7 +57,7 @@ async function groupsIn(region: Ec2Region, clusterId: string, vpc: string, signa
   };
 }
 
-/** Of an instance with several interfaces EC2 wants to know which is meant: the one that it was made with. */
+/** EC2 requires an interface id if an instance has several. belt uses the one that the instance was created with. */
 function regroup({ sdk }: Ec2Region, { InstanceId, NetworkInterfaces = [] }: Sdk.Instance, groups: readonly string[]) {
   const Groups = [...groups];
   const first = NetworkInterfaces.find(({ Attachment }) => Attachment?.DeviceIndex === 0);

@@ -5,7 +5,7 @@ import type { WantedRules } from '../../src/provision/firewall.ts';
 import { type Ec2Region, OURS } from './api.ts';
 import { compareRules, RULE_LIMITS, type RuleDifference, ruleTexts } from './rules.ts';
 
-/** What everything that belt makes for the cluster has. */
+/** The tags on every resource that belt creates for the cluster. */
 export const ownTags = (clusterId: string): Sdk.Tag[] => [
   { Key: OURS, Value: '1' },
   { Key: 'belt.cluster-id', Value: clusterId },
@@ -26,7 +26,7 @@ export async function findGroup(
   return (await region.describe<Sdk.DescribeSecurityGroupsCommandOutput>(command, signal)).SecurityGroups?.[0];
 }
 
-/** As {@link findGroup}, made where it is missing. */
+/** Like {@link findGroup}, but creates a missing group. */
 export async function needGroup(
   region: Ec2Region,
   clusterId: string,
@@ -34,8 +34,8 @@ export async function needGroup(
   name: string,
   signal: AbortSignal,
 ): Promise<Sdk.SecurityGroup> {
-  const there = await findGroup(region, vpc, name, signal);
-  if (there?.GroupId !== undefined) return there;
+  const existing = await findGroup(region, vpc, name, signal);
+  if (existing?.GroupId !== undefined) return existing;
   const input = {
     GroupName: name,
     Description: 'belt: ports of a Docker Swarm',
@@ -44,9 +44,9 @@ export async function needGroup(
   };
   const command = new region.sdk.CreateSecurityGroupCommand(input);
   const duplicate = ['InvalidGroup.Duplicate'];
-  const made = await region.callUnless<Sdk.CreateSecurityGroupCommandOutput>(duplicate, command, signal);
-  if (made?.GroupId !== undefined) return { GroupId: made.GroupId, GroupName: name, Tags: ownTags(clusterId) };
-  // Another run made it, or a call whose answer was lost: no list may have it yet.
+  const created = await region.callUnless<Sdk.CreateSecurityGroupCommandOutput>(duplicate, command, signal);
+  if (created?.GroupId !== undefined) return { GroupId: created.GroupId, GroupName: name, Tags: ownTags(clusterId) };
+  // Another run, or a call whose response was lost, created the group. It may not be listed yet.
   return region.retried(async () => {
     const theirs = await findGroup(region, vpc, name, signal);
     if (theirs?.GroupId !== undefined) return theirs;
@@ -54,10 +54,7 @@ export async function needGroup(
   }, signal);
 }
 
-/**
- * Makes the group's rules those that are wanted. New ones are in before old ones go out, so that an operator who is let
- * in by both is never shut out.
- */
+/** Reconciles the group's rules. Adds before removing, so an operator allowed by both sets is never locked out. */
 export async function completeGroup(
   region: Ec2Region,
   clusterId: string,
@@ -70,8 +67,8 @@ export async function completeGroup(
 }
 
 /**
- * Adds what is missing, and tells what is left over: rules of others are not, nor any of a group without our tag. Where
- * the group has no room for both, what is left over goes first.
+ * Adds missing rules and returns surplus ones. Foreign rules, and rules of a group without belt's tag, are never
+ * surplus. If both sets would exceed the group's limit, the surplus is removed first.
  */
 export async function openGroup(
   region: Ec2Region,
@@ -85,13 +82,13 @@ export async function openGroup(
   const isOurs = group.Tags?.some(({ Key, Value }) => Key === 'belt.cluster-id' && Value === clusterId) === true;
   const { missing, surplus: over, foreign } = compareRules(group, rules, members, keepNetworks);
   const surplus = isOurs ? over : [];
-  // One rule that is there already would refuse the whole call, so only what is missing is named.
+  // One duplicate rule would fail the whole call, so only missing rules are sent.
   if (missing.length > 0) {
     const command = new sdk.AuthorizeSecurityGroupIngressCommand({ GroupId, IpPermissions: missing });
     const add = () => region.callUnless(['InvalidPermission.Duplicate'], command, signal);
     await add().catch(async (error: unknown) => {
       if (!isBeltError(error) || error.reason !== 'RulesPerSecurityGroupLimitExceeded') throw error;
-      // Where the new ones would not fit even then, the old ones are better than none.
+      // Keep the old rules if the new ones would still not fit.
       if (ruleTexts(group.IpPermissions ?? []).length + missing.length - surplus.length > RULE_LIMITS.rules)
         throw error;
       await closeGroup(region, group, surplus, signal);
@@ -101,7 +98,7 @@ export async function openGroup(
   return { missing, surplus, foreign };
 }
 
-/** Takes rules out of a group. */
+/** Removes rules from a group. */
 export async function closeGroup(
   region: Ec2Region,
   { GroupId }: Sdk.SecurityGroup,

@@ -21,8 +21,8 @@ export interface Launcher {
 }
 
 /**
- * One batch to its end: EC2 may start fewer than asked; the rest is asked for again, elsewhere where the configuration
- * allows.
+ * Launches a whole batch. If EC2 starts fewer instances than requested, requests the rest again, elsewhere if the
+ * configuration allows.
  */
 export async function launchBatch(
   order: CreateOrder,
@@ -43,7 +43,7 @@ export async function launchBatch(
       const asked: Batch = { ...rest, zone: choice.zone, names: rest.names.slice(0, atOnce) };
       const instances = await startInstances(region, runInput(order, asked, choice.type, place, options), pace, signal);
       const made = instances.map((instance) => launcher.machineOf(instance, asked.names));
-      // A call that is repeated also tells of machines that are there already, or that are gone since.
+      // A retried call also returns machines that already exist or have since been terminated.
       const fresh = made.filter((machine) => wanted.has(machine.name) && machine.status !== 'unknown');
       out.push(...fresh);
       const left = rest.names.filter((name) => wanted.has(name) && !fresh.some((machine) => machine.name === name));
@@ -55,7 +55,7 @@ export async function launchBatch(
       if (!(thrown instanceof Ec2Failure) || thrown.failure.error.code === 'interrupted')
         throw thrown instanceof Ec2Failure ? thrown.failure.error : thrown;
       const { error } = thrown.failure;
-      // A quota refuses a call whole: smaller calls use up what is left of it.
+      // A call that exceeds the quota fails entirely, so smaller calls use the remaining quota.
       if (error.code === 'driver_quota' && atOnce > 1) {
         atOnce = Math.ceil(atOnce / 2);
         continue;
@@ -65,7 +65,7 @@ export async function launchBatch(
         choice = next.value;
         continue;
       }
-      // The same token answers with what a lost call made: it is safe to ask again, and nothing has to be looked up.
+      // The same client token returns the result of a lost call, so a retry is safe without a lookup.
       if (await attempts.another(error, signal)) continue;
       const launch = { order, region: region.name, options, types: launcher.types };
       const why = await explainRefusal(error, launch);

@@ -1,21 +1,21 @@
-/** Planned rules as a security group has them, and whose are those that it has. Pure. */
+/** Converts planned rules to security group rules, and determines who owns existing rules. Pure. */
 import type * as Sdk from '@aws-sdk/client-ec2';
 import { canonicalCidr } from '../../src/net/cidr.ts';
 import type { RuleLimits } from '../../src/planning/network/limits.ts';
 import type { Protocol } from '../../src/net/ports.ts';
 import type { Rule, Source } from '../../src/planning/network/rules.ts';
 
-/** What AWS gives an account: rules of a group, where each source counts. {@link TOO_LARGE} is added. */
+/** AWS's default quota of rules per group. Each source counts as a rule, and {@link TOO_LARGE} is added. */
 export const RULE_LIMITS: RuleLimits = { rules: 60, sources: null, added: 1 };
 
-/** What belt writes into each rule it makes. */
+/** The description on each rule that belt creates. */
 const OWN = 'belt';
 /** The description of a rule that admits a load balancer. These rules come and go with the balancer. */
 export const FOR_BALANCER = 'belt: load balancer';
 /**
- * ICMP type 3 code 4, by which any router tells of a packet that was too large. EC2 does not track a connection to a
- * port that is open to the world, such as the mesh's, and then lets the message in by a rule only ("Path MTU Discovery"
- * in its user guide). Instances send 9001 bytes, and 1500 leave a region.
+ * ICMP type 3 code 4, which routers send for a packet that was too large. EC2 does not track a connection to a port
+ * that is open to the world, such as the mesh's, and then lets the message in by a rule only ("Path MTU Discovery" in
+ * its user guide). Instances send 9001 bytes, and 1500 leave a region.
  */
 const TOO_LARGE: Sdk.IpPermission = {
   IpProtocol: 'icmp',
@@ -23,23 +23,23 @@ const TOO_LARGE: Sdk.IpPermission = {
   ToPort: 4,
   IpRanges: [{ CidrIp: '0.0.0.0/0', Description: OWN }],
 };
-/** Where operators are let in. */
+/** Ports open to operators. */
 const OPERATOR_PORTS: readonly string[] = ['tcp 22', 'tcp 2376', 'tcp 2378'];
-/** Where members are let in: what a release without descriptions opened. */
+/** Ports that releases without rule descriptions opened to members. */
 const MEMBER_PORTS: readonly string[] = ['tcp 2377', 'tcp 2378', 'tcp 7946', 'udp 7946', 'udp 4789', '50'];
 
 /** How a group's rules differ from those that are planned. */
 export interface RuleDifference {
   readonly missing: Sdk.IpPermission[];
-  /** Rules that belt made, or an earlier release would have made, and that are not planned. */
+  /** Unplanned rules that belt created, or that match those of an earlier release. */
   readonly surplus: Sdk.IpPermission[];
-  /** Rules of others, each as `tcp 80 0.0.0.0/0`. */
+  /** Rules that belt does not own, each as `tcp 80 0.0.0.0/0`. */
   readonly foreign: string[];
 }
 
 /**
- * `members`: the id of the group that stands for all members. `keepNetworks`: the plan knows of no operators, and rules
- * for networks are left alone.
+ * `members` is the id of the group that contains all members. `keepNetworks` leaves CIDR rules unchanged when the plan
+ * has no operators.
  */
 export function compareRules(
   group: Sdk.SecurityGroup,
@@ -76,14 +76,14 @@ function ownerTest(have: readonly FoundRule[], members: string): (rule: FoundRul
   };
 }
 
-/** The text of each source of a permission. */
+/** Returns one string per permission source. */
 export function ruleTexts(rules: readonly Sdk.IpPermission[]): string[] {
   return rules.flatMap(rulesOf).map(({ text }) => text);
 }
 
 /** A permission of one source. */
 interface FoundRule {
-  /** Protocol and ports, the same text for the same. */
+  /** Protocol and ports in canonical form. */
   readonly port: string;
   readonly source: string;
   /** Port and source. */
@@ -93,7 +93,7 @@ interface FoundRule {
   readonly permission: Sdk.IpPermission;
 }
 
-/** What names a group in a request: EC2 tells more of it than it takes. */
+/** The fields that identify a group in a request. EC2 returns more fields than it accepts. */
 const groupPair = ({ GroupId, Description, UserId }: Sdk.UserIdGroupPair): Sdk.UserIdGroupPair => ({
   GroupId,
   ...(UserId === undefined ? {} : { UserId }),
@@ -109,7 +109,7 @@ function portText({ IpProtocol, FromPort = -1, ToPort = -1 }: Sdk.IpPermission):
   return `${IpProtocol}`;
 }
 
-/** A rule for each source of a permission: EC2 tells several of one port in one. */
+/** Splits a permission into one rule per source. EC2 merges sources that share a port. */
 function rulesOf(permission: Sdk.IpPermission): FoundRule[] {
   const { IpProtocol, FromPort, ToPort } = permission;
   const { IpRanges = [], Ipv6Ranges = [], UserIdGroupPairs = [], PrefixListIds = [] } = permission;
@@ -137,12 +137,12 @@ function rulesOf(permission: Sdk.IpPermission): FoundRule[] {
   ];
 }
 
-/** EC2's words: ESP has a number only, and what has no ports has -1. */
+/** EC2's protocol names. ESP only has a number, and protocols without ports use port -1. */
 const PROTOCOL: Readonly<Record<Protocol, string>> = { tcp: 'tcp', udp: 'udp', esp: '50', icmp: 'icmp' };
 
 /**
- * Planned rules as permissions, one for each source; the rule for ICMP brings {@link TOO_LARGE} along. `members`: the
- * id of the group that stands for all members.
+ * Converts planned rules to one permission per source. The ICMP rule also adds {@link TOO_LARGE}. `members` is the id
+ * of the group that contains all members.
  */
 export function permissions(rules: readonly Rule[], members: string): Sdk.IpPermission[] {
   const source = (from: Source): object =>
@@ -160,7 +160,7 @@ export function permissions(rules: readonly Rule[], members: string): Sdk.IpPerm
     ),
   );
   if (rules.some(({ protocol }) => protocol === 'icmp')) all.push(TOO_LARGE);
-  // The same twice in one call would be refused whole.
+  // A duplicate would fail the whole call.
   const byText = new Map(all.flatMap(rulesOf).map(({ text, permission }) => [text, permission]));
   return [...byText.values()];
 }

@@ -1,6 +1,6 @@
 /**
- * What belt calls of EC2's SDK. What is published has this of it and no more: all of its 700 calls take half a second
- * and 90 MB of a first line.
+ * The subset of the EC2 SDK that belt uses and publishes. Loading all 700 commands would add half a second and 90 MB at
+ * startup.
  */
 export {
   AuthorizeSecurityGroupIngressCommand,

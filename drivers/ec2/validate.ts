@@ -1,4 +1,4 @@
-/** What is wrong with the options, before EC2 is asked and by its word. */
+/** Validates the options, locally and against EC2. */
 import { type BeltError, isBeltError } from '../../src/errors.ts';
 import { type Problem, problemOf } from '../../src/provision/driver.ts';
 import { firewallProblems } from '../../src/provision/firewall.ts';
@@ -27,7 +27,7 @@ export function optionProblems(options: Ec2Options): Problem[] {
   return problems;
 }
 
-/** What the region `home` says of the credentials, and the regions `wanted` of the image: an AMI is of one region. */
+/** Checks the credentials in region `home`, and the image in each `wanted` region because AMIs are regional. */
 export async function cloudProblems(
   regions: Regions,
   home: string,
@@ -46,13 +46,13 @@ export async function cloudProblems(
   }
   const others = image === undefined ? [] : wanted.filter((name) => name !== home);
   const { down } = await regions.ask(others, async (one) => [await findImage(one.look(), image, signal)]);
-  // A region that is down fails its own machines later, and one that does not exist is told with those that do.
+  // An unavailable region fails its own machines later. An unknown region is reported with the valid ones.
   return [...down]
     .filter(([, error]) => keyOf(error) === 'image')
     .map(([name, error]) => ({ ...problemOf(error, keyOf), message: `${name}: ${error.message}` }));
 }
 
-/** The key that a failed question for an image is about; null where it is about none. */
+/** Returns the configuration key responsible for a failed image lookup, or null. */
 function keyOf({ code, reason, slip }: BeltError): string | null {
   if (slip !== undefined || reason?.startsWith('InvalidAMIID.') === true) return 'image';
   return code === 'driver_auth' || code === 'config' ? 'access_key_id' : null;

@@ -9,15 +9,15 @@ export const ANY_TYPE = 'any';
 export const typeName = (memoryMb: number): string => `${memoryMb}mb`;
 
 /**
- * A host that is dialed by a private address is behind a router for all that are not in its network: others can open no
- * connection to it. `own`: its address among the hosts, where it has another one.
+ * A host reached at a private address is behind a router, so machines outside its network cannot connect to it. `own`
+ * is the address that other hosts use, if different.
  */
 export function addressesOf(dialed: string | null, own: string | null): Pick<Machine, 'publicIpv4' | 'privateIpv4'> {
   const isHidden = dialed !== null && isPrivate(dialed) && (own ?? dialed) === dialed;
   return isHidden ? { publicIpv4: null, privateIpv4: dialed } : { publicIpv4: dialed, privateIpv4: own };
 }
 
-/** `id`: where the host listened when it was adopted, which stays its name for the cluster. */
+/** `id` is the host's endpoint at adoption. It remains the host's identifier in the cluster. */
 export function machineOf(
   claim: Claim,
   status: MachineStatus,
@@ -33,7 +33,7 @@ export function machineOf(
     ...addressesOf(publicIpv4, claim.privateAddress),
     ...(hostName === undefined ? {} : { hostName }),
     network: `generic:${claim.network}`,
-    // A host may stand behind a router of its own.
+    // A host may be behind its own router.
     publicOnInterface: null,
     sshPort: claim.port,
     sshUser: claim.user,

@@ -1,4 +1,4 @@
-/** How hosts are named in the configuration: an IPv4 or IPv6 address, a name that this computer knows, or a range. */
+/** Parses and resolves configured hosts: IPv4 or IPv6 addresses, locally resolvable names, and ranges. */
 import { lookup } from 'node:dns/promises';
 
 import { fanOut } from '../../src/concurrency/fan-out.ts';
@@ -9,7 +9,7 @@ import { countNames, expandRange } from '../../src/range/expand.ts';
 import { BeltError } from '../../src/errors.ts';
 import { exceeds, LIMITS } from '../../src/input/limits.ts';
 
-/** Where a host is dialed. One without an IPv4 address has another word for it. */
+/** The address used to connect to a host. A host without an IPv4 address uses `hostName`. */
 export interface Whereabouts {
   readonly publicIpv4: string | null;
   /** An IPv6 address. */
@@ -35,10 +35,10 @@ export function expandHosts(text: string): string[] {
     .map((host) => host.slice(1));
 }
 
-/** What DNS may take, ms: a host with an unknown name is as one that is silent. */
+/** The DNS timeout. A host whose name does not resolve is treated as unreachable. */
 const LOOKUP_MS = 5_000;
 
-/** Asks DNS, and this computer's own list, where the text is a name; null where it is not known. */
+/** Resolves a name through DNS and the local hosts file. Returns null if it is not found. */
 export async function findHost(address: string): Promise<Whereabouts | null> {
   if (isIpv4(address)) return { publicIpv4: address, hostName: undefined };
   if (parseAddress(address) !== null) return { publicIpv4: null, hostName: address };
@@ -52,8 +52,8 @@ export async function findHost(address: string): Promise<Whereabouts | null> {
   return other === undefined ? null : { publicIpv4: null, hostName: other };
 }
 
-/** Why a host cannot become a machine beside one that has its address. */
-interface Clash {
+/** A conflict between a host and a machine with the same address. */
+interface AddressConflict {
   /** Both are one host, listed by its name and by its address. */
   readonly isSame: boolean;
   readonly why: string;
@@ -69,16 +69,16 @@ export class Met {
     this.#wayTo = wayTo;
   }
 
-  /** Meets the hosts that are machines, by id. */
+  /** Registers the hosts that are already machines, by id. */
   async meet(machines: ReadonlyMap<string, { readonly name: string }>, limit: number): Promise<void> {
     for await (const _ of fanOut(machines, limit, async ([id, { name }]) => [await this.clashOf(id, name)]));
   }
 
   /**
-   * Null where no other host was met at this one's address. Where a name leads behind a bastion is not known here: it
-   * stands for itself. `machine`: what the host is, or becomes.
+   * Returns null if no other host is registered at this address. Names behind a bastion cannot be resolved here, so
+   * they are compared literally. `machine` is the host's current or future machine name.
    */
-  async clashOf(id: string, machine: string): Promise<Clash | null> {
+  async clashOf(id: string, machine: string): Promise<AddressConflict | null> {
     const { host = '', port } = splitHostPort(id) ?? {};
     const found = (await this.#wayTo(machine)) === null ? await findHost(host) : null;
     const address = parseAddress(found?.publicIpv4 ?? found?.hostName ?? host);

@@ -1,6 +1,7 @@
 /**
- * Ports and floating IPs of servers. A port is made before its server: its security groups go by id, whatever other
- * groups are called, its address can be chosen, and a server that is asked for twice finds it taken.
+ * Ports and floating IPs of servers. A port is created before its server for three reasons: it references security
+ * groups by id rather than by ambiguous name, its address can be chosen, and a duplicate server request fails because
+ * the port is in use.
  */
 import * as v from 'valibot';
 import { BeltError, failureIn, isBeltError } from '../../src/errors.ts';
@@ -13,7 +14,7 @@ import { hasStatus } from './errors.ts';
 import { type Ground, ownPorts } from './network.ts';
 import { markOf } from './tags.ts';
 
-/** Ports asked for in one call: Neutron takes half a second for each. */
+/** Ports per bulk call. Neutron takes half a second for each. */
 export const PORTS_AT_ONCE = 25;
 
 export interface PortOrder {
@@ -28,24 +29,24 @@ export type Ports = ReadonlyMap<string, Port | BeltError>;
 
 export interface ReadyPorts {
   readonly ports: Ports;
-  /** An earlier run left some: it may have asked for their servers too. */
+  /** An earlier run left ports behind, so it may also have requested their servers. */
   readonly isResumed: boolean;
 }
 
-/** Ports in the cluster's network that no machine has. */
+/** Lists the unattached ports in the cluster's network. */
 async function freePorts(region: OpenStackRegion, { clusterId, ground }: PortOrder, signal: AbortSignal) {
   const own = await ownPorts(region, clusterId, signal);
   return own.filter((port) => !port.device_id && port.network_id === ground.network);
 }
 
-async function makePorts(region: OpenStackRegion, body: object, signal: AbortSignal): Promise<readonly Port[]> {
+async function createPorts(region: OpenStackRegion, body: object, signal: AbortSignal): Promise<readonly Port[]> {
   const answer = await region.once('neutron', 'POST', '/ports', { body }, signal);
   return region.check('neutron', '/ports', v.object({ ports: v.array(Port) }), answer).ports;
 }
 
 /**
- * A free port for each machine: those that an earlier run left, and the rest in bulk. A quota refuses a call whole, so
- * that smaller ones use up what is left of it.
+ * Provides a free port for each machine. Reuses ports from an earlier run and creates the rest in bulk. A call that
+ * exceeds the quota fails entirely, so smaller calls then use the remaining quota.
  */
 export async function ensurePorts(
   region: OpenStackRegion,
@@ -61,29 +62,29 @@ export async function ensurePorts(
   await takeFree();
   const isResumed = found.size > 0;
   const { pace, retry: policy } = region.ports;
-  let atOnce = PORTS_AT_ONCE;
-  const missing = (): OrderedMachine[] => machines.filter(({ name }) => !found.has(name)).slice(0, atOnce);
-  const ask = async (): Promise<void> => {
-    const asked = missing();
-    const body = { ports: asked.map((machine) => portBody(machine, order)) };
+  let batchSize = PORTS_AT_ONCE;
+  const missing = (): OrderedMachine[] => machines.filter(({ name }) => !found.has(name)).slice(0, batchSize);
+  const request = async (): Promise<void> => {
+    const requested = missing();
+    const body = { ports: requested.map((machine) => portBody(machine, order)) };
     if (body.ports.length === 0) return;
     try {
-      for (const port of await makePorts(region, body, signal)) found.set(port.name, port);
-      if (!asked.some(({ name }) => found.has(name)))
+      for (const port of await createPorts(region, body, signal)) found.set(port.name, port);
+      if (!requested.some(({ name }) => found.has(name)))
         throw new BeltError('driver_unavailable', 'Neutron returned none of the requested ports');
     } catch (error) {
-      // What a lost call made is not made again.
+      // Reuse the ports created by a call whose response was lost.
       if (isBeltError(error, 'driver_unavailable')) await takeFree();
       throw error;
     }
   };
   while (missing().length > 0) {
     try {
-      await withRetry(ask, signal, { pace, policy });
+      await withRetry(request, signal, { pace, policy });
     } catch (thrown) {
       const error = failureIn(thrown);
       const refused = missing();
-      if (error.code === 'driver_quota' && refused.length > 1) atOnce = Math.ceil(refused.length / 2);
+      if (error.code === 'driver_quota' && refused.length > 1) batchSize = Math.ceil(refused.length / 2);
       else for (const { name } of machines) if (!found.has(name)) found.set(name, error);
     }
   }
@@ -101,7 +102,7 @@ function portBody({ name, privateIpv4 }: OrderedMachine, { clusterId, ground, gr
   };
 }
 
-/** Gives the port a floating IP where it has none: made and tied in one call. */
+/** Creates and associates a floating IP in one call, unless the port has one. */
 export function ensureFloatingIp(
   region: OpenStackRegion,
   clusterId: string,
@@ -111,7 +112,7 @@ export function ensureFloatingIp(
 ): Promise<FloatingIp> {
   let isFirst = true;
   const find = async (): Promise<FloatingIp | undefined> => {
-    // The first look would be a call for each machine, and a port that has one says so when it is asked for another.
+    // Skip the first lookup, which would cost a call per machine. Neutron rejects a second floating IP anyway.
     if (isFirst) {
       isFirst = false;
       return undefined;
@@ -128,10 +129,10 @@ export function ensureFloatingIp(
     schema: FloatingIp,
   } as const;
   return ensure(region, wanted, signal).catch(async (error: unknown) => {
-    const there =
+    const existing =
       hasStatus(error, 409) && error.code !== 'driver_quota' && (await floatingIpOf(region, port.id, signal));
-    if (there === false || there === undefined) throw error;
-    return there;
+    if (existing === false || existing === undefined) throw error;
+    return existing;
   });
 }
 
@@ -143,7 +144,7 @@ async function floatingIpOf(
   return (await region.all('neutron', '/floatingips', FloatingIp, signal, { port_id: portId }))[0];
 }
 
-/** Removes a port and the floating IP that is tied to it. Floating IPs outlive their servers and cost money. */
+/** Removes a port and its floating IP. Floating IPs outlive their servers and cost money. */
 export async function removePort(
   region: OpenStackRegion,
   portId: string,

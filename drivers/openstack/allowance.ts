@@ -1,4 +1,4 @@
-/** How many servers and vCPUs the project may have in each region, and has. */
+/** The project's server and vCPU quotas and usage in each region. */
 import * as v from 'valibot';
 
 import type { Allowance, Allowances } from '../../src/provision/allowance.ts';
@@ -16,7 +16,7 @@ const Limits = v.object({
   }),
 });
 
-/** One call a region. */
+/** Makes one call per region. */
 export function createAllowances(options: OpenStackOptions, ports: OpenStackPorts = {}): Allowances {
   const cloud = new Cloud(options, ports);
   return async (regions, signal) => {

@@ -1,8 +1,8 @@
-/** What OpenStack's services answer, as far as belt reads it. */
+/** Schemas for the fields that belt reads from OpenStack's responses. */
 import * as v from 'valibot';
 
 const text = v.string();
-/** An id that stands in paths, and in lines to type. */
+/** An id that is safe in URL paths and suggested commands. */
 export const Id = v.pipe(text, v.regex(/^[A-Za-z0-9-]{1,64}$/));
 const textOrNull = v.optional(v.nullable(text), null);
 
@@ -15,7 +15,7 @@ export const Server = v.object({
   'OS-EXT-AZ:availability_zone': textOrNull,
   addresses: v.record(text, v.array(Address)),
   flavor: v.object({ original_name: text, ram: v.number() }),
-  /** An empty text where it started from a volume. */
+  /** An empty string if the server booted from a volume. */
   image: v.union([v.object({ id: text }), text]),
   created: text,
   metadata: v.record(text, text),
@@ -33,12 +33,12 @@ export const Image = v.object({
   name: textOrNull,
   status: text,
   created_at: text,
-  /** Bytes; null until it is there. */
+  /** Size in bytes. Null until the image data exists. */
   size: v.optional(v.nullable(v.number()), null),
   min_disk: v.optional(v.number(), 0),
   os_distro: textOrNull,
   os_admin_user: textOrNull,
-  /** JSON, of an image that stands for snapshots of volumes. */
+  /** JSON, set on images backed by volume snapshots. */
   block_device_mapping: textOrNull,
 });
 export type Image = v.InferOutput<typeof Image>;

@@ -1,6 +1,6 @@
 /**
- * Nova, Neutron, Glance and Cinder of one region as belt calls them: addresses from the token's catalog, one bucket for
- * all calls, retries in one place, every answer checked.
+ * The client for one region's Nova, Neutron, Glance and Cinder. It takes endpoints from the token's catalog, shares one
+ * rate limiter and retry policy across all calls, and validates every response.
  */
 import * as v from 'valibot';
 import { BeltError, cmd } from '../../src/errors.ts';
@@ -12,7 +12,7 @@ import { contentOf, hasStatus, lostCall, refusalOf, tellable } from './errors.ts
 import { type HttpAnswer, NoAnswer, type Send } from './http.ts';
 import type { Session, Token } from './identity.ts';
 
-/** Services as belt names them, with the types a catalog may list them under and what their addresses end in. */
+/** Each service's possible catalog types and endpoint suffix. */
 const SERVICES = {
   nova: { name: 'Nova', types: ['compute'], version: '' },
   neutron: { name: 'Neutron', types: ['network'], version: '/v2.0' },
@@ -27,7 +27,7 @@ export type Service = keyof typeof SERVICES;
  */
 const MICROVERSION = { wanted: 79, least: 64 } as const;
 
-/** Largest page of a list; what is asked above it is cut silently. */
+/** The maximum page size. Larger limits are silently reduced. */
 const PAGE = 1000;
 const PAGES_MAX = 2_000;
 const ITEMS_MAX = 200_000;
@@ -57,17 +57,19 @@ export class OpenStackRegion {
     this.ports = ports;
   }
 
-  /** The same region with less patience when it is down. */
+  /** Returns a client for the same region that fails sooner when the region is down. */
   look(): OpenStackRegion {
     return new OpenStackRegion(this.name, { ...this.ports, retry: LOOK_RETRY });
   }
 
-  /** One call, paced, and repeated only with a new token. Throws {@link OpenStackFailure}, `interrupted`. */
+  /**
+   * Makes one rate-limited call, retried only after a token renewal. Throws {@link OpenStackFailure}, `interrupted`.
+   */
   async once(service: Service, method: string, path: string, request: Request, signal: AbortSignal): Promise<unknown> {
     const { session, retry } = this.ports;
     const token = await session.token(signal, retry);
     let answer = await this.#send(service, method, path, request, token, signal);
-    // Tokens are looked at before anything is done, so that any call may be repeated.
+    // Services check the token before acting, so any call is safe to retry.
     if (answer.status === 401)
       answer = await this.#send(service, method, path, request, await session.token(signal, retry, token), signal);
     if (answer.status === 406 && service === 'nova' && this.#lowerMicroversion(answer.body))
@@ -78,13 +80,13 @@ export class OpenStackRegion {
     throw refusal;
   }
 
-  /** A call that may be repeated. Throws `BeltError`. */
+  /** Makes a call that is safe to retry. Throws `BeltError`. */
   call(service: Service, method: string, path: string, request: Request, signal: AbortSignal): Promise<unknown> {
     const { pace, retry: policy } = this.ports;
     return withRetry(() => this.once(service, method, path, request, signal), signal, { pace, policy });
   }
 
-  /** Like {@link call}, its answer read by a schema. Throws `driver` for an answer that is something else. */
+  /** Like {@link call}, but parses the response. Throws `driver` if it does not match the schema. */
   async read<S extends v.GenericSchema>(
     service: Service,
     path: string,
@@ -113,7 +115,7 @@ export class OpenStackRegion {
   ): Promise<v.InferOutput<S>[]> {
     const key = path.split('/')[1]?.replaceAll('-', '_') ?? '';
     const Links = v.optional(v.array(v.object({ rel: v.string(), href: v.optional(v.string(), '') })));
-    // Glance says `next`, the others have links.
+    // Glance returns `next`. The other services return links.
     const Page = v.object({ [key]: v.array(item), [`${key}_links`]: Links, next: v.optional(v.string()) });
     const found: v.InferOutput<S>[] = [];
     let marker: string | undefined;
@@ -143,7 +145,7 @@ export class OpenStackRegion {
     );
   }
 
-  /** Removes one thing; what is gone already counts as done. */
+  /** Deletes a resource. Succeeds if it no longer exists. */
   async remove(service: Service, path: string, signal: AbortSignal): Promise<void> {
     await this.call(service, 'DELETE', path, {}, signal).catch((error: unknown) => {
       if (!hasStatus(error, 404)) throw error;
@@ -203,7 +205,7 @@ export class OpenStackRegion {
     return version === '' || /\/v\d[\d.]*$/.test(url) ? url : url + version;
   }
 
-  /** Takes the cloud's highest where it is below ours. Throws `config` for a cloud that is too old. */
+  /** Falls back to the cloud's highest microversion. Throws `config` if the cloud is too old. */
   #lowerMicroversion(said: string): boolean {
     const highest = Number(/maximum is 2\.(\d+)/i.exec(said)?.[1]);
     if (!Number.isFinite(highest) || highest >= Number(this.#microversion)) return false;

@@ -1,4 +1,4 @@
-/** What is done to servers that exist, in Nova's words. */
+/** Applies Nova actions to existing servers. */
 import { BeltError, type Outcome, cmd } from '../../src/errors.ts';
 import { changeMachines } from '../../src/provision/change.ts';
 import { regionOfId } from '../../src/machines/regional-id.ts';
@@ -7,25 +7,25 @@ import type { Cloud, Found } from './cloud.ts';
 
 /** Servers that are changed at once. */
 const WINDOW = 32;
-/** A change is given this long, ms. A clean stop waits a minute for the guest before the power is cut. */
+/** The timeout of a change. A clean stop waits a minute for the guest before cutting the power. */
 const SETTLE_MS = 300_000;
 const POLL_MS = 5_000;
-/** A server that a list lacks is looked for once more after so long, ms: forgotten it would cost for ever. */
+/** The delay before rechecking an unlisted server. An overlooked server would be billed indefinitely. */
 const LAG_MS = 3_000;
 
 export interface Change {
-  /** What the server shall be, for messages: `off`. */
+  /** The target state for messages, such as `off`. */
   readonly word: string;
-  /** What may be the reason where Nova leaves a server as it was, to stand after the sentence. */
+  /** A possible cause, appended to the error if Nova leaves a server unchanged. */
   readonly doubt?: string;
-  /** A note for a server that is as asked already; undefined where something is to be done. */
+  /** Returns a note if the server is already in the target state, otherwise undefined. */
   readonly already: (server: Server) => string | undefined;
   readonly act: (found: Found) => Promise<void>;
-  /** Whether it is over, well; undefined for a server that is gone. */
+  /** Whether the change succeeded. `server` is undefined if it no longer exists. */
   readonly isReached: (server: Server | undefined) => boolean;
-  /** Whether `act` has to be called once more for a server that is idle and not there yet. */
+  /** Whether to call `act` again for an idle server that has not reached the target state. */
   readonly goesOn?: (server: Server) => boolean;
-  /** What a machine that is not there means. */
+  /** The outcome for a missing machine. */
   readonly gone: (id: string) => Outcome;
 }
 
@@ -59,16 +59,16 @@ export function changeAll(
       act: ([id = ''], found) => change.act(found.get(id) as Found),
       isReached: (found) => change.isReached(found?.server),
       isBusy: ({ server }) => server['OS-EXT-STS:task_state'] !== null,
-      // Nova refuses while something else is under way.
+      // Nova rejects an action while another is in progress.
       goesOn: ({ server }, refusal) => change.goesOn?.(server) === true || refusal?.retryable === true,
-      leftAs: ({ server }) => leftAs(server, change),
+      leftAs: ({ server }) => unchangedError(server, change),
     },
     signal,
   );
 }
 
 /** Nova accepts a change before it knows whether a host can make it, and leaves the server as it was when none can. */
-function leftAs({ id, status, fault }: Server, { word, doubt = '' }: Change): BeltError {
+function unchangedError({ id, status, fault }: Server, { word, doubt = '' }: Change): BeltError {
   const why =
     fault === undefined
       ? `the request was accepted, but the server is ${status} instead of ${word}${doubt}`

@@ -1,6 +1,6 @@
 /**
- * The cloud with its regions: logged in to once in a run, regions asked all at once, and one that does not answer is
- * named and takes no other with it.
+ * Access to all regions of a cloud. Logs in once per run and queries regions concurrently. An unreachable region is
+ * reported without failing the others.
  */
 import { BeltError } from '../../src/errors.ts';
 import { type Answers, askEach } from '../../src/concurrency/fan-out.ts';
@@ -20,20 +20,20 @@ import { EVERY } from './tags.ts';
 
 export interface OpenStackPorts {
   readonly pace?: Pace;
-  /** In place of HTTP. */
+  /** Replaces the HTTP transport. */
   readonly send?: Send;
 }
 
-/** Regions asked at once. */
+/** Regions queried concurrently. */
 const REGIONS_AT_ONCE = 8;
 
-/** A server and the region it stands in. */
+/** A server and its region. */
 export interface Found {
   readonly region: OpenStackRegion;
   readonly server: Server;
 }
 
-/** Sessions of this process by clock and login: the driver and what stands beside it share a token. */
+/** This process's sessions by clock and login, so that the driver and its related modules share a token. */
 const SESSIONS = new WeakMap<Pace, Map<string, Session>>();
 
 function sessionFor(login: Login, send: Send, pace: Pace): Session {
@@ -54,7 +54,7 @@ export class Cloud {
   #session: Session | undefined;
   #send: Send | undefined;
 
-  /** Reads files of the configuration; nothing is asked of the cloud. */
+  /** Reads the configured files. Makes no API calls. */
   constructor(options: OpenStackOptions, ports: OpenStackPorts) {
     this.options = options;
     this.#ports = ports;
@@ -90,21 +90,21 @@ export class Cloud {
     return region;
   }
 
-  /** The configured regions, or all that the cloud has, without much patience for a Keystone that is down. */
+  /** Returns the configured regions, or all of the cloud's. Fails quickly if Keystone is down. */
   async searched(signal: AbortSignal): Promise<string[]> {
     const { regions } = this.options;
     if (regions !== undefined) return [...new Set([this.access.region, ...regions])];
-    const there = regionsOf(await this.#login().session.token(signal, LOOK_RETRY), this.access.interface);
-    return there.length === 0 ? [this.access.region] : there;
+    const existing = regionsOf(await this.#login().session.token(signal, LOOK_RETRY), this.access.interface);
+    return existing.length === 0 ? [this.access.region] : existing;
   }
 
-  /** Asks each region; throws only when interrupted, or when the login is refused, which is no region's matter. */
+  /** Queries each region. Throws only on interruption or a rejected login, which is not specific to a region. */
   ask<T>(names: Iterable<string>, question: (region: OpenStackRegion) => Promise<readonly T[]>): Promise<Answers<T>> {
     const ask = async (name: string): Promise<readonly T[]> => question(this.region(name));
     return askEach(names, REGIONS_AT_ONCE, ask, ({ code }) => code === 'driver_auth');
   }
 
-  /** Servers with the tag in all regions that are searched, without much patience for one that is down. */
+  /** Lists the tagged servers in all searched regions. A region that is down fails quickly. */
   async sweep(tag: string, signal: AbortSignal): Promise<Answers<Found>> {
     return this.ask(await this.searched(signal), async (region) =>
       (await serversIn(region.look(), tag, signal)).map((server) => ({ region, server })),
@@ -127,15 +127,15 @@ export class Cloud {
   }
 }
 
-/** Longest pattern of names that is asked for: some web servers before Nova take 4 KB for all of a request's head. */
+/** The maximum length of a name pattern. Some proxies in front of Nova limit the request head to 4 KB. */
 const PATTERN_MAX = 1_500;
 
-/** Finds the names, and what they make one after the other: Nova takes `|` for a letter (`_safe_regex_mysql`). */
+/** Matches the names and also their concatenations, because Nova treats `|` as a literal (`_safe_regex_mysql`). */
 const anyOf = (names: readonly string[]): string => `^${names.map((name) => `(${name})?`).join('')}$`;
 
 /**
- * Servers with the tag, those that are gone left out. With `names` Nova is spared the others: thousands take it many
- * seconds. Some of them may be there all the same.
+ * Lists the tagged servers, excluding deleted ones. `names` narrows the query, since Nova takes many seconds to list
+ * thousands. The result may still include other names.
  */
 export async function serversIn(
   region: OpenStackRegion,

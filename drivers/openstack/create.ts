@@ -1,6 +1,6 @@
 /**
- * Servers of one order in one region. "Accepted" is not "made": Nova answers 202 before it looks for room, so that each
- * server is watched until it has a place, and one that fails is read, removed and reported.
+ * Creates an order's servers in one region. Nova returns 202 before it checks capacity, so each server is watched until
+ * it is scheduled. A failed server is inspected, removed and reported.
  */
 import { BeltError, failureIn, isBeltError } from '../../src/errors.ts';
 import type { Created, CreateOrder } from '../../src/provision/driver.ts';
@@ -18,17 +18,17 @@ import { ensureKeyPair, ensureServerGroup, findFlavor, findImage } from './nova-
 import type { OpenStackOptions } from './options.ts';
 import { Watch } from './watch.ts';
 
-/** Servers between being asked for and having a place, at most. */
+/** The maximum number of servers that are requested but not yet scheduled. */
 export const WINDOW = 64;
-/** Looks for a server whose answer was lost before it is asked for again. */
-const LOOKS = 5;
-/** Nova lists nothing until it has finished its checks: a lost call may still come up after this long, ms. */
+/** The number of lookups after a lost response before the request is retried. */
+const LOOKUPS = 5;
+/** Nova lists nothing until its checks finish, so the server of a lost call can appear this late. */
 const LATE_MS = 30_000;
-/** A server without a place after this long is left to who waits for it to be active, ms. */
+/** A server still unscheduled after this long is left to the caller that waits for it to become active. */
 const PLACED_MS = 120_000;
-/** How long Nova may take to say why a server failed, ms, and how often it is asked. */
+/** The timeout and polling interval for Nova to report why a server failed. */
 const REASON_MS = 10_000;
-const REASON_LOOK_MS = 250;
+const REASON_POLL_MS = 250;
 
 export class Creation {
   /** The region's name. */
@@ -40,11 +40,11 @@ export class Creation {
   readonly #site: Site;
   readonly #ports: Ports;
   readonly #watch: Watch;
-  /** Why there can be no more: of the project's quota, or of a zone's room. */
+  /** Errors that prevent further servers: an exhausted project quota, or a zone without capacity. */
   readonly #exhausted = new Map<string | null, BeltError>();
-  /** Names that were given up. */
-  readonly #unmade = new Set<string>();
-  /** When a call was made last whose server may come up although it was asked for again. */
+  /** The names of abandoned machines. */
+  readonly #abandoned = new Set<string>();
+  /** The time of the last lost call, whose server may still appear after the retry. */
   #lostMs: number | undefined;
 
   private constructor(
@@ -65,7 +65,7 @@ export class Creation {
     this.#watch = new Watch(region, order.id, signal);
   }
 
-  /** Makes ready what the machines need. Throws `BeltError` where that fails all of them. */
+  /** Prepares shared resources. Throws `BeltError` for a failure that affects all machines. */
   static async prepare(
     region: OpenStackRegion,
     order: CreateOrder,
@@ -93,8 +93,8 @@ export class Creation {
   }
 
   /**
-   * A call that was lost, or made by a run that died, may come up late: its server finds the port taken or gone, and
-   * fails.
+   * A lost call, or one from a crashed run, may take effect late. Its server fails because the port is in use or
+   * deleted.
    */
   async removeDoubles(): Promise<void> {
     if (this.#lostMs === undefined) return;
@@ -103,21 +103,22 @@ export class Creation {
     const end = pace.now() + PLACED_MS;
     for (let isOpen = true; isOpen && pace.now() < end; ) {
       const byName = Map.groupBy(await this.#watch.look(), ({ name }) => name);
-      const isLate = ([name, { length }]: [string, readonly Server[]]): boolean => length > 1 || this.#unmade.has(name);
-      const doubles = [...byName].filter(isLate).flatMap(([, same]) => same);
-      for (const { id, status } of doubles)
+      const isLate = ([name, { length }]: [string, readonly Server[]]): boolean =>
+        length > 1 || this.#abandoned.has(name);
+      const duplicates = [...byName].filter(isLate).flatMap(([, same]) => same);
+      for (const { id, status } of duplicates)
         if (status === 'ERROR') await this.#region.remove('nova', `/servers/${id}`, this.#signal);
-      isOpen = doubles.some(({ status }) => status === 'BUILD');
+      isOpen = duplicates.some(({ status }) => status === 'BUILD');
     }
   }
 
-  /** Makes one machine; ends when it has a place, or failed and left nothing. */
   #giveUp({ name, zone }: OrderedMachine, error: BeltError): void {
-    this.#unmade.add(name);
+    this.#abandoned.add(name);
     if (error.code === 'driver_quota') this.#exhausted.set(QUOTA, error);
     if (error.code === 'driver_capacity') this.#exhausted.set(zone, error);
   }
 
+  /** Creates one machine. Returns once it is scheduled, or has failed and been cleaned up. */
   async make(machine: OrderedMachine): Promise<Created> {
     const { name } = machine;
     const port = this.#ports.get(name);
@@ -131,20 +132,20 @@ export class Creation {
       if (floatingFrom !== null)
         floating.push(await ensureFloatingIp(this.#region, this.#order.clusterId, port, floatingFrom, this.#signal));
       const body = serverBody(this.#order, machine, port, this.#site, this.#options);
-      await this.#ask(name, body);
+      await this.#request(name, body);
       const server = await this.#placed(name);
       return machineOf(server, this.#region.name, this.#options.ssh_user);
     } catch (thrown) {
       const error = failureIn(thrown);
       this.#giveUp(machine, error);
-      // What cannot be removed now is found by `belt doctor`, and taken by the next create of the name.
+      // `belt doctor` finds a port that cannot be removed now, and the next create with this name reuses it.
       await removePort(this.#region, port.id, floating, this.#signal).catch(failureIn);
       return unmade(name, error);
     }
   }
 
-  /** Asks for the server until Nova says yes or no; what a lost answer made is looked for first. */
-  async #ask(name: string, wanted: ServerBody): Promise<void> {
+  /** Requests the server until Nova accepts or rejects it. After a lost response, first checks whether it exists. */
+  async #request(name: string, wanted: ServerBody): Promise<void> {
     const { pace, retry } = this.#region.ports;
     let body = wanted;
     let spentMs = 0;
@@ -158,12 +159,12 @@ export class Creation {
           if (await this.#isThere(name)) return;
           this.#lostMs = pace.now();
         }
-        // To stand apart is a wish: a full group makes no machine fail.
+        // Anti-affinity is best effort, so a full server group must not fail the machine.
         if (isRefusedFor(error, 'group_full') && 'os:scheduler_hints' in body) {
           body = { server: body.server };
           continue;
         }
-        // The port is in use by the server that an earlier call made.
+        // The port is in use by the server that an earlier call created.
         if (isRefusedFor(error, 'port_in_use') && (await this.#isThere(name))) return;
         const waitMs = nextWaitMs(retry, error, attempt, spentMs, Math.random());
         if (waitMs === null) throw error;
@@ -174,14 +175,14 @@ export class Creation {
   }
 
   async #isThere(name: string): Promise<boolean> {
-    for (let look = 0; look < LOOKS; look += 1)
+    for (let look = 0; look < LOOKUPS; look += 1)
       if ((await this.#watch.look(name)).some((server) => server.name === name)) return true;
     return false;
   }
 
   /**
-   * The machine's server once it has a place. Of several of one name, which a lost answer can lead to, one has the
-   * port: the others fail and are removed.
+   * Returns the machine's server once it is scheduled. A lost response can cause duplicates. Only one gets the port,
+   * and the others fail and are removed.
    */
   async #placed(name: string): Promise<Server> {
     const { pace } = this.#region.ports;
@@ -191,7 +192,7 @@ export class Creation {
       const failed = own.filter(({ status }) => status === 'ERROR');
       const [alive, ...others] = own.filter(({ status }) => status !== 'ERROR');
       const isOver = pace.now() - start > PLACED_MS;
-      const isSettled = alive === undefined ? failed.length > 0 : others.length === 0 && hasPlace(alive);
+      const isSettled = alive === undefined ? failed.length > 0 : others.length === 0 && isScheduled(alive);
       if (!isSettled && !isOver) continue;
       const why = alive === undefined ? await this.#reasonOf(failed[0]) : null;
       for (const { id } of failed) await this.#region.remove('nova', `/servers/${id}`, this.#signal);
@@ -200,26 +201,26 @@ export class Creation {
     }
   }
 
-  /** Why a server failed: of one without a host Nova's lists do not say it, and itself only a moment later. */
+  /** Returns why a server failed. Lists omit the fault of an unscheduled server, and its details show it late. */
   async #reasonOf(server: Server | undefined): Promise<BeltError> {
     const { pace } = this.#region.ports;
     let seen = server;
     for (const end = pace.now() + REASON_MS; seen !== undefined && seen.fault === undefined && pace.now() < end; ) {
-      await pace.sleep(REASON_LOOK_MS, this.#signal);
+      await pace.sleep(REASON_POLL_MS, this.#signal);
       ({ server: seen } = await this.#region.read('nova', `/servers/${seen.id}`, OneServer, this.#signal));
     }
     return faultOf(seen);
   }
 }
 
-/** The key of the project's quota beside those of zones. */
+/** The key for the project quota in a map otherwise keyed by zone. */
 const QUOTA = 'quota';
 
 /**
- * Whether a host has taken the server: it is past the checks that end in `ERROR` for lack of room or quota. One without
- * an image starts from a volume, which has a quota of its own and is made last.
+ * Whether the server is scheduled and past the capacity and quota checks that end in `ERROR`. A server without an image
+ * boots from a volume, which has a separate quota and is created last.
  */
-function hasPlace(server: Server): boolean {
+function isScheduled(server: Server): boolean {
   const past = server.image === '' ? /^spawning$/ : /^(networking|block_device_mapping|spawning)$/;
   return server.status !== 'BUILD' || past.test(taskOf(server));
 }
@@ -227,11 +228,11 @@ function hasPlace(server: Server): boolean {
 const taskOf = (server: Server): string => server['OS-EXT-STS:task_state'] ?? '';
 
 function faultOf(server: Server | undefined): BeltError {
-  const said = server?.fault?.message ?? '';
-  const [code, hint] = meaningOf(0, said);
+  const message = server?.fault?.message ?? '';
+  const [code, hint] = meaningOf(0, message);
   return new BeltError(
     code,
-    `Nova: ${said === '' ? 'the server failed and no reason was given' : said.slice(0, 400)}`,
+    `Nova: ${message === '' ? 'the server failed and no reason was given' : message.slice(0, 400)}`,
     { hint },
   );
 }
@@ -241,7 +242,7 @@ export const unmade = (name: string, error: BeltError): Created => ({
   error: new BeltError(error.code, error.message, { machine: name, hint: error.hint, cause: error }),
 });
 
-/** Without room for one more group, or the right to make one, machines stand where Nova puts them. */
+/** Without the quota or permission to create a server group, Nova's default placement applies. */
 function withoutGroup(error: unknown): null {
   if (isBeltError(error, 'driver_quota') || isBeltError(error, 'driver_auth')) return null;
   throw error;

@@ -1,7 +1,7 @@
 /**
- * Who logs in where: from the block's own keys (openrc's variables), or from an entry of `clouds.yaml` with the
- * `secure.yaml` beside it. Variables fill in what an entry lacks. A `secure.yaml` of another folder is not read: a
- * password goes to no address that came with another user's file.
+ * Reads credentials from the block's keys (openrc variables), or from a `clouds.yaml` entry and the adjacent
+ * `secure.yaml`. Variables fill in missing values. A `secure.yaml` in another directory is ignored, so a password is
+ * never sent to an address from another user's file.
  */
 import { existsSync, realpathSync } from 'node:fs';
 import { homedir } from 'node:os';
@@ -18,12 +18,12 @@ import { booleanOf } from '../../src/input/spellings.ts';
 import { readYaml, textOf, toData } from '../../src/input/yaml.ts';
 import { completeLogin, type LoginKey, type LoginKeys } from './login-keys.ts';
 
-/** Where a region is not named and `clouds.yaml` names none: what OpenStack's installers call the first. */
+/** OpenStack installers' name for the first region. Used if neither the options nor `clouds.yaml` specify one. */
 const DEFAULT_REGION = 'RegionOne';
 const FILES = ['clouds.yaml', 'clouds.yml', 'clouds.json'];
 const SECURE_FILES = ['secure.yaml', 'secure.yml', 'secure.json'];
 
-/** What is known before the first call. `login` is null where something is missing; the problems say what. */
+/** Connection settings. `login` is null if a value is missing, and the problems list which. */
 export interface Access {
   readonly login: Login | null;
   readonly region: string;
@@ -47,16 +47,16 @@ const CloudEntry = v.looseObject({
 });
 type CloudEntry = v.InferOutput<typeof CloudEntry>;
 
-function tellMissing(missing: readonly LoginKey[], entry: Entry | undefined, tell: Tell): void {
+function reportMissing(missing: readonly LoginKey[], entry: Entry | undefined, report: Report): void {
   const variables = askFor(...missing.map((key) => ENVIRONMENT[key][0]));
   const text = entry === undefined ? undefined : `Set the environment variables, or add the keys to ${entry.place}.`;
-  tell(missing[0] ?? '', `The credentials are missing ${missing.join(', ')}`, { commands: [variables], text });
+  report(missing[0] ?? '', `The credentials are missing ${missing.join(', ')}`, { commands: [variables], text });
 }
 
-/** Reads what the options say and name, all mistakes at once. */
+/** Reads the options and the files they reference, collecting all problems. */
 export function readAccess(options: OpenStackOptions): Access {
   const problems: Problem[] = [];
-  const problem: Tell = (key, message, hint) => void problems.push({ key, message, hint });
+  const problem: Report = (key, message, hint) => void problems.push({ key, message, hint });
   const isFromFile = options.cloud !== undefined || options.auth_url === undefined;
   const entry = isFromFile ? readEntry(options, problem) : undefined;
   const keys = entry === undefined ? options : completeLogin(keysOf(entry.cloud, problem), options);
@@ -68,26 +68,26 @@ export function readAccess(options: OpenStackOptions): Access {
     return value ?? '';
   };
   const login = isFromFile && entry === undefined ? null : loginOf(keys, need, problem);
-  if (missing.length > 0) tellMissing(missing, entry, problem);
+  if (missing.length > 0) reportMissing(missing, entry, problem);
   const cacert =
     options.cacert ?? (entry?.cloud.cacert === undefined ? undefined : inFolder(entry.folder, entry.cloud.cacert));
   const side = options.interface ?? entry?.cloud.interface ?? entry?.cloud.endpoint_type ?? 'public';
   return {
     login: problems.length > before ? null : login,
     region: options.region ?? entry?.cloud.region_name ?? DEFAULT_REGION,
-    // Old files say `publicURL`.
+    // Old files use `publicURL`.
     interface: side.replace(/URL$/, ''),
     ca: cacert === undefined ? undefined : readCertificates(cacert, problem),
     problems,
   };
 }
 
-/** The options with the region that `clouds.yaml` names where they name none: machines are dealt out by it. */
+/** Defaults the region to the one in `clouds.yaml`, because machine placement depends on it. */
 export async function withRegion(options: OpenStackOptions): Promise<OpenStackOptions> {
   return options.region === undefined ? { ...options, region: readAccess(options).region } : options;
 }
 
-type Tell = (key: string, message: string, hint: HintInput) => void;
+type Report = (key: string, message: string, hint: HintInput) => void;
 
 const LOGIN_HINT: HintInput = {
   commands: [askFor('OS_AUTH_URL', 'OS_USERNAME', 'OS_PASSWORD', 'OS_PROJECT_NAME')],
@@ -97,42 +97,42 @@ const LOGIN_HINT: HintInput = {
 interface Entry {
   readonly cloud: CloudEntry;
   readonly folder: string;
-  /** For messages: where what is missing belongs. */
+  /** Where to add missing values, for messages. */
   readonly place: string;
 }
 
-/** The first of these files that there is. */
-function firstThere(files: readonly string[]): { readonly file: string; readonly text: string } | undefined {
+/** Returns the first of these files that exists. */
+function firstExisting(files: readonly string[]): { readonly file: string; readonly text: string } | undefined {
   for (const file of files) {
-    const text = readIfThere(file);
+    const text = readIfExists(file);
     if (text !== null) return { file, text };
   }
   return undefined;
 }
 
-function tellNoFile({ clouds_file: named, cloud }: OpenStackOptions, tell: Tell): void {
+function reportNoFile({ clouds_file: named, cloud }: OpenStackOptions, report: Report): void {
   const here = named === undefined && FILES.find((file) => existsSync(file));
   if (here)
-    tell(
+    report(
       'clouds_file',
       `${here} in the current directory is only used if you specify it`,
       cmd`export OS_CLIENT_CONFIG_FILE=${here}`,
     );
-  else if (cloud === undefined) tell('auth_url', 'No OpenStack cloud is configured', LOGIN_HINT);
-  else tell('cloud', `Cannot load cloud '${cloud}': ${named ?? 'clouds.yaml'} not found`, LOGIN_HINT);
+  else if (cloud === undefined) report('auth_url', 'No OpenStack cloud is configured', LOGIN_HINT);
+  else report('cloud', `Cannot load cloud '${cloud}': ${named ?? 'clouds.yaml'} not found`, LOGIN_HINT);
 }
 
-/** `name`: the cloud that was asked for. */
-function tellNoCloud(name: string | undefined, names: readonly string[], file: string, tell: Tell): void {
-  const there = `${file} defines ${names.join(', ') || 'no clouds'}`;
-  // The user types the line as it stands: only a name that a shell reads as nothing else.
+/** `name` is the requested cloud. */
+function reportNoCloud(name: string | undefined, names: readonly string[], file: string, report: Report): void {
+  const available = `${file} defines ${names.join(', ') || 'no clouds'}`;
+  // The user runs the command as printed, so only suggest a shell-safe name.
   const plain = names.find((one) => /^[A-Za-z0-9_][A-Za-z0-9_.-]*$/.test(one));
-  const message = name === undefined ? `No cloud selected: ${there}` : `Cloud '${name}' not found: ${there}`;
-  tell('cloud', message, plain === undefined ? LOGIN_HINT : cmd`export OS_CLOUD=${plain}`);
+  const message = name === undefined ? `No cloud selected: ${available}` : `Cloud '${name}' not found: ${available}`;
+  report('cloud', message, plain === undefined ? LOGIN_HINT : cmd`export OS_CLOUD=${plain}`);
 }
 
-/** Not in this folder, as other clients do: a file in it may have come with another user's project. */
-function customaryFiles(): string[] {
+/** Unlike other clients, belt skips the current directory, which may hold another user's project. */
+function defaultFiles(): string[] {
   const home = path.join(process.env['XDG_CONFIG_HOME'] || path.join(homedir(), '.config'), 'openstack');
   return [home, '/etc/openstack'].flatMap((folder) => FILES.map((file) => path.join(folder, file)));
 }
@@ -140,30 +140,30 @@ function customaryFiles(): string[] {
 const isBeside = (one: string, other: string): boolean =>
   path.dirname(realpathSync(one)) === path.dirname(realpathSync(other));
 
-function readEntry(options: OpenStackOptions, tell: Tell): Entry | undefined {
+function readEntry(options: OpenStackOptions, report: Report): Entry | undefined {
   const { clouds_file: file } = options;
-  const found = firstThere(file === undefined ? customaryFiles() : [inFolder(process.cwd(), file)]);
-  if (found === undefined) return void tellNoFile(options, tell);
+  const found = firstExisting(file === undefined ? defaultFiles() : [inFolder(process.cwd(), file)]);
+  if (found === undefined) return void reportNoFile(options, report);
   const folder = path.dirname(found.file);
-  const clouds = cloudsIn(found.file, found.text, tell);
-  const secure = firstThere(SECURE_FILES.map((file) => path.join(folder, file)));
-  const secrets = secure === undefined ? {} : cloudsIn(secure.file, secure.text, tell);
+  const clouds = cloudsIn(found.file, found.text, report);
+  const secure = firstExisting(SECURE_FILES.map((file) => path.join(folder, file)));
+  const secrets = secure === undefined ? {} : cloudsIn(secure.file, secure.text, report);
   if (secure !== undefined && !isBeside(secure.file, found.file)) {
-    // In a project's folder it could lead to the passwords of the user's own clouds.
+    // A symlink in a project directory could expose the passwords of the user's own clouds.
     const message = `${secure.file} is a symlink to a file outside the directory of ${found.file}`;
-    return void tell('clouds_file', message, 'Replace the symlink with a copy of the file.');
+    return void report('clouds_file', message, 'Replace the symlink with a copy of the file.');
   }
   const names = Object.keys(clouds);
   const name = options.cloud ?? (names.length === 1 ? names[0] : undefined);
-  if (name === undefined || !Object.hasOwn(clouds, name)) return void tellNoCloud(name, names, found.file, tell);
+  if (name === undefined || !Object.hasOwn(clouds, name)) return void reportNoCloud(name, names, found.file, report);
   const read = v.safeParse(CloudEntry, mergeDeep(clouds[name], secrets[name]));
   if (read.success) return { cloud: read.output, folder, place: `clouds.${name}.auth in ${found.file}` };
   const [issue] = read.issues;
   const message = `${found.file}: ${name}.${v.getDotPath(issue) ?? ''}: ${issue.message}`;
-  return void tell('cloud', message, 'Compare the file with the clouds.yaml from Horizon.');
+  return void report('cloud', message, 'Compare the file with the clouds.yaml from Horizon.');
 }
 
-function cloudsIn(file: string, text: string, tell: Tell): Record<string, unknown> {
+function cloudsIn(file: string, text: string, report: Report): Record<string, unknown> {
   const { root, problems, position } = readYaml(text);
   // Values are kept as typed: a password such as 012345 is not a number.
   const read = toData(root, (leaf) => (leaf.value === null ? undefined : textOf(leaf))) as { clouds?: unknown } | null;
@@ -171,7 +171,7 @@ function cloudsIn(file: string, text: string, tell: Tell): Record<string, unknow
   const [first] = problems;
   const why =
     first === undefined ? " has no 'clouds' key" : `:${position(first.offset).line}: invalid YAML: ${first.message}`;
-  tell('clouds_file', `${file}${why}`, 'Compare the file with the clouds.yaml from Horizon.');
+  report('clouds_file', `${file}${why}`, 'Compare the file with the clouds.yaml from Horizon.');
   return {};
 }
 
@@ -183,23 +183,23 @@ function mergeDeep(base: unknown, over: unknown): unknown {
   return Object.fromEntries([...keys].map((key) => [key, mergeDeep(base[key], over[key])]));
 }
 
-/** The login of an entry; what belt cannot do as it says is told. */
-function keysOf(cloud: CloudEntry, tell: Tell): LoginKeys {
+/** Returns an entry's login keys and reports unsupported settings. */
+function keysOf(cloud: CloudEntry, report: Report): LoginKeys {
   if (booleanOf(String(cloud.verify)) === false)
-    tell(
+    report(
       'cacert',
       'verify: false is not allowed, because it could expose your password',
       "Remove verify and set cacert to the cloud's CA certificate.",
     );
   if (cloud.profile !== undefined)
-    tell('cloud', 'Vendor profiles are not supported', "Replace profile with the cloud's auth_url.");
+    report('cloud', 'Vendor profiles are not supported', "Replace profile with the cloud's auth_url.");
   if (cloud.identity_api_version !== undefined && !String(cloud.identity_api_version).startsWith('3'))
-    tell(
+    report(
       'cloud',
       `The Keystone API version must be 3, not ${cloud.identity_api_version}`,
       'Set identity_api_version: 3.',
     );
-  // Some files have keys of the login beside `auth:`.
+  // Some files put login keys next to `auth:`.
   const all: Record<string, unknown> = { ...cloud, ...cloud.auth, auth_token: cloud.auth['token'] };
   return Object.fromEntries(
     Object.keys(LOGIN_KEYS).flatMap((key) =>
@@ -213,15 +213,15 @@ function domainOf(keys: LoginKeys, of: 'user' | 'project'): object {
   return id === undefined && name !== undefined ? { name } : { id: id ?? 'default' };
 }
 
-/** The address of Keystone's third version, whatever version was written. */
+/** Returns the Keystone v3 URL, whichever version was configured. */
 const versionThree = (url: string): string => `${url.replace(/\/+$/, '').replace(/\/v[23](\.0)?$/, '')}/v3`;
 
-/** The request for a token. `need` gives the first of the keys that is there, and keeps in mind what is missing. */
-function loginOf(keys: LoginKeys, need: (...names: readonly LoginKey[]) => string, tell: Tell): Login {
+/** Builds the token request. `need` returns the first key that is set, and records missing keys. */
+function loginOf(keys: LoginKeys, need: (...names: readonly LoginKey[]) => string, report: Report): Login {
   const authUrl = versionThree(need('auth_url'));
   if (keys.auth_url !== undefined && !isConfidential(authUrl)) {
     const message = `${keys.auth_url} is not encrypted and would expose your password`;
-    tell('auth_url', message, 'Use an https:// URL.');
+    report('auth_url', message, 'Use an https:// URL.');
   }
   const user = (): object => userOf(keys, need);
   const type =
@@ -231,7 +231,7 @@ function loginOf(keys: LoginKeys, need: (...names: readonly LoginKey[]) => strin
     const { application_credential_id: id, application_credential_name: name } = keys;
     const isNamed = id === undefined && name !== undefined;
     const which = isNamed ? { name, user: user() } : { id: need('application_credential_id') };
-    // The project is part of the credential: a scope beside it is refused.
+    // The credential includes the project, so Keystone rejects an explicit scope.
     const identity = { methods: ['application_credential'], application_credential: { ...which, secret } };
     return { authUrl, auth: { identity } };
   }
@@ -251,10 +251,10 @@ function projectOf(keys: LoginKeys, need: (...names: readonly LoginKey[]) => str
   return id === undefined ? { name: need('project_name', 'project_id'), domain: domainOf(keys, 'project') } : { id };
 }
 
-function readCertificates(file: string, tell: Tell): string | undefined {
-  const text = readIfThere(file);
+function readCertificates(file: string, report: Report): string | undefined {
+  const text = readIfExists(file);
   if (text?.includes('-----BEGIN CERTIFICATE-----') === true) return text;
-  tell(
+  report(
     'cacert',
     `${file} ${text === null ? 'not found' : 'contains no PEM certificate'}`,
     "Set cacert to the cloud's CA certificate.",
@@ -265,7 +265,7 @@ function readCertificates(file: string, tell: Tell): string | undefined {
 const inFolder = (folder: string, file: string): string => path.resolve(folder, file.replace(/^~(?=\/)/, homedir()));
 
 /** Null where there is no such file. Throws `config` for one that cannot be read. */
-function readIfThere(file: string): string | null {
+function readIfExists(file: string): string | null {
   try {
     return readUserText(file);
   } catch (error) {

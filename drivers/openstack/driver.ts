@@ -1,4 +1,7 @@
-/** The `Driver` of OpenStack: owned by tags, created by single calls with a window, listed in one sweep of a region. */
+/**
+ * The OpenStack driver. Tags mark ownership. Servers are created individually with bounded concurrency, and listed in
+ * one pass per region.
+ */
 import { ERROR_CODES, isBeltError, type Outcome } from '../../src/errors.ts';
 import { eachOf, fanOut } from '../../src/concurrency/fan-out.ts';
 import type { ClusterName, ClusterTag, Machine, MachineType } from '../../src/machines/machine.ts';
@@ -29,10 +32,10 @@ import { removeCluster } from './remove.ts';
 import { RULE_LIMITS } from './rules.ts';
 import { clusterTag, EVERY, orderTag } from './tags.ts';
 
-/** After a run that died: what it asked for last is on no list yet, ms. */
+/** How long the last servers requested by a crashed run may remain unlisted. */
 const LAG_MS = 3_000;
 
-/** Makes the driver; nothing is asked of the cloud before the first method is called. */
+/** Creates the driver. Makes no API calls until a method is called. */
 export function createDriver(options: OpenStackOptions, ports: OpenStackPorts = {}): Driver {
   return new OpenStackDriver(new Cloud(options, ports));
 }
@@ -65,14 +68,14 @@ class OpenStackDriver implements Driver {
         if (!isBeltError(error) || error.code === 'interrupted' || ERROR_CODES[error.code].retryable) throw error;
         const isOfKey = error.code === 'config';
         problems.push(problemOf(error, () => (isOfKey ? key : null)));
-        // Without a login, or a service that answers, the next question tells nothing new.
+        // Further checks are pointless if the login failed or the service is unreachable.
         if (!isOfKey) break;
       }
     }
     return problems;
   }
 
-  /** What the cloud is asked about each key. */
+  /** The API check for each configuration key. */
   #checks(
     image: string | undefined,
     regions: readonly string[],
@@ -90,8 +93,8 @@ class OpenStackDriver implements Driver {
   }
 
   /**
-   * Throws `config` where one of the regions lacks the image. Of regions besides the configured one, any that is down
-   * fails its own machines later, and any that does not exist is told with those that do.
+   * Throws `config` if a region lacks the image. Apart from the configured region, an unavailable region fails its own
+   * machines later, and an unknown region is reported with the valid ones.
    */
   async #needImage(image: string | undefined, regions: readonly string[], signal: AbortSignal): Promise<void> {
     const home = this.#cloud.access.region;
@@ -122,19 +125,19 @@ class OpenStackDriver implements Driver {
     const names = new Set(order.machines.map(({ name }) => name));
     if (order.resumed === true) await this.#cloud.pace.sleep(LAG_MS, signal);
     const regions = new Set(order.machines.map(({ region }) => region));
-    const there = await this.#serversOf(order, regions, signal);
-    for (const found of there.found)
+    const existing = await this.#serversOf(order, regions, signal);
+    for (const found of existing.found)
       if (found.server.status !== 'ERROR' && names.delete(found.server.name)) yield this.#machine(found);
     const missing = order.machines.filter(({ name }) => names.has(name));
-    const wanted = new Set(missing.map(({ region }) => region).filter((region) => !there.down.has(region)));
-    const readied = await this.#cloud.ask(wanted, async (region) => {
+    const wanted = new Set(missing.map(({ region }) => region).filter((region) => !existing.down.has(region)));
+    const prepared = await this.#cloud.ask(wanted, async (region) => {
       const machines = missing.filter((machine) => machine.region === region.name);
       return [await Creation.prepare(region, order, machines, this.#options, signal)];
     });
-    const creations = new Map(readied.found.map((creation) => [creation.region, creation]));
-    // A region that is down, or cannot be made ready, fails its own machines.
+    const creations = new Map(prepared.found.map((creation) => [creation.region, creation]));
+    // A region that is down, or cannot be prepared, fails its own machines.
     for (const { name, region } of missing) {
-      const error = there.down.get(region) ?? readied.down.get(region);
+      const error = existing.down.get(region) ?? prepared.down.get(region);
       if (error !== undefined) yield unmade(name, error);
     }
     const ready = missing.filter(({ region }) => creations.has(region));
@@ -168,7 +171,7 @@ class OpenStackDriver implements Driver {
     const { outcomes, before } = await changeAll(this.#cloud, ids, removal(signal), signal);
     const gone = outcomes.flatMap(({ name, ok }) => (ok ? (before.get(name) ?? []) : []));
     const clusters = Map.groupBy(gone, ({ region, server }) => `${region.name} ${server.metadata['belt.cluster-id']}`);
-    const clear = (members: readonly Found[]): Promise<void> => removeTraces(members, signal);
+    const clear = (members: readonly Found[]): Promise<void> => removeLeftovers(members, signal);
     return clearedUp(outcomes, () => eachOf([...clusters.values()], clear, 1));
   }
 
@@ -177,7 +180,7 @@ class OpenStackDriver implements Driver {
   }
 }
 
-/** Servers that stay would lose their addresses by one list that is empty by mistake: a second one has to agree. */
+/** Confirms with a second list, because one wrongly empty list would cost the remaining servers their addresses. */
 async function isEmptied(region: OpenStackRegion, clusterId: string, signal: AbortSignal): Promise<boolean> {
   const isEmpty = async (): Promise<boolean> => (await serversIn(region, clusterTag(clusterId), signal)).length === 0;
   if (!(await isEmpty())) return false;
@@ -189,7 +192,7 @@ async function isEmptied(region: OpenStackRegion, clusterId: string, signal: Abo
  * Removes ports and floating IPs of servers of one region and cluster, and after the last server everything else that
  * the cluster has there.
  */
-async function removeTraces(gone: readonly Found[], signal: AbortSignal): Promise<void> {
+async function removeLeftovers(gone: readonly Found[], signal: AbortSignal): Promise<void> {
   const [{ region, server }] = gone as readonly [Found];
   const clusterId = server.metadata['belt.cluster-id'];
   if (clusterId === undefined) return;

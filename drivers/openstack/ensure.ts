@@ -1,25 +1,25 @@
-/** Parts that are found or made once, and removed when what holds them is gone. */
+/** Creates resources idempotently, and removes them once they are no longer in use. */
 import type * as v from 'valibot';
 import { pollDelayMs } from '../../src/concurrency/poll.ts';
 import { withRetry } from '../../src/concurrency/retry.ts';
 import type { OpenStackRegion, Service } from './api.ts';
 import { hasStatus } from './errors.ts';
 
-/** A part is held by what is being removed for a few seconds, ms. */
+/** A resource stays in use for a few seconds while its dependents are deleted. */
 const HELD_MS = 60_000;
 
 export interface Wanted<S extends v.GenericSchema> {
-  /** The part as it is there already. */
+  /** Finds the existing resource. */
   readonly find: () => Promise<v.InferOutput<S> | undefined>;
   readonly service: Service;
   readonly path: string;
   readonly body: object;
-  /** Where the part stands in the answer: `network`. */
+  /** The resource's key in the response, such as `network`. */
   readonly key: string;
   readonly schema: S;
 }
 
-/** Finds a part or makes it; after an answer was lost it is looked for before it is asked for again. */
+/** Finds or creates a resource. After a lost response, checks whether it exists before retrying. */
 export async function ensure<S extends v.GenericSchema>(
   region: OpenStackRegion,
   wanted: Wanted<S>,
@@ -29,8 +29,8 @@ export async function ensure<S extends v.GenericSchema>(
   const { service, path, body, key, schema } = wanted;
   return withRetry(
     async () => {
-      const there = await wanted.find();
-      if (there !== undefined) return there;
+      const existing = await wanted.find();
+      if (existing !== undefined) return existing;
       const answer = await region.once(service, 'POST', path, { body: { [key]: body } }, signal);
       return region.check(service, path, schema, (answer as Record<string, unknown> | undefined)?.[key]);
     },
@@ -39,7 +39,7 @@ export async function ensure<S extends v.GenericSchema>(
   );
 }
 
-/** Removes a part that something may hold for a moment: too early is a conflict, and tried again. */
+/** Removes a resource that may briefly remain in use, retrying on conflict. */
 export async function removeHeld(
   region: OpenStackRegion,
   service: Service,
@@ -49,7 +49,7 @@ export async function removeHeld(
   await whileHeld(region, () => region.remove(service, path, signal), signal);
 }
 
-/** Repeats `act` while it is refused because something else is still there. */
+/** Retries `act` while it is rejected because a dependent resource still exists. */
 export async function whileHeld(region: OpenStackRegion, act: () => Promise<void>, signal: AbortSignal): Promise<void> {
   const { pace } = region.ports;
   const start = pace.now();

@@ -1,13 +1,13 @@
-/** OpenStack's failures in belt's words: by status first, then by what the services write where statuses are shared. */
+/** Maps OpenStack failures to belt errors by status, then by message if the status is ambiguous. */
 import { BeltError, type ErrorCode, cmd, type HintInput } from '../../src/errors.ts';
 import { otherProxy } from '../../src/provision/reach.ts';
 import type { HttpAnswer, NoAnswer } from './http.ts';
 
-/** A refused or lost call, with what belt's words leave out. */
+/** A rejected or lost call, with details that `BeltError` omits. */
 export class OpenStackFailure extends BeltError {
-  /** HTTP status; 0 where there was no answer. */
+  /** The HTTP status, or 0 if there was no response. */
   readonly status: number;
-  /** `unknown`: the call may have had its effect and is looked up before it is made again. */
+  /** `unknown` means that the call may have taken effect, so check before retrying. */
   readonly effect: 'nothing' | 'unknown';
 
   constructor(
@@ -27,7 +27,7 @@ export class OpenStackFailure extends BeltError {
   }
 }
 
-/** Longest text of a service that is passed on, characters. */
+/** The maximum length of a quoted service message, in characters. */
 const TEXT_MAX = 400;
 
 /** Whether the failure is one of these statuses. */
@@ -36,8 +36,8 @@ export function hasStatus(error: unknown, ...statuses: readonly number[]): error
 }
 
 /**
- * What is in an answer that went well; undefined for an empty one. Throws for one that is no JSON: a proxy's page,
- * behind which the call may have had its effect.
+ * Parses a successful response. Returns undefined for an empty body. Throws for invalid JSON, such as a proxy's page,
+ * in which case the call may have taken effect.
  */
 export function contentOf(service: string, { status, body }: HttpAnswer): unknown {
   if (body === '') return undefined;
@@ -49,28 +49,28 @@ export function contentOf(service: string, { status, body }: HttpAnswer): unknow
   }
 }
 
-/** What an answer of 300 and above means. `service`: `Nova`, `Neutron`, … */
+/** Converts a response with status 300 or above to an error. `service` is `Nova`, `Neutron`, etc. */
 export function refusalOf(service: string, answer: HttpAnswer): OpenStackFailure {
   const { status, headers } = answer;
-  const said = messageIn(answer.body) ?? `status ${status}`;
+  const detail = messageIn(answer.body) ?? `status ${status}`;
   const id = headers['x-openstack-request-id'];
-  const text = `${service}: ${said}${typeof id === 'string' ? ` (${id.slice(0, 60)})` : ''}`;
+  const text = `${service}: ${detail}${typeof id === 'string' ? ` (${id.slice(0, 60)})` : ''}`;
   const wait = Number(headers['retry-after']);
   const retryAfterMs = Number.isFinite(wait) && wait > 0 ? wait * 1000 : undefined;
   if (status === 429 || status === 413) return new OpenStackFailure('driver_throttled', text, { status, retryAfterMs });
   if (status >= 500) {
-    // A proxy that finds no service says 503; everything else may have come from behind the work.
+    // A proxy returns 503 if it has no backend. Any other status may follow a call that took effect.
     const effect = status === 503 ? 'nothing' : 'unknown';
     return new OpenStackFailure('driver_unavailable', text, { status, effect, retryAfterMs });
   }
-  // It is busy with something that ends: the same call goes well a moment later.
-  if (status === 409 && /in task_state|is immutable/i.test(said))
+  // The resource is temporarily busy, so a retry will succeed.
+  if (status === 409 && /in task_state|is immutable/i.test(detail))
     return new OpenStackFailure('driver_unavailable', text, { status, retryAfterMs: 1_000 });
-  const [code, hint] = meaningOf(status, said);
-  return new OpenStackFailure(code, text, { status, hint, reason: reasonOf(said) });
+  const [code, hint] = meaningOf(status, detail);
+  return new OpenStackFailure(code, text, { status, hint, reason: reasonOf(detail) });
 }
 
-/** Refusals that belt knows a way past; the services have no codes for them. */
+/** Rejections that belt can recover from. The services have no error codes for them. */
 const REASONS: readonly (readonly [pattern: RegExp, reason: Reason])[] = [
   [/servers in group/i, 'group_full'],
   [/still in use/i, 'port_in_use'],
@@ -78,8 +78,8 @@ const REASONS: readonly (readonly [pattern: RegExp, reason: Reason])[] = [
 ];
 type Reason = 'group_full' | 'port_in_use' | 'router_has_port';
 
-function reasonOf(said: string): Reason | undefined {
-  return REASONS.find(([pattern]) => pattern.test(said))?.[1];
+function reasonOf(detail: string): Reason | undefined {
+  return REASONS.find(([pattern]) => pattern.test(detail))?.[1];
 }
 
 /** Whether a service refused for this reason. */
@@ -87,19 +87,19 @@ export function isRefusedFor(error: unknown, reason: Reason): boolean {
   return error instanceof OpenStackFailure && error.reason === reason;
 }
 
-/** What a text of a service means, in a refusal or in the `fault` of a server. */
-export function meaningOf(status: number, said: string): [code: ErrorCode, hint: HintInput | undefined] {
-  const kinds = quotaKinds(said);
+/** Classifies a service message from a rejection or a server's `fault`. */
+export function meaningOf(status: number, detail: string): [code: ErrorCode, hint: HintInput | undefined] {
+  const kinds = quotaKinds(detail);
   if (kinds !== null)
     return [
       'driver_quota',
       { commands: [cmd`openstack quota show`], text: `Request a higher quota for ${kinds}, or remove machines.` },
     ];
-  const [, locked] = /instance ([0-9a-f-]{36}) is locked/i.exec(said) ?? [];
+  const [, locked] = /instance ([0-9a-f-]{36}) is locked/i.exec(detail) ?? [];
   if (locked !== undefined) return ['driver', cmd`openstack server unlock ${locked}`];
-  // What a machine leaves behind keeps its address.
-  if (/ip address .* already allocated/i.test(said)) return ['driver', cmd`belt doctor`];
-  if (/no valid host|not enough hosts|zone is not available/i.test(said))
+  // A machine's leftover resources still hold its address.
+  if (/ip address .* already allocated/i.test(detail)) return ['driver', cmd`belt doctor`];
+  if (/no valid host|not enough hosts|zone is not available/i.test(detail))
     return ['driver_capacity', { commands: [cmd`belt sizes`], text: 'Try another zone or size.' }];
   if (status === 401)
     return [
@@ -109,22 +109,22 @@ export function meaningOf(status: number, said: string): [code: ErrorCode, hint:
         text: 'Check the password or application credential, the project, and their domain names.',
       },
     ];
-  const [, kept] = /image ([0-9a-f-]{36}) is protected/i.exec(said) ?? [];
+  const [, kept] = /image ([0-9a-f-]{36}) is protected/i.exec(detail) ?? [];
   if (kept !== undefined) return ['driver', cmd`openstack image set --unprotected ${kept}`];
   if (status === 403) return ['driver_auth', 'The account requires a role in the project, such as member.'];
   return ['driver', undefined];
 }
 
-/** Which quota a text tells of: `instances, cores`; null where it tells of none. */
-function quotaKinds(said: string): string | null {
-  const [, nova] = /quota exceeded for ([a-z_, ]+?)(?::|$)/i.exec(said) ?? [];
+/** Extracts quota names such as `instances, cores` from a message. Returns null if there are none. */
+function quotaKinds(detail: string): string | null {
+  const [, nova] = /quota exceeded for ([a-z_, ]+?)(?::|$)/i.exec(detail) ?? [];
   if (nova !== undefined && !/^resources$/i.test(nova)) return nova;
-  const [, neutron] = /quota exceeded for resources: \[([^\]]*)\]/i.exec(said) ?? [];
+  const [, neutron] = /quota exceeded for resources: \[([^\]]*)\]/i.exec(detail) ?? [];
   if (neutron !== undefined) return neutron.replace(/['"]/g, '');
-  const [cinder] = /(?<=exceeded for quota ')\w+|(?<=exceeds allowed )\w+(?= quota)/i.exec(said) ?? [];
+  const [cinder] = /(?<=exceeded for quota ')\w+|(?<=exceeds allowed )\w+(?= quota)/i.exec(detail) ?? [];
   if (cinder !== undefined) return cinder;
-  const [, maximum] = /maximum number of ([a-z ]+) exceeded/i.exec(said) ?? [];
-  return maximum ?? (/quota exceeded/i.test(said) ? 'the project' : null);
+  const [, maximum] = /maximum number of ([a-z ]+) exceeded/i.exec(detail) ?? [];
+  return maximum ?? (/quota exceeded/i.test(detail) ? 'the project' : null);
 }
 
 /** The failure of a request that was not answered. */
@@ -149,7 +149,7 @@ export function messageIn(body: string): string | null {
   } catch {
     return null;
   }
-  // Glance wraps it in nothing, and ends it as a line of a page.
+  // Glance does not wrap the message, and ends it with HTML line breaks.
   const outer = typeof parsed === 'object' && parsed !== null ? [parsed, ...Object.values(parsed)] : [];
   const message = outer
     .map((one) => (one as { message?: unknown } | null)?.message)
@@ -158,8 +158,8 @@ export function messageIn(body: string): string | null {
 }
 
 /**
- * Names that other projects may have given, to stand in advice: networks and images are shared between projects, and a
- * name with a line of shell in it would be read as one of belt's.
+ * Filters names for safe use in hints. Other projects can name shared networks and images, and a shell command inside a
+ * name would look like belt's own suggestion.
  */
 export function tellable(names: Iterable<string | null | undefined>): string[] {
   return [...new Set(names)].filter((name): name is string => /^[A-Za-z0-9_][A-Za-z0-9_ .:()+-]*$/.test(name ?? ''));

@@ -1,4 +1,4 @@
-/** What creating machines costs in calls. Pure. */
+/** Estimates the API calls needed to create machines. Pure. */
 import type { OrderedMachine } from '../../src/machines/machine.ts';
 import { type Estimate, leastTimeMs } from '../../src/concurrency/rate-limit.ts';
 import { PORTS_AT_ONCE } from './addresses.ts';
@@ -8,7 +8,7 @@ import { hasFloatingIps, type OpenStackOptions } from './options.ts';
 /** Before the first machine of a region: flavor, image, key pair, network, subnet, router and security group. */
 const SETUP = 18;
 
-/** Regions run side by side: the slowest decides. */
+/** Regions run in parallel, so the slowest determines the duration. */
 export function estimateCreate(options: OpenStackOptions, machines: readonly OrderedMachine[]): Estimate {
   const each = hasFloatingIps(options) ? 2 : 1;
   const costs = [...Map.groupBy(machines, ({ region }) => region).values()].map(

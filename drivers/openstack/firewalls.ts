@@ -1,4 +1,4 @@
-/** The cluster's security groups by the plan of paths, and the ports of machines with the groups of their role. */
+/** Applies the network plan to the cluster's security groups, and assigns groups to machine ports by role. */
 import type { Rule, RuleSet } from '../../src/planning/network/rules.ts';
 import type { Firewalls } from '../../src/provision/firewall.ts';
 import { partName } from '../../src/provision/parts.ts';
@@ -27,10 +27,10 @@ export function createFirewalls(options: OpenStackOptions, ports: OpenStackPorts
 
 async function groupsIn(region: OpenStackRegion, clusterId: string, signal: AbortSignal): Promise<GroupPlace> {
   const { id: members } = await needGroup(region, clusterId, 'base', signal);
-  const there = await ownGroups(region, clusterId, signal);
+  const existing = await ownGroups(region, clusterId, signal);
   return {
     async open(set: RuleSet, rules: readonly Rule[]): Promise<OpenedGroup | null> {
-      const known = there.find(({ name }) => name === partName(clusterId, set));
+      const known = existing.find(({ name }) => name === partName(clusterId, set));
       const group = known ?? (rules.length > 0 ? await needGroup(region, clusterId, set, signal) : null);
       if (group === null) return null;
       const wanted = { rules, members, keepNetworks: false };

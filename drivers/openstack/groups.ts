@@ -16,7 +16,7 @@ export function ownGroups(region: OpenStackRegion, clusterId: string, signal: Ab
   return region.all('neutron', '/security-groups', SecurityGroup, signal, { description: markOf(clusterId) });
 }
 
-/** The group, made where it is missing. Its name is the cluster's own: any two of one name break Nova's creates. */
+/** Finds or creates the group. Its name is unique to the cluster, because duplicate names break Nova's creates. */
 export function needGroup(
   region: OpenStackRegion,
   clusterId: string,
@@ -51,10 +51,7 @@ export function differenceOf(group: SecurityGroup, { rules, members, keepNetwork
   return compareRules(group.security_group_rules, ruleBodies(rules, members), keepNetworks);
 }
 
-/**
- * Makes the group's rules those that are wanted: new ones before old ones go out, so that an operator who is let in by
- * both is never shut out.
- */
+/** Reconciles the group's rules. Adds before removing, so an operator allowed by both sets is never locked out. */
 export async function completeGroup(
   region: OpenStackRegion,
   group: SecurityGroup,
@@ -66,8 +63,8 @@ export async function completeGroup(
 }
 
 /**
- * Adds what is missing in one call, and tells what is left over: rules that belt did not make are not. Where the
- * project's quota has no room for both, what is left over goes first.
+ * Adds missing rules in one call and returns belt's surplus rules. If both sets would exceed the project's quota, the
+ * surplus is removed first.
  */
 export async function openGroup(
   region: OpenStackRegion,
@@ -81,10 +78,10 @@ export async function openGroup(
     region.call('neutron', 'POST', RULES, { body: { security_group_rules: rules } }, signal);
   if (bodies.length > 0)
     await post(bodies).catch(async (error: unknown) => {
-      // Only where the new ones are sure to fit then: the old ones are better than none.
+      // Keep the old rules unless removing them guarantees that the new ones fit.
       if (isBeltError(error, 'driver_quota') && difference.surplus.length >= bodies.length)
         return closeGroup(region, difference.surplus, signal).then(() => post(bodies));
-      // One that is there refuses all of them: a call whose answer was lost is made again one by one.
+      // One duplicate fails the whole call, so after a lost response the rules are retried individually.
       if (!hasStatus(error, 409) || error.code === 'driver_quota') throw error;
       for (const one of bodies)
         await post([one]).catch((refused: unknown) => {
@@ -96,7 +93,7 @@ export async function openGroup(
 
 const RULES = '/security-group-rules';
 
-/** Takes rules out. */
+/** Removes rules from a group. */
 export async function closeGroup(
   region: OpenStackRegion,
   surplus: RuleDifference['surplus'],

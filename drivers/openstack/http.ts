@@ -2,7 +2,7 @@
  * One HTTP request to OpenStack, by `node:https` in place of `fetch`: private clouds have a certificate authority of
  * their own, and Node 24's `fetch` takes none for one cloud. `tls.setDefaultCACertificates` would let that authority
  * vouch for every other cloud of the process too, and undici's dispatcher would be a dependency for this alone.
- * Redirects are answers: a token follows none.
+ * Redirects are returned rather than followed, so the token is never forwarded.
  */
 import {
   Agent as PlainAgent,
@@ -31,12 +31,12 @@ export interface HttpAnswer {
 /** Sends a request; rejects with {@link NoAnswer}. */
 export type Send = (call: HttpCall, signal: AbortSignal) => Promise<HttpAnswer>;
 
-/** A server is silent for this long before the request counts as lost, ms: creating hundreds of ports takes 15 s. */
-const SILENCE_MS = 60_000;
+/** The idle timeout of a request. Creating hundreds of ports takes 15 s. */
+const IDLE_TIMEOUT_MS = 60_000;
 /** Largest reply that is read, bytes: a page of 1,000 servers has about 3 MB. */
 const BODY_MAX = 64 * 1024 * 1024;
 
-/** Failures before the request left: nothing was asked. */
+/** Errors that occur before the request is sent. */
 const UNSENT =
   /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|EHOSTUNREACH|ENETUNREACH|ERR_TLS_|CERT_|DEPTH_|SELF_SIGNED|UNABLE_TO)/;
 
@@ -44,7 +44,7 @@ const UNSENT =
 export class NoAnswer extends Error {
   /** Node's code, such as `ECONNRESET`. */
   readonly code: string;
-  /** False: it may have had its effect. */
+  /** If false, the request may have taken effect. */
   readonly isUnsent: boolean;
 
   constructor(code: string, isUnsent = UNSENT.test(code)) {
@@ -59,7 +59,7 @@ interface Agents {
   readonly https: TlsAgent;
 }
 
-/** Each service may stand on a host of its own, and the environment may except some of them from its proxy. */
+/** Each service may run on a different host, and the environment may exempt some hosts from its proxy. */
 function agentsByOrigin(ca: string | undefined, maxSockets: number): (url: URL) => Agents {
   const trusted = ca === undefined ? {} : { ca: [...systemCertificates(), ca] };
   const settings = { keepAlive: true, maxSockets, ...trusted };
@@ -72,9 +72,7 @@ function agentsByOrigin(ca: string | undefined, maxSockets: number): (url: URL) 
   };
 }
 
-/**
- * `ca`: certificates (PEM) that are trusted besides the system's; `sockets`: requests under way at once to one host.
- */
+/** `ca` adds trusted PEM certificates to the system's. `sockets` limits concurrent requests per host. */
 export function httpSender(ca: string | undefined, sockets: number): Send {
   const agentsFor = agentsByOrigin(ca, sockets);
   return (call, signal) =>
@@ -87,7 +85,7 @@ export function httpSender(ca: string | undefined, sockets: number): Send {
       const request = isTls ? tlsRequest(url, options) : plainRequest(url, options);
       const fail = (error: { code?: string; name?: string }): void =>
         reject(new NoAnswer(error.code ?? error.name ?? 'no response'));
-      request.setTimeout(SILENCE_MS, () => request.destroy(new NoAnswer('ETIMEDOUT', false)));
+      request.setTimeout(IDLE_TIMEOUT_MS, () => request.destroy(new NoAnswer('ETIMEDOUT', false)));
       request.on('error', fail);
       request.on('response', (response) => {
         response.on('error', fail);
@@ -101,7 +99,7 @@ export function httpSender(ca: string | undefined, sockets: number): Send {
     });
 }
 
-/** Those that Node trusts by itself; Node 20 tells only of those that it brings. */
+/** The certificates that Node trusts by default. Node 20 only exposes its bundled ones. */
 function systemCertificates(): readonly string[] {
   const { getCACertificates } = tls as Partial<typeof tls>;
   return getCACertificates?.('default') ?? tls.rootCertificates;

@@ -1,6 +1,6 @@
 /**
- * Keystone: one token a run, shared by all that talk to the cloud. It is renewed before it ends and once after a
- * service refuses it, by one request however many wait for it.
+ * Keystone authentication. All clients in a run share one token. It is renewed before it expires, and once after a
+ * service rejects it. Concurrent callers share one renewal request.
  */
 import * as v from 'valibot';
 import { BeltError, failureIn, isBeltError, cmd } from '../../src/errors.ts';
@@ -9,7 +9,7 @@ import { type RetryPolicy, withRetry } from '../../src/concurrency/retry.ts';
 import { contentOf, lostCall, messageIn, refusalOf } from './errors.ts';
 import { NoAnswer, type Send } from './http.ts';
 
-/** How to log in: where, and the body that Keystone wants. */
+/** The URL and request body for a Keystone login. */
 export interface Login {
   /** Ends in `/v3`. */
   readonly authUrl: string;
@@ -30,12 +30,12 @@ const TokenReply = v.object({
 export interface Token {
   readonly id: string;
   readonly catalog: v.InferOutput<typeof Catalog>;
-  /** By our own clock, ms: from then on a new one is asked for. */
+  /** When to renew the token, by the local clock. */
   readonly freshUntilMs: number;
 }
 
-/** A token is renewed when this part of its life is left, and this long before its end at the latest, ms. */
-const LAST_PART = 0.2;
+/** A token is renewed when this fraction of its lifetime remains, and at least `LAST_MS` before it expires. */
+const RENEW_FRACTION = 0.2;
 const LAST_MS = 120_000;
 
 export interface SessionPorts {
@@ -55,8 +55,8 @@ export class Session {
   }
 
   /**
-   * A token that lives on for a while. `retry`: the caller's patience with a Keystone that is down; `refused`: a token
-   * that a service has just turned down. Throws `driver_*`.
+   * Returns a token that is not about to expire. `retry` applies while Keystone is down. `refused` is a token that a
+   * service just rejected. Throws `driver_*`.
    */
   async token(signal: AbortSignal, retry: RetryPolicy, refused?: Token): Promise<Token> {
     for (;;) {
@@ -68,9 +68,10 @@ export class Session {
       try {
         return await asking.token;
       } catch (error) {
-        // The call that asked was interrupted, or had less patience; the others still want a token.
-        const goesOn = isBeltError(error, 'interrupted') || (isBeltError(error) && asking.retry.downMs < retry.downMs);
-        if (isOurs || signal.aborted || !goesOn) throw error;
+        // The caller that sent the request was interrupted or had fewer retries. The others still need a token.
+        const shouldRetry =
+          isBeltError(error, 'interrupted') || (isBeltError(error) && asking.retry.downMs < retry.downMs);
+        if (isOurs || signal.aborted || !shouldRetry) throw error;
       }
     }
   }
@@ -80,7 +81,7 @@ export class Session {
       this.#token = await withRetry(() => this.#once(signal), signal, { pace: this.#ports.pace, policy });
       return this.#token;
     } catch (error) {
-      // A call that needs the token does not begin anew.
+      // The call that needs the token must not restart the retries.
       const { code, message, hint } = failureIn(error);
       throw new BeltError(code, message, { hint, retryable: false, cause: error });
     } finally {
@@ -90,7 +91,7 @@ export class Session {
 
   async #once(signal: AbortSignal): Promise<Token> {
     const { authUrl, auth } = this.#login;
-    const askedMs = this.#ports.pace.now();
+    const requestedMs = this.#ports.pace.now();
     const call = {
       method: 'POST',
       url: new URL(`${authUrl}/auth/tokens`),
@@ -101,17 +102,17 @@ export class Session {
       if (signal.aborted) throw new BeltError('interrupted', 'Interrupted during a request to Keystone');
       throw error instanceof NoAnswer ? lostCall('Keystone', error) : error;
     });
-    if (answer.status === 404 && /token/i.test(messageIn(answer.body) ?? '')) throw tokenIsOver();
-    // Other pages than Keystone's know no such address, or lead elsewhere.
+    if (answer.status === 404 && /token/i.test(messageIn(answer.body) ?? '')) throw tokenExpired();
+    // A server that is not Keystone rejects this path or redirects.
     if ([301, 302, 307, 308, 404, 405].includes(answer.status)) throw noKeystone(answer.status);
     if (answer.status === 401 && answer.headers['openstack-auth-receipt'] !== undefined) throw needsSecondFactor();
     if (answer.status >= 300) throw refusalOf('Keystone', answer);
-    return readToken(contentOf('Keystone', answer), answer.headers['x-subject-token'], askedMs);
+    return readToken(contentOf('Keystone', answer), answer.headers['x-subject-token'], requestedMs);
   }
 }
 
-/** Keystone finds no token that is over. What it says may quote the token. */
-function tokenIsOver(): BeltError {
+/** Keystone reports an expired token as not found. Its message may quote the token. */
+function tokenExpired(): BeltError {
   return new BeltError('driver_auth', 'Keystone: the login token has expired or was revoked', {
     hint: 'Log in to the cloud again, and set OS_TOKEN to the new token.',
   });
@@ -137,8 +138,8 @@ function noKeystone(status: number): BeltError {
   });
 }
 
-/** Life is counted from when it was asked for: the cloud's clock may differ from ours. Throws `config`. */
-function readToken(content: unknown, id: unknown, askedMs: number): Token {
+/** Measures the lifetime from the request time, because the cloud's clock may differ. Throws `config`. */
+function readToken(content: unknown, id: unknown, requestedMs: number): Token {
   const read = v.safeParse(TokenReply, content);
   if (!read.success || typeof id !== 'string') throw noKeystone(200);
   const { expires_at, issued_at, project, catalog } = read.output.token;
@@ -146,7 +147,7 @@ function readToken(content: unknown, id: unknown, askedMs: number): Token {
     throw new BeltError('config', 'The OpenStack credentials do not specify a project', {
       hint: 'Set project_name (OS_PROJECT_NAME), and project_domain_name unless it is Default.',
     });
-  const lifeMs = Math.max(0, Date.parse(expires_at) - Date.parse(issued_at));
-  const freshMs = lifeMs - Math.min(LAST_MS, lifeMs * LAST_PART);
-  return { id, catalog, freshUntilMs: askedMs + freshMs };
+  const lifetimeMs = Math.max(0, Date.parse(expires_at) - Date.parse(issued_at));
+  const freshMs = lifetimeMs - Math.min(LAST_MS, lifetimeMs * RENEW_FRACTION);
+  return { id, catalog, freshUntilMs: requestedMs + freshMs };
 }

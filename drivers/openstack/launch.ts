@@ -1,8 +1,7 @@
 /**
- * What is asked of Nova for one server. `min_count`, which makes many by one call, is for servers whose names are free:
- * it calls them `node-1` to `node-N`, and refuses a port ("Unable to launch multiple instances with a single configured
- * port ID"). Every machine of belt's is ordered by its name, and its own port is what gives it an address that was
- * chosen and keeps a repeated call from making two.
+ * Builds the Nova request for one server. Bulk creation with `min_count` is unsuitable: it names servers `node-1` to
+ * `node-N` and rejects a port ("Unable to launch multiple instances with a single configured port ID"). belt requires
+ * specific names, and a port per machine to choose its address and prevent duplicates on retry.
  */
 import { BeltError } from '../../src/errors.ts';
 import type { CreateOrder } from '../../src/provision/driver.ts';
@@ -15,7 +14,7 @@ import type { OpenStackOptions } from './options.ts';
 import { clusterTag, EVERY, orderTag } from './tags.ts';
 import { copiesOf } from './volumes.ts';
 
-/** Bytes of user data that Nova takes, as base64. */
+/** Nova's limit on base64-encoded user data, in bytes. */
 const USER_DATA_MAX = 65_535;
 /** Root disk where a flavor has none, GB; larger where the image needs it. */
 const VOLUME_GB = 20;
@@ -26,24 +25,24 @@ export interface Site {
   readonly image: Image;
   readonly flavor: Flavor;
   readonly keyName: string | undefined;
-  /** The group that keeps managers apart; null where no name of the order is one's. */
+  /** The anti-affinity group for managers. Null if the order contains no manager names. */
   readonly spreadGroup: string | null;
 }
 
-/** Whether the machine is one of those that stand on different hosts: a name that begins so, then its number. */
+/** Whether anti-affinity applies to the machine, whose name must be one of the prefixes followed by a number. */
 export function isSpread({ name }: OrderedMachine, prefixes: readonly string[]): boolean {
   return prefixes.some((prefix) => name.startsWith(prefix) && /^[-_.]?\d*$/.test(name.slice(prefix.length)));
 }
 
-/** The call for a server. */
+/** The body of a server create request. */
 export interface ServerBody {
   readonly server: object;
   readonly 'os:scheduler_hints'?: { readonly group: string };
 }
 
-/** A volume of its own where a size is wanted, the flavor has no disk, or the image stands for a volume's snapshot. */
+/** Uses a boot volume if a size is configured, the flavor has no disk, or a volume snapshot backs the image. */
 function diskFor({ flavor, image }: Site, { disk_gb: wanted }: OpenStackOptions): object {
-  // Of such an image Cinder would make an empty disk.
+  // Cinder would create an empty disk from such an image.
   const copy = copiesOf(image).find(({ boot_index: index }) => index === 0);
   if (wanted === undefined && flavor.disk !== 0 && copy === undefined) return { imageRef: image.id };
   const volume = {
@@ -58,7 +57,7 @@ function diskFor({ flavor, image }: Site, { disk_gb: wanted }: OpenStackOptions)
   return { block_device_mapping_v2: [volume] };
 }
 
-/** The body of the call. Throws `config` for user data larger than Nova takes. */
+/** Builds the request body. Throws `config` if the user data exceeds Nova's limit. */
 export function serverBody(
   order: CreateOrder,
   machine: OrderedMachine,

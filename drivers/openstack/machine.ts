@@ -1,4 +1,4 @@
-/** A server as a machine. What Nova does not tell of it is in its metadata from its first moment. */
+/** Converts a server to a machine. Facts that Nova does not report are stored in metadata at creation. */
 import { isPrivate } from '../../src/net/cidr.ts';
 import type { Machine, MachineStatus } from '../../src/machines/machine.ts';
 import { USER_NAME } from '../../src/machines/user-option.ts';
@@ -7,11 +7,11 @@ import type { Server } from './answers.ts';
 /** A machine's id is `region/server id`. */
 export const machineId = (region: string, serverId: string): string => `${region}/${serverId}`;
 
-/** Metadata that is belt's own business, not a tag of the machine. */
+/** Internal metadata, not exposed as machine tags. */
 export const NETWORK = 'belt.network';
 export const PORT = 'belt.port';
 export const LOGIN = 'belt.login';
-/** The image's name: Nova tells its id, and of a server that starts from a volume nothing. */
+/** The image name. Nova reports only the id, and nothing for a server that boots from a volume. */
 export const IMAGE = 'belt.image';
 
 export function machineOf(server: Server, region: string, sshUser: string | undefined): Machine {
@@ -25,7 +25,7 @@ export function machineOf(server: Server, region: string, sshUser: string | unde
     ...addressesOf(server),
     network: network === undefined ? null : `openstack:${network}`,
     sshPort: 22,
-    // An image names the user to log in as, and any project may have made it.
+    // The login name comes from the image, which any project may have created.
     sshUser: sshUser ?? USER_NAME.exec(login ?? '')?.[0] ?? 'root',
     memoryMb: server.flavor.ram,
     region,
@@ -49,7 +49,7 @@ function addressesOf(server: Server): Pick<Machine, 'publicIpv4' | 'privateIpv4'
   return { publicIpv4, privateIpv4: fixed.find(isPrivate) ?? null, publicOnInterface };
 }
 
-/** What an active server may be busy with and still be active. */
+/** Task states in which a server still counts as active. */
 const HARMLESS = /^image_/;
 
 export function statusOf(server: Server): MachineStatus {

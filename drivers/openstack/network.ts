@@ -1,6 +1,6 @@
 /**
- * What a cluster's servers stand in: a network with a subnet and a router to the outside, found by name or made once,
- * or a network that is there already.
+ * The cluster's network: either an existing one, or a dedicated one with a subnet and an external router, found by name
+ * or created.
  */
 import { createHash } from 'node:crypto';
 import { eachOf } from '../../src/concurrency/fan-out.ts';
@@ -13,7 +13,7 @@ import { hasStatus, isRefusedFor, tellable } from './errors.ts';
 import { hasFloatingIps, type OpenStackOptions } from './options.ts';
 import { markOf } from './tags.ts';
 
-/** Where the machines of a region stand. */
+/** The network of a region's machines. */
 export interface Ground {
   readonly network: string;
   readonly subnet: string | null;
@@ -21,7 +21,7 @@ export interface Ground {
   readonly floatingFrom: string | null;
 }
 
-/** Finds or makes it. Throws `config` where the options name what is not there, or leave open what has to be chosen. */
+/** Finds or creates the network. Throws `config` if the options name a missing resource or are ambiguous. */
 export async function ensureGround(
   region: OpenStackRegion,
   clusterId: string,
@@ -39,8 +39,8 @@ export async function ensureGround(
     ensureSubnet(region, clusterId, options, signal),
     ensureRouter(region, clusterId, external.id, signal),
   ]);
-  const plug = `/routers/${router.id}/add_router_interface`;
-  await region.call('neutron', 'PUT', plug, { body: { subnet_id: subnet.id } }, signal).catch((error: unknown) => {
+  const attach = `/routers/${router.id}/add_router_interface`;
+  await region.call('neutron', 'PUT', attach, { body: { subnet_id: subnet.id } }, signal).catch((error: unknown) => {
     // "Router already has a port on subnet": an earlier run did it.
     if (!isRefusedFor(error, 'router_has_port')) throw error;
   });
@@ -49,7 +49,7 @@ export async function ensureGround(
 
 const markedBody = (clusterId: string): object => ({ name: partName(clusterId), description: markOf(clusterId) });
 
-/** The subnet of the cluster's own network, which is made with it. */
+/** Finds or creates the subnet of the cluster's dedicated network. */
 async function ensureSubnet(
   region: OpenStackRegion,
   clusterId: string,
@@ -100,8 +100,8 @@ function ensureRouter(
 }
 
 /**
- * A /16, so that thousands fit; which one follows from cluster and region, so that clusters seldom collide when they
- * are joined later.
+ * Returns a /16, which fits thousands of machines. It is derived from the cluster and region, so clusters rarely
+ * overlap if they are connected later.
  */
 function rangeOf(clusterId: string, region: string): string {
   const byte = createHash('sha256').update(`${clusterId} ${region}`).digest()[0] as number;
@@ -110,7 +110,7 @@ function rangeOf(clusterId: string, region: string): string {
 
 const isId = (text: string): boolean => /^[0-9a-f]{8}-?([0-9a-f]{4}-?){3}[0-9a-f]{12}$/.test(text);
 
-/** The network of this name or id. Throws `config` with those that are there. */
+/** Finds a network by name or id. Throws `config`, listing the available networks. */
 export async function findNetwork(
   region: OpenStackRegion,
   key: 'network' | 'external_network',
@@ -122,7 +122,7 @@ export async function findNetwork(
   const [network] = found;
   if (network !== undefined && found.length === 1) return network;
   if (network !== undefined)
-    throw unsettled(`${region.name} has ${found.length} networks named '${nameOrId}'`, key, found, 'id');
+    throw ambiguousNetwork(`${region.name} has ${found.length} networks named '${nameOrId}'`, key, found, 'id');
   const names = (await region.all('neutron', '/networks', Network, signal)).map(({ name }) => name).slice(0, 10);
   throw new BeltError(
     'config',
@@ -133,8 +133,8 @@ export async function findNetwork(
   );
 }
 
-/** Which of the networks belt shall take is the user's to say, by this word of each. */
-function unsettled(what: string, key: string, networks: readonly Network[], by: 'id' | 'name'): BeltError {
+/** Builds the error that lists the networks and asks the user to choose one. */
+function ambiguousNetwork(what: string, key: string, networks: readonly Network[], by: 'id' | 'name'): BeltError {
   const words = tellable(networks.map((network) => network[by]));
   const [first] = words;
   if (first === undefined) return new BeltError('config', what, { hint: cmd`openstack network list` });
@@ -143,7 +143,7 @@ function unsettled(what: string, key: string, networks: readonly Network[], by: 
   });
 }
 
-/** The network that leads outside. */
+/** Finds the external network. */
 export async function findExternal(
   region: OpenStackRegion,
   options: OpenStackOptions,
@@ -155,9 +155,14 @@ export async function findExternal(
   const [only] = external;
   if (only !== undefined && external.length === 1) return only;
   if (only !== undefined)
-    throw unsettled(`${region.name} has ${external.length} external networks`, 'external_network', external, 'name');
+    throw ambiguousNetwork(
+      `${region.name} has ${external.length} external networks`,
+      'external_network',
+      external,
+      'name',
+    );
   const shared = await region.all('neutron', '/networks', Network, signal, { shared: 'true' });
-  throw unsettled(`${region.name} has no external network for the cluster's router`, 'network', shared, 'name');
+  throw ambiguousNetwork(`${region.name} has no external network for the cluster's router`, 'network', shared, 'name');
 }
 
 export function ownNetworks(region: OpenStackRegion, clusterId: string, signal: AbortSignal): Promise<Network[]> {
@@ -173,10 +178,10 @@ export function ownFloatingIps(region: OpenStackRegion, clusterId: string, signa
   return region.all('neutron', '/floatingips', FloatingIp, signal, { description: markOf(clusterId) });
 }
 
-/** Unplugs a router from its networks and removes it. */
+/** Detaches a router from its networks and removes it. */
 export async function removeRouter(region: OpenStackRegion, id: string, signal: AbortSignal): Promise<void> {
-  const plugs = (await region.all('neutron', '/ports', Port, signal, { device_id: id })).filter(isPlug);
-  for (const { id: port_id } of plugs)
+  const interfaces = (await region.all('neutron', '/ports', Port, signal, { device_id: id })).filter(isRouterInterface);
+  for (const { id: port_id } of interfaces)
     await whileHeld(
       region,
       async () => {
@@ -191,7 +196,7 @@ export async function removeRouter(region: OpenStackRegion, id: string, signal: 
   await removeHeld(region, 'neutron', `/routers/${id}`, signal);
 }
 
-/** Ports of others by which they need the cluster's network: they stand in it, or lead outside by its router. */
+/** Lists foreign ports that depend on the cluster's network, because they are in it or use its router. */
 export async function portsOfOthers(
   region: OpenStackRegion,
   clusterId: string,
@@ -202,18 +207,18 @@ export async function portsOfOthers(
   const portsOf = async (key: 'network_id' | 'device_id', ids: readonly string[]): Promise<readonly Port[]> =>
     ids.length === 0 ? [] : region.all('neutron', '/ports', Port, signal, { [key]: ids });
   const inside = (await portsOf('network_id', networks)).filter(({ description }) => description !== markOf(clusterId));
-  const plugs = (await portsOf('device_id', routers)).filter(isPlug);
-  const through = plugs.filter(({ network_id: network }) => !networks.includes(network));
+  const interfaces = (await portsOf('device_id', routers)).filter(isRouterInterface);
+  const through = interfaces.filter(({ network_id: network }) => !networks.includes(network));
   return [...inside.filter(isMachines), ...through].map(({ id }) => `port ${id}`);
 }
 
 /** Neutron's own ports are those of routers, DHCP and the like. */
 export const isMachines = ({ device_owner: owner }: Port): boolean => !/^network:/.test(owner ?? '');
-const isPlug = ({ device_owner: owner }: Port): boolean => owner?.includes('router_interface') === true;
+const isRouterInterface = ({ device_owner: owner }: Port): boolean => owner?.includes('router_interface') === true;
 
 /**
- * Removes the cluster's network with all that stands in it, in the order in which Neutron lets it go. Where others need
- * it, it stays with its router.
+ * Removes the cluster's network and its resources in dependency order. Keeps the network and router if foreign ports
+ * depend on them.
  */
 export async function removeGround(region: OpenStackRegion, clusterId: string, signal: AbortSignal): Promise<void> {
   const remove = (path: string) => (one: { readonly id: string }) =>

@@ -1,6 +1,4 @@
-/**
- * What a create needs of Nova and Glance besides servers: flavor, image, key pair, and a group that spreads managers.
- */
+/** The Nova and Glance resources that a server requires: flavor, image, key pair and anti-affinity group. */
 import { createHash } from 'node:crypto';
 import * as v from 'valibot';
 import { eachOf } from '../../src/concurrency/fan-out.ts';
@@ -12,7 +10,7 @@ import { ensure } from './ensure.ts';
 import { hasStatus, tellable } from './errors.ts';
 import type { OpenStackOptions } from './options.ts';
 
-/** Distributions whose images log in a user of their own name. */
+/** Distributions whose default user is named after the distribution. */
 const NAMED_AFTER = ['debian', 'ubuntu', 'fedora', 'rocky', 'almalinux', 'centos', 'opensuse'];
 
 export function flavorsOf(region: OpenStackRegion, signal: AbortSignal): Promise<Flavor[]> {
@@ -26,7 +24,7 @@ export async function findFlavor(region: OpenStackRegion, name: string, signal: 
   throw new BeltError('config', `${region.name} has no flavor '${name}'`, { hint: cmd`belt sizes` });
 }
 
-/** The newest usable image of this name or id. Throws `config` with those that are there. */
+/** Finds the newest usable image by name or id. Throws `config`, listing the available images. */
 export async function findImage(
   region: OpenStackRegion,
   image: string | undefined,
@@ -48,7 +46,7 @@ export async function findImage(
   });
 }
 
-/** Glance lists no image that is hidden, or of the community, and gives each to who knows its id. */
+/** Glance omits hidden and community images from lists, but returns them by id. */
 async function imageOfId(region: OpenStackRegion, id: string, signal: AbortSignal): Promise<Image[]> {
   try {
     const image = await region.read('glance', `/images/${id}`, Image, signal);
@@ -59,7 +57,7 @@ async function imageOfId(region: OpenStackRegion, id: string, signal: AbortSigna
   }
 }
 
-/** Who logs in on machines of the image, as it says itself or is called. */
+/** Returns the image's login user, from its properties or its name. */
 export function loginOfImage({ name, os_distro: distro, os_admin_user: user }: Image): string {
   const text = `${distro ?? ''} ${name ?? ''}`.toLowerCase();
   return user ?? NAMED_AFTER.find((one) => text.includes(one)) ?? 'root';
@@ -75,7 +73,7 @@ export async function keyPairs(
   return (await region.read('nova', '/os-keypairs', KeyPairs, signal)).keypairs.map(({ keypair }) => keypair);
 }
 
-/** The cluster's key pairs. They are the user's, not the project's, and have no tags: the name says whose they are. */
+/** Lists the cluster's key pairs by name, since they have no tags. They belong to the user, not the project. */
 export async function ownKeyPairs(region: OpenStackRegion, clusterId: string, signal: AbortSignal): Promise<string[]> {
   return (await keyPairs(region, signal))
     .map(({ name }) => name)
@@ -83,8 +81,8 @@ export async function ownKeyPairs(region: OpenStackRegion, clusterId: string, si
 }
 
 /**
- * The name of the key pair that a server gets: Nova takes one. That which the configuration names, else the first of
- * the keys; user data lets the others in. Throws `config`.
+ * Returns the name of the single key pair that Nova accepts: the configured one, or else the first key. User data
+ * authorizes the other keys. Throws `config`.
  */
 export async function ensureKeyPair(
   region: OpenStackRegion,
@@ -122,7 +120,7 @@ export async function ownServerGroups(region: OpenStackRegion, clusterId: string
   return groups.filter(({ name }) => name === partName(clusterId, 'managers'));
 }
 
-/** The id of the group whose servers stand on different hosts as far as there are. */
+/** Returns the id of the group that spreads servers across hosts where possible. */
 export async function ensureServerGroup(
   region: OpenStackRegion,
   clusterId: string,

@@ -10,7 +10,7 @@ const Word = v.pipe(v.string(), v.minLength(1, 'must not be empty'), v.maxLength
 const Region = v.pipe(v.string(), v.regex(/^[A-Za-z0-9][A-Za-z0-9_.-]{0,254}$/, 'must be a region such as RegionOne'));
 const Ipv4 = v.pipe(v.string(), v.ipv4('must be an IPv4 address'));
 
-/** Keys that say who logs in where. `cloud` takes all of them from an entry of `clouds.yaml` instead. */
+/** Credential keys. With `cloud`, they all come from a `clouds.yaml` entry instead. */
 export const LOGIN_KEYS = {
   auth_type: v.optional(
     v.picklist(
@@ -35,50 +35,48 @@ export const LOGIN_KEYS = {
 };
 
 export const OpenStackOptions = v.strictObject({
-  /** An entry of `clouds.yaml`; left out, the keys below are taken, or the only entry there is. */
+  /** An entry in `clouds.yaml`. Defaults to the keys below, or to the file's only entry. */
   cloud: v.optional(v.pipe(Word, hasEffect({ first: 'tell', does: 'creates machines in your cloud' }))),
-  /** Where `clouds.yaml` lies; left out: `~/.config/openstack`, `/etc/openstack`. */
+  /** The path of `clouds.yaml`. By default, belt searches `~/.config/openstack` and `/etc/openstack`. */
   clouds_file: v.optional(v.pipe(Word, hasEffect({ first: 'ask', does: 'creates machines in the cloud defined in' }))),
   ...LOGIN_KEYS,
-  /** Which of the catalog's addresses are called. */
+  /** The catalog endpoints to use. */
   interface: v.optional(v.picklist(['public', 'internal', 'admin'], 'must be public, internal or admin')),
   /** Certificates (PEM) to trust besides the system's. */
   cacert: v.optional(CertificatesFile),
   region: v.optional(Region),
-  /** Regions that are searched for machines; left out: all of the cloud's. */
+  /** Regions to search for machines. Defaults to all. */
   regions: v.optional(v.pipe(v.array(Region), v.minLength(1))),
-  /** Name or id of an image; of several with one name the newest. */
+  /** Image name or id. If several images share the name, the newest is used. */
   image: v.optional(v.pipe(Word, hasEffect(STARTS))),
-  /** Who logs in; left out: what the image says of itself. */
+  /** The login user. Defaults to the user that the image specifies. */
   ssh_user: v.optional(SshUser),
   /**
    * A key pair of the account that may log in besides the cluster's own (MD5, as `openstack keypair list` shows it).
    */
   ssh_key_fingerprint: v.optional(Word),
-  /** Name or id of an existing network for the machines; left out, the cluster gets one with a router. */
+  /** Name or id of an existing network for the machines. By default, the cluster gets one with a router. */
   network: v.optional(Word),
-  /** Name or id of the network that routers and floating IPs lead to; left out: the only external one. */
+  /** Name or id of the network for routers and floating IPs. Defaults to the only external network. */
   external_network: v.optional(Word),
-  /**
-   * Whether each machine gets a floating IP. Left out: yes in a network of the cluster's own, no in an existing one.
-   */
+  /** Whether each machine gets a floating IP. Defaults to true in a dedicated network, false in an existing one. */
   public_addresses: v.optional(v.boolean()),
-  /** Name servers of the cluster's own network; left out: the cloud's. */
+  /** Name servers of the cluster's dedicated network. Defaults to the cloud's. */
   dns: v.optional(v.pipe(v.array(Ipv4), v.maxLength(5)), []),
   ...FIREWALL_KEYS,
-  /** False: no security group of ours; give `security_groups`. */
+  /** If false, belt creates no security groups. Specify `security_groups` instead. */
   firewall: v.optional(v.boolean(), true),
   /** Ids of further security groups that each machine gets. */
   security_groups: v.optional(v.array(Word), []),
-  /** Root disk as a volume, GB; left out: the flavor's own disk, or 20 GB where it has none. */
+  /** Root volume size in GB. Defaults to the flavor's disk, or 20 GB if it has none. */
   disk_gb: v.optional(count(1, 16_384)),
   /** Whether user data comes on a drive as well, for networks without a metadata service. */
   config_drive: v.optional(v.boolean(), false),
-  /** Machines whose names begin so stand on different hosts, as far as there are: those that become managers. */
+  /** Name prefixes of machines to spread across hosts where possible, intended for managers. */
   spread: v.optional(v.pipe(v.array(Word), v.maxLength(20)), ['mg', 'manager', 'master']),
-  /** Prices an hour by flavor: OpenStack knows none. */
+  /** Hourly prices by flavor. OpenStack does not provide prices. */
   price: v.optional(v.record(v.string(), v.pipe(v.number(), v.minValue(0)))),
-  /** Calls a second to a region, and calls under way at once to one of its services. */
+  /** Calls per second to a region, and concurrent calls to each of its services. */
   calls_per_second: v.optional(v.pipe(v.number(), v.minValue(0.1), v.maxValue(1000)), 20),
   concurrency: v.optional(count(1, 64), 8),
 });
@@ -88,7 +86,7 @@ export type OpenStackOptions = v.InferOutput<typeof OpenStackOptions>;
 export const hasFloatingIps = ({ public_addresses: wanted, network }: OpenStackOptions): boolean =>
   wanted ?? network === undefined;
 
-/** Which environment variable gives which key, first found first: those of `openrc` and of the `openstack` client. */
+/** The variables of `openrc` and the `openstack` client for each key, in order of precedence. */
 export const ENVIRONMENT = {
   cloud: ['OS_CLOUD'],
   clouds_file: ['OS_CLIENT_CONFIG_FILE'],

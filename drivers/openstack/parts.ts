@@ -1,6 +1,6 @@
 /**
- * A cluster's parts on OpenStack that are not as they must be: floating IPs and ports without a server, which cost
- * money and quota, and everything else once no machine is left.
+ * Finds a cluster's orphaned or misconfigured resources: floating IPs and ports without a server, which cost money and
+ * quota, and all other resources once no machine is left.
  */
 import type { Outcome } from '../../src/errors.ts';
 import { baseRulesOf } from '../../src/provision/firewall.ts';
@@ -24,7 +24,7 @@ import { ownKeyPairs, ownServerGroups } from './nova-parts.ts';
 import type { OpenStackOptions } from './options.ts';
 import { clusterTag } from './tags.ts';
 
-/** Where each kind is removed; a router has a way of its own. In the order in which they are let go. */
+/** The API path of each resource kind, in deletion order. Routers are removed separately. */
 const PATHS = {
   'floating IP': ['neutron', '/floatingips/'],
   port: ['neutron', '/ports/'],
@@ -70,7 +70,7 @@ async function findIn(
   const servers = await serversIn(region, clusterTag(clusterId), signal);
   const part = partIn(region.name);
   const networks = await ownNetworks(region, clusterId, signal);
-  const loose = await looseParts(region, clusterId, { servers, network: networks[0] }, signal);
+  const loose = await unattachedResources(region, clusterId, { servers, network: networks[0] }, signal);
   const groups = await ownGroups(region, clusterId, signal);
   if (servers.length > 0)
     return options.firewall ? [...loose, ...groupParts(region, clusterId, groups, options)] : loose;
@@ -102,8 +102,8 @@ interface Seen {
   readonly network: { readonly id: string } | undefined;
 }
 
-/** Addresses and ports that no machine has. */
-async function looseParts(
+/** Finds unattached addresses and ports. */
+async function unattachedResources(
   region: OpenStackRegion,
   clusterId: string,
   { servers, network }: Seen,
@@ -118,13 +118,13 @@ async function looseParts(
   const inside =
     network === undefined ? [] : await region.all('neutron', '/ports', Port, signal, { network_id: network.id });
   const known = new Set(ports.map(({ id }) => id));
-  const strangers = inside.filter((port) => !known.has(port.id) && isMachines(port));
+  const foreign = inside.filter((port) => !known.has(port.id) && isMachines(port));
   return [
     ...floating.map(({ id, floating_ip_address: name }) =>
       part('floating IP', { id, name }, 'not used by any machine'),
     ),
     ...free.map((port) => part('port', port, 'not used by any machine')),
-    ...strangers.map(
+    ...foreign.map(
       (port): CloudPart => ({
         ...part('port', { id: port.id, name: port.name || port.id }, "added to the cluster's network outside belt"),
         state: 'altered',
@@ -133,7 +133,7 @@ async function looseParts(
   ];
 }
 
-/** What is wrong with the rules of the machines there are. */
+/** Finds problems in the firewall rules of existing machines. */
 function groupParts(
   region: OpenStackRegion,
   clusterId: string,

@@ -1,4 +1,4 @@
-/** Power, size and end of a server, as {@link Change}s. */
+/** Power actions, resizing and deletion of a server, as {@link Change}s. */
 import type { PowerAction } from '../../src/provision/driver.ts';
 import { BeltError, cmd } from '../../src/errors.ts';
 import type { Server } from './answers.ts';
@@ -6,7 +6,7 @@ import { done, failed } from '../../src/machines/outcome.ts';
 import type { Change } from './changes.ts';
 import type { Found } from './cloud.ts';
 
-/** The state that each action ends in, and what a server that is in it already is told. */
+/** Each action's target state, and the note for a server that is already in it. */
 const GOALS: Readonly<Record<PowerAction, { readonly status: string; readonly note?: string }>> = {
   start: { status: 'ACTIVE', note: 'already active' },
   stop: { status: 'SHUTOFF', note: 'already off' },
@@ -16,8 +16,8 @@ const GOALS: Readonly<Record<PowerAction, { readonly status: string; readonly no
   unpause: { status: 'ACTIVE', note: 'not paused' },
 };
 
-/** What makes a server run again that a user put to rest in the cloud's own ways; `os-start` is for one that is off. */
-const WAKING: Readonly<Record<string, string>> = {
+/** Actions that resume a server that a user suspended outside belt. `os-start` is for stopped servers. */
+const RESUME_ACTIONS: Readonly<Record<string, string>> = {
   PAUSED: 'unpause',
   SUSPENDED: 'resume',
   SHELVED: 'unshelve',
@@ -26,10 +26,13 @@ const WAKING: Readonly<Record<string, string>> = {
 
 const isIdle = (server: Server): boolean => server['OS-EXT-STS:task_state'] === null;
 
-/** Nova stops none of these: they do not run. A paused one does, for all that it holds. */
-const isAsleep = ({ status }: Server): boolean => status !== 'PAUSED' && status in WAKING;
+/**
+ * Nova cannot stop these servers because they are not running. A paused server holds its resources, so it counts as
+ * running.
+ */
+const isAsleep = ({ status }: Server): boolean => status !== 'PAUSED' && status in RESUME_ACTIONS;
 
-function ask({ region, server }: Found, body: object, signal: AbortSignal): Promise<unknown> {
+function sendAction({ region, server }: Found, body: object, signal: AbortSignal): Promise<unknown> {
   return region.call('nova', 'POST', `/servers/${server.id}/action`, { body }, signal);
 }
 
@@ -41,14 +44,15 @@ export function powerChange(action: PowerAction, signal: AbortSignal): Change {
     server !== undefined && isIdle(server) && (server.status === status || (status === 'SHUTOFF' && isAsleep(server)));
   const act = async (found: Found): Promise<void> => {
     const isPaused = found.server.status === 'PAUSED';
-    if (action === 'reboot') await ask(found, { reboot: { type: 'SOFT' } }, signal);
-    else if (action === 'pause') await ask(found, { pause: null }, signal);
-    else if (action === 'unpause') await ask(found, { unpause: null }, signal);
-    else if (action === 'start') await ask(found, { [WAKING[found.server.status] ?? 'os-start']: null }, signal);
+    if (action === 'reboot') await sendAction(found, { reboot: { type: 'SOFT' } }, signal);
+    else if (action === 'pause') await sendAction(found, { pause: null }, signal);
+    else if (action === 'unpause') await sendAction(found, { unpause: null }, signal);
+    else if (action === 'start')
+      await sendAction(found, { [RESUME_ACTIONS[found.server.status] ?? 'os-start']: null }, signal);
     else {
-      // Nova stops no paused server, and has no power cut: it always asks the guest first, and cuts after its own time.
-      if (isPaused) await ask(found, { unpause: null }, signal);
-      await ask(found, { 'os-stop': null }, signal);
+      // Nova cannot stop a paused server. It has no hard stop either: it signals the guest, then times out.
+      if (isPaused) await sendAction(found, { unpause: null }, signal);
+      await sendAction(found, { 'os-stop': null }, signal);
     }
   };
   return {
@@ -61,8 +65,8 @@ export function powerChange(action: PowerAction, signal: AbortSignal): Change {
 }
 
 /**
- * A resized server waits for ever until a call confirms that it is well. `flavors`: ids by region. One that waits since
- * an earlier resize is confirmed first.
+ * A resized server waits indefinitely for confirmation. An earlier pending resize is confirmed first. `flavors` maps
+ * regions to flavor ids.
  */
 export function resizeChange(type: string, flavors: ReadonlyMap<string, string>, signal: AbortSignal): Change {
   const isOfType = (server: Server): boolean => server.flavor.original_name === type;
@@ -77,13 +81,13 @@ export function resizeChange(type: string, flavors: ReadonlyMap<string, string>,
       const { server, region } = found;
       if (isWaiting(server)) {
         confirmed.add(server.id);
-        return void (await ask(found, { confirmResize: null }, signal));
+        return void (await sendAction(found, { confirmResize: null }, signal));
       }
       confirmed.delete(server.id);
       const flavorRef = flavors.get(region.name);
       if (flavorRef === undefined)
         throw new BeltError('config', `${region.name} has no flavor '${type}'`, { hint: cmd`belt sizes` });
-      await ask(found, { resize: { flavorRef } }, signal);
+      await sendAction(found, { resize: { flavorRef } }, signal);
     },
     isReached: (server) => server !== undefined && isOfType(server) && isSettled(server),
     goesOn: (server) => isWaiting(server) || confirmed.has(server.id),
@@ -97,7 +101,7 @@ export function removal(signal: AbortSignal): Change {
     already: () => undefined,
     act: ({ region, server }) => region.remove('nova', `/servers/${server.id}`, signal),
     isReached: (server) => server === undefined,
-    // Two calls at once can leave a server failed in the middle of its removal: one more ends it.
+    // Concurrent calls can leave a server in an error state during deletion. Another call completes it.
     goesOn: ({ status }) => status === 'ERROR',
     gone: (id) => done(id, 'already gone'),
   };

@@ -1,9 +1,9 @@
-/** The regions in which the cloud has machines. */
+/** The regions in which the cloud offers machines. */
 import type { RegionList } from '../../src/provision/places.ts';
 import { Cloud, type OpenStackPorts } from './cloud.ts';
 import type { OpenStackOptions } from './options.ts';
 
-/** Reads them out of the catalog that comes with the login. */
+/** Reads the regions from the catalog returned at login. */
 export function createRegionList(options: OpenStackOptions, ports: OpenStackPorts = {}): RegionList {
   const cloud = new Cloud({ ...options, regions: undefined }, ports);
   return (signal) => cloud.searched(signal);

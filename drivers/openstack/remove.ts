@@ -1,4 +1,4 @@
-/** Everything that a cluster has in a region besides servers, removed in the order in which it is let go. */
+/** Removes a cluster's resources in a region, other than servers, in dependency order. */
 import { eachOf } from '../../src/concurrency/fan-out.ts';
 import type { OpenStackRegion } from './api.ts';
 import { removeGroups } from './groups.ts';

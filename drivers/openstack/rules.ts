@@ -1,4 +1,4 @@
-/** Planned rules as Neutron's security groups have them, and whose are those that they have. Pure. */
+/** Converts planned rules to Neutron security group rules, and determines who owns existing rules. Pure. */
 import { canonicalCidr } from '../../src/net/cidr.ts';
 import type { RuleLimits } from '../../src/planning/network/limits.ts';
 import type { Rule, Source } from '../../src/planning/network/rules.ts';
@@ -7,7 +7,7 @@ import type { GroupRule } from './answers.ts';
 /** Neutron's default quota of a whole project; each source is a rule. */
 export const RULE_LIMITS: RuleLimits = { rules: 100, sources: null };
 
-/** What belt writes into each rule it makes. */
+/** The description on each rule that belt creates. */
 const OWN = 'belt';
 const WORLD = '0.0.0.0/0';
 
@@ -26,13 +26,13 @@ export interface RuleBody {
 /** How a group's rules differ from those that are planned. */
 export interface RuleDifference {
   readonly missing: RuleBody[];
-  /** Rules that belt made and that are not planned. */
+  /** Unplanned rules that belt created. */
   readonly surplus: GroupRule[];
-  /** Rules of others, each as `tcp 80 0.0.0.0/0`. */
+  /** Rules that belt does not own, each as `tcp 80 0.0.0.0/0`. */
   readonly foreign: string[];
 }
 
-/** `keepNetworks`: the plan knows of no operators, and rules for networks are left alone. */
+/** `keepNetworks` leaves CIDR rules unchanged when the plan has no operators. */
 export function compareRules(
   have: readonly GroupRule[],
   wanted: readonly RuleBody[],
@@ -50,7 +50,7 @@ export function compareRules(
   };
 }
 
-/** `tcp 22 203.0.113.7/32`, `esp <group id>`; the same text for the same rule. */
+/** Formats a rule canonically, such as `tcp 22 203.0.113.7/32` or `esp <group id>`. */
 export function ruleText(rule: RuleBody | GroupRule): string {
   const {
     protocol,
@@ -68,7 +68,7 @@ export function ruleText(rule: RuleBody | GroupRule): string {
   return `${name}${ports} ${source}${isIpv6 && !source.includes(':') ? ' (IPv6)' : ''}`;
 }
 
-/** Planned rules, one for each source; `members`: the id of the group that stands for all members. */
+/** Returns one rule per planned source. `members` is the id of the group that contains all members. */
 export function ruleBodies(rules: readonly Rule[], members: string): RuleBody[] {
   const from = (source: Source): object =>
     source.kind === 'members' ? { remote_group_id: members } : { remote_ip_prefix: canonicalCidr(source.cidr) };
@@ -84,6 +84,6 @@ export function ruleBodies(rules: readonly Rule[], members: string): RuleBody[] 
       }),
     ),
   );
-  // The same twice in one call would be refused whole.
+  // A duplicate would fail the whole call.
   return [...new Map(all.map((rule) => [ruleText(rule), rule])).values()];
 }

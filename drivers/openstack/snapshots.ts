@@ -1,6 +1,6 @@
 /**
- * Snapshots of servers are images of Glance's, found by their name. Nova takes one name as often as it is asked, so
- * that a lost answer is looked up by the list before the call is made again.
+ * Server snapshots are Glance images, found by name. Nova allows duplicate names, so after a lost response belt checks
+ * the list before retrying.
  */
 import * as v from 'valibot';
 import type { Outcome } from '../../src/errors.ts';
@@ -23,7 +23,7 @@ import type { OpenStackOptions } from './options.ts';
 import { copiesOf, removeCopies } from './volumes.ts';
 
 const WINDOW = 8;
-/** A property of the image by which the cluster's are listed. */
+/** The image property used to list a cluster's snapshots. */
 const OF_CLUSTER = 'belt_cluster_id';
 
 export function createSnapshots(options: OpenStackOptions, ports: OpenStackPorts = {}): Snapshots {
@@ -33,7 +33,7 @@ export function createSnapshots(options: OpenStackOptions, ports: OpenStackPorts
       const list = (those: readonly Machine[]) =>
         cloud.ask(new Set(those.map(({ region }) => region)), (region) => listIn(region, cluster, signal));
       const ask = (machine: Machine): Promise<'asked'> =>
-        askFor(cloud.region(machine.region), cluster, machine, label, signal);
+        requestSnapshot(cloud.region(machine.region), cluster, machine, label, signal);
       const taking = { cloud: 'OpenStack', limit: WINDOW, pace: cloud.pace, list, ask };
       return takeSnapshots(machines, label, taking, signal);
     },
@@ -51,8 +51,8 @@ export function createSnapshots(options: OpenStackOptions, ports: OpenStackPorts
   };
 }
 
-/** Asks until Nova says yes or no; what a lost answer made is looked for before each repeat. */
-async function askFor(
+/** Requests the snapshot until Nova accepts or rejects it. Checks whether it exists before each retry. */
+async function requestSnapshot(
   region: OpenStackRegion,
   cluster: ClusterTag,
   machine: Machine,
@@ -60,24 +60,24 @@ async function askFor(
   signal: AbortSignal,
 ): Promise<'asked'> {
   const name = nameOnCloud(cluster, machine.name, label);
-  // Who logs in follows from an image's name where it does not say so itself, and this one has another name.
+  // The login user may be derived from the image name, which the snapshot does not keep.
   const createImage = { name, metadata: { [OF_CLUSTER]: cluster.clusterId, os_admin_user: machine.sshUser } };
   const path = `/servers/${withinRegion(machine.id)}/action`;
   const { pace, retry: policy } = region.ports;
   const ask = async (attempt: number): Promise<'asked'> => {
-    const isThere = async (): Promise<boolean> =>
+    const exists = async (): Promise<boolean> =>
       (await listIn(region, cluster, signal)).some((one) => one.name === snapshotName(machine.name, label));
-    if (attempt === 1 || !(await isThere())) await region.once('nova', 'POST', path, { body: { createImage } }, signal);
+    if (attempt === 1 || !(await exists())) await region.once('nova', 'POST', path, { body: { createImage } }, signal);
     return 'asked';
   };
   return withRetry(ask, signal, { pace, policy });
 }
 
-/** The image as it says itself, besides what every image says. */
+/** Snapshot properties, in addition to the common image fields. */
 const Owned = v.object({
   ...Image.entries,
   [OF_CLUSTER]: v.optional(v.nullable(v.string())),
-  /** Glance does not let it be removed. */
+  /** Glance refuses to delete a protected image. */
   protected: v.optional(v.boolean(), false),
 });
 
@@ -121,7 +121,7 @@ async function removeAll(
 ): Promise<Outcome[]> {
   const places = new Set(snapshots.flatMap(({ regions }) => regions));
   const { found, down } = await cloud.ask(places, (region) => imagesIn(region, cluster, signal));
-  // An image that stays keeps what it stands for.
+  // An image that is kept also keeps its volume snapshots.
   const behind = new Map(found.map((image) => [image.id, image.protected ? [] : copiesOf(image)]));
   const removeBehind = async ({ id, regions }: Snapshot): Promise<void> => {
     for (const place of regions) {
@@ -131,7 +131,7 @@ async function removeAll(
     }
   };
   const nameOf = ({ name }: Snapshot): string => name;
-  // In turn: the last one of a volume takes along what its server left.
+  // Run sequentially, because removing a volume's last snapshot also removes the orphaned volume.
   const first = await runAll(snapshots, removeBehind, { limit: 1, signal, nameOf });
   const held = first.filter(({ ok }) => !ok);
   const free = snapshots.filter(({ name }) => !held.some((one) => one.name === name));

@@ -1,9 +1,9 @@
 /**
- * How belt's ownership is written: servers have tags (60 bytes, no comma, no slash), networks and what hangs on them a
- * description, which goes with the call that makes them and survives a crash right after it.
+ * Ownership markers. Servers use tags (60 bytes, no comma or slash). Network resources use a description, which is part
+ * of the create call and so survives a crash right after it.
  */
 
-/** On every server of belt's. */
+/** The tag on every server that belt creates. */
 export const EVERY = 'belt';
 export const clusterTag = (clusterId: string): string => `belt-c:${clusterId}`;
 export const orderTag = (orderId: string): string => `belt-req:${orderId}`;

@@ -1,7 +1,7 @@
 /**
- * Disks that are volumes of Cinder's. Nova makes them and removes them with their servers; but one that has a snapshot
- * stays, and the snapshot stays when the image that stands for it goes. Both cost money and have no mark of belt's: the
- * image leads to them, and goes last.
+ * Cinder boot volumes. Nova creates and deletes them with their servers, but a volume with a snapshot remains, and the
+ * snapshot outlives its image. Both are billed and have no ownership marker. They can only be found through the image,
+ * so the image is deleted last.
  */
 import * as v from 'valibot';
 import { pollDelayMs } from '../../src/concurrency/poll.ts';
@@ -10,21 +10,21 @@ import { Id, type Image } from './answers.ts';
 import type { OpenStackRegion } from './api.ts';
 import { hasStatus } from './errors.ts';
 
-/** A volume or a snapshot is removed within this time, ms. */
+/** The timeout for deleting a volume or snapshot. */
 const GONE_MS = 300_000;
 
-/** What an image of a server's names in place of bytes: the snapshot of a volume. */
+/** A volume snapshot that a server image references instead of holding data. */
 const Copy = v.object({
   snapshot_id: Id,
   boot_index: v.nullish(v.number(), null),
   /** GB. */
   volume_size: v.nullish(v.number(), null),
-  /** Whether the volume was to go with its server. */
+  /** Whether the volume was set to be deleted with its server. */
   delete_on_termination: v.nullish(v.boolean(), false),
 });
 export type Copy = v.InferOutput<typeof Copy>;
 
-/** The snapshots behind an image; none where it has bytes of its own. */
+/** Returns the snapshots that back an image. Empty if the image holds its own data. */
 export function copiesOf({ block_device_mapping: text }: Image): Copy[] {
   if (text === null) return [];
   try {
@@ -41,7 +41,7 @@ export function copiesOf({ block_device_mapping: text }: Image): Copy[] {
 const Volume = v.object({ id: Id, status: v.string() });
 const VolumeSnapshot = v.object({ ...Volume.entries, volume_id: Id });
 
-/** Removes snapshots, and with the last one of a volume the volume that stayed for it when its server went. */
+/** Removes snapshots. A volume that outlived its server is removed with its last snapshot. */
 export async function removeCopies(
   region: OpenStackRegion,
   copies: readonly Copy[],
@@ -54,7 +54,7 @@ export async function removeCopies(
     const volume = await look(region, 'volume', volume_id, Volume, signal);
     const isLeft = wentWithServer && volume?.status === 'available';
     const all = isLeft ? await region.all('cinder', '/snapshots', VolumeSnapshot, signal, { volume_id }) : [];
-    // By one call, so that a run that dies leaves both or none.
+    // Use one call, so that a crash leaves both or neither.
     if (all.length === 1) await removeWhole(region, 'volume', volume_id, '?cascade=true', signal);
     else await removeWhole(region, 'snapshot', id, '', signal);
   }
@@ -78,7 +78,7 @@ async function look<S extends v.GenericSchema>(
   }
 }
 
-/** Ends when it is gone. Throws `driver` where Cinder gives it up, `timeout`. */
+/** Waits for the deletion. Throws `driver` if Cinder fails, or `timeout`. */
 async function removeWhole(
   region: OpenStackRegion,
   kind: Kind,

@@ -1,17 +1,17 @@
-/** Looks at the servers of an order for all who wait for one of them: one list of those at a time. */
+/** Polls an order's servers on behalf of all waiters, with one list call at a time. */
 import type { Server } from './answers.ts';
 import type { OpenStackRegion } from './api.ts';
 import { serversIn } from './cloud.ts';
 import { orderTag } from './tags.ts';
 
-/** Between two lists, ms: a server is placed in about a second. */
-const REST_MS = 500;
+/** The polling interval. A server is scheduled in about a second. */
+const POLL_MS = 500;
 
 export class Watch {
   readonly #region: OpenStackRegion;
   readonly #tag: string;
   readonly #signal: AbortSignal;
-  /** Names that the next list is asked for; null for the whole order. */
+  /** The names to request in the next list, or null for the whole order. */
   #names: Set<string> | null = new Set();
   #next: Promise<readonly Server[]> | undefined;
   #running: Promise<unknown> | undefined;
@@ -23,8 +23,8 @@ export class Watch {
   }
 
   /**
-   * The order's servers of this name, or all of them, among others, as of a list that begins later than now. Throws
-   * `BeltError`.
+   * Returns the order's servers with this name, or all of them, from a list that starts after this call. The result may
+   * include other servers. Throws `BeltError`.
    */
   look(name?: string): Promise<readonly Server[]> {
     if (name === undefined) this.#names = null;
@@ -35,7 +35,7 @@ export class Watch {
 
   async #list(): Promise<readonly Server[]> {
     await this.#running?.catch(() => undefined);
-    await this.#region.ports.pace.sleep(REST_MS, this.#signal);
+    await this.#region.ports.pace.sleep(POLL_MS, this.#signal);
     const names = this.#names === null ? undefined : [...this.#names];
     this.#names = new Set();
     this.#running = this.#next;
