@@ -20,13 +20,13 @@ export const Endpoints = v.object({
 });
 export type Endpoints = v.InferOutput<typeof Endpoints>;
 
-/** What is told, beside what is known: `config` as bootstrap wrote it, `known` as the cluster names its managers. */
+/** Builds the overrides. `config` is as bootstrap wrote it, and `known` lists the managers in the membership. */
 export function endpointsOf(
-  told: CheckedParams<'node.endpoints'>,
+  overrides: CheckedParams<'node.endpoints'>,
   config: AgentConfig,
   known: readonly ManagerAddress[],
 ): Endpoints {
-  const { address, publicIpv4, managers } = told;
+  const { address, publicIpv4, managers } = overrides;
   const isOwn = config.address !== address || config.publicIpv4 !== publicIpv4;
   return {
     version: 1,
@@ -43,19 +43,22 @@ export function endpointsOf(
   };
 }
 
-/** The configuration with the address that was told. */
-export function withOwnEndpoint(config: AgentConfig, told: Endpoints | null): AgentConfig {
-  const own = told?.own;
+/** Applies this node's address override to the configuration. */
+export function withOwnEndpoint(config: AgentConfig, overrides: Endpoints | null): AgentConfig {
+  const own = overrides?.own;
   return own == null || own.was !== config.address
     ? config
     : { ...config, address: own.address, publicIpv4: own.publicIpv4 };
 }
 
-/** The managers by the addresses that were told. */
-export function withEndpoints(managers: readonly ManagerAddress[], told: Endpoints | null): readonly MovedManager[] {
-  if (told === null || told.managers.length === 0) return managers;
+/** Applies the address overrides to the managers. */
+export function withEndpoints(
+  managers: readonly ManagerAddress[],
+  overrides: Endpoints | null,
+): readonly MovedManager[] {
+  if (overrides === null || overrides.managers.length === 0) return managers;
   return managers.map((manager) => {
-    const moved = told.managers.find(({ id, was }) => id === manager.id && was === manager.address);
+    const moved = overrides.managers.find(({ id, was }) => id === manager.id && was === manager.address);
     if (moved === undefined) return manager;
     const { address, was, privateIpv4, wasNear } = moved;
     const { near } = manager;

@@ -2,15 +2,15 @@
 import type { Clock } from '../../concurrency/clock.ts';
 import { REQUESTS_REMEMBERED } from '../store/requests.ts';
 
-/** Writes between two marks, and after how many a mark counts no more: those under way push out others still. */
+/** Writes between marks, and writes until a mark expires. The margin allows for evictions by pending writes. */
 const WRITES = { apart: 1024, most: REQUESTS_REMEMBERED / 2 } as const;
-/** How long a repeat may take from its caller to here, ms. */
-const ON_ITS_WAY_MS = 15_000;
+/** The maximum transit time of a retry from its caller. */
+const TRANSIT_MS = 15_000;
 
 export class Recall {
   readonly #clock: Clock;
   #applied = 0;
-  /** Which writes came after what moment, the oldest first. */
+  /** Write counts with timestamps, oldest first. */
   #marks: { readonly after: number; readonly at: number }[] = [];
 
   constructor(clock: Clock) {
@@ -25,18 +25,18 @@ export class Recall {
     if (this.#applied - (this.#marks.at(-1)?.after ?? 0) >= WRITES.apart) this.#mark();
   }
 
-  /** Entries were passed over: what came before counts no more. */
+  /** Discards the marks because entries were skipped. */
   forget(): void {
     this.#marks = [];
     this.#mark();
   }
 
-  /** When a repeat was `first` sent (ms since 1970); undefined where it is recognised without that. */
+  /** Returns when a retry was `first` sent (ms since 1970), or undefined if it is recognized without that. */
   needed(first: number | undefined): number | undefined {
     const [mark] = this.#marks;
     if (first === undefined || mark === undefined) return first;
     const rememberedMs = this.#clock.monotonic() - mark.at;
-    return this.#clock.now() - first + ON_ITS_WAY_MS < rememberedMs ? undefined : first;
+    return this.#clock.now() - first + TRANSIT_MS < rememberedMs ? undefined : first;
   }
 
   #mark(): void {

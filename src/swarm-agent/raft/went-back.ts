@@ -1,4 +1,4 @@
-/** What a member says where a disk that was put back to an older state has taken acknowledged entries with it. */
+/** Errors for acknowledged entries that were lost when a disk was rolled back. */
 import { BeltError } from '../../errors.ts';
 import type { LogIndex } from './types.ts';
 

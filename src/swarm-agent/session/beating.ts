@@ -3,34 +3,34 @@ import { atPace, LIVENESS } from './liveness.ts';
 
 export interface Beating {
   readonly clock: Clock;
-  /** When the leader was last heard, monotonic ms. */
+  /** When the leader's last message arrived, monotonic ms. */
   readonly heardAt: () => number;
   readonly beat: () => void;
-  /** How often, as the leader said last, ms. */
+  /** The heartbeat interval that the leader last specified. */
   readonly beatMs: () => number;
-  /** The leader is silent too long: a frozen machine closes no connection. */
+  /** Called when the leader times out. A frozen machine does not close its connections. */
   readonly leave: () => void;
 }
 
-/** Beats that a leader has let go by before it is left: who was held up itself reads first what has come meanwhile. */
-const UNHEARD = 2;
+/** Unanswered heartbeats before disconnecting. A stalled worker must first read what arrived meanwhile. */
+const UNANSWERED_MAX = 2;
 
-/** A worker's heartbeats, until the function that is returned ends them. */
+/** Starts a worker's heartbeats, and returns a function that stops them. */
 export function startBeating({ clock, heardAt, beat, beatMs, leave }: Beating): () => void {
   let heard = heardAt();
-  let unheard = 0;
+  let unanswered = 0;
   let cancel = (): void => undefined;
   const again = (): void => {
-    if (heard !== heardAt()) unheard = 0;
+    if (heard !== heardAt()) unanswered = 0;
     heard = heardAt();
     const leftMs = heard + atPace(LIVENESS.leaveMs, beatMs()) - clock.monotonic();
-    if (leftMs <= 0 && unheard >= UNHEARD) {
+    if (leftMs <= 0 && unanswered >= UNANSWERED_MAX) {
       leave();
       return;
     }
-    unheard += 1;
+    unanswered += 1;
     beat();
-    cancel = clock.after(leftMs > 0 && unheard > UNHEARD ? Math.min(leftMs, beatMs()) : beatMs(), again);
+    cancel = clock.after(leftMs > 0 && unanswered > UNANSWERED_MAX ? Math.min(leftMs, beatMs()) : beatMs(), again);
   };
   cancel = clock.after(beatMs(), again);
   return () => cancel();

@@ -1,4 +1,4 @@
-/** Which manager a worker turns to next, until it finds the one that leads. */
+/** Chooses the manager that a worker tries next while it searches for the leader. */
 import type { Random } from '../../concurrency/clock.ts';
 import { BeltError } from '../../errors.ts';
 import type { ManagerAddress } from '../protocol/shapes.ts';
@@ -17,7 +17,7 @@ export class LeaderSearch {
   /** The round in which a named leader was tried. */
   #followed = -1;
 
-  /** `managers`: all that are known now; `leader`: the one that the join's answer named. */
+  /** `managers` returns all known managers. `leader` comes from the join response. */
   constructor(managers: () => readonly ManagerAddress[], random: Random, leader: ManagerAddress | null) {
     this.#managers = managers;
     this.#random = random;
@@ -33,7 +33,7 @@ export class LeaderSearch {
     return this.#toTry.length === 0;
   }
 
-  /** The next manager: those known, in an order of chance but for the last one, one round after another. */
+  /** Returns the next known manager. Each round is in random order, except for the last manager. */
   next(): ManagerAddress {
     if (this.#toTry.length === 0) {
       this.#rounds += 1;
@@ -56,12 +56,12 @@ export class LeaderSearch {
     this.#tryFirst(leader);
   }
 
-  /** The next round begins with this one: the last leader named it when it said goodbye. */
+  /** Starts the next round with the successor that the previous leader named. */
   prefer(manager: ManagerAddress | null): void {
     this.#preferred = manager;
   }
 
-  /** The session stands. */
+  /** The session is established. */
   found(): void {
     this.#rounds = 0;
     this.#toTry = [];
@@ -72,12 +72,12 @@ export class LeaderSearch {
     this.#lost = manager.id;
   }
 
-  /** What was found was no session: the search of so many rounds goes on, and its pauses go on growing. */
+  /** Resumes the search at this round after a failed session, so that the backoff keeps growing. */
   resume(rounds: number): void {
     this.#rounds = rounds;
   }
 
-  /** By the managers as they are known now, and not after those of before have all failed to answer. */
+  /** Restarts with the currently known managers, without waiting for the previous ones to fail. */
   beginAnew(): void {
     this.#toTry = [];
   }

@@ -27,7 +27,7 @@ export interface WorkerSessionOptions {
   readonly peers: ManagerConnections;
   /** Managers to try, as last known. */
   readonly managers: () => readonly ManagerAddress[];
-  /** The one that leads, where it is known. */
+  /** The leader, if known. */
   readonly leader?: ManagerAddress | undefined;
   /** What this node last knew of the cluster. */
   readonly membership: () => Membership | null;
