@@ -8,12 +8,13 @@ export function consentOf({ line, words }, ledger) {
   if (line.startsWith('swarm label')) ledger.waive(({ source }) => line.includes(`belt.volume.${source}=`), words[2]);
   if (line.startsWith('volume rm') && isForced) {
     ledger.waive(
-      ({ source }) =>
+      ({ key, source }) =>
         source === words[2] &&
         !ledger
           .copies()
           .some(
-            ({ name, machine, data }) => name === source && !words.includes(machine.name) && ledger.isCurrent(data),
+            ({ name, machine, data }) =>
+              name === source && data.dataset === key && !words.includes(machine.name) && ledger.isCurrent(data),
           ),
     );
     return (place) => place.startsWith(words[2]) && words.includes(place.split(' ').at(-1));

@@ -14,7 +14,8 @@ import {
   type VolumeView,
 } from './locate.ts';
 import { type BackupRef, copiesIn, type DataEntry, homeOf, isSetAside } from './copies.ts';
-import { isOutdated, protectedBackups, whyNoHome } from './rules.ts';
+import { pinLabel } from './pin-label.ts';
+import { isOutdated, outdatedInUse, protectedBackups, whyNoHome } from './rules.ts';
 
 /** Service labels: a shell command that runs in the container before the copy, and `false` to skip the pause. */
 const LABEL = { dump: 'belt.backup.dump', pause: 'belt.backup.pause' } as const;
@@ -48,6 +49,18 @@ export function planBackup(
     const problem = record.get(name)?.perNode === true ? null : whyNoHome(name, view);
     if (problem?.kind === 'lost')
       return new BeltError('failed', problem.message, { hint: { commands: [problem.next], verbatim: true } });
+    const user = outdatedInUse(name, view);
+    if (user !== undefined)
+      return new BeltError(
+        'failed',
+        `Volume ${name} on ${user.name} is in use, but was not backed up because that copy is superseded`,
+        {
+          hint: {
+            commands: [cmd`belt volume ls`],
+            text: `Label the node whose copy you want to keep ${pinLabel(name)}=true.`,
+          },
+        },
+      );
     return names.length === 0 || hosts.some((host) => hasData(host, name) && !isSkipped(host, name, view))
       ? []
       : new BeltError('failed', `Volume ${name} is empty or does not exist`, { hint: cmd`belt volume ls --all` });

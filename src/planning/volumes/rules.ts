@@ -28,6 +28,7 @@ import {
   eligibleHosts,
   hasData,
   hostOf,
+  hostsRunning,
   isPinned,
   servicesUsing,
   type VolumeHost,
@@ -189,6 +190,13 @@ function stateOn(
 
 export const isOutdated = (host: VolumeHost, volume: string, view: VolumeView): boolean =>
   stateOn(host, volume, view) === 'superseded';
+
+/** A node whose superseded copy a task still uses, because a change of the pin label was interrupted. */
+export function outdatedInUse(volume: string, view: VolumeView): VolumeHost | undefined {
+  return copiesIn(view.record.get(volume), 'superseded')
+    .flatMap((copy) => hostOf(copy, view) ?? [])
+    .find((host) => host.data.source === 'live' && hostsRunning(servicesUsing(volume, view.work), view).includes(host));
+}
 
 export interface Repair {
   readonly action: 'unpin' | 'pin' | 'set aside';
