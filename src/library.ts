@@ -108,7 +108,7 @@ export function joinSwarm(
 export function removeMachines(
   place: Workplace,
   names: Names,
-  choice: { readonly force?: boolean; readonly drain?: boolean } = {},
+  choice: { readonly force?: boolean; readonly drain?: boolean; readonly dissolve?: boolean } = {},
 ): Promise<Outcome[]> {
   return on(place, (workspace) =>
     remove(workspace, expandRanges(listOf(names)), { force: false, drain: false, ...choice }),
