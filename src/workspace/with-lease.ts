@@ -27,6 +27,8 @@ export interface LeaseOptions {
   readonly waitMs?: number;
   /** Run without the lease if the managers cannot grant one, because the operation may restore their quorum. */
   readonly allowWithoutQuorum?: boolean;
+  /** Share the new machines afterwards, even if the operation ran without the lease. */
+  readonly restoresQuorum?: boolean;
 }
 
 /**
@@ -36,7 +38,7 @@ export interface LeaseOptions {
 export async function withLease<T>(
   ws: Workspace,
   act: (ws: Workspace) => Promise<T>,
-  { waitMs: patienceMs = WAIT_MS, allowWithoutQuorum: mends = false }: LeaseOptions = {},
+  { waitMs: patienceMs = WAIT_MS, allowWithoutQuorum: mends = false, restoresQuorum = false }: LeaseOptions = {},
 ): Promise<T> {
   if (ws.choice.leased === true || ws.choice.dryRun === true || !clusterExists(ws.home, ws.clusterName)) return act(ws);
   if (!mends) await meetCluster(ws);
@@ -49,7 +51,8 @@ export async function withLease<T>(
       if (!mends || !isBeltError(error) || error.code === 'locked' || error.code === 'interrupted') throw error;
       return null;
     });
-    if (lease === null) return act(holding(ws, ws.signal));
+    if (lease === null)
+      return restoresQuorum ? sharing(holding(ws, ws.signal), null, act) : act(holding(ws, ws.signal));
     const held = holding(ws, mends ? ws.signal : AbortSignal.any([ws.signal, lease.lost]));
     try {
       if (lease.before !== folderId(ws)) await catchUp(held).then(() => learnShared(held, swarm));

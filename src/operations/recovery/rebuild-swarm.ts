@@ -63,7 +63,7 @@ export async function previewRebuild(ws: Workspace, request: RebuildRequest): Pr
 
 /** Rebuilds the swarm after confirmation, if it needs a rebuild. Throws as {@link previewRebuild} does. */
 export function rebuildSwarm(ws: Workspace, request: RebuildRequest): Promise<Rebuilt> {
-  return withLease(ws, (leased) => rebuild(leased, request), { allowWithoutQuorum: true });
+  return withLease(ws, (leased) => rebuild(leased, request), { allowWithoutQuorum: true, restoresQuorum: true });
 }
 
 async function rebuild(ws: Workspace, request: RebuildRequest): Promise<Rebuilt> {
