@@ -113,7 +113,8 @@ export class Renewer {
         machine: identity.config.machine,
         hint: cmd`belt certs renew ${identity.config.machine}`,
       });
-    const csr = makeCsr(identity.key, identity.certificate.name);
+    const { name } = identity.certificate;
+    const csr = makeCsr(identity.key, name);
     // Not always the same manager first: a thousand nodes made together come at about the same time.
     const others = managers().toSorted(() => random() - 0.5);
     // A manager that was off until its own ran out knows an old state alone: it may have been removed since.
@@ -121,6 +122,8 @@ export class Renewer {
     const { certificate, membership } =
       (byOthers || isOver ? null : await sign(csr)) ??
       (await peers.any(others, 'member.renew', { csr }, { timeoutMs: 5000 }));
+    // The node has left the cluster meanwhile, and the certificate would make it a member again.
+    if (identity.certificate.name !== name) return;
     identity.become(certificate, membership);
     this.problem = null;
     this.#failures = 0;
