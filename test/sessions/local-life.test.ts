@@ -52,12 +52,12 @@ describe('a swarm of five managers over three datacenters', { timeout: 120_000 }
       ['node1', 'worker', 'ready'],
       ['node2', 'worker', 'ready'],
     ]);
-    // A busy computer may have another leader elected between the two lines.
+    // A busy computer may elect another leader at any time, and the workers then have to reconnect.
     let [status, summary]: Record<string, unknown>[] = [];
     do {
       status = JSON.parse(await done('swarm status --json')) as Record<string, unknown>;
       [summary] = JSON.parse(await done('cluster ls --json')) as Record<string, unknown>[];
-    } while (summary?.['leader'] !== status['leader']);
+    } while (summary?.['leader'] !== status['leader'] || status['workers'].ready < 2);
     expect(Object.keys(status)).toEqual(
       expect.arrayContaining(['leader', 'term', 'managers', 'workers', 'quorum', 'reachable', 'tolerates', 'warnings']),
     );
