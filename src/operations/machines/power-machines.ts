@@ -20,6 +20,7 @@ import { inspectMachines, mayHoldData } from '../volumes/inspect.ts';
 import { releaseHoldsOn, withHolds } from '../volumes/restart-holds.ts';
 import { followData } from '../volumes/sync-data.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
+import { awaitDown } from '../tasks/await-down.ts';
 
 /** What each action is called while it lasts, and as what the guard knows it; null where no quorum can be lost. */
 const ACTIONS: Readonly<Record<PowerAction, readonly [doing: string, guarded: GuardedAction | null]>> = {
@@ -101,6 +102,7 @@ async function switchPower(
   const done = await withLease(ws, (leased) => leased.change(act), { allowWithoutQuorum: true });
   const on = done.flatMap(({ name, ok }) => (ok ? [name] : []));
   if (action === 'start' && !(await followAddresses(ws, before))) await awaitAgents(ws, on);
+  if (action === 'stop') await awaitDown(ws, on);
   if (action === 'start') await releaseHoldsOn(ws, on);
   if (action === 'start' && mayHoldData(cluster, on))
     await withLease(ws, followData, { allowWithoutQuorum: true }).catch(failureIn);
