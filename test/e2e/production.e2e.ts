@@ -28,7 +28,6 @@ const CHAPTERS = {
   application,
   upgrades,
   backups,
-  // Before the controller, which would not learn the host keys of the recreated managers.
   rebuild,
   controller,
   rotation,

@@ -27,7 +27,7 @@ export const command = defineCommand({
     });
     if (left !== null) throw left;
     ctx.ui.warn(
-      'Backups from before the rotation are no longer accepted. Take a new one now: belt swarm backup',
+      'Other operators need a new belt cluster export. Backups from before the rotation are no longer accepted, including those of volumes (belt volume backup). Take a new one now: belt swarm backup',
       'old_backup',
     );
   },

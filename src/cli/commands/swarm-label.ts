@@ -2,11 +2,11 @@
 import { labelNodes, readLabels } from '../../operations/nodes/label-nodes.ts';
 import { defineCommand } from '../command.ts';
 import { reportOutcomes } from '../views/outcomes.ts';
-import { DRY_RUN } from '../options.ts';
+import { DATA_LOSS, DRY_RUN } from '../options.ts';
 
 export const command = defineCommand({
   positionals: { words: 'many' },
-  options: DRY_RUN,
+  options: { ...DRY_RUN, ...DATA_LOSS },
   examples: ["belt swarm label 'node[1:3]' disk=ssd rack-"],
   async run(ctx, args) {
     const { ranges, set, unset } = readLabels(args.words);

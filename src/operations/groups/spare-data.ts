@@ -31,6 +31,7 @@ export async function sparingData<D extends Decision>(
   decide: (world: ObservedState) => D,
 ): Promise<D> {
   let workload: ClusterWorkload | undefined;
+  const movable = new Map<string, Evacuee[]>();
   const answering = new Set<string>();
   const assess = async (swarm: Swarm, names: readonly string[], impact: Impact): Promise<Map<string, string>> => {
     workload ??= await readClusterWorkload(swarm);
@@ -38,6 +39,7 @@ export async function sparingData<D extends Decision>(
     for (const { name, data } of hosts) if (data.source === 'live') answering.add(name);
     const moving = impact === 'destroyed' && workload.work !== null ? movingAmong(names, world, groups) : [];
     const moves = await movableVolumes(swarm, moving, ws.signal);
+    for (const [name, own] of Map.groupBy(moves, ({ from }) => from)) movable.set(name, own);
     const relevant = hosts.filter((host) => !isSpent(world, history, host)).map((host) => withoutMoved(host, moves));
     const { objections } = judgeImpacts(new Map(names.map((name) => [name, impact])), relevant, workload.work);
     return new Map(objections.map(({ node, text }) => [node, text]));
@@ -50,6 +52,11 @@ export async function sparingData<D extends Decision>(
   const upgraded = namesIn(decision, 'upgrade').filter((name) => world.members.has(name));
   if (upgraded.length > 0) decision = await decideFor({ ...world, roll: await readRoll(ws, upgraded) });
   const stopping = namesIn(decision, 'destroy').filter((name) => answering.has(name));
+  for (const { volumes, from } of stopping.flatMap((name) => movable.get(name) ?? []))
+    ws.tell(
+      'work_moves',
+      `Volume ${volumes.join(', ')} moves off ${from} before the machine is deleted. Its services stop briefly.`,
+    );
   if (stopping.length === 0) return decision;
   const strays = await withSwarm(ws, ws.cluster(), (swarm) => strayContainers(swarm, stopping, ws.signal));
   for (const warning of strayWarnings(strays)) ws.tell('containers_end', warning);

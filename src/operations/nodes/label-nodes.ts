@@ -9,7 +9,7 @@ import type { Workspace } from '../../workspace/workspace.ts';
 import { isPinLabel } from '../../planning/volumes/pin-label.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import { mayHoldData } from '../volumes/inspect.ts';
-import { chooseCopies } from '../volumes/sync-data.ts';
+import { checkPins, chooseCopies } from '../volumes/sync-data.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
 
 const AT_ONCE = 20;
@@ -51,6 +51,7 @@ export async function labelNodes(
   const isChoice = pins.length > 0 && only !== undefined && names.length === 1 && mayHoldData(ws.cluster(), names);
   const outcomes = await withSwarm(ws, ws.cluster(), async (swarm) => {
     await requireNodes(swarm, names);
+    await checkPins(ws, names, pins);
     const changes = [
       ...Object.entries(set).map(([key, value]) => `set ${key}=${value}`),
       ...unset.map((key) => `remove ${key}`),

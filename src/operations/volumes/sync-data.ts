@@ -1,8 +1,8 @@
-/** Keeps the data record, the pin labels and the nodes' volumes in agreement. Every function requires the lease. */
+/** Keeps the data record, the pin labels and the nodes' volumes in agreement. Every change requires the lease. */
 import { failureIn } from '../../errors.ts';
 import { hostsRunning, servicesUsing } from '../../planning/volumes/locate.ts';
 import { pinLabel } from '../../planning/volumes/pin-label.ts';
-import { type Repair, repairsFor } from '../../planning/volumes/rules.ts';
+import { type Repair, repairsFor, startRefusal, whyNotPin } from '../../planning/volumes/rules.ts';
 import { journalDecision } from '../../swarm/records/journal.ts';
 import { changedNames, saveDataRecord } from '../../swarm/volumes/data-record.ts';
 import { type ObservedView, readVolumeView, type ViewOptions } from '../../swarm/volumes/read-view.ts';
@@ -67,6 +67,18 @@ export async function followData(ws: Workspace): Promise<void> {
     if (names.length > 0)
       await syncData(ws, access, { scan: ({ name, status }) => status !== 'down' && nodes.has(name) });
   }).catch(failureIn);
+}
+
+/** Throws `refused` if setting the pin `labels` on `nodes` would let a service start without its data. */
+export async function checkPins(ws: Workspace, nodes: readonly string[], labels: readonly string[]): Promise<void> {
+  if (labels.length === 0 || ws.choice.allowDataLoss || !mayHoldData(ws.cluster(), nodes)) return;
+  const view = await withVolumeAccess(ws, (access) =>
+    readVolumeView(access, { scan: ({ status }) => status !== 'down' }),
+  );
+  const problems = [...view.record.keys()]
+    .filter((name) => labels.includes(pinLabel(name)))
+    .flatMap((name) => nodes.flatMap((node) => whyNotPin(name, node, view) ?? []));
+  if (problems.length > 0) throw startRefusal(problems);
 }
 
 /** Makes `node` the home of the data whose pin labels an operator has just set there, and sends its services there. */

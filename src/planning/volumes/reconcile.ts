@@ -131,11 +131,13 @@ function chooseHome(
   const known =
     only(usable.filter(({ copy }) => copy.state === 'current')) ?? only(usable.filter(({ copy }) => copy.pinned));
   const isPinRequired = services.some((service) => requiresPin(service, name));
+  // Without the constraint, a task may have written to another node since the label was set.
+  const mayHaveStrayed = !isPinRequired && (before !== undefined || services.length > 0);
   const isPlausible = ({ copy, seen }: Candidate): boolean => {
     if (seen === undefined || isEmpty(seen) || copy.state === 'lost') return false;
     if (seen.isRunning && !isPinRequired) return true;
     if (copy.state === 'superseded') return false;
-    return known?.copy.pinned !== true || copy.pinned || seen.recorded?.state === 'undecided';
+    return mayHaveStrayed || known?.copy.pinned !== true || copy.pinned || seen.recorded?.state === 'undecided';
   };
   const rivals = chosen === undefined ? candidates.filter((one) => one !== known && isPlausible(one)) : [];
   const previous = known ?? candidates.find(({ copy }) => copy.state === 'lost');

@@ -81,11 +81,13 @@ export function whyNoHome(volume: string, view: VolumeView): DataProblem | null 
     ? `Last backup: ${spanOf(Math.max(0, view.now - home.backup.at))} ago.`
     : 'No backup is recorded.';
   const elsewhere = others.length === 0 ? '' : ` ${compressNames(others)} has another copy, which may be outdated.`;
+  const restart =
+    host && home?.backup ? ` If the machine is only off, belt start ${host.name} keeps the newer writes.` : '';
   const fallback = host === undefined ? cmd`belt volume ls --all` : cmd`belt start ${host.name}`;
   return {
     kind: host === undefined ? 'lost' : 'unreachable',
     volume,
-    message: `${cause} ${backup}${elsewhere}`,
+    message: `${cause} ${backup}${elsewhere}${restart}`,
     next: (home?.backup && restoreCommand(volume, view)) || fallback,
   };
 }
@@ -138,6 +140,23 @@ export function whyNotMoved(volume: string, ends: readonly VolumeHost[], view: V
   if (problem !== null) return problem.message;
   const where = compressNames(holders.map(({ name }) => name));
   return holders.length === 0 ? null : `The data of volume ${volume} is on ${where}.`;
+}
+
+/** Why pinning data to `node` by hand would start its services empty. Null if the node has a copy, or none exists. */
+export function whyNotPin(volume: string, node: string, view: VolumeView): DataProblem | null {
+  const host = view.hosts.find(({ name }) => name === node);
+  const home = homeOf(view.record.get(volume));
+  if (host === undefined || hasData(host, volume) || (home?.state === 'current' && hostOf(home, view) === host))
+    return null;
+  const holders = view.hosts.filter((one) => hasData(one, volume)).map(({ name }) => name);
+  if (holders.length === 0 && !home?.backup) return null;
+  const move = isBindPath(volume) ? cmd`belt volume ls` : cmd`belt volume move ${volume} ${node}`;
+  return {
+    kind: 'misplaced',
+    volume,
+    message: `${node} has no data in ${describeData(volume)}. The data is ${holders.length > 0 ? `on ${compressNames(holders)}` : 'in a backup'}.`,
+    next: whyNoHome(volume, view)?.next ?? move,
+  };
 }
 
 /** The error for a plan that would start services without their data. */

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 
 import { backupsOfHome, planBackup, stampOf, surplusFiles } from '../../../src/planning/volumes/backups.ts';
-import { repairsFor, whyNoHome } from '../../../src/planning/volumes/rules.ts';
+import { repairsFor, whyNoHome, whyNotPin } from '../../../src/planning/volumes/rules.ts';
 import { live, node, observed, service, task, volume } from './builders.ts';
 
 const PINNED = { constraints: ['node.labels.belt.volume.pg==true'] };
@@ -58,6 +58,7 @@ test.each([
     '',
   ],
   ['a task that Swarm has rescheduled', {}, [FREE, { a: 'data down', b: 'data runs' }], 'a current, b undecided', ''],
+  ['a stopped service whose pin was removed', {}, [HOME, { a: 'data pin', b: 'data' }], 'a current, b undecided', ''],
   ['data that was moved by hand', {}, [FREE, { a: '', b: 'data runs' }], 'b current', ''],
   [
     'a global service',
@@ -105,4 +106,11 @@ test('backups of a copy that started empty never displace the last backup of the
       entry,
     ),
   ).toEqual([{ stamp: stamps[0], node: 'a' }]);
+});
+
+test('a pin may be set by hand only on a node that has a copy', () => {
+  const next = (on, ...states) => whyNotPin('pg', on, history(PINNED, ...states))?.next.join(' ');
+  expect(next('b', HOME)).toBe('belt volume move pg b');
+  expect(next('b', HOME, { b: '' })).toBe('belt volume restore pg --node b');
+  expect([next('a', HOME), next('b', { ...HOME, b: 'data' })]).toEqual([undefined, undefined]);
 });
