@@ -159,6 +159,8 @@ describe.skipIf(skipReason !== null)('stateful services', () => {
     );
     first.kill('SIGKILL');
     expect((await specOf('db')).Labels).toHaveProperty(['belt.hold']);
+    // The kill may come just after the reboot was requested. doctor fails for as long as the node is down.
+    await until('node1 answers', 2 * MINUTE, async () => (await session.tried('doctor')).code === 0);
     expect((await json('doctor')).map(({ finding }) => finding)).toEqual(
       expect.arrayContaining(['unfinished operation', 'held service']),
     );
