@@ -176,9 +176,10 @@ export function whyNotDestroy(host: DataHost, work: Workload | null): string | n
   if (data.source === 'none') return null;
   if (data.source === 'unknown')
     return `${name} may hold data: it has never reported its volumes and cannot be checked now (${data.cause})`;
-  const { current = [], outdated = [] } = Object.groupBy(protectedItems(host, work), (item) =>
+  const items = Map.groupBy(protectedItems(host, work), (item) =>
     superseded.includes(item.name) || isSetAside(item.name) ? 'outdated' : 'current',
   );
+  const [current = [], outdated = []] = [items.get('current'), items.get('outdated')];
   const parts = [
     ...(current.length + data.omitted > 0
       ? [`the only copy of ${listSome(current.map(describeItem), data.omitted)}`]

@@ -80,9 +80,8 @@ async function around<T>(
   keepsOf?: KeepsOf,
 ): Promise<T> {
   // Earlier releases expand every subject as a range, so other names go into the reason.
-  const { nodes: on = [], others = [] } = Object.groupBy(subjects, (name) =>
-    nameProblem(name) === null ? 'nodes' : 'others',
-  );
+  const on = subjects.filter((name) => nameProblem(name) === null);
+  const others = subjects.filter((name) => nameProblem(name) !== null);
   const why = others.length === 0 ? reason : `${others.join(', ')}: ${reason}`;
   const ids: string[] = [];
   try {
