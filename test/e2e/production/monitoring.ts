@@ -125,9 +125,12 @@ export function monitoring(cluster) {
         ),
       );
     const before = await stats();
-    const own = seriesIn((await cluster.tried('metrics --relay node1')).stdout);
+    // By design, a scrape omits the tasks while the engine takes more than 2 s to list them.
+    const seconds = await until('a scrape with the new task', MINUTE, async () => {
+      const own = seriesIn((await cluster.tried('metrics --relay node1')).stdout);
+      return own.get('container_cpu_usage_seconds_total{service="busy",slot="1"}') ?? false;
+    });
     const after = await stats();
-    const seconds = own.get('container_cpu_usage_seconds_total{service="busy",slot="1"}');
     expect(seconds).toBeGreaterThanOrEqual(before.cpu_stats.cpu_usage.total_usage / 1e9);
     expect(seconds).toBeLessThanOrEqual(after.cpu_stats.cpu_usage.total_usage / 1e9);
     const shown = await inside('node1', `docker stats --no-stream --format '{{.MemUsage}}' ${container}`);
