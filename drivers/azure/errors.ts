@@ -3,7 +3,8 @@
  * code.
  */
 import { BeltError, type ErrorCode, cmd, type HintInput } from '../../src/errors.ts';
-import { askFor, otherProxy } from '../../src/provision/reach.ts';
+import { otherProxy } from '../../src/http/proxy.ts';
+import { askFor } from '../../src/provision/reach.ts';
 
 export const REGISTER_PROVIDERS: HintInput = {
   commands: [

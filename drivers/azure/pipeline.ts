@@ -1,7 +1,7 @@
 /** HTTP policies for the Azure SDKs: proxies, timeouts and response checks. */
 import type { ComputeManagementClient } from '@azure/arm-compute';
 import type { ResourceManagementClient } from '@azure/arm-resources';
-import { proxyAgents } from '../../src/provision/reach.ts';
+import { proxyAgents } from '../../src/http/proxy.ts';
 
 /** The timeout of one request. The SDKs have none of their own. */
 const REQUEST_TIMEOUT_MS = 60_000;

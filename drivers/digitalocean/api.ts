@@ -8,7 +8,8 @@ import { BeltError, failureIn } from '../../src/errors.ts';
 import { RateLimiter } from '../../src/concurrency/rate-limit.ts';
 import { realPace, type Pace, untilAborted } from '../../src/concurrency/clock.ts';
 import { LOOK_RETRY, withRetry, type RetryPolicy } from '../../src/concurrency/retry.ts';
-import { askFor, proxyAgents } from '../../src/provision/reach.ts';
+import { proxyAgents } from '../../src/http/proxy.ts';
+import { askFor } from '../../src/provision/reach.ts';
 import {
   Account,
   type Action,

@@ -3,7 +3,7 @@
  * token, so nothing of it travels further than this file but the status, two headers and the API's own message.
  */
 import { BeltError, isBeltError, cmd } from '../../src/errors.ts';
-import { otherProxy } from '../../src/provision/reach.ts';
+import { otherProxy } from '../../src/http/proxy.ts';
 
 interface HttpFailure {
   response?: { statusCode?: number; headers?: Record<string, string | undefined>; body?: unknown };

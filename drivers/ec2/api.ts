@@ -7,7 +7,7 @@ import { BeltError } from '../../src/errors.ts';
 import { RateLimiter } from '../../src/concurrency/rate-limit.ts';
 import { realPace, type Pace } from '../../src/concurrency/clock.ts';
 import { LOOK_RETRY, withRetry, type RetryPolicy } from '../../src/concurrency/retry.ts';
-import { proxyAgents } from '../../src/provision/reach.ts';
+import { proxyAgents } from '../../src/http/proxy.ts';
 import { failureOf, type Failure } from './errors.ts';
 import { limitsOf } from './limits.ts';
 import type { Ec2Options } from './options.ts';

@@ -9,8 +9,9 @@ import type { RateLimiter } from '../../src/concurrency/rate-limit.ts';
 import { LOOK_RETRY, type RetryPolicy, withRetry } from '../../src/concurrency/retry.ts';
 import { isConfidential } from '../../src/machines/option-effects.ts';
 import { contentOf, hasStatus, lostCall, refusalOf, tellable } from './errors.ts';
-import { type HttpAnswer, NoAnswer, type Send } from './http.ts';
+import type { HttpAnswer, Send } from './http.ts';
 import type { Session, Token } from './identity.ts';
+import { NoAnswer } from '../../src/http/send.ts';
 
 /** Each service's possible catalog types and endpoint suffix. */
 const SERVICES = {

@@ -1,7 +1,8 @@
 /** Maps OpenStack failures to belt errors by status, then by message if the status is ambiguous. */
 import { BeltError, type ErrorCode, cmd, type HintInput } from '../../src/errors.ts';
-import { otherProxy } from '../../src/provision/reach.ts';
-import type { HttpAnswer, NoAnswer } from './http.ts';
+import { otherProxy } from '../../src/http/proxy.ts';
+import type { HttpAnswer } from './http.ts';
+import type { NoAnswer } from '../../src/http/send.ts';
 
 /** A rejected or lost call, with details that `BeltError` omits. */
 export class OpenStackFailure extends BeltError {

@@ -7,7 +7,8 @@ import { BeltError, failureIn, isBeltError, cmd } from '../../src/errors.ts';
 import type { Pace } from '../../src/concurrency/clock.ts';
 import { type RetryPolicy, withRetry } from '../../src/concurrency/retry.ts';
 import { contentOf, lostCall, messageIn, refusalOf } from './errors.ts';
-import { NoAnswer, type Send } from './http.ts';
+import type { Send } from './http.ts';
+import { NoAnswer } from '../../src/http/send.ts';
 
 /** The URL and request body for a Keystone login. */
 export interface Login {

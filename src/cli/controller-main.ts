@@ -10,13 +10,17 @@ import { unpackSecrets } from '../operations/controller/manager-workspace.ts';
 import { type Listener, SILENT } from '../workspace/listener.ts';
 import { Workspace } from '../workspace/workspace.ts';
 import { printable } from './output/printable.ts';
+import { redact } from '../input/secrets.ts';
+import { hiddenValues } from '../operations/controller/controller-secret.ts';
 
 /** Tells `control.sh` to remove the controller from this machine. */
 const UNINSTALLED = 75;
 /** Messages that a check repeats are logged once in this time, ms. */
 const REPEAT_MS = 600_000;
 
-const log = (message: string): void => void process.stderr.write(`${printable(message)}\n`);
+/** The values that the log must not contain. */
+const hidden: string[] = [];
+const log = (message: string): void => void process.stderr.write(`${printable(redact(message, hidden))}\n`);
 
 function logListener(): Listener {
   const logged = new Set<string>();
@@ -47,6 +51,7 @@ async function run(signal: AbortSignal): Promise<number> {
     {},
     'keep',
   );
+  hidden.push(...hiddenValues(ws));
   if (mode === 'check') {
     await (await import('../operations/controller/verify-access.ts')).verifyAccess(ws);
     return EXIT.done;

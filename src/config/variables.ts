@@ -25,6 +25,7 @@ const OTHER_VARIABLES: readonly string[] = [
   'BELT_DEBUG',
   'BELT_HOOK',
   'BELT_HOST',
+  'BELT_NO_CLOUD',
   'BELT_OPERATOR',
   'BELT_RANGE',
   'BELT_RESULT',

@@ -90,7 +90,7 @@ async function isStale(path: string, root: string, version: string): Promise<boo
   if (!(await readFile(path, 'latin1')).startsWith(firstLine(version))) return true;
   const built = (await stat(path)).mtimeMs;
   const sources = ['package-lock.json', 'src/errors.ts', `templates/${COPY_SWARM}`].map((file) => join(root, file));
-  for (const folder of ['src/swarm-agent', 'src/certs', 'src/files']) {
+  for (const folder of ['src/swarm-agent', 'src/certs', 'src/files', 'src/http', 'src/net', 'src/planning']) {
     if (!existsSync(join(root, folder))) continue;
     for (const name of await readdir(join(root, folder), { recursive: true }))
       if (name.endsWith('.ts')) sources.push(join(root, folder, name));
@@ -134,6 +134,8 @@ export async function bundleWithNotices(
     // Of packages that come in both forms the one of which only what is used is taken: 135 KB less.
     mainFields: ['module', 'main'],
     minify: true,
+    // Only older versions of Node.js require these (http/proxy.ts).
+    external: ['http-proxy-agent', 'https-proxy-agent'],
     // Or valibot's pattern for emoji, which nothing uses, becomes a call that stays and runs at each start.
     supported: { 'regexp-unicode-property-escapes': true },
     legalComments: 'none',

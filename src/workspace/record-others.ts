@@ -12,6 +12,9 @@ import { agentCacheIn } from '../swarm/client/agent-cache.ts';
 import { currentFleet } from './machines.ts';
 import { Workspace, type WorkspaceView } from './workspace.ts';
 
+/** Whether this is a controller without cloud credentials, which learns the machines only from the managers. */
+const isWithoutCloud = (ws: WorkspaceView): boolean => Boolean(ws.ports.env['BELT_NO_CLOUD']);
+
 /** Looks for replacements when no known manager answers. Returns all machine names, or null if nothing changed. */
 export async function findAgain({
   ports,
@@ -39,6 +42,7 @@ const LOOK_MS = 5_000;
  * cannot be written. Null if credentials are missing or a cloud does not answer within `ms`.
  */
 export async function recordOthersIfPossible(ws: Workspace, ms = LOOK_MS): Promise<MachineFleet | null> {
+  if (isWithoutCloud(ws)) return null;
   const look = within(ms, ws.signal);
   try {
     const cluster = ws.cluster();
@@ -72,6 +76,7 @@ function newsOf({ machines, strangers }: MachineFleet, state: Readonly<ClusterSt
  * ordered are left to the create that resumes the order.
  */
 export async function recordOthers(ws: Workspace): Promise<void> {
+  if (isWithoutCloud(ws)) return;
   await ws.change(async ({ store, files }) => {
     const fleet = await currentFleet(ws, ws.cluster(store));
     const { doubles, down } = fleet;

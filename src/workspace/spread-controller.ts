@@ -8,6 +8,7 @@ import { type Installation, installationRecord } from '../swarm/controller/recor
 import type { MachineRecord } from '../state/state.ts';
 import { withSwarm, withSwarmAccess } from './swarm-session.ts';
 import type { Workspace } from './workspace.ts';
+import { revokeFormerControllers } from '../swarm/controller/revoke-former.ts';
 
 /** A swarm rarely has more managers. */
 const MANAGERS_AT_ONCE = 7;
@@ -31,6 +32,7 @@ export async function spreadController(ws: Workspace, installation: Installation
   const isComplete = reachable.every((name) => has.has(name)) && has.size === Object.keys(installation.managers).length;
   if (isComplete && !verify) return;
   await withSwarmAccess(ws, async (access, { store }) => {
+    await revokeFormerControllers(access.swarm, voters);
     const machines = reachable.flatMap((name) => store.state.machines[name] ?? []);
     const sources: MachineRecord[] = [];
     await onEachManager(access, machines, async (machine) => {

@@ -4,8 +4,9 @@ import { failureOf as azureFailure } from '../../drivers/azure/errors.ts';
 import { failureOf as digitalOceanFailure } from '../../drivers/digitalocean/errors.ts';
 import { failureOf as ec2Failure } from '../../drivers/ec2/errors.ts';
 import { lostCall } from '../../drivers/openstack/errors.ts';
-import { NoAnswer } from '../../drivers/openstack/http.ts';
-import { needAnswer, proxyAgents } from '../../src/provision/reach.ts';
+import { proxyAgents } from '../../src/http/proxy.ts';
+import { needAnswer } from '../../src/provision/reach.ts';
+import { NoAnswer } from '../../src/http/send.ts';
 
 afterEach(() => void vi.unstubAllEnvs());
 

@@ -6,7 +6,8 @@ import { policyInUse } from '../../operations/groups/controller-policy.ts';
 import { compressNames } from '../../range/compress.ts';
 import { parseDuration } from '../../workspace/duration.ts';
 import { defineCommand } from '../command.ts';
-import { DRY_RUN, flag, text, textOr } from '../options.ts';
+import { DRY_RUN, flag, text } from '../options.ts';
+import { DEFAULT_SETUP } from '../../operations/controller/setup.ts';
 
 const MODES = ['once', 'policy', 'install', 'uninstall'] as const;
 
@@ -14,16 +15,19 @@ export const command = defineCommand({
   options: {
     ...DRY_RUN,
     install: flag('Run the controller on the managers, or replace its credentials and hooks'),
+    heal: { ...flag('With --install: heal machines (--no-heal only runs schedules and notifications)'), default: true },
     uninstall: flag('Remove the controller and its credentials from the managers'),
     env: {
-      ...text('With --install: give the controller a variable, as NAME or NAME=VALUE'),
+      ...text('With --install: give the controller a variable, as NAME or NAME=VALUE (NAME= removes it)'),
       array: true,
     },
     once: flag('Reconcile once and exit, for example from cron'),
-    every: textOr('30s', 'Interval between checks'),
-    'drain-timeout': textOr('10m', 'Time limit for draining nodes that are removed'),
+    every: text('Interval between checks (default: 30s, or as installed)'),
+    'drain-timeout': text('Time limit for draining nodes that are removed (default: 10m, or as installed)'),
     policy: flag('Print the minimum cloud permissions that the controller requires'),
-    hook: text('Program or URL to notify (as JSON) of paused groups, old backups and expiring certificates'),
+    hook: text(
+      'Program or URL to notify (as JSON) of paused groups, failing checks, backups and certificates, or none',
+    ),
   },
   examples: ['belt keep --install', 'belt keep --policy', 'belt keep --once --hook https://chat.example/hooks/ops'],
   async run(ctx, args) {
@@ -35,10 +39,13 @@ export const command = defineCommand({
       const policy = await policyInUse(ctx);
       return ctx.ui.report(JSON.parse(policy), (ui) => ui.line(policy.trimEnd()));
     }
+    if (!args.heal && mode !== 'install') throw new BeltError('usage', '--no-heal requires --install');
+    const duration = (name: 'every' | 'drain-timeout'): number | undefined =>
+      args[name] === undefined ? undefined : parseDuration(args[name], name);
     const options = {
-      everyMs: parseDuration(args.every, 'every'),
-      drainMs: parseDuration(args['drain-timeout'], 'drain-timeout'),
-      hook: args.hook ?? null,
+      everyMs: duration('every'),
+      drainMs: duration('drain-timeout'),
+      hook: args.hook === 'none' ? null : args.hook,
     };
     if (args.install || args.uninstall) {
       const { installController, uninstallController } = await import(
@@ -46,14 +53,15 @@ export const command = defineCommand({
       );
       const ws = onDeclared(ctx);
       const managers = await (args.install
-        ? installController(ws, { ...options, env: args.env ?? [] })
+        ? installController(ws, { ...options, heals: args.heal, env: args.env })
         : uninstallController(ws));
       const line = `${args.install ? 'Installed the controller on' : 'Removed the controller from'} ${compressNames(managers)}`;
       return ctx.ui.report({ cluster: ws.clusterName, installed: args.install, managers }, (ui) => ui.line(line));
     }
     if (args['dry-run'])
       throw new BeltError('usage', '--dry-run requires --install or --uninstall', { hint: cmd`belt plan` });
-    const cluster = await keepGroups(ctx, { ...options, once: args.once });
+    const { everyMs = DEFAULT_SETUP.everyMs, drainMs = DEFAULT_SETUP.drainMs, hook = null } = options;
+    const cluster = await keepGroups(ctx, { everyMs, drainMs, hook, once: args.once });
     ctx.ui.report({ cluster, done: true }, (ui) => ui.line(`${cluster}: no pending changes`));
   },
 });

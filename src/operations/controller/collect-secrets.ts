@@ -24,6 +24,8 @@ export interface SecretsRequest {
   readonly env: readonly string[];
   /** A program or URL to notify. */
   readonly hook: string | null;
+  /** False: leave out the cloud credentials and the lifecycle hooks. */
+  readonly heals?: boolean;
   /** Whether a volume backup schedule writes to S3. */
   readonly usesS3: boolean;
 }
@@ -95,11 +97,14 @@ class Collector {
 export async function collectSecrets(ws: Workspace, request: SecretsRequest): Promise<Collected> {
   const settings = await ws.settings();
   const { env, cwd } = ws.ports;
+  const { heals = true } = request;
   const all = new Collector();
   for (const [key, sourced] of Object.entries(settings.top))
-    if (key !== 'driver') all.setting(undefined, key, sourced, path.dirname(ws.home.folder));
+    if (heals && key !== 'driver' && key !== 'notify')
+      all.setting(undefined, key, sourced, path.dirname(ws.home.folder));
   all.variable('BELT_DRIVER', settings.driver, false);
-  const drivers = new Set([settings.driver, ...driversInPlay(ws.cluster().state)]);
+  if (!heals) all.variable('BELT_NO_CLOUD', '1', false);
+  const drivers = new Set(heals ? [settings.driver, ...driversInPlay(ws.cluster().state)] : []);
   // Volume backups to S3 require an access key, which the ec2 driver then uses too.
   const mayUseRole = drivers.has('ec2') && !request.usesS3;
   const profile = mayUseRole ? inForce(settings, 'ec2', 'instance_profile')?.value : undefined;
@@ -111,7 +116,7 @@ export async function collectSecrets(ws: Workspace, request: SecretsRequest): Pr
       hint: 'Set ec2.instance_profile, or use the access key of an IAM user with the policy from belt keep --policy.',
     });
   for (const given of request.env) all.variable(...parseVariable(given, env));
-  const claims = hookClaims(ws.home);
+  const claims = heals ? hookClaims(ws.home) : [];
   await needYes(ws, claims);
   for (const { key } of claims) all.file(path.join(ws.home.folder, 'hooks', key), `project/.belt/hooks/${key}`, 'hook');
   const isUrl = request.hook !== null && /^https?:\/\//.test(request.hook);
@@ -138,8 +143,11 @@ async function collectS3(ws: Workspace, all: Collector): Promise<void> {
 async function collectDriver(ws: Workspace, settings: Settings, name: string, all: Collector, hasRole: boolean) {
   const { env, cwd } = ws.ports;
   if (name === 'generic')
-    throw new BeltError('refused', 'The controller cannot run on the managers with the generic driver', {
-      hint: { commands: [cmd`belt keep`], text: 'The list of hosts in use is stored on this computer. Run it here.' },
+    throw new BeltError('refused', 'The controller on the managers cannot heal machines of the generic driver', {
+      hint: {
+        commands: [cmd`belt keep --install --no-heal`],
+        text: 'The list of hosts in use is stored on this computer. To heal, run belt keep here.',
+      },
     });
   // This asks for consent to the driver's settings and program.
   await ws.driver(name);

@@ -5,25 +5,23 @@ import * as v from 'valibot';
 
 import { realPace } from '../../concurrency/clock.ts';
 import { BeltError, isBeltError } from '../../errors.ts';
-import { replaceFileSync } from '../../files/atomic-file.ts';
-import type { Step } from '../../planning/steps/step.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
-import { handoverFor, heartbeatMs, isVacant } from '../../swarm/controller/election.ts';
+import { heartbeatMs, isVacant } from '../../swarm/controller/election.ts';
 import { activityRecord, type Installation, readInstallation } from '../../swarm/controller/record.ts';
+import { controllerName } from '../../swarm/controller/revoke-former.ts';
 import { ManagerAddress } from '../../swarm-agent/protocol/shapes.ts';
 import { readAuthority } from '../../workspace/cluster-credentials.ts';
 import { issueOperator } from '../../workspace/new-cluster.ts';
 import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 import { Workspace } from '../../workspace/workspace.ts';
 import type { Unpacked } from './manager-workspace.ts';
+import type { ActiveController } from './active-controller.ts';
 
 /** `restart`: start over as a standby, which also releases the memory of the active controller. */
 export type ServiceEnd = 'restart' | 'uninstalled';
 
-const NodeFile = v.object({ membership: v.object({ managers: v.array(ManagerAddress) }) });
+const NodeFile = v.object({ id: v.string(), membership: v.object({ managers: v.array(ManagerAddress) }) });
 
-/** How often the active controller asks the other managers whether their service runs, ms. */
-const VERIFY_MS = 3_600_000;
 /** A standby restarts after this time to get a new certificate, ms. */
 const STANDBY_MS = 30 * 86_400_000;
 /** The poll interval until the installation has been read, ms. */
@@ -37,10 +35,7 @@ export class ControllerService {
   readonly #stop = new AbortController();
   #pollMs = FIRST_POLL_MS;
   #keeping: Promise<void> | null = null;
-  /** The last check. Its time is `performance.now()`. */
-  #checked: { readonly at: number; readonly problem: string | null } | null = null;
-  #verifiedAt = Number.NEGATIVE_INFINITY;
-  #hasHandedOver = false;
+  #active: ActiveController | null = null;
   /** Whether the cluster lists this process's certificate. */
   #isRecorded = false;
 
@@ -52,17 +47,13 @@ export class ControllerService {
   async run(): Promise<ServiceEnd> {
     const ws = this.#ws;
     const { files } = ws.cluster();
-    issueOperator(
-      files,
-      readAuthority(files, undefined),
-      `controller.${this.#own.machine}`.slice(0, 64),
-      ws.ports.now(),
-    );
-    agentCache(files).learnManagers(this.#membership().managers, null);
+    issueOperator(files, readAuthority(files, undefined), controllerName(this.#own.machine), ws.ports.now());
+    agentCache(files).learnManagers(this.#node().membership.managers, null);
     const signal = AbortSignal.any([ws.signal, this.#stop.signal]);
     let lastError = '';
     try {
       while (!signal.aborted && this.#isManager() && (this.#keeping !== null || performance.now() < STANDBY_MS)) {
+        let isRefused = false;
         try {
           const end = await withSwarm(ws, ws.cluster(), (swarm) => this.#poll(swarm));
           if (end !== null) return end;
@@ -71,8 +62,11 @@ export class ControllerService {
           if (!isBeltError(error) || ws.signal.aborted) throw error;
           if (error.message !== lastError) ws.tell('controller_problem', error.message);
           lastError = error.message;
+          isRefused = error.code === 'certificate';
         }
         await realPace.sleep(this.#pollMs, signal).catch(() => undefined);
+        // A new certificate lets the controller find out whether its node is still a manager.
+        if (isRefused) break;
       }
       return 'restart';
     } finally {
@@ -81,8 +75,8 @@ export class ControllerService {
     }
   }
 
-  #membership(): v.InferOutput<typeof NodeFile>['membership'] {
-    return v.parse(NodeFile, JSON.parse(readFileSync(`${this.#root}/var/lib/belt/node.json`, 'utf8'))).membership;
+  #node(): v.InferOutput<typeof NodeFile> {
+    return v.parse(NodeFile, JSON.parse(readFileSync(`${this.#root}/var/lib/belt/node.json`, 'utf8')));
   }
 
   /** The agent deletes this key when its node is demoted or leaves. */
@@ -96,6 +90,12 @@ export class ControllerService {
     const installation = await readInstallation(swarm);
     const stored = await activityRecord.read(swarm);
     if (installation === null || stored === null) return 'uninstalled';
+    const { id } = this.#node();
+    if (!this.#isRecorded || installation.managers[machine] !== id) {
+      // A manager that was removed while it was off still has its key.
+      const { managers } = await swarm.cluster('cluster.status', {});
+      if (!managers.some((manager) => manager.id === id)) return 'uninstalled';
+    }
     if (!this.#isRecorded) await swarm.recordOwn();
     this.#isRecorded = true;
     this.#pollMs = heartbeatMs(installation.everyMs);
@@ -103,11 +103,7 @@ export class ControllerService {
     const isEligible = installation.revision === revision && Object.hasOwn(installation.managers, machine);
     if (!isEligible || !(activity.active === machine || isVacant(activity, installation, now)))
       return this.#keeping === null ? null : 'restart';
-    const checked = this.#checked;
-    const outcome = checked && {
-      checkedAt: Math.round(now - (performance.now() - checked.at)),
-      problem: checked.problem,
-    };
+    const outcome = this.#active?.outcome(now);
     try {
       await activityRecord.write(swarm, { ...activity, ...outcome, active: machine, heartbeatAt: now }, stored);
     } catch (error) {
@@ -116,73 +112,25 @@ export class ControllerService {
       throw error;
     }
     this.#keeping ??= this.#keep(installation);
+    await this.#active?.publishHealth(swarm, now);
     return null;
   }
 
   /** Runs the controller until it is stopped. Its end also ends the polling, which then reports a failure. */
-  #keep({ everyMs, drainMs }: Installation): Promise<void> {
+  #keep(installation: Installation): Promise<void> {
     const { ports, listener, choice, command, consents } = this.#ws;
     const signal = AbortSignal.any([ports.signal, this.#stop.signal]);
     const ws = new Workspace({ ...ports, signal }, listener, choice, command, consents);
     const keep = async (): Promise<void> => {
       ws.tell('controller', `The controller on ${this.#own.machine} is active`);
-      const { keepGroups } = await import('../groups/keep-groups.ts');
-      await (await import('../../workspace/shared-state.ts')).learnShared(ws);
-      const onManager = {
-        beforeCheck: (leased: Workspace) => this.#beforeCheck(leased),
-        beforeRound: (leased: Workspace, steps: readonly Step[]) => this.#beforeRound(leased, steps),
-        afterCheck: (failure: BeltError | null): void => {
-          // A check that gave way to an operator or to another controller did not fail.
-          if (failure?.code !== 'locked')
-            this.#checked = { at: performance.now(), problem: failure?.message.slice(0, 1_000) ?? null };
-          if (this.#hasHandedOver) this.#stop.abort(new BeltError('interrupted', 'The controller handed over'));
-        },
-      };
-      await keepGroups(ws, { once: false, everyMs, drainMs, hook: this.#own.hook, onManager });
+      const { ActiveController } = await import('./active-controller.ts');
+      this.#active = new ActiveController(ws, this.#ws, this.#own, (reason) => this.#stop.abort(reason));
+      await this.#active.run(installation);
     };
     const keeping = keep().catch((error: unknown) => {
       if (!signal.aborted) throw error;
     });
     keeping.catch((error: unknown) => this.#stop.abort(error));
     return keeping;
-  }
-
-  /** Takes over the last applied configuration, and repairs the other managers' controllers. */
-  async #beforeCheck(ws: Workspace): Promise<void> {
-    const installation = await withSwarm(this.#ws, ws.cluster(), readInstallation);
-    if (installation?.revision !== this.#own.revision)
-      throw new BeltError('locked', 'The controller was replaced or uninstalled');
-    const { config } = ws.cluster().files;
-    if (readFileSync(config, 'utf8') !== installation.config) {
-      replaceFileSync(config, installation.config);
-      throw new BeltError('locked', 'The configuration changed. The next check uses it.');
-    }
-    if (performance.now() - this.#verifiedAt < VERIFY_MS) return;
-    this.#verifiedAt = performance.now();
-    const { spreadController } = await import('../../workspace/spread-controller.ts');
-    await spreadController(ws, installation, true).catch((error: unknown) => {
-      if (!isBeltError(error) || ws.signal.aborted) throw error;
-      ws.tell('controller_problem', `Not every manager has the controller: ${error.message}`);
-    });
-  }
-
-  /** Throws if the steps change this machine, after it has made another manager's controller the active one. */
-  async #beforeRound(ws: Workspace, steps: readonly Step[]): Promise<void> {
-    const { machine } = this.#own;
-    if (!steps.some(({ on }) => on.includes(machine))) return;
-    await withSwarm(ws, ws.cluster(), async (swarm) => {
-      const managers = (await readInstallation(swarm))?.managers ?? {};
-      const { reachable } = await swarm.census();
-      const standbys = reachable.filter((name) => name !== machine && Object.hasOwn(managers, name));
-      const handover = handoverFor(steps, machine, standbys);
-      if (handover.do === 'continue') return;
-      if (handover.do !== 'hand-over')
-        throw new BeltError('refused', `Cannot change ${machine}, because no other manager runs the controller`);
-      await activityRecord.update(swarm, (activity, now) => ({ ...activity, active: handover.to, heartbeatAt: now }));
-      this.#hasHandedOver = true;
-      const message = `Handed over to the controller on ${handover.to}, which will change ${machine}`;
-      ws.tell('controller', message);
-      throw new BeltError('locked', message);
-    });
   }
 }

@@ -5,11 +5,21 @@ import type { RecordClient } from '../../swarm/records/cluster-record.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 
+/** Keys that only the operator's commands read. A controller of an earlier release would reject them. */
+const OPERATOR_KEYS: readonly string[] = ['notify', 'trust', 'backup'];
+
+/** The configuration as YAML, without secrets. */
+export async function controllerConfig(ws: WorkspaceView): Promise<string> {
+  const { configText } = await import('../cluster/share-cluster.ts');
+  const settings = await ws.settings();
+  const top = Object.fromEntries(Object.entries(settings.top).filter(([key]) => !OPERATOR_KEYS.includes(key)));
+  return (await configText({ ...settings, top }, false)).text;
+}
+
 /** Does nothing if the cluster has no controller, or if this is the controller. Secrets are left out. */
 export async function shareConfig(ws: WorkspaceView, swarm: RecordClient): Promise<void> {
   if (ws.cluster().state.hasController !== true || ws.ports.env['BELT_CONTROLLER']) return;
-  const { configText } = await import('../cluster/share-cluster.ts');
-  const { text: config } = await configText(await ws.settings(), false);
+  const config = await controllerConfig(ws);
   await installationRecord.update(swarm, (installation) => installation && { ...installation, config });
 }
 

@@ -2,10 +2,13 @@
 import { BeltError } from '../../errors.ts';
 import { hookClaims } from '../../workspace/hooks.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
+import { ownSetup } from './controller-secret.ts';
 
 /** Throws if the shipped credentials, plugin or hooks do not work on this machine. */
 export async function verifyAccess(ws: Workspace): Promise<void> {
   hookClaims(ws.home);
+  await ws.settings();
+  if (ownSetup(ws)?.heals === false) return;
   const driver = await ws.driver();
   const problems = await driver.validate(ws.signal);
   if (problems.length > 0)

@@ -5,10 +5,11 @@ import { once } from 'node:events';
 import { BeltError } from '../../errors.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { Alert } from './controller-checks.ts';
+import { callWebhook } from '../../http/webhook.ts';
 
 /** An event, sent as JSON on a program's stdin or in the body of a POST request. */
 interface HookEvent {
-  readonly event: 'paused' | Alert['event'];
+  readonly event: 'paused' | 'check' | Alert['event'];
   readonly cluster: string;
   /** Null if the event is about the whole cluster. */
   readonly group: string | null;
@@ -62,9 +63,7 @@ async function callHook(hook: string, event: HookEvent): Promise<void> {
   const body = JSON.stringify(event);
   const signal = AbortSignal.timeout(HOOK_MS);
   if (/^https?:\/\//.test(hook)) {
-    const headers = { 'content-type': 'application/json' };
-    const { ok, status } = await fetch(hook, { method: 'POST', headers, body, signal });
-    if (!ok) throw new BeltError('failed', `HTTP status ${status}`);
+    await callWebhook(hook, event, signal);
     return;
   }
   const child = spawn(hook, { stdio: ['pipe', 'ignore', 'inherit'], signal });

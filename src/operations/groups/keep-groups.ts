@@ -1,10 +1,9 @@
 /** The controller (`belt keep`): heals and updates the last applied groups, within their limits. */
 import { realPace } from '../../concurrency/clock.ts';
-import { asBeltError, type BeltError, isBeltError } from '../../errors.ts';
+import { type BeltError, isBeltError } from '../../errors.ts';
 import type { Wait } from '../../planning/groups/observed-state.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import { Workspace } from '../../workspace/workspace.ts';
-import { mayHoldData } from '../volumes/inspect.ts';
 import { reconcileOnce } from './converge.ts';
 import { formatWait, pendingError } from './pending.ts';
 import type { RoundOptions } from './run-round.ts';
@@ -14,6 +13,8 @@ import { checkController } from './controller-checks.ts';
 import { ControllerHook } from './controller-hook.ts';
 import { openAppliedContext } from './context.ts';
 import { followData } from '../volumes/sync-data.ts';
+import { SharedLock } from '../../state/shared-lock.ts';
+import { runDuties, runDutiesOnce } from '../controller/run-duties.ts';
 
 export interface ControllerOptions {
   /** Exit when there is nothing left to do. */
@@ -23,12 +24,12 @@ export interface ControllerOptions {
   readonly drainMs: number;
   /** A program or an HTTP(S) URL that is notified of paused groups and other problems. */
   readonly hook: string | null;
-  /** Set if the controller runs on a manager. It then never gives up. */
+  /** Set if the controller runs on a manager. It then never gives up, and the caller runs the duties. */
   readonly onManager?: {
     /** Called with the lease held, at the start of each check. */
     readonly beforeCheck: (ws: Workspace) => Promise<void>;
     readonly beforeRound: RoundOptions['beforeRound'];
-    readonly afterCheck: (failure: BeltError | null) => void;
+    readonly afterCheck: (failure: BeltError | null) => Promise<void>;
   };
 }
 
@@ -36,6 +37,8 @@ export interface ControllerOptions {
 const SELF_CHECK_MS = 3_600_000;
 /** The most rounds per check, so that an endless update releases the lease to others. */
 const ROUNDS_MAX = 50;
+/** The hook is notified after this many failed checks in a row. */
+const FAILURES_NOTIFIED = 3;
 
 /**
  * Checks the cluster at every interval, and holds the lease only during a check. Failures are reported and retried.
@@ -43,72 +46,70 @@ const ROUNDS_MAX = 50;
  */
 export async function keepGroups(ws: Workspace, options: ControllerOptions): Promise<string> {
   const there = onDeclared(ws);
+  const hook = new ControllerHook(options.hook);
+  const choice = { ...there.choice, sharedLock: new SharedLock() };
+  // Each use gets a new workspace, because the configuration or the managers may have changed.
+  const open = (signal: AbortSignal): Workspace =>
+    new Workspace({ ...there.ports, signal }, there.listener, choice, there.command);
+  const stop = new AbortController();
+  const signal = AbortSignal.any([ws.signal, stop.signal]);
+  const duties =
+    options.onManager || options.once ? null : runDuties({ open: () => open(signal), everyMs: options.everyMs, hook });
+  try {
+    await heal(() => open(ws.signal), options, hook);
+    return there.clusterName;
+  } finally {
+    stop.abort();
+    await (options.once ? runDutiesOnce(open(ws.signal), hook) : duties);
+  }
+}
+
+async function heal(open: () => Workspace, options: ControllerOptions, hook: ControllerHook): Promise<void> {
+  const ws = open();
   const reported = new Set<string>();
   const alerts = new Set<string>();
-  const hook = new ControllerHook(options.hook);
   let checkedAt = Number.NEGATIVE_INFINITY;
   let hasStarted = false;
-  let volumeBackup: Promise<void> | null = null;
+  let failures = 0;
+  const check = async (leased: Workspace): Promise<readonly Wait[]> => {
+    try {
+      return await checkOnce(leased, options, hook, () => {
+        hasStarted = true;
+      });
+    } finally {
+      // Also after a failed check, or the certificate could expire during a long outage.
+      const isDue = performance.now() - checkedAt >= SELF_CHECK_MS;
+      if ((hasStarted || options.onManager) && !leased.signal.aborted && isDue) {
+        checkedAt = performance.now();
+        await reportAlerts(leased, hook, alerts);
+      }
+    }
+  };
   for (;;) {
     try {
-      // Use a new workspace, because the configuration or the managers may have changed.
-      const fresh = new Workspace(there.ports, there.listener, there.choice, there.command);
-      const waits = await withLease(
-        fresh,
-        async (leased) => {
-          try {
-            return await checkOnce(leased, options, hook, () => {
-              hasStarted = true;
-            });
-          } finally {
-            // Also after a failed check, or the certificate could expire during a long outage.
-            if (hasStarted && !leased.signal.aborted && performance.now() - checkedAt >= SELF_CHECK_MS) {
-              checkedAt = performance.now();
-              await reportAlerts(leased, hook, alerts);
-            }
-          }
-        },
-        { waitMs: options.everyMs },
-      );
-      options.onManager?.afterCheck(null);
-      // A backup can take hours, so it runs beside the checks.
-      volumeBackup ??= backUpIfDue(fresh, hook, alerts).finally(() => {
-        volumeBackup = null;
-      });
-      if (options.once) await volumeBackup;
-      const open = waits.filter(({ forMs }) => forMs === null);
-      if (options.once && open.length > 0) throw pendingError(open, false);
+      const waits = await withLease(open(), check, { waitMs: options.everyMs });
+      failures = 0;
+      await options.onManager?.afterCheck(null);
+      const pending = waits.filter(({ forMs }) => forMs === null);
+      if (options.once && pending.length > 0) throw pendingError(pending, false);
       const now = new Set(waits.map(formatWait));
       for (const text of now) if (!reported.has(text)) ws.tell('group_wait', text);
       reported.clear();
       for (const text of now) reported.add(text);
-      if (options.once) return there.clusterName;
+      if (options.once) return;
     } catch (error) {
       // Fail at once if the declaration has never been read.
       const isFatal = options.once || !(hasStarted || options.onManager);
       if (isFatal || ws.signal.aborted || !isBeltError(error)) throw error;
-      options.onManager?.afterCheck(error);
       if (!reported.has(error.message)) ws.tell('group_wait', error.message);
+      reported.clear();
       reported.add(error.message);
+      if (error.code !== 'locked' && ++failures === FAILURES_NOTIFIED)
+        await hook.notify(ws, { event: 'check', cluster: ws.clusterName, group: null, why: error.message });
+      await options.onManager?.afterCheck(error);
     }
-    await realPace.sleep(await checkIntervalMs(there, options.everyMs), ws.signal);
+    await realPace.sleep(await checkIntervalMs(ws, options.everyMs), ws.signal);
     await hook.retry();
-  }
-}
-
-/** Runs the scheduled volume backup if it is due, and notifies the hook once of each failure. Never rejects. */
-async function backUpIfDue(ws: Workspace, hook: ControllerHook, reported: Set<string>): Promise<void> {
-  try {
-    if (!mayHoldData(ws.cluster(), Object.keys(ws.cluster().state.machines))) return;
-    const { runDueVolumeBackup } = await import('../volumes/backup-schedule.ts');
-    const why = await runDueVolumeBackup(ws);
-    if (why === null) return;
-    ws.tell('volume_backup', why);
-    if (!reported.has(why)) await hook.notify(ws, { event: 'backup', cluster: ws.clusterName, group: null, why });
-    reported.add(why);
-  } catch (error) {
-    if (!ws.signal.aborted)
-      ws.tell('volume_backup', `Failed to check the volume backup schedule: ${asBeltError(error).message}`);
   }
 }
 

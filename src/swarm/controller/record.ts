@@ -43,3 +43,25 @@ export const activityRecord = new ClusterRecord('controller-activity', Activity,
 export async function readInstallation(swarm: RecordClient): Promise<Installation | null> {
   return (await installationRecord.read(swarm))?.value ?? null;
 }
+
+/** What the released controller's records have no keys for. It applies only to the installation's `revision`. */
+const Health = v.object({
+  version: v.literal(1),
+  revision: v.string(),
+  /** False if the controller has no cloud credentials and only runs its duties. */
+  heals: v.boolean(),
+  /** The end of the last successful check, by the leader's clock. It is updated about once a minute. */
+  succeededAt: v.nullable(v.number()),
+  /** Why each failing duty fails, by its name. */
+  duties: v.record(v.string(), v.string()),
+});
+export type ControllerHealth = v.InferOutput<typeof Health>;
+
+export const healthRecord = new ClusterRecord<ControllerHealth | null>('controller-health', v.nullable(Health), {
+  empty: null,
+});
+
+export async function readHealth(swarm: RecordClient, { revision }: Installation): Promise<ControllerHealth> {
+  const stored = (await healthRecord.read(swarm))?.value;
+  return stored?.revision === revision ? stored : { version: 1, revision, heals: true, succeededAt: null, duties: {} };
+}

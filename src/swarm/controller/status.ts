@@ -2,7 +2,7 @@
 import { isBeltError } from '../../errors.ts';
 import type { RecordClient } from '../records/cluster-record.ts';
 import { isVacant } from './election.ts';
-import { activityRecord, readInstallation } from './record.ts';
+import { activityRecord, readHealth, readInstallation } from './record.ts';
 import { machineSays } from '../client/agent-errors.ts';
 
 export interface ControllerStatus {
@@ -14,6 +14,10 @@ export interface ControllerStatus {
   /** Why the last check failed. */
   readonly problem: string | null;
   readonly version: string;
+  /** False if the controller only runs schedules and notifications. */
+  readonly heals: boolean;
+  /** Why each failing duty fails, by its name. */
+  readonly duties: Readonly<Record<string, string>>;
 }
 
 /** Null if the controller is not installed, or if the records cannot be read, as with a reader's certificate. */
@@ -23,6 +27,7 @@ export async function readControllerStatus(swarm: RecordClient): Promise<Control
     const stored = installation && (await activityRecord.read(swarm));
     if (installation === null || stored === null) return null;
     const { checkedAt, problem } = stored.value;
+    const { heals, duties } = await readHealth(swarm, installation);
     const active = isVacant(stored.value, installation, stored.now ?? 0) ? null : stored.value.active;
     return {
       active,
@@ -30,6 +35,8 @@ export async function readControllerStatus(swarm: RecordClient): Promise<Control
       checkedAt: checkedAt === null ? null : new Date(checkedAt).toISOString(),
       problem,
       version: installation.version,
+      heals,
+      duties,
     };
   } catch (error) {
     if (isBeltError(error) && error.code !== 'interrupted') return null;
@@ -40,9 +47,15 @@ export async function readControllerStatus(swarm: RecordClient): Promise<Control
 /** What an operator should act on. */
 export function controllerWarnings(status: ControllerStatus | null): string[] {
   if (status === null) return [];
-  if (status.active === null)
-    return ['No controller is active, so failed machines are not replaced. If this persists, run belt keep --install.'];
-  return status.problem === null
-    ? []
-    : [`The controller's last check failed. ${machineSays(status.active, status.problem)}`];
+  const { active, heals, problem, duties } = status;
+  if (active === null)
+    return [
+      heals
+        ? 'No controller is active, so failed machines are not replaced. If this persists, run belt keep --install.'
+        : 'No controller is active, so schedules do not run. If this persists, run belt keep --install --no-heal.',
+    ];
+  return [
+    ...(problem === null ? [] : [`The controller's last check failed. ${machineSays(active, problem)}`]),
+    ...Object.entries(duties).map(([name, why]) => `The controller failed to run ${name}. ${machineSays(active, why)}`),
+  ];
 }

@@ -2,8 +2,9 @@
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 
-import { httpSender, NoAnswer, type Send } from '../../../drivers/openstack/http.ts';
+import { httpSender, type Send } from '../../../drivers/openstack/http.ts';
 import { FaultPlan } from '../../fakes/fault-plan.ts';
+import { NoAnswer } from '../../../src/http/send.ts';
 
 /** Where `bed` lives. */
 export const BED = process.env['BED'] ?? '/var/lib/belt-openstack';

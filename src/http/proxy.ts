@@ -1,0 +1,86 @@
+/** Selects the HTTP proxy for a URL from HTTPS_PROXY, HTTP_PROXY, ALL_PROXY and NO_PROXY. */
+import { Agent as HttpAgent } from 'node:http';
+import { Agent as HttpsAgent } from 'node:https';
+
+import { HttpProxyAgent } from 'http-proxy-agent';
+import { HttpsProxyAgent } from 'https-proxy-agent';
+
+import { BeltError } from '../errors.ts';
+import { hostOf } from '../net/addresses.ts';
+import { contains, parseCidr } from '../net/cidr.ts';
+
+type Environment = Readonly<Record<string, string | undefined>>;
+
+export interface Agents {
+  readonly http: HttpAgent;
+  readonly https: HttpsAgent;
+}
+
+/** A variable's value, in lower or upper case. */
+const readValue = (name: string, env: Environment): string | undefined =>
+  env[name.toLowerCase()] || env[name] || undefined;
+
+/** The variable that names the proxy for calls of the protocol. */
+const variableFor = (protocol: string, env: Environment): string | undefined =>
+  [protocol === 'http:' ? 'HTTP_PROXY' : 'HTTPS_PROXY', 'ALL_PROXY'].find((one) => readValue(one, env) !== undefined);
+
+/** Only HTTP proxies are supported. With another type, such as `socks5://`, requests are sent directly. */
+const isOther = (proxy: string): boolean => /^(?!https?:)[\w+.-]+:\/\//i.test(proxy);
+
+/** A hint if the environment specifies an unsupported proxy. */
+export function otherProxy(env: Environment): string | undefined {
+  const name = variableFor('https:', env);
+  return name !== undefined && isOther(readValue(name, env) ?? '')
+    ? `belt only supports HTTP proxies, but ${name} specifies another type. Set HTTPS_PROXY=http://HOST:PORT.`
+    : undefined;
+}
+
+/** The proxy for `url`, or null if there is none or NO_PROXY lists the host. Throws `config` for an invalid one. */
+export function proxyFor(url: string, env: Environment): URL | null {
+  const { protocol, hostname } = new URL(url);
+  const name = variableFor(protocol, env);
+  if (name === undefined || isExcepted(hostOf(hostname), readValue('NO_PROXY', env) ?? '')) return null;
+  const proxy = readValue(name, env) ?? '';
+  if (isOther(proxy)) return null;
+  const text = proxy.includes('://') ? proxy : `http://${proxy}`;
+  if (URL.canParse(text)) return new URL(text);
+  throw new BeltError('config', `Invalid proxy URL in ${name}`, {
+    hint: `Set ${name}=http://HOST:PORT or http://USER:PASSWORD@HOST:PORT. In a password, write # as %23, / as %2F and @ as %40.`,
+  });
+}
+
+/** Whether the list contains the host's name, one of its domains, or a network with its address. */
+function isExcepted(host: string, list: string): boolean {
+  const address = parseCidr(host);
+  return list.split(/[\s,]+/).some((text) => {
+    const one = hostOf(text.toLowerCase().replace(/^\*?\./, ''));
+    const block = parseCidr(one);
+    if (block !== null) return address !== null && contains(block, address);
+    return one === '*' || (one !== '' && (host === one || host.endsWith(`.${one}`)));
+  });
+}
+
+/** Node.js has its own proxy support since 24.5. The agent's bundle relies on it, and leaves the libraries out. */
+function hasProxySupport(version: string): boolean {
+  const [major = 0, minor = 0] = version.split('.').map(Number);
+  return major > 24 || (major === 24 && minor >= 5);
+}
+
+/** The agents that send requests for `url` through its proxy, or null if it has none. */
+export function proxyAgents(
+  url: string,
+  env: Environment,
+  options: { readonly maxSockets?: number; readonly keepAlive?: boolean; readonly ca?: string[] } = {},
+  nodeVersion: string = process.versions.node,
+): Agents | null {
+  const proxy = proxyFor(url, env)?.href;
+  if (proxy === undefined) return null;
+  if (hasProxySupport(nodeVersion)) {
+    const settings = { ...options, proxyEnv: { HTTP_PROXY: proxy, HTTPS_PROXY: proxy } };
+    return { http: new HttpAgent(settings), https: new HttpsAgent(settings) };
+  }
+  const https = new HttpsProxyAgent(proxy, options);
+  // The constructor applies `ca` only to the proxy's own certificate.
+  if (options.ca !== undefined) Object.assign(https.options, { ca: options.ca });
+  return { http: new HttpProxyAgent(proxy, options), https };
+}

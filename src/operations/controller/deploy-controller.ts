@@ -1,0 +1,149 @@
+/** Copies a revision of the controller to the managers, and reads the installed one. */
+import { randomBytes } from 'node:crypto';
+
+import { BeltError, cmd, isBeltError } from '../../errors.ts';
+import { areConnected } from '../../planning/network/place.ts';
+import { compressNames } from '../../range/compress.ts';
+import type { MachineRecord } from '../../state/state.ts';
+import { hasQuorum, noSwarm, quorumError, type Survey } from '../../swarm/client/survey.ts';
+import { onManager } from '../../swarm/controller/manager-files.ts';
+import {
+  healthRecord,
+  type Installation,
+  installationRecord,
+  readInstallation,
+} from '../../swarm/controller/record.ts';
+import { type ControllerSecrets, decryptSecrets, encryptSecrets } from '../../swarm/controller/secrets.ts';
+import { journalDecision } from '../../swarm/records/journal.ts';
+import { buildVersion } from '../../swarm-agent/bundle.ts';
+import { applyRules, planCluster, refusePlan } from '../../workspace/network/network-plan.ts';
+import { networkSettings } from '../../workspace/network/network-settings.ts';
+import { onEachManager } from '../../workspace/spread-controller.ts';
+import { withSwarm, withSwarmAccess } from '../../workspace/swarm-session.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
+import { clusterKeys } from './collect-secrets.ts';
+import { type Program, packController } from './program.ts';
+import { setupIn } from './setup.ts';
+import { revokeFormerControllers } from '../../swarm/controller/revoke-former.ts';
+
+/** The controller's check may be running, and is worth waiting for, ms. */
+export const LEASE = { waitMs: 120_000 } as const;
+
+/** The managers, split by whether they respond. Throws `no_quorum`. */
+export async function managersOf(
+  ws: Workspace,
+): Promise<{ voters: Survey['voters']; reached: MachineRecord[]; away: string[] }> {
+  return withSwarm(ws, ws.cluster(), async (swarm) => {
+    const survey = await swarm.census();
+    if (survey.voters.length === 0) throw noSwarm();
+    if (!hasQuorum(survey)) throw quorumError(survey, swarm);
+    const { machines } = ws.cluster().state;
+    const reached = survey.reachable.flatMap((name) => machines[name] ?? []);
+    const away = survey.voters.map(({ name }) => name).filter((name) => !reached.some((one) => one.name === name));
+    return { voters: survey.voters, reached, away };
+  });
+}
+
+/** Throws `refused` if a manager has no route to a machine that only has a private address. */
+export async function requireRoutes(ws: Workspace, managers: readonly string[]): Promise<void> {
+  const { peerings } = networkSettings(await ws.settings());
+  const { machines } = ws.cluster().state;
+  const isCutOff = ({ publicIpv4, network }: MachineRecord): boolean =>
+    publicIpv4 === null &&
+    network !== null &&
+    managers.some((name) => !areConnected(machines[name]?.network ?? network, network, peerings));
+  const names = Object.values(machines).flatMap((machine) => (isCutOff(machine) ? [machine.name] : []));
+  if (names.length > 0)
+    throw new BeltError('refused', `Not every manager can reach ${compressNames(names)}, which has no public address`, {
+      hint: { commands: [cmd`belt network`], text: 'Peer the networks and list them in peered_networks.' },
+    });
+}
+
+export interface Installed {
+  readonly installation: Installation;
+  readonly secrets: ControllerSecrets;
+}
+
+/** Returns null if the controller is not installed. Throws `failed` if no reachable manager has it. */
+export async function readInstalled(ws: Workspace): Promise<Installed | null> {
+  const installation = await withSwarm(ws, ws.cluster(), readInstallation);
+  if (installation === null) return null;
+  const holders = (await managersOf(ws)).reached.filter(({ name }) => Object.hasOwn(installation.managers, name));
+  return withSwarmAccess(ws, async (access) => {
+    let why = '';
+    for (const machine of holders) {
+      try {
+        const [text, key] = await Promise.all([
+          onManager(access, machine, 'secrets'),
+          onManager(access, machine, 'key'),
+        ]);
+        return { installation, secrets: decryptSecrets(text, key) };
+      } catch (error) {
+        if (!isBeltError(error) || error.code === 'state_newer' || ws.signal.aborted) throw error;
+        why = `: ${error.message}`;
+      }
+    }
+    throw new BeltError('failed', `No reachable manager has the controller${why}`, { hint: cmd`belt keep --install` });
+  });
+}
+
+/** Uploads and verifies a new revision on every reachable manager before any of them switches to it. */
+export async function deployController(
+  ws: Workspace,
+  program: Program,
+  options: Pick<Installation, 'everyMs' | 'drainMs' | 'config'>,
+  secrets: ControllerSecrets,
+): Promise<string[]> {
+  const { voters, reached, away } = await managersOf(ws);
+  const names = reached.map(({ name }) => name);
+  const revision = randomBytes(8).toString('hex');
+  const managers = Object.fromEntries(
+    voters.filter(({ name }) => names.includes(name)).map((one) => [one.name, one.id]),
+  );
+  await withSwarmAccess(ws, async (access, { store }) => {
+    const onAll = async (action: Parameters<typeof onManager>[2], stdin?: Buffer): Promise<void> => {
+      const outcomes = await onEachManager(access, reached, (machine) => onManager(access, machine, action, stdin));
+      for (const outcome of outcomes) if (!outcome.ok) throw outcome.error;
+    };
+    const planned = await planCluster(ws, { ...store.state, hasController: true });
+    refusePlan(planned.plan);
+    await ws.during('copy', 'installing the controller', null, async (report) => {
+      const key = await onManager(access, reached[0] as MachineRecord, 'key');
+      const config = Buffer.from(options.config).toString('base64');
+      const files = {
+        ...secrets.files,
+        ...clusterKeys(ws, access),
+        [`project/.belt/${ws.clusterName}/config.yml`]: config,
+      };
+      const archive = await packController(program, revision, encryptSecrets({ ...secrets, files }, key));
+      try {
+        report({ note: 'uploading' });
+        await onAll('stage', archive);
+        report({ note: 'verifying access to the cloud' });
+        await onAll('check');
+      } catch (error) {
+        await onAll('discard').catch(() => undefined);
+        throw error;
+      }
+      report({ note: 'starting' });
+      const version = buildVersion();
+      const { heals } = setupIn(secrets, options);
+      await revokeFormerControllers(access.swarm, voters);
+      await healthRecord.update(access.swarm, () => ({ version: 1, revision, heals, succeededAt: null, duties: {} }));
+      await installationRecord.update(access.swarm, () => ({ ...options, revision, version, managers }));
+      await store.change((state) => {
+        state.hasController = true;
+      });
+      await applyRules(ws, store, planned);
+      await onAll('activate');
+    });
+    await journalDecision(access.swarm, {
+      action: 'keep --install',
+      on: names,
+      why: `version ${buildVersion()}`,
+    });
+  });
+  if (away.length > 0)
+    ws.tell('controller_problem', `${compressNames(away)} is unreachable, and gets the controller when it returns`);
+  return names;
+}
