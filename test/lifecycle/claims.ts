@@ -77,11 +77,12 @@ export const CLAIMS = {
   },
   'volume restore': ({ restored, words }, ledger) => {
     if (restored === undefined) return 'nothing was restored';
-    const newest = ledger
-      .backups()
-      .findLast(({ volume, data }) => volume === words[2] && data?.dataset === restored.data.dataset);
+    const own = ledger.backups().filter(({ volume, data }) => volume === words[2] && data?.dataset === restored.data.dataset);
+    const newest = own.at(-1);
+    // After an interrupted restore, one run backs up both plausible copies. An archive's name is TIME_NODE.
+    const runOf = ({ archive }) => archive.replace(/Z_.*/, '');
     return (
-      `${newest.data.rows}` !== `${restored.data.rows}` &&
+      !own.some((one) => runOf(one) === runOf(newest) && `${one.data.rows}` === `${restored.data.rows}`) &&
       `the latest backup has rows ${newest.data.rows}, not ${restored.data.rows}`
     );
   },

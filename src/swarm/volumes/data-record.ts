@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import * as v from 'valibot';
 
 import { whileFailing } from '../../concurrency/poll.ts';
-import { isBeltError } from '../../errors.ts';
+import { type BeltError, failureIn, isBeltError } from '../../errors.ts';
 import { DataEntry, type DataRecord } from '../../planning/volumes/copies.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { CONFLICTS, type RecordClient } from '../records/cluster-record.ts';
@@ -33,18 +33,31 @@ const split = (entry: DataEntry): Part[] =>
     part,
   }));
 
+const isUnsupported = ({ code }: BeltError): boolean => code === 'bad_request' || code === 'forbidden';
+
 export const readDataRecord = async (swarm: RecordClient): Promise<DataRecord> => joined(await RECORD.read(swarm));
 
-/** Reads records from one manager's own state, which works without quorum and with a read-only certificate. */
-export function lastKnownRecords(swarm: Pick<Swarm, 'node' | 'survey'>): RecordClient {
+/**
+ * Reads records from one manager's own state, which works without quorum and with a read-only certificate. They are
+ * empty if no manager is reachable. A read rejects if it fails on every reachable manager.
+ */
+export function lastKnownRecords(swarm: Pick<Swarm, 'node' | 'survey' | 'cluster'>): RecordClient {
   const read = async (_call: string, params: { readonly name: string }): Promise<unknown> => {
-    try {
-      const { leader, reachable } = await swarm.survey();
-      const manager = leader ?? reachable[0];
-      if (manager !== undefined) return await swarm.node(manager, 'node.data-record', params);
-    } catch (error) {
-      if (!isBeltError(error) || error.code === 'interrupted') throw error;
+    const { leader, reachable } = await swarm.survey();
+    const failures: BeltError[] = [];
+    for (const manager of new Set(leader === null ? reachable : [leader, ...reachable])) {
+      const result = await swarm.node(manager, 'node.data-record', params).catch(failureIn);
+      if (!isBeltError(result)) return result;
+      failures.push(result);
     }
+    // Agents of earlier releases serve records only to operators, and with quorum.
+    if (leader !== null && failures.some(isUnsupported)) {
+      const result = await swarm.cluster('notes.read', params).catch(failureIn);
+      if (!isBeltError(result)) return result;
+      failures.push(result);
+    }
+    const failure = failures.find((one) => !isUnsupported(one));
+    if (failure !== undefined) throw failure;
     return { text: null, revision: 0 };
   };
   return { cluster: read as RecordClient['cluster'] };
