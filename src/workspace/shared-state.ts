@@ -7,8 +7,13 @@ import { forget, record } from '../provision/create.ts';
 import { compressNames } from '../range/compress.ts';
 import { readInstallation } from '../swarm/controller/record.ts';
 import type { RecordClient } from '../swarm/records/cluster-record.ts';
-import { entriesOf, learned, published } from '../swarm/records/merge-machines.ts';
-import { readSharedMachines, type SharedMachine, updateSharedMachines } from '../swarm/records/shared-machines.ts';
+import { changedMachines, entriesOf, learned, published } from '../swarm/records/merge-machines.ts';
+import {
+  type MachineList,
+  readSharedMachines,
+  type SharedMachine,
+  updateSharedMachines,
+} from '../swarm/records/shared-machines.ts';
 import { agentCache, withSwarm } from './swarm-session.ts';
 import type { Workspace, WorkspaceView } from './workspace.ts';
 
@@ -16,16 +21,27 @@ import type { Workspace, WorkspaceView } from './workspace.ts';
 const SHARE_MS = 3_000;
 
 /** This directory's machines and keys, as they would be shared. */
-function ownEntries(ws: WorkspaceView): SharedMachine[] {
+function ownEntries(ws: WorkspaceView, list: MachineList): SharedMachine[] {
   const { files, state } = ws.cluster();
   const cache = agentCache(files);
-  return entriesOf(state, (name) => cache.keyOf(name));
+  return entriesOf(state, (name) => cache.keyOf(name), list);
 }
 
 /** Records the machines and keys that other operators have shared. It never replaces a machine's pinned key. */
 async function learnMachines(ws: Workspace, swarm: RecordClient): Promise<void> {
   const shared = await readSharedMachines(swarm);
   const cache = agentCache(ws.cluster().files);
+  if (ws.ports.env['BELT_CONTROLLER']) shared.push(...(await readSharedMachines(swarm, 'hosts')));
+  const changed = ws.choice.followsShared === true ? changedMachines(ws.cluster().state, shared) : [];
+  if (changed.length > 0)
+    await ws.change(({ store }) =>
+      store.change((state) => {
+        const replaced = changed.filter(({ name, id }) => state.machines[name]?.id !== id).map(({ name }) => name);
+        for (const name of replaced) forget(state, name);
+        for (const machine of changed) record(state, machine);
+        cache.forget(replaced);
+      }),
+    );
   const newsFor = (nodes: readonly string[], state = ws.cluster().state) =>
     learned(state, (name) => cache.keyOf(name), shared, new Set(nodes));
   const most = newsFor(shared.map(({ machine }) => machine.name));
@@ -83,12 +99,15 @@ export async function learnShared(ws: Workspace, swarm?: RecordClient): Promise<
  * managers. It requires the lease. It never fails an operation, because the next lease holder repeats its work.
  */
 export function changeSharer(ws: Workspace, swarm: RecordClient | null): () => Promise<void> {
-  let before = ownEntries(ws);
+  const before = { machines: ownEntries(ws, 'machines'), hosts: ownEntries(ws, 'hosts') };
   const publish = async (over: RecordClient): Promise<void> => {
     const client: RecordClient = { cluster: (call, params) => over.cluster(call, params, { timeoutMs: SHARE_MS }) };
-    const after = ownEntries(ws);
-    await updateSharedMachines(client, after, (shared, now) => published(shared, before, after, now));
-    before = after;
+    for (const list of ['machines', 'hosts'] as const) {
+      const after = ownEntries(ws, list);
+      if (list === 'hosts' && before.hosts.length + after.length === 0) continue;
+      await updateSharedMachines(client, after, (shared, now) => published(shared, before[list], after, now), list);
+      before[list] = after;
+    }
   };
   const isOver = (): boolean => {
     const { files } = ws.cluster();

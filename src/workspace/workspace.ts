@@ -98,6 +98,8 @@ export interface Choice {
   readonly allowDataLoss?: boolean | undefined;
   /** The cluster's lease is held already by the maker of this workspace. */
   readonly leased?: boolean | undefined;
+  /** The shared machine records replace this directory's, because it does not list the machines in a cloud. */
+  readonly followsShared?: boolean | undefined;
   /** Set if parts of the command change the cluster concurrently. */
   readonly sharedLock?: SharedLock | undefined;
   /** Shares {@link SwarmAccess.prepared} between the rounds of a command. */

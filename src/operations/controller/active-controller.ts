@@ -102,7 +102,7 @@ export class ActiveController {
 
   #open(): Workspace {
     const { ports, listener, choice, command, consents } = this.#ws;
-    return new Workspace(ports, listener, choice, command, consents);
+    return new Workspace(ports, listener, { ...choice, followsShared: !this.#heals }, command, consents);
   }
 
   async #heal(everyMs: number, drainMs: number): Promise<void> {

@@ -94,6 +94,8 @@ export async function deployController(
   options: Pick<Installation, 'everyMs' | 'drainMs' | 'config'>,
   secrets: ControllerSecrets,
 ): Promise<string[]> {
+  // The controller starts without machine records.
+  if (ws.cluster().state.hasController !== true) await ws.choice.share?.();
   const { voters, reached, away } = await managersOf(ws);
   const names = reached.map(({ name }) => name);
   const revision = randomBytes(8).toString('hex');

@@ -13,7 +13,7 @@ import { Workspace } from '../../workspace/workspace.ts';
 export function copyProject({ ports, listener, command, consents }: Workspace): () => Workspace {
   const cwd = path.join(ports.cwd, '..', 'duties');
   cpSync(ports.cwd, cwd, { recursive: true });
-  const choice = { sharedLock: new SharedLock() };
+  const choice = { sharedLock: new SharedLock(), followsShared: true };
   return () => new Workspace({ ...ports, cwd }, listener, choice, command, consents);
 }
 

@@ -1,6 +1,6 @@
 /** Merges a directory's machine records and pinned keys with those that the cluster shares. Pure. */
 import type { ClusterState, HostKeyRecord, MachineRecord } from '../../state/state.ts';
-import type { SharedMachine } from './shared-machines.ts';
+import type { MachineList, SharedMachine } from './shared-machines.ts';
 
 type Known = Pick<ClusterState, 'machines' | 'hostKeys'>;
 type AgentKeyOf = (name: string) => string | undefined;
@@ -24,13 +24,17 @@ const supersedes = (key: HostKeyRecord | null, pinned: HostKeyRecord | null): bo
   key !== null &&
   (pinned === null || (pinned.source === 'injected' && (key.source !== 'injected' || key.pinnedAt > pinned.pinnedAt)));
 
-/** A directory's entries, by name. Hosts of the generic driver belong to each operator's own list, and are left out. */
-export function entriesOf({ machines, hostKeys }: Known, agentKeyOf: AgentKeyOf): SharedMachine[] {
+/** A directory's entries, by name. */
+export function entriesOf(
+  { machines, hostKeys }: Known,
+  agentKeyOf: AgentKeyOf,
+  list: MachineList = 'machines',
+): SharedMachine[] {
   return Object.keys(machines)
     .sort()
     .flatMap((name) => {
       const machine = machines[name];
-      if (machine === undefined || machine.driver === 'generic') return [];
+      if (machine === undefined || (machine.driver === 'generic') !== (list === 'hosts')) return [];
       return [{ machine, hostKey: hostKeys[name] ?? null, agentKey: agentKeyOf(name) ?? null, removedAt: null }];
     });
 }
@@ -111,4 +115,13 @@ export function learned(
     if (agentKey !== null && (!isKnown || agentKeyOf(name) === undefined)) news.agentKeys.set(name, agentKey);
   }
   return news;
+}
+
+/** The known machines whose shared record has another identity, address or status, for a directory without a cloud. */
+export function changedMachines({ machines }: Known, shared: readonly SharedMachine[]): MachineRecord[] {
+  const keys = ['id', 'publicIpv4', 'privateIpv4', 'sshPort', 'sshUser', 'status', 'size'] as const;
+  return shared.flatMap(({ machine, removedAt }) => {
+    const own = machines[machine.name];
+    return removedAt === null && own !== undefined && keys.some((key) => own[key] !== machine[key]) ? machine : [];
+  });
 }

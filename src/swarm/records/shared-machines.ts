@@ -21,14 +21,21 @@ const SharedMachine = v.object({
 });
 export type SharedMachine = v.InferOutput<typeof SharedMachine>;
 
-const RECORD = new PagedRecord<SharedMachine>('machines', SharedMachine, ({ machine }) => machine.name);
+/** Hosts of the generic driver belong to each operator's own list. Only the controller reads their record, `hosts`. */
+export type MachineList = 'machines' | 'hosts';
+
+const recordOf = (list: MachineList): PagedRecord<SharedMachine> =>
+  new PagedRecord<SharedMachine>(list, SharedMachine, ({ machine }) => machine.name);
 
 const isValid = ({ machine, hostKey }: SharedMachine): boolean =>
   nameProblem(machine.name) === null && (hostKey?.keys ?? []).every((key) => KEY_LINE.test(key));
 
 /** Returns every entry, or none if the managers have no records. */
-export async function readSharedMachines(swarm: RecordClient): Promise<SharedMachine[]> {
-  return (await RECORD.read(swarm)).filter(isValid);
+export async function readSharedMachines(
+  swarm: RecordClient,
+  list: MachineList = 'machines',
+): Promise<SharedMachine[]> {
+  return (await recordOf(list).read(swarm)).filter(isValid);
 }
 
 /**
@@ -39,6 +46,11 @@ export async function updateSharedMachines(
   swarm: RecordClient,
   known: readonly SharedMachine[],
   merge: (shared: readonly SharedMachine[], now: number) => readonly SharedMachine[],
+  list: MachineList = 'machines',
 ): Promise<void> {
-  await RECORD.update(swarm, merge, createHash('sha256').update(JSON.stringify(known)).digest('hex').slice(0, 32));
+  await recordOf(list).update(
+    swarm,
+    merge,
+    createHash('sha256').update(JSON.stringify(known)).digest('hex').slice(0, 32),
+  );
 }
