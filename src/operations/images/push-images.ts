@@ -125,10 +125,14 @@ export async function publishImages(
   stores: readonly ImageStore[],
   images: readonly StoredImage[],
 ): Promise<void> {
-  await updateCatalog(swarm, (listed) => [
-    ...listed.filter((one) => !images.some(({ name, digest }) => name === one.name && digest === one.digest)),
-    ...images,
-  ]);
+  await updateCatalog(
+    swarm,
+    (listed) => [
+      ...listed.filter((one) => !images.some(({ name, digest }) => name === one.name && digest === one.digest)),
+      ...images,
+    ],
+    stores,
+  );
   const copies = await requiredCopies(swarm);
   await ws.during('copy', 'copying images to the other managers', null, async () => {
     let short = images;

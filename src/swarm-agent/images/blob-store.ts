@@ -1,6 +1,7 @@
 /** A manager's blobs: one file for each digest, written whole and verified, or not at all. */
 import { createHash, randomUUID } from 'node:crypto';
 import {
+  createReadStream,
   createWriteStream,
   mkdirSync,
   readdirSync,
@@ -17,15 +18,19 @@ import { pipeline } from 'node:stream/promises';
 import { BeltError } from '../../errors.ts';
 import { blobsOf, IMAGE_LIMITS, type Manifest } from '../protocol/images.ts';
 
-/** Free space that images never use, because the Raft logs of belt and Docker share the disk. */
+/** Free space for the Raft logs of belt and Docker. Only manifests may use it, because pruning requires them. */
 const RESERVED_BYTES = 1024 ** 3;
 
 export class BlobStore {
   readonly #folder: string;
+  readonly #reservedBytes: number;
   /** Bytes of the writes in progress, which the free space does not reflect yet. */
   #pendingBytes = 0;
+  /** The blobs that were downloaded since their last verification. */
+  readonly served = new Set<string>();
 
-  constructor(folder: string) {
+  constructor(folder: string, reservedBytes = RESERVED_BYTES) {
+    this.#reservedBytes = reservedBytes;
     this.#folder = folder;
   }
 
@@ -54,11 +59,11 @@ export class BlobStore {
   }
 
   /** Stores `bytes` bytes. Rejects with `disk` if they do not fit, and `bad_request` if they do not match `digest`. */
-  async write(digest: string, bytes: number, source: AsyncIterable<Uint8Array>): Promise<void> {
+  async write(digest: string, bytes: number, source: AsyncIterable<Uint8Array>, isManifest = false): Promise<void> {
     mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
     const { bavail, bsize } = statfsSync(this.#folder);
-    const available = bavail * bsize - this.#pendingBytes - RESERVED_BYTES;
-    if (bytes > Math.min(available, IMAGE_LIMITS.blobBytes))
+    const available = bavail * bsize - this.#pendingBytes - (isManifest ? 0 : this.#reservedBytes);
+    if (bytes > Math.min(available, isManifest ? IMAGE_LIMITS.manifestBytes : IMAGE_LIMITS.blobBytes))
       throw new BeltError(
         'disk',
         `Not enough disk space for a layer of ${Math.ceil(bytes / 1e6)} MB (1 GB stays free)`,
@@ -72,6 +77,19 @@ export class BlobStore {
       this.#pendingBytes -= bytes;
       await rm(partial, { force: true });
     }
+  }
+
+  /** Deletes a blob that is unreadable or does not match its digest, so that it is copied again. Returns whether it did. */
+  async removeIfDamaged(digest: string): Promise<boolean> {
+    const hash = createHash('sha256');
+    try {
+      for await (const chunk of createReadStream(this.fileOf(digest))) hash.update(chunk as Buffer);
+      if (`sha256:${hash.digest('hex')}` === digest) return false;
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'EIO') return false;
+    }
+    await rm(this.fileOf(digest), { force: true });
+    return true;
   }
 
   /** Deletes the files that are not in `kept` and were last used before `before`. */

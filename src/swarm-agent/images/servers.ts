@@ -48,6 +48,7 @@ async function sendBlob(
   const start = asked < size ? asked : 0;
   const range = start === 0 ? {} : { 'content-range': `bytes ${start}-${size - 1}/${size}` };
   response.writeHead(start === 0 ? 200 : 206, { ...headers, ...range, 'content-length': size - start });
+  if (request.method === 'GET') store.served.add(digest);
   if (request.method === 'HEAD') response.end();
   else await pipeline(createReadStream(store.fileOf(digest), { start }), response);
   return true;
@@ -80,7 +81,7 @@ export function managerApi(
       request.socket.setTimeout(0);
       await replica.sync(route === 'POST /prune');
     } else if (route !== 'GET /status') throw new BeltError('bad_request', 'Unknown request');
-    sendJson(response, 200, replica.status());
+    sendJson(response, 200, await replica.status());
   });
 }
 

@@ -1,5 +1,3 @@
-/** Metrics from belt's replicated state: nodes, backups, groups and the controller. */
-import { inflateRawSync } from 'node:zlib';
 import * as v from 'valibot';
 
 import { gauge, type Metric } from '../../planning/metrics/exposition.ts';
@@ -8,32 +6,25 @@ import type { NodeRow } from '../protocol/shapes.ts';
 import { VOLUME_BACKUP_RECORD, VolumeBackups } from '../protocol/volume-backups.ts';
 import { backupStatus } from '../store/backup-schedule.ts';
 import type { ReplicatedState } from '../store/state.ts';
+import { readRecord } from '../store/operator-records.ts';
 
 const Groups = v.object({
   groups: v.record(v.string(), v.unknown()),
   history: v.object({ paused: v.record(v.string(), v.unknown()) }),
 });
 const Lease = v.object({ command: v.string(), since: v.string() });
-const RECORD_BYTES_MAX = 32 * 1024 * 1024;
+const Activity = v.object({ active: v.nullable(v.string()), problem: v.nullable(v.string()) });
+const Health = v.object({
+  heals: v.boolean(),
+  succeededAt: v.nullable(v.number()),
+  duties: v.record(v.string(), v.string()),
+});
 
 const seconds = (time: string | null | undefined): number => Date.parse(time ?? '') / 1000;
-
-/** Reads the part of an operator's record that `schema` describes. Null if it is missing or invalid. */
-function readRecord<T>({ tables }: ReplicatedState, name: string, schema: v.GenericSchema<unknown, T>): T | null {
-  const text = tables.settings.get(`note/${name}`)?.value ?? '';
-  try {
-    const options = { maxOutputLength: RECORD_BYTES_MAX };
-    const json = text.startsWith('~') ? inflateRawSync(Buffer.from(text.slice(1), 'base64'), options) : text;
-    return v.parse(schema, JSON.parse(json.toString()));
-  } catch {
-    return null;
-  }
-}
 
 /** `nodes` is null on a follower, which does not know the status of workers. `now` is in ms since 1970. */
 export function clusterMetrics(state: ReplicatedState, nodes: readonly NodeRow[] | null, now: number): Metric[] {
   const groups = readRecord(state, 'groups', Groups);
-  const lease = readRecord(state, 'lease', Lease);
   return [
     ...(nodes === null ? [] : nodeMetrics(nodes)),
     ...backupMetrics(state),
@@ -46,10 +37,29 @@ export function clusterMetrics(state: ReplicatedState, nodes: readonly NodeRow[]
         Number(groups?.history.paused[group] !== undefined),
       ]),
     ),
+    ...controllerMetrics(state),
+  ];
+}
+
+function controllerMetrics(state: ReplicatedState): Metric[] {
+  const lease = readRecord(state, 'lease', Lease);
+  const activity = readRecord(state, 'controller-activity', Activity);
+  const health = activity?.active == null ? null : readRecord(state, 'controller-health', Health);
+  return [
+    gauge(
+      'belt_controller_last_success_timestamp_seconds',
+      'When a check of the controller on the managers last succeeded, or 0 if none has.',
+      health && (health.succeededAt ?? 0) / 1000,
+    ),
+    gauge(
+      'belt_controller_failing',
+      "Whether the controller's last check, or one of its schedules or notifications, failed.",
+      health && Number(activity?.problem !== null || Object.keys(health.duties).length > 0),
+    ),
     gauge(
       'belt_controller_last_check_timestamp_seconds',
       'When belt keep last began a check. Absent if another command has taken the cluster lock since.',
-      lease?.command === 'keep' ? seconds(lease.since) : null,
+      lease?.command === 'keep' && health?.heals !== false ? seconds(lease.since) : null,
     ),
   ];
 }

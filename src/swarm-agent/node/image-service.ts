@@ -1,16 +1,17 @@
 /** Connects the image store to the agent. Its code is loaded on first use, so an idle worker pays only for a port. */
 import { createServer, type Server, type Socket } from 'node:net';
-import * as v from 'valibot';
 
 import { pause } from '../../concurrency/clock.ts';
 import { REGISTRY_PORT } from '../../net/ports.ts';
 import type { Replica } from '../images/replica.ts';
 import { isVoter } from '../member/running-group.ts';
 import { dialAddress } from '../protocol/endpoint.ts';
-import { IMAGE_RECORD, ImageCatalog } from '../protocol/images.ts';
+import { IMAGE_PAGES, IMAGE_RECORD, ImageCatalog, PagedCatalog, StoredImage } from '../protocol/images.ts';
 import type { AgentHandle } from '../recovery/agent-handle.ts';
 import { dialPeer } from '../transport/dial.ts';
 import type { PeerIdentity } from '../transport/tls-identity.ts';
+import { readPagedRecord, readRecord, revisionOf } from '../store/operator-records.ts';
+import type { ReplicatedState } from '../store/state.ts';
 
 /** How often a manager looks for a changed catalog, and how often it syncs regardless. */
 const INTERVAL_MS = { check: 2_000, sync: 30_000 } as const;
@@ -69,10 +70,10 @@ export class ImageService {
     );
   }
 
-  /** The catalog's record, if this agent is a manager that has caught up. */
-  #record(): { readonly value: string; readonly revision: number } | undefined {
+  /** The replicated state, if this agent is a manager that has caught up. */
+  #state(): ReplicatedState | null {
     const group = this.#agent.manager?.group;
-    return group !== undefined && isVoter(group) ? group.state.tables.settings.get(`note/${IMAGE_RECORD}`) : undefined;
+    return group !== undefined && isVoter(group) ? group.state : null;
   }
 
   async #keepInSync(signal: AbortSignal): Promise<void> {
@@ -80,9 +81,9 @@ export class ImageService {
     let last = { revision: 0, at: 0 };
     while (!signal.aborted) {
       await pause(clock, this.#agent.manager === null ? INTERVAL_MS.sync : INTERVAL_MS.check, signal);
-      const revision = this.#record()?.revision;
-      if (revision === undefined || (revision === last.revision && clock.monotonic() < last.at + INTERVAL_MS.sync))
-        continue;
+      const state = this.#state();
+      const revision = state === null ? 0 : Math.max(revisionOf(state, IMAGE_RECORD), revisionOf(state, IMAGE_PAGES));
+      if (revision === 0 || (revision === last.revision && clock.monotonic() < last.at + INTERVAL_MS.sync)) continue;
       await (await this.#load()).replica.sync();
       last = { revision, at: clock.monotonic() };
     }
@@ -116,8 +117,11 @@ export class ImageService {
       monotonic: () => clock.monotonic(),
     });
     const catalog = (): ImageCatalog | null => {
-      const parsed = v.safeParse(v.pipe(v.string(), v.parseJson(), ImageCatalog), this.#record()?.value);
-      return parsed.success ? parsed.output : null;
+      const state = this.#state();
+      if (state === null) return null;
+      if (readRecord(state, IMAGE_RECORD, PagedCatalog) === null) return readRecord(state, IMAGE_RECORD, ImageCatalog);
+      const images = readPagedRecord(state, IMAGE_PAGES, StoredImage);
+      return images && { version: 1, images };
     };
     const now = (): number => clock.now();
     const replica = new Replica({ store, fetchBlob, catalog, now, log });

@@ -10,9 +10,13 @@ export const IMAGE_PROTOCOL = 'belt-images/1';
 /** The name of the cluster record that lists the stored images. */
 export const IMAGE_RECORD = 'images';
 
+/** The paged record that has the list once `IMAGE_RECORD` is {@link PagedCatalog}. */
+export const IMAGE_PAGES = 'image-catalog';
+
 export const IMAGE_LIMITS = {
-  /** The record must fit into one note without compression, because the managers read it too. */
-  images: 160,
+  images: 10_000,
+  /** The most that one record lists. Up to this number, the catalog stays readable by earlier releases. */
+  unpaged: 160,
   layers: 256,
   manifestBytes: 1024 * 1024,
   blobBytes: 20 * 1024 ** 3,
@@ -56,11 +60,16 @@ export const ImageCatalog = v.object({
 });
 export type ImageCatalog = v.InferOutput<typeof ImageCatalog>;
 
+/** Earlier releases reject this version, so they neither rewrite the catalog nor delete a blob. */
+export const PagedCatalog = v.object({ version: v.literal(2) });
+
 /** A manager's answer to `GET /status` and `POST /sync`. */
 export const StoreStatus = v.object({
   /** The manifests of the catalog whose blobs are all on this manager. */
   complete: v.pipe(v.array(Digest), v.maxLength(IMAGE_LIMITS.images)),
   bytes: Bytes,
+  /** Missing if the manager's release cannot read a paged catalog. */
+  paged: v.optional(v.boolean()),
 });
 export type StoreStatus = v.InferOutput<typeof StoreStatus>;
 

@@ -1,4 +1,6 @@
 /** The list of stored images, and their copies on the managers. */
+import * as v from 'valibot';
+
 import { runAll } from '../../concurrency/run-all.ts';
 import { BeltError, cmd, type Outcome } from '../../errors.ts';
 import { compressNames } from '../../range/compress.ts';
@@ -6,32 +8,53 @@ import {
   IMAGE_LIMITS,
   IMAGE_RECORD,
   ImageCatalog,
-  type StoredImage,
+  IMAGE_PAGES,
+  PagedCatalog,
+  StoredImage,
   type StoreStatus,
 } from '../../swarm-agent/protocol/images.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { ClusterRecord, managersTooOld, type RecordClient } from '../records/cluster-record.ts';
 import { ImageStore } from './store-client.ts';
+import { PagedRecord } from '../records/paged-record.ts';
 
-const CATALOG = new ClusterRecord(IMAGE_RECORD, ImageCatalog, { empty: { version: 1, images: [] } });
+const CATALOG = new ClusterRecord(IMAGE_RECORD, v.variant('version', [ImageCatalog, PagedCatalog]), {
+  version: 2,
+  empty: { version: 1, images: [] },
+});
+const PAGES = new PagedRecord<StoredImage>(IMAGE_PAGES, StoredImage, ({ name, digest }) => `${name}@${digest}`);
+
+const oldestFirst = (images: readonly StoredImage[]): StoredImage[] =>
+  images.toSorted((a, b) => a.pushedAt - b.pushedAt);
 
 export async function readCatalog(swarm: RecordClient): Promise<readonly StoredImage[]> {
-  return (await CATALOG.read(swarm))?.value.images ?? [];
+  const catalog = (await CATALOG.read(swarm))?.value;
+  return catalog?.version === 2 ? oldestFirst(await PAGES.read(swarm)) : (catalog?.images ?? []);
 }
 
-/** Throws `refused` if the result has more images than the catalog can hold. */
+function withinLimit(images: StoredImage[]): StoredImage[] {
+  if (images.length <= IMAGE_LIMITS.images) return images;
+  throw new BeltError('refused', `The cluster cannot store more than ${IMAGE_LIMITS.images} images`, {
+    hint: cmd`belt image prune --dry-run`,
+  });
+}
+
+/** Throws `refused` if the result has more images than the catalog, or one of the managers' `stores`, can hold. */
 export async function updateCatalog(
   swarm: RecordClient,
   change: (images: readonly StoredImage[]) => StoredImage[],
+  stores: readonly Pick<ImageStore, 'manager' | 'status'>[] = [],
 ): Promise<void> {
-  const updated = await CATALOG.update(swarm, (catalog) => {
-    const images = change(catalog.images);
-    if (images.length <= IMAGE_LIMITS.images) return { ...catalog, images };
-    throw new BeltError('refused', `The cluster cannot store more than ${IMAGE_LIMITS.images} images`, {
-      hint: cmd`belt image prune --dry-run`,
-    });
-  });
-  if (updated === null) managersTooOld('storing images');
+  const stored = (await CATALOG.read(swarm)) ?? managersTooOld('storing images');
+  if (stored.value.version === 2) return PAGES.update(swarm, (listed) => withinLimit(change(oldestFirst(listed))));
+  const images = withinLimit(change(stored.value.images));
+  const isPaged = images.length > IMAGE_LIMITS.unpaged;
+  if (isPaged) {
+    for (const store of stores)
+      if ((await store.status(null)).paged !== true) managersTooOld(`storing more than ${IMAGE_LIMITS.unpaged} images`);
+    await PAGES.update(swarm, () => images);
+  }
+  await CATALOG.write(swarm, isPaged ? { version: 2 } : { version: 1, images }, stored);
 }
 
 /** The stores of the reachable managers, the leader's first. */

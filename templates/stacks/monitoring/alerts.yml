@@ -260,6 +260,14 @@ groups:
           summary: Group {{ $labels.group }} is paused, so failed machines are not replaced
           command: belt group show {{ $labels.group }}
 
+      - alert: ControllerFailing
+        expr: belt_controller_failing{job="belt"} == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The controller's checks, schedules or notifications are failing
+          command: belt swarm status
+
       - alert: ControllerStopped
         expr: time() - max_over_time(belt_controller_last_check_timestamp_seconds{job="belt"}[1d]) > 3600
         labels: { severity: warning }

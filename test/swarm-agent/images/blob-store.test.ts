@@ -1,5 +1,5 @@
 /** Blobs on a manager's disk. */
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -48,4 +48,37 @@ test.each<[string, string[] | null, number, boolean, boolean]>([
     log: () => undefined,
   }).sync(prune);
   expect(blobs.map(({ digest }) => store.sizeOf(digest) !== null)).toEqual([true, true, isKept]);
+});
+
+function replicaOf(now = Date.now) {
+  const fetchBlob = async (digest, _request, use) => {
+    const { size, stream } = [manifest, layer].find((one) => one.digest === digest);
+    await use(Object.assign(stream(), { headers: { 'content-length': size } }));
+    return true;
+  };
+  return new Replica({ store, fetchBlob, catalog: () => ({ images: [manifest] }), now, log: () => undefined });
+}
+
+test.each([
+  ['layer', 'a day', layer],
+  ['layer', 'a download', layer],
+  ['manifest', 'a day', manifest],
+])('a damaged %s of the right size is copied again after %s', async (_kind, after, { digest, size }) => {
+  let now = Date.now();
+  const replica = replicaOf(() => now);
+  await replica.sync();
+  await replica.sync();
+  const intact = readFileSync(store.fileOf(digest), 'utf8');
+  writeFileSync(store.fileOf(digest), 'x'.repeat(size));
+  if (after === 'a day') now += 86_400_000;
+  else store.served.add(digest);
+  await replica.sync();
+  expect(readFileSync(store.fileOf(digest), 'utf8')).toBe(intact);
+});
+
+test('a manager that is short of disk copies the manifest, and can then be pruned', async () => {
+  await store.write(unlisted.digest, unlisted.size, unlisted.stream());
+  store = new BlobStore(folder, Number.MAX_SAFE_INTEGER);
+  await replicaOf(() => Date.now() + 1000).sync(true);
+  expect([manifest, layer, unlisted].map(({ digest }) => store.sizeOf(digest))).toEqual([manifest.size, null, null]);
 });
