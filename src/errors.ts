@@ -105,3 +105,6 @@ export function assert(condition: unknown, what: string | (() => string)): asser
 export type Outcome<T = void> =
   | { readonly name: string; readonly ok: true; readonly value: T; readonly note?: string | undefined }
   | { readonly name: string; readonly ok: false; readonly error: BeltError };
+
+/** The `reason` of an error about a cluster whose agents have not formed a swarm. */
+export const NO_SWARM = 'no swarm';

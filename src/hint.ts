@@ -72,7 +72,7 @@ export function formatHint(hint: HintInput): string {
 /** Commands that destroy machines, members, data or certificates. belt never suggests one of them for a typo. */
 export const DESTRUCTIVE: ReadonlySet<string> = new Set([
   ...['rm', 'kill', 'stop', 'restart', 'pause', 'resize', 'cluster rm', 'snapshot rm', 'certs rotate', 'group rm'],
-  ...['stack rm', 'stack rollback', 'image prune', 'volume rm', 'volume move', 'volume restore'],
+  ...['stack rm', 'stack rollback', 'image prune', 'volume rm', 'volume move', 'volume restore', 'cluster detach'],
   ...['leave', 'demote', 'remove', 'replace', 'restore', 'rebuild', 'upgrade'].map((verb) => `swarm ${verb}`),
 ]);
 

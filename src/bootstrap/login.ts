@@ -137,7 +137,7 @@ function sudoRefusal(login: Login, stderr: string): [message: string, hint: stri
 }
 
 /** Why a login that ended gave no shell. Pure. */
-function loginProblem(login: Login, { code, stdout, stderr }: LastWords): BeltError {
+export function loginProblem(login: Login, { code, stdout, stderr }: LastWords): BeltError {
   const { name, sshUser } = login;
   const words = endOf(stderr) || endOf(stdout);
   const said = words === '' ? '' : `: "${words}"`;

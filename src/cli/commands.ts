@@ -108,6 +108,8 @@ export const COMMAND_GROUPS: readonly CommandGroup<Command>[] = [
     'cluster config  Show the effective configuration': cluster('config'),
     'cluster export FILE  Export encrypted cluster access for a colleague or CI job': share('exportFile'),
     'cluster import [FILE]  Import an exported cluster, or print your public key': share('importFile'),
+    'cluster detach [NAME]  Remove belt from a cluster and leave its swarm running': () =>
+      import('./commands/cluster-detach.ts'),
     'cluster rm NAME  Remove a cluster and destroy its machines': () => import('./commands/cluster-rm.ts'),
     'use NAME  Switch to another cluster (alias of cluster use)': cluster('use'),
   }),

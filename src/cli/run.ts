@@ -1,6 +1,6 @@
 /** One command line from words to exit code. Nothing here ends the process: tests run hundreds of lines in one. */
 import { buildCommit } from '../files/build-commit.ts';
-import { EXIT, isBeltError } from '../errors.ts';
+import { EXIT, isBeltError, NO_SWARM } from '../errors.ts';
 import { fold, widthOf } from './output/fold.ts';
 import { page } from './output/pager.ts';
 import { createUi, type Ui, type UiOptions } from './output/ui.ts';
@@ -93,15 +93,22 @@ async function runParsed(command: Command, parsed: ParsedLine, { ports, ui, path
   const selecting = args === parsed.args ? context : new Context(ports, ui, { ...flags, ...args }, path, argv);
   const { withCommandJournal } = await import('../workspace/command-journal.ts');
   const showPlan = async (error: unknown): Promise<void> => {
+    if (isBeltError(error) && error.reason === NO_SWARM)
+      throw await (await noticeSwarm()).pointToAdoption(selecting, error);
     if (!(error instanceof DryRun)) throw error;
     (await import('./views/steps.ts')).showSteps(selecting, error.steps);
   };
   const status = (await withCommandJournal(selecting, () => command.run(selecting, args)).catch(showPlan)) ?? EXIT.done;
+  if (PRECEDES_SWARM.test(path)) await (await noticeSwarm()).warnOfUnmanagedSwarm(selecting);
   if (!flags.dryRun && MOVES_CONTEXT.test(path))
     await (await import('../operations/docker/docker-context.ts')).keepContext(selecting);
   // All was done but what the user wants to happen afterwards.
   return status === EXIT.done && ui.warned.has('hook_failed') ? EXIT.partly : status;
 }
+
+const noticeSwarm = () => import('../operations/adoption/notice-swarm.ts');
+/** These succeed without a swarm, and would lead the user on to forming one. */
+const PRECEDES_SWARM = /^(create|bootstrap|doctor|plan)$/;
 
 /** After these another manager may lead, or the operator have another certificate. */
 const MOVES_CONTEXT = /^(swarm|certs|apply|keep|rm|kill|stop|start|restart)( |$)/;

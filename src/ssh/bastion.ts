@@ -10,8 +10,9 @@ import { type KeySources, loginMethods } from './agent-keys.ts';
 import { openBridge, type Bridge } from './bridge.ts';
 import type { SshPrivateKey } from './client.ts';
 import { forwardThrough } from './forward.ts';
-import { hostKeyAlgorithms, HostKeyCheck, type HostKeyPolicy } from './host-key.ts';
+import { hostKeyAlgorithms, HostKeyCheck, type HostKeyPolicy, type HostKey } from './host-key.ts';
 import { type OpenSshLogin, OpenSshWay } from './openssh-way.ts';
+import { type ExecResult, runCommand } from './channel.ts';
 
 /** A login on the way. */
 export interface Hop extends KeySources {
@@ -26,6 +27,8 @@ export interface Hop extends KeySources {
   readonly openssh?: OpenSshLogin;
   /** The cluster's key, for a bastion that is one of its machines. */
   readonly ownKey: SshPrivateKey | null;
+  /** Set for the destination of a login, which is trusted on first use like any machine. Receives its host key. */
+  readonly onHostKey?: (key: HostKey) => void;
 }
 
 /** TCP, key exchange and login of one hop, ms. */
@@ -106,6 +109,27 @@ export class Bastion {
   }
 }
 
+/** Runs one command on the last hop, with the user's keys. Throws `unreachable`, `ssh_auth`, `host_key_changed`. */
+export async function execThrough(
+  hops: readonly Hop[],
+  command: string,
+  options: { readonly signal: AbortSignal; readonly timeoutMs: number; readonly maxOutputBytes: number },
+): Promise<Pick<ExecResult, 'code' | 'stdout' | 'stderr'>> {
+  const openssh = OpenSshWay.ifInstalled(hops);
+  if (openssh !== null && hops.some((hop) => hop.openssh?.isRequired)) return openssh.exec(command, options);
+  let clients: Ssh2Client[] = [];
+  try {
+    clients = await loginAll(hops);
+    return await runCommand(clients.at(-1) as Ssh2Client, (hops.at(-1) as Hop).host, command, options);
+  } catch (error) {
+    // The agent may hold a certificate, which the built-in client cannot offer.
+    if (openssh === null || !isBeltError(error, 'ssh_auth')) throw error;
+    return await openssh.exec(command, options).catch(() => Promise.reject(error));
+  } finally {
+    for (const client of clients.toReversed()) client.end();
+  }
+}
+
 async function loginAll(hops: readonly Hop[]): Promise<Ssh2Client[]> {
   const clients: Ssh2Client[] = [];
   try {
@@ -121,7 +145,7 @@ async function loginAll(hops: readonly Hop[]): Promise<Ssh2Client[]> {
   }
 }
 
-function policyOf({ host, port, user, hostKeys, ownKey, openssh }: Hop, where: string): HostKeyPolicy {
+function policyOf({ host, port, user, hostKeys, ownKey, openssh, onHostKey }: Hop, where: string): HostKeyPolicy {
   if (hostKeys.length > 0) return { pinned: hostKeys };
   if (ownKey !== null) return 'first-sight';
   if (openssh?.isRequired === true)
@@ -132,6 +156,7 @@ function policyOf({ host, port, user, hostKeys, ownKey, openssh }: Hop, where: s
         hint: { rerun: true, text: 'Install the OpenSSH client, then rerun the command.' },
       },
     );
+  if (onHostKey !== undefined) return 'first-sight';
   throw new BeltError('host_key_changed', `${where} is not in your known_hosts`, {
     hint: {
       commands: [cmd`ssh -p ${port} ${user}@${host} true`],
@@ -141,7 +166,7 @@ function policyOf({ host, port, user, hostKeys, ownKey, openssh }: Hop, where: s
 }
 
 async function login(hop: Hop, way: Duplex | null): Promise<Ssh2Client> {
-  const where = `Bastion ${joinHostPort(hop.host, hop.port)}`;
+  const where = `${hop.onHostKey === undefined ? 'Bastion' : 'Host'} ${joinHostPort(hop.host, hop.port)}`;
   const policy = policyOf(hop, where);
   const client = new ssh2.Client();
   const signal = AbortSignal.timeout(HOP_MS);
@@ -163,6 +188,7 @@ async function login(hop: Hop, way: Duplex | null): Promise<Ssh2Client> {
   });
   try {
     await Promise.race([ready, closed]);
+    if (hostKey.seen !== undefined) hop.onHostKey?.(hostKey.seen);
     return client;
   } catch (error) {
     ready.catch(() => {});

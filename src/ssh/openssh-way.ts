@@ -2,7 +2,7 @@
  * Connections through bastions by the installed `ssh`, for host and user certificates and key revocation lists, which
  * ssh2 does not support. One control master holds the login, and each connection is an `ssh -W` through it.
  */
-import { spawn } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { Duplex } from 'node:stream';
@@ -122,6 +122,27 @@ export class OpenSshWay {
     child.stdout.on('data', (chunk: Buffer) => stream.push(chunk) || child.stdout.pause());
     void failure.then((error) => (error === null ? stream.push(null) : stream.destroy(error)));
     return stream.on('error', () => {});
+  }
+
+  /** Runs a command on the last hop. Throws like {@link forward} if the login fails. */
+  exec(
+    command: string,
+    {
+      signal,
+      timeoutMs,
+      maxOutputBytes,
+    }: { readonly signal: AbortSignal; readonly timeoutMs: number; readonly maxOutputBytes: number },
+  ): Promise<{ code: number; stdout: string; stderr: string }> {
+    this.#options ??= this.#writeConfig();
+    const words = ['-S', 'none', ...this.#options, `hop${this.#hops.length - 1}`, command];
+    return new Promise((resolve, reject) => {
+      execFile(this.#program, words, { signal, timeout: timeoutMs, maxBuffer: maxOutputBytes }, (error, stdout, stderr) => {
+        const code = error === null ? 0 : error.code;
+        // ssh reserves 255 for its own failures.
+        if (typeof code === 'number' && code !== 255) resolve({ code, stdout, stderr });
+        else reject(this.#errorOf(stderr));
+      }).stdin?.end();
+    });
   }
 
   /** Resolves when the login is done. The master then runs in the background until it is idle. */

@@ -16,7 +16,7 @@ export function noCluster({ name, files }: { readonly name: string; readonly fil
   return new BeltError('unknown_cluster', `Cluster ${name} not found: ${files.folder} does not exist`, {
     hint: {
       commands: [cmd`belt create <size> <range>`],
-      text: 'Change to the directory that contains .belt, or create machines here.',
+      text: 'Change to the directory that contains .belt, or create machines here. For a server or swarm that you already have, see belt swarm adopt --help.',
     },
   });
 }

@@ -3,7 +3,7 @@ import { leaveSwarm, previewLeave } from '../../operations/nodes/leave-swarm.ts'
 import { defineCommand } from '../command.ts';
 import { reportOutcomes } from '../views/outcomes.ts';
 import { showPreview } from '../views/steps.ts';
-import { DATA_LOSS, DRAIN_FIRST, DRY_RUN, flag, KEEP_AGENT } from '../options.ts';
+import { DATA_LOSS, DRAIN_FIRST, DRY_RUN, flag, KEEP_AGENT, DISSOLVE } from '../options.ts';
 
 export const command = defineCommand({
   positionals: { ranges: 'many' },
@@ -12,6 +12,7 @@ export const command = defineCommand({
     ...DRAIN_FIRST,
     ...KEEP_AGENT,
     ...DATA_LOSS,
+    ...DISSOLVE,
     force: flag('Also remove unreachable nodes, or the last managers (which ends the swarm)'),
   },
   examples: ["belt swarm leave --yes 'node[1:3]'"],

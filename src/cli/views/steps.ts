@@ -27,7 +27,7 @@ export function showPreview(ctx: Context, { steps, network, warnings, refused }:
 /** `drain`, or `join (manager)`. */
 const actText = ({ do: act, as }: Step): string => (as === undefined ? act : `${act} (${as})`);
 
-const COLUMNS: Columns<Step> = {
+export const STEP_COLUMNS: Columns<Step> = {
   '#': { figure: (_step, at) => at + 1 },
   DO: actText,
   ON: ({ on }) => compressNames(on),
@@ -40,7 +40,7 @@ export function showSteps(ctx: Context, steps: readonly Step[], warnings: readon
   ctx.ui.report({ steps, warnings }, (ui) => {
     for (const warning of warnings) ui.warn(warning);
     if (steps.length === 0) return ui.line('Nothing to do');
-    ui.table(steps, COLUMNS);
+    ui.table(steps, STEP_COLUMNS);
     ui.text(`${counted(steps.length, 'step')}. Nothing was changed (--dry-run).`);
   });
 }

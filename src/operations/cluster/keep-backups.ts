@@ -1,9 +1,10 @@
 /** What `belt cluster rm` does with a cluster's local backups and their key. */
-import { existsSync, mkdirSync, readdirSync, renameSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, renameSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 
 import { counted } from '../../range/counted.ts';
 import type { ClusterView, WorkspaceView } from '../../workspace/workspace.ts';
+import { replaceFileSync } from '../../files/atomic-file.ts';
 
 /** The key also opens the copies in other places, and `backups.json` lists those places. */
 const KEPT = ['backups', 'backups.json', 'volume-backups.json', 'backup.key'];
@@ -36,4 +37,12 @@ export function keepBackups(ws: WorkspaceView, cluster: ClusterView): void {
     'backups_kept',
     `The backups and their key are now in ${archive}. Delete that folder if you do not need them.`,
   );
+}
+
+/** Copies the cluster's SSH key next to its backups, because it may be the only login on machines that keep running. */
+export function keepSshKey(ws: WorkspaceView, cluster: ClusterView): void {
+  const file = path.join(archiveOf(ws, cluster), 'ssh_key');
+  mkdirSync(path.dirname(file), { recursive: true, mode: 0o700 });
+  replaceFileSync(file, readFileSync(cluster.files.sshKey, 'utf8'));
+  ws.tell('backups_kept', `Some machines still accept the cluster's SSH key, which is now ${file}`);
 }

@@ -133,7 +133,7 @@ async function describeLostData(ws: WorkspaceView, machines: readonly Machine[])
 }
 
 /** The state goes last: without it a repeat would find no cluster, and leave keys behind and the cluster current. */
-function forgetCluster({ home }: WorkspaceView, name: string): void {
+export function forgetCluster({ home }: WorkspaceView, name: string): void {
   const { cluster: current, active } = readCurrent(home);
   const { [name]: _gone, ...rest } = active;
   const others = listClusters(home).filter((one) => one !== name);
@@ -145,7 +145,7 @@ function forgetCluster({ home }: WorkspaceView, name: string): void {
 }
 
 /** A repeat finds the cluster gone, a misspelt line and a wrong folder too, while its machines run on. */
-function tellMissing(ws: WorkspaceView, name: string): null {
+export function tellMissing(ws: WorkspaceView, name: string): null {
   const near = closest(name, listClusters(ws.home));
   const other = near === null ? '' : `. Did you mean '${near}'?`;
   ws.tell('no_cluster', `Cluster '${name}' not found in ${ws.home.folder}${other}`);

@@ -16,6 +16,8 @@ import { GroupState } from './group-state.ts';
 import { readDeclared } from './declared.ts';
 import { withoutPins } from '../../planning/volumes/pin-label.ts';
 import { readStored } from '../load-balancers/declared.ts';
+import type { ConfigValue } from '../../config/config-file.ts';
+import { inForce } from '../../config/settings.ts';
 
 /** The file with every default written out. */
 export async function showDeclared(ws: Workspace, file?: string): Promise<string> {
@@ -23,18 +25,34 @@ export async function showDeclared(ws: Workspace, file?: string): Promise<string
   return writtenOut({ ...declared, cluster: declared.ws.clusterName });
 }
 
-/** The last applied declaration, or else groups that match the current nodes. Rejects with `no_quorum`. */
-export async function describeCluster(ws: Workspace): Promise<string> {
+/** The settings without which a file for existing hosts would not find them. */
+async function hostSettings(ws: Workspace): Promise<ConfigValue[]> {
+  const settings = await ws.settings();
+  if (settings.driver !== 'generic') return [];
+  const keys = ['network', 'data_path_port', 'ssh_proxy'] as const;
+  const values = [
+    { block: null, key: 'driver', value: 'generic' },
+    ...keys.map((key) => ({ block: null, key, value: settings.top[key]?.value })),
+    { block: 'generic', key: 'hosts', value: inForce(settings, 'generic', 'hosts')?.value },
+  ];
+  return values.filter(({ value }) => value !== undefined).map((one) => ({ ...one, place: '' }));
+}
+
+/**
+ * The last applied declaration, or else groups that match the current nodes. `nodesOnly` always describes the nodes,
+ * and leaves their labels undeclared. Rejects with `no_quorum`.
+ */
+export async function describeCluster(ws: Workspace, { nodesOnly = false } = {}): Promise<string> {
   const cluster = ws.cluster();
   const { nodes, page, balancers } = await withSwarm(ws, cluster, async (swarm) => ({
-    nodes: (await swarm.cluster('cluster.nodes', {})).nodes,
+    nodes: (await swarm.cluster('cluster.nodes', {})).nodes.map((node) => (nodesOnly ? { ...node, labels: {} } : node)),
     page: (await GroupState.read(swarm)).current,
     balancers: (await readStored(swarm)).declared,
   }));
   const { groups, limits } = page;
   const loadBalancers = Object.fromEntries(Object.entries(balancers).map(([name, { entry }]) => [name, entry]));
-  const declared = { cluster: cluster.name, groups, limits, loadBalancers, config: [] };
-  if (Object.keys(groups).length > 0) return withoutDefaults(declared);
+  const declared = { cluster: cluster.name, groups, limits, loadBalancers, config: await hostSettings(ws) };
+  if (!nodesOnly && Object.keys(groups).length > 0) return withoutDefaults(declared);
   const { machines } = await currentFleet(ws, cluster);
   const managers = nodes.filter(({ role }) => role === 'manager');
   const kinds = Map.groupBy(
@@ -45,7 +63,7 @@ export async function describeCluster(ws: Workspace): Promise<string> {
   const all = [...new Set([...nodes, ...machines].map(({ name }) => name))];
   const found: Record<string, unknown> = { managers: describe(inOneSize(ws, managers, machines), machines, all) };
   for (const rows of kinds.values()) {
-    const name = stem(rows[0]?.name ?? '');
+    const name = /^[a-z][a-z0-9-]{0,34}$/.exec(stem(rows[0]?.name ?? ''))?.[0] ?? 'workers';
     let free = name;
     for (let more = 2; Object.hasOwn(found, free); more += 1) free = `${name}-${more}`;
     found[free] = describe(rows, machines, all);

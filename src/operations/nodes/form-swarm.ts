@@ -26,6 +26,7 @@ import { askAnew, giveUp, planAnew } from './reset-swarm.ts';
 import { keepManagersIdle, tellSmallManagers } from '../tasks/drain-managers.ts';
 import { warnAfterJoin } from '../upgrade/engine-warnings.ts';
 import type { Preview } from '../preview.ts';
+import { guardFirstManagers } from '../adoption/notice-swarm.ts';
 
 export interface FormRequest {
   readonly topology: Topology;
@@ -114,6 +115,10 @@ async function planFor(
   // One that was off when its swarm ended still believes in it: beside it there would be two.
   if (survey.voters.length > 0 && !hasQuorum(survey)) throw quorumError(survey, access.swarm);
   const plan = planOf(request.topology, machines, survey);
+  await guardFirstManagers(
+    ws,
+    plan.managers.map(({ name }) => name),
+  );
   tellPlacement(ws, plan);
   const { managers, begun } = plan;
   // The cluster's other machines are the workers to be; when it grows later, join sees to it.

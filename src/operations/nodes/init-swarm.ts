@@ -12,6 +12,7 @@ import type { Workspace } from '../../workspace/workspace.ts';
 import { askAnew, giveUp, planAnew } from './reset-swarm.ts';
 import { warnAfterJoin } from '../upgrade/engine-warnings.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
+import { guardFirstManagers } from '../adoption/notice-swarm.ts';
 
 /** Makes `name` the first manager. `anew` discards a lost swarm. Throws `refused` (other managers), `usage` (range). */
 export async function beginSwarm(ws: Workspace, name: string, anew: boolean): Promise<{ readonly already: boolean }> {
@@ -20,6 +21,7 @@ export async function beginSwarm(ws: Workspace, name: string, anew: boolean): Pr
       hint: cmd`belt swarm form <topology> ${name}`,
     });
   if (ws.choice.dryRun) await requireMachines(ws, ws.cluster(), [name]);
+  await guardFirstManagers(ws, [name]);
   propose(ws, stepOn('init', [name], 'create the swarm, unless it exists'));
   const act = () => withLease(ws, (leased) => makeFirst(leased, name, anew), { allowWithoutQuorum: true });
   return withHooks(ws, joining(ws, [name]), act);

@@ -1,5 +1,5 @@
 /** Machines become nodes, many at once; what lacks an agent gets one first. */
-import { BeltError, type Outcome, cmd } from '../../errors.ts';
+import { BeltError, type Outcome, cmd, NO_SWARM } from '../../errors.ts';
 import type { StateStore } from '../../state/store.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
@@ -163,6 +163,7 @@ function requireManager(ws: WorkspaceView, { voters }: Survey, by: string, names
   const typed = ws.choice.typed ?? [];
   if (voters.length === 0)
     throw new BeltError('failed', `${by} is not in a swarm yet, so other machines cannot join it`, {
+      reason: NO_SWARM,
       hint: { commands: [cmd`belt swarm init ${by} && belt ${typed}`], verbatim: true },
     });
   if (voters.some(({ name }) => name === by)) return;

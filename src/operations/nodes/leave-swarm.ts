@@ -20,11 +20,13 @@ import type { Preview } from '../preview.ts';
 import { inspectMachines } from '../volumes/inspect.ts';
 import { withdrawIfPossible } from '../load-balancers/maintenance.ts';
 import { holdServices } from '../volumes/restart-holds.ts';
+import { guardForeignSwarm } from '../cluster/foreign-swarm.ts';
 
 /** Throws `unknown_machine` where a name is neither a machine nor a node. */
 export function previewLeave(ws: Workspace, names: readonly string[], choice: TakeAwayChoice): Promise<Preview> {
   return withSwarmAccess(readOnly(ws), async ({ swarm }, { store }) => {
     await requireKnown(swarm, Object.keys(store.state.machines), names);
+    await guardForeignSwarm(ws, names, choice);
     return { steps: leaveSteps(names, await swarm.census(), await stepsAround(ws, names, choice)) };
   });
 }
@@ -40,6 +42,7 @@ export async function leaveSwarm(
     await requireKnown(swarm, Object.keys(cluster.state.machines), names);
     await guardLoss(swarm, 'leave', names, choice.force);
   });
+  await guardForeignSwarm(ws, names, choice);
   const message = `Remove ${compressNames(names)} from the swarm?`;
   if (!choice.drain) {
     const inspection = await inspectMachines(ws, names);

@@ -186,7 +186,12 @@ function promoteStandIns(planner: ManagerPlanner, names: readonly string[]): Fle
       throw new BeltError(
         'refused',
         `Taking a manager down would lose quorum (${noQuorum(alive - 1, managers.length)}), and no worker is available as a temporary manager${planner.evictionNote}`,
-        { hint: cmd`belt swarm status` },
+        {
+          hint: {
+            commands: [cmd`belt swarm status`],
+            text: 'To accept the downtime, pass --force: the swarm cannot be managed, and tasks that have no other node stop, until the manager is back.',
+          },
+        },
       );
     planner.promote(next, 'temporary manager, to keep quorum', { forAWhile: true });
     called.push(next);

@@ -22,6 +22,7 @@ import type { MeshLink } from '../mesh/link.ts';
 import { type StorageLook, storageWarnings, StorageWatch } from './storage-watch.ts';
 import { overlayMtu } from './overlay-mtu.ts';
 import { openEngineProxy, type EngineProxy } from './proxy.ts';
+import { readText, writeText } from '../identity/files.ts';
 
 export interface AttachmentOptions {
   readonly engine: Engine;
@@ -173,8 +174,10 @@ export class EngineAttachment {
         turned: () => this.#follower?.wake(),
       });
     if (engine.kind !== 'docker') return;
+    const joinedBy = path.join(identity.files.paths.state, 'engine-joined-by');
     this.#follower ??= new EngineFollower({
       engine,
+      ownJoin: { isSet: () => readText(joinedBy) === self().node, set: () => writeText(joinedBy, self().node) },
       advertise: () => this.advertise,
       network: () => this.#network(),
       isTurning: () => this.#mesh?.isTurning === true,

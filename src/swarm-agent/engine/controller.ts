@@ -11,7 +11,7 @@ import { within } from '../../concurrency/clock.ts';
 import type { Change } from '../store/commands.ts';
 import type { NodeRecord } from '../store/records.ts';
 import type { Sealer } from '../store/sealer.ts';
-import { adoption } from './adoption.ts';
+import { adoption, firstSight } from './adoption.ts';
 import { unseen } from './advice.ts';
 import { assign, chooseFounder, type Situation } from './assign.ts';
 import type { Assignment, EngineReport } from '../protocol/engine-report.ts';
@@ -25,7 +25,7 @@ import { type EngineAction, type BeltNode, decide, mayDemote } from './reconcile
 import { type OwnEngine, Reform } from './reform.ts';
 import { AGREED_SETTING, agreeOn, allAgreed, hasEngine } from '../store/engine-settings.ts';
 import { remember } from '../store/remember.ts';
-import { SwarmRecorder } from './swarm-record.ts';
+import { SwarmRecorder, isAdopted } from './swarm-record.ts';
 
 export interface EngineControllerOptions extends OwnEngine {
   readonly group: RaftGroup;
@@ -128,7 +128,10 @@ export class EngineController {
     const { group } = this.#options;
     const asked = group.state.tables.swarm !== null && report.swarm === 'active';
     if (!asked || !(await this.#claims.believes(node, report, from))) return false;
-    await group.write(freshId(), { type: 'node.facts', node: node.id, facts: { dockerId: report.dockerId } });
+    // A restore also puts an engine into a swarm, and then sets the availability itself.
+    const isRestored = isAdopted(group) === undefined && node.role === 'manager';
+    const member = report.byHand && !isRestored ? this.list.nodes.find(({ id }) => id === report.dockerId) : undefined;
+    await group.write(freshId(), firstSight(node, report.dockerId, member));
     return true;
   }
 

@@ -19,6 +19,8 @@ export interface EngineFollowerOptions {
   readonly isTurning?: () => boolean;
   readonly clock: Clock;
   readonly log: Log;
+  /** Whether this node ever put its engine into a swarm. It survives restarts, and is set before the attempt. */
+  readonly ownJoin?: { readonly isSet: () => boolean; readonly set: () => void };
   /** Whose engine it is. */
   readonly self: () => { readonly cluster: string; readonly node: string };
   /** Brings the report to the leader. Rejects while there is none. */
@@ -183,7 +185,8 @@ export class EngineFollower {
     // A manager whose swarm has lost its quorum cannot read the tokens; that is no reason not to report.
     const tokens = manages ? await engine.tokens(this.#within(ENGINE_MS.info)).catch(() => null) : null;
     const { version, swarm, nodeId: dockerId, isManager, expired } = info;
-    return { version, swarm, dockerId, isManager, tokens, expired, proof: await this.#prove(dockerId) };
+    const origin = this.#options.ownJoin?.isSet() === false ? { byHand: true } : {};
+    return { version, swarm, dockerId, isManager, tokens, expired, ...origin, proof: await this.#prove(dockerId) };
   }
 
   async #prove(dockerId: string | null): Promise<EngineProof | null> {
@@ -198,6 +201,7 @@ export class EngineFollower {
     const [advertise, network] = [this.#options.advertise(), this.#options.network?.()];
     log(`engine: ${assignment.act}`);
     this.#inactive = null;
+    this.#options.ownJoin?.set();
     const signal = this.#within(ENGINE_MS.join);
     if (assignment.act === 'init')
       await engine.init(

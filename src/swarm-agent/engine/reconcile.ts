@@ -308,7 +308,7 @@ export function decide(view: View): Decision {
     if (view.abandoned.has(engine.id)) dropGone('', engine, view, draft);
     else if (!nameless(engine))
       draft.warnings.push(
-        `${engine.hostname} (${engine.id}) is in the swarm but is not managed by belt${engine.state === 'ready' ? '' : `, and its state is ${engine.state}`}`,
+        `${engine.hostname} (${engine.id}) is in the swarm but is not managed by belt${engine.state === 'ready' ? '. To add it, see belt swarm adopt --help' : `, and its state is ${engine.state}`}`,
       );
   }
   const moving = view.docker.find(inTransition);

@@ -24,6 +24,8 @@ export const EngineReport = v.object({
   ),
   /** Of an engine whose certificate ran out, so that it takes up its swarm no more: when it wrote to it last, ms. */
   expired: v.optional(v.nullable(v.pipe(v.number(), v.integer(), v.minValue(0)))),
+  /** The engine was in its swarm without this agent's doing. */
+  byHand: v.optional(v.boolean()),
   /** That the engine is `dockerId`, signed for the nonce of the last answer. */
   proof: v.optional(v.nullable(EngineProof), null),
 });

@@ -6,7 +6,7 @@
 import { compareNames } from '../../provision/fleet.ts';
 import { startHint } from '../../provision/start-hint.ts';
 import { noQuorum, quorumOf } from '../../planning/topology/quorum.ts';
-import { BeltError, cmd } from '../../errors.ts';
+import { BeltError, cmd, NO_SWARM } from '../../errors.ts';
 import type { Command } from '../../hint.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { Health, RaftView } from '../../swarm-agent/protocol/shapes.ts';
@@ -258,6 +258,7 @@ export function lostSwarm({ voters }: Survey, reset: Command = cmd`belt swarm in
 /** There is no manager to ask. */
 export function noSwarm(): BeltError {
   return new BeltError('failed', 'This cluster has no swarm yet', {
+    reason: NO_SWARM,
     hint: cmd`belt swarm form <topology> <range>`,
   });
 }

@@ -15,7 +15,7 @@ import type { Report } from '../../machines/progress.ts';
 import type { Action } from '../../planning/steps/step.ts';
 import { joinReady, type Joined } from './join.ts';
 import { handOverAuthority, needBootstrapped, type SwarmAccess, unprepared } from '../client/operations.ts';
-import { chooseBlocks } from '../network/subnets.ts';
+import { chooseBlocks, type Blocks } from '../network/subnets.ts';
 import type { Survey } from '../client/survey.ts';
 
 /** What `form` will do, decided before anything is touched. */
@@ -122,7 +122,12 @@ export const SAYS = {
 const INIT_MS = 30_000;
 
 /** Makes the machine, which has its agent, the first manager. A repeat finds it done. */
-export async function initSwarm(access: SwarmAccess, machine: Machine, report: Report): Promise<{ already: boolean }> {
+export async function initSwarm(
+  access: SwarmAccess,
+  machine: Machine,
+  report: Report,
+  given?: Blocks,
+): Promise<{ already: boolean }> {
   const { swarm } = access;
   report({ note: `initializing the swarm on ${machine.name}` });
   const { role } = await swarm.node(machine.name, 'node.health', {});
@@ -132,7 +137,7 @@ export async function initSwarm(access: SwarmAccess, machine: Machine, report: R
       hint: cmd`belt swarm promote ${machine.name}`,
     });
   await handOverAuthority(access, machine);
-  const blocks = await chooseBlocks(access);
+  const blocks = given ?? (await chooseBlocks(access));
   const founded = await swarm.node(machine.name, 'node.init', blocks, { timeoutMs: INIT_MS });
   const manager = { name: machine.name, id: founded.id, address: agentAddress(machine) };
   swarm.cache.learnManagers([manager], machine.name, { mesh: blocks.mesh !== undefined });

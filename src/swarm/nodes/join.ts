@@ -28,6 +28,8 @@ interface JoinRequest {
   readonly role: NodeRole;
   /** `host:port` of the managers to join by, the nearest first. */
   readonly managers: readonly string[];
+  /** The engines are in the swarm already, so their routes and ports are not checked. */
+  readonly areMembers?: boolean;
 }
 
 /**
@@ -79,7 +81,7 @@ export async function joinReady(
   const machines = request.machines.filter(({ name }) => !failed.has(name));
   const { token } = await swarm.cluster('token.show', { role: request.role });
   const listed = new Map((await swarm.cluster('cluster.nodes', {})).nodes.map(({ name, id }) => [name, id]));
-  const check = await preflight(access, machines, report);
+  const check = await preflight(access, request.areMembers ? [] : machines, report);
   report({ done: 0, failed: 0, total: request.machines.length, note: 'joining the swarm' });
   const managersFor = swarm.addressesFor(request.managers);
   const rounds = new Rounds(access, report, (machine) =>

@@ -131,3 +131,8 @@ export async function readWorkload(swarm: { readonly engine: EngineClient }): Pr
     tasks: checked(v.array(ApiTask), tasks, 'tasks').map(toTask),
   };
 }
+
+/** A workload without tasks, from lists that were read another way. */
+export function workloadOf(nodes: readonly ApiNode[], services: readonly ApiService[]): Workload {
+  return { nodes: nodes.map(toNode), services: services.map(toService), tasks: [] };
+}

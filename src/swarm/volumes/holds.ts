@@ -141,6 +141,16 @@ function missingOn(
   return hold.nodes.filter(isMissing).map(({ name }) => name);
 }
 
+/** The holds that {@link settleHolds} would leave in place, each with the nodes that it waits for. */
+export function waitingHolds(
+  swarm: Pick<HoldSwarm, 'machine'>,
+  view: { readonly rows: readonly NodeRow[]; readonly work: Workload },
+): { service: string; nodes: string[] }[] {
+  return heldServices(view.work)
+    .map((held) => ({ service: held.service.name, nodes: missingOn(swarm, held, view) }))
+    .filter(({ nodes }) => nodes.length > 0);
+}
+
 /** Releases every hold whose tasks are back, without waiting. Returns a warning for each hold that remains. */
 export async function settleHolds(
   swarm: HoldSwarm,

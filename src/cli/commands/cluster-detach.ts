@@ -1,0 +1,22 @@
+/** `belt cluster detach [NAME]`: removes belt and leaves Docker's swarm running. */
+import { Context } from '../command-context.ts';
+import { DRY_RUN, flag } from '../options.ts';
+import { detachCluster } from '../../operations/adoption/detach-cluster.ts';
+import { defineCommand } from '../command.ts';
+
+export const command = defineCommand({
+  positionals: { name: 'optional' },
+  options: {
+    ...DRY_RUN,
+    force: flag('Continue despite unreachable machines, lost quorum, failed image copies or unfinished operations'),
+  },
+  examples: ['belt cluster detach --dry-run', 'belt cluster detach --yes shop'],
+  async run(outer, args) {
+    const cluster = args.name ?? outer.clusterName;
+    const ctx = new Context(outer.ports, outer.ui, { ...outer.flags, cluster, dryRun: args['dry-run'] }, outer.command);
+    const result = await detachCluster(ctx, args);
+    ctx.ui.report({ cluster, detached: [], skipped: [], ...result }, (ui) =>
+      ui.line(`${cluster}: ${result === null ? 'already gone' : 'detached; the swarm keeps running'}`),
+    );
+  },
+});

@@ -1,0 +1,232 @@
+/** `belt swarm adopt`: manages a swarm that is already running, without restarting an engine or a task. */
+import { swarmEngineWarnings } from '../../bootstrap/engine-issues.ts';
+import { BeltError, cmd } from '../../errors.ts';
+import type { Machine } from '../../machines/machine.ts';
+import { outcomeError } from '../../machines/outcome-error.ts';
+import type { Report } from '../../machines/progress.ts';
+import { ENGINE_PORT, AGENT_PORT } from '../../net/ports.ts';
+import { adoptionRisks, adoptionSteps } from '../../planning/adoption/adopt.ts';
+import { neededImages } from '../../planning/adoption/detach.ts';
+import { operatorAddress } from '../../planning/network/reach.ts';
+import type { Step, Actions, Action } from '../../planning/steps/step.ts';
+import { listSome } from '../../planning/volumes/messages.ts';
+import { compressNames } from '../../range/compress.ts';
+import { clusterExists } from '../../state/cluster.ts';
+import { CLUSTER_FILE } from '../../state/find-home.ts';
+import { uninstallAgent } from '../../swarm/adoption/inspect-host.ts';
+import { type SwarmAccess, bootstrapAll } from '../../swarm/client/operations.ts';
+import { initSwarm } from '../../swarm/nodes/form.ts';
+import { joinReady } from '../../swarm/nodes/join.ts';
+import { checkHooks, hookedSteps, withHooks, joining } from '../../workspace/hooks.ts';
+import type { TaskCode } from '../../workspace/listener.ts';
+import { runPlan } from '../../workspace/run-plan.ts';
+import { agentCache, withSwarm, withSwarmAccess } from '../../workspace/swarm-session.ts';
+import { withLease } from '../../workspace/with-lease.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
+import { type SkippedNode, type Discovery, type FoundHost, discoverSwarm } from './discover.ts';
+import { onHosts } from './host-shells.ts';
+import { reloaded, recordHosts, prepareCluster, writeAdoptedFile } from './record-hosts.ts';
+
+export interface AdoptRequest {
+  /** `[USER@]HOST[:PORT]` of a manager, or the name of a machine. */
+  readonly manager: string;
+  /** Logins for nodes that belt does not find by itself, by host name or node ID. */
+  readonly logins: ReadonlyMap<string, string>;
+  /** Uninstall the agents of another cluster, whose directory is lost. */
+  readonly replaceAgents: boolean;
+}
+
+export interface AdoptedNode {
+  readonly name: string;
+  readonly address: string | null;
+  readonly role: 'manager' | 'worker';
+  readonly availability: 'active' | 'pause' | 'drain';
+  readonly engineVersion: string | null;
+}
+
+export interface AdoptionPlan {
+  readonly nodes: readonly AdoptedNode[];
+  readonly skipped: readonly SkippedNode[];
+  readonly steps: readonly Step[];
+  readonly warnings: readonly string[];
+  readonly found: Discovery;
+}
+
+/** The bootstrap steps that touch neither Docker, the host name nor the network. */
+const AGENT_STEPS = ['runtime', 'kernel', 'agent', 'configuration', 'service', 'certificate', 'start'];
+
+/** belt's managers, and the nodes that are fully adopted. Throws `refused` if the cluster has another swarm. */
+async function readProgress(
+  ws: Workspace,
+  { hosts, entry, work }: Discovery,
+): Promise<{ managers: string[]; done: Set<string> }> {
+  const known = clusterExists(ws.home, ws.clusterName) ? agentCache(ws.cluster().files).managers : [];
+  const managers = known.map(({ name }) => name);
+  if (managers.length === 0) return { managers, done: new Set() };
+  if (!hosts.some(({ name }) => managers.includes(name)))
+    throw new BeltError(
+      'refused',
+      `Cluster ${ws.clusterName} already has a swarm, and ${entry.name} is not part of it`,
+      {
+        hint: 'Run the command in an empty directory, or name a new cluster with --cluster.',
+      },
+    );
+  const { nodes } = await withSwarm(ws, ws.cluster(), (swarm) => swarm.cluster('cluster.nodes', {}));
+  const ids = new Set(work?.nodes.map(({ id }) => id));
+  const done = nodes.filter(
+    ({ dockerId, status, role, name }) =>
+      ids.has(dockerId ?? '') && status === 'ready' && (role === 'worker' || managers.includes(name)),
+  );
+  return { managers, done: new Set(done.map(({ name }) => name)) };
+}
+
+/** Throws `refused` unless the agents of another cluster may be replaced, and the swarm works without them. */
+function guardOtherAgents(owned: readonly FoundHost[], { entry }: Discovery, mayReplace: boolean): void {
+  if (owned.length === 0) return;
+  const needs = [
+    ...(owned.some(({ facts }) => facts.usesMesh) ? ['its WireGuard mesh'] : []),
+    ...neededImages(entry.facts.lists?.services ?? []).flatMap(({ services }) =>
+      services.map((name) => `the image of ${name}`),
+    ),
+  ];
+  if (mayReplace && needs.length === 0) return;
+  const otherwise =
+    needs.length === 0
+      ? 'If it is lost, pass --replace-agents.'
+      : `Its agents cannot be replaced, because they provide ${listSome(needs)}.`;
+  throw new BeltError('refused', `Another belt cluster manages ${compressNames(owned.map(({ name }) => name))}`, {
+    hint: {
+      commands: [cmd`belt cluster import --help`],
+      text: `Use that cluster's directory, or import it. ${otherwise}`,
+    },
+  });
+}
+
+function warningsFor({ work, hosts, entry, proxy }: Discovery): string[] {
+  const engines = (work?.nodes ?? [])
+    .filter(({ engineVersion }) => engineVersion !== '')
+    .map(({ hostname, role, engineVersion = '' }) => ({ name: hostname, role, version: engineVersion }));
+  return [
+    ...(work === null ? [] : adoptionRisks(work, hosts.filter(({ node }) => node?.manages).length)),
+    ...swarmEngineWarnings(engines),
+    ...(entry.facts.swarm?.Cluster?.Spec?.EncryptionConfig?.AutoLockManagers
+      ? ['Autolock is enabled, so the swarm cannot be rebuilt if it loses quorum.']
+      : []),
+    ...(proxy === null
+      ? []
+      : [
+          `This computer cannot reach ports ${ENGINE_PORT} and ${AGENT_PORT} on every node, so belt will tunnel through SSH (ssh_proxy: ${proxy}).`,
+        ]),
+  ];
+}
+
+/** Reads the swarm over SSH and plans its adoption. Installs and writes nothing. */
+export async function planAdoption(ws: Workspace, request: AdoptRequest): Promise<AdoptionPlan> {
+  const found = await ws.during('look', 'reading the swarm', null, () =>
+    discoverSwarm(ws, request.manager, request.logins),
+  );
+  const { hosts, entry, work, skipped } = found;
+  const id = clusterExists(ws.home, ws.clusterName) ? ws.cluster().state.cluster.id : null;
+  const owned = hosts.filter(({ facts }) => facts.cluster !== null && facts.cluster !== id);
+  guardOtherAgents(owned, found, request.replaceAgents);
+  const { managers, done } = await readProgress(ws, found);
+  // An interrupted run may have started with another manager.
+  const begun = hosts.find(({ facts, node }) => facts.isBeltNode && facts.cluster === id && node?.role !== 'worker');
+  const founder = managers.length > 1 ? null : (managers[0] ?? (begun ?? entry).name);
+  const nodes = hosts.map(
+    ({ name, node, login, machine }): AdoptedNode => ({
+      name,
+      address: machine === undefined ? (login?.host.host ?? null) : operatorAddress(machine),
+      role: node?.role ?? 'manager',
+      availability: node?.availability ?? 'active',
+      engineVersion: node?.engineVersion ?? null,
+    }),
+  );
+  const progress = hosts.map((host) => ({
+    name: host.name,
+    role: host.node?.role ?? 'manager',
+    isRecorded: host.login === undefined,
+    hasOtherAgent: owned.includes(host),
+    isDone: done.has(host.name),
+  }));
+  const steps = adoptionSteps(progress, done.has(founder ?? '') ? null : founder, work === null);
+  checkHooks(ws, hookedSteps(steps));
+  return { nodes, skipped, steps, warnings: warningsFor(found), found };
+}
+
+/** A host that fails is added to `failed` and left out of later steps. Only the first manager is indispensable. */
+function adoptionActions(ws: Workspace, { found, steps }: AdoptionPlan, failed: Map<string, BeltError>): Actions {
+  const founder = steps.find((step) => step.do === 'init')?.on[0] ?? '';
+  const note = (outcomes: readonly { readonly name: string; readonly error?: BeltError }[]): void => {
+    for (const { name, error } of outcomes) if (error !== undefined) failed.set(name, error);
+    if (failed.has(founder)) throw failed.get(founder);
+  };
+  type Work = (access: SwarmAccess, machines: readonly Machine[], report: Report, step: Step) => Promise<void>;
+  const onMachines =
+    (code: TaskCode, title: string, work: Work): Action =>
+    (step) =>
+      withSwarmAccess(reloaded(ws), (access, { store }) => {
+        const machines = step.on.flatMap((name) => (failed.has(name) ? [] : (store.state.machines[name] ?? [])));
+        return ws.during(code, title, machines.length, (report) => work(access, machines, report, step));
+      });
+  const isRunning = found.work !== null;
+  return {
+    setup: async () => note(await recordHosts(ws, found)),
+    clear: async ({ on }) => {
+      const owned = found.hosts.filter(({ name }) => on.includes(name));
+      const error = outcomeError(await onHosts(ws, owned, ({ shell }) => uninstallAgent(shell, 0)), 'uninstalled');
+      if (error !== null) throw error;
+    },
+    bootstrap: onMachines('bootstrap', 'installing the agents', async (access, machines, report) =>
+      note(await bootstrapAll(access, machines, isRunning ? { only: AGENT_STEPS } : {}, report)),
+    ),
+    init: onMachines('form', 'starting the first manager', async (access, machines, report) => {
+      for (const machine of machines)
+        await initSwarm(access, machine, report, isRunning ? { pools: [], mesh: undefined } : undefined);
+    }),
+    join: onMachines('join', 'connecting the agents', async (access, machines, report, { as: role = 'worker' }) => {
+      const { voters, reachable } = await access.swarm.survey();
+      const managers = voters.filter(({ name }) => reachable.includes(name)).map(({ address }) => address);
+      note(await joinReady(access, { machines, role, managers, areMembers: true }, new Map(), report));
+    }),
+  };
+}
+
+export interface Adopted extends Omit<AdoptionPlan, 'found'> {
+  readonly cluster: string;
+  /** The cluster file. Null if an existing one was kept. */
+  readonly file: string | null;
+}
+
+/** Asks, and then runs the plan. Nodes that fail are listed in `skipped`, and a rerun adds them. */
+export async function adoptSwarm(ws: Workspace, plan: AdoptionPlan): Promise<Adopted> {
+  const { found, steps, warnings } = plan;
+  const message =
+    found.work === null
+      ? `${found.entry.name} is not in a swarm. Start one there?`
+      : `Adopt this swarm as cluster ${ws.clusterName}?`;
+  if (steps.length > 0) await ws.ask({ code: 'apply', message, default: false });
+  await prepareCluster(ws, found);
+  const failed = new Map<string, BeltError>();
+  const run = async (leased: Workspace): Promise<void> => {
+    await runPlan(leased, { steps, actions: adoptionActions(leased, plan, failed), managers: null });
+    await withSwarm(reloaded(leased), leased.cluster(), (swarm) => swarm.recordOwn());
+  };
+  const joiners = steps.flatMap((step) => (step.do === 'bootstrap' ? step.on : []));
+  await withHooks(ws, joining(ws, joiners), () => withLease(reloaded(ws), run, { allowWithoutQuorum: true }));
+  const file = await writeAdoptedFile(reloaded(ws));
+  if (file === null && steps.length > 0)
+    ws.tell(
+      'file_ignored',
+      `${CLUSTER_FILE} was left as it is. Add ${compressNames(joiners)} to it before you run belt apply.`,
+    );
+  const skipped = [...plan.skipped, ...[...failed].map(([name, error]) => ({ name, reason: error.message }))];
+  return {
+    cluster: ws.clusterName,
+    nodes: plan.nodes.filter(({ name }) => !failed.has(name)),
+    skipped,
+    steps,
+    warnings,
+    file,
+  };
+}

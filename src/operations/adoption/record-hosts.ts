@@ -1,0 +1,145 @@
+/** Turns discovered hosts into machines of the `generic` driver, and writes the cluster file. */
+import path from 'node:path';
+import { createHash } from 'node:crypto';
+import { existsSync, rmSync } from 'node:fs';
+import type { BeltError } from '../../errors.ts';
+import { replaceFileSync } from '../../files/atomic-file.ts';
+import { readUserText, writeUserText } from '../../files/user-text.ts';
+import { editYaml } from '../../input/yaml-edit.ts';
+import { isIpv4 } from '../../net/addresses.ts';
+import { SSH_PORT, DATA_PATH_PORT } from '../../net/ports.ts';
+import { firstSight } from '../../ssh/host-key.ts';
+import { updateAdoption, readAdoption } from '../../state/adoption.ts';
+import { clusterExists, clusterPublicKey } from '../../state/cluster.ts';
+import { clusterFileIn, CLUSTER_FILE } from '../../state/find-home.ts';
+import { authorizeKey } from '../../swarm/adoption/inspect-host.ts';
+import { consentToTyped } from '../../workspace/consent.ts';
+import { agentCache } from '../../workspace/swarm-session.ts';
+import { Workspace } from '../../workspace/workspace.ts';
+import { makeCluster } from '../cluster/configure-cluster.ts';
+import { describeCluster } from '../groups/describe-cluster.ts';
+import { createMachines } from '../machines/create-machines.ts';
+import { readAsk } from '../machines/create-request.ts';
+import type { FoundHost, Discovery } from './discover.ts';
+import { type OwnLogin, onHosts } from './host-shells.ts';
+
+/** A workspace that reads the configuration again. */
+export const reloaded = (ws: Workspace, driver = ws.choice.driver): Workspace =>
+  new Workspace(ws.ports, ws.listener, { ...ws.choice, driver }, ws.command, ws.consents);
+
+/** An entry of `generic.hosts`. Behind a proxy, a host is dialed at the address that it has in the swarm. */
+function hostEntry({ name, facts }: FoundHost, login: OwnLogin, isProxied: boolean): Record<string, unknown> {
+  const { host, port, user } = login.host;
+  const advertised = facts.swarm?.NodeAddr ?? '';
+  const own = isIpv4(advertised) ? advertised : host;
+  const address = isProxied ? own : host;
+  const key = login.hostKey()?.openssh;
+  return {
+    name,
+    address,
+    user,
+    ...(port === SSH_PORT ? {} : { port }),
+    ...(own === address ? {} : { private_address: own }),
+    ...(key === undefined ? {} : { host_key: key }),
+  };
+}
+
+/** Sets keys of the cluster's configuration. The user has confirmed them as part of the plan. */
+async function configure(ws: Workspace, values: Readonly<Record<string, unknown>>): Promise<void> {
+  const edit = (content: string): string =>
+    Object.entries(values).reduce((text, [key, value]) => editYaml(text, key.split('.'), value), content);
+  await ws.change(async ({ files: { config } }) =>
+    replaceFileSync(config, edit(existsSync(config) ? readUserText(config) : '')),
+  );
+  await consentToTyped(ws, edit(''));
+}
+
+/** Creates the cluster if it is missing, with the network settings that the swarm already has. */
+export async function prepareCluster(ws: Workspace, { entry, work }: Discovery): Promise<void> {
+  if (!clusterExists(ws.home, ws.clusterName)) await makeCluster(ws, ws.clusterName, ['driver=generic']);
+  const { files, state } = ws.cluster();
+  if (Object.keys(state.machines).length === 0) await configure(ws, { driver: 'generic' });
+  if (
+    work === null ||
+    (entry.facts.isBeltNode && entry.facts.cluster === state.cluster.id) ||
+    agentCache(files).managers.length > 0
+  )
+    return;
+  updateAdoption(files, { isForeign: true });
+  const port = entry.facts.swarm?.Cluster?.DataPathPort || DATA_PATH_PORT;
+  await configure(ws, { network: 'private', ...(port === DATA_PATH_PORT ? {} : { data_path_port: port }) });
+}
+
+/** Authorizes the cluster's key and creates the machines. Returns the hosts for which that failed. */
+export async function recordHosts(
+  ws: Workspace,
+  { hosts, proxy }: Discovery,
+): Promise<{ name: string; error: BeltError }[]> {
+  const key = clusterPublicKey(ws.cluster().files);
+  const locked = hosts.flatMap((host) => (host.login === undefined ? [] : { ...host, login: host.login }));
+  const outcomes = await onHosts(
+    ws,
+    locked,
+    ({ shell }) => authorizeKey(shell, key, 'add'),
+    proxy === null ? undefined : 8,
+  );
+  const failures: { name: string; error: BeltError }[] = outcomes.filter((one) => !one.ok);
+  const fresh = locked.filter(({ machine }, at) => machine === undefined && outcomes[at]?.ok);
+  if (fresh.length === 0) return failures;
+  const unverified = fresh.filter(({ login }) => login.host.hostKeys.length === 0);
+  for (const { name, login } of unverified) {
+    const seen = login.hostKey();
+    if (seen !== undefined) ws.tell('first_host_key', firstSight(name, seen));
+  }
+
+  const settings = await ws.settings();
+  const configured = settings.top.ssh_proxy?.value;
+  const via = configured ?? proxy;
+  const entries = fresh.map((host) => hostEntry(host, host.login, via !== null && via !== host.name));
+  const listed = (await ws.driverOptions('generic', settings))['hosts'] as Record<string, unknown>[];
+  const others = listed.filter(
+    (old) => !entries.some((one) => one['name'] === old['name'] || one['address'] === old['address']),
+  );
+  await configure(ws, { 'generic.hosts': [...others, ...entries] });
+
+  const create = async (ranges: string[]): Promise<void> => {
+    if (ranges.length === 0) return;
+    const generic = reloaded(ws, 'generic');
+    const asked = await readAsk(generic, {
+      size: 'any',
+      ranges: [ranges.join(',')],
+      region: 'generic',
+      timeout: '1m',
+      spot: false,
+    });
+    failures.push(...(await createMachines(generic, asked, { wait: false, rollback: false })).refused);
+  };
+  // A machine can only be the bastion of the others once it is recorded.
+  const names = fresh.map(({ name }) => name);
+  await create(names.filter((name) => name === via));
+  if (configured === undefined && proxy !== null && !failures.some(({ name }) => name === proxy))
+    await configure(ws, { ssh_proxy: proxy });
+  await create(names.filter((name) => name !== via));
+  return failures;
+}
+
+const digest = (text: string): string => createHash('sha256').update(text).digest('hex');
+
+/** Removes the cluster file if it is as adoption wrote it. */
+export function removeAdoptedFile(ws: Workspace): void {
+  const file = clusterFileIn(ws.ports.cwd);
+  if (file !== null && readAdoption(ws.cluster().files).files.includes(digest(readUserText(file)))) rmSync(file);
+}
+
+/** Writes the cluster file, and returns its path. Returns null if there is one that the user wrote or edited. */
+export async function writeAdoptedFile(ws: Workspace): Promise<string | null> {
+  const { files } = ws.cluster();
+  const file = clusterFileIn(ws.ports.cwd) ?? path.join(ws.ports.cwd, CLUSTER_FILE);
+
+  const present = existsSync(file) ? [digest(readUserText(file))] : [];
+  if (!present.every((one) => readAdoption(files).files.includes(one))) return null;
+  const content = await describeCluster(ws, { nodesOnly: true });
+  updateAdoption(files, { files: [...present, digest(content)] });
+  writeUserText(file, content);
+  return file;
+}

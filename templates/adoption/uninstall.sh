@@ -1,0 +1,18 @@
+# shellcheck shell=sh disable=SC1083
+# Removes belt's programs, keys and state. Docker keeps its swarm, and the host keeps its name, daemon.json and proxy.
+set -eu
+trap '' HUP PIPE
+if [ -x /opt/belt/controller/control ]; then
+  /opt/belt/controller/control stop
+  /opt/belt/controller/control remove
+fi
+for unit in belt-agent.service belt-mesh.service; do
+  [ ! -e "/etc/systemd/system/$unit" ] || systemctl disable -q --now "$unit"
+  rm -rf "/etc/systemd/system/$unit" "/etc/systemd/system/$unit.d"
+done
+ip link delete dev belt0 2>/dev/null || :
+nft delete table inet belt 2>/dev/null || :
+keep_limits={{keep_limits}}
+[ -n "$keep_limits" ] || rm -f /etc/sysctl.d/60-belt.conf
+rm -rf /var/lib/belt /var/cache/belt /opt/belt /etc/belt
+systemctl daemon-reload
