@@ -33,6 +33,11 @@ function restoreDestination() {
   mkdirSync(destination);
 }
 
+if (process.platform === 'win32') {
+process.stderr.write('belt does not run on Windows itself. Install and run it in WSL: https://learn.microsoft.com/windows/wsl/install\n');
+process.exit(1);
+}
+
 if (needsBuild()) {
   if (isGlobal && isTemporaryClone) restoreDestination();
   const options = { cwd: root, stdio: ['ignore', 2, 2] };

@@ -71,7 +71,7 @@ export async function validateHost(
     problems.push({
       key: null,
       message: `The docker driver requires Linux, but this is ${platform}`,
-      hint: 'Run belt on the Linux host that runs Docker.',
+      hint: 'Run belt on the Linux host that runs Docker, or simulate machines with -d local.',
     });
   if (parseSubnet(options.subnet).bits > SMALLEST_POOL) {
     problems.push({

@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto';
 import { createSocket, type Socket as UdpSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
-import { AGENT_PORT, ENGINE_PORT } from '../../src/net/ports.ts';
+import { SHARED_LOOPBACK, AGENT_PORT, ENGINE_PORT } from '../../src/net/ports.ts';
 import { BeltError } from '../../src/errors.ts';
 
 /** TCP ports an agent will want on the address beside SSH. */
@@ -67,6 +67,22 @@ export async function takeAddress(
   throw new BeltError('driver_capacity', 'No free loopback address for another machine', {
     hint: 'Remove machines with belt rm.',
   });
+}
+
+/** Pairs of ports below the range that Linux and macOS use for outgoing connections. */
+const SHARED_PORTS = { first: 12_000, pairs: 4_000 } as const;
+
+/** Like {@link takeAddress}, for machines that share one address: takes an SSH port, and the agent's after it. */
+export async function takePorts(home: string, taken: ReadonlySet<number>, from: number): Promise<Reservation & { readonly next: number; readonly sshPort: number }> {
+  const start = createHash('sha256').update(home).digest().readUInt16BE();
+  for (let index = from; index < from + SHARED_PORTS.pairs; index += 1) {
+    const sshPort = SHARED_PORTS.first + 2 * ((start + index) % SHARED_PORTS.pairs);
+    const reservation = taken.has(sshPort) ? undefined : await reserveAddress(SHARED_LOOPBACK, sshPort);
+    if (reservation === undefined) continue;
+    if (await portsFree(SHARED_LOOPBACK, [sshPort, sshPort + 1])) return { ...reservation, sshPort, next: index + 1 };
+    await reservation.release();
+  }
+  throw new BeltError('driver_capacity', 'No free ports for another machine', { hint: 'Remove machines with belt rm.' });
 }
 
 async function portsFree(address: string, ports: readonly number[]): Promise<boolean> {

@@ -19,6 +19,8 @@ import { fromWire, helloSchema, PROTOCOL, replySchema, type LocalRequest } from 
 export interface HostLocation {
   readonly home: string;
   readonly sshPort: number;
+/** The mode of a host process that has to be started (portable.ts). */
+readonly isPortable?: boolean;
 }
 
 /** How long a host may take to be there, milliseconds. */
@@ -130,7 +132,7 @@ async function askPlainly(home: string, request: LocalRequest): Promise<unknown[
 /**
  * Starts a host, detached and with nothing of our environment but what programs need. What it says on its first line.
  */
-async function startHost({ home, sshPort }: HostLocation): Promise<string> {
+async function startHost({ home, sshPort, isPortable }: HostLocation): Promise<string> {
   // Loaded for the one command that needs it: most find a host.
   const { spawn } = await import('node:child_process');
   const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'cjs';
@@ -141,7 +143,7 @@ async function startHost({ home, sshPort }: HostLocation): Promise<string> {
       process.env[name] === undefined ? [] : [[name, process.env[name]]],
     ),
   );
-  const child = spawn(process.execPath, [program, home, String(sshPort)], {
+  const child = spawn(process.execPath, [program, home, String(sshPort), ...(isPortable ? ['portable'] : [])], {
     // belt as one file is a Node.js to a caller that calls it so.
     argv0: 'node',
     cwd: '/',

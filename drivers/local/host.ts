@@ -10,12 +10,14 @@ import { chmodSync, linkSync, mkdirSync, readFileSync, rmSync, statSync, writeFi
 import { createServer, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
 import * as v from 'valibot';
-import { asBeltError, BeltError, type Outcome } from '../../src/errors.ts';
+import { isBeltError, asBeltError, BeltError, type Outcome } from '../../src/errors.ts';
 import { writeBeside } from '../../src/files/atomic-file.ts';
 import { needOwnFolder } from '../../src/files/own-folder.ts';
 import type { Created } from '../../src/provision/driver.ts';
 import { Machines } from './machines.ts';
 import { PROTOCOL, requestSchema, toWire, type LocalRequest } from './protocol.ts';
+import { portableBootId } from './portable.ts';
+import { takeLock } from '../../src/state/lock.ts';
 
 /** With no machine and no request for this long, the host ends. */
 const IDLE_MS = 10_000;
@@ -30,9 +32,9 @@ class Host {
   #open = 0;
   #server: Server | undefined;
 
-  constructor(home: string, sshPort: number) {
+  constructor(home: string, sshPort: number, isPortable: boolean) {
     this.#home = home;
-    this.#machines = new Machines(home, sshPort);
+    this.#machines = new Machines(home, sshPort, isPortable);
   }
 
   async run(): Promise<void> {
@@ -166,6 +168,17 @@ async function takeHome(home: string): Promise<boolean> {
   }
 }
 
+/** Like {@link takeHome}, without abstract sockets. Each boot has its own file, because process IDs start over. */
+function lockHome(home: string): boolean {
+  try {
+    process.once('exit', takeLock(join(home, `host-${portableBootId()}.lock`), 'local host', Date.now()).release);
+    return true;
+  } catch (error) {
+    if (isBeltError(error, 'locked')) return false;
+    throw error;
+  }
+}
+
 async function main(): Promise<void> {
   const [home, sshPort] = [process.argv[2], Number(process.argv[3])];
   if (home === undefined || !Number.isInteger(sshPort)) throw new BeltError('usage', 'usage: host HOME SSH_PORT');
@@ -176,11 +189,12 @@ async function main(): Promise<void> {
   mkdirSync(join(home, 'machines'), { recursive: true, mode: 0o700 });
   chmodSync(home, 0o700);
   needOwnFolder(home);
-  if (!(await takeHome(home))) {
+  const isPortable = process.argv[4] === 'portable';
+if (!(isPortable ? lockHome(home) : await takeHome(home))) {
     process.stdout.write('taken\n', () => process.exit(0));
     return;
   }
-  await new Host(home, sshPort).run();
+  await new Host(home, sshPort, isPortable).run();
   process.stdout.write('ready\n');
 }
 

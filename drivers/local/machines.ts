@@ -11,7 +11,7 @@ import type { ClusterTag, Machine, OrderedMachine } from '../../src/machines/mac
 import { done, failed } from '../../src/machines/outcome.ts';
 import type { Created, CreateOrder, PowerAction } from '../../src/provision/driver.ts';
 import { startSshServer, type SshServer } from '../../src/ssh/server.ts';
-import { reserveAddress, takeAddress, type Reservation } from './addresses.ts';
+import { takePorts, reserveAddress, takeAddress, type Reservation } from './addresses.ts';
 import {
   addMachine,
   clearLeftovers,
@@ -24,9 +24,10 @@ import {
   type MachineRecord,
 } from './machine-record.ts';
 import { localUser } from './options.ts';
-import { findProcesses, freezeProcesses, killProcesses, stopProcesses } from './processes.ts';
+import { findProcessesWithPs, findProcesses, freezeProcesses, killProcesses, stopProcesses } from './processes.ts';
 import { noteOf, statusOf } from './power.ts';
 import { memoryMbOf } from './types.ts';
+import { installTools, portableBootId } from './portable.ts';
 
 interface Live {
   record: MachineRecord;
@@ -48,12 +49,17 @@ export class Machines {
   readonly #sshPort: number;
   readonly #live = new Map<string, Live>();
   readonly #damaged = new Set<string>();
-  readonly #bootId = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
+  readonly #bootId: string;
+/** The directory with the stand-ins for GNU tools. Null unless the mode is portable. */
+readonly #tools: string | null;
   #nextAddress = 0;
   #queue: Promise<unknown> = Promise.resolve();
 
-  constructor(home: string, sshPort: number) {
-    this.#home = home;
+  constructor(home: string, sshPort: number, isPortable = false) {
+if (isPortable) findProcessesWithPs();
+this.#bootId = isPortable ? portableBootId() : readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
+this.#tools = isPortable ? installTools(home) : null;
+this.#home = home;
     this.#sshPort = sshPort;
   }
 
@@ -189,9 +195,15 @@ export class Machines {
     await killProcesses(new Set(this.#live.keys()));
   }
 
-  async #make(order: CreateOrder, ordered: OrderedMachine): Promise<Live> {
-    const taken = new Set([...this.#live.values()].map(({ record }) => record.address));
-    const reservation = await takeAddress(this.#home, process.getuid?.() ?? 0, this.#sshPort, taken, this.#nextAddress);
+  async #reserve(): ReturnType<typeof takePorts> {
+const records = [...this.#live.values()].map(({ record }) => record);
+if (this.#tools !== null) return takePorts(this.#home, new Set(records.map(({ sshPort }) => sshPort)), this.#nextAddress);
+const [taken, sshPort] = [new Set(records.map(({ address }) => address)), this.#sshPort];
+return { ...(await takeAddress(this.#home, process.getuid?.() ?? 0, sshPort, taken, this.#nextAddress)), sshPort };
+}
+
+async #make(order: CreateOrder, ordered: OrderedMachine): Promise<Live> {
+    const reservation = await this.#reserve();
     this.#nextAddress = reservation.next;
     const record: MachineRecord = {
       version: 1,
@@ -201,7 +213,7 @@ export class Machines {
       clusterId: order.clusterId,
       orderId: order.id,
       address: reservation.address,
-      sshPort: this.#sshPort,
+      sshPort: reservation.sshPort,
       sshUser: localUser(),
       region: ordered.region,
       zone: ordered.zone,
@@ -278,7 +290,7 @@ export class Machines {
         hostKeyFile: paths.hostKey,
         authorizedKeysFile: paths.authorizedKeys,
         home: paths.root,
-        env: machineEnvironment(record, paths.root),
+        env: machineEnvironment(record, paths.root, this.#tools),
       });
       one.fault = undefined;
     } catch (error) {
@@ -294,7 +306,7 @@ export class Machines {
     try {
       const child = spawn(paths.start, [], {
         cwd: paths.root,
-        env: machineEnvironment(record, paths.root),
+        env: machineEnvironment(record, paths.root, this.#tools),
         detached: true,
         stdio: ['ignore', log, log],
       });
@@ -330,9 +342,9 @@ export class Machines {
 }
 
 /** The whole environment of a machine's programs. BELT_MACHINE is what they are found by. */
-function machineEnvironment(record: MachineRecord, root: string): Record<string, string> {
+function machineEnvironment(record: MachineRecord, root: string, tools: string | null): Record<string, string> {
   return {
-    PATH: process.env['PATH'] ?? '/usr/local/bin:/usr/bin:/bin',
+    PATH: (tools === null ? '' : `${tools}:`) + (process.env['PATH'] ?? '/usr/local/bin:/usr/bin:/bin'),
     HOME: root,
     USER: record.sshUser,
     LOGNAME: record.sshUser,

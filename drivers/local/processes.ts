@@ -6,6 +6,7 @@
  */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { listProcesses } from './portable.ts';
 
 export interface MachineProcess {
   readonly pid: number;
@@ -25,9 +26,16 @@ const LOOK_MS = 25;
  */
 const END_MS = 30_000;
 
+/** The host process chooses once, before it touches a machine. */
+let usesPs = false;
+export function findProcessesWithPs(): void {
+  usesPs = true;
+}
+
 /** Every live process of this user that belongs to one of `ids`, by machine. Zombies count as gone. */
 export function findProcesses(ids: ReadonlySet<string>): Map<string, MachineProcess[]> {
-  const found = new Map<string, MachineProcess[]>();
+  if (usesPs) return Map.groupBy(listProcesses().filter(({ machine, state }) => ids.has(machine) && state !== 'Z'), ({ machine }) => machine);
+const found = new Map<string, MachineProcess[]>();
   const uid = process.getuid?.();
   for (const entry of readdirSync('/proc')) {
     if (!/^[1-9][0-9]*$/.test(entry)) continue;
@@ -56,7 +64,8 @@ export function readProcess(pid: number): MachineProcess | undefined {
 
 /** Signals the process if it is still the one that was seen. Whether it was there. */
 export function signalProcess(seen: MachineProcess, signal: NodeJS.Signals): boolean {
-  const now = readProcess(seen.pid);
+  // A second run of ps would be as old as the first by the time of the signal.
+const now = usesPs ? seen : readProcess(seen.pid);
   if (now === undefined || now.startTime !== seen.startTime) return false;
   try {
     process.kill(seen.pid, signal);

@@ -3,7 +3,7 @@ import type { Command } from '../hint.ts';
 import { createHash } from 'node:crypto';
 
 import { joinHostPort } from '../net/addresses.ts';
-import { AGENT_PORT } from '../net/ports.ts';
+import { agentPortOf } from '../net/ports.ts';
 import { operatorAddress } from '../planning/network/reach.ts';
 import type { AgentBundle } from '../swarm-agent/bundle.ts';
 import type { AgentConfig } from '../swarm-agent/identity/config.ts';
@@ -92,8 +92,8 @@ export function agentConfig(machine: Machine, cluster: BootstrapCluster): Wanted
         clusterId: cluster.id,
         clusterName: cluster.name,
         machine: name,
-        address: joinHostPort(host, AGENT_PORT),
-        listen: joinHostPort(driver === 'local' ? host : host.includes(':') ? '::' : '0.0.0.0', AGENT_PORT),
+        address: joinHostPort(host, agentPortOf(machine)),
+        listen: joinHostPort(driver === 'local' ? host : host.includes(':') ? '::' : '0.0.0.0', agentPortOf(machine)),
         datacenter,
         driver,
         region,

@@ -1,9 +1,11 @@
 /** The process `belt`: the cache of compiled code first, and a short way for a Tab, which each shell waits for. */
 import { keepCompiledCode } from '../files/user-folders.ts';
 
-keepCompiledCode();
+const isWindows = process.platform === 'win32';
+if (!isWindows) keepCompiledCode();
 const [, , first, second, , ...typed] = process.argv;
-if (first === 'completion' && second === 'words')
+if (isWindows) void import('./output/windows.ts').then(({ refuseWindows }) => refuseWindows());
+else if (first === 'completion' && second === 'words')
   void Promise.all([import('./commands/completion.ts'), import('./commands.ts')]).then(
     async ([{ answer }, { ALL_COMMANDS }]) =>
       process.stdout.write(await answer(typed, ALL_COMMANDS, { cwd: process.cwd(), env: process.env })),

@@ -25,3 +25,11 @@ export type Protocol = 'tcp' | 'udp' | 'esp' | 'icmp';
 
 /** The default port of `belt metrics --listen`, and of the exporter inside the monitoring stack's network. */
 export const METRICS_PORT = 9378;
+
+/** The address that all `local` machines share where the system has no other loopback address. */
+export const SHARED_LOOPBACK = '127.0.0.1';
+
+/** The port of a machine's agent. Machines that share an address have theirs next to their SSH port. */
+export function agentPortOf(machine: { readonly driver: string; readonly publicIpv4: string | null; readonly sshPort: number }): number {
+  return machine.driver === 'local' && machine.publicIpv4 === SHARED_LOOPBACK ? machine.sshPort + 1 : AGENT_PORT;
+}

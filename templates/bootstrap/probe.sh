@@ -6,6 +6,10 @@ say() { printf 'belt: %s\n' "$*"; }
 alive() {
   pid=
   [ -r "$R/var/lib/belt/agent.pid" ] && read -r pid began <"$R/var/lib/belt/agent.pid" || return 1
+  # The portable mode of `local` has no /proc. There the command line tells the agent from a later process with its ID.
+  if [ "${BELT_ADDRESS-}" = 127.0.0.1 ]; then
+    case $(ps -ww -o command= -p "$pid") in *"/$BELT_MACHINE/root/opt/belt/belt-agent.mjs run"*) return 0 ;; *) return 1 ;; esac
+  fi
   { read -r line <"/proc/$pid/stat"; } 2>/dev/null || return 1
   set -- ${line##*) }
   [ "${20}" = "$began" ] && [ "$1" != Z ]

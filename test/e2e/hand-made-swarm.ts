@@ -24,7 +24,7 @@ export class HandMadeSwarm {
       this.addresses[name] = publicIpv4 ?? privateIpv4;
     mkdirSync(path.join(user.folder, '.ssh'), { mode: 0o700 });
     copyFileSync(path.join(provider.folder, '.belt/provider/ssh_key'), path.join(user.folder, '.ssh/id_ed25519'));
-    await this.onAll('systemctl start docker');
+    await provider.belt(`exec ${names.join(',')} -- systemctl start docker`);
   }
 
   /** The first `managers` hosts become managers. */

@@ -249,7 +249,7 @@ const LAYERS: readonly (readonly [folder: string, allowed: readonly string[]])[]
       'drivers/',
     ],
   ],
-  ['drivers/local/', [...DRIVER, 'src/ssh/server.ts', 'src/ssh/lines.ts']],
+  ['drivers/local/', [...DRIVER, 'src/ssh/server.ts', 'src/ssh/lines.ts', 'src/state/lock.ts']],
   ['drivers/generic/', [...DRIVER, 'src/range/', 'src/ssh/user-config.ts']],
   ['drivers/', DRIVER],
 ];

@@ -11,7 +11,7 @@ import { templateFolder } from '../../files/template.ts';
 import { closest } from '../../input/closest.ts';
 
 /** Writes the template to `folder`, with random secrets. Throws `usage` for an unknown template or an existing file. */
-export async function initStack(template: string, folder: string): Promise<{ readonly files: string[] }> {
+export async function initStack(template: string, folder: string, platform = process.platform): Promise<{ readonly files: string[] }> {
   const root = path.join(templateFolder(), 'stacks');
   const templates = readdirSync(root).toSorted();
   if (!templates.includes(template))
@@ -21,14 +21,15 @@ export async function initStack(template: string, folder: string): Promise<{ rea
   const source = path.join(root, template);
   const compose = readFileSync(path.join(source, 'compose.yaml'), 'utf8');
   const secrets = [...compose.matchAll(/^ +file: (secrets\/\w+)$/gm)].map(([, file = '']) => file);
-  const generated = [...(secrets.length > 0 ? ['secrets'] : []), ...(template === 'hello' ? ['runtime'] : [])];
+  const hasRuntime = template === 'hello' && platform === 'linux';
+const generated = [...(secrets.length > 0 ? ['secrets'] : []), ...(hasRuntime ? ['runtime'] : [])];
   const files = [...readdirSync(source), ...generated].toSorted();
   const existing = files.filter((file) => existsSync(path.join(folder, file)));
   if (existing.length > 0)
     throw new BeltError('usage', `${folder} already contains ${existing.join(', ')}. Nothing was written.`, {
       hint: 'Specify another DIR.',
     });
-  if (template === 'hello') await copyRuntime(path.join(folder, 'runtime'));
+  if (hasRuntime) await copyRuntime(path.join(folder, 'runtime'));
   for (const name of generated) {
     mkdirSync(path.join(folder, name), { recursive: true, mode: name === 'secrets' ? 0o700 : 0o755 });
     writeFileSync(path.join(folder, name, '.gitignore'), '*\n');
@@ -36,7 +37,8 @@ export async function initStack(template: string, folder: string): Promise<{ rea
   for (const file of secrets)
     writeFileSync(path.join(folder, file), randomBytes(24).toString('base64url'), { mode: 0o600 });
   cpSync(source, folder, { recursive: true });
-  return { files };
+  if (template === 'hello' && !hasRuntime) useBaseImage(path.join(folder, 'Dockerfile'));
+return { files };
 }
 
 /** Copies the agents' Node.js and the libraries that it loads, which is all that an image needs to run it. */
@@ -50,4 +52,10 @@ async function copyRuntime(folder: string): Promise<void> {
     mkdirSync(path.dirname(path.join(folder, to)), { recursive: true });
     copyFileSync(from, path.join(folder, to));
   }
+}
+
+/** The Node.js of a Mac does not run in a container, so the image starts from the official one. */
+function useBaseImage(dockerfile: string): void {
+  const [, rest] = readFileSync(dockerfile, 'utf8').split('COPY runtime/ /\n');
+  writeFileSync(dockerfile, `FROM node:24-slim\nRUN ln -s /usr/local/bin/node /node\n${rest}`);
 }

@@ -1,6 +1,7 @@
 /** The network location of machines, for planning routes. */
 import type { Machine } from '../../machines/machine.ts';
 import { isAmong } from '../../net/network-names.ts';
+import { AGENT_PORT, agentPortOf } from '../../net/ports.ts';
 
 /** `machine` means that it is not a node yet. */
 export type PlaceRole = 'manager' | 'worker' | 'machine';
@@ -19,6 +20,8 @@ export interface Place {
   readonly hostName: string | null;
   /** Whether the machine runs Docker Engine, which requires ports of its own. */
   readonly hasEngine: boolean;
+/** Set if the agent does not listen on its usual port. */
+readonly agentPort?: number;
 }
 
 /** Returns a machine's location. `engine` is whether it has, or will have, Docker Engine. */
@@ -34,6 +37,7 @@ export function placeOf(machine: Machine, role: PlaceRole, engine: boolean): Pla
     publicIpv4,
     hostName: machine.hostName ?? null,
     hasEngine: engine,
+...(agentPortOf(machine) === AGENT_PORT ? {} : { agentPort: agentPortOf(machine) }),
   };
 }
 

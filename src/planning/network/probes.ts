@@ -85,7 +85,7 @@ export function planProbes(
     // With a mesh, engines use only the mesh port, and their other ports are closed.
     if (kind !== 'mesh') return directProbes(from, managers, ring, plan);
     return [
-      ...managers.flatMap((to) => probeOf(from, to, 'tls', AGENT_PORT, plan)),
+      ...managers.flatMap((to) => probeOf(from, to, 'tls', to.agentPort ?? AGENT_PORT, plan)),
       ...ring
         .slice(0, PEERS_MAX)
         .flatMap((to) => [
@@ -102,7 +102,7 @@ function directProbes(from: Place, managers: readonly Place[], ring: readonly Pl
     from.hasEngine && to.hasEngine && areConnected(from.network, to.network, plan.peerings);
   return [
     ...managers.flatMap((to) => [
-      ...probeOf(from, to, 'tls', AGENT_PORT, plan),
+      ...probeOf(from, to, 'tls', to.agentPort ?? AGENT_PORT, plan),
       ...(meets(to) ? probeOf(from, to, 'tcp', SWARM_PORT, plan) : []),
     ]),
     ...ring

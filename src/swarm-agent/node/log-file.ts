@@ -5,14 +5,14 @@ import { copyFileSync, fstatSync, ftruncateSync, readlinkSync, writeSync } from 
 const LOG_BYTES_MAX = 8 * 1024 * 1024;
 
 /** Logs to `fd` (append mode), rotating to `FILE.1` at `most` bytes. Null if `fd` is not a regular file. */
-export function boundedFile(fd: number, most = LOG_BYTES_MAX): ((line: string) => void) | null {
+export function boundedFile(fd: number, most = LOG_BYTES_MAX, file?: string): ((line: string) => void) | null {
   const stat = fstatSync(fd);
   if (!stat.isFile()) return null;
   let bytes = stat.size;
   const write = (text: Buffer): void => {
     bytes += text.length;
     if (bytes > most) {
-      const path = readlinkSync(`/proc/self/fd/${fd}`);
+      const path = file ?? readlinkSync(`/proc/self/fd/${fd}`);
       copyFileSync(path, `${path}.1`);
       ftruncateSync(fd);
       bytes = text.length;

@@ -5,7 +5,7 @@
 import { randomBytes, type X509Certificate } from 'node:crypto';
 
 import { joinHostPort } from '../../net/addresses.ts';
-import { AGENT_PORT } from '../../net/ports.ts';
+import { agentPortOf } from '../../net/ports.ts';
 import { operatorAddress, ownAddress } from '../../planning/network/reach.ts';
 import { factsOf, keyDigest } from '../../certs/identity.ts';
 import { BeltError, isBeltError, type ErrorCode, cmd } from '../../errors.ts';
@@ -129,7 +129,7 @@ export class Swarm {
     const host = machine === undefined ? null : operatorAddress(machine);
     if (host === null && manager === undefined)
       throw new BeltError('unreachable', `${name} has no IP address yet`, { machine: name, hint: cmd`belt ls` });
-    const address = host === null ? (manager as KnownManager).address : joinHostPort(host, AGENT_PORT);
+    const address = host === null ? (manager as KnownManager).address : joinHostPort(host, agentPortOf(machine as Machine));
     return { machine: name, address, pinnedKey: this.cache.keyOf(name), nodeId: this.#nodeIds.get(name) };
   }
 

@@ -3,7 +3,7 @@
  * in.
  */
 import { joinHostPort } from '../../net/addresses.ts';
-import { AGENT_PORT } from '../../net/ports.ts';
+import { agentPortOf } from '../../net/ports.ts';
 import { operatorAddress } from '../../planning/network/reach.ts';
 import { BeltError, type Outcome, cmd } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
@@ -148,5 +148,5 @@ export async function initSwarm(
 
 /** `host:port` of a machine's agent. */
 export function agentAddress(machine: Machine): string {
-  return joinHostPort(operatorAddress(machine) ?? machine.name, AGENT_PORT);
+  return joinHostPort(operatorAddress(machine) ?? machine.name, agentPortOf(machine));
 }
