@@ -73,7 +73,11 @@ export async function takeAddress(
 const SHARED_PORTS = { first: 12_000, pairs: 4_000 } as const;
 
 /** Like {@link takeAddress}, for machines that share one address: takes an SSH port, and the agent's after it. */
-export async function takePorts(home: string, taken: ReadonlySet<number>, from: number): Promise<Reservation & { readonly next: number; readonly sshPort: number }> {
+export async function takePorts(
+  home: string,
+  taken: ReadonlySet<number>,
+  from: number,
+): Promise<Reservation & { readonly next: number; readonly sshPort: number }> {
   const start = createHash('sha256').update(home).digest().readUInt16BE();
   for (let index = from; index < from + SHARED_PORTS.pairs; index += 1) {
     const sshPort = SHARED_PORTS.first + 2 * ((start + index) % SHARED_PORTS.pairs);
@@ -82,7 +86,9 @@ export async function takePorts(home: string, taken: ReadonlySet<number>, from: 
     if (await portsFree(SHARED_LOOPBACK, [sshPort, sshPort + 1])) return { ...reservation, sshPort, next: index + 1 };
     await reservation.release();
   }
-  throw new BeltError('driver_capacity', 'No free ports for another machine', { hint: 'Remove machines with belt rm.' });
+  throw new BeltError('driver_capacity', 'No free ports for another machine', {
+    hint: 'Remove machines with belt rm.',
+  });
 }
 
 async function portsFree(address: string, ports: readonly number[]): Promise<boolean> {

@@ -19,7 +19,11 @@ const RETRY: RetryPolicy = { attempts: 3, baseMs: 50, capMs: 500, budgetMs: 2_00
 
 /** A driver on the machines of one home. Default: the user's own. */
 export function createDriver(options: LocalOptions = v.parse(LocalOptions, {})): Driver {
-  const location: HostLocation = { home: localHome(options, process.env), sshPort: options.ssh_port, isPortable: options.portable === true || process.platform !== 'linux' };
+  const location: HostLocation = {
+    home: localHome(options, process.env),
+    sshPort: options.ssh_port,
+    isPortable: options.portable === true || process.platform !== 'linux',
+  };
   const change = (request: LocalRequest, signal: AbortSignal): Promise<Outcome[]> =>
     withRetry(() => outcomes(location, request, signal), signal, { policy: RETRY });
   return {
@@ -41,7 +45,8 @@ export function createDriver(options: LocalOptions = v.parse(LocalOptions, {})):
 
 function problems(home: string): Problem[] {
   const found: Problem[] = [];
-  if (process.platform === 'win32') found.push({
+  if (process.platform === 'win32')
+    found.push({
       key: 'driver',
       message: 'The local driver requires Linux or macOS',
       hint: 'Run belt in WSL.',

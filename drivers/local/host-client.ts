@@ -19,8 +19,8 @@ import { fromWire, helloSchema, PROTOCOL, replySchema, type LocalRequest } from 
 export interface HostLocation {
   readonly home: string;
   readonly sshPort: number;
-/** The mode of a host process that has to be started (portable.ts). */
-readonly isPortable?: boolean;
+  /** The mode of a host process that has to be started (portable.ts). */
+  readonly isPortable?: boolean;
 }
 
 /** How long a host may take to be there, milliseconds. */

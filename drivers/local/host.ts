@@ -190,7 +190,7 @@ async function main(): Promise<void> {
   chmodSync(home, 0o700);
   needOwnFolder(home);
   const isPortable = process.argv[4] === 'portable';
-if (!(isPortable ? lockHome(home) : await takeHome(home))) {
+  if (!(isPortable ? lockHome(home) : await takeHome(home))) {
     process.stdout.write('taken\n', () => process.exit(0));
     return;
   }

@@ -50,16 +50,16 @@ export class Machines {
   readonly #live = new Map<string, Live>();
   readonly #damaged = new Set<string>();
   readonly #bootId: string;
-/** The directory with the stand-ins for GNU tools. Null unless the mode is portable. */
-readonly #tools: string | null;
+  /** The directory with the stand-ins for GNU tools. Null unless the mode is portable. */
+  readonly #tools: string | null;
   #nextAddress = 0;
   #queue: Promise<unknown> = Promise.resolve();
 
   constructor(home: string, sshPort: number, isPortable = false) {
-if (isPortable) findProcessesWithPs();
-this.#bootId = isPortable ? portableBootId() : readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
-this.#tools = isPortable ? installTools(home) : null;
-this.#home = home;
+    if (isPortable) findProcessesWithPs();
+    this.#bootId = isPortable ? portableBootId() : readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
+    this.#tools = isPortable ? installTools(home) : null;
+    this.#home = home;
     this.#sshPort = sshPort;
   }
 
@@ -196,13 +196,14 @@ this.#home = home;
   }
 
   async #reserve(): ReturnType<typeof takePorts> {
-const records = [...this.#live.values()].map(({ record }) => record);
-if (this.#tools !== null) return takePorts(this.#home, new Set(records.map(({ sshPort }) => sshPort)), this.#nextAddress);
-const [taken, sshPort] = [new Set(records.map(({ address }) => address)), this.#sshPort];
-return { ...(await takeAddress(this.#home, process.getuid?.() ?? 0, sshPort, taken, this.#nextAddress)), sshPort };
-}
+    const records = [...this.#live.values()].map(({ record }) => record);
+    if (this.#tools !== null)
+      return takePorts(this.#home, new Set(records.map(({ sshPort }) => sshPort)), this.#nextAddress);
+    const [taken, sshPort] = [new Set(records.map(({ address }) => address)), this.#sshPort];
+    return { ...(await takeAddress(this.#home, process.getuid?.() ?? 0, sshPort, taken, this.#nextAddress)), sshPort };
+  }
 
-async #make(order: CreateOrder, ordered: OrderedMachine): Promise<Live> {
+  async #make(order: CreateOrder, ordered: OrderedMachine): Promise<Live> {
     const reservation = await this.#reserve();
     this.#nextAddress = reservation.next;
     const record: MachineRecord = {

@@ -12,8 +12,8 @@ export const LocalOptions = v.strictObject({
   ),
   /** Port every machine's SSH listens on, each on its own address. */
   ssh_port: v.optional(v.pipe(v.number(), v.integer(), v.minValue(1024), v.maxValue(65_535)), 2222),
-/** One address for all machines, and neither /proc nor GNU tools. Always on outside Linux. */
-portable: v.optional(v.boolean()),
+  /** One address for all machines, and neither /proc nor GNU tools. Always on outside Linux. */
+  portable: v.optional(v.boolean()),
 });
 
 export type LocalOptions = v.InferOutput<typeof LocalOptions>;

@@ -38,7 +38,10 @@ export function listProcesses(): ListedProcess[] {
 export function installTools(home: string): string {
   const folder = join(home, 'tools');
   mkdirSync(folder, { recursive: true, mode: 0o700 });
-  const script = renderShell('local-tools.sh', { node: process.execPath, path: process.env['PATH'] ?? '/usr/bin:/bin' });
+  const script = renderShell('local-tools.sh', {
+    node: process.execPath,
+    path: process.env['PATH'] ?? '/usr/bin:/bin',
+  });
   for (const name of ['head', 'setsid', 'sha256sum', 'timeout']) {
     replaceFileSync(join(folder, name), script);
     chmodSync(join(folder, name), 0o700);

@@ -34,8 +34,12 @@ export function findProcessesWithPs(): void {
 
 /** Every live process of this user that belongs to one of `ids`, by machine. Zombies count as gone. */
 export function findProcesses(ids: ReadonlySet<string>): Map<string, MachineProcess[]> {
-  if (usesPs) return Map.groupBy(listProcesses().filter(({ machine, state }) => ids.has(machine) && state !== 'Z'), ({ machine }) => machine);
-const found = new Map<string, MachineProcess[]>();
+  if (usesPs)
+    return Map.groupBy(
+      listProcesses().filter(({ machine, state }) => ids.has(machine) && state !== 'Z'),
+      ({ machine }) => machine,
+    );
+  const found = new Map<string, MachineProcess[]>();
   const uid = process.getuid?.();
   for (const entry of readdirSync('/proc')) {
     if (!/^[1-9][0-9]*$/.test(entry)) continue;
@@ -65,7 +69,7 @@ export function readProcess(pid: number): MachineProcess | undefined {
 /** Signals the process if it is still the one that was seen. Whether it was there. */
 export function signalProcess(seen: MachineProcess, signal: NodeJS.Signals): boolean {
   // A second run of ps would be as old as the first by the time of the signal.
-const now = usesPs ? seen : readProcess(seen.pid);
+  const now = usesPs ? seen : readProcess(seen.pid);
   if (now === undefined || now.startTime !== seen.startTime) return false;
   try {
     process.kill(seen.pid, signal);

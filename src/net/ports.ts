@@ -30,6 +30,10 @@ export const METRICS_PORT = 9378;
 export const SHARED_LOOPBACK = '127.0.0.1';
 
 /** The port of a machine's agent. Machines that share an address have theirs next to their SSH port. */
-export function agentPortOf(machine: { readonly driver: string; readonly publicIpv4: string | null; readonly sshPort: number }): number {
+export function agentPortOf(machine: {
+  readonly driver: string;
+  readonly publicIpv4: string | null;
+  readonly sshPort: number;
+}): number {
   return machine.driver === 'local' && machine.publicIpv4 === SHARED_LOOPBACK ? machine.sshPort + 1 : AGENT_PORT;
 }

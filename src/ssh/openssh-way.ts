@@ -136,12 +136,17 @@ export class OpenSshWay {
     this.#options ??= this.#writeConfig();
     const words = ['-S', 'none', ...this.#options, `hop${this.#hops.length - 1}`, command];
     return new Promise((resolve, reject) => {
-      execFile(this.#program, words, { signal, timeout: timeoutMs, maxBuffer: maxOutputBytes }, (error, stdout, stderr) => {
-        const code = error === null ? 0 : error.code;
-        // ssh reserves 255 for its own failures.
-        if (typeof code === 'number' && code !== 255) resolve({ code, stdout, stderr });
-        else reject(this.#errorOf(stderr));
-      }).stdin?.end();
+      execFile(
+        this.#program,
+        words,
+        { signal, timeout: timeoutMs, maxBuffer: maxOutputBytes },
+        (error, stdout, stderr) => {
+          const code = error === null ? 0 : error.code;
+          // ssh reserves 255 for its own failures.
+          if (typeof code === 'number' && code !== 255) resolve({ code, stdout, stderr });
+          else reject(this.#errorOf(stderr));
+        },
+      ).stdin?.end();
     });
   }
 

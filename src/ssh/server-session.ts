@@ -114,9 +114,10 @@ function terminalCommand(command: string | null, terminal: Terminal, settings: S
   const shell = settings.env['SHELL'] ?? '/bin/sh';
   const inner = command === null ? `exec ${quoteWord(shell)} -l` : command;
   const sized = `stty sane rows ${terminal.rows || 24} cols ${terminal.cols || 80}; ${inner}`;
-// BSD's script has other arguments, and fails if its input is a socket, as the pipes of Node.js are.
-if (process.platform === 'darwin') return ['/bin/bash', ['-c', 'exec "$0" -q /dev/null "$1" -c "$2" < <(exec cat 2>/dev/null)', helper, shell, sized]];
-return [helper, ['-qefc', sized, '/dev/null']];
+  // BSD's script has other arguments, and fails if its input is a socket, as the pipes of Node.js are.
+  if (process.platform === 'darwin')
+    return ['/bin/bash', ['-c', 'exec "$0" -q /dev/null "$1" -c "$2" < <(exec cat 2>/dev/null)', helper, shell, sized]];
+  return [helper, ['-qefc', sized, '/dev/null']];
 }
 
 function terminalHelper(env: Readonly<Record<string, string>>): string | undefined {

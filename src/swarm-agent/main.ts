@@ -111,8 +111,8 @@ function trustPublicRoots(): void {
 
 async function run(files: AgentFiles, root: string): Promise<void> {
   // Without /proc, the path is the one in templates/belt-agent.start.
-const logFile = platform() === 'linux' ? undefined : `${root}/var/log/belt-agent.log`;
-const output = boundedFile(1, undefined, logFile) ?? ((line: string) => void process.stdout.write(`${line}\n`));
+  const logFile = platform() === 'linux' ? undefined : `${root}/var/log/belt-agent.log`;
+  const output = boundedFile(1, undefined, logFile) ?? ((line: string) => void process.stdout.write(`${line}\n`));
   const log = new LogBuffer(output, Date.now);
   const ending = new AbortController();
   let agent: Agent | null = null;

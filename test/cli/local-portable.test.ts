@@ -26,12 +26,18 @@ test("the README's first example runs on one address without GNU tools", { timeo
   for (const name of TOOLS.split(' ')) symlinkSync(which(name), path.join(bin, name));
   symlinkSync(process.execPath, path.join(bin, 'node'));
   // Like BSD's head, this one reads more than it prints.
-  writeFileSync(path.join(bin, 'head'), `#!/bin/sh\ndd bs=16384 count=1 2>/dev/null | ${which('head')} "$@"\n`, { mode: 0o755 });
+  writeFileSync(path.join(bin, 'head'), `#!/bin/sh\ndd bs=16384 count=1 2>/dev/null | ${which('head')} "$@"\n`, {
+    mode: 0o755,
+  });
   const env = { PATH: bin, HOME: cwd, BELT_LOCAL_PORTABLE: 'true' };
   const belt = async (line) => (await promisify(execFile)(BELT, line.split(' '), { cwd, env })).stdout;
 
   const readme = readFileSync('README.md', 'utf8');
-  const example = /^belt create 512mb[^`]*/m.exec(readme)[0].replaceAll(/^belt |'| +#.*/gm, '').trim().split('\n');
+  const example = /^belt create 512mb[^`]*/m
+    .exec(readme)[0]
+    .replaceAll(/^belt |'| +#.*/gm, '')
+    .trim()
+    .split('\n');
   for (const line of example.slice(0, -1)) await belt(line);
   const machines = JSON.parse(await belt('ls --json'));
   expect(machines.map(({ publicIpv4 }) => publicIpv4)).toEqual(Array(6).fill('127.0.0.1'));
@@ -49,8 +55,11 @@ test("the README's first example runs on one address without GNU tools", { timeo
 });
 
 test("reads BSD's process list, and ignores other users", () => {
-  const row = (uid) => `  ${uid}  4711 Ss   Mon Mar  2 09:15:01 2026     /opt/node agent.mjs BELT_MACHINE=l-0123456789abcdef LANG=C`;
-  expect(parseProcesses(`${row(501)}\n${row(502)}\n`, 501)).toEqual([{ machine: 'l-0123456789abcdef', pid: 4711, state: 'S', startTime: 'Mon Mar  2 09:15:01 2026' }]);
+  const row = (uid) =>
+    `  ${uid}  4711 Ss   Mon Mar  2 09:15:01 2026     /opt/node agent.mjs BELT_MACHINE=l-0123456789abcdef LANG=C`;
+  expect(parseProcesses(`${row(501)}\n${row(502)}\n`, 501)).toEqual([
+    { machine: 'l-0123456789abcdef', pid: 4711, state: 'S', startTime: 'Mon Mar  2 09:15:01 2026' },
+  ]);
 });
 
 test('the hello template uses a base image on macOS', async () => {

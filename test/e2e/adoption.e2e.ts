@@ -55,7 +55,11 @@ describe.skipIf(skipReason !== null)('an existing swarm', () => {
        docker stack deploy --resolve-image never -c stack.yml shop`,
       SHOP,
     );
-    await until('three tasks', 60_000, async () => (await swarm.onAll('docker ps -q')).join(' ').trim().split(/\s+/).length === 3);
+    await until(
+      'three tasks',
+      60_000,
+      async () => (await swarm.onAll('docker ps -q')).join(' ').trim().split(/\s+/).length === 3,
+    );
     await swarm.onAll('cd /var/lib/docker/volumes; [ ! -d shop_data ] || echo rows >shop_data/_data/table');
     await swarm.on('alpha', 'docker node update --availability pause gamma');
     await swarm.onAll('touch /root/before');
@@ -83,7 +87,11 @@ describe.skipIf(skipReason !== null)('an existing swarm', () => {
     expect(JSON.parse(partly.stdout).skipped).toEqual([{ name: 'gamma', reason: expect.stringContaining('SSH keys') }]);
 
     await user.belt(adopt('--yes'));
-    expect(await user.nodes()).toMatchObject([{ availability: 'drain' }, { availability: 'active' }, { availability: 'pause' }]);
+    expect(await user.nodes()).toMatchObject([
+      { availability: 'drain' },
+      { availability: 'active' },
+      { availability: 'pause' },
+    ]);
     expect(readFileSync(path.join(user.folder, 'belt.cluster.yml'), 'utf8')).toContain(swarm.addresses.gamma);
     expect(JSON.parse(await user.belt('swarm adopt alpha --json')).steps).toEqual([]);
     await user.belt('apply --yes');
@@ -92,7 +100,10 @@ describe.skipIf(skipReason !== null)('an existing swarm', () => {
 
   test('is not erased without --dissolve', async () => {
     for (const command of ['cluster rm default --force', 'rm alpha --force', 'swarm leave alpha --force'])
-      expect(await user.tried(`${command} --yes`)).toMatchObject({ code: 5, stderr: expect.stringMatching(/shop_db.*shop_password.*--dissolve/s) });
+      expect(await user.tried(`${command} --yes`)).toMatchObject({
+        code: 5,
+        stderr: expect.stringMatching(/shop_db.*shop_password.*--dissolve/s),
+      });
   });
 
   test('is redeployed and backed up', async () => {
@@ -108,11 +119,22 @@ describe.skipIf(skipReason !== null)('an existing swarm', () => {
     await user.belt('cluster detach --yes');
 
     expect(await swarm.fingerprint()).toEqual(before);
-    expect(await swarm.onAll('find /opt /etc /var/lib /var/cache -maxdepth 3 -name "*belt*" -newer /root/before; grep adopt /root/.ssh/authorized_keys || :')).toEqual(['', '', '']);
+    expect(
+      await swarm.onAll(
+        'find /opt /etc /var/lib /var/cache -maxdepth 3 -name "*belt*" -newer /root/before; grep adopt /root/.ssh/authorized_keys || :',
+      ),
+    ).toEqual(['', '', '']);
     expect(await swarm.on('alpha', 'docker node inspect alpha beta gamma')).not.toContain('belt.driver');
     expect(existsSync(path.join(user.folder, '.belt/default'))).toBe(false);
     await swarm.on('gamma', 'docker image prune -f');
-    await swarm.on('alpha', 'docker node update --availability active --label-add blog=here gamma; docker node update --label-rm blog beta');
-    await until('the task on gamma', 60_000, async () => (await swarm.on('gamma', 'docker ps -qf name=blog_web')) !== '');
+    await swarm.on(
+      'alpha',
+      'docker node update --availability active --label-add blog=here gamma; docker node update --label-rm blog beta',
+    );
+    await until(
+      'the task on gamma',
+      60_000,
+      async () => (await swarm.on('gamma', 'docker ps -qf name=blog_web')) !== '',
+    );
   });
 });

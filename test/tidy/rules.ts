@@ -19,7 +19,7 @@ const LOW = [
   'src/files/',
   'src/http/',
   'src/planning/adoption/',
-'src/planning/docker/',
+  'src/planning/docker/',
   'src/planning/groups/',
   'src/planning/images/',
   'src/planning/load-balancers/',
@@ -366,6 +366,7 @@ export const honestTypes: Rule = ({ path, text }) =>
 const READS_WORDS: readonly RegExp[] = [
   /^drivers\/\w+\/errors\.ts$/,
   /^src\/ssh\/(channel|client)\.ts$/,
+  /^src\/swarm\/client\/agent-errors\.ts$/,
   /^src\/swarm-agent\/rpc\/manager-connections\.ts$/,
   /^src\/config\/(config-problem|cluster-file)\.ts$/,
   /^src\/(cli\/args\/parse|workspace\/hints\/resolve-error)\.ts$/,

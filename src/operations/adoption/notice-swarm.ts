@@ -9,14 +9,14 @@ import type { WorkspaceView } from '../../workspace/workspace.ts';
 /** A hint must not hold up the command for long. */
 const LOOK = { hosts: 50, ms: 8_000 } as const;
 
-export interface UnmanagedSwarm {
+interface UnmanagedSwarm {
   readonly message: string;
   readonly command: Command;
   readonly workers: readonly string[];
 }
 
 /** Looks at existing hosts over SSH: those in `names`, or a sample. Null if belt has a swarm, or none is found. */
-export async function findUnmanagedSwarm(ws: WorkspaceView, names?: readonly string[]): Promise<UnmanagedSwarm | null> {
+async function findUnmanagedSwarm(ws: WorkspaceView, names?: readonly string[]): Promise<UnmanagedSwarm | null> {
   if (!clusterExists(ws.home, ws.clusterName)) return null;
   const { files, state } = ws.cluster();
   const hosts = Object.values(state.machines).filter(

@@ -35,10 +35,11 @@ function hostEntry({ name, facts }: FoundHost, login: OwnLogin, isProxied: boole
   const address = isProxied ? own : host;
   const key = login.hostKey()?.openssh;
   return {
-    name,
+    // In the schema's order, so that `belt plan` finds no difference.
     address,
-    user,
+    name,
     ...(port === SSH_PORT ? {} : { port }),
+    user,
     ...(own === address ? {} : { private_address: own }),
     ...(key === undefined ? {} : { host_key: key }),
   };

@@ -11,7 +11,11 @@ import { templateFolder } from '../../files/template.ts';
 import { closest } from '../../input/closest.ts';
 
 /** Writes the template to `folder`, with random secrets. Throws `usage` for an unknown template or an existing file. */
-export async function initStack(template: string, folder: string, platform = process.platform): Promise<{ readonly files: string[] }> {
+export async function initStack(
+  template: string,
+  folder: string,
+  platform = process.platform,
+): Promise<{ readonly files: string[] }> {
   const root = path.join(templateFolder(), 'stacks');
   const templates = readdirSync(root).toSorted();
   if (!templates.includes(template))
@@ -22,7 +26,7 @@ export async function initStack(template: string, folder: string, platform = pro
   const compose = readFileSync(path.join(source, 'compose.yaml'), 'utf8');
   const secrets = [...compose.matchAll(/^ +file: (secrets\/\w+)$/gm)].map(([, file = '']) => file);
   const hasRuntime = template === 'hello' && platform === 'linux';
-const generated = [...(secrets.length > 0 ? ['secrets'] : []), ...(hasRuntime ? ['runtime'] : [])];
+  const generated = [...(secrets.length > 0 ? ['secrets'] : []), ...(hasRuntime ? ['runtime'] : [])];
   const files = [...readdirSync(source), ...generated].toSorted();
   const existing = files.filter((file) => existsSync(path.join(folder, file)));
   if (existing.length > 0)
@@ -38,7 +42,7 @@ const generated = [...(secrets.length > 0 ? ['secrets'] : []), ...(hasRuntime ? 
     writeFileSync(path.join(folder, file), randomBytes(24).toString('base64url'), { mode: 0o600 });
   cpSync(source, folder, { recursive: true });
   if (template === 'hello' && !hasRuntime) useBaseImage(path.join(folder, 'Dockerfile'));
-return { files };
+  return { files };
 }
 
 /** Copies the agents' Node.js and the libraries that it loads, which is all that an image needs to run it. */

@@ -20,8 +20,8 @@ export interface Place {
   readonly hostName: string | null;
   /** Whether the machine runs Docker Engine, which requires ports of its own. */
   readonly hasEngine: boolean;
-/** Set if the agent does not listen on its usual port. */
-readonly agentPort?: number;
+  /** Set if the agent does not listen on its usual port. */
+  readonly agentPort?: number;
 }
 
 /** Returns a machine's location. `engine` is whether it has, or will have, Docker Engine. */
@@ -37,7 +37,7 @@ export function placeOf(machine: Machine, role: PlaceRole, engine: boolean): Pla
     publicIpv4,
     hostName: machine.hostName ?? null,
     hasEngine: engine,
-...(agentPortOf(machine) === AGENT_PORT ? {} : { agentPort: agentPortOf(machine) }),
+    ...(agentPortOf(machine) === AGENT_PORT ? {} : { agentPort: agentPortOf(machine) }),
   };
 }
 

@@ -78,13 +78,13 @@ export function turnedAway(error: BeltError, machine: string, { cert, roots }: S
       },
     );
   // Agents have no code for a revocation.
-if (/ is revoked/.test(error.message))
+  if (/ is revoked/.test(error.message))
+    return new BeltError('certificate', machineSays(machine, error.message), {
+      machine,
+      hint: { commands: [another], text: 'Ask someone with the CA key to issue a new certificate.' },
+      cause: error,
+    });
   return new BeltError('certificate', machineSays(machine, error.message), {
-    machine,
-    hint: { commands: [another], text: 'Ask someone with the CA key to issue a new certificate.' },
-    cause: error,
-  });
-return new BeltError('certificate', machineSays(machine, error.message), {
     machine,
     hint: {
       commands: [cmd`belt ssh ${machine} date -u`, another],

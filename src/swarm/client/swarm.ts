@@ -129,7 +129,8 @@ export class Swarm {
     const host = machine === undefined ? null : operatorAddress(machine);
     if (host === null && manager === undefined)
       throw new BeltError('unreachable', `${name} has no IP address yet`, { machine: name, hint: cmd`belt ls` });
-    const address = host === null ? (manager as KnownManager).address : joinHostPort(host, agentPortOf(machine as Machine));
+    const address =
+      host === null ? (manager as KnownManager).address : joinHostPort(host, agentPortOf(machine as Machine));
     return { machine: name, address, pinnedKey: this.cache.keyOf(name), nodeId: this.#nodeIds.get(name) };
   }
 
