@@ -14,6 +14,7 @@ import { type HelpRow, optionRows } from '../src/cli/args/help.ts';
 import { LIST } from '../src/cli/views/list.ts';
 import { capitalized, configurationPage, errorsPage, table } from './reference-pages.ts';
 import { schemaTexts } from './schemas.ts';
+import { composePage } from './compose-page.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 
@@ -153,6 +154,7 @@ export async function generatedFiles(): Promise<Record<string, string>> {
     ...Object.fromEntries(Object.entries(schemas).map(([file, text]) => [path.relative(root, file), text])),
     'docs/reference/commands.md': await commandsPage(),
     'docs/reference/configuration.md': await configurationPage(Object.values(schemas)),
+    'docs/reference/compose.md': composePage(),
     'docs/reference/errors.md': errorsPage(),
     ...(await screens()),
   };

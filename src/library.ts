@@ -34,6 +34,8 @@ export { backupSwarm, verifyBackup } from './library/backup.ts';
 export type { BackupInfo, BackupRequest, BackupResult, BackupSource } from './library/backup.ts';
 export { previewRebuild, previewRestore, rebuildSwarm, restoreSwarm } from './library/recovery.ts';
 export type { RebuildRequest, RebuildResult, RestoreRequest, RestoreResult } from './library/recovery.ts';
+export { deployStack, previewDeploy, previewRollback, rollbackStack } from './library/stacks.ts';
+export type { DeployRequest, DeployResult, RollbackRequest } from './library/stacks.ts';
 
 export interface CreateRequest {
   /** A size such as `2gb`, or a cloud's own type. */

@@ -10,6 +10,7 @@ const REST: Readonly<Record<string, CommandEntry['rest']>> = {
   ssh: 'after-name',
   exec: 'after-dashes',
   'service exec': 'after-dashes',
+  'service run': 'after-dashes',
   completion: 'after-dashes',
 };
 

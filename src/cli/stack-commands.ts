@@ -4,6 +4,7 @@ import { commandGroup, verbsOf } from './command-table.ts';
 const deploy = verbsOf(() => import('./commands/stack-deploy.ts'));
 const image = verbsOf(() => import('./commands/image.ts'));
 const service = verbsOf(() => import('./commands/service.ts'));
+const tasks = verbsOf(() => import('./commands/service-tasks.ts'));
 const stack = verbsOf(() => import('./commands/stack.ts'));
 
 export const STACK_COMMANDS = commandGroup('Applications', {
@@ -20,6 +21,9 @@ export const STACK_COMMANDS = commandGroup('Applications', {
   'service ls  List services': service('ls'),
   'service logs SERVICE[.SLOT]  Show the logs of a service from all its nodes': service('logs'),
   'service exec SERVICE[.SLOT] -- COMMAND  Run a command in a container of a service': service('exec'),
+  'service run SERVICE[.SLOT] -- COMMAND  Run a one-off task with the settings and data of a service': tasks('run'),
+  'service forward SERVICE[.SLOT] [LOCAL:]PORT  Forward a local port to a service': tasks('forward'),
+  'service restart SERVICE  Replace the tasks of a service, and wait until they are healthy': tasks('restart'),
   'image push IMAGE…  Upload local images, so that every node can run them': image('push'),
   'image ls  List the images that the cluster stores': image('ls'),
   'image prune  Remove unused images from all nodes and the store': image('prune'),

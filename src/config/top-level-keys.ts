@@ -87,6 +87,8 @@ export const TOP_LEVEL = {
       'must be a duration such as 30s or 5m, up to 7d',
     ),
   ),
+  /** The images that deployments verify with cosign, and the public keys that must have signed them. */
+  trust: v.array(v.strictObject({ images: Name, key: Name })),
   /** The lifetime of node certificates, which are renewed halfway. Bootstrap passes it to the managers. */
   certificate_lifetime: v.pipe(
     v.string(),

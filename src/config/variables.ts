@@ -29,6 +29,7 @@ const OTHER_VARIABLES: readonly string[] = [
   'BELT_OPERATOR',
   'BELT_RANGE',
   'BELT_RESULT',
+  'BELT_STACK',
   'BELT_UPDATE_NOTICE',
 ];
 

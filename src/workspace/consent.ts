@@ -65,7 +65,11 @@ export async function consentToTyped(ctx: Consenting, typed: string): Promise<vo
 /** Asks once for all values and project programs, and stores the consent. `--yes` counts here. Throws `protected`. */
 export async function trustAll(ctx: Consenting, settings: Settings, programs: readonly FileClaim[]): Promise<void> {
   const all = (await ctx.blocks()).flatMap((block) => claimsOf(settings, block, ctx.home.folder));
-  const claims = [...all, ...programs];
+  await approve(ctx, [...all, ...programs]);
+}
+
+/** Asks once for the claims, and stores the consent. `--yes` counts here. Throws `protected`. */
+export async function approve(ctx: Pick<Consenting, 'consents' | 'ask'>, claims: readonly FileClaim[]): Promise<void> {
   const open = ctx.consents.without([...new Map(claims.map((claim) => [claim.hash, claim])).values()]);
   if (open.length > 0) await ctx.ask(questionOf(open));
   ctx.consents.add(open);

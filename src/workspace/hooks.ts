@@ -22,7 +22,10 @@ import type { Step } from '../planning/steps/step.ts';
 import { checkInterpreter, refuseDanglingLink } from './hook-file.ts';
 
 /** What has hooks, in the order in which it happens to a machine. */
-const HOOKED = ['create', 'bootstrap', 'join', 'leave', 'rm'] as const;
+const MACHINE_HOOKS = ['create', 'bootstrap', 'join', 'leave', 'rm'] as const;
+/** These get a stack's name instead of machines. */
+const STACK_HOOKS = ['deploy', 'rollback'] as const;
+const HOOKED = [...MACHINE_HOOKS, ...STACK_HOOKS];
 type Hooked = (typeof HOOKED)[number];
 /** The names of the machines that something is about to happen to. */
 export type Happening = Readonly<Partial<Record<Hooked, readonly string[]>>>;
@@ -56,9 +59,9 @@ export function hookClaims(home: Home): FileClaim[] {
   );
 }
 
-/** Whether the project has any hook. */
+/** Whether the project has any hook for machines. */
 export function hasHooks({ folder }: Home): boolean {
-  return HOOKED.some((what) =>
+  return MACHINE_HOOKS.some((what) =>
     ['pre', 'post'].some((when) => existsSync(path.join(folder, 'hooks', `${when}-${what}`))),
   );
 }
@@ -233,6 +236,7 @@ const hookFailed = ({ name, file }: Pick<Hook, 'name' | 'file'>, why: string): B
   new BeltError('failed', `The hook ${name} ${why}`, { hint: cmd`cat ${file}` });
 
 function namesFor(hook: string, machines: readonly string[]): Record<string, string | undefined> {
+  if (STACK_HOOKS.some((what) => hook.endsWith(`-${what}`))) return { BELT_HOOK: hook, BELT_STACK: machines[0] };
   const range = compressNames(machines);
   return { BELT_HOOK: hook, BELT_RANGE: range.length > RANGE_MAX ? undefined : range };
 }

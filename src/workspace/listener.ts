@@ -78,6 +78,7 @@ export const EVENTS = {
   hook_unknown: 'warning',
   hook_failed: 'warning',
   sizes_differ: 'warning',
+  stack_note: 'note',
   stack_warning: 'warning',
   volume_relayed: 'note',
   volume_backup: 'warning',

@@ -19,10 +19,10 @@ fi
 exec postgres -h '*' -k '' -c shared_buffers=8MB -c jit=off
 `;
 
-/** Writes a build context for a server that keeps the table `rows` in the volume at /data. */
-export function writePostgresContext(folder) {
+/** Writes a build context for a server that keeps the table `rows` in the volume at /data. `tools` are more programs. */
+export function writePostgresContext(folder, tools = []) {
   const { version, bin } = binaries();
-  const programs = [`${bin}/postgres`, `${bin}/initdb`];
+  const programs = ['postgres', 'initdb', ...tools].map((name) => `${bin}/${name}`);
   const modules = ['plpgsql', 'dict_snowball'].map((name) => `${bin}/../lib/${name}.so`);
   const libraries = execFileSync('ldd', programs, { encoding: 'utf8' }).match(/\/\S+(?= \(0x)/g);
   const root = path.join(folder, 'root');
@@ -46,8 +46,8 @@ export function writePostgresContext(folder) {
 }
 
 /** The output of a statement, or null if the server did not confirm it. */
-export function query(address, statement) {
-  const args = ['-h', address, '-U', 'postgres', '-XAtc', statement];
+export function query(address, statement, port = 5432) {
+  const args = ['-h', address, '-p', String(port), '-U', 'postgres', '-XAtc', statement];
   const options = { env: { PGCONNECT_TIMEOUT: '2' }, timeout: 20_000 };
   return promisify(execFile)(`${binaries().bin}/psql`, args, options).then(
     ({ stdout }) => stdout,

@@ -17,11 +17,13 @@ import { rotation } from './production/rotation.ts';
 import { stacks } from './production/stacks.ts';
 import { upgrades } from './production/upgrades.ts';
 import { skipReason } from './stage.ts';
+import { composeSample } from './production/compose.ts';
 
 /** In order. Each chapter but the last leaves three healthy managers and two workers. */
 const CHAPTERS = {
   // These remove what they deploy.
   stacks,
+  compose: composeSample,
   monitoring,
   data,
   // These share the stack `app`, and must keep every row of its database.

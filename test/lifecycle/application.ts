@@ -1,4 +1,5 @@
 /** The cluster and the application of every history. The simulator and the replay on real engines share them. */
+import { migrationKeys } from './releases.ts';
 
 export const STACK = 'shop';
 export const HOST_PATH = '/srv/files';
@@ -19,13 +20,22 @@ export const SERVICES = {
   web: {},
 };
 
-/** `edits` has the settings of each service in the file: `{ version, crashes, constraint, replicas }`. */
+/** `edits` has the settings of each service in the file: `{ version, crashes, constraint, replicas, migration }`. */
 export function composeFile(edits) {
-  const services = Object.entries(edits).map(([name, { version = 0, crashes, constraint, replicas }]) => {
+  const services = Object.entries(edits).map(([name, { version = 0, crashes, constraint, replicas, migration }]) => {
     const { image = 'app:1', volumes = [], mode } = SERVICES[name];
     const placement = { constraints: ['node.role==worker', ...(constraint ? [constraint] : [])] };
     const environment = { VERSION: String(version), ...(crashes && { CRASH: '1' }) };
-    return [name, { image, environment, volumes, deploy: { ...(mode ? { mode } : { replicas }), placement } }];
+    return [
+      name,
+      {
+        image,
+        environment,
+        volumes,
+        deploy: { ...(mode ? { mode } : { replicas }), placement },
+        ...(migration && migrationKeys(migration, environment)),
+      },
+    ];
   });
   const mounts = services
     .flatMap(([, { volumes }]) => volumes)

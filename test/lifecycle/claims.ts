@@ -47,6 +47,7 @@ export const CLAIMS = {
     return name && `${name} does not run as the file defines it`;
   },
   'stack rollback': (_, { world }) => falselyHealthy(world, () => true),
+  'service restart': ({ words }, { world }) => falselyHealthy(world, (service) => service === `${STACK}_${words[2]}`),
   'stack rm': (_, { world }) => world.docker.services.length > 0 && 'services are left',
   'swarm drain': ({ words }, { world }) =>
     world.running().some(({ machine }) => machine.name === words[2]) && 'the node still runs tasks',
@@ -77,7 +78,9 @@ export const CLAIMS = {
   },
   'volume restore': ({ restored, words }, ledger) => {
     if (restored === undefined) return 'nothing was restored';
-    const own = ledger.backups().filter(({ volume, data }) => volume === words[2] && data?.dataset === restored.data.dataset);
+    const own = ledger
+      .backups()
+      .filter(({ volume, data }) => volume === words[2] && data?.dataset === restored.data.dataset);
     const newest = own.at(-1);
     // After an interrupted restore, one run backs up both plausible copies. An archive's name is TIME_NODE.
     const runOf = ({ archive }) => archive.replace(/Z_.*/, '');

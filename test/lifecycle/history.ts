@@ -6,6 +6,7 @@
  */
 import { Random } from '../sim/random.ts';
 import { SERVICES, STACK } from './application.ts';
+import { withReleaseSteps } from './releases.ts';
 
 const DEPLOY = 'deploy --healthy-for 2s --timeout 90s';
 const NODES = ['node1', 'node2', 'node3', 'node4'];
@@ -139,7 +140,8 @@ export function generate(seed, length, { without = [], faults = true } = {}) {
   else add('deploy');
   if (random.chance(0.7)) steps.push(...draw('write'), ...draw(random.pick(['backUp', 'schedule'])));
   while (steps.length < length) add(random.pick(urn));
-  return { managers: random.chance(0.15) ? 3 : 1, pauseMs: random.pick([500, 3_000]), steps: steps.slice(0, length) };
+  const mixed = faults ? withReleaseSteps(seed, steps.slice(0, length), services) : steps.slice(0, length);
+  return { managers: random.chance(0.15) ? 3 : 1, pauseMs: random.pick([500, 3_000]), steps: mixed };
 }
 
 /** Removes steps, faults and the second operator for as long as `stillFails` resolves with true. */

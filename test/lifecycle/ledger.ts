@@ -4,8 +4,9 @@
  */
 import { SERVICES, STACK } from './application.ts';
 import { storageOf } from './world/disks.ts';
+import { ownerOf } from './releases.ts';
 
-const shortName = (service) => service.slice(STACK.length + 1);
+const shortName = (service) => ownerOf(service).slice(STACK.length + 1);
 const same = (a, b) => a.length === b.length && a.every((row, at) => row === b[at]);
 const show = (rows) => (rows.length === 0 ? 'no rows' : `rows ${rows.join(',')}`);
 
@@ -66,7 +67,8 @@ export class Ledger {
 
   /** Rule 1: no service starts on an empty or superseded copy while its data exists elsewhere or in a backup. */
   started(machine, container) {
-    for (const mount of container.mounts) {
+    // A job's anonymous volume is scratch space.
+    for (const mount of container.mounts.filter(({ isOwn }) => !(isOwn && container.isJob))) {
       const [dataset, storage] = [this.#datasetOf(machine, container, mount), storageOf(machine, mount)];
       const rows = storage.data?.rows ?? [];
       if (!dataset.accepted.some((one) => same(one, rows))) {

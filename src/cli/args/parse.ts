@@ -153,7 +153,13 @@ async function readFlags(
       ? error
       : usage(flag === undefined ? message : `${flag.length === 1 ? '-' : '--'}${flag} requires a value`);
   });
-  return parser.parseSync([...own]) as unknown as Words;
+  // yargs does not take a lone dash as the value of a repeatable flag.
+  const lists = Object.entries(command.options).flatMap(([name, { array, alias = [] }]) =>
+    array === true ? [`--${name}`, ...[alias].flat().map((one) => `-${one}`)] : [],
+  );
+  const takesDash = (at: number): boolean => lists.includes(own[at] ?? '') && own[at + 1] === '-';
+  const words = own.flatMap((word, at) => (takesDash(at) ? `${word}=-` : takesDash(at - 1) ? [] : word));
+  return parser.parseSync(words) as unknown as Words;
 }
 
 /** What yargs makes of a line without a flag. */

@@ -15,7 +15,10 @@ import { LIST, showList } from '../views/list.ts';
 import { isJob, modeOf, STACK_LABEL } from '../../planning/docker/objects.ts';
 import { readServiceStates } from '../../swarm/services/read-health.ts';
 import { hasCompleted } from '../../planning/docker/health.ts';
-import { hasContainer } from '../../planning/stacks/live.ts';
+import { DEFINITION_LABEL, FAILED_DEFINITION, hasContainer } from '../../planning/stacks/live.ts';
+import { isIdle, SCHEDULE_LABEL, scheduleStateOf } from '../../planning/docker/jobs.ts';
+import { minuteOf } from '../output/document.ts';
+import { ATTACH } from '../requests/service-options.ts';
 
 /** The most log lines in one JSON document. */
 const JSON_LINES_MAX = 100_000;
@@ -32,7 +35,17 @@ export const ls = defineCommand({
       const ports = Endpoint.Ports.map(
         ({ PublishedPort, TargetPort, Protocol }) => `${PublishedPort ?? '*'}:${TargetPort}/${Protocol}`,
       );
-      const progress = hasCompleted(service) ? 'complete' : running > 0 ? 'running' : 'incomplete';
+      const schedule = Spec.Labels[SCHEDULE_LABEL] ?? null;
+      const last = scheduleStateOf(Spec)?.last;
+      const hasFailed = Spec.Labels[DEFINITION_LABEL] === FAILED_DEFINITION;
+      const progress =
+        schedule !== null && isIdle(Spec)
+          ? 'scheduled'
+          : hasCompleted(service) && !hasFailed
+            ? 'complete'
+            : running > 0
+              ? 'running'
+              : 'incomplete';
       const [stack, image] = [Spec.Labels[STACK_LABEL] ?? null, Spec.TaskTemplate.ContainerSpec.Image];
       return {
         name: Spec.Name,
@@ -44,6 +57,16 @@ export const ls = defineCommand({
         status: isJob(Spec) ? progress : unhealthy === null ? 'healthy' : 'unhealthy',
         image,
         ports,
+        schedule,
+        lastRun:
+          last === undefined
+            ? null
+            : {
+                result: last.error === null ? 'succeeded' : 'failed',
+                dueAt: new Date(last.dueAt).toISOString(),
+                endedAt: new Date(last.endedAt).toISOString(),
+                error: last.error,
+              },
       };
     });
     await showList(ctx, args, rows, {
@@ -51,11 +74,12 @@ export const ls = defineCommand({
         NAME: ({ name }) => name,
         MODE: ({ mode }) => mode,
         REPLICAS: ({ running, desired }) => `${running}/${desired}`,
-        STATUS: ({ status }) => status,
+        STATUS: ({ status, lastRun }) =>
+          lastRun === null ? status : `${status} (${lastRun.result} ${minuteOf(lastRun.endedAt)})`,
         IMAGE: ({ image }) => shortImage(image),
         PORTS: ({ ports }) => ports.join(','),
       },
-      wide: { STACK: ({ stack }) => stack, ID: ({ id }) => id },
+      wide: { STACK: ({ stack }) => stack, ID: ({ id }) => id, SCHEDULE: ({ schedule }) => schedule },
     });
   },
 });
@@ -96,11 +120,7 @@ export const logs = defineCommand({
 
 export const exec = defineCommand({
   positionals: { target: 'one' },
-  options: {
-    interactive: { alias: 'i', ...flag('Pass stdin to the command') },
-    tty: { alias: 't', ...flag('Allocate a terminal') },
-    user: { alias: 'u', ...text('User name or ID to run as') },
-  },
+  options: ATTACH,
   examples: ['belt service exec -it shop_web -- sh', 'belt service exec -i db -- mariadb shop < dump.sql'],
   run(ctx, { target, rest: command, interactive, tty, user }) {
     if (command.length === 0)

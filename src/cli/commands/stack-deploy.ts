@@ -3,16 +3,16 @@ import { BeltError } from '../../errors.ts';
 import { type DeployOptions, deployStack, rollBackStack } from '../../operations/stacks/deploy-stack.ts';
 import type { ComposeRequest } from '../../operations/stacks/read-compose.ts';
 import { stackConfig } from '../../operations/stacks/stack-file.ts';
-import { parseDuration } from '../../workspace/duration.ts';
 import { defineCommand } from '../command.ts';
 import type { Context } from '../command-context.ts';
-import { DATA_LOSS, flag, text, textOr } from '../options.ts';
+import { DATA_LOSS, flag, text } from '../options.ts';
 import { showDeployment, showStackPlan, withoutEmpty } from '../views/stacks.ts';
+import { HEALTH_WAIT, healthWait } from '../requests/service-options.ts';
 
 const COMPOSE = {
   'compose-file': {
     ...text('Compose file, or - for stdin (repeatable; default: compose.yaml)'),
-    alias: 'c',
+    alias: ['c', 'f'],
     array: true,
   },
   'env-file': { ...text('File with variables (repeatable; default: .env)'), array: true },
@@ -22,8 +22,7 @@ const COMPOSE = {
 const RELEASE = {
   'dry-run': flag('Show the changes without deploying them'),
   ...DATA_LOSS,
-  timeout: textOr('10m', 'Time limit for the whole command, including a rollback'),
-  'healthy-for': textOr('10s', 'Time that every task must stay healthy'),
+  ...HEALTH_WAIT,
   rollback: { type: 'boolean', default: true, describe: 'Roll back if a service fails (default: true)' },
 } as const;
 
@@ -47,15 +46,14 @@ function deployOptions(
   ctx: Context,
   args: {
     readonly 'dry-run': boolean;
-    readonly timeout: string;
+    readonly timeout: string | undefined;
     readonly 'healthy-for': string;
     readonly rollback: boolean;
   },
 ): DeployOptions {
   return {
     dryRun: args['dry-run'],
-    timeoutMs: parseDuration(args.timeout, 'timeout'),
-    healthyMs: /^0s?$/.test(args['healthy-for']) ? 0 : parseDuration(args['healthy-for'], 'healthy-for'),
+    ...healthWait(args),
     rollback: args.rollback,
     onPlan: (plan) => showStackPlan(ctx.ui, plan),
   };
@@ -63,22 +61,35 @@ function deployOptions(
 
 export const deploy = defineCommand({
   positionals: { name: 'optional' },
-  options: { ...COMPOSE, build: flag('Build images even if they exist'), ...RELEASE },
+  options: {
+    ...COMPOSE,
+    build: flag('Build images even if they exist'),
+    pull: flag('Update services whose image tag has moved'),
+    'accept-changes': flag("Use Compose's values where docker stack deploy read the file differently"),
+    ...RELEASE,
+  },
   examples: ['belt deploy', 'belt deploy --build', 'belt stack deploy -c compose.yaml -c compose.prod.yaml shop'],
   async run(ctx, args) {
     showDeployment(
       ctx,
-      await deployStack(ctx, composeRequest(args), { ...deployOptions(ctx, args), build: args.build }),
+      await deployStack(ctx, composeRequest(args), {
+        ...deployOptions(ctx, args),
+        build: args.build,
+        pull: args.pull,
+        acceptChanges: args['accept-changes'],
+      }),
     );
   },
 });
 
 export const config = defineCommand({
   positionals: { name: 'optional' },
-  options: COMPOSE,
+  options: { ...COMPOSE, trust: flag('Approve the commands of secrets, instead of printing the file') },
   examples: ['belt stack config', 'belt stack config -c compose.yaml --json'],
   async run(ctx, args) {
-    const { file, warnings } = await stackConfig(ctx, composeRequest(args));
+    const { file, warnings } = await stackConfig(ctx, composeRequest(args), args.trust);
+    if (args.trust)
+      return ctx.ui.report({ trusted: true }, (ui) => ui.line('The commands of the secrets are approved'));
     for (const warning of warnings) ctx.ui.warn(warning, 'stack_warning');
     const { stringify } = await import('yaml');
     const shown = withoutEmpty(file);

@@ -2,20 +2,22 @@
 import { operatorAddress } from '../../planning/network/reach.ts';
 import type { StackPlan } from '../../operations/stacks/plan-release.ts';
 import type { Deployment } from '../../operations/stacks/run-release.ts';
-import { mapValues, type StackFile } from '../../planning/stacks/compose.ts';
+import { EXTENSION, extensionOf, mapValues, type StackFile } from '../../planning/stacks/compose.ts';
 import { counted } from '../../range/counted.ts';
 import { agentCache } from '../../workspace/swarm-session.ts';
 import type { Context } from '../command-context.ts';
 import type { Ui } from '../output/ui.ts';
 import { isBindPath } from '../../planning/volumes/copies.ts';
 
-export function showStackPlan(ui: Ui, { changes, pins }: StackPlan): void {
+export function showStackPlan(ui: Ui, { changes, pins, steps }: StackPlan): void {
   if (ui.json) return;
   ui.table(changes, {
     SERVICE: ({ service }) => service,
     CHANGE: ({ change }) => change,
     DETAILS: ({ details }) => details.join(', '),
   });
+  const waves = steps.filter((step) => step.do === 'deploy').map(({ on }) => on.join(', '));
+  if (waves.length > 1) ui.line(`Order: ${waves.join(' → ')}`);
   for (const { volume, node } of pins)
     ui.line(`${isBindPath(volume) ? 'Bind mount' : 'Volume'} ${volume} is pinned to ${node}`);
 }
@@ -49,7 +51,11 @@ export function withoutEmpty(file: StackFile): object {
   const clean = (fields: Record<string, unknown>, kept: readonly string[] = []): Record<string, unknown> =>
     Object.fromEntries(Object.entries(fields).filter(([key, value]) => kept.includes(key) || !isEmpty(value)));
   const services = mapValues(file.services, (service) =>
-    clean({ ...service, deploy: clean(service.deploy) }, ['networks', 'command', 'entrypoint']),
+    clean({ ...service, deploy: clean(service.deploy), [EXTENSION]: clean(extensionOf(service)) }, [
+      'networks',
+      'command',
+      'entrypoint',
+    ]),
   );
   return clean({
     ...file,

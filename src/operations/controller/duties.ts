@@ -20,4 +20,8 @@ export const DUTIES: readonly Duty[] = [
     recordsFailures: true,
     run: async (ws) => (await import('../volumes/backup-schedule.ts')).runDueVolumeBackup(ws),
   },
+  {
+    name: 'scheduled jobs',
+    run: async (ws) => (await import('../services/scheduled-jobs.ts')).runScheduledJobs(ws),
+  },
 ];

@@ -9,7 +9,7 @@ import { BeltError } from '../../errors.ts';
 import type { Ports } from '../../workspace/workspace.ts';
 
 /** The most output that is kept of each stream, in characters. */
-const OUTPUT_MAX = 32 * 1024 * 1024;
+export const OUTPUT_MAX = 32 * 1024 * 1024;
 
 export interface DockerRun {
   readonly code: number | null;

@@ -1,5 +1,6 @@
 /** Uploads images to the managers, from which every node can pull them. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import * as v from 'valibot';
 
 import { runAll } from '../../concurrency/run-all.ts';
 import { BeltError, cmd } from '../../errors.ts';
@@ -8,12 +9,14 @@ import { imageReference } from '../../planning/images/reference.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { holdersOf, imageStores, readCatalog, storeStatuses, updateCatalog } from '../../swarm/images/catalog.ts';
 import type { ImageStore } from '../../swarm/images/store-client.ts';
-import type { StoredImage } from '../../swarm-agent/protocol/images.ts';
+import { IMAGE_LIMITS, Manifest, type StoredImage } from '../../swarm-agent/protocol/images.ts';
 import { withLeasedSwarm } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { requireEngines } from '../services/require-engines.ts';
-import { type Blob, inspectLocalImage, saveLocalImage } from './local-image.ts';
+import { withEngines } from '../services/require-engines.ts';
+import { type Blob, findVariants, identityOf, type LocalImage, saveLocalImage } from './local-image.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
+import { isRunnable, platformsOf } from '../../planning/stacks/platforms.ts';
+import { readDockerNodes } from '../../swarm/tasks/read-workload.ts';
 
 export interface PushedImage {
   readonly name: string;
@@ -24,26 +27,32 @@ export interface PushedImage {
 
 /** `belt image push`. Throws `usage` before anything is uploaded if an image is not on this computer. */
 export async function pushImages(ws: Workspace, names: readonly string[]): Promise<PushedImage[]> {
-  requireEngines(ws);
-  const images = new Map<string, string>();
-  for (const name of names) images.set(name, (await inspectLocalImage(ws.ports, name))?.Id ?? '');
-  const missing = names.filter((name) => images.get(name) === '');
+  const platforms = platformsOf(await withEngines(ws, readDockerNodes));
+  const images = new Map<string, LocalImage[]>();
+  for (const name of names) images.set(name, await findVariants(ws.ports, name, platforms));
+  const missing = names.filter((name) => images.get(name)?.length === 0);
   if (missing.length > 0)
     throw new BeltError('usage', `Image ${missing.join(', ')} not found on this computer`, {
       hint: cmd`docker image ls`,
     });
+  for (const [name, [image]] of images)
+    if (image !== undefined && !isRunnable([image.platform], platforms))
+      ws.tell(
+        'stack_warning',
+        `Image ${name} is for ${image.platform}, so no current node (${platforms.join(', ')}) can run it`,
+      );
   propose(ws, stepOn('copy', names, 'upload the images to the managers'));
   return withLeasedSwarm(ws, (leased, swarm) => uploadImages(leased, swarm, images, { renew: true }));
 }
 
 /**
- * Uploads the missing layers of local images (name → ID). With `renew`, an image that is stored already counts as pushed
+ * Uploads the missing layers of local images (name → its platforms). With `renew`, an image that is stored already counts as pushed
  * now. The caller holds the lease.
  */
 export async function uploadImages(
   ws: Workspace,
   swarm: Swarm,
-  images: ReadonlyMap<string, string>,
+  images: ReadonlyMap<string, readonly LocalImage[]>,
   { renew }: { readonly renew: boolean } = { renew: false },
 ): Promise<PushedImage[]> {
   if (images.size === 0) return [];
@@ -51,11 +60,12 @@ export async function uploadImages(
   const statuses = catalog.length === 0 ? [] : await storeStatuses(stores, null, ws.signal);
   const stored = new Map(catalog.filter((one) => holdersOf(statuses, one).length > 0).map((one) => [one.id, one]));
   const pushed: (PushedImage & StoredImage)[] = [];
-  for (const [name, id] of images) {
+  for (const [name, variants] of images) {
+    const id = identityOf(variants);
     const known = stored.get(id);
     const { image, uploadedBytes } = known
       ? { image: known, uploadedBytes: 0 }
-      : await uploadImage(ws, stores, name, id);
+      : await uploadImage(ws, stores, name, variants);
     stored.set(id, image);
     pushed.push({ ...image, name, reference: imageReference({ name, digest: image.digest }), uploadedBytes });
   }
@@ -73,18 +83,44 @@ function uploadImage(
   ws: Workspace,
   stores: readonly ImageStore[],
   name: string,
-  id: string,
+  variants: readonly LocalImage[],
 ): Promise<{ readonly image: StoredImage; readonly uploadedBytes: number }> {
   return ws.during('copy', `uploading ${name}`, null, async (report) => {
     report({ note: 'reading the image' });
-    using saved = await saveLocalImage(ws.ports, id);
+    using saved = await saveLocalImage(ws.ports, name, variants);
     const uploadedBytes = await uploadBlobs(stores, saved.blobs, ws.signal, (done) =>
       report({ done, total: saved.blobs.length, note: '' }),
     );
     const bytes = saved.blobs.reduce((sum, { size }) => sum + size, 0);
     const digest = saved.blobs.at(-1)?.digest ?? '';
-    return { image: { name: name.slice(-100), id, digest, bytes, pushedAt: ws.ports.now() }, uploadedBytes };
+    return {
+      image: { name: name.slice(-100), id: identityOf(variants), digest, bytes, pushedAt: ws.ports.now() },
+      uploadedBytes,
+    };
   });
+}
+
+const Platform = v.pipe(
+  v.object({ os: v.string(), architecture: v.string() }),
+  v.transform(({ os, architecture }) => `${os}/${architecture}`),
+);
+const Index = v.object({ manifests: v.array(v.object({ platform: Platform })) });
+
+/** The platforms of a stored image. Empty if no manager has it. */
+export async function storedPlatforms(ws: Workspace, swarm: Swarm, digest: string): Promise<string[]> {
+  for (const store of await imageStores(swarm, ws.signal)) {
+    const read = async (blob: string): Promise<unknown> =>
+      JSON.parse(String(await store.download(blob, IMAGE_LIMITS.manifestBytes)));
+    try {
+      const top = v.parse(v.union([Index, Manifest]), await read(digest));
+      return 'manifests' in top
+        ? top.manifests.map(({ platform }) => platform)
+        : [v.parse(Platform, await read(top.config.digest))];
+    } catch {
+      ws.signal.throwIfAborted();
+    }
+  }
+  return [];
 }
 
 /** Uploads the blobs that the first store lacks. Resolves with the number of bytes sent. */

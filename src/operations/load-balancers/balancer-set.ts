@@ -116,9 +116,14 @@ export class BalancerSet {
     await balancer.cloud.removeMembers(this.cluster.tag, balancer, leaving, this.ws.signal);
   }
 
-  /** Throws `timeout` unless the members pass the balancer's health check. */
-  awaitHealthy(balancer: FoundBalancer, ids: readonly string[], waits: MemberWaits): Promise<void> {
-    return this.#await(balancer, (members) => notServing(members, ids), waits);
+  /** Throws `timeout` unless the members pass the balancer's health check. `check` can end the wait by throwing. */
+  awaitHealthy(
+    balancer: FoundBalancer,
+    ids: readonly string[],
+    waits: MemberWaits,
+    check?: () => Promise<void>,
+  ): Promise<void> {
+    return this.#await(balancer, (members) => notServing(members, ids), waits, check);
   }
 
   /** Reads the balancer again. One that was deleted meanwhile has no members. */
@@ -131,6 +136,7 @@ export class BalancerSet {
     balancer: FoundBalancer,
     awaited: (members: Balancer['members']) => readonly string[],
     { timeoutMs, progress }: MemberWaits,
+    check?: () => Promise<void>,
   ): Promise<void> {
     let pending = awaited(balancer.members);
     if (pending.length === 0) return;
@@ -138,6 +144,7 @@ export class BalancerSet {
       `${this.#describe(pending)} to pass the health check of ${describeBalancer(balancer)}`;
     const look = async (): Promise<true | null> => {
       progress(`waiting for ${subject()}`);
+      await check?.();
       pending = awaited((await this.refresh(balancer)).members);
       return pending.length === 0 || null;
     };

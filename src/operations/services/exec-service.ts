@@ -6,13 +6,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import * as v from 'valibot';
 
 import { within } from '../../concurrency/clock.ts';
-import { BeltError, cmd } from '../../errors.ts';
+import { BeltError } from '../../errors.ts';
 import type { TerminalStreams } from '../../ssh/terminal.ts';
 import type { EngineRequest } from '../../swarm/client/engine-call.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { demultiplex, engineFailure, engineRejection } from '../../swarm/services/engine-stream.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { findContainers } from './find-service.ts';
+import { requireRunning, type ServiceContainer } from './find-service.ts';
 import { withEngines } from './require-engines.ts';
 
 export interface ExecRequest {
@@ -30,53 +30,49 @@ const KEEPALIVE_MS = 15_000;
 const Inspected = v.object({ Running: v.boolean(), ExitCode: v.nullable(v.number()) });
 
 /** Resolves with the command's exit code. Throws `failed` if no task is running, and `unreachable`. */
-export function execInService(
+export function execInService(ws: WorkspaceView, request: ExecRequest, streams: TerminalStreams): Promise<number> {
+  return withEngines(ws, async (swarm) =>
+    execInContainer(ws, swarm, await requireRunning(swarm, request.target), request, streams),
+  );
+}
+
+export async function execInContainer(
   ws: WorkspaceView,
-  { target, command, interactive, tty, user }: ExecRequest,
+  swarm: Swarm,
+  { node, path }: Pick<ServiceContainer, 'node' | 'path'>,
+  { command, interactive, tty, user }: ExecRequest,
   streams: TerminalStreams,
 ): Promise<number> {
-  return withEngines(ws, async (swarm) => {
-    const { service, containers } = await findContainers(swarm, target);
-    const running = containers.filter(({ task }) => task.Status.State === 'running' && task.DesiredState === 'running');
-    const [container] = running.toSorted(
-      (a, b) => Number(a.isNodeDown) - Number(b.isNodeDown) || (a.task.Slot ?? 0) - (b.task.Slot ?? 0),
-    );
-    if (container === undefined)
-      throw new BeltError('failed', `Service ${target} has no running task`, {
-        hint: cmd`belt docker service ps --no-trunc ${service.Spec.Name}`,
-      });
-    const { node, path } = container;
-    const call = (method: EngineRequest['method'], to: string, body?: object): Promise<unknown> =>
-      swarm.engineOn(swarm.endpoint(node), { method, path: to, ...(body && { body }) });
-    const options = {
-      Cmd: command,
-      User: user,
-      Tty: tty,
-      AttachStdin: interactive,
-      AttachStdout: true,
-      AttachStderr: true,
+  const call = (method: EngineRequest['method'], to: string, body?: object): Promise<unknown> =>
+    swarm.engineOn(swarm.endpoint(node), { method, path: to, ...(body && { body }) });
+  const options = {
+    Cmd: command,
+    User: user,
+    Tty: tty,
+    AttachStdin: interactive,
+    AttachStdout: true,
+    AttachStderr: true,
+  };
+  const { Id } = v.parse(v.object({ Id: v.string() }), await call('POST', `${path}/exec`, options));
+  const exec = `/exec/${encodeURIComponent(Id)}`;
+  try {
+    const socket = await attach(swarm, node, exec, tty, ws.signal);
+    const resize = (): void => {
+      const { rows, columns } = streams.stdout;
+      if (tty && rows && columns) call('POST', `${exec}/resize?h=${rows}&w=${columns}`).catch(() => undefined);
     };
-    const { Id } = v.parse(v.object({ Id: v.string() }), await call('POST', `${path}/exec`, options));
-    const exec = `/exec/${encodeURIComponent(Id)}`;
-    try {
-      const socket = await attach(swarm, node, exec, tty, ws.signal);
-      const resize = (): void => {
-        const { rows, columns } = streams.stdout;
-        if (tty && rows && columns) call('POST', `${exec}/resize?h=${rows}&w=${columns}`).catch(() => undefined);
-      };
-      await relay(socket, streams, { interactive, tty, resize, signal: ws.signal });
-    } catch (error) {
-      throw engineFailure(node, error, ws.signal);
-    }
-    // The engine records the exit code a moment after it closes the stream.
-    for (const delayMs of [0, 50, 250, 1_000]) {
-      await sleep(delayMs);
-      const { Running, ExitCode } = v.parse(Inspected, await call('GET', `${exec}/json`));
-      if (!Running && ExitCode !== null) return ExitCode;
-    }
-    throw new BeltError('outcome_unknown', `The connection to ${node} closed while the command was still running`, {
-      machine: node,
-    });
+    await relay(socket, streams, { interactive, tty, resize, signal: ws.signal });
+  } catch (error) {
+    throw engineFailure(node, error, ws.signal);
+  }
+  // The engine records the exit code a moment after it closes the stream.
+  for (const delayMs of [0, 50, 250, 1_000]) {
+    await sleep(delayMs);
+    const { Running, ExitCode } = v.parse(Inspected, await call('GET', `${exec}/json`));
+    if (!Running && ExitCode !== null) return ExitCode;
+  }
+  throw new BeltError('outcome_unknown', `The connection to ${node} closed while the command was still running`, {
+    machine: node,
   });
 }
 

@@ -63,3 +63,19 @@ export async function findContainers(
     ),
   };
 }
+
+/** The running task with the lowest slot, preferably on a node that is up. */
+export const runningContainer = (containers: readonly ServiceContainer[]): ServiceContainer | undefined =>
+  containers
+    .filter(({ task }) => task.Status.State === 'running' && /^(running|complete)$/.test(task.DesiredState))
+    .toSorted((a, b) => Number(a.isNodeDown) - Number(b.isNodeDown) || (a.task.Slot ?? 0) - (b.task.Slot ?? 0))[0];
+
+/** Throws `failed` if `SERVICE` or `SERVICE.SLOT` has no running task. */
+export async function requireRunning(swarm: Swarm, target: string): Promise<ServiceContainer> {
+  const { service, containers } = await findContainers(swarm, target);
+  const container = runningContainer(containers);
+  if (container !== undefined) return container;
+  throw new BeltError('failed', `Service ${target} has no running task`, {
+    hint: cmd`belt docker service ps --no-trunc ${service.Spec.Name}`,
+  });
+}

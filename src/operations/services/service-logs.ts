@@ -125,20 +125,34 @@ export async function readLog(
   const url = `${path}/logs?stdout=1&stderr=1&timestamps=1&follow=${Number(isFollowed)}&${query}`;
   const response = await openEngineStream(swarm, node, url, { signal, idleMs: isFollowed ? 0 : IDLE_MS });
   response.socket.setKeepAlive(true, IDLE_MS);
-  const decoders = { stdout: new TextDecoder(), stderr: new TextDecoder() };
-  const pending = { stdout: '', stderr: '' };
-  const emit = async (stream: OutputStream, line: string): Promise<void> => {
-    const [, time = '', text = line] = /^(\d{4}-\S+Z) (.*?)\r?$/s.exec(line) ?? [];
-    await onLine({ task: name, node, stream, time, text });
-  };
   try {
-    for await (const [stream, piece] of demultiplex(response, task.Spec.ContainerSpec['TTY'] === true)) {
-      const lines = (pending[stream] + decoders[stream].decode(piece, { stream: true })).split('\n');
-      pending[stream] = (lines.at(-1)?.length ?? 0) > LINE_MAX ? '' : (lines.pop() ?? '');
-      for (const line of lines) await emit(stream, line);
-    }
-    for (const stream of ['stdout', 'stderr'] as const) if (pending[stream] !== '') await emit(stream, pending[stream]);
+    for await (const line of logLines(demultiplex(response, task.Spec.ContainerSpec['TTY'] === true)))
+      await onLine({ task: name, node, ...line });
   } catch (error) {
     throw engineFailure(node, error, signal);
   }
+}
+
+/** Docker stores a long line in parts of 16 KiB, and repeats the line's timestamp before each, even within a character. */
+export async function* logLines(
+  pieces: AsyncIterable<readonly [OutputStream, Buffer]>,
+): AsyncIterable<Pick<LogLine, 'stream' | 'time' | 'text'>> {
+  // One character for each byte.
+  const pending = { stdout: '', stderr: '' };
+  const decoders = { stdout: new TextDecoder(), stderr: new TextDecoder() };
+  const stampOf = (raw: string): string => /^\d{4}-\S+Z /.exec(raw)?.[0] ?? '';
+  const lineOf = (stream: OutputStream, raw: string, continues = false) => {
+    const stamp = stampOf(raw);
+    const bytes = Buffer.from(raw.replaceAll(stamp, '').replace(/\r$/, ''), 'latin1');
+    return { stream, time: stamp.trim(), text: decoders[stream].decode(bytes, { stream: continues }) };
+  };
+  for await (const [stream, piece] of pieces) {
+    const lines = (pending[stream] + piece.toString('latin1')).split('\n');
+    const rest = lines.pop() ?? '';
+    const cut = rest.length > LINE_MAX ? rest.lastIndexOf(stampOf(rest)) || rest.length : 0;
+    pending[stream] = rest.slice(cut);
+    for (const line of lines) yield lineOf(stream, line);
+    if (cut > 0) yield lineOf(stream, rest.slice(0, cut), true);
+  }
+  for (const stream of ['stdout', 'stderr'] as const) if (pending[stream] !== '') yield lineOf(stream, pending[stream]);
 }

@@ -4,17 +4,24 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { within } from '../../concurrency/clock.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import { failureIn } from '../../errors.ts';
-import { DEFINITION_LABEL, type LiveService, shortName } from '../../planning/stacks/live.ts';
+import { canonical, DEFINITION_LABEL, type LiveService, shortName } from '../../planning/stacks/live.ts';
 import { DeploymentWatch, type ServiceProblem, type StackObservation } from '../../planning/stacks/verdict.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
-import { type ServiceSpec, updateService } from '../../swarm/services/service-update.ts';
+import { updateService } from '../../swarm/services/service-update.ts';
 import { diagnose } from '../../swarm/stacks/diagnose.ts';
-import { observeStack, readNodeNames } from '../../swarm/stacks/read-stack.ts';
+import { observeStack, readNodeNames, type Scope } from '../../swarm/stacks/read-stack.ts';
 import type { Release } from '../../swarm/stacks/releases.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { isJob } from '../../planning/docker/objects.ts';
 import { hasCompleted } from '../../planning/docker/health.ts';
 import { exitChecker } from './exited-tasks.ts';
+import type { Need } from '../../planning/stacks/compose.ts';
+import { isIdle, runsOnce, SCHEDULE_LABEL, isCronjob } from '../../planning/docker/jobs.ts';
+import { heldBack, isHeldBack, withOwnUpdateConfig } from '../../planning/stacks/rollout.ts';
+import { succeeding } from '../../planning/stacks/specification.ts';
+import { planRollouts, rollOut } from './balanced-rollout.ts';
+import type { Deadline } from './deadline.ts';
+import { LONG_JOB_MS, runningJobs } from './long-jobs.ts';
 
 const POLL_MS = 200;
 /** How often the list of nodes is read again. It is large in a large cluster. */
@@ -25,15 +32,26 @@ export interface StackResult {
   readonly services: readonly LiveService[];
   /** Empty if every service is healthy. */
   readonly problems: readonly string[];
+  /** The jobs of `needs` that take long. There is no verdict then. */
+  readonly running?: readonly string[];
+}
+
+interface Wait {
+  readonly deadline: number;
+  readonly title: string;
+  /** Wait only for these conditions. */
+  readonly needs?: ReadonlyMap<string, Need>;
+  /** An interrupted deployment has started some of the tasks, and has not judged them. */
+  readonly isResumed?: boolean;
 }
 
 /** Observes the stack until `watch` has a verdict or `deadline` (of `performance.now()`) passes. */
 export function awaitStack(
   ws: Workspace,
   swarm: Swarm,
-  stack: string,
+  stack: Scope,
   watch: DeploymentWatch,
-  { deadline, title }: { readonly deadline: number; readonly title: string },
+  { deadline, title, needs, isResumed }: Wait,
 ): Promise<StackResult> {
   return ws.during('look', title, null, async (report) => {
     let nodes = { names: new Map<string, string>(), down: new Set<string>(), readAt: -Infinity };
@@ -41,7 +59,8 @@ export function awaitStack(
       services: [],
       problems: [],
     };
-    const checkExits = exitChecker(swarm);
+    const checkExits = exitChecker(swarm, (task) => !isResumed && watch.isOld(task));
+    const longFrom = Math.min(performance.now() + LONG_JOB_MS, deadline - 10 * POLL_MS);
     let unreadable = '';
     for (let isFirst = true; isFirst || performance.now() < deadline; isFirst = false) {
       if (!isFirst) await sleep(POLL_MS, undefined, { signal: ws.signal });
@@ -50,10 +69,12 @@ export function awaitStack(
           nodes = { ...(await readNodeNames(swarm)), readAt: performance.now() };
         const signal = within(Math.max(2_000, Math.ceil(deadline - performance.now())), ws.signal);
         const observed = await observeStack({ engine: (request) => swarm.engine(request, signal) }, stack, nodes.down);
-        const verdict = watch.observe(await checkExits(observed, nodes.names), ws.ports.now());
+        const verdict = watch.observe(await checkExits(observed, nodes.names), ws.ports.now(), needs);
         if (verdict.state === 'healthy') return { services: observed.services, problems: [] };
         last = { services: observed.services, problems: verdict.problems };
         if (verdict.state === 'failed') return { ...last, problems: await explain(ws, swarm, last, nodes.names) };
+        const running = performance.now() < longFrom ? [] : runningJobs(observed, [...(needs?.keys() ?? [])]);
+        if (running.length > 0) return { ...last, problems: [], running };
         report({ done: verdict.ready, total: verdict.ready + verdict.problems.length, note: verdict.note });
         unreadable = '';
       } catch (error) {
@@ -89,27 +110,37 @@ async function explain(
 }
 
 /**
- * Gives the changed services their earlier specifications, and removes the new ones. A job is not restored, because
- * that would run it again; an unfinished one is removed, so that Swarm stops retrying it. Resolves with a watch for the restored services.
+ * Gives the changed services their earlier specifications, and removes the new ones. A job is restored only if that does
+ * not run it again; another unfinished one is removed, so that Swarm stops retrying it. Resolves with a watch for the
+ * restored services.
  */
 export async function undoRelease(
   ws: Workspace,
   swarm: Swarm,
   { undo }: Release,
   before: StackObservation,
+  deadline: Deadline,
 ): Promise<DeploymentWatch> {
   const restored = new Map<string, string | undefined>();
-  for (const service of before.services) {
+  const isFirst = before.services.every(({ Spec }) => undo[shortName(Spec)] === null);
+  // A rollout of another service would release the tasks that are still held back.
+  const services = before.services.toSorted((a, b) => Number(isHeldBack(b.Spec)) - Number(isHeldBack(a.Spec)));
+  for (const service of services) {
     const { ID, Spec } = service;
     const name = shortName(Spec);
     const earlier = Object.hasOwn(undo, name) ? undo[name] : undefined;
-    if (earlier === undefined) continue;
-    if (earlier === null || (isJob(earlier) && !hasCompleted(service)))
+    if (earlier === undefined || (canonical(earlier) === canonical(Spec) && !isHeldBack(Spec))) continue;
+    if (runsOnce(Spec) && !isFirst && runningJobs(before, [name]).length > 0)
+      ws.tell('stack_warning', `Job ${Spec.Name} keeps running, because a rollback would stop it halfway`);
+    else if (earlier !== null && !isJob(earlier)) {
+      const isHeld = (await planRollouts(ws, swarm, [[service, earlier]], before)).get(name)?.isHeld;
+      await updateService(swarm, ID, () => (isHeld ? heldBack(earlier) : withOwnUpdateConfig(earlier)));
+      if (isHeld) await rollOut(ws, swarm, ID, { deadline, by: 'endBy', isUndo: true });
+      if (!isCronjob(earlier.Labels)) restored.set(name, earlier.Labels[DEFINITION_LABEL]);
+    } else if (earlier !== null && (SCHEDULE_LABEL in earlier.Labels || (isIdle(earlier) && !hasCompleted(service))))
+      await updateService(swarm, ID, (live) => succeeding(earlier, live, ws.ports.now()));
+    else if (earlier === null || !hasCompleted(service))
       await swarm.engine({ method: 'DELETE', path: `/services/${ID}` });
-    else if (!isJob(earlier)) {
-      await updateService(swarm, ID, () => earlier as ServiceSpec);
-      restored.set(name, earlier.Labels[DEFINITION_LABEL]);
-    }
   }
   return new DeploymentWatch(before, restored, { healthyMs: 0, now: ws.ports.now(), changed: [...restored.keys()] });
 }

@@ -1,105 +1,107 @@
 /** `belt stack deploy` and `belt stack rollback`. */
-import { BeltError, cmd } from '../../errors.ts';
+import { BeltError, cmd, failureIn, isBeltError } from '../../errors.ts';
 import { storedDigest } from '../../planning/images/reference.ts';
-import { mapValues } from '../../planning/stacks/compose.ts';
-import { spanOf } from '../../range/counted.ts';
-import type { Swarm } from '../../swarm/client/swarm.ts';
+import { extended, extensionOf, mapValues } from '../../planning/stacks/compose.ts';
 import { readCatalog } from '../../swarm/images/catalog.ts';
 import { secretNamingKey } from '../../swarm/stacks/objects.ts';
 import { type Release, readReleases } from '../../swarm/stacks/releases.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
-import { withLeasedSwarm } from '../../workspace/with-lease.ts';
-import { Workspace } from '../../workspace/workspace.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
 import { requireEngines } from '../services/require-engines.ts';
 import { closedPortWarnings } from './closed-ports.ts';
-import { type ComposeRequest, checkStackName, readCompose, allServices } from './read-compose.ts';
+import { type ComposeRequest, checkStackName, composeFiles, readCompose, allServices } from './read-compose.ts';
 import { type Deployment, type ReleaseOptions, runRelease } from './run-release.ts';
-import { buildStack, withImages } from './stack-file.ts';
-import { buildImages, inspectImages, resolveImages } from './stack-images.ts';
+import { buildStack } from './stack-file.ts';
+import { resolveImages } from './stack-images.ts';
+import { readLiveServices } from '../../swarm/stacks/read-stack.ts';
+import { readDockerNodes } from '../../swarm/tasks/read-workload.ts';
+import { checkHooks, type Happening, withHooks } from '../../workspace/hooks.ts';
+import { prepareImages } from './build-images.ts';
+import { withinTimeout } from './deadline.ts';
+import { renderFiles } from './render-stack.ts';
+import { runSecretCommands } from './secret-commands.ts';
+import { trustedKeys, verifySignature } from './signed-images.ts';
 
 export interface DeployOptions extends Pick<ReleaseOptions, 'dryRun' | 'healthyMs' | 'rollback' | 'onPlan'> {
-  /** The limit for the whole command, including a build and a rollback. */
-  readonly timeoutMs: number;
+  /** The limit for the whole command, including a build and a rollback. Waits for load balancers extend the default. */
+  readonly timeoutMs: number | undefined;
 }
 
-/** The time at the end of `--timeout` that is kept for the diagnosis and the rollback. */
-const reserveOf = (timeoutMs: number): number => Math.min(timeoutMs / 3, 90_000);
-
-/** Runs `act` with a workspace that is aborted at the time limit. Throws `timeout` then. */
-async function withinTimeout<T>(
-  ws: Workspace,
-  options: DeployOptions,
-  act: (ws: Workspace, options: ReleaseOptions) => Promise<T>,
-): Promise<T> {
-  const { timeoutMs, healthyMs } = options;
-  if (healthyMs >= timeoutMs - reserveOf(timeoutMs))
-    throw new BeltError(
-      'usage',
-      `--timeout ${spanOf(timeoutMs)} leaves no time for --healthy-for ${spanOf(healthyMs)} and a rollback`,
-    );
-  const limit = AbortSignal.timeout(timeoutMs);
-  const end = performance.now() + timeoutMs;
-  const limited = new Workspace(
-    { ...ws.ports, signal: AbortSignal.any([ws.signal, limit]) },
-    ws.listener,
-    ws.choice,
-    ws.command,
-    ws.consents,
-  );
-  try {
-    return await act(limited, {
-      ...options,
-      verdictBy: end - reserveOf(timeoutMs),
-      endBy: end - reserveOf(timeoutMs) / 4,
-    });
-  } catch (cause) {
-    if (!limit.aborted || ws.signal.aborted || (cause instanceof BeltError && cause.code === 'failed')) throw cause;
-    throw new BeltError('timeout', `Timed out after ${spanOf(timeoutMs)}`, {
-      cause,
-      hint: { rerun: true, text: 'Rerun the command to resume, with a longer --timeout if needed.' },
-    });
-  }
+export interface ProjectOptions {
+  readonly build: boolean;
+  readonly pull?: boolean;
+  /** Deploy Compose's values where `docker stack deploy` has read the same file differently. */
+  readonly acceptChanges?: boolean;
 }
 
-function withCluster<T>(ws: Workspace, dryRun: boolean, act: (ws: Workspace, swarm: Swarm) => Promise<T>): Promise<T> {
-  return dryRun ? withSwarm(ws, ws.cluster(), (swarm) => act(ws, swarm)) : withLeasedSwarm(ws, act);
+/** Hooks run outside the lease, so that they can run belt themselves. */
+function hooked<T>(ws: Workspace, happening: Happening, dryRun: boolean, act: () => Promise<T>): Promise<T> {
+  if (!dryRun) return withHooks(ws, happening, act);
+  checkHooks(ws, happening);
+  return act();
 }
 
 /** Deploys a Compose project. Throws `config` before anything changes, and `failed` with the causes after a rollback. */
 export function deployStack(
   whole: Workspace,
   compose: ComposeRequest,
-  choice: DeployOptions & { readonly build: boolean },
+  choice: DeployOptions & ProjectOptions,
 ): Promise<Deployment> {
   requireEngines(whole);
-  return withinTimeout(whole, choice, async (unleased, options) => {
-    const { dryRun } = options;
-    const loaded = await readCompose(unleased, compose);
-    const { name: stack, secrets } = loaded.project;
-    const checked = await buildStack(unleased, loaded, null);
+  const { dryRun, build, pull = false, acceptChanges = false } = choice;
+  return withinTimeout(whole, choice, async (unleased, deadline) => {
+    const [project, nodes] = await Promise.all([
+      readCompose(unleased, compose),
+      withSwarm(unleased, unleased.cluster(), readDockerNodes).catch(failureIn),
+    ]);
+    // A mistake in the files is reported first, and before any command runs.
+    const checked = await buildStack(unleased, project, null, isBeltError(nodes) ? [] : nodes);
+    if (isBeltError(nodes)) throw nodes;
+    const {
+      project: { name: stack, secrets },
+      request,
+    } = project;
     for (const warning of [...checked.warnings, ...(await closedPortWarnings(unleased, checked.file))])
       unleased.tell('stack_warning', warning);
-    // A build can take long, so it runs before the lease is taken.
-    const images = dryRun
-      ? await inspectImages(unleased, loaded.project)
-      : await buildImages(unleased, loaded.request, loaded.project, choice.build);
-    const planned =
-      dryRun && choice.build
-        ? images.map((image) => (image.builtBy.length > 0 ? { ...image, local: null } : image))
-        : images;
-    return withCluster(unleased, dryRun, async (ws, swarm) => {
-      const hasSecrets = Object.values(secrets).some(({ external }) => !external);
-      const built = hasSecrets ? await buildStack(ws, loaded, await secretNamingKey(swarm, !dryRun)) : checked;
-      const file = withImages(built.file, await resolveImages(ws, swarm, planned, dryRun));
-      // As in Compose, a service of a profile that is not enabled is left alone.
-      const keep = (): Promise<string[]> => allServices(ws, loaded.request);
-      const imageVolumes = new Map(
-        Object.entries(built.file.services).flatMap(([service, { image }]) => {
-          const local = images.find(({ name }) => name === image)?.local;
-          return local == null ? [] : [[service, local.Config] as const];
-        }),
+    return hooked(unleased, { deploy: [stack] }, dryRun, async () => {
+      // A prompt or a build can take long, so they run before the lease is taken.
+      const loaded = { ...project, outputs: await runSecretCommands(unleased, project) };
+      if (loaded.outputs.size > 0) await buildStack(unleased, loaded, null);
+      const images = await prepareImages(unleased, loaded, checked.file, nodes, { all: build, dryRun });
+      const locals = images.flatMap(({ name, users, local: [image] }) =>
+        image === undefined ? [] : [...users.keys()].map((service) => ({ service, name, image })),
       );
-      return runRelease(ws, swarm, { ...built, stack, file, keep, imageVolumes }, options);
+      return runRelease(unleased, { ...choice, deadline }, async (ws, swarm) => {
+        const withResolved = await resolveImages(ws, swarm, stack, images, { dryRun, pull });
+        const hasSecrets = Object.values(secrets).some(({ external }) => !external);
+        const { file, objects } = hasSecrets
+          ? await buildStack(ws, loaded, await secretNamingKey(swarm, !dryRun))
+          : checked;
+        return {
+          stack,
+          file: withResolved(file),
+          objects,
+          isNameImplied: compose.name === undefined,
+          imageVolumes: new Map(locals.map(({ service, image }) => [service, image.Config])),
+          localImages: new Map(
+            locals
+              .filter(({ image }) => !pull || image.RepoDigests.length === 0)
+              .map(({ service, name, image }) => [service, { name, id: image.Id }]),
+          ),
+          // As in Compose, a service of a profile that is not enabled is left alone.
+          keep: async (absent) => {
+            const all = await allServices(unleased, request);
+            const isDisabled = (name: string): boolean => all.includes(name) && !(name in file.services);
+            return absent.filter((name) => isDisabled(name) || isDisabled(name.replace(/-pre-start-\d+$/, '')));
+          },
+          readAsDocker: async () =>
+            acceptChanges
+              ? null
+              : renderFiles(unleased, stack, await composeFiles(unleased, request), request.stdin ?? '').catch(
+                  (error: unknown) => failureIn(error) && null,
+                ),
+        };
+      });
     });
   });
 }
@@ -113,31 +115,34 @@ export function rollBackStack(
 ): Promise<Deployment> {
   requireEngines(whole);
   checkStackName(stack);
-  return withinTimeout(whole, choice, (unleased, options) =>
-    withCluster(unleased, options.dryRun, async (ws, swarm) => {
-      const target = rollbackTarget(stack, await readReleases(swarm, stack), number);
-      // The digest that Docker resolved then, because a tag may have moved since.
-      const services = mapValues(target.file.services, (service, name) => ({
-        ...service,
-        image: target.deployed[name]?.image ?? service.image,
-      }));
-      const stored = new Set((await readCatalog(swarm)).map(({ digest }) => digest));
-      for (const [name, { image }] of Object.entries(services))
-        if (storedDigest(image) !== null && !stored.has(storedDigest(image) ?? ''))
-          ws.tell(
-            'stack_warning',
-            `The cluster no longer stores the image of service ${name}, so only nodes that still have it can run it`,
-          );
-      const keep = (absent: readonly string[]): Promise<string[]> =>
-        Promise.resolve(absent.filter((name) => Object.hasOwn(target.deployed, name)));
-      const description = `${ROLLBACK}${target.number}`;
-      return runRelease(
-        ws,
-        swarm,
-        { stack, file: { ...target.file, services }, objects: [], description, keep },
-        options,
-      );
-    }),
+  return withinTimeout(whole, choice, (unleased, deadline) =>
+    hooked(unleased, { rollback: [stack] }, choice.dryRun, () =>
+      runRelease(unleased, { ...choice, deadline }, async (ws, swarm) => {
+        const target = rollbackTarget(stack, await readReleases(swarm, stack), number);
+        // The digest that Docker resolved then, because a tag may have moved since.
+        const services = mapValues(target.file.services, (service, name) => {
+          const { reference = service.image, platforms = [] } = extensionOf(service).resolved ?? {};
+          return extended(service, { resolved: { reference: target.deployed[name]?.image ?? reference, platforms } });
+        });
+        const keysOf = await trustedKeys(ws);
+        const running = (await readLiveServices(swarm, stack)).map(({ Spec }) => Spec.TaskTemplate.ContainerSpec.Image);
+        for (const image of new Set(
+          Object.values(services).map((service) => extensionOf(service).resolved?.reference ?? ''),
+        ))
+          if (keysOf(image).length > 0 && !running.includes(image)) await verifySignature(ws, image, keysOf(image));
+        const stored = new Set((await readCatalog(swarm)).map(({ digest }) => digest));
+        for (const [name, { image }] of Object.entries(services))
+          if (storedDigest(image) !== null && !stored.has(storedDigest(image) ?? ''))
+            ws.tell(
+              'stack_warning',
+              `The cluster no longer stores the image of service ${name}, so only nodes that still have it can run it`,
+            );
+        const keep = (absent: readonly string[]): Promise<string[]> =>
+          Promise.resolve(absent.filter((name) => Object.hasOwn(target.deployed, name)));
+        const description = `${ROLLBACK}${target.number}`;
+        return { stack, file: { ...target.file, services }, objects: [], description, keep, isRollback: true };
+      }),
+    ),
   );
 }
 

@@ -18,6 +18,8 @@ import { STACK_LABEL, filtered } from '../../planning/docker/objects.ts';
 import { readServiceStates } from '../../swarm/services/read-health.ts';
 import { isHealthy } from '../../planning/docker/health.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
+import { lookFor } from '../../concurrency/poll.ts';
+import { runAll } from '../../concurrency/run-all.ts';
 
 export interface StackRow {
   readonly name: string;
@@ -125,10 +127,12 @@ export function removeStack(whole: Workspace, stack: string): Promise<{ readonly
     await ws.ask({ code: 'destroy', message, default: false });
     const prune = async (): Promise<void> => {
       await rescueAnonymous(ws, swarm, stack);
+      const hosts = new Set((await readLiveTasks(swarm, services)).map(({ NodeID }) => NodeID));
       for (const { ID } of services) await swarm.engine({ method: 'DELETE', path: `/services/${ID}` });
       // The releases go last, so that a rerun still finds the stack.
       await pruneReleases(swarm, stack, [], true);
       for (const network of networks) await removeNetwork(ws, swarm, network);
+      await awaitNodes(ws, swarm, stack, hosts);
       await pruneReleases(swarm, stack, releases, true);
     };
     await ws.during('remove', `removing stack ${stack}`, null, () =>
@@ -148,4 +152,24 @@ async function removeNetwork(ws: Workspace, swarm: Swarm, { Id, Name }: v.InferO
     await sleep(NETWORK_WAIT.pauseMs, undefined, { signal: ws.signal });
   }
   ws.tell('left_behind', `Network ${Name} was not removed, because it is still in use`);
+}
+
+/** A node keeps its copy of a network until its containers have stopped, and rejects a new network of the same name. */
+async function awaitNodes(ws: Workspace, swarm: Swarm, stack: string, hosts: ReadonlySet<string>): Promise<void> {
+  const path = filtered('/networks', { label: [`${STACK_LABEL}=${stack}`] });
+  const [{ names, down }, kept] = await Promise.all([readNodeNames(swarm), readList(swarm, path, Network)]);
+  const awaitNode = async (node: string): Promise<void> => {
+    const look = async (): Promise<true | null> => {
+      const own = await readList({ engine: (request) => swarm.engineOn(swarm.endpoint(node), request) }, path, Network);
+      return own.every(({ Id }) => kept.some((network) => network.Id === Id)) || null;
+    };
+    const looks = { forMs: NETWORK_WAIT.attempts * NETWORK_WAIT.pauseMs, everyMs: NETWORK_WAIT.pauseMs };
+    if ((await lookFor(look, looks, ws.signal)) === null)
+      ws.tell(
+        'left_behind',
+        `${node} still has a network of stack ${stack}. A deployment may fail until its containers have stopped.`,
+      );
+  };
+  const nodes = [...hosts].flatMap((id) => (down.has(id) ? [] : (names.get(id) ?? [])));
+  await runAll(nodes, awaitNode, { limit: 50, signal: ws.signal, nameOf: (node) => node });
 }

@@ -1,18 +1,20 @@
 /** Reads a Compose project with Docker Compose itself. */
-import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import path from 'node:path';
 import * as v from 'valibot';
 
-import { BeltError, cmd } from '../../errors.ts';
+import { BeltError, cmd, isBeltError } from '../../errors.ts';
 import { ComposeProject, unescaped } from '../../planning/stacks/compose.ts';
 import {
+  boundDevice,
   CONTENT_BYTES_MAX,
   type ConvertOptions,
   type LocalFile,
   type LocalFiles,
 } from '../../planning/stacks/convert.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { type DockerRun, type DockerRunOptions, runDocker } from '../docker/run-docker.ts';
+import { type DockerRun, type DockerRunOptions, OUTPUT_MAX, runDocker } from '../docker/run-docker.ts';
 
 export interface ComposeRequest {
   /** The stack's name. Defaults to Compose's project name. */
@@ -22,9 +24,12 @@ export interface ComposeRequest {
   readonly profiles: readonly string[];
   /** The content of the file `-`. Every call of Compose needs it again. */
   readonly stdin?: string;
+  /** belt's own additions, which follow the project's files (`base`). */
+  readonly overrides?: { readonly base: readonly string[]; readonly texts: readonly string[] };
 }
 
-export interface LoadedProject extends Pick<ConvertOptions, 'read' | 'isLocal' | 'variables'> {
+export interface LoadedProject extends Pick<ConvertOptions, 'read' | 'isLocal' | 'variables' | 'outputs'> {
+  readonly folder: string;
   readonly request: ComposeRequest;
   readonly project: ComposeProject;
   /** Compose's own warnings, such as unset variables. */
@@ -34,6 +39,10 @@ export interface LoadedProject extends Pick<ConvertOptions, 'read' | 'isLocal' |
 /** It is part of the names of services and release records. */
 const STACK_NAME = /^[a-z0-9]([a-z0-9_-]{0,38}[a-z0-9])?$/;
 const FOLDER_FILES_MAX = 32;
+const STDIN_BYTES_MAX = 16 * 1024 * 1024;
+const DEFAULT_FILES = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml'];
+/** The usual names for `docker stack deploy`, which has no default. */
+const STACK_FILES = ['docker-stack.yml', 'docker-stack.yaml', 'stack.yml', 'stack.yaml'];
 
 export function checkStackName(name: string): string {
   if (STACK_NAME.test(name)) return name;
@@ -43,49 +52,159 @@ export function checkStackName(name: string): string {
 }
 
 /** Runs `docker compose` on the project. */
-export function runCompose(
+export async function runCompose(
   { ports }: WorkspaceView,
-  { name, files, envFiles, profiles, stdin = '' }: ComposeRequest,
+  { name, files, envFiles, profiles, stdin = '', overrides }: ComposeRequest,
   args: readonly string[],
   options?: DockerRunOptions,
 ): Promise<DockerRun> {
   const flags = (flag: string, values: readonly string[]): string[] => values.map((value) => `--${flag}=${value}`);
   const project = [
     ...flags('project-name', name === undefined ? [] : [name]),
-    ...flags('file', files),
+    ...flags('file', overrides?.base ?? files),
     ...flags('env-file', envFiles),
     ...flags('profile', profiles),
   ];
-  return runDocker(ports, ['compose', ...project, ...args], { input: stdin, ...options });
+  const run = (more: readonly string[]): Promise<DockerRun> =>
+    runDocker(ports, ['compose', ...project, ...flags('file', more), ...args], { input: stdin, ...options });
+  if (overrides === undefined) return run([]);
+  const folder = mkdtempSync(path.join(tmpdir(), 'belt-'));
+  try {
+    for (const [at, text] of overrides.texts.entries()) writeFileSync(path.join(folder, `${at}.yaml`), text);
+    return await run(overrides.texts.map((_text, at) => path.join(folder, `${at}.yaml`)));
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
+}
+
+/** The files that Compose reads for the request. */
+export async function composeFiles(ws: WorkspaceView, request: ComposeRequest): Promise<readonly string[]> {
+  if (request.files.length > 0) return request.files;
+  const variables = await readVariables(ws, request, ['COMPOSE_FILE', 'COMPOSE_PATH_SEPARATOR']);
+  if (variables['COMPOSE_FILE'])
+    return variables['COMPOSE_FILE'].split(variables['COMPOSE_PATH_SEPARATOR'] || path.delimiter);
+  const folder = projectFolder(ws.ports.cwd, []);
+  return [DEFAULT_FILES, DEFAULT_FILES.map((name) => name.replace('.', '.override.'))].flatMap(
+    (names) => names.map((name) => path.join(folder, name)).find((file) => existsSync(file)) ?? [],
+  );
+}
+
+/** Adds a last Compose file with this text. */
+export async function withOverride(ws: WorkspaceView, request: ComposeRequest, text: string): Promise<ComposeRequest> {
+  const { base = await composeFiles(ws, request), texts = [] } = request.overrides ?? {};
+  return { ...request, overrides: { base, texts: [...texts, text] } };
+}
+
+/** Has Compose look up variables for a made-up service. `config --environment` is newer, and ambiguous for several lines. */
+async function readVariables(
+  ws: WorkspaceView,
+  { files, envFiles }: ComposeRequest,
+  names: readonly string[],
+): Promise<LoadedProject['variables']> {
+  if (names.length === 0) return {};
+  const stdin = JSON.stringify({ services: { probe: { image: 'probe', environment: [...new Set(names)] } } });
+  const args = [`--project-directory=${projectFolder(ws.ports.cwd, files)}`, 'config', '--format=json'];
+  const run = await runCompose(ws, { name: 'probe', files: ['-'], envFiles, profiles: [], stdin }, args);
+  if (run.code !== 0) throw await composeError(ws, run);
+  const { environment = {} } = parseProject(run.stdout).services['probe'] ?? {};
+  return Object.fromEntries(
+    Object.entries(environment).flatMap(([name, value]) => (value === null ? [] : [[name, unescaped(value)]])),
+  );
+}
+
+async function completeRequest({ ports }: WorkspaceView, request: ComposeRequest): Promise<ComposeRequest> {
+  if (!request.files.includes('-')) return request;
+  const stdin = await ports.readStdin?.(STDIN_BYTES_MAX).catch((cause: unknown) => {
+    if (!isBeltError(cause, 'usage')) throw cause;
+    throw new BeltError('usage', `-c - requires a piped Compose file of at most ${STDIN_BYTES_MAX >> 20} MB`, {
+      cause,
+      hint: 'Put large content into the image.',
+    });
+  });
+  return { ...request, stdin: stdin ?? '' };
+}
+
+/** A request that Compose may accept after it has rejected this one, or null. */
+async function repaired(
+  ws: WorkspaceView,
+  request: ComposeRequest,
+  { stderr }: DockerRun,
+): Promise<ComposeRequest | null> {
+  if (/no configuration file provided/.test(stderr)) {
+    const file = STACK_FILES.find((name) => existsSync(path.join(ws.ports.cwd, name)));
+    // Such a stack is rarely named after its directory, and a wrong name would start a second copy.
+    if (file !== undefined && request.name === undefined)
+      throw new BeltError('config', `Found ${file}, which requires the stack's name`, {
+        hint: { commands: [cmd`belt stack ls`, cmd`belt deploy <stack>`] },
+      });
+    return file === undefined || request.files.length > 0 ? null : { ...request, files: [file] };
+  }
+  if (!/secret.* must declare either|secrets.*must be set/.test(stderr) || request.overrides !== undefined) return null;
+  // Compose requires a file or a variable, even of a secret with a driver.
+  const lenient = await runCompose(ws, request, ['--all-resources', 'config', '--format=json', '--no-consistency']);
+  if (lenient.code !== 0) return null;
+  const secrets = Object.entries(parseProject(lenient.stdout).secrets).flatMap(
+    ([key, { driver, file, environment }]) =>
+      driver === 'exec' && (file ?? environment) === undefined ? [[key, { file: '/dev/null' }]] : [],
+  );
+  return withOverride(ws, request, JSON.stringify({ secrets: Object.fromEntries(secrets) }));
 }
 
 /** Throws `config` if Compose is missing or rejects the files. */
-export async function readCompose(ws: WorkspaceView, request: ComposeRequest): Promise<LoadedProject> {
-  if (request.name !== undefined) checkStackName(request.name);
-  const stdin = request.files.includes('-') ? ((await ws.ports.readStdin?.(16 * 1024 * 1024)) ?? '') : '';
-  const config = (...args: string[]): Promise<DockerRun> => runCompose(ws, { ...request, stdin }, ['config', ...args]);
-  const run = await config('--format=json');
-  if (run.code !== 0) throw await composeError(ws, run);
+export async function readCompose(ws: WorkspaceView, given: ComposeRequest): Promise<LoadedProject> {
+  if (given.name !== undefined) checkStackName(given.name);
+  let request = await completeRequest(ws, given);
+  const config = (...args: string[]): Promise<DockerRun> =>
+    runCompose(ws, request, ['config', '--format=json', ...args]);
+  let run = await config();
+  while (run.code !== 0) {
+    const next = await repaired(ws, request, run);
+    if (next === null) throw await composeError(ws, run);
+    request = next;
+    run = await config();
+  }
   const project = parseProject(run.stdout);
   checkStackName(project.name);
-  const needsVariables = Object.values({ ...project.configs, ...project.secrets }).some(
-    ({ environment }) => environment !== undefined,
-  );
-  const [written, environment] = await Promise.all([
-    bindSources(project).length > 0 ? config('--format=json', '--no-path-resolution') : null,
-    needsVariables ? config('--environment') : null,
+  const objects = [...Object.values(project.configs), ...Object.values(project.secrets)];
+  const [written, variables, warnings] = await Promise.all([
+    bindSources(project).length > 0 ? config('--no-path-resolution') : null,
+    readVariables(
+      ws,
+      request,
+      objects.flatMap(({ environment }) => environment ?? []),
+    ),
+    composeWarnings(ws, request, run),
   ]);
   // An absolute path in the file means the nodes' own file system, unless it points into the project.
   const absolute = new Set(written?.code === 0 ? bindSources(parseProject(written.stdout)) : bindSources(project));
   const folder = projectFolder(ws.ports.cwd, request.files);
   return {
-    request: { ...request, stdin },
+    request,
     project,
-    warnings: messagesIn(run.stderr).filter((line) => !/`version` is obsolete/.test(line)),
+    folder,
+    warnings,
     read: readLocalFiles,
     isLocal: (source) => !absolute.has(source) || (folder !== '/' && `${source}/`.startsWith(`${folder}/`)),
-    variables: { ...variablesIn(environment?.stdout ?? ''), ...ws.ports.env },
+    variables,
   };
+}
+
+/** An unset "variable" that no Compose file mentions may be the rest of a password, so its name is not repeated. */
+async function composeWarnings(ws: WorkspaceView, request: ComposeRequest, { stderr }: DockerRun): Promise<string[]> {
+  const lines = messagesIn(stderr).filter((line) => !/`version` is obsolete/.test(line));
+  const unset = (line: string): string | undefined => /"(\w+)" variable is not set/.exec(line)?.[1];
+  if (!lines.some(unset)) return lines;
+  const files = (await composeFiles(ws, request)).map((file) => path.resolve(ws.ports.cwd, file));
+  const texts = files
+    .filter((file) => statSync(file, { throwIfNoEntry: false })?.isFile())
+    .map((file) => readFileSync(file, 'utf8'));
+  const isMentioned = (name: string): boolean =>
+    [request.stdin ?? '', ...texts].some((text) => new RegExp(`\\$\\{?${name}\\b`).test(text));
+  const general =
+    'An env file or included file has a $ that Compose reads as a variable that is not set. In an env file, put such a value in single quotes. docker compose config names the variable.';
+  return [
+    ...new Set(lines.map((line) => (unset(line) === undefined || isMentioned(unset(line) ?? '') ? line : general))),
+  ];
 }
 
 /** The services of all profiles. Throws `config` if Compose rejects one of them. */
@@ -96,6 +215,10 @@ export async function allServices(ws: WorkspaceView, request: ComposeRequest): P
 }
 
 function parseProject(text: string): ComposeProject {
+  if (text.length >= OUTPUT_MAX)
+    throw new BeltError('config', `The Compose project is larger than ${OUTPUT_MAX >> 20} MB with its variables`, {
+      hint: 'Put large content into the image.',
+    });
   const project = v.safeParse(v.pipe(v.string(), v.parseJson(), ComposeProject), text);
   if (project.success) return project.output;
   const [issue] = project.issues;
@@ -104,26 +227,19 @@ function parseProject(text: string): ComposeProject {
   });
 }
 
-const bindSources = ({ services }: ComposeProject): string[] =>
-  Object.values(services).flatMap(({ volumes }) =>
-    volumes.filter(({ type }) => type === 'bind').map(({ source = '' }) => unescaped(source)),
-  );
+const bindSources = ({ services, volumes }: ComposeProject): string[] => [
+  ...Object.values(services).flatMap((service) =>
+    service.volumes.filter(({ type }) => type === 'bind').map(({ source = '' }) => unescaped(source)),
+  ),
+  ...Object.values(volumes).flatMap((volume) => boundDevice(volume) ?? []),
+];
 
 /** The folder of the first file, or the nearest one with a default file, as Compose finds it. */
 function projectFolder(cwd: string, [first]: readonly string[]): string {
   if (first !== undefined) return path.dirname(path.resolve(cwd, first));
-  const names = ['compose.yaml', 'compose.yml', 'docker-compose.yaml', 'docker-compose.yml'];
   for (let folder = cwd; folder !== path.dirname(folder); folder = path.dirname(folder))
-    if (names.some((name) => existsSync(path.join(folder, name)))) return folder;
+    if (DEFAULT_FILES.some((name) => existsSync(path.join(folder, name)))) return folder;
   return cwd;
-}
-
-/** Compose prints `NAME=value` lines. A line without a name continues a multi-line value. */
-function variablesIn(text: string): Record<string, string> {
-  const entries = text.replace(/\n$/, '').split(/\n(?=[A-Za-z_][\w.-]*=(?!=*$))/m);
-  return Object.fromEntries(
-    entries.map((entry) => [entry.slice(0, entry.indexOf('=')), entry.slice(entry.indexOf('=') + 1)]),
-  );
 }
 
 /** The lines that Compose printed, without its log prefixes. */

@@ -10,7 +10,7 @@ import {
   withKeptMounts,
   withKeptVolumes,
 } from '../../planning/stacks/anonymous.ts';
-import { type StackFile, unescaped } from '../../planning/stacks/compose.ts';
+import { extensionOf, type StackFile, unescaped } from '../../planning/stacks/compose.ts';
 import type { ServiceChange } from '../../planning/stacks/diff.ts';
 import { planHomes, unusedWarnings } from '../../planning/stacks/homes.ts';
 import { type LiveSpec, shortName } from '../../planning/stacks/live.ts';
@@ -29,6 +29,7 @@ import { withVolumeAccess } from '../volumes/volume-access.ts';
 import { type Carry, carryData, findAnonymous, imageVolumesOn } from './anonymous-data.ts';
 import { observeStack } from '../../swarm/stacks/read-stack.ts';
 import { isJob } from '../../planning/docker/objects.ts';
+import { awaitPins, setHome } from '../../swarm/volumes/volume-services.ts';
 
 export interface DataRequest {
   readonly stack: string;
@@ -53,7 +54,7 @@ export interface ReleaseData {
 }
 
 /** Changes for which Swarm keeps the running tasks. */
-const KEEPS_TASKS = /^deploy\.(labels|update_config|rollback_config)\b/;
+export const KEEPS_TASKS = /^deploy\.(labels|update_config|rollback_config)\b/;
 
 const constraintsOf = (spec: LiveSpec | undefined): string[] => spec?.TaskTemplate.Placement?.Constraints ?? [];
 
@@ -117,6 +118,18 @@ export async function planReleaseData(ws: Workspace, swarm: Swarm, request: Data
   };
 }
 
+/** How long Docker may take to show a new node label, ms. */
+const LABEL_MS = 60_000;
+
+/** Records each volume's node, and waits for its label. Swarm would stop a running task whose node lacks the label. */
+export async function pinVolumes(ws: Workspace, swarm: Swarm, pins: ReleaseData['pins']): Promise<void> {
+  for (const [node, own] of Map.groupBy(pins, (pin) => pin.node)) {
+    const volumes = own.map(({ volume }) => volume);
+    await setHome(swarm, volumes, node, 'chosen');
+    await awaitPins(swarm, volumes, node, { timeoutMs: LABEL_MS, signal: ws.signal });
+  }
+}
+
 const isMounted = ({ services, volumes }: StackFile, name: string): boolean =>
   Object.values(services).some((service) =>
     service.volumes.some(({ source = '' }) => (volumes[source]?.name ?? cleanPath(unescaped(source))) === name),
@@ -165,7 +178,15 @@ async function keepAnonymous(
     const isScaled = (service?.deploy.replicas ?? 1) > 1;
     const declared =
       imageVolumes.get(name) ??
-      (service && !live ? await imageVolumesOn(ws, swarm, pullers, service.image, !dryRun && !isScaled) : []);
+      (service && !live
+        ? await imageVolumesOn(
+            ws,
+            swarm,
+            pullers,
+            extensionOf(service).resolved?.reference ?? service.image,
+            !dryRun && !isScaled,
+          )
+        : []);
     const wanted = service
       ? anonymousTargets(service, [...kept, ...declared, ...found.map(({ target }) => target)])
       : [];

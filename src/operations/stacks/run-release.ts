@@ -1,37 +1,58 @@
 /** Deploys a release of a stack. `belt stack deploy` and `belt stack rollback` both end here. */
 import { BeltError, cmd, failureIn } from '../../errors.ts';
-import { mapValues, pick, type StackFile } from '../../planning/stacks/compose.ts';
+import { extended, extensionOf, mapValues, type Need } from '../../planning/stacks/compose.ts';
 import { settingsOf } from '../../planning/stacks/diff.ts';
-import { DEFINITION_LABEL, type LiveService, shortName } from '../../planning/stacks/live.ts';
-import { DeploymentWatch, type StackObservation } from '../../planning/stacks/verdict.ts';
+import {
+  DEFINITION_LABEL,
+  FAILED_DEFINITION,
+  type LiveService,
+  referencesOf,
+  shortName,
+} from '../../planning/stacks/live.ts';
+import { DeploymentWatch } from '../../planning/stacks/verdict.ts';
 import type { Actions } from '../../planning/steps/step.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { createObjects, pruneReleases } from '../../swarm/stacks/objects.ts';
 import { observeStack } from '../../swarm/stacks/read-stack.ts';
-import { createRelease, finishRelease, type Release, readReleases } from '../../swarm/stacks/releases.ts';
+import {
+  createRelease,
+  type DeployedServices,
+  finishRelease,
+  type Release,
+  readReleases,
+} from '../../swarm/stacks/releases.ts';
 import { ownCertificate } from '../../workspace/cluster-credentials.ts';
 import { runPlan } from '../../workspace/run-plan.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { pruneStoredImages } from '../images/prune-images.ts';
 import { awaitStack, undoRelease } from './await-stack.ts';
-import { dockerStackDeploy } from './docker-stack.ts';
-import { isDefinedBy, named, planRelease, type ReleaseRequest, type StackPlan } from './plan-release.ts';
+import { isDefinedBy, named, type PlannedRelease, planRelease, type StackPlan } from './plan-release.ts';
 import { shortDigest } from './stack-file.ts';
-import { awaitPins, setHome } from '../../swarm/volumes/volume-services.ts';
 import { withVolumeAccess } from '../volumes/volume-access.ts';
 import { carryData } from './anonymous-data.ts';
-import { type ReleaseData, withData } from './release-data.ts';
+import { pinVolumes, withData } from './release-data.ts';
 import { isJob } from '../../planning/docker/objects.ts';
 import { labelOneTime } from './exited-tasks.ts';
 import { withJournalEntry } from '../../swarm/records/journal.ts';
+import { isCronjob, isIdle, withCompletions } from '../../planning/docker/jobs.ts';
+import { hasCompleted } from '../../planning/docker/health.ts';
+import { fileOfSpecs } from '../../planning/stacks/compare.ts';
+import { isHeldBack } from '../../planning/stacks/rollout.ts';
+import { updateService } from '../../swarm/services/service-update.ts';
+import { withSwarm } from '../../workspace/swarm-session.ts';
+import { withLease } from '../../workspace/with-lease.ts';
+import { ServiceWriter } from './apply-services.ts';
+import { restoreMembers } from './balanced-rollout.ts';
+import type { Deadline } from './deadline.ts';
+import { ensureScheduler } from './ensure-scheduler.ts';
+import { awaitJobs, JobsRunning, runningJobs } from './long-jobs.ts';
+import type { ReleaseRequest } from './release-request.ts';
 
 export interface ReleaseOptions {
   readonly dryRun: boolean;
   readonly healthyMs: number;
   readonly rollback: boolean;
-  /** When the verdict is due, and when the rollback must have ended, in ms of `performance.now()`. */
-  readonly verdictBy: number;
-  readonly endBy: number;
+  readonly deadline: Deadline;
   /** Called with the plan before anything is changed. */
   readonly onPlan: (plan: StackPlan) => void;
 }
@@ -48,75 +69,128 @@ export interface Deployment extends StackPlan {
   }[];
 }
 
-/** Throws `failed` with the causes if a service does not become healthy. The caller holds the lease. */
+/**
+ * Takes the lease, has `prepare` describe the release, and deploys it. Throws `failed` with the causes if a service does
+ * not become healthy.
+ */
 export async function runRelease(
-  ws: Workspace,
-  swarm: Swarm,
-  request: ReleaseRequest,
+  unleased: Workspace,
   options: ReleaseOptions,
+  prepare: (ws: Workspace, swarm: Swarm) => Promise<ReleaseRequest>,
 ): Promise<Deployment> {
-  const [before, releases] = await Promise.all([
-    observeStack(swarm, request.stack, new Set()),
-    readReleases(swarm, request.stack),
-  ]);
-  const { plan, data } = await planRelease(ws, swarm, request, before, releases, options.dryRun);
-  options.onPlan(plan);
-  if (options.dryRun) return { ...plan, release: null, ports: [] };
-  return new ReleaseRun(ws, swarm, request, options, { plan, data, before, releases }).run();
+  const { dryRun, deadline } = options;
+  let request: ReleaseRequest | undefined;
+  let shown: StackPlan | undefined;
+  const pass = (ws: Workspace, resumed: string | null): Promise<Deployment> =>
+    withSwarm(ws, ws.cluster(), async (swarm) => {
+      request ??= await prepare(ws, swarm);
+      const planned = await planRelease(ws, swarm, request, dryRun, resumed);
+      if (shown === undefined) {
+        options.onPlan(planned.plan);
+        await confirmReplacement(ws, planned, dryRun);
+        if (!request.isRollback) await ensureScheduler(ws, request.file, dryRun);
+      }
+      shown ??= planned.plan;
+      if (dryRun) return { ...shown, release: null, ports: [] };
+      return { ...shown, ...(await new ReleaseRun(ws, swarm, options, planned).run(resumed !== null)) };
+    });
+  if (dryRun) return pass(unleased, null);
+  for (let waited: JobsRunning | undefined; ; ) {
+    try {
+      const lease = waited && { waitMs: deadline.verdictBy - performance.now() };
+      return await withLease(unleased, (ws) => pass(ws, waited?.release ?? null), lease);
+    } catch (error) {
+      if (!(error instanceof JobsRunning)) throw error;
+      waited = error;
+    }
+    const stack = request?.stack ?? '';
+    if (await awaitJobs(unleased, stack, waited.jobs, deadline)) continue;
+    const job = `${stack}_${waited.jobs[0]}`;
+    throw new BeltError(
+      'failed',
+      `Timed out waiting for job ${job}. It keeps running, and the services that wait for it are unchanged.`,
+      {
+        hint: {
+          commands: [cmd`belt service logs ${job}`],
+          text: 'Rerun the command to resume. To stop the job, remove its service.',
+        },
+      },
+    );
+  }
 }
 
-/** How long Docker may take to show a new node label, ms. */
-const LABEL_MS = 60_000;
-
-interface Planned {
-  readonly plan: StackPlan;
-  readonly data: ReleaseData;
-  readonly before: StackObservation;
-  readonly releases: readonly Release[];
+/** Compose files in one directory all get that directory's name, so one application could remove another. */
+async function confirmReplacement(
+  ws: Workspace,
+  { request, plan, before }: PlannedRelease,
+  dryRun: boolean,
+): Promise<void> {
+  const removed = named(plan, 'remove');
+  if (!request.isNameImplied || removed.length === 0 || removed.length < before.services.length) return;
+  const message = `This removes every service of stack ${plan.stack} (${removed.join(', ')}). To deploy another application, specify its own name: belt deploy STACK.`;
+  if (dryRun) ws.tell('stack_warning', message);
+  else await ws.ask({ code: 'destroy', message: `${message} Replace the stack?`, default: false });
 }
+
+const deployedOf = (services: readonly LiveService[]): DeployedServices =>
+  Object.fromEntries(
+    services.map(({ Spec }) => [
+      shortName(Spec),
+      { image: Spec.TaskTemplate.ContainerSpec.Image, settings: shortDigest(settingsOf(Spec)) },
+    ]),
+  );
 
 class ReleaseRun {
   readonly #ws: Workspace;
   readonly #swarm: Swarm;
   readonly #request: ReleaseRequest;
   readonly #options: ReleaseOptions;
-  readonly #planned: Planned;
+  readonly #planned: PlannedRelease;
+  /** The last successful release. */
+  #current: Release | undefined;
   #services: readonly LiveService[] = [];
 
-  constructor(ws: Workspace, swarm: Swarm, request: ReleaseRequest, options: ReleaseOptions, planned: Planned) {
-    [this.#ws, this.#swarm, this.#request, this.#options, this.#planned] = [ws, swarm, request, options, planned];
+  constructor(ws: Workspace, swarm: Swarm, options: ReleaseOptions, planned: PlannedRelease) {
+    [this.#ws, this.#swarm, this.#request, this.#options, this.#planned] = [
+      ws,
+      swarm,
+      planned.request,
+      options,
+      planned,
+    ];
+    this.#current = planned.releases.findLast(({ status }) => status === 'deployed');
   }
 
-  async run(): Promise<Deployment> {
-    const [swarm, { plan, releases }] = [this.#swarm, this.#planned];
-    const last = releases.at(-1);
+  /** `continues`: the last release is this command's own. */
+  async run(continues: boolean): Promise<Pick<Deployment, 'release' | 'ports'>> {
+    const [swarm, { plan, data, releases }, { healthyMs, deadline }] = [this.#swarm, this.#planned, this.#options];
     const isChange = named(plan, 'create', 'update', 'remove').length > 0;
-    const current = releases.findLast(({ status }) => status === 'deployed');
-    const isSettled = !isChange && current !== undefined && (last === current || last?.status === 'rolled back');
-    if (isChange && performance.now() + this.#options.healthyMs > this.#options.verdictBy)
+    if (isChange && performance.now() + healthyMs > deadline.verdictBy)
       throw new BeltError(
         'failed',
-        'Too little of --timeout is left to verify the deployment. No service was changed.',
+        `Too little of --timeout is left to verify the deployment.${continues ? '' : ' No service was changed.'}`,
         {
           hint: { rerun: true, text: 'Rerun the command. Images that were built or uploaded are reused.' },
         },
       );
-    const release = isSettled ? null : await this.#begin(last);
-    const execute = (): Promise<void> =>
-      runPlan(this.#ws, { steps: plan.steps, actions: this.#actions(release), managers: null, journal: 'caller' });
+    const last = releases.at(-1) ?? (await this.#recordExisting());
+    const current = this.#current;
+    const isSettled = !isChange && current !== undefined && (last === current || last?.status === 'rolled back');
+    const isCovered =
+      continues &&
+      data.carries.length === 0 &&
+      named(plan, 'create', 'update').every((name) => Object.hasOwn(last?.undo ?? {}, name));
+    const release = isSettled ? null : isCovered && last ? last : await this.#begin(last);
     const command = `release ${release?.number ?? current?.number}: ${release?.description ?? 'pin volumes'}`;
     const entry = { action: 'stack deploy', subject: [plan.stack], keeps: {}, command };
-    await (release === null && plan.pins.length === 0 ? execute() : withJournalEntry(swarm, entry, execute));
+    const execute = (): Promise<JobsRunning | null> => this.#execute(release);
+    const waiting = await (release === null && plan.pins.length === 0
+      ? execute()
+      : withJournalEntry(swarm, entry, execute));
+    if (waiting !== null) throw waiting;
     const services = this.#services.filter(({ Spec }) => !named(plan, 'remove').includes(shortName(Spec)));
     if (release !== null) {
-      const deployed = services.map(
-        ({ Spec }) =>
-          [
-            shortName(Spec),
-            { image: Spec.TaskTemplate.ContainerSpec.Image, settings: shortDigest(settingsOf(Spec)) },
-          ] as const,
-      );
-      await finishRelease(swarm, release, 'deployed', Object.fromEntries(deployed));
+      await finishRelease(swarm, release, 'deployed', deployedOf(services));
       await this.#cleanUp();
     }
     const ports = services.flatMap(({ Spec, Endpoint }) =>
@@ -124,13 +198,58 @@ class ReleaseRun {
         port === undefined ? [] : { service: shortName(Spec), port, protocol, mode },
       ),
     );
-    return { ...plan, release: (release ?? current)?.number ?? null, ports };
+    return { release: (release ?? current)?.number ?? null, ports };
+  }
+
+  /** A wait for a job is returned, so that the journal does not record it as a failure. */
+  async #execute(release: Release | null): Promise<JobsRunning | null> {
+    const { plan, rollouts, before } = this.#planned;
+    // A rollout that was killed may have left a node out of its balancer.
+    let mayLackMembers = before.services.some(({ Spec }) => isHeldBack(Spec));
+    try {
+      await runPlan(this.#ws, {
+        steps: plan.steps,
+        actions: this.#actions(release),
+        managers: null,
+        journal: 'caller',
+      });
+      return null;
+    } catch (error) {
+      if (error instanceof JobsRunning) return error;
+      mayLackMembers ||= [...rollouts.values()].some(({ isHeld }) => isHeld);
+      throw error;
+    } finally {
+      if (mayLackMembers) await restoreMembers(this.#ws);
+    }
+  }
+
+  #header(number: number) {
+    const ws = this.#ws;
+    return {
+      version: 1,
+      number,
+      createdAt: new Date(ws.ports.now()).toISOString(),
+      by: ownCertificate(ws.cluster().files).name,
+    } as const;
+  }
+
+  /** Stores a stack that belt did not deploy as its first release, so that it can be rolled back to. */
+  async #recordExisting(): Promise<Release | undefined> {
+    const { services } = this.#planned.before;
+    if (services.length === 0) return undefined;
+    const content = {
+      ...this.#header(1),
+      description: 'the stack as belt found it',
+      file: fileOfSpecs(services.map(({ Spec }) => Spec)),
+      undo: {},
+    };
+    this.#current = await createRelease(this.#swarm, this.#request.stack, content, deployedOf(services));
+    return this.#current;
   }
 
   /** Records the release before anything changes, with what is needed to undo it. */
   async #begin(last: Release | undefined): Promise<Release> {
-    const [ws, swarm, { stack, file, description }, { plan, data, before }] = [
-      this.#ws,
+    const [swarm, { stack, file, description }, { plan, data, before, rendered }] = [
       this.#swarm,
       this.#request,
       this.#planned,
@@ -143,70 +262,119 @@ class ReleaseRun {
     const changes = plan.changes
       .filter(({ change }) => change !== 'unchanged')
       .map(({ change, service }) => `${change} ${service}`);
+    const services = mapValues(file.services, (service, name) => {
+      const spec = specs.get(name);
+      return spec === undefined || DEFINITION_LABEL in spec.Labels || rendered.services.has(name)
+        ? service
+        : extended(service, { spec });
+    });
     const release = await createRelease(swarm, stack, {
-      version: 1,
-      number: (last?.number ?? 0) + 1,
-      createdAt: new Date(ws.ports.now()).toISOString(),
-      by: ownCertificate(ws.cluster().files).name,
+      ...this.#header((last?.number ?? 0) + 1),
       description: description ?? (changes.join(', ') || `resume release ${last?.number ?? 0}`),
-      file,
+      file: { ...file, services },
       undo,
     });
     if (last?.status === 'deploying') await finishRelease(swarm, last, 'interrupted');
     return release;
   }
 
+  #watch(): DeploymentWatch {
+    const { request, plan, before, waves, rendered } = this.#planned;
+    const definitions = Object.entries(request.file.services).flatMap(([name, service]) => {
+      const spec =
+        rendered.services.get(name)?.spec ?? before.services.find(({ Spec }) => shortName(Spec) === name)?.Spec;
+      if (spec === undefined || extensionOf(service).role === 'scheduled' || isCronjob(spec.Labels)) return [];
+      // The tasks of a job that succeeded in an earlier release may be gone from Docker's history.
+      const isEarlier = isDefinedBy(this.#current, spec) || !(DEFINITION_LABEL in spec.Labels);
+      if (isJob(spec) && isEarlier && !waves.some(({ services }) => services.includes(name))) return [];
+      return [[name, spec.Labels[DEFINITION_LABEL]] as const];
+    });
+    const options = {
+      healthyMs: this.#options.healthyMs,
+      now: this.#ws.ports.now(),
+      changed: named(plan, 'create', 'update'),
+    };
+    return new DeploymentWatch(before, new Map(definitions), options);
+  }
+
   #actions(release: Release | null): Actions {
-    const [ws, swarm, { stack, file, objects }, { plan, data, before }] = [
+    const [ws, swarm, { stack, file, objects }, { plan, data, waves, releases, before }] = [
       this.#ws,
       this.#swarm,
       this.#request,
       this.#planned,
     ];
-    // The tasks of a job that succeeded in an earlier release may be gone from Docker's history.
-    const current = this.#planned.releases.findLast(({ status }) => status === 'deployed');
-    const finished = before.services
-      .filter(({ Spec }) => isJob(Spec) && isDefinedBy(current, Spec))
-      .map(({ Spec }) => shortName(Spec))
-      .filter((name) => named(plan, 'unchanged').includes(name));
-    const definitions = Object.entries(file.services)
-      .filter(([name]) => !finished.includes(name))
-      .map(([name, { deploy }]) => [name, deploy.labels[DEFINITION_LABEL]] as const);
-    const { healthyMs, verdictBy: deadline } = this.#options;
-    const watch = new DeploymentWatch(before, new Map(definitions), {
-      healthyMs,
-      now: ws.ports.now(),
-      changed: named(plan, 'create', 'update'),
-    });
+    const [watch, writer, { deadline }] = [this.#watch(), new ServiceWriter(ws, swarm, this.#planned), this.#options];
+    const isResumed = releases.at(-1)?.status === 'deploying';
+    const migrations = new Set(
+      waves.flatMap(({ services }) => services).filter((name) => extensionOf(file.services[name]).role === 'migration'),
+    );
+    const awaitNeeds = async (needs: ReadonlyMap<string, Need>): Promise<void> => {
+      if (needs.size === 0) return;
+      const title = `waiting for ${[...needs.keys()].join(', ')}`;
+      const { services, problems, running } = await awaitStack(ws, swarm, stack, watch, {
+        deadline: deadline.verdictBy,
+        title,
+        needs,
+        isResumed,
+      });
+      if (running !== undefined) throw new JobsRunning(running, release?.id ?? null);
+      if (problems.length > 0) throw await this.#fail(release, problems);
+      // Swarm would run a completed job again if its task left the history, for example with its node.
+      for (const { ID, Spec } of services)
+        if (
+          needs.get(shortName(Spec)) === 'completed' &&
+          migrations.delete(shortName(Spec)) &&
+          Spec.Mode.ReplicatedJob &&
+          !isIdle(Spec)
+        )
+          await updateService(swarm, ID, (spec) => withCompletions(spec, 0));
+    };
     return {
       copy: () => withVolumeAccess(ws, (access) => carryData(ws, access, data.carries), swarm),
-      label: async () => {
-        for (const [node, pins] of Map.groupBy(plan.pins, (pin) => pin.node)) {
-          const volumes = pins.map(({ volume }) => volume);
-          await setHome(swarm, volumes, node, 'chosen');
-          // Swarm would stop a running task whose node does not have the label yet.
-          await awaitPins(swarm, volumes, node, { timeoutMs: LABEL_MS, signal: ws.signal });
-        }
-      },
+      label: () => pinVolumes(ws, swarm, plan.pins),
       deploy: async ({ on }) => {
+        const wave = waves.find(({ services }) => services[0] === on[0]);
+        const waits = (name: string): boolean => !on.includes(name) || wave?.needs.size !== 0;
+        // If such a task restarted while its wave waits, it would get an empty anonymous volume.
+        if (wave === waves[0])
+          for (const { ID, Spec } of before.services)
+            if (
+              data.carries.some(
+                ({ service }) => service === shortName(Spec) && service in file.services && waits(service),
+              )
+            )
+              await updateService(swarm, ID, () => withData(Spec, data));
+        await awaitNeeds(wave?.needs ?? new Map());
         try {
-          await createObjects(swarm, stack, objects);
-          // The client updates every service in the file, and an update runs a job again.
-          const changed = { ...data.file, services: pick(data.file.services, on) as StackFile['services'] };
-          await ws.during('change', `deploying ${on.join(', ')}`, null, () =>
-            dockerStackDeploy(ws, swarm, stack, changed),
-          );
+          if (wave === waves[0]) await createObjects(swarm, stack, objects);
+          await ws.during('change', `deploying ${on.join(', ')}`, null, () => writer.write(on, deadline));
         } catch (error) {
           throw await this.#fail(release, [failureIn(error).message]);
         }
       },
       verify: async () => {
-        const { services, problems } = await awaitStack(ws, swarm, stack, watch, {
-          deadline,
-          title: 'waiting for services',
-        });
+        await awaitNeeds(new Map([...migrations].map((name) => [name, 'completed'])));
+        const mounted = before.services.flatMap(({ Spec }) => referencesOf(Spec).map(({ name }) => name));
+        const [{ services, problems }] = await Promise.all([
+          awaitStack(ws, swarm, stack, watch, {
+            deadline: deadline.verdictBy,
+            title: 'waiting for services',
+            isResumed,
+          }),
+          // New labels of a config or secret change no service.
+          waves.length === 0 &&
+            createObjects(
+              swarm,
+              stack,
+              objects.filter(({ name }) => mounted.includes(name)),
+            ),
+        ]);
         if (problems.length > 0) throw await this.#fail(release, problems);
-        await labelOneTime(ws, swarm, watch.finished, named(plan, 'create', 'update'));
+        await labelOneTime(ws, swarm, watch.finished, [
+          ...named(plan, 'create', 'update'),
+          ...Object.keys(release?.undo ?? {}),
+        ]);
         this.#services = services;
       },
       prune: async ({ on }) => {
@@ -235,19 +403,35 @@ class ReleaseRun {
   }
 
   async #rollBack(release: Release): Promise<string> {
-    const [ws, swarm, { stack }, { rollback, endBy: deadline }] = [this.#ws, this.#swarm, this.#request, this.#options];
+    const [ws, swarm, { stack }, { rollback, deadline }] = [this.#ws, this.#swarm, this.#request, this.#options];
+    const observed = await observeStack(swarm, stack, new Set());
     if (!rollback) {
+      // A failed migration keeps its log, but Swarm must not retry it. The next deployment finds it changed.
+      for (const service of observed.services) {
+        const name = shortName(service.Spec);
+        const isOwn =
+          extensionOf(release.file.services[name]).role === 'migration' && Object.hasOwn(release.undo, name);
+        if (
+          isOwn &&
+          service.Spec.Mode.ReplicatedJob &&
+          !hasCompleted(service) &&
+          runningJobs(observed, [name]).length === 0
+        )
+          await updateService(swarm, service.ID, (spec) => ({
+            ...withCompletions(spec, 0),
+            Labels: { ...spec.Labels, [DEFINITION_LABEL]: FAILED_DEFINITION },
+          }));
+      }
       await finishRelease(swarm, release, 'failed');
       return 'The stack was not rolled back (--no-rollback).';
     }
-    const watch = await undoRelease(ws, swarm, release, await observeStack(swarm, stack, new Set()));
+    const watch = await undoRelease(ws, swarm, release, observed, deadline);
     await finishRelease(swarm, release, 'rolled back');
-    const { problems } = await awaitStack(ws, swarm, stack, watch, { deadline, title: 'rolling back' });
+    const { problems } = await awaitStack(ws, swarm, stack, watch, { deadline: deadline.endBy, title: 'rolling back' });
     await this.#cleanUp();
     if (problems.length > 0)
       return `Rolled back, but the earlier services are not healthy yet:${problems.map((problem) => `\n  ${problem}`).join('')}`;
-    const current = this.#planned.releases.findLast(({ status }) => status === 'deployed');
-    if (current !== undefined) return `Rolled back to release ${current.number}.`;
+    if (this.#current !== undefined) return `Rolled back to release ${this.#current.number}.`;
     return Object.values(release.undo).some((spec) => spec !== null)
       ? 'Rolled back.'
       : 'Rolled back by removing the new services. Volumes were kept.';

@@ -2,7 +2,7 @@
 import { createHash, createHmac } from 'node:crypto';
 
 import { BeltError, cmd } from '../../errors.ts';
-import { mapValues, type StackFile } from '../../planning/stacks/compose.ts';
+import { extended, extensionOf, mapValues, type StackFile } from '../../planning/stacks/compose.ts';
 import { needsOverlayMtu } from '../../planning/network/plan.ts';
 import { convertProject, type StackObject } from '../../planning/stacks/convert.ts';
 import { definitionOf } from '../../planning/stacks/diff.ts';
@@ -11,6 +11,11 @@ import { pinServices } from '../../planning/stacks/pins.ts';
 import { planCluster } from '../../workspace/network/network-plan.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { type ComposeRequest, type LoadedProject, readCompose } from './read-compose.ts';
+import { SCHEDULE_LABEL } from '../../planning/docker/jobs.ts';
+import { engineFindings } from '../../planning/stacks/immutable.ts';
+import type { DockerNode } from '../../planning/tasks/workload.ts';
+import { approve } from '../../workspace/consent.ts';
+import { secretCommands } from './secret-commands.ts';
 
 export interface BuiltStack {
   readonly file: StackFile;
@@ -26,6 +31,7 @@ export async function buildStack(
   ws: WorkspaceView,
   loaded: LoadedProject,
   key: Uint8Array | null,
+  nodes: readonly DockerNode[] = [],
 ): Promise<BuiltStack> {
   const secretDigest = (content: Uint8Array): string =>
     key === null ? 'KEYED-DIGEST' : createHmac('sha256', key).update(content).digest('hex');
@@ -36,6 +42,15 @@ export async function buildStack(
     digest: (kind, content) => (kind === 'secret' ? secretDigest(content) : shortDigest(content)),
     mtu: plan !== null && needsOverlayMtu(plan) ? plan.mtu.overlay : null,
   });
+  const engines = engineFindings(file, nodes);
+  refusals.push(...engines.refusals);
+  for (const [name, service] of Object.entries(file.services)) {
+    if (extensionOf(service).role !== 'scheduled') continue;
+    const schedule = (await import('../services/schedule.ts')).parseSchedule(
+      service.deploy.labels[SCHEDULE_LABEL] ?? '',
+    );
+    if (typeof schedule === 'string') refusals.push(`Service ${name} has an invalid ${SCHEDULE_LABEL}: ${schedule}`);
+  }
   if (refusals.length > 0) {
     const reasons = refusals.length === 1 ? ` ${refusals[0]}` : refusals.map((reason) => `\n  ${reason}`).join('');
     throw new BeltError('config', `Cannot deploy stack ${loaded.project.name}:${reasons}`, {
@@ -46,16 +61,20 @@ export async function buildStack(
   return {
     file: pins.file,
     objects,
-    warnings: [...loaded.warnings, ...warnings, ...pins.warnings],
+    warnings: [...new Set([...loaded.warnings, ...warnings, ...engines.warnings, ...pins.warnings])],
   };
 }
 
-/** `belt stack config`. Needs no cluster, and does not build or upload images. */
+/** `belt stack config`. Needs no cluster, and builds and runs nothing. `trust` approves the secrets' commands. */
 export async function stackConfig(
   ws: WorkspaceView,
   request: ComposeRequest,
+  trust = false,
 ): Promise<Pick<BuiltStack, 'file' | 'warnings'>> {
-  return buildStack(ws, await readCompose(ws, request), null);
+  const loaded = await readCompose(ws, request);
+  const claims = secretCommands(loaded).map(({ claim }) => claim);
+  if (trust) await approve(ws, claims);
+  return buildStack(ws, loaded, null);
 }
 
 /** Replaces image names, and labels each service with the digest of its definition. */
@@ -68,5 +87,12 @@ export function withImages(file: StackFile, images: ReadonlyMap<string, string>)
     };
     return { ...service, deploy: { ...service.deploy, labels } };
   });
-  return { ...file, services };
+  const digested = mapValues(services, (service) => {
+    const { extras = {}, owner = '' } = extensionOf(service);
+    const own = services[owner];
+    // A pre_start step runs again whenever its service gets new containers.
+    const cause = own && [{ ...definitionOf(file, own), deploy: null }, extensionOf(own).resolved?.reference];
+    return extended(service, { digest: shortDigest(canonical([extras, cause])) });
+  });
+  return { ...file, services: digested };
 }

@@ -27,3 +27,29 @@ export const repositoryOf = (reference: string): string =>
 export function storedDigest(reference: string): string | null {
   return reference.startsWith(PREFIX) ? (reference.split('@')[1] ?? null) : null;
 }
+
+/** The tag as an engine lists it: `docker.io/library/nginx` → `nginx:latest`. */
+export const tagOf = (reference: string): string =>
+  repositoryOf(reference) + (/:[^/]+$/.exec(reference.replace(/@.*$/, ''))?.[0] ?? ':latest');
+
+/** Empty for a reference without a digest. */
+export const digestOf = (reference: string): string => reference.split('@')[1] ?? '';
+
+/** The repository with its registry, in one spelling: `nginx:1` → `docker.io/library/nginx`. */
+function fullRepository(reference: string): string {
+  const short = repositoryOf(
+    reference
+      .toLowerCase()
+      .replace(/^([^/]+?)\.?(:443)?\//, '$1/')
+      .replace(/^registry-1\.docker\.io\//, ''),
+  );
+  if (/^([^/]*[.:][^/]*|localhost)\//.test(short)) return short;
+  return `docker.io/${short.includes('/') ? '' : 'library/'}${short}`;
+}
+
+/** Whether a pattern such as `registry.example/*` covers the image's repository, however either is spelled. */
+export function matchesImage(pattern: string, reference: string): boolean {
+  const matches = (glob: string): boolean =>
+    new RegExp(`^${glob.replaceAll(/[^\w*]/g, '\\$&').replaceAll(/\*+/g, '.*')}$`, 'i').test(fullRepository(reference));
+  return matches(pattern) || matches(fullRepository(pattern));
+}

@@ -1,6 +1,8 @@
 /** The output of `docker compose config --format json`, and the stack file that belt makes of it. Pure. */
 import * as v from 'valibot';
 
+import { ContainerServiceSpec } from '../docker/objects.ts';
+
 const Labels = v.optional(v.record(v.string(), v.string()), {});
 const Fields = v.record(v.string(), v.unknown());
 const Amount = v.union([v.string(), v.number()]);
@@ -16,7 +18,7 @@ const Mount = v.looseObject({
 });
 export type Mount = v.InferOutput<typeof Mount>;
 
-const Port = v.object({
+const Port = v.looseObject({
   target: v.number(),
   published: v.optional(Amount),
   protocol: v.optional(v.string(), 'tcp'),
@@ -38,12 +40,15 @@ const Deploy = v.looseObject({
 });
 export type Deploy = v.InferOutput<typeof Deploy>;
 
+const Environment = v.optional(v.record(v.string(), v.nullable(v.string())), {});
+
 const ComposeService = v.looseObject({
   image: v.optional(v.string()),
   deploy: v.optional(Deploy, {}),
   labels: Labels,
-  environment: v.optional(v.record(v.string(), v.nullable(v.string())), {}),
-  depends_on: v.optional(v.record(v.string(), v.object({ condition: v.optional(v.string()) })), {}),
+  environment: Environment,
+  pre_start: v.optional(v.array(v.looseObject({ image: v.optional(v.string()), environment: Environment })), []),
+  depends_on: v.optional(v.record(v.string(), v.looseObject({ condition: v.optional(v.string()) })), {}),
   networks: v.optional(v.record(v.string(), v.nullable(Fields)), {}),
   ports: v.optional(v.array(Port), []),
   volumes: v.optional(v.array(Mount), []),
@@ -68,7 +73,7 @@ const Resource = v.looseObject({
 export type Resource = v.InferOutput<typeof Resource>;
 const Resources = v.optional(v.record(v.string(), Resource), {});
 
-export const ComposeProject = v.object({
+export const ComposeProject = v.looseObject({
   name: v.string(),
   services: v.optional(v.record(v.string(), ComposeService), {}),
   networks: Resources,
@@ -78,7 +83,63 @@ export const ComposeProject = v.object({
 });
 export type ComposeProject = v.InferOutput<typeof ComposeProject>;
 
+/** A service's image, or the name that Compose gives to the one that it builds. */
+export const imageOf = ({ name, services }: ComposeProject, service: string): string =>
+  services[service]?.image ?? `${name}-${service}`;
+
+/** The conditions of `depends_on`, the weakest first. */
+export const NEEDS = ['started', 'healthy', 'completed'] as const;
+export type Need = (typeof NEEDS)[number];
+
+const Texts = v.array(v.string());
+
+/** Settings that Swarm has and stack files lack. Mounts are identified by their target. */
+const Extras = v.partial(
+  v.object({
+    group_add: Texts,
+    dns_opt: Texts,
+    oom_score_adj: v.number(),
+    platform: v.string(),
+    /** The image's entrypoint is cleared. */
+    entrypoint: v.literal(true),
+    /** The read-only ones. */
+    tmpfs: Texts,
+    /** Project directories, which hide what the image has at their path. */
+    'directory mounts': Texts,
+    'healthcheck.start_interval': v.string(),
+    'volumes.tmpfs.mode': v.record(v.string(), v.number()),
+    'volumes.volume.subpath': v.record(v.string(), v.string()),
+  }),
+);
+export type Extras = v.InferOutput<typeof Extras>;
+
+/** The key of belt's own data in a service. It is not part of the definition, so a new field restarts nothing. */
+export const EXTENSION = 'x-belt';
+const Extension = v.partial(
+  v.object({
+    needs: v.record(v.string(), v.picklist(NEEDS)),
+    role: v.picklist(['migration', 'scheduled']),
+    /** For a `pre_start` step, its service. */
+    owner: v.string(),
+    extras: Extras,
+    /** The digest of `extras`, and of the owner's definition. */
+    digest: v.string(),
+    /** The image that the nodes pull, and the platforms of the nodes that may run it. Empty means all. */
+    resolved: v.object({ reference: v.string(), platforms: Texts }),
+    /** The exact specification of a service that belt did not deploy. */
+    spec: ContainerServiceSpec,
+  }),
+);
+export type Extension = v.InferOutput<typeof Extension>;
+
+export const extensionOf = (service: StackService | undefined): Extension => service?.[EXTENSION] ?? {};
+export const extended = (service: StackService, more: Extension): StackService => ({
+  ...service,
+  [EXTENSION]: { ...extensionOf(service), ...more },
+});
+
 const StackService = v.looseObject({
+  [EXTENSION]: v.optional(Extension),
   image: v.string(),
   deploy: Deploy,
   labels: Labels,

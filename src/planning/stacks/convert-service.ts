@@ -3,6 +3,11 @@ import {
   type ComposeProject,
   type ComposeService,
   type Deploy,
+  EXTENSION,
+  type Extras,
+  imageOf,
+  type Need,
+  unescaped,
   type Findings,
   type Mount,
   mapValues,
@@ -10,26 +15,41 @@ import {
   type Reference,
   type StackService,
 } from './compose.ts';
+import { keysOf } from './settings.ts';
+import { isCronjob, SCHEDULE_LABEL } from '../docker/jobs.ts';
 
-/** Keys that mean the same in both formats. */
-const KEPT =
-  'cap_add cap_drop command credential_spec dns dns_search entrypoint hostname init isolation logging read_only stdin_open stop_grace_period stop_signal sysctls tty ulimits user working_dir'.split(
-    ' ',
-  );
-/** Keys that are converted below, or that only matter before the deployment. */
-const HANDLED =
-  'build configs cpus depends_on deploy develop environment env_file expose extra_hosts healthcheck image labels mem_limit mem_reservation networks pids_limit ports profiles pull_policy restart scale secrets shm_size tmpfs volumes'.split(
-    ' ',
-  );
-const HEALTHCHECK = ['test', 'interval', 'timeout', 'retries', 'start_period', 'disable'];
 const RESTART: Readonly<Record<string, string>> = { no: 'none', 'on-failure': 'on-failure' };
+const CONDITIONS: Readonly<Record<string, Need>> = {
+  service_healthy: 'healthy',
+  service_completed_successfully: 'completed',
+};
+/** The options of `tmpfs` that are converted, or that Docker sets anyway. */
+const TMPFS_OPTION = /^(size=\d+[kmg]?|mode=[0-7]+|r[ow]|noexec|nosuid|nodev|)$/i;
+const ANY_ADDRESS = ['', '0.0.0.0', '::'];
 
-/** The keys of `fields` that are set and not among `known`, with their path. */
-const unknownKeys = (fields: object | null | undefined, known: readonly string[], prefix = ''): string[] =>
-  Object.entries(fields ?? {})
-    .filter(([key, value]) => value != null && !known.includes(key) && !key.startsWith('x-'))
-    .map(([key]) => prefix + key);
+const tmpfsOptions = (entry: string): string[] => entry.split(':')[1]?.split(',') ?? [];
+const isEmptyList = (value: unknown): boolean => Array.isArray(value) && value.length === 0;
+const hasCommand = ({ command }: ComposeService): boolean => Array.isArray(command) && command.length > 0;
 
+/** The values that Swarm ignores, of keys that it otherwise supports. */
+export function ignoredValues(service: ComposeService): string[] {
+  const isIgnored = {
+    'pull_policy (use belt deploy --pull)': /^(always|refresh|daily|weekly|every_)/.test(
+      String(service['pull_policy']),
+    ),
+    'tmpfs options other than size, mode and ro': service.tmpfs
+      .flatMap(tmpfsOptions)
+      .some((one) => !TMPFS_OPTION.test(one)),
+    network_mode: (service['network_mode'] ?? 'host') !== 'host',
+    'ports on the host network':
+      service['network_mode'] === 'host' && service.ports.some(({ mode }) => mode !== 'host'),
+    'aliases in links': [service['links'] ?? []].flat().some((link) => new Set(String(link).split(':')).size > 1),
+    'an empty entrypoint without a command': isEmptyList(service['entrypoint']) && !hasCommand(service),
+  };
+  return Object.entries(isIgnored).flatMap(([what, is]) => (is ? what : []));
+}
+
+/** `service` has passed `screen()`. */
 export function convertService(
   project: ComposeProject,
   name: string,
@@ -41,45 +61,87 @@ export function convertService(
     findings.refusals.push(
       `Service ${name} has network_mode ${service['network_mode']}, but Swarm would connect it to the default network and the internet. Use a network with internal: true.`,
     );
-  const dropped = [
-    ...(/^(always|refresh|daily|weekly|every_)/.test(String(service['pull_policy'])) ? ['pull_policy'] : []),
-    ...(service.volumes.some(({ bind }) => bind?.['selinux'] !== undefined) ? ['volumes.bind.selinux'] : []),
-    ...(service.tmpfs.some((entry) => /[:,](?!size=)/.test(entry)) ? ['tmpfs options other than size'] : []),
-    ...unknownKeys(service, [...KEPT, ...HANDLED, ...(usesHost ? ['network_mode'] : [])]),
-    ...unknownKeys(service.healthcheck, HEALTHCHECK, 'healthcheck.'),
-    ...Object.values(service.networks).flatMap((network) => unknownKeys(network, ['aliases'], 'networks.')),
-    ...(service.deploy.resources?.reservations?.['devices'] === undefined
-      ? []
-      : ['deploy.resources.reservations.devices']),
-    ...(Object.keys(service.depends_on).length > 0 ? ['depends_on (services start in any order)'] : []),
-  ];
-  if (dropped.length > 0) findings.warnings.push(`Service ${name}: Swarm ignores ${[...new Set(dropped)].join(', ')}`);
+  const role = roleOf(project, name, service, findings);
+  const needs = mapValues(service.depends_on, ({ condition = '' }) => CONDITIONS[condition] ?? 'started');
   const environment = Object.entries(service.environment).filter(([, value]) => value !== null);
   return {
-    ...pick(service, KEPT),
-    // This is the name that Compose gives to an image that it builds.
-    image: service.image ?? `${project.name}-${name}`,
+    ...pick(service, keysOf('services', 'kept')),
+    [EXTENSION]: { needs, extras: extrasOf(service), ...(role !== null && { role }) },
+    image: imageOf(project, name),
+    ...(service['ulimits'] != null && {
+      // Compose's JSON omits zeros.
+      ulimits: mapValues(service['ulimits'] as Record<string, object | number>, (limit) =>
+        typeof limit === 'object' ? { soft: 0, hard: 0, ...limit } : limit,
+      ),
+    }),
     ...(environment.length > 0 && { environment: Object.fromEntries(environment) }),
-    ...(service.healthcheck && { healthcheck: pick(service.healthcheck, HEALTHCHECK) }),
+    ...(service.healthcheck && { healthcheck: pick(service.healthcheck, keysOf('services.healthcheck', 'kept')) }),
     ...(Array.isArray(service['extra_hosts']) && {
       extra_hosts: service['extra_hosts'].map((host) => String(host).replace('=', ':')),
     }),
     labels: service.labels,
-    deploy: convertDeploy(project, name, service),
+    deploy: convertDeploy(name, service, role, findings),
     networks: usesHost ? { host: {} } : convertNetworks(service),
-    ports: convertPorts(name, service, findings),
+    ports: convertPorts(project, name, service, findings),
     volumes: [...service.volumes.flatMap((mount) => convertMount(name, mount, findings)), ...memoryMounts(service)],
     configs: service.configs.map(convertReference),
     secrets: service.secrets.map(convertReference),
   };
 }
 
-function convertDeploy(project: ComposeProject, name: string, service: ComposeService): Deploy {
-  const { deploy } = service;
+function extrasOf(service: ComposeService): Extras {
+  const memory = service.tmpfs.map((entry) => [unescaped(entry.replace(/:.*/, '')), tmpfsOptions(entry)] as const);
+  const byTarget = (read: (mount: Mount) => unknown): (readonly [string, unknown])[] =>
+    service.volumes.flatMap((mount) => (read(mount) ? [[unescaped(mount.target), read(mount)] as const] : []));
+  const modes = memory.flatMap(([target, options]) =>
+    options
+      .filter((one) => /^mode=[0-7]+$/.test(one))
+      .map((one) => [target, Number.parseInt(one.slice(5), 8)] as const),
+  );
+  const all = {
+    ...pick(service, keysOf('services', 'extra')),
+    entrypoint: isEmptyList(service['entrypoint']) && hasCommand(service),
+    tmpfs: memory.filter(([, options]) => options.includes('ro')).map(([target]) => target),
+    'healthcheck.start_interval': service.healthcheck?.['start_interval'],
+    'volumes.tmpfs.mode': Object.fromEntries([...modes, ...byTarget(({ tmpfs }) => tmpfs?.['mode'])]),
+    'volumes.volume.subpath': Object.fromEntries(byTarget(({ volume }) => volume?.['subpath'])),
+  };
+  return Object.fromEntries(
+    Object.entries(all).filter(([, value]) => value && (typeof value !== 'object' || Object.keys(value).length > 0)),
+  );
+}
+
+const scheduleOf = ({ labels, deploy }: ComposeService): string | undefined =>
+  deploy.labels[SCHEDULE_LABEL] ?? labels[SCHEDULE_LABEL];
+
+type Role = 'migration' | 'scheduled' | null;
+
+function roleOf(project: ComposeProject, name: string, service: ComposeService, findings: Findings): Role {
   // Compose waits for such a service to exit, so it is meant to run once.
-  const isJob = Object.values(project.services).some(
+  const isAwaited = Object.values(project.services).some(
     (other) => other.depends_on[name]?.condition === 'service_completed_successfully',
   );
+  if (scheduleOf(service) === undefined) return isAwaited ? 'migration' : null;
+  if (isCronjob(service.deploy.labels)) {
+    findings.warnings.push(`Service ${name}: belt ignores ${SCHEDULE_LABEL}, because swarm-cronjob runs the service`);
+    return null;
+  }
+  const { mode = '', replicas = service['scale'] ?? 1 } = service.deploy;
+  if (isAwaited || mode.startsWith('global') || Number(replicas) > 1)
+    findings.refusals.push(
+      `Service ${name} has ${SCHEDULE_LABEL}, so it runs as one task, and no other service can wait for it to complete.`,
+    );
+  return 'scheduled';
+}
+
+function convertDeploy(name: string, service: ComposeService, role: Role, { warnings }: Findings): Deploy {
+  const { update_config: update, rollback_config: rollback, ...others } = service.deploy;
+  const isJob = role === 'scheduled' || (others.mode?.endsWith('-job') ?? role !== null);
+  if (isJob && (update ?? rollback) != null)
+    warnings.push(`Service ${name}: Swarm ignores deploy.update_config and deploy.rollback_config of a job`);
+  if (role === 'scheduled' && ((service['restart'] ?? 'no') !== 'no' || others['restart_policy'] != null))
+    warnings.push(`Service ${name}: belt ignores the restart policy, because a scheduled job runs once per due time`);
+  const deploy: Deploy = isJob ? others : service.deploy;
   const [restart = '', attempts] = String(service['restart'] ?? '').split(':');
   const policy = RESTART[restart] && {
     condition: RESTART[restart],
@@ -101,6 +163,11 @@ function convertDeploy(project: ComposeProject, name: string, service: ComposeSe
     ...(typeof service['scale'] === 'number' && { replicas: service['scale'] }),
     ...(policy && { restart_policy: policy }),
     ...deploy,
+    ...(role === 'scheduled' && {
+      mode: 'replicated-job',
+      restart_policy: { condition: 'none' },
+      labels: { ...deploy.labels, [SCHEDULE_LABEL]: scheduleOf(service) ?? '' },
+    }),
     resources: { limits, reservations },
   };
 }
@@ -115,9 +182,22 @@ function convertNetworks(service: ComposeService): StackService['networks'] {
   });
 }
 
-function convertPorts(name: string, { ports }: ComposeService, { refusals }: Findings): StackService['ports'] {
-  const converted = ports.map(({ host_ip: address, published = '', ...port }) => {
-    if (!['', '0.0.0.0', '::'].includes(address))
+function convertPorts(
+  project: ComposeProject,
+  name: string,
+  service: ComposeService,
+  { refusals, warnings }: Findings,
+): StackService['ports'] {
+  const ports = service.ports.filter(({ mode }) => service['network_mode'] !== 'host' || mode === 'host');
+  const networks = Object.keys(service.networks).map((key) => project.networks[key]);
+  const bound = networks
+    .map((network) => String(network?.driver_opts?.['com.docker.network.bridge.host_binding_ipv4'] ?? ''))
+    .find((address) => !ANY_ADDRESS.includes(address));
+  if (ports.length > 0 && networks.length > 0 && networks.every((network) => network?.['internal'] === true))
+    warnings.push(`Service ${name} has only internal networks, but unlike Compose, Swarm can still publish its ports`);
+  const converted = ports.map(({ host_ip: own, published = '', target, protocol, mode }) => {
+    const [port, address] = [{ target, protocol, mode }, own || bound || ''];
+    if (!ANY_ADDRESS.includes(address))
       refusals.push(
         `Service ${name} binds port ${published || port.target} to ${address}, but Swarm would publish it on every address of every node. Remove the port, or remove the address to make it public.`,
       );
@@ -133,10 +213,8 @@ function convertPorts(name: string, { ports }: ComposeService, { refusals }: Fin
 
 function convertMount(name: string, mount: Mount, { refusals }: Findings): Mount[] {
   const { type, source, target, read_only: isReadOnly } = mount;
-  if (mount.volume?.['subpath'] !== undefined || !['volume', 'bind', 'tmpfs', 'cluster'].includes(type)) {
-    refusals.push(
-      `Service ${name} mounts ${target} with ${type === 'volume' ? 'a subpath' : `type ${type}`}, which stack files do not support.`,
-    );
+  if (!['volume', 'bind', 'tmpfs', 'cluster'].includes(type)) {
+    refusals.push(`Service ${name} mounts ${target} with type ${type}, which stack files do not support.`);
     return [];
   }
   const size = Number(mount.tmpfs?.['size'] ?? 0);
@@ -154,13 +232,16 @@ function convertMount(name: string, mount: Mount, { refusals }: Findings): Mount
 }
 
 /** `tmpfs` and `shm_size` as mounts, which is the only form that Swarm applies. */
-function memoryMounts({ tmpfs, shm_size: shared }: ComposeService): Mount[] {
+function memoryMounts({ tmpfs, volumes, shm_size: shared }: ComposeService): Mount[] {
   const mounts = tmpfs.map((entry): Mount => {
-    const [, amount, unit = ''] = /[:,]size=(\d+)([kmg]?)/i.exec(entry) ?? [];
+    const [, amount, unit = ''] = /[:,]size=(\d+)([kmg]?)(?![\d%])/i.exec(entry) ?? [];
     const size = Number(amount) * 1024 ** ['', 'k', 'm', 'g'].indexOf(unit.toLowerCase());
     return { type: 'tmpfs', target: entry.replace(/:.*/, ''), ...(size > 0 && { tmpfs: { size } }) };
   });
-  return shared == null ? mounts : [...mounts, { type: 'tmpfs', target: '/dev/shm', tmpfs: { size: Number(shared) } }];
+  const isMounted = [...mounts, ...volumes].some(({ target }) => target === '/dev/shm');
+  return shared == null || isMounted
+    ? mounts
+    : [...mounts, { type: 'tmpfs', target: '/dev/shm', tmpfs: { size: Number(shared) } }];
 }
 
 function convertReference({ source, mode, ...rest }: Reference): Reference {

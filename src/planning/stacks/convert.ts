@@ -2,6 +2,8 @@
 import {
   type ComposeProject,
   escaped,
+  extended,
+  extensionOf,
   type Findings,
   type Mount,
   mapValues,
@@ -12,7 +14,9 @@ import {
   type StackService,
   unescaped,
 } from './compose.ts';
-import { convertService } from './convert-service.ts';
+import { convertService, ignoredValues } from './convert-service.ts';
+import { expandPreStart } from './pre-start.ts';
+import { type Section, screen, settingAt } from './settings.ts';
 
 /** Swarm's limits. */
 export const CONTENT_BYTES_MAX = { config: 1000 * 1024 - 1, secret: 500 * 1024 - 1 } as const;
@@ -38,6 +42,8 @@ export interface ConvertOptions {
   /** Whether the source of a bind mount is on the operator's computer rather than on the nodes. */
   readonly isLocal: (path: string) => boolean;
   readonly variables: Readonly<Record<string, string | undefined>>;
+  /** What the commands of secrets with `driver: exec` printed, by key. Without it, they get a placeholder. */
+  readonly outputs?: ReadonlyMap<string, Uint8Array>;
   /** A digest of the content for its name. For a secret it must be keyed, or the name would reveal a short password. */
   readonly digest: (kind: ObjectKind, content: Uint8Array) => string;
   /** The MTU of overlay networks, or null for Docker's default. */
@@ -58,6 +64,10 @@ export interface Converted extends Findings {
   readonly objects: readonly StackObject[];
 }
 
+/** The host path of a volume that is a bind mount in another spelling. */
+export const boundDevice = ({ driver_opts: options }: Resource): string | null =>
+  /\br?bind\b/.test(String(options?.['o'])) ? unescaped(String(options?.['device'] ?? '')) : null;
+
 export function convertProject(project: ComposeProject, options: ConvertOptions): Converted {
   return new Conversion(project, options).result();
 }
@@ -67,6 +77,7 @@ class Conversion {
   readonly #options: ConvertOptions;
   readonly #findings: Findings = { warnings: [], refusals: [] };
   readonly #objects = new Map<string, StackObject>();
+  readonly #executable = new Set<string>();
   readonly #named: Record<ObjectKind, StackFile['configs']> = { config: {}, secret: {} };
 
   constructor(project: ComposeProject, options: ConvertOptions) {
@@ -74,7 +85,11 @@ class Conversion {
   }
 
   result(): Converted {
-    const project = this.#project;
+    this.#screen('project', 'The project', this.#project);
+    const screened = mapValues(this.#project.services, (service, name) =>
+      this.#screen('services', `Service ${name}`, service, ignoredValues(service)),
+    );
+    const { project, owners } = expandPreStart({ ...this.#project, services: screened }, this.#findings);
     if (Object.keys(project.services).length === 0)
       this.#findings.refusals.push('The Compose file has no enabled services.');
     const services = mapValues(project.services, (service, name) => {
@@ -82,13 +97,13 @@ class Conversion {
         this.#findings.refusals.push(
           `Swarm does not accept the service name ${project.name}_${name}. Use up to ${NAME_MAX.service} letters, digits, "-" and "_".`,
         );
-      return this.#withFiles(name, convertService(project, name, service, this.#findings));
+      const converted = this.#withFiles(name, convertService(project, name, service, this.#findings));
+      const owner = owners.get(name);
+      return owner === undefined ? converted : extended({ ...converted, volumes: [] }, { owner });
     });
     const used = [...new Set(Object.values(services).flatMap(({ networks }) => Object.keys(networks)))];
     const networks = Object.fromEntries(used.map((key) => [key, this.#network(key, project.networks[key])]));
-    const volumes = mapValues(project.volumes, (volume) =>
-      pick(volume, volume.external ? ['name', 'external'] : ['name', 'driver', 'driver_opts', 'labels']),
-    );
+    const volumes = mapValues(project.volumes, (volume, key) => this.#volume(key, volume));
     const file = {
       version: '3.9',
       services,
@@ -100,8 +115,33 @@ class Conversion {
     return { file, objects: [...this.#objects.values()], ...this.#findings };
   }
 
+  /** Reports the keys that Swarm does not get, and returns the value without them. */
+  #screen<T extends object>(section: Section, subject: string, whole: T, more: readonly string[] = []): T {
+    const { value, ignored, unknown, refused } = screen(section, whole);
+    const { warnings, refusals } = this.#findings;
+    if (ignored.length + more.length > 0)
+      warnings.push(`${subject}: Swarm ignores ${[...ignored, ...more].join(', ')}`);
+    if (unknown.length > 0) warnings.push(`${subject}: belt does not know ${unknown.join(', ')}, and ignores it`);
+    for (const key of refused) refusals.push(`${subject} has ${key}. ${settingAt(`${section}.${key}`)?.note}`);
+    return value;
+  }
+
+  #volume(key: string, volume: Resource): Record<string, unknown> {
+    this.#screen('volumes', `Volume ${key}`, volume);
+    const device = boundDevice(volume);
+    if (device !== null && this.#options.isLocal(device))
+      this.#findings.warnings.push(
+        `Volume ${key} binds ${device} on the nodes, which do not get this computer's files`,
+      );
+    return pick(volume, volume.external ? ['name', 'external'] : ['name', 'driver', 'driver_opts', 'labels']);
+  }
+
   #network(key: string, network: Resource | undefined): Record<string, unknown> {
     if (network === undefined && key === 'host') return { name: 'host', external: true };
+    if (network?.name === 'none' || /^(none|null)$/.test(network?.driver ?? ''))
+      this.#findings.refusals.push(
+        `Network ${key} is Docker's none network, which Swarm lacks. Use a network with internal: true.`,
+      );
     if (network?.external) return pick(network, ['name', 'external']);
     const driver = network?.driver === undefined || network.driver === 'bridge' ? 'overlay' : network.driver;
     const { mtu } = this.#options;
@@ -110,19 +150,16 @@ class Conversion {
       ...network?.driver_opts,
     };
     const { config = [], ...ipam } = (network?.['ipam'] ?? {}) as { config?: Record<string, unknown>[] };
-    const dropped = [
-      ...(network?.['enable_ipv6'] === true ? ['enable_ipv6'] : []),
-      ...new Set(
-        config.flatMap((block) => Object.keys(block).flatMap((field) => (field === 'subnet' ? [] : `ipam.${field}`))),
-      ),
-    ];
-    if (dropped.length > 0) this.#findings.warnings.push(`Network ${key}: Swarm ignores ${dropped.join(', ')}`);
+    this.#screen('networks', `Network ${key}`, network ?? {}, [
+      ...(network?.['enable_ipv4'] === false ? ['enable_ipv4'] : []),
+      ...Object.keys(options).filter((option) => option.startsWith('com.docker.network.bridge.')),
+    ]);
     const subnets = config.map((block) => pick(block, ['subnet']));
     return {
       ...pick(network, ['name', 'attachable', 'internal', 'labels']),
       driver,
       driver_opts: options,
-      ...(subnets.length > 0 && { ipam: { ...pick(ipam, ['driver']), config: subnets } }),
+      ...((subnets.length > 0 || 'driver' in ipam) && { ipam: { ...pick(ipam, ['driver']), config: subnets } }),
     };
   }
 
@@ -130,11 +167,31 @@ class Conversion {
   #withFiles(name: string, service: StackService): StackService {
     const isLocal = ({ type, source = '' }: Mount): boolean =>
       type === 'bind' && this.#options.isLocal(unescaped(source));
-    for (const { source } of service.configs) this.#declare('config', source, this.#project.configs[source]);
-    for (const { source } of service.secrets) this.#declare('secret', source, this.#project.secrets[source]);
-    const mounted = service.volumes.filter(isLocal).flatMap((mount) => this.#mountAsConfigs(name, mount));
+    for (const kind of ['config', 'secret'] as const)
+      for (const { source, mode } of service[`${kind}s`]) {
+        this.#declare(kind, source, this.#project[`${kind}s`][source]);
+        if (mode === undefined && this.#executable.has(this.#project[`${kind}s`][source]?.file ?? ''))
+          this.#findings.warnings.push(
+            `Service ${name}: the file of ${kind} ${source} is executable, but Swarm mounts it with mode 0444. Set its mode.`,
+          );
+      }
+    const local = service.volumes.filter(isLocal);
+    const own = local.map((mount) => [mount, this.#mountAsConfigs(name, mount)] as const);
+    const others = [...service.volumes, ...service.configs, ...service.secrets];
+    // As under Compose, a mount inside a directory hides the directory's files at that path.
+    const mounted = own.flatMap(([mount, files]) =>
+      files.filter(({ target }) =>
+        others.every(
+          ({ target: inner = '' }) => inner.length <= mount.target.length || !`${target}/`.startsWith(`${inner}/`),
+        ),
+      ),
+    );
+    const folders = own.flatMap(([{ target }, [first]]) =>
+      first === undefined || first.target === target ? [] : target,
+    );
+    const extras = { ...extensionOf(service).extras, ...(folders.length > 0 && { 'directory mounts': folders }) };
     return {
-      ...service,
+      ...extended(service, { extras }),
       volumes: service.volumes.filter((mount) => !isLocal(mount)),
       configs: [...service.configs, ...mounted],
     };
@@ -149,7 +206,12 @@ class Conversion {
       );
       return [];
     };
-    if ('problem' in files) return refuse(files.problem);
+    if ('problem' in files)
+      return refuse(
+        isReadOnly
+          ? files.problem
+          : `${files.problem}. A writable directory cannot be deployed even if it exists and is small`,
+      );
     const isFolder = files[0]?.path !== '';
     // A writable directory may be where the service stores its data.
     if (isFolder && !isReadOnly) return refuse('only a small read-only (:ro) directory can be deployed as configs');
@@ -175,7 +237,13 @@ class Conversion {
       this.#named[kind][key] = pick(declared, ['name', 'external']);
       return;
     }
-    const content = this.#contentOf(declared);
+    const isCommand = declared.driver === 'exec';
+    this.#screen(`${kind}s`, `The ${kind} ${key}`, declared, declared.driver && !isCommand ? ['driver'] : []);
+    const content = isCommand ? (this.#options.outputs?.get(key) ?? Uint8Array.of(0)) : this.#contentOf(declared);
+    if (typeof content !== 'string' && new TextDecoder().decode(content).includes('ENC[AES256_GCM,data:'))
+      this.#findings.warnings.push(
+        `The ${kind} ${key} is deployed as sops encrypted it. A secret with driver: exec can decrypt it first.`,
+      );
     if (typeof content === 'string') this.#findings.refusals.push(`Cannot read ${kind} ${key}: ${content}.`);
     else this.#add(kind, key, key, content, declared);
   }
@@ -184,16 +252,20 @@ class Conversion {
   #contentOf({ file, content, environment }: Resource): Uint8Array | string {
     const text = environment === undefined ? content && unescaped(content) : this.#options.variables[environment];
     if (text !== undefined) return new TextEncoder().encode(text);
+    // Compose's JSON omits empty content.
     if (file === undefined)
-      return environment === undefined ? 'it has no file or content' : `the variable ${environment} is not set`;
+      return environment === undefined ? new Uint8Array() : `the variable ${environment} is not set`;
     const files = this.#options.read(unescaped(file));
     if ('problem' in files) return `${file}: ${files.problem}`;
+    if (files[0]?.executable) this.#executable.add(file);
     return files[0]?.path === '' ? files[0].content : `${file} is a directory`;
   }
 
   #add(kind: ObjectKind, key: string, label: string, given: Uint8Array, declared: Resource | undefined): void {
     // Swarm rejects empty content. An empty config is harmless as a blank line, but a secret would change its value.
     const content = given.length === 0 && kind === 'config' ? Uint8Array.of(10) : given;
+    if (content !== given)
+      this.#findings.warnings.push(`The config ${label} is empty, which Swarm rejects, so it gets one newline`);
     if (content.length === 0 || content.length > CONTENT_BYTES_MAX[kind])
       this.#findings.refusals.push(
         `The ${kind} ${key} has ${content.length} bytes, but Swarm requires 1 to ${CONTENT_BYTES_MAX[kind]}.`,

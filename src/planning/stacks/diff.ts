@@ -1,8 +1,10 @@
 /** Compares a stack file with what is deployed. Pure. */
-import { storedDigest } from '../images/reference.ts';
-import { pick, type StackFile, type StackService } from './compose.ts';
-import { canonical, DEFINITION_LABEL, type LiveService, type LiveSpec, shortName } from './live.ts';
+import { digestOf, storedDigest } from '../images/reference.ts';
+import { EXTENSION, extensionOf, pick, type StackFile, type StackService } from './compose.ts';
+import { canonical, DEFINITION_LABEL, EXTRAS_LABEL, type LiveService, type LiveSpec, shortName } from './live.ts';
 import { modeOf } from '../docker/objects.ts';
+import { isIdle } from '../docker/jobs.ts';
+import { isPin } from '../volumes/pin-label.ts';
 
 export interface ServiceChange {
   readonly service: string;
@@ -22,6 +24,7 @@ export function definitionOf(file: StackFile, service: StackService): Record<str
   }));
   return {
     ...service,
+    [EXTENSION]: undefined,
     deploy: { ...service.deploy, labels },
     networks,
     volumes: resolve('volumes'),
@@ -62,31 +65,47 @@ export interface DiffInput {
   readonly stale: ReadonlyMap<string, string>;
   /** Services that stay although `file` lacks them. */
   readonly kept: readonly string[];
+  /** What differs in the services that were compared with their live specification. */
+  readonly compared?: ReadonlyMap<string, readonly string[]>;
 }
 
-export function diffStack({ file, live, previous, stale, kept }: DiffInput): ServiceChange[] {
+export function diffStack({ file, live, previous, stale, kept, compared }: DiffInput): ServiceChange[] {
   const deployed = new Map(live.map(({ Spec }) => [shortName(Spec), Spec]));
   const changes = Object.entries(file.services).map(([service, wanted]): ServiceChange => {
     const spec = deployed.get(service);
     if (spec === undefined) return { service, change: 'create', details: [`image ${shortImage(wanted.image)}`] };
-    if (spec.Labels[DEFINITION_LABEL] === wanted.deploy.labels[DEFINITION_LABEL]) {
-      const why = stale.get(service);
-      return why === undefined
-        ? { service, change: 'unchanged', details: [] }
-        : { service, change: 'update', details: [why] };
-    }
-    const before = previous?.services[service];
-    const details = previous && before ? differences(definitionOf(previous, before), definitionOf(file, wanted)) : [];
-    return {
-      service,
-      change: 'update',
-      details: details.length > 0 ? details : ['last changed outside a successful release'],
-    };
+    const own = compared?.get(service) ?? changesSince(previous, file, spec, wanted);
+    const details = own.length > 0 ? own : [stale.get(service) ?? []].flat();
+    return { service, change: details.length > 0 ? 'update' : 'unchanged', details };
   });
   const removed = [...deployed.keys()].filter(
     (service) => !Object.hasOwn(file.services, service) && !kept.includes(service),
   );
   return [...changes, ...removed.map((service): ServiceChange => ({ service, change: 'remove', details: [] }))];
+}
+
+function changesSince(previous: StackFile | null, file: StackFile, spec: LiveSpec, wanted: StackService): string[] {
+  const { digest, resolved, owner } = extensionOf(wanted);
+  const { Image } = spec.TaskTemplate.ContainerSpec;
+  const hasMoved = resolved !== undefined && ![digestOf(Image), ''].includes(digestOf(resolved.reference));
+  const moved = hasMoved ? [`image ${shortImage(Image)} → ${shortImage(resolved.reference)}`] : [];
+  const before = previous?.services[shortName(spec)];
+  // A release of belt 0.3 has no digest, and no extra settings.
+  const hasExtras =
+    digest === undefined
+      ? !(EXTRAS_LABEL in spec.Labels) || Object.keys(extensionOf(before).extras ?? {}).length === 0
+      : (spec.Labels[EXTRAS_LABEL] ?? digest) === digest;
+  if (spec.Labels[DEFINITION_LABEL] === wanted.deploy.labels[DEFINITION_LABEL] && hasExtras) return moved;
+  const details =
+    previous && before
+      ? [
+          ...differences(definitionOf(previous, before), definitionOf(file, wanted)),
+          ...differences(extensionOf(before).extras ?? {}, extensionOf(wanted).extras ?? {}),
+          ...(before.image === wanted.image ? moved : []),
+        ]
+      : [];
+  if (details.length > 0) return [...new Set(details)];
+  return [owner === undefined ? 'last changed outside a successful release' : `${owner} changed`];
 }
 
 /** The deployed services whose mode differs from the file. Docker cannot change a mode. */
@@ -109,16 +128,33 @@ export function replacedInUse(file: StackFile, live: readonly LiveService[], rem
   const volumes = services.flatMap(([name, { volumes: mounts }]) =>
     deployed.has(name) ? [] : mounts.flatMap(({ source = '' }) => file.volumes[source]?.name ?? []),
   );
-  const ports = services.flatMap(([, service]) => service.ports.map((port) => `${port.published}/${port.protocol}`));
+  const nodesOf = (constraints?: readonly string[] | null): string =>
+    (constraints ?? [])
+      .filter((one) => !isPin(one))
+      .toSorted()
+      .join();
+  const takesOver = (spec: LiveSpec, old: LiveService['Endpoint']['Ports'][number]): boolean =>
+    services.some(([name, { ports, deploy }]) => {
+      const port = ports.find(
+        ({ published, protocol }) => published === old.PublishedPort && protocol === old.Protocol,
+      );
+      if (!port?.published) return false;
+      if (old.PublishMode === 'ingress' || port['mode'] !== 'host') return true;
+      // Services on different nodes can use the same host port.
+      const has = live.some(
+        ({ Spec, Endpoint }) =>
+          shortName(Spec) === name && Endpoint.Ports.some((one) => one.PublishedPort === port.published),
+      );
+      const places = [nodesOf(deploy.placement?.constraints), nodesOf(spec.TaskTemplate.Placement?.Constraints)];
+      return !has && (places.includes('') || places[0] === places[1]);
+    });
   const collides = ({ Spec, Endpoint }: LiveService): boolean =>
     [Spec.TaskTemplate.ContainerSpec['Mounts'] ?? []]
       .flat()
       .some((mount) => isMapping(mount) && volumes.includes(String(mount['Source']))) ||
-    Endpoint.Ports.some(
-      (port) => port.PublishMode === 'ingress' && ports.includes(`${port.PublishedPort}/${port.Protocol}`),
-    );
+    Endpoint.Ports.some((port) => takesOver(Spec, port));
   return live
-    .filter((service) => removed.includes(shortName(service.Spec)) && collides(service))
+    .filter((service) => removed.includes(shortName(service.Spec)) && !isIdle(service.Spec) && collides(service))
     .map(({ Spec }) => Spec);
 }
 

@@ -4,6 +4,11 @@ import { type ApiService, ApiTask, ContainerServiceSpec, STACK_LABEL } from '../
 
 /** A service label with the digest of its definition. On a container it would restart the tasks. */
 export const DEFINITION_LABEL = 'belt.definition';
+/** Its value on a migration that has failed and was not rolled back. */
+export const FAILED_DEFINITION = 'failed';
+
+/** A service label with the digest of the settings that stack files lack. belt 0.3 did not set it. */
+export const EXTRAS_LABEL = 'belt.extras';
 
 /** A service that runs containers. */
 export type LiveService = Omit<ApiService, 'Spec'> & { readonly Spec: LiveSpec };
@@ -29,4 +34,22 @@ export function canonical(value: unknown): string {
       ? Object.fromEntries(Object.entries(inner).toSorted(([a], [b]) => (a < b ? -1 : 1)))
       : inner;
   return JSON.stringify(value, sorted) ?? '';
+}
+
+export interface ObjectUse {
+  readonly kind: 'config' | 'secret';
+  readonly name: string;
+  /** The absolute path in the container. */
+  readonly target: string;
+  readonly file: object;
+}
+
+/** The configs and secrets that a service mounts. */
+export function referencesOf({ TaskTemplate: { ContainerSpec } }: LiveSpec): ObjectUse[] {
+  const list = (kind: ObjectUse['kind'], field: string, folder: string): ObjectUse[] =>
+    ((ContainerSpec[`${field}s`] ?? []) as Record<string, unknown>[]).map((use) => {
+      const { Name = '', ...file } = (use['File'] ?? {}) as { Name?: string };
+      return { kind, name: String(use[`${field}Name`]), target: Name.startsWith('/') ? Name : folder + Name, file };
+    });
+  return [...list('config', 'Config', '/'), ...list('secret', 'Secret', '/run/secrets/')];
 }

@@ -1,8 +1,9 @@
 /** Decides from successive observations whether a deployment has succeeded or failed. Pure. */
-import { pick } from './compose.ts';
+import { type Need, pick } from './compose.ts';
 import { canonical, DEFINITION_LABEL, type LiveService, type LiveTask, shortName } from './live.ts';
 import { isJob, modeOf } from '../docker/objects.ts';
 import { conditionOf, countedTasks, hasEnded, isUpdating, mayFinish, type TaskCondition } from '../docker/health.ts';
+import { runsOnce } from '../docker/jobs.ts';
 
 /** Failed tasks of one service after which a deployment fails. A pull error is less likely to go away than a crash. */
 const FAILURES_MAX = { crashes: 3, rejections: 2 } as const;
@@ -41,11 +42,13 @@ interface Progress {
   /** The newest failure of any version of the service. */
   readonly lastFailure: LiveTask | null;
   readonly starting: readonly LiveTask[];
+  /** Whether an up-to-date container has been started. */
+  readonly hasStarted: boolean;
 }
 
 /** The parts of a task's specification that Swarm changes only by replacing the task. */
-const taskTemplateOf = (spec: Record<string, unknown>): string =>
-  canonical(pick(spec, ['ContainerSpec', 'Resources', 'Networks', 'LogDriver']));
+export const taskTemplateOf = (spec: Record<string, unknown>): string =>
+  canonical(pick(spec, ['ContainerSpec', 'Resources', 'Networks', 'LogDriver', 'ForceUpdate']));
 
 export class DeploymentWatch {
   /** The services with a task that had exited with 0 at the last observation. */
@@ -79,9 +82,15 @@ export class DeploymentWatch {
         this.#runningSince.set(ID, Math.min(options.now, Date.parse(Status.Timestamp) || options.now));
   }
 
-  observe(stack: StackObservation, now: number): Verdict {
+  /** Whether the task had ended before the deployment. */
+  isOld({ ID }: LiveTask): boolean {
+    return this.#old.has(ID);
+  }
+
+  /** With `needs`, only those services are judged, and only until they meet their condition. */
+  observe(stack: StackObservation, now: number, needs?: ReadonlyMap<string, Need>): Verdict {
     const byName = new Map(stack.services.map((service) => [shortName(service.Spec), service]));
-    const missing = [...this.#expected.keys()].filter((name) => !byName.has(name));
+    const missing = [...this.#expected.keys()].filter((name) => !byName.has(name) && (needs?.has(name) ?? true));
     if (missing.length > 0)
       return {
         state: 'failed',
@@ -91,6 +100,7 @@ export class DeploymentWatch {
     const all = [...byName]
       .filter(([name]) => this.#expected.has(name))
       .map(([, service]) => this.#progressOf(service, tasks.get(service.ID) ?? [], stack.downNodes));
+    if (needs !== undefined) return this.#awaitNeeds(all, needs, now);
     this.finished = all.filter(({ good }) => good.some(hasEnded)).map(({ service }) => service);
     if (all.some(({ isReady, failures }) => !isReady && failures.length === 0))
       for (const { ID } of all.flatMap(({ failures }) => failures)) this.#excused.add(ID);
@@ -115,6 +125,29 @@ export class DeploymentWatch {
     return { state: 'waiting', ready: all.length - waiting.length, note: notes.slice(0, 3).join(', '), problems: late };
   }
 
+  #awaitNeeds(all: readonly Progress[], needs: ReadonlyMap<string, Need>, now: number): Verdict {
+    const needOf = ({ service }: Progress): Need | undefined => needs.get(shortName(service.Spec));
+    const waiting = all.filter((progress) => {
+      const [need, { isReady, hasStarted, good }] = [needOf(progress), progress];
+      if (need === 'started') return !isReady && !hasStarted;
+      return need !== undefined && !(isReady && (need === 'healthy' || good.every(hasEnded)));
+    });
+    const isStarting = all.some(({ starting, failures }) => starting.length > 0 && failures.length === 0);
+    for (const progress of all) {
+      // The healthy period of an early wave passes while the later ones start.
+      this.#leftMs(progress, now);
+      if (isStarting || !waiting.includes(progress)) for (const { ID } of progress.failures) this.#excused.add(ID);
+    }
+    const problems = waiting.flatMap((progress) => this.#failureOf(progress, now) ?? []);
+    if (problems.length > 0) return { state: 'failed', problems };
+    if (waiting.length === 0) return { state: 'healthy' };
+    const late = waiting.map((one) =>
+      problemOf(one, needOf(one) === 'healthy' ? 'is not healthy yet' : `has not ${needOf(one)}`),
+    );
+    const notes = late.slice(0, 3).map(({ service, reason }) => `${service} ${reason}`);
+    return { state: 'waiting', ready: needs.size - waiting.length, note: notes.join(', '), problems: late };
+  }
+
   #progressOf(service: LiveService, tasks: readonly LiveTask[], downNodes: ReadonlySet<string>): Progress {
     const { Mode, TaskTemplate } = service.Spec;
     const template = taskTemplateOf(TaskTemplate);
@@ -136,7 +169,10 @@ export class DeploymentWatch {
       Mode.Replicated?.Replicas ??
       Mode.ReplicatedJob?.TotalCompletions ??
       Math.max(1, slots.length, modeOf(service.Spec) === 'global' ? (service.ServiceStatus?.DesiredTasks ?? 0) : 0);
-    const hasFailed = (task: LiveTask): boolean => !this.#old.has(task.ID) && condition(task) === 'failed';
+    // A resumed deployment must see how its job has fared meanwhile.
+    const isOpenJob = isJob(service.Spec) && good.length < wanted;
+    const hasFailed = (task: LiveTask): boolean =>
+      (isOpenJob || !this.#old.has(task.ID)) && condition(task) === 'failed';
     const starting = slots.filter((task) => !good.includes(task));
     // During a scale-down, the surplus tasks still run.
     const isReady =
@@ -149,6 +185,9 @@ export class DeploymentWatch {
       failures: current.filter(hasFailed),
       lastFailure: sorted.findLast(hasFailed) ?? null,
       starting,
+      hasStarted: current.some(
+        ({ ID, Status }) => !this.#old.has(ID) && /^(starting|running|complete|failed)$/.test(Status.State),
+      ),
     };
   }
 
@@ -168,6 +207,7 @@ export class DeploymentWatch {
     if (service.Spec.Labels[DEFINITION_LABEL] !== this.#expected.get(name))
       return { service: name, reason: 'was rolled back by Docker', task: progress.lastFailure };
     const last = failures.at(-1);
+    if (last !== undefined && runsOnce(service.Spec)) return problemOf(progress, 'failed');
     if (service.UpdateStatus?.State === 'paused' && !(isReady && this.#unchanged.has(name)))
       return problemOf(progress, 'failed to update');
     const rejections = failures.filter(({ Status }) => Status.State === 'rejected').length;

@@ -8,6 +8,7 @@ import { BeltError } from '../../errors.ts';
 import { describeStopped, stoppedIn } from '../../planning/volumes/stopped.ts';
 import { ApiService, ApiTask, filtered, STACK_LABEL } from '../../planning/docker/objects.ts';
 import { countedTasks, desiredTasks, hasEnded, isStranded, ONE_TIME_LABEL } from '../../planning/docker/health.ts';
+import { isCronjob, RUN_LABEL, SCHEDULE_LABEL } from '../../planning/docker/jobs.ts';
 
 /** Ids in one filter, and services whose tasks are fetched. */
 const LIMITS = { filter: 100, detailed: 100 } as const;
@@ -66,8 +67,12 @@ export async function countServices(
   const delayed = byService(restarting);
   const counted = services.map((service) => {
     const running = Math.max(0, service.ServiceStatus.RunningTasks - (lost.get(service.ID)?.length ?? 0));
-    const desired = desiredTasks(service) + (delayed.get(service.ID)?.length ?? 0);
-    const hasNoTask = desired === 0 && running === 0 && service.Spec.Mode['Global'] !== undefined;
+    const { Labels, Mode } = service.Spec;
+    // Whoever starts such a task reports how it ends.
+    const isOnDemand =
+      isCronjob(Labels) || (Mode.ReplicatedJob !== undefined && (RUN_LABEL in Labels || SCHEDULE_LABEL in Labels));
+    const desired = isOnDemand ? running : desiredTasks(service) + (delayed.get(service.ID)?.length ?? 0);
+    const hasNoTask = !isOnDemand && desired === 0 && running === 0 && service.Spec.Mode['Global'] !== undefined;
     return { service, running, desired, isSuspect: running < desired || hasNoTask };
   });
   const suspects = counted.filter(({ isSuspect }) => isSuspect).map(({ service }) => service.ID);

@@ -6,7 +6,7 @@ import { pipeline } from 'node:stream/promises';
 import { createGunzip } from 'node:zlib';
 
 import { asBeltError, BeltError } from '../../errors.ts';
-import { IMAGE_LIMITS, MANIFEST_TYPE } from '../protocol/images.ts';
+import { IMAGE_LIMITS, INDEX_TYPE, MANIFEST_TYPE } from '../protocol/images.ts';
 import type { BlobStore } from './blob-store.ts';
 import type { FetchBlob } from './fetch-blob.ts';
 import type { Replica } from './replica.ts';
@@ -100,6 +100,20 @@ async function receiveBlob(store: BlobStore, digest: string, request: IncomingMe
   }
 }
 
+/** Engines tell an index from a manifest by the content type, so the blob is read first. */
+async function sendManifest(source: AsyncIterable<Buffer>, digest: string, response: ServerResponse): Promise<void> {
+  let body = Buffer.alloc(0);
+  for await (const piece of source) {
+    body = Buffer.concat([body, piece]);
+    if (body.length > IMAGE_LIMITS.manifestBytes)
+      return notFound(response, 'MANIFEST_UNKNOWN', 'The blob is not a manifest');
+  }
+  const type = body.includes(`"mediaType":"${INDEX_TYPE}"`) ? INDEX_TYPE : MANIFEST_TYPE;
+  response
+    .writeHead(200, { 'content-type': type, 'content-length': body.length, 'docker-content-digest': digest })
+    .end(body);
+}
+
 /** The read-only part of Docker's registry API. Images are only served by digest. */
 export function localRegistry(store: BlobStore, fetchBlob: FetchBlob): (socket: Socket) => void {
   return serve(async (request, response) => {
@@ -114,17 +128,20 @@ export function localRegistry(store: BlobStore, fetchBlob: FetchBlob): (socket: 
     if (url === '/v2/') return sendJson(response, 200, {});
     const [, kind, digest] = /^\/v2\/[a-z0-9._/-]+\/(manifests|blobs)\/(sha256:[0-9a-f]{64})$/.exec(url) ?? [];
     if (digest === undefined) return notFound(response, 'MANIFEST_UNKNOWN', 'Images must be pulled by digest');
-    const headers = {
-      'content-type': kind === 'blobs' ? 'application/octet-stream' : MANIFEST_TYPE,
-      'docker-content-digest': digest,
-    };
+    const missing = `No reachable manager has ${digest}. Check belt image ls.`;
+    if (kind === 'manifests') {
+      const send = (source: AsyncIterable<Buffer>): Promise<void> => sendManifest(source, digest, response);
+      if (store.sizeOf(digest) !== null) await send(createReadStream(store.fileOf(digest)));
+      else if (!(await fetchBlob(digest, { method: 'GET' }, send))) notFound(response, 'MANIFEST_UNKNOWN', missing);
+      return;
+    }
+    const headers = { 'content-type': 'application/octet-stream', 'docker-content-digest': digest };
     if (await sendBlob(store, digest, request, response, headers)) return;
     const found = await fetchBlob(digest, { method, headers: range === undefined ? {} : { range } }, (source) => {
       for (const name of ['content-length', 'content-range'])
         if (source.headers[name] !== undefined) response.setHeader(name, source.headers[name]);
       return pipeline(source, response.writeHead(source.statusCode ?? 200, headers));
     });
-    const code = kind === 'blobs' ? 'BLOB_UNKNOWN' : 'MANIFEST_UNKNOWN';
-    if (!found) notFound(response, code, `No reachable manager has ${digest}. Check belt image ls.`);
+    if (!found) notFound(response, 'BLOB_UNKNOWN', missing);
   });
 }

@@ -5,6 +5,7 @@ import { parseCidr, sizeOf } from '../../net/cidr.ts';
 import { gauge, type Metric } from '../../planning/metrics/exposition.ts';
 import { countServices, type EngineGet, type ServiceCount } from '../engine/service-counts.ts';
 import { ApiNode, filtered } from '../../planning/docker/objects.ts';
+import { scheduleStateOf } from '../../planning/docker/jobs.ts';
 
 const Nodes = v.array(v.pick(ApiNode, ['ID', 'Spec', 'Status', 'ManagerStatus']));
 type Nodes = v.InferOutput<typeof Nodes>;
@@ -72,6 +73,10 @@ function serviceMetrics(services: readonly ServiceCount[]): Metric[] {
     tasks.filter(
       ({ Status, DesiredState }) => Status.State === state && /^(running|ready|complete)$/.test(DesiredState),
     ).length;
+  const runs = services.flatMap((one) => {
+    const last = scheduleStateOf(one.service.Spec)?.last;
+    return last === undefined ? [] : { labels: labelsOf(one), ...last };
+  });
   const sum = (count: (service: ServiceCount) => number): number => services.reduce((all, one) => all + count(one), 0);
   return [
     gauge(
@@ -88,6 +93,16 @@ function serviceMetrics(services: readonly ServiceCount[]): Metric[] {
       'belt_service_tasks_unscheduled',
       "Number of the service's tasks in the state new or pending.",
       services.map((service) => [labelsOf(service), inState(service, 'new') + inState(service, 'pending')]),
+    ),
+    gauge(
+      'belt_job_last_run_success',
+      'Whether the last run of the scheduled job succeeded.',
+      runs.map(({ labels, error }) => [labels, Number(error === null)]),
+    ),
+    gauge(
+      'belt_job_last_run_timestamp_seconds',
+      'When the last run of the scheduled job ended.',
+      runs.map(({ labels, endedAt }) => [labels, endedAt / 1000]),
     ),
     gauge(
       'belt_service_update_info',

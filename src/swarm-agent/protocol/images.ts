@@ -35,10 +35,18 @@ export const Manifest = v.object({
 });
 export type Manifest = v.InferOutput<typeof Manifest>;
 
-/** The configuration and the layers of an image. Throws if `text` is not a manifest. */
+export const INDEX_TYPE = 'application/vnd.oci.image.index.v1+json';
+/** Lists the configurations and layers of an index's images, so that one blob names everything that a copy needs. */
+export const BLOBS_ANNOTATION = 'belt.blobs';
+const Index = v.object({
+  manifests: Manifest.entries.layers,
+  annotations: v.object({ [BLOBS_ANNOTATION]: v.pipe(v.string(), v.parseJson(), v.array(Descriptor)) }),
+});
+
+/** The other blobs of an image. Throws if `text` is neither a manifest nor one of belt's indexes. */
 export function blobsOf(text: string): Manifest['layers'] {
-  const { config, layers } = v.parse(Manifest, JSON.parse(text));
-  return [config, ...layers];
+  const top = v.parse(v.union([Manifest, Index]), JSON.parse(text));
+  return 'config' in top ? [top.config, ...top.layers] : [...top.manifests, ...top.annotations[BLOBS_ANNOTATION]];
 }
 
 export const StoredImage = v.object({

@@ -20,6 +20,8 @@ export interface EngineRequest {
   /** With its query: `/services?status=true`. */
   readonly path: string;
   readonly body?: object;
+  /** A registry login, encoded as Docker's client does. */
+  readonly login?: string | undefined;
   /** Keep 64-bit integers exact, for an answer that is sent back. */
   readonly exact?: boolean;
 }
@@ -104,7 +106,7 @@ export async function openAgentPort(
 function converse(
   socket: TLSSocket,
   machine: string,
-  { method, path, body, exact = false }: EngineRequest,
+  { method, path, body, login, exact = false }: EngineRequest,
   signal: AbortSignal,
 ): Promise<unknown> {
   const sent = body === undefined ? undefined : Buffer.from(stringifyExact(body));
@@ -118,6 +120,7 @@ function converse(
         headers: {
           host: 'docker',
           connection: 'close',
+          ...(login && { 'x-registry-auth': login }),
           ...(sent === undefined ? {} : { 'content-type': 'application/json', 'content-length': sent.length }),
         },
       },
@@ -146,6 +149,19 @@ function converse(
 
 /** The reason of an update that is based on an older version than there is. */
 export const OUTDATED = 'out of sequence';
+/** The object does not exist. Registries give the same answer for one that the caller may not see. */
+export const NOT_FOUND = 'not found';
+export const RATE_LIMITED = 'rate limited';
+/** An update would change the content of a config or secret. */
+export const IMMUTABLE = 'immutable';
+
+/** Docker has no codes for these. */
+const REASONS = [
+  [OUTDATED, /out of sequence/],
+  [IMMUTABLE, /only updates to Labels/],
+  [RATE_LIMITED, /toomanyrequests|Too Many Requests/],
+  [NOT_FOUND, /not found|manifest unknown|name unknown|denied|unauthorized/i],
+] as const;
 
 function read(text: string, status: number, machine: string, exact: boolean): unknown {
   const value: unknown = text === '' ? null : exact ? parseExact(text) : JSON.parse(text);
@@ -153,8 +169,7 @@ function read(text: string, status: number, machine: string, exact: boolean): un
   const message = (value as { message?: unknown } | null)?.message;
   throw new BeltError('engine', `Docker on ${machine} reported: ${typeof message === 'string' ? message : status}`, {
     machine,
-    // Docker has no code for it: what was read has been changed since.
-    reason: /out of sequence/.test(String(message)) ? OUTDATED : undefined,
+    reason: REASONS.find(([, pattern]) => pattern.test(String(message)))?.[0],
     // Not a manager of Docker's, or one without a leader at the moment.
     retryable: status >= 500,
   });

@@ -12,11 +12,21 @@ export type ServiceSpec = ApiSpec;
 /** Attempts when another client changes the service between the read and the write. */
 const ATTEMPTS = 5;
 
-/** Updates the spec with `edit`, unless that returns null. False if the service is missing. Rejects with `engine`. */
+/** Resolves with the service's ID. `login` is for its image's registry. */
+export async function createService(swarm: Pick<Swarm, 'engine'>, body: ServiceSpec, login?: string): Promise<string> {
+  const answer = await swarm.engine({ method: 'POST', path: '/services/create', body, login });
+  return v.parse(v.object({ ID: v.string() }), answer).ID;
+}
+
+/**
+ * Updates the spec with `edit`, unless that returns null. Without `login`, the service keeps its own. False if the
+ * service is missing. Rejects with `engine`.
+ */
 export async function updateService(
   swarm: Pick<Swarm, 'engine'>,
   id: string,
   edit: (spec: ServiceSpec) => ServiceSpec | null,
+  login?: string,
 ): Promise<boolean> {
   const path = `/services/${encodeURIComponent(id)}`;
   for (let attempt = 1; ; attempt += 1) {
@@ -30,7 +40,12 @@ export async function updateService(
     const body = edit(service.output.Spec);
     if (body === null) return true;
     try {
-      await swarm.engine({ method: 'POST', path: `${path}/update?version=${service.output.Version.Index}`, body });
+      await swarm.engine({
+        method: 'POST',
+        path: `${path}/update?version=${service.output.Version.Index}`,
+        body,
+        login,
+      });
       return true;
     } catch (error) {
       if (!isBeltError(error, 'engine') || error.reason !== OUTDATED || attempt >= ATTEMPTS) throw error;

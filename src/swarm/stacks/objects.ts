@@ -2,19 +2,21 @@
 import { randomBytes } from 'node:crypto';
 import * as v from 'valibot';
 
-import { isBeltError } from '../../errors.ts';
+import { BeltError, failureIn, isBeltError } from '../../errors.ts';
 import type { ObjectKind, StackObject } from '../../planning/stacks/convert.ts';
 import { type EngineApi, readList } from './read-stack.ts';
 import { isRestorable, type Release, StoredConfig } from './releases.ts';
 import { STACK_LABEL, filtered } from '../../planning/docker/objects.ts';
+import { canonical, type LiveSpec, referencesOf } from '../../planning/stacks/live.ts';
+import { withContainer } from '../../planning/stacks/specification.ts';
+import { IMMUTABLE, OUTDATED } from '../client/engine-call.ts';
 
 /** Marks what belt created for a stack. Nothing else is ever removed. */
 const OWNER_LABEL = 'belt.stack';
 const KEY_CONFIG = 'belt-secret-naming-key';
 const KINDS = ['config', 'secret'] as const;
+const NAMES_AT_ONCE = 50;
 const KEPT = { deployed: 10, others: 5 } as const;
-
-const Listed = v.object({ ID: v.string(), Spec: v.object({ Name: v.string() }) });
 
 /** The key for the names of secrets. It is a config, so that it is shared and restored. Without `create`, a missing key is random. */
 export async function secretNamingKey(swarm: EngineApi, create: boolean): Promise<Buffer> {
@@ -32,22 +34,65 @@ export async function secretNamingKey(swarm: EngineApi, create: boolean): Promis
 }
 
 const listOwned = (swarm: EngineApi, kind: ObjectKind, stack: string) =>
-  readList(swarm, filtered(`/${kind}s`, { label: [`${OWNER_LABEL}=${stack}`] }), Listed);
+  readList(swarm, filtered(`/${kind}s`, { label: [`${OWNER_LABEL}=${stack}`] }), StoredConfig);
 
-/** Creates the objects that do not exist. An existing name has the same content. */
+/** Creates the objects that do not exist, and updates the labels of the others. An existing name has the same content. */
 export async function createObjects(swarm: EngineApi, stack: string, objects: readonly StackObject[]): Promise<void> {
   for (const [kind, wanted] of Map.groupBy(objects, (object) => object.kind)) {
-    const existing = new Set((await listOwned(swarm, kind, stack)).map(({ Spec }) => Spec.Name));
-    for (const { name, content, labels, templateDriver } of wanted.filter((object) => !existing.has(object.name))) {
+    const existing = await listOwned(swarm, kind, stack);
+    for (const { name, content, labels, templateDriver } of wanted) {
       const body = {
         Name: name,
         Labels: { ...labels, [STACK_LABEL]: stack, [OWNER_LABEL]: stack },
         Data: Buffer.from(content).toString('base64'),
         ...(templateDriver !== null && { Templating: { Name: templateDriver } }),
       };
-      await swarm.engine({ method: 'POST', path: `/${kind}s/create`, body });
+      const stored = existing.find(({ Spec }) => Spec.Name === name);
+      const path = stored === undefined ? 'create' : `${stored.ID}/update?version=${stored.Version.Index}`;
+      if (canonical(stored?.Spec.Labels) !== canonical(body.Labels))
+        await swarm.engine({ method: 'POST', path: `/${kind}s/${path}`, body });
     }
   }
+}
+
+/**
+ * Whether the config or secret `name` has the object's content. Docker never returns a secret, but it checks the content
+ * of an update before its version. An outdated version therefore gets the answer without changing anything.
+ */
+export async function hasContent(swarm: EngineApi, name: string, object: StackObject): Promise<boolean> {
+  const path = `/${object.kind}s/${encodeURIComponent(name)}`;
+  const { Spec } = v.parse(StoredConfig, await swarm.engine({ method: 'GET', path }));
+  const Data = Buffer.from(object.content).toString('base64');
+  if (((Spec['Templating'] as { Name?: string } | undefined)?.Name ?? null) !== object.templateDriver) return false;
+  if (object.kind === 'config') return Spec.Data === Data;
+  const answer = await swarm
+    .engine({ method: 'POST', path: `${path}/update?version=1`, body: { ...Spec, Data } })
+    .catch(failureIn);
+  if (!isBeltError(answer) || answer.reason === OUTDATED) return true;
+  if (answer.reason === IMMUTABLE) return false;
+  throw answer;
+}
+
+/** Fills in the IDs of the configs and secrets that the specifications name. Throws `failed` for a missing one. */
+export async function withObjectIds(swarm: EngineApi, specs: readonly LiveSpec[]): Promise<LiveSpec[]> {
+  const ids = new Map<string, string>();
+  for (const [kind, uses] of Map.groupBy(specs.flatMap(referencesOf), (use) => use.kind)) {
+    const names = [...new Set(uses.map(({ name }) => name))];
+    for (let at = 0; at < names.length; at += NAMES_AT_ONCE) {
+      const path = filtered(`/${kind}s`, { name: names.slice(at, at + NAMES_AT_ONCE) });
+      for (const { ID, Spec } of await readList(swarm, path, StoredConfig)) ids.set(`${kind} ${Spec.Name}`, ID);
+    }
+    const missing = names.filter((name) => !ids.has(`${kind} ${name}`));
+    if (missing.length > 0) throw new BeltError('failed', `The ${kind} ${missing.join(', ')} does not exist`);
+  }
+  return specs.map((spec) => {
+    const bound = (field: string): unknown =>
+      (spec.TaskTemplate.ContainerSpec[`${field}s`] as Record<string, unknown>[] | undefined)?.map((use) => ({
+        ...use,
+        [`${field}ID`]: ids.get(`${field.toLowerCase()} ${use[`${field}Name`]}`),
+      }));
+    return withContainer(spec, { Configs: bound('Config'), Secrets: bound('Secret') });
+  });
 }
 
 /** Resolves with false if Docker refuses, which it does for anything that a service still uses. */

@@ -6,6 +6,7 @@ import { hasContainer, type LiveService, LiveTask } from '../../planning/stacks/
 import type { StackObservation } from '../../planning/stacks/verdict.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { ApiNode, ApiService, filtered, STACK_LABEL } from '../../planning/docker/objects.ts';
+import { RUN_LABEL } from '../../planning/docker/jobs.ts';
 
 export type EngineApi = Pick<Swarm, 'engine'>;
 
@@ -24,9 +25,13 @@ export async function readList<S extends v.GenericSchema>(
   );
 }
 
+/** A stack's name, or one service. */
+export type Scope = string | { readonly id: string };
+
 /** The services of a stack, or all services for null, with their task counts. */
-export async function readLiveServices(swarm: EngineApi, stack: string | null): Promise<LiveService[]> {
-  const path = filtered('/services?status=true', stack === null ? {} : { label: [`${STACK_LABEL}=${stack}`] });
+export async function readLiveServices(swarm: EngineApi, scope: Scope | null): Promise<LiveService[]> {
+  const filters = typeof scope === 'string' ? { label: [`${STACK_LABEL}=${scope}`] } : scope && { id: [scope.id] };
+  const path = filtered('/services?status=true', filters ?? {});
   return (await readList(swarm, path, ApiService))
     .filter(hasContainer)
     .toSorted((a, b) => (a.Spec.Name < b.Spec.Name ? -1 : 1));
@@ -57,14 +62,17 @@ const SUSPECTS_MAX = 20;
 /** `suspects` are nodes whose agents are down. Docker decides whether their tasks still count. */
 export async function observeStack(
   swarm: EngineApi,
-  stack: string,
+  scope: Scope,
   suspects: ReadonlySet<string>,
 ): Promise<StackObservation> {
-  const services = await readLiveServices(swarm, stack);
+  // A one-off task is not part of its stack's releases.
+  const services = (await readLiveServices(swarm, scope)).filter(
+    ({ Spec }) => typeof scope !== 'string' || !(RUN_LABEL in Spec.Labels),
+  );
   const tasks = await readLiveTasks(swarm, services);
   const downNodes = new Set(
     tasks
-      .filter(({ NodeID, DesiredState }) => suspects.has(NodeID) && DesiredState === 'running')
+      .filter(({ NodeID, DesiredState }) => suspects.has(NodeID) && /^(running|complete)$/.test(DesiredState))
       .map(({ NodeID }) => NodeID),
   );
   for (const id of [...downNodes].slice(0, SUSPECTS_MAX)) {

@@ -74,17 +74,28 @@ export async function readReleases(swarm: EngineApi, stack: string | null): Prom
   return releases.toSorted((a, b) => a.number - b.number);
 }
 
-export async function createRelease(swarm: EngineApi, stack: string, content: ReleaseContent): Promise<Release> {
+/** With `deployed`, the release records a state that is running already. */
+export async function createRelease(
+  swarm: EngineApi,
+  stack: string,
+  content: ReleaseContent,
+  deployed?: DeployedServices,
+): Promise<Release> {
+  const status = deployed === undefined ? 'deploying' : 'deployed';
   const body = {
     Name: `belt-release-${stack}-${content.number}`,
-    Labels: { [LABEL.stack]: stack, [LABEL.status]: 'deploying' },
+    Labels: {
+      [LABEL.stack]: stack,
+      [LABEL.status]: status,
+      ...(deployed && { [LABEL.services]: JSON.stringify(deployed) }),
+    },
     Data: gzipSync(JSON.stringify(content)).toString('base64'),
   };
   const { ID: id } = v.parse(
     v.object({ ID: v.string() }),
     await swarm.engine({ method: 'POST', path: '/configs/create', body }),
   );
-  return { ...content, stack, id, status: 'deploying', deployed: {} };
+  return { ...content, stack, id, status, deployed: deployed ?? {} };
 }
 
 export async function finishRelease(

@@ -61,7 +61,7 @@ function toNode({ ID, UpdatedAt, Spec, Description, Status, ManagerStatus }: Api
 
 const UPDATING = ['updating', 'paused', 'rollback_started', 'rollback_paused'];
 
-function toService({ ID, Spec, Endpoint, UpdateStatus }: ApiService): Service {
+export function toService({ ID, Spec, Endpoint, UpdateStatus }: ApiService): Service {
   const { Mode, TaskTemplate } = Spec;
   const mounts = TaskTemplate.ContainerSpec?.Mounts ?? [];
   const ports = Endpoint?.Spec?.Ports ?? [];
@@ -109,6 +109,11 @@ function toTask(task: ApiTask): DockerTask {
     reason: Status.Err,
     at: Date.parse(Status.Timestamp) || 0,
   };
+}
+
+/** Rejects as {@link readWorkload} does. */
+export async function readDockerNodes(swarm: { readonly engine: EngineClient }): Promise<DockerNode[]> {
+  return checked(v.array(ApiNode), await swarm.engine({ method: 'GET', path: '/nodes' }), 'nodes').map(toNode);
 }
 
 /** Rejects as {@link readWorkload} does. */

@@ -4,7 +4,7 @@ import { afterAll, expect, test } from 'vitest';
 import { writePostgresContext } from '../postgres.ts';
 import { writeWebContext } from '../stack-images.ts';
 import { sh } from '../stage.ts';
-import { expectPages, withWrites } from './clients.ts';
+import { expectPages, withRequests, withWrites } from './clients.ts';
 
 /** Serves its node's name, and the client's address at /cgi-bin/client. It stops at once, without a grace period. */
 const SERVE = `echo $$NODE >/www/index.html; mkdir /www/cgi-bin; cd /www/cgi-bin
@@ -40,15 +40,39 @@ export function application(cluster) {
     await expectPages(cluster);
   });
 
-  test('a new release of the web server leaves the database alone', async () => {
+  test('a new release of the web server fails no request, and leaves the database alone', async () => {
     writeWebContext(cluster.file('app/web'), 'second');
-    await withWrites(cluster, async () => {
-      const { changes } = await cluster.json(DEPLOY);
-      expect(changes.map(({ service, change }) => `${service} ${change}`).sort()).toEqual([
-        'db unchanged',
-        'web update',
-      ]);
-    });
+    await withWrites(cluster, () =>
+      withRequests(cluster, async () => {
+        const { changes } = await cluster.json(DEPLOY);
+        expect(changes.map(({ service, change }) => `${service} ${change}`).sort()).toEqual([
+          'db unchanged',
+          'web update',
+        ]);
+      }),
+    );
     await expectPages(cluster);
+  });
+
+  test('a failed migration stops the release with its log, and no task of the application is replaced', async () => {
+    const tasks = async () => (await cluster.json('stack ps app --all')).map(({ id, state }) => `${id} ${state}`);
+    const before = await tasks();
+    const web = {
+      environment: { RELEASE: '3' },
+      pre_start: [{ command: ['sh', '-c', 'echo no such column; exit 3'] }],
+    };
+    cluster.write('app/broken.yaml', { services: { web } });
+    expect(await cluster.tried('deploy -f app/compose.yaml -f - <app/broken.yaml')).toMatchObject({
+      code: 1,
+      stderr: expect.stringMatching(/web-pre-start-1 failed.*code 3.*no such column.*Rolled back/s),
+    });
+    expect(await tasks()).toEqual(before);
+  });
+
+  test("a one-off task has the service's data, and returns its exit code", async () => {
+    expect(await cluster.tried("service run app_db -- sh -c 'cat /data/pg/PG_VERSION; exit 4'")).toMatchObject({
+      code: 4,
+      stdout: expect.stringMatching(/^\d+\n$/),
+    });
   });
 }

@@ -39,7 +39,7 @@ export class ProductionCluster extends Session {
   }
 
   /** Creates the managers, unless an earlier run has kept them, and starts the S3 server. */
-  async open() {
+  async open({ s3 = true } = {}) {
     if (!existsSync(this.file(`.belt/${this.cluster}`))) {
       this.write(FILE, `cluster: ${this.cluster}\n${DECLARATION}`);
       await this.belt(`cluster new --driver docker ${this.cluster}`);
@@ -47,6 +47,7 @@ export class ProductionCluster extends Session {
       await this.belt('apply --yes');
     }
     this.gateway = /via (\S+)/.exec(await this.inside('mg0', 'ip route show default'))[1];
+    if (!s3) return;
     this.s3 = await startMinio(this.file('minio'), this.gateway);
     Object.assign(this.env, this.s3.env);
   }

@@ -37,6 +37,8 @@ const cached =
 const allArguments = (...args) => JSON.stringify(args);
 const byFolder = cached(({ folder }) => folder);
 
+const EMPTY_LOG = Object.assign([], { socket: { setKeepAlive: () => {} } });
+
 const EDGES = {
   'swarm/client/agent-client.ts': { createAgentClient: io('agentClient') },
   'swarm/client/engine-call.ts': { callEngine: io('engine'), openAgentPort: io('stream') },
@@ -45,6 +47,8 @@ const EDGES = {
   'bootstrap/bootstrap-machines.ts': { executeBootstrap: io('bootstrap') },
   'bootstrap/login.ts': { asRoot: () => (_machine, script) => script },
   'operations/docker/run-docker.ts': { runDocker: io('docker') },
+  'swarm/services/engine-stream.ts': { openEngineStream: constant(Promise.resolve(EMPTY_LOG)) },
+  'operations/stacks/render-stack.ts': { renderFiles: io('renderFiles') },
   'operations/stacks/docker-stack.ts': { engineSocket: constant({ path: '', [Symbol.asyncDispose]: async () => {} }) },
   'operations/recovery/backup-locations.ts': { storeAt: io('bucket') },
   'files/object-streams.ts': {

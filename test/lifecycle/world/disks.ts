@@ -41,6 +41,7 @@ export function createContainer(world, machine, task, service) {
     service: service.Spec.Name,
     image: Image,
     state: 'created',
+    isJob: task.JobIteration !== undefined,
     env: Env,
     mounts,
     labels: {

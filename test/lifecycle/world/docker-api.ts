@@ -44,7 +44,11 @@ function withStatus(world, service) {
   const DesiredTasks =
     service.Spec.Mode.Replicated?.Replicas ?? tasks.filter(({ DesiredState }) => DesiredState === 'running').length;
   const RunningTasks = tasks.filter(({ Status }) => Status.State === 'running').length;
-  return { ...service, ServiceStatus: { RunningTasks, DesiredTasks, CompletedTasks: 0 } };
+  const CompletedTasks = tasks.filter(
+    ({ Status, JobIteration }) =>
+      Status.State === 'complete' && JobIteration?.Index === service.JobStatus?.JobIteration.Index,
+  ).length;
+  return { ...service, ServiceStatus: { RunningTasks, DesiredTasks, CompletedTasks } };
 }
 
 /** Go's JSON omits empty values. */
@@ -57,9 +61,17 @@ const normalized = (spec) =>
     ),
   );
 
+export function createNetwork(world, body) {
+  world.docker.networks.push({ Id: world.id(), Scope: 'swarm', IPAM: { Config: [] }, ...body });
+  return { Id: world.docker.networks.at(-1).Id };
+}
+
 /** Creates or updates the service with the name in `spec`. */
 export function putService(world, spec) {
-  const { services } = world.docker;
+  const { services, networks } = world.docker;
+  const Spec = normalized(spec);
+  for (const use of Spec.TaskTemplate.Networks ?? [])
+    use.Target = networks.find(({ Name }) => Name === use.Target)?.Id ?? use.Target;
   const service = services.find(({ Spec }) => Spec.Name === spec.Name) ?? {
     ID: world.id(),
     Endpoint: { Spec: { Mode: 'vip' } },
@@ -67,7 +79,8 @@ export function putService(world, spec) {
   if (!services.includes(service)) services.push(service);
   return Object.assign(world.touch(service), {
     PreviousSpec: service.Spec,
-    Spec: normalized(spec),
+    Spec,
+    JobStatus: Spec.Mode.ReplicatedJob && { JobIteration: { Index: world.next() } },
     UpdateStatus: undefined,
     hidden: { specVersion: world.next() },
   });
@@ -83,6 +96,7 @@ function swarmObjects(world, { method, body }, [kind, id], query) {
     );
   if (id === 'create') {
     if (objects.some((object) => nameOf(object) === body.Name)) fail(409, `${body.Name} already exists`);
+    if (kind === 'networks') return createNetwork(world, body);
     if (kind === 'services') return { ID: putService(world, body).ID };
     objects.push(world.touch({ ID: world.id(), Spec: normalized(body) }));
     return { ID: objects.at(-1).ID };

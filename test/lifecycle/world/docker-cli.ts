@@ -1,5 +1,5 @@
 /** What `docker compose config` and `docker stack deploy` do with the keys that the simulated application uses. */
-import { putService } from './docker-api.ts';
+import { createNetwork, putService } from './docker-api.ts';
 
 const NAMESPACE = 'com.docker.stack.namespace';
 const mapValues = (object, change) =>
@@ -31,24 +31,33 @@ function mountOf(stack, file, { type: Type, source, target: Target, read_only: R
   };
 }
 
+const networkOf = (stack) => ({ Name: `${stack}_default`, Driver: 'overlay', Labels: { [NAMESPACE]: stack } });
+
+export function renderFile(stack, file) {
+  const rendered = mapValues(file.services, (_service, name) => ({
+    spec: JSON.parse(JSON.stringify(specOf(stack, file, name))),
+  }));
+  return { services: new Map(Object.entries(rendered)), networks: [networkOf(stack)] };
+}
+
 export function deployService(world, stack, file, name) {
-  const { networks, services } = world.docker;
+  if (!world.docker.networks.some(({ Name }) => Name === `${stack}_default`)) createNetwork(world, networkOf(stack));
+  putService(world, specOf(stack, file, name));
+}
+
+const MODES = {
+  global: { Global: {} },
+  'replicated-job': { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 1 } },
+};
+
+function specOf(stack, file, name) {
   const [Labels, Name] = [{ [NAMESPACE]: stack }, `${stack}_${name}`];
-  if (!networks.some((network) => network.Name === `${stack}_default`))
-    networks.push({
-      Id: world.id(),
-      Name: `${stack}_default`,
-      Scope: 'swarm',
-      Driver: 'overlay',
-      Labels,
-      IPAM: { Config: [] },
-    });
   const { image, environment = {}, labels, volumes = [], deploy } = file.services[name];
   const { mode, replicas = 1, placement, update_config: update } = deploy;
-  putService(world, {
+  return {
     Name,
     Labels: { ...deploy.labels, ...Labels, 'com.docker.stack.image': image },
-    Mode: mode === 'global' ? { Global: {} } : { Replicated: { Replicas: replicas } },
+    Mode: MODES[mode] ?? { Replicated: { Replicas: replicas } },
     UpdateConfig: update && {
       Parallelism: 1,
       FailureAction: update.failure_action ?? 'pause',
@@ -67,9 +76,9 @@ export function deployService(world, stack, file, name) {
       },
       Resources: {},
       Placement: { Constraints: placement?.constraints, MaxReplicas: placement?.max_replicas_per_node },
-      Networks: [{ Target: networks.find((network) => network.Name === `${stack}_default`).Id, Aliases: [name] }],
-      ForceUpdate: services.find(({ Spec }) => Spec.Name === Name)?.Spec.TaskTemplate.ForceUpdate ?? 0,
+      Networks: [{ Target: `${stack}_default`, Aliases: [name] }],
+      ForceUpdate: 0,
       Runtime: 'container',
     },
-  });
+  };
 }

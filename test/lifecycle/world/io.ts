@@ -9,7 +9,7 @@ import { CALLS } from '../../../src/swarm-agent/protocol/calls.ts';
 import { clock } from '../runtime/clock.ts';
 import { AGENT_CALLS, nodeOn } from './agents.ts';
 import { dockerApi } from './docker-api.ts';
-import { composeConfig, deployService } from './docker-cli.ts';
+import { composeConfig, renderFile } from './docker-cli.ts';
 import { ShellExit, VolumeShell } from './volume-shell.ts';
 
 const LATENCY_MS = { call: 20, engine: 250, ssh: 200, bootstrap: 5_000, unreachable: 1_500 };
@@ -169,7 +169,7 @@ export class ProcessIo {
     return { stdin, stdout, stderr, exit: run(), close: () => undefined };
   }
 
-  async docker({ signal }, args, { input } = {}) {
+  async docker(_ports, args) {
     const done = (stdout) => ({ code: 0, stdout, stderr: '' });
     const { compose } = this.process;
     if (args[0] === 'compose' && args.includes('config'))
@@ -177,14 +177,11 @@ export class ProcessIo {
         args.includes('--services') ? Object.keys(compose.services).join('\n') : JSON.stringify(composeConfig(compose)),
       );
     if (args.includes('inspect') || args.includes('pull')) return { code: 1, stdout: '', stderr: 'No such image' };
-    if (!args.includes('deploy')) this.unsupported(`docker ${args.join(' ')}`);
-    const file = JSON.parse(input);
-    for (const name of Object.keys(file.services)) {
-      await this.call({ changes: true, signal, ms: LATENCY_MS.engine });
-      if (!this.world.leader) return { code: 1, stdout: '', stderr: 'The swarm does not have a leader' };
-      deployService(this.world, args.at(-1), file, name);
-    }
-    return done('');
+    return this.unsupported(`docker ${args.join(' ')}`);
+  }
+
+  async renderFiles(_ws, stack, files, input) {
+    return renderFile(stack, files[0] === '-' ? JSON.parse(input) : this.process.compose);
   }
 
   async bucket({ signal }, url) {

@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 
 import { clock } from '../runtime/clock.ts';
 import { createContainer, removeContainer } from './disks.ts';
+import { checkOrder } from '../releases.ts';
 
 const RESTART_DELAY_MS = 5_000;
 const MONITOR_MS = 5_000;
@@ -42,6 +43,7 @@ function createTask(world, service, slot, delayMs = 0) {
     Labels: {},
     Spec: service.Spec.TaskTemplate,
     ...(service.Spec.Mode.Global ? { NodeID: slot } : { Slot: slot }),
+    JobIteration: service.JobStatus?.JobIteration,
     DesiredState: 'ready',
     Status: {},
     hidden: { specVersion: service.hidden.specVersion, startAt: clock.now + delayMs },
@@ -68,7 +70,23 @@ function setUpdate(world, service, State) {
   if (State === 'completed') service.UpdateStatus.CompletedAt = UpdatedAt;
 }
 
+/** Fills a free slot at once, which Swarm does only after an election. Like Swarm, it ignores the state of nodes. */
+function reconcileJob(world, service) {
+  const { Mode, TaskTemplate } = service.Spec;
+  const own = () => world.docker.tasks.filter(({ ServiceID }) => ServiceID === service.ID).filter(isWanted);
+  const isCurrent = (task) => task.JobIteration.Index === service.JobStatus.JobIteration.Index;
+  for (const task of own()) {
+    if (!isCurrent(task) && !hasEnded(task)) setDesired(world, task, 'remove');
+    if (!isCurrent(task) || !hasEnded(task) || task.Status.State === 'complete') continue;
+    setDesired(world, task, 'shutdown');
+    const { Condition, Delay = RESTART_DELAY_MS * 1e6 } = TaskTemplate.RestartPolicy ?? {};
+    if (Condition !== 'none') createTask(world, service, 0, Delay / 1e6);
+  }
+  if (Mode.ReplicatedJob.TotalCompletions > 0 && !own().some(isCurrent)) createTask(world, service, 0);
+}
+
 function reconcile(world, service) {
+  if (service.JobStatus) return reconcileJob(world, service);
   const { Mode, TaskTemplate, UpdateConfig } = service.Spec;
   const own = () => world.docker.tasks.filter(({ ServiceID }) => ServiceID === service.ID);
   const slots = Mode.Global
@@ -153,6 +171,14 @@ function advance(world, machine, task, service) {
     container.state = container.env.includes('CRASH=1') ? 'exited' : 'running';
     if (container.state === 'running') world.observer.started(machine, container);
     setState(world, task, 'running', exited(0));
+    checkOrder(world, task, container);
+    if (!container.isJob) return;
+    task.hidden.endsAt = clock.now + 1000 * (/SECONDS=(\d+)/.exec(container.env)?.[1] ?? 1);
+    world.wakeIn(task.hidden.endsAt - clock.now);
+  } else if (clock.now >= task.hidden.endsAt) {
+    container.state = 'exited';
+    world.state.migrated = [...(world.state.migrated ?? []), ...container.env];
+    setState(world, task, 'complete', exited(0));
   }
 }
 
@@ -161,7 +187,13 @@ export function enforceConstraints(world, node) {
   if (node.Spec.Availability !== 'active') return;
   for (const task of world.docker.tasks) {
     const service = world.docker.services.find(({ ID }) => ID === task.ServiceID);
-    if (task.NodeID === node.ID && isWanted(task) && service && !matches(node, service.Spec.TaskTemplate))
+    if (
+      task.NodeID === node.ID &&
+      isWanted(task) &&
+      task.Status.State !== 'complete' &&
+      service &&
+      !matches(node, service.Spec.TaskTemplate)
+    )
       setState(world, task, 'rejected', { Err: 'assigned node no longer meets constraints' });
   }
 }

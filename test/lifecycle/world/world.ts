@@ -60,10 +60,12 @@ export class World {
     return up.find(({ id }) => id === this.belt.leader) ?? up[0];
   }
 
-  /** The running containers, each with its machine. */
+  /** The running containers other than jobs, each with its machine. */
   running() {
     return this.machines.flatMap((machine) =>
-      machine.containers.filter(({ state }) => state === 'running').map((container) => ({ machine, ...container })),
+      machine.containers
+        .filter(({ state, isJob }) => state === 'running' && !isJob)
+        .map((container) => ({ machine, ...container })),
     );
   }
 

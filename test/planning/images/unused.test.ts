@@ -17,6 +17,18 @@ test.each<[string, typeof pulled, object, boolean]>([
   ["a container's image", pulled, { inContainers: [Id], all: true }, false],
   ['an image built on the node', built, {}, false],
   ['an image built into the containerd store', { ...built, RepoDigests: [`nginx@${Id}`] }, {}, false],
+  [
+    'an image that Swarm pulled into the containerd store',
+    { Id, RepoTags: [`nginx@${Id}`], RepoDigests: [`nginx@${Id}`] },
+    { needed: ['nginx'] },
+    true,
+  ],
+  [
+    'a needed image in the containerd store',
+    { Id, RepoTags: [`nginx@${Id}`], RepoDigests: [] },
+    { needed: [`nginx:1@${Id}`] },
+    false,
+  ],
   ['a built image, with --all', built, { all: true }, true],
   ['a dangling image', { ...built, RepoTags: [] }, {}, true],
 ])('%s', (_what, image, options, isRemoved) => {

@@ -43,8 +43,7 @@ test.each<[string, object]>([
   ['privileged', { privileged: true }],
   ['devices', { devices: [{ source: '/dev/fuse' }] }],
   ['network_mode', { network_mode: 'bridge' }],
-  ['depends_on', { depends_on: { db: {} } }],
-  ['healthcheck.start_interval', { healthcheck: { start_interval: '1s' } }],
+  ['depends_on.restart', { depends_on: { db: { restart: true } } }],
   ['networks.ipv4_address', { networks: { default: { ipv4_address: '10.0.0.2' } } }],
   ['deploy.resources.reservations.devices', { deploy: { resources: { reservations: { devices: [] } } } }],
 ])('drops %s with a warning', (key, service) => {
@@ -57,7 +56,7 @@ test.each<[string, object, object?]>([
   ['port 5432 to 127.0.0.1', { ports: [{ host_ip: '127.0.0.1', target: 5432, published: '5432' }] }],
   ['port 80 to ::1', { ports: [{ host_ip: '::1', target: 80 }] }],
   ['any of 8000-8010', { ports: [{ target: 80, published: '8000-8010' }] }],
-  ['a subpath', { volumes: [{ type: 'volume', source: 'data', target: '/d', volume: { subpath: 'x' } }] }],
+  ['type image', { volumes: [{ type: 'image', source: 'data', target: '/d' }] }],
   ['network_mode none', { network_mode: 'none' }],
   ['it does not exist', bind('/project/missing', '/m')],
   ['read-only (:ro) directory', bind('/project/site', '/site', false)],

@@ -41,11 +41,15 @@ test('a changed mode is found, because Docker cannot update it', () => {
 test.each([
   ['its volume', { Mounts: [{ Source: 'shop_data' }] }, [], 1],
   ['its port', {}, [{ Protocol: 'tcp', TargetPort: 80, PublishedPort: 8080 }], 1],
+  ['its host port', {}, [{ Protocol: 'tcp', TargetPort: 81, PublishedPort: 81, PublishMode: 'host' }], 1],
   ['nothing', { Mounts: [{ Source: 'shop_other' }] }, [{ Protocol: 'udp', TargetPort: 80, PublishedPort: 8080 }], 0],
 ])('a removed service whose successor takes over %s', (_what, container, Ports, blocking) => {
   const web = {
     volumes: [{ type: 'volume', source: 'data', target: '/data' }],
-    ports: [{ target: 80, published: '8080', protocol: 'tcp' }],
+    ports: [
+      { target: 80, published: '8080', protocol: 'tcp' },
+      { target: 81, published: '81', mode: 'host' },
+    ],
   };
   const { file } = convert(web, { volumes: { data: { name: 'shop_data' } } });
   const old = liveService('old', { Endpoint: { Ports } });

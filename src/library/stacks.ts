@@ -1,0 +1,133 @@
+/** `belt stack deploy` and `belt stack rollback`. */
+import * as v from 'valibot';
+
+import { type DeployOptions, deployStack as deploy, rollBackStack } from '../operations/stacks/deploy-stack.ts';
+import type { Step } from '../planning/steps/step.ts';
+import { parseDuration } from '../workspace/duration.ts';
+import { on } from './call.ts';
+import { BACKUP_FILE, FLAG, readRequest, TEXT } from './request.ts';
+import type { Workplace } from './workplace.ts';
+
+interface ReleaseRequest {
+  /** The limit for the whole call. Default: `10m`, plus the waits for load balancers. */
+  readonly timeout?: string;
+  /** How long every task must stay healthy. Default: `10s`. */
+  readonly healthyFor?: string;
+  /** Roll back if a service fails. Default: true. */
+  readonly rollback?: boolean;
+}
+
+export interface DeployRequest extends ReleaseRequest {
+  /** Default: the name of the Compose project. */
+  readonly stack?: string;
+  /** Compose files, relative to the workplace's folder. Default: as in Compose. */
+  readonly files?: readonly string[];
+  readonly envFiles?: readonly string[];
+  readonly profiles?: readonly string[];
+  /** Build images even if they exist. */
+  readonly build?: boolean;
+  /** Follow tags that have moved. */
+  readonly pull?: boolean;
+  /** Deploy Compose's values where `docker stack deploy` has read the same file differently. */
+  readonly acceptChanges?: boolean;
+}
+
+export interface RollbackRequest extends ReleaseRequest {
+  readonly stack: string;
+  /** Default: the previous successful release. */
+  readonly release?: number;
+}
+
+export interface DeployResult {
+  readonly stack: string;
+  /** The release that is deployed. Null in a preview. */
+  readonly release: number | null;
+  readonly changes: readonly {
+    readonly service: string;
+    readonly change: 'create' | 'update' | 'remove' | 'unchanged';
+    readonly details: readonly string[];
+  }[];
+  /** The volumes that get a node. */
+  readonly pins: readonly { readonly volume: string; readonly node: string }[];
+  readonly steps: readonly Step[];
+  readonly ports: readonly {
+    readonly service: string;
+    readonly port: number;
+    readonly protocol: string;
+    readonly mode: string;
+  }[];
+}
+
+const RELEASE = {
+  timeout: v.optional(TEXT),
+  healthyFor: v.optional(TEXT, '10s'),
+  rollback: v.optional(v.boolean(), true),
+};
+const LIST = v.optional(v.array(TEXT), []);
+const DEPLOY = {
+  ...RELEASE,
+  stack: v.optional(TEXT),
+  files: v.optional(v.array(BACKUP_FILE), []),
+  envFiles: LIST,
+  profiles: LIST,
+  build: FLAG,
+  pull: FLAG,
+  acceptChanges: FLAG,
+};
+const ROLLBACK = { ...RELEASE, stack: TEXT, release: v.optional(v.pipe(v.number(), v.safeInteger(), v.minValue(1))) };
+
+function optionsOf(
+  { timeout, healthyFor, rollback }: { timeout?: string | undefined; healthyFor: string; rollback: boolean },
+  dryRun: boolean,
+): DeployOptions {
+  return {
+    dryRun,
+    rollback,
+    timeoutMs: timeout === undefined ? undefined : parseDuration(timeout, 'timeout'),
+    healthyMs: /^0s?$/.test(healthyFor) ? 0 : parseDuration(healthyFor, 'healthyFor'),
+    onPlan: () => undefined,
+  };
+}
+
+function runDeploy(place: Workplace, request: DeployRequest, dryRun: boolean): Promise<DeployResult> {
+  return on(place, (ws) => {
+    const {
+      stack: name,
+      files,
+      envFiles,
+      profiles,
+      build,
+      pull,
+      acceptChanges,
+      ...rest
+    } = readRequest(DEPLOY, request);
+    return deploy(ws, { name, files, envFiles, profiles }, { ...optionsOf(rest, dryRun), build, pull, acceptChanges });
+  });
+}
+
+function runRollback(place: Workplace, request: RollbackRequest, dryRun: boolean): Promise<DeployResult> {
+  return on(place, (ws) => {
+    const { stack, release, ...rest } = readRequest(ROLLBACK, request);
+    return rollBackStack(ws, stack, release, optionsOf(rest, dryRun));
+  });
+}
+
+/** Deploys a Compose project. Rejects with `config` or `refused` before any service changes, and `failed` after a rollback. */
+export function deployStack(place: Workplace, request: DeployRequest = {}): Promise<DeployResult> {
+  return runDeploy(place, request, false);
+}
+
+/** What {@link deployStack} would change. */
+export function previewDeploy(place: Workplace, request: DeployRequest = {}): Promise<DeployResult> {
+  return runDeploy(place, request, true);
+}
+
+/** Deploys an earlier release again. Rejects with `failed` if there is none, or if it does not become healthy. */
+export function rollbackStack(place: Workplace, request: RollbackRequest): Promise<DeployResult> {
+  return runRollback(place, request, false);
+}
+
+/** What {@link rollbackStack} would change. */
+export function previewRollback(place: Workplace, request: RollbackRequest): Promise<DeployResult> {
+  return runRollback(place, request, true);
+}

@@ -1,0 +1,83 @@
+/** Creates and updates the services of a release. */
+import { BeltError, failureIn, isBeltError } from '../../errors.ts';
+import { withCompletions } from '../../planning/docker/jobs.ts';
+import { isJob } from '../../planning/docker/objects.ts';
+import { extensionOf } from '../../planning/stacks/compose.ts';
+import { type LiveSpec, shortName } from '../../planning/stacks/live.ts';
+import { heldBack, isHeldBack } from '../../planning/stacks/rollout.ts';
+import { asSingleRun, succeeding, withConstraints } from '../../planning/stacks/specification.ts';
+import { isPin } from '../../planning/volumes/pin-label.ts';
+import type { Swarm } from '../../swarm/client/swarm.ts';
+import { createService, updateService } from '../../swarm/services/service-update.ts';
+import { withObjectIds } from '../../swarm/stacks/objects.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
+import { rollOut } from './balanced-rollout.ts';
+import type { Deadline } from './deadline.ts';
+import type { PlannedRelease } from './plan-release.ts';
+
+export class ServiceWriter {
+  readonly #ws: Workspace;
+  readonly #swarm: Swarm;
+  readonly #planned: PlannedRelease;
+  #specs: ReadonlyMap<string, LiveSpec> | null = null;
+
+  constructor(ws: Workspace, swarm: Swarm, planned: PlannedRelease) {
+    [this.#ws, this.#swarm, this.#planned] = [ws, swarm, planned];
+  }
+
+  /** Does not wait for the tasks, except behind a load balancer. Throws `failed` with Docker's message. */
+  async write(names: readonly string[], deadline: Deadline): Promise<void> {
+    const [ws, swarm, { before, data, rendered, rollouts }] = [this.#ws, this.#swarm, this.#planned];
+    this.#specs ??= await this.#prepare();
+    for (const name of names) {
+      const live = before.services.find(({ Spec }) => shortName(Spec) === name);
+      const [wanted, login] = [this.#specs.get(name), rendered.services.get(name)?.login];
+      const isHeld =
+        rollouts.get(name)?.isHeld ?? (live !== undefined && wanted === undefined && isHeldBack(live.Spec));
+      try {
+        if (wanted !== undefined) {
+          const spec = isHeld ? heldBack(wanted) : wanted;
+          const exists =
+            live !== undefined &&
+            (await updateService(swarm, live.ID, (now) => succeeding(spec, now, ws.ports.now()), login));
+          if (!exists) await createService(swarm, succeeding(wanted, null, ws.ports.now()), login);
+        } else if (live !== undefined && data.repinned.includes(name)) {
+          const pins = data.file.services[name]?.deploy.placement?.constraints?.filter(isPin) ?? [];
+          await updateService(swarm, live.ID, (spec) => withConstraints(spec, pins));
+        }
+      } catch (error) {
+        if (!isBeltError(error, 'engine')) throw error;
+        // Docker quotes a variable that is not a valid template, with its value.
+        const cause = failureIn(error).message.replace(
+          /expanding env "([^=]*)=.*/s,
+          'the variable $1 has an invalid template',
+        );
+        throw new BeltError('failed', `Docker rejected service ${name}: ${cause}`);
+      }
+      // One service at a time, because the update of a node releases all of its held tasks.
+      if (live !== undefined && isHeld) await rollOut(ws, swarm, live.ID, { deadline, by: 'verdictBy' });
+    }
+  }
+
+  /** Creates the networks and looks up all configs and secrets, so that no later wave fails for lack of one. */
+  async #prepare(): Promise<Map<string, LiveSpec>> {
+    const [swarm, { request, rendered, networks }] = [this.#swarm, this.#planned];
+    const specs = [...rendered.services].map(([name, { spec }]) => {
+      const { role, spec: stored } = extensionOf(request.file.services[name]);
+      if (role === undefined || stored !== undefined || !isJob(spec)) return spec;
+      // The database has moved on, so a rollback does not run the earlier migration.
+      return request.isRollback ? withCompletions(asSingleRun(spec), 0) : asSingleRun(spec);
+    });
+    const bound = await withObjectIds(swarm, specs);
+    const targets = new Set(
+      specs.flatMap(({ TaskTemplate }) => (TaskTemplate.Networks ?? []).map(({ Target = '' }) => Target)),
+    );
+    for (const target of targets)
+      if (target !== 'host' && !rendered.networks.some(({ Name }) => Name === target))
+        await swarm.engine({ method: 'GET', path: `/networks/${encodeURIComponent(target)}` });
+    for (const network of rendered.networks)
+      if (!networks.some(({ Name }) => Name === network.Name))
+        await swarm.engine({ method: 'POST', path: '/networks/create', body: { ...network, CheckDuplicate: true } });
+    return new Map(bound.map((spec) => [shortName(spec), spec]));
+  }
+}

@@ -1,0 +1,14 @@
+/** The precondition of `belt.schedule`. */
+import { extensionOf, type StackFile } from '../../planning/stacks/compose.ts';
+import { readInstallation } from '../../swarm/controller/record.ts';
+import { withSwarm } from '../../workspace/swarm-session.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
+
+/** Installs the controller, after asking, if the file has a scheduled job. Throws `protected` if that is declined. */
+export async function ensureScheduler(ws: Workspace, file: StackFile, dryRun: boolean): Promise<void> {
+  if (!Object.values(file.services).some((service) => extensionOf(service).role === 'scheduled')) return;
+  if (!dryRun)
+    await (await import('../controller/ensure-controller.ts')).ensureController(ws, { purpose: 'run scheduled jobs' });
+  else if ((await withSwarm(ws, ws.cluster(), readInstallation)) === null)
+    ws.tell('stack_note', 'The deployment installs the controller on the managers to run scheduled jobs');
+}

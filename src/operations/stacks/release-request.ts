@@ -1,0 +1,23 @@
+/** What a deployment or rollback asks for. */
+import type { StackFile } from '../../planning/stacks/compose.ts';
+import type { StackObject } from '../../planning/stacks/convert.ts';
+import type { RenderedStack } from './render-stack.ts';
+
+export interface ReleaseRequest {
+  readonly stack: string;
+  readonly file: StackFile;
+  readonly objects: readonly StackObject[];
+  /** The `VOLUME` paths of the images on this computer, by service. */
+  readonly imageVolumes?: ReadonlyMap<string, readonly string[]>;
+  /** The images on this computer, by service. */
+  readonly localImages?: ReadonlyMap<string, { readonly name: string; readonly id: string }>;
+  /** How `docker stack deploy` reads the project's files. Null if it rejects them. */
+  readonly readAsDocker?: () => Promise<RenderedStack | null>;
+  /** The operator did not type the stack's name, so it may be that of another application in the same directory. */
+  readonly isNameImplied?: boolean;
+  readonly isRollback?: boolean;
+  /** For the history. By default, the changes are listed. */
+  readonly description?: string;
+  /** Of the services that `file` lacks, those that stay. */
+  readonly keep?: (absent: readonly string[]) => Promise<readonly string[]>;
+}

@@ -1,0 +1,36 @@
+/** The specifications that Docker gets for the services of a stack file. */
+import { keptVolume, withKeptMounts } from '../../planning/stacks/anonymous.ts';
+import { extensionOf, pick, type StackFile, unescaped } from '../../planning/stacks/compose.ts';
+import { completeSpec, withConstraints, withSharedData } from '../../planning/stacks/specification.ts';
+import type { WorkspaceView } from '../../workspace/workspace.ts';
+import { type RenderedService, type RenderedStack, registryLogins, renderStack } from './render-stack.ts';
+
+/** Changes nothing in the cluster. Throws `failed` if Docker's client rejects the file. */
+export async function serviceSpecs(
+  ws: WorkspaceView,
+  stack: string,
+  whole: StackFile,
+  names: readonly string[],
+): Promise<RenderedStack> {
+  const file = withSharedData(whole);
+  const stored = names.flatMap((name) => extensionOf(file.services[name]).spec?.TaskTemplate.ContainerSpec.Image ?? []);
+  const others = names.filter((name) => extensionOf(file.services[name]).spec === undefined);
+  const [rendered, logins] = await Promise.all([
+    renderStack(ws, stack, { ...file, services: pick(file.services, others) as StackFile['services'] }),
+    registryLogins(ws, stored),
+  ]);
+  const services = new Map<string, RenderedService>();
+  for (const [name, service] of Object.entries(file.services)) {
+    const [own, { spec }] = [rendered.services.get(name), extensionOf(service)];
+    if (own !== undefined) services.set(name, { ...own, spec: completeSpec(own.spec, service) });
+    if (spec === undefined || !names.includes(name)) continue;
+    const kept = service.volumes.flatMap(({ source, target }) =>
+      source === keptVolume(spec.Name, unescaped(target)) ? unescaped(target) : [],
+    );
+    services.set(name, {
+      spec: withConstraints(withKeptMounts(spec, kept), service.deploy.placement?.constraints ?? []),
+      login: logins.get(spec.TaskTemplate.ContainerSpec.Image),
+    });
+  }
+  return { services, networks: rendered.networks };
+}

@@ -1,0 +1,44 @@
+/** The `spark` template, on an image of conda-forge's pyspark and the host's Java. */
+import { afterAll, expect, test } from 'vitest';
+
+import { must } from './kit.ts';
+
+const IMAGE = 'belt-test-spark';
+/** Leaves out the largest libraries that a batch job does not load. */
+const ASSEMBLE = `java=$(realpath /usr/lib/jvm/java-*-openjdk-*/ | head -1)
+libraries=$(ldd /bin/bash $java/bin/java $java/lib/server/libjvm.so $java/lib/libzip.so 2>/dev/null | grep -oE ' ?/lib\\S+' | sort -u)
+rm -rf root; mkdir -p root/bin root/usr/bin root/tmp root/etc root/opt/spark
+cp /bin/busybox /bin/bash root/bin; ln -s /bin/busybox root/usr/bin/env
+for name in $(busybox --list); do [ -e root/bin/$name ] || ln -s busybox root/bin/$name; done
+echo root:x:0:0::/:/bin/sh >root/etc/passwd
+cp -L --parents $libraries root; cp -r --parents /etc/java-*-openjdk root
+tar -c -C root . -C / --exclude={jmods,'classes*.jsa',ct.sym,'*.zip','rocksdb*','hive*','spark-connect*','kubernetes*','breeze*'} \\
+  --transform 's|^opt/belt-spark.*/pyspark|opt/spark|' \${java#/} $(cd /; find opt/belt-spark -path '*/pyspark/bin' -o -path '*/pyspark/jars') |
+  docker import -c "ENV JAVA_HOME=$java SPARK_HOME=/opt/spark SPARK_SCALA_VERSION=2.13 JAVA_TOOL_OPTIONS=-XX:TieredStopAtLevel=1" - ${IMAGE}`;
+const JOB = 'println("sum=" + sc.range(1, 1001, 1, 2).reduce(_ + _) + " on " + sc.master)\n';
+
+export function spark(cluster) {
+  afterAll(async () => {
+    await cluster.belt('stack rm spark --yes');
+    await cluster.shell(`rm -rf spark root; docker image rm ${IMAGE}`);
+  });
+
+  test('a worker computes a job for the master', async () => {
+    await must(cluster, ASSEMBLE);
+    await cluster.belt('stack init spark');
+    cluster.write('spark/.env', `SPARK_IMAGE=${IMAGE}\n`);
+    // One worker is enough, and test kernels may lack IPVS for virtual addresses.
+    cluster.write('spark/test.yaml', {
+      services: {
+        worker: { deploy: { endpoint_mode: 'dnsrr', placement: { constraints: ['node.hostname==node1'] } } },
+        master: { deploy: { placement: { constraints: ['node.hostname==node1'] } } },
+      },
+    });
+    await cluster.belt('deploy -c spark/compose.yaml -c spark/test.yaml');
+    const { stdout, stderr } = await cluster.tried(
+      'service exec -i spark_master -- /opt/spark/bin/spark-shell --master spark://master:7077',
+      JOB,
+    );
+    expect(stdout, stderr).toContain('sum=500500 on spark://master:7077');
+  });
+}

@@ -1,0 +1,40 @@
+/** What a deployment waits for, on virtual time. */
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+
+import { BeltError } from '../../../src/errors.ts';
+import { Deadline } from '../../../src/operations/stacks/deadline.ts';
+import { exitChecker } from '../../../src/operations/stacks/exited-tasks.ts';
+import { liveService, liveTask } from '../../planning/stacks/live.ts';
+
+beforeEach(() => void vi.useFakeTimers());
+afterEach(() => void vi.useRealTimers());
+
+const gone = new BeltError('unreachable', 'no answer');
+const unhealthy = { State: { Health: { FailingStreak: 3 } }, Config: {} };
+
+test.each([
+  ['never answers', [gone, gone], false, ['unverified', 'failed']],
+  ['answers late', [gone, { State: {} }], false, ['unverified', 'complete']],
+  ['reports a failed health check late', [gone, unhealthy], false, ['unverified', 'failed']],
+  ['is gone since an earlier deployment', [gone, gone], true, ['complete', 'complete']],
+])('an exit with 0 on a node that %s', async (_what, answers, isAccepted, expected) => {
+  const engineOn = async () => (answers[0] instanceof Error ? Promise.reject(answers.shift()) : answers.shift());
+  const check = exitChecker({ endpoint: () => null, engineOn }, () => isAccepted);
+  const stack = { services: [liveService('web', { Mode: { ReplicatedJob: {} } })], tasks: [liveTask('a', 'complete')] };
+  for (const state of expected) {
+    expect((await check(stack, new Map([['node1', 'node1']]))).tasks[0].Status.State).toBe(state);
+    vi.advanceTimersByTime(20_000);
+  }
+});
+
+test.each([
+  [undefined, false],
+  [600_000, true],
+])('with --timeout %s, an hour of waiting for a balancer ends the command: %s', async (timeoutMs, ends) => {
+  using deadline = new Deadline(timeoutMs);
+  await deadline.excluding(async () => vi.advanceTimersByTime(3_600_000));
+  vi.advanceTimersByTime(599_000);
+  expect(deadline.signal.aborted).toBe(ends);
+  vi.advanceTimersByTime(1_000);
+  expect(deadline.signal.aborted).toBe(true);
+});
