@@ -1,24 +1,11 @@
 name: portainer
 
 services:
-  # The only published service. It requires a password for the visualizer, which has no login of its own.
-  nginx:
-    image: nginx:stable-alpine
-    ports:
-      - "9000:9000"
-      - "9001:9001"
-    volumes:
-      - ./nginx.conf:/etc/nginx/conf.d/default.conf:ro
-    secrets: [admin_password]
-    command:
-      - sh
-      - -c
-      - echo "admin:{PLAIN}$$(cat /run/secrets/admin_password)" >/etc/nginx/users && exec nginx -g 'daemon off;'
-
   portainer:
     image: portainer/portainer-ce:lts
     command: [-H, "tcp://tasks.agent:9001", --tlsskipverify, --admin-password-file, /run/secrets/admin_password]
     secrets: [admin_password]
+    ports: ["9000:9000"]
     networks: [default, agents]
     volumes:
       - data:/data
@@ -31,16 +18,10 @@ services:
     networks: [agents]
     volumes:
       - /var/run/docker.sock:/var/run/docker.sock
+      # Portainer's volume browser reads this directory.
+      - /var/lib/docker/volumes:/var/lib/docker/volumes
     deploy:
       mode: global
-
-  visualizer:
-    image: dockersamples/visualizer:stable
-    volumes:
-      - /var/run/docker.sock:/var/run/docker.sock
-    deploy:
-      placement:
-        constraints: [node.role==manager]
 
 networks:
   agents:

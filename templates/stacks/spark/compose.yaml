@@ -1,7 +1,7 @@
 name: spark
 
 x-spark: &spark
-  image: apache/spark:${SPARK_VERSION:-4.0.0}
+  image: ${SPARK_IMAGE:-apache/spark:${SPARK_VERSION:-4.0.0}}
   entrypoint: [/opt/spark/bin/spark-class]
 
 services:
