@@ -32,6 +32,34 @@ export { activateNodes, drainNodes, previewDrain, previewUpgrade, upgradeNodes }
 export type { DrainRequest, NodeChange, UpgradeRequest, UpgradeResult } from './library/nodes.ts';
 export { backupSwarm, verifyBackup } from './library/backup.ts';
 export type { BackupInfo, BackupRequest, BackupResult, BackupSource } from './library/backup.ts';
+export {
+  checkBackup,
+  createBackup,
+  drillBackup,
+  listBackups,
+  previewBackupRestore,
+  pruneBackups,
+  removeBackups,
+  restoreBackup,
+  restoreVolume,
+  scheduleBackups,
+  showBackup,
+} from './library/backups.ts';
+export type {
+  BackupDetails,
+  BackupLocation,
+  BackupSelector,
+  BackupStore,
+  CreateBackupRequest,
+  DrillReport,
+  PruneReport,
+  RestoreBackupRequest,
+  RestoreBackupResult,
+  RestoreVolumeRequest,
+  Retention,
+  ScheduleBackupsRequest,
+  VolumeRestoreResult,
+} from './library/backup-types.ts';
 export { previewRebuild, previewRestore, rebuildSwarm, restoreSwarm } from './library/recovery.ts';
 export type { RebuildRequest, RebuildResult, RestoreRequest, RestoreResult } from './library/recovery.ts';
 export { deployStack, previewDeploy, previewRollback, rollbackStack } from './library/stacks.ts';

@@ -32,6 +32,7 @@ export const SECTIONS = {
     Errors: 'docs/reference/errors.md',
     Limits: 'docs/reference/limits.md',
     Files: 'docs/reference/files.md',
+    'Separate backup files': 'docs/reference/backup-files.md',
     Library: 'docs/reference/library.md',
     Performance: 'docs/performance.md',
   },

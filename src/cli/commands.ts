@@ -18,6 +18,8 @@ const power = verbsOf(() => import('./commands/power.ts'));
 const top = verbsOf(() => import('./commands/top.ts'));
 const volume = verbsOf(() => import('./commands/volume.ts'));
 const volumeBackup = verbsOf(() => import('./commands/volume-backup.ts'));
+const backup = verbsOf(() => import('./commands/backup.ts'));
+const backupRestore = verbsOf(() => import('./commands/backup-restore.ts'));
 const snapshot = verbsOf(() => import('./commands/snapshot.ts'));
 
 export const COMMAND_GROUPS: readonly CommandGroup<Command>[] = [
@@ -87,6 +89,17 @@ export const COMMAND_GROUPS: readonly CommandGroup<Command>[] = [
     'volume backup [VOLUME…]  Back up volumes to encrypted files': volumeBackup('backup'),
     'volume restore VOLUME [BACKUP]  Restore a volume from a backup': volumeBackup('restore'),
     'volume rm VOLUME  Remove a volume from one node': volume('rm'),
+  }),
+  commandGroup('Backups', {
+    'backup create  Back up the cluster, its images and all its data': backup('create'),
+    'backup schedule  Have the managers take backups at an interval': backup('schedule'),
+    'backup ls  List backups': backup('ls'),
+    'backup show [ID]  Show the contents of a backup': backup('show'),
+    'backup verify [ID]  Check the files and checksums of a backup': backup('verify'),
+    'backup drill [ID]  Test a restore on this computer': backupRestore('drill'),
+    'backup restore [ID]  Restore the whole cluster, or one volume': backupRestore('restore'),
+    'backup prune  Remove the backups that the retention policy does not keep': backup('prune'),
+    'backup rm ID…  Remove backups': backup('rm'),
   }),
   commandGroup('Docker', {
     'docker [ARGS…]  Run a docker command on a manager, or on --host': () => import('./commands/docker.ts'),

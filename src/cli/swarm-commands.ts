@@ -31,7 +31,7 @@ export const SWARM_COMMANDS = commandGroup('Swarm', {
   'swarm journal  Show past and running operations': () => import('./commands/swarm-journal.ts'),
   'swarm unlock-key  Store or forget the autolock key on the managers': () => import('./commands/swarm-unlock-key.ts'),
   'swarm token worker|manager  Show or rotate a join token': () => import('./commands/swarm-token.ts'),
-  'swarm backup [FILE] | verify FILE  Back up cluster and Swarm state, without volumes, to an encrypted file': () =>
+  'swarm backup [FILE] | verify FILE  Back up cluster and Swarm state to an encrypted file': () =>
     import('./commands/swarm-backup.ts'),
   'swarm restore FILE|latest RANGE… | --create [SIZE]  Restore from a backup after losing all managers': () =>
     import('./commands/swarm-restore.ts'),

@@ -14,6 +14,7 @@ import { configError, type ConfigProblem, isSecretKey, withoutSecrets } from './
 import { CLUSTER_FILE, CLUSTER_NAME } from '../state/find-home.ts';
 import { variableName } from './variables.ts';
 import { type DriverBlock, TOP_LEVEL } from './top-level-keys.ts';
+import { BackupEntry } from '../planning/backups/specification.ts';
 
 /** Keys that stand beside those of `.belt.yml`. */
 export const CLUSTER_KEYS = {
@@ -25,6 +26,7 @@ export const CLUSTER_KEYS = {
   groups: Groups,
   limits: Limits,
   load_balancers: BalancerEntries,
+  backup: BackupEntry,
 } as const;
 
 export interface Declaration {
@@ -33,6 +35,7 @@ export interface Declaration {
   readonly groups: Readonly<Record<string, GroupEntry>>;
   readonly limits: Limits;
   readonly loadBalancers: BalancerEntries;
+  readonly backup?: BackupEntry | undefined;
   /** What goes into the configuration of the cluster. */
   readonly config: readonly ConfigValue[];
 }
@@ -66,6 +69,7 @@ export function readClusterFile(file: ConfigFile, blocks: readonly DriverBlock[]
     cluster: (found('cluster') as string | undefined) ?? null,
     groups: groups ?? {},
     limits: (found('limits') as Limits | undefined) ?? {},
+    backup: found('backup') as BackupEntry | undefined,
     loadBalancers,
     config,
   };
@@ -113,11 +117,11 @@ function secretProblem({ block, key, place }: ConfigValue): ConfigProblem[] {
 }
 
 const GROUP_KEYS =
-  'role topology count size regions names image spot labels spread move_volumes packages files setup setup_timeout source content mode owner run update heal canary parallel surge healthy_for on_failure after budget breaker machines price group ports health port path proxy_protocol';
+  'role topology count size regions names image spot labels spread move_volumes packages files setup setup_timeout source content mode owner run update heal canary parallel surge healthy_for on_failure after budget breaker machines price group ports health port path proxy_protocol to every keep last daily weekly monthly endpoint instance_role recipients';
 
 /** An unknown key of a group, with the one that may have been meant. */
 function nearMiss(problem: ConfigProblem): ConfigProblem {
-  const [, key] = /^(?:groups|limits|load_balancers)\..*?([^.]+): unknown key$/.exec(problem.message) ?? [];
+  const [, key] = /^(?:groups|limits|backup|load_balancers)\..*?([^.]+): unknown key$/.exec(problem.message) ?? [];
   const near = key === undefined ? null : closest(key, GROUP_KEYS.split(' '));
   return near === null ? problem : { ...problem, message: `${problem.message}. Did you mean ${near}?` };
 }
@@ -131,6 +135,7 @@ export function writtenOut(declaration: Omit<Declaration, 'cluster'> & { readonl
   const named = Object.entries(groups).map(([name, entry]) => [name, { names: defaultNames(name, entry), ...entry }]);
   document.set('groups', document.createNode(Object.fromEntries(named)));
   if (Object.keys(loadBalancers).length > 0) document.set('load_balancers', document.createNode(loadBalancers));
+  if (declaration.backup !== undefined) document.set('backup', document.createNode(declaration.backup));
   return document.toString({ lineWidth: 120 });
 }
 

@@ -106,7 +106,11 @@ export function resolveSettings(
   }
   if (unread) return null;
   const chosen = chooseDriver(top['driver'], written, drivers, problems);
-  if (problems.length > 0) throw configError(problems);
+  // These variables may be meant for a backup store, so only a cluster on EC2 requires values that suit that driver.
+  const relevant = problems.filter(
+    ({ place }) => chosen.driver === 'ec2' || !/^\$AWS_(ENDPOINT_URL|REGION)$/.test(place),
+  );
+  if (relevant.length > 0) throw configError(relevant);
   return { ...chosen, top, blocks };
 }
 

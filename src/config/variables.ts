@@ -19,6 +19,12 @@ export function variableName(key: string, block?: string): string {
 /** Variables of belt's that are no keys of the configuration. */
 const OTHER_VARIABLES: readonly string[] = [
   'BELT_ADDRESS_ECHO',
+  'BELT_BACKUP_ACCESS_KEY_ID',
+  'BELT_BACKUP_ENDPOINT',
+  'BELT_BACKUP_INSTANCE_ROLE',
+  'BELT_BACKUP_REGION',
+  'BELT_BACKUP_SECRET_ACCESS_KEY',
+  'BELT_BACKUP_SESSION_TOKEN',
   'BELT_CA_PASSPHRASE',
   'BELT_CLUSTER',
   'BELT_CONTROLLER',

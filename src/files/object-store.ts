@@ -1,8 +1,10 @@
 /** Files in a store that speaks S3: each request is signed on its own. */
 import { createHash, createHmac, type Hash, type Hmac } from 'node:crypto';
+import type { IncomingMessage } from 'node:http';
 
-import { within } from '../concurrency/clock.ts';
+import { within, interruption, type Pace } from '../concurrency/clock.ts';
 import { BeltError } from '../errors.ts';
+import { type HttpReply, NoAnswer, openHttp, sendHttp, withHttpRetries } from '../http/send.ts';
 
 export interface StoreKey {
   readonly id: string;
@@ -18,17 +20,43 @@ export interface StorePlace {
   readonly region: string;
 }
 
-/** How long a request may take, ms. */
-const REQUEST_MS = 300_000;
+/** How long failed requests are repeated, ms. A store that has never answered more likely has a wrong address. */
+const STORE_RETRY_MS = { known: 600_000, unknown: 4_000 } as const;
+/** Error codes that S3 sends with status 200 or 4xx, although a retry may succeed. */
+const TRANSIENT = /<Code>(RequestTimeout|InternalError|SlowDown|ServiceUnavailable|OperationAborted|IncompleteBody)</;
 /** Bytes of an answer that is read: a backup of 300 MB with room. */
 export const BACKUP_BYTES_MAX = 450 * 1024 * 1024;
 /** Pages of a list that are read, of a thousand names each. */
-const PAGES_MAX = 20;
+const PAGES_MAX = 2_000;
 
-interface SendOptions {
-  readonly isRetry?: boolean;
-  readonly range?: string;
-  readonly onHeaders?: (headers: Headers) => void;
+export interface StoreOptions {
+  /** How long failed requests are repeated, ms. */
+  readonly retryMs?: number;
+  /** Called before a request is repeated. */
+  readonly onRetry?: (why: string) => void;
+  readonly pace?: Pace;
+}
+
+export interface StoreRequest {
+  readonly method: string;
+  readonly name: string;
+  readonly query?: Record<string, string>;
+  readonly body?: Uint8Array;
+  /** The body's SHA-256 (hex), if it is already known. */
+  readonly sha256?: string | undefined;
+  readonly headers?: Record<string, string>;
+  /** Return a successful reply as a stream. */
+  readonly streams?: true;
+}
+
+type StoreReply = HttpReply & { readonly stream?: IncomingMessage };
+
+export interface StoredObject {
+  /** A folder's name ends with a slash. */
+  readonly name: string;
+  readonly bytes: number;
+  /** When the store received it, ms since 1970. A writer cannot choose this time. */
+  readonly storedAt: number;
 }
 
 type Source = string | ArrayBuffer | ArrayBufferView;
@@ -66,92 +94,135 @@ class Digest {
   }
 }
 
-/** A bucket. All methods reject with `failed` in the store's own words, `retryable` where a later try may do. */
+/** A bucket. Methods reject with `failed` (reason `not_found` for a missing object), and with `disk` if it is full. */
 export class ObjectStore {
   #place: StorePlace;
-  readonly #key: StoreKey;
+  #hasAnswered = false;
+  readonly #key: StoreKey | (() => Promise<StoreKey>);
+  readonly #options: StoreOptions;
   readonly signal: AbortSignal;
 
-  constructor(place: StorePlace, key: StoreKey, signal: AbortSignal) {
+  constructor(
+    place: StorePlace,
+    key: StoreKey | (() => Promise<StoreKey>),
+    signal: AbortSignal,
+    options: StoreOptions = {},
+  ) {
     this.#place = place;
     this.#key = key;
     this.signal = signal;
+    this.#options = options;
   }
 
-  async put(name: string, body: Uint8Array): Promise<void> {
-    await this.send('PUT', name, {}, body);
+  /** The same bucket for cleaning up, which must also work after an interruption. */
+  detached(forMs: number): ObjectStore {
+    return new ObjectStore(this.#place, this.#key, AbortSignal.timeout(forMs), this.#options);
+  }
+
+  async put(name: string, body: Uint8Array, sha256?: string): Promise<void> {
+    await this.send({ method: 'PUT', name, body, sha256 });
   }
 
   async get(name: string): Promise<Uint8Array> {
-    return this.send('GET', name);
+    return (await this.send({ method: 'GET', name })).body;
   }
 
   async remove(name: string): Promise<void> {
-    await this.send('DELETE', name);
+    await this.send({ method: 'DELETE', name });
   }
 
-  /** Names that begin with `prefix`, sorted. */
+  /** The names that begin with `prefix`, sorted. */
   async list(prefix: string): Promise<string[]> {
-    const names: string[] = [];
-    let next: string | undefined;
-    for (let page = 0; page < PAGES_MAX; page += 1) {
-      const query = { 'list-type': '2', prefix, ...(next === undefined ? {} : { 'continuation-token': next }) };
-      const text = Buffer.from(await this.send('GET', '', query)).toString('utf8');
-      for (const [, name = ''] of text.matchAll(/<Key>([^<]*)<\/Key>/g)) names.push(name);
-      next = /<NextContinuationToken>([^<]*)</.exec(text)?.[1];
-      if (next === undefined) return names.sort();
-    }
-    throw new BeltError('failed', `s3://${this.#place.bucket}/${prefix} has more than ${PAGES_MAX} pages of objects`);
+    return (await this.objects(prefix, true)).map(({ name }) => name).sort();
   }
 
-  /** Sends one signed request, and returns the body of its answer. */
-  async send(
-    method: string,
-    name: string,
-    query: Record<string, string> = {},
-    body?: Uint8Array,
-    options: SendOptions = {},
-  ): Promise<Uint8Array> {
-    const { isRetry = false, range, onHeaders } = options;
-    const { bucket, endpoint, region } = this.#place;
-    const base = new URL(endpoint ?? `https://s3.${region}.amazonaws.com`);
-    const path = `${base.pathname.replace(/\/$/, '')}/${bucket}/${name}`;
-    const headers = await this.#signed({ method, base, path, query, body });
-    const search = new URLSearchParams(query).toString().replaceAll('+', '%20');
-    const url = `${base.origin}${path}${search === '' ? '' : `?${search}`}`;
-    const signal = within(REQUEST_MS, this.signal);
-    const shown = `s3://${bucket}/${name}`;
+  /** The objects under `prefix`. Unless `isRecursive`, deeper objects appear as their folders. */
+  async objects(prefix: string, isRecursive: boolean): Promise<StoredObject[]> {
+    const found: StoredObject[] = [];
+    const query: Record<string, string> = { 'list-type': '2', prefix, ...(isRecursive ? {} : { delimiter: '/' }) };
+    for (let page = 0; page < PAGES_MAX; page += 1) {
+      const text = (await this.send({ method: 'GET', name: '', query })).body.toString();
+      for (const [entry] of text.matchAll(/<(Contents|CommonPrefixes)>.*?<\/\1>/gs))
+        found.push({
+          name: xmlValue(entry, 'Key') || xmlValue(entry, 'Prefix'),
+          bytes: Number(xmlValue(entry, 'Size')),
+          storedAt: Date.parse(xmlValue(entry, 'LastModified')),
+        });
+      const next = xmlValue(text, 'NextContinuationToken');
+      if (next === '') return found;
+      if (next === query['continuation-token']) break;
+      query['continuation-token'] = next;
+    }
+    throw new BeltError('failed', `The list of s3://${this.#place.bucket}/${prefix} does not end`);
+  }
+
+  /** Sends a signed request, and repeats it while the store fails. */
+  async send(request: StoreRequest): Promise<StoreReply> {
+    const shown = `s3://${this.#place.bucket}/${request.name}`;
     try {
-      const answer = await fetch(url, {
-        method,
-        headers: range === undefined ? headers : { ...headers, range },
-        signal,
+      let reply = await this.#repeat(request);
+      const region = reply.status < 300 ? null : bucketRegion(reply);
+      if (region !== null) {
         // The signature is for one host and region, so a redirect is followed by signing again.
-        redirect: 'manual',
-        ...(body === undefined ? {} : { body: fresh(body) }),
-      });
-      const bytes = await readBounded(answer, BACKUP_BYTES_MAX);
-      if (answer.ok) onHeaders?.(answer.headers);
-      if (answer.ok) return bytes;
-      const text = Buffer.from(bytes.subarray(0, 4096)).toString('utf8');
-      const actual = bucketRegion(answer, text);
-      if (isRetry || actual === null || actual === region) throw refusal(shown, answer.status, text);
-      this.#place = { ...this.#place, region: actual };
-      return await this.send(method, name, query, body, { ...options, isRetry: true });
+        this.#place = { ...this.#place, region };
+        if (reply.status !== 404 && !isTransient(request, reply)) reply = await this.#repeat(request);
+      }
+      if (hasFailed(request, reply)) throw refusal(shown, reply);
+      return reply;
     } catch (error) {
-      if (error instanceof BeltError) throw error;
-      const { message, cause } = error as Error;
-      const why = cause instanceof Error ? cause.message : message;
-      throw new BeltError('failed', `${shown}: failed to reach ${base.host}: ${why}`, {
+      if (this.signal.aborted) throw interruption(this.signal);
+      if (!(error instanceof NoAnswer)) throw error;
+      throw new BeltError('failed', `${shown}: failed to reach ${this.#base.host}: ${error.message}`, {
         cause: error,
         retryable: true,
       });
     }
   }
 
-  async #signed({ method, base, path, query, body }: Unsigned): Promise<Record<string, string>> {
+  get #base(): URL {
+    return new URL(this.#place.endpoint ?? `https://s3.${this.#place.region}.amazonaws.com`);
+  }
+
+  async #repeat(request: StoreRequest): Promise<StoreReply> {
+    const { retryMs = STORE_RETRY_MS.known, onRetry, pace } = this.#options;
+    let why: string | null = null;
+    const attempt = async (): Promise<StoreReply> => {
+      if (why !== null) onRetry?.(why);
+      why = 'no response';
+      const reply = await this.#attempt(request);
+      this.#hasAnswered = true;
+      why = `status ${reply.status}`;
+      return reply;
+    };
+    const options = { signal: this.signal, pace, isTransient: (reply: StoreReply) => isTransient(request, reply) };
+    if (!this.#hasAnswered) {
+      const reply = await withHttpRetries(attempt, { ...options, forMs: Math.min(retryMs, STORE_RETRY_MS.unknown) });
+      if (retryMs <= STORE_RETRY_MS.unknown || !isTransient(request, reply)) return reply;
+    }
+    return withHttpRetries(attempt, { ...options, forMs: retryMs });
+  }
+
+  async #attempt({ method, name, query = {}, body, sha256, headers, streams }: StoreRequest): Promise<StoreReply> {
+    const base = this.#base;
+    const path = `${base.pathname.replace(/\/$/, '')}/${this.#place.bucket}/${name}`;
+    const search = new URLSearchParams(query).toString().replaceAll('+', '%20');
+    const call = {
+      method,
+      url: `${base.origin}${path}${search === '' ? '' : `?${search}`}`,
+      headers: { ...(await this.#signed({ method, base, path, query, body, sha256 })), ...headers },
+      body,
+      signal: this.signal,
+    };
+    if (streams !== true) return sendHttp({ ...call, maxBytes: BACKUP_BYTES_MAX });
+    const stream = await openHttp(call);
+    const reply = { status: stream.statusCode ?? 0, headers: stream.headers, body: Buffer.alloc(0) };
+    if (reply.status < 300) return { ...reply, stream };
+    return { ...reply, body: Buffer.from(await readBounded({ body: stream }, 65_536).catch(() => [])) };
+  }
+
+  async #signed({ method, base, path, query, body, sha256 }: Unsigned): Promise<Record<string, string>> {
     const { SignatureV4 } = await import('@smithy/signature-v4');
-    const { id, secret, token } = this.#key;
+    const { id, secret, token } = typeof this.#key === 'function' ? await this.#key() : this.#key;
     const credentials = {
       accessKeyId: id,
       secretAccessKey: secret,
@@ -172,9 +243,11 @@ export class ObjectStore {
       query,
       headers: {
         host: base.host,
-        'x-amz-content-sha256': createHash('sha256')
-          .update(body ?? '')
-          .digest('hex'),
+        'x-amz-content-sha256':
+          sha256 ??
+          createHash('sha256')
+            .update(body ?? '')
+            .digest('hex'),
         // Buckets with Object Lock require a checksum, and this is the one that every store accepts.
         ...(body === undefined ? {} : { 'content-md5': createHash('md5').update(body).digest('base64') }),
       },
@@ -186,7 +259,10 @@ export class ObjectStore {
 }
 
 /** The body of `answer`. Throws once more than `max` bytes came, whatever length it claims, and ends the connection. */
-export async function readBounded({ body }: Response, max: number): Promise<Uint8Array> {
+export async function readBounded(
+  { body }: { readonly body: AsyncIterable<Uint8Array> | null },
+  max: number,
+): Promise<Uint8Array> {
   const parts: Uint8Array[] = [];
   let size = 0;
   for await (const part of body ?? []) {
@@ -203,26 +279,39 @@ interface Unsigned {
   readonly path: string;
   readonly query: Record<string, string>;
   readonly body: Uint8Array | undefined;
+  readonly sha256: string | undefined;
 }
 
-const fresh = (body: Uint8Array): Uint8Array<ArrayBuffer> => Uint8Array.from(body);
+export const xmlValue = (text: string, tag: string): string => new RegExp(`<${tag}>([^<]*)<`).exec(text)?.[1] ?? '';
+
+const endOf = ({ body }: HttpReply): string => body.subarray(-4096).toString();
+
+/** S3 reports a late failure of a multipart upload with status 200. */
+const hasFailed = ({ method }: StoreRequest, reply: HttpReply): boolean =>
+  reply.status >= 300 || (method === 'POST' && endOf(reply).includes('<Error>'));
+
+const isTransient = (request: StoreRequest, reply: HttpReply): boolean =>
+  hasFailed(request, reply) && ([408, 429, 500, 502, 503, 504].includes(reply.status) || TRANSIENT.test(endOf(reply)));
 
 /** The region that a store names for a bucket when it rejects a request; null if it names none. */
-function bucketRegion({ headers }: Response, text: string): string | null {
-  const named = headers.get('x-amz-bucket-region') ?? /<Region>([^<]*)</.exec(text)?.[1] ?? '';
+function bucketRegion(reply: HttpReply): string | null {
+  const named = String(reply.headers['x-amz-bucket-region'] ?? xmlValue(endOf(reply), 'Region'));
   // It becomes a part of the host name.
   return /^[a-z0-9-]{1,40}$/.test(named) ? named : null;
 }
 
-export function refusal(what: string, status: number, text: string): BeltError {
-  const said = (tag: string): string | undefined => new RegExp(`<${tag}>([^<]{1,300})<`).exec(text)?.[1];
-  return new BeltError(
-    'failed',
-    `${what}: ${said('Message') ?? said('Code') ?? `the object store returned status ${status}`}`,
-    {
-      retryable: status >= 500 || status === 429,
-    },
-  );
+function refusal(what: string, reply: HttpReply): BeltError {
+  const { status } = reply;
+  const code = xmlValue(endOf(reply), 'Code');
+  const why = (xmlValue(endOf(reply), 'Message') || code || `the object store returned status ${status}`).slice(0, 300);
+  if (status === 507 || /Quota|StorageFull/.test(code))
+    return new BeltError('disk', `${what}: the object store is full (${why})`, {
+      hint: 'Free some space or raise the quota.',
+    });
+  return new BeltError('failed', `${what}: ${why}`, {
+    retryable: status >= 500 || status === 429,
+    ...(status === 404 && code !== 'NoSuchBucket' ? { reason: 'not_found' } : {}),
+  });
 }
 
 /** `s3://BUCKET/PREFIX` in its parts. Throws `usage`. */

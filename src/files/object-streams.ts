@@ -1,68 +1,101 @@
-/** Objects that are too large for memory: multipart uploads and ranged downloads. */
-import { realPace } from '../concurrency/clock.ts';
-import { isBeltError } from '../errors.ts';
-import { type ObjectStore, refusal } from './object-store.ts';
+/** Objects that are too large for memory: multipart uploads and resumable downloads. */
+import { BeltError, isBeltError } from '../errors.ts';
+import { type ObjectStore, xmlValue } from './object-store.ts';
 
-/** The smallest part of a streamed object, the number of parts to plan for (S3 allows 10,000), and the tries of each. */
-const PARTS = { bytes: 8 * 1024 * 1024, count: 8_000, attempts: 4 } as const;
+/** The smallest part of a streamed object, and the number of parts to plan for (S3 allows 10,000). */
+const PARTS = { bytes: 8 * 1024 * 1024, count: 8_000 } as const;
+/** How long aborting an upload may take, ms. */
+const ABORT_MS = 10_000;
+/** How often in a row a download may break off without a byte. */
+const STALLS_MAX = 5;
+
+export type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
+
+export interface ByteRange {
+  readonly start: number;
+  /** Inclusive. */
+  readonly end?: number | undefined;
+}
 
 /** Uploads an object of any size, and holds one part in memory. Nothing is stored if `chunks` throws. */
 export async function putStream(
   store: ObjectStore,
   name: string,
-  chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+  chunks: Chunks,
   expectedBytes: number,
 ): Promise<void> {
   const size = Math.max(PARTS.bytes, Math.ceil(expectedBytes / PARTS.count));
   let uploadId: string | undefined;
+  let bytes = 0;
   const parts: string[] = [];
   try {
-    for await (const part of inParts(chunks, size)) {
-      if (uploadId === undefined && part.length < size) return await patiently(store, () => store.put(name, part));
-      uploadId ??= xmlValue(await patiently(store, () => store.send('POST', name, { uploads: '' })), 'UploadId');
+    for await (const body of inParts(chunks, size)) {
+      if (uploadId === undefined && body.length < size) return await store.put(name, body);
+      uploadId ??= xmlValue(
+        String((await store.send({ method: 'POST', name, query: { uploads: '' } })).body),
+        'UploadId',
+      );
       const query = { partNumber: String(parts.length + 1), uploadId };
-      let tag = '';
-      const onHeaders = (headers: Headers): void => {
-        tag = headers.get('etag') ?? '';
-      };
-      await patiently(store, () => store.send('PUT', name, query, part, { onHeaders }));
-      parts.push(`<Part><PartNumber>${query.partNumber}</PartNumber><ETag>${tag}</ETag></Part>`);
+      const { headers } = await store.send({ method: 'PUT', name, query, body });
+      parts.push(`<Part><PartNumber>${query.partNumber}</PartNumber><ETag>${headers.etag}</ETag></Part>`);
+      bytes += body.length;
     }
     if (uploadId === undefined) return await store.put(name, new Uint8Array());
-    const list = Buffer.from(`<CompleteMultipartUpload>${parts.join('')}</CompleteMultipartUpload>`);
-    // S3 reports a late failure of this request with status 200.
-    const answer = Buffer.from(await store.send('POST', name, { uploadId }, list)).toString();
-    if (answer.includes('<Error>')) throw refusal(name, 500, answer);
+    const body = Buffer.from(`<CompleteMultipartUpload>${parts.join('')}</CompleteMultipartUpload>`);
+    await store.send({ method: 'POST', name, query: { uploadId }, body }).catch(async (error: unknown) => {
+      // An earlier attempt may have completed the upload, and only its reply was lost.
+      if (!isBeltError(error) || error.reason !== 'not_found') throw error;
+      if (Number((await store.send({ method: 'HEAD', name })).headers['content-length']) !== bytes) throw error;
+    });
   } catch (error) {
-    if (uploadId !== undefined) await store.send('DELETE', name, { uploadId }).catch(() => undefined);
+    if (uploadId !== undefined)
+      await store
+        .detached(ABORT_MS)
+        .send({ method: 'DELETE', name, query: { uploadId } })
+        .catch(() => undefined);
     throw error;
   }
 }
 
-/** Downloads an object of any size in ranges. */
-export async function* getStream(store: ObjectStore, name: string): AsyncGenerator<Uint8Array> {
-  let total = 1;
-  const onHeaders = (headers: Headers): void => {
-    total = Number(headers.get('content-range')?.split('/')[1] ?? 0);
-  };
-  for (let offset = 0; offset < total; ) {
-    const range = `bytes=${offset}-${offset + PARTS.bytes / 4 - 1}`;
-    const part = await patiently(store, () => store.send('GET', name, {}, undefined, { range, onHeaders }));
-    if (part.length === 0) return;
-    offset += part.length;
-    yield part;
+/** Aborts the uploads under `prefix` that began before `before` (ms since 1970). A killed process leaves those. */
+export async function abortUploads(store: ObjectStore, prefix: string, before: number): Promise<void> {
+  const list = async (query: Record<string, string>): Promise<string[]> =>
+    String((await store.send({ method: 'GET', name: '', query })).body).match(/<Upload>.*?<\/Upload>/gs) ?? [];
+  const own = await list({ uploads: '', prefix });
+  // MinIO only accepts a whole key as the prefix.
+  for (const upload of own.length > 0 ? own : await list({ uploads: '' })) {
+    const name = xmlValue(upload, 'Key');
+    if (name.startsWith(prefix) && Date.parse(xmlValue(upload, 'Initiated')) < before)
+      await store.send({ method: 'DELETE', name, query: { uploadId: xmlValue(upload, 'UploadId') } });
   }
 }
 
-/** One failed request must not end a transfer of hours. */
-async function patiently<T>({ signal }: ObjectStore, send: () => Promise<T>): Promise<T> {
-  for (let attempt = 1; ; attempt += 1) {
+/** Downloads an object in one request, and resumes where a connection broke off. */
+export async function* getStream(
+  store: ObjectStore,
+  name: string,
+  { start, end }: ByteRange = { start: 0 },
+): AsyncGenerator<Uint8Array> {
+  const headers: Record<string, string> = {};
+  for (let [offset, stalls] = [start, 0]; ; stalls += 1) {
+    if (offset > 0 || end !== undefined) headers['range'] = `bytes=${offset}-${end ?? ''}`;
+    const {
+      stream,
+      status,
+      headers: { etag },
+    } = await store.send({ method: 'GET', name, headers, streams: true });
+    if (etag !== undefined) headers['if-match'] = etag;
     try {
-      return await send();
-    } catch (error) {
-      signal.throwIfAborted();
-      if (!isBeltError(error) || !error.retryable || attempt === PARTS.attempts) throw error;
-      await realPace.sleep(250 * 2 ** attempt, signal);
+      if (offset > 0 && status !== 206) throw new Error('the store ignores ranges');
+      for await (const chunk of stream as AsyncIterable<Buffer>) {
+        [offset, stalls] = [offset + chunk.length, 0];
+        yield chunk;
+      }
+      return;
+    } catch (cause) {
+      stream?.destroy();
+      if (stalls >= STALLS_MAX)
+        throw new BeltError('failed', `Failed to download ${name}: ${(cause as Error).message}`, { cause });
     }
   }
 }
@@ -80,6 +113,3 @@ async function* inParts(chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>
     }
   if (length > 0) yield part.subarray(0, length);
 }
-
-const xmlValue = (body: Uint8Array, tag: string): string =>
-  new RegExp(`<${tag}>([^<]*)<`).exec(Buffer.from(body).toString())?.[1] ?? '';

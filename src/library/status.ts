@@ -5,6 +5,7 @@ import { reportSwarm } from '../operations/nodes/swarm-report.ts';
 import type { ServiceHealth } from '../planning/tasks/service-health.ts';
 import { on } from './call.ts';
 import type { Workplace } from './workplace.ts';
+import { backupsDocument } from '../operations/backups/status.ts';
 
 export interface ManagerStatus {
   readonly name: string;
@@ -31,6 +32,11 @@ export interface SwarmStatus {
   readonly backup: {
     readonly everyMs: number;
     readonly last: { readonly at: string } | null;
+    readonly problem: string | null;
+  } | null;
+  /** The backups of `belt backup`; null if there are none. `takenAt` is in ISO 8601 format. */
+  readonly backups?: {
+    readonly lastComplete: { readonly id: string; readonly takenAt: string } | null;
     readonly problem: string | null;
   } | null;
   /** Null if no node has an engine. */
@@ -66,9 +72,21 @@ export interface NodeList {
 /** Reports the leader, the quorum and service health. Rejects with `no_quorum` if the managers have lost quorum. */
 export function swarmStatus(place: Workplace): Promise<SwarmStatus> {
   return on(place, async (ws) => {
-    const { status, services, warnings } = await reportSwarm(ws);
+    const { status, backups, services, warnings } = await reportSwarm(ws);
     const { leader, term, managers, workers, quorum, reachable, tolerates, backup } = status;
-    return { leader, term, managers, workers, quorum, reachable, tolerates, backup, services, warnings };
+    return {
+      leader,
+      term,
+      managers,
+      workers,
+      quorum,
+      reachable,
+      tolerates,
+      backup,
+      backups: backups && backupsDocument(backups),
+      services,
+      warnings,
+    };
   });
 }
 

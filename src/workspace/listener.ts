@@ -60,6 +60,7 @@ export const EVENTS = {
   no_cluster: 'note',
   snapshots_stay: 'warning',
   backups_kept: 'note',
+  backup_note: 'note',
   manager_chosen: 'note',
   remote_environment: 'warning',
   group_step: 'note',

@@ -26,6 +26,8 @@ export const CA_PASSPHRASE = 'BELT_CA_PASSPHRASE';
 /** What else belongs to a new cluster, and has to be there when it is. */
 interface Dowry {
   readonly settle?: () => void;
+  /** Default: a new one. */
+  readonly sshKey?: Parameters<typeof createCluster>[2]['sshKey'] | undefined;
   /** What is known of its machines. */
   readonly known?: Pick<ClusterState, 'machines' | 'hostKeys'>;
 }
@@ -39,7 +41,7 @@ export async function newCluster(
   name: string,
   command: string,
   world: World,
-  { settle, known }: Dowry = {},
+  { settle, known, sshKey }: Dowry = {},
 ): Promise<void> {
   const files = clusterFiles(home, name);
   const id = existsSync(files.caCertificate)
@@ -50,7 +52,7 @@ export async function newCluster(
     ensureAuthority(files, clusterId, world);
     settle?.();
   };
-  const birth = { id: clusterId, sshKey: generateSshKeyPair(`belt-${name}`), known, prepare };
+  const birth = { id: clusterId, sshKey: sshKey ?? generateSshKeyPair(`belt-${name}`), known, prepare };
   createCluster(home, name, birth, command, world.now());
   new Consents(world.env).add([clusterClaim(name, clusterPublicKey(files))]);
 }

@@ -3,8 +3,18 @@
 # Exit statuses: 73 for a full disk, 75 for a volume that is busy.
 root={{root}}
 fail() { echo "$1" >&2; exit "${2:-1}"; }
-home() { echo "$root/volumes/$1"; }
-has_data() { [ -n "$(find "$(home "$1")/_data" -mindepth 1 -print -quit 2>/dev/null)" ]; }
+# The name of a bind mount is its path. It gets a home for temporary copies, but its data stays where it is.
+key_of() { printf %s "$1" | sha256sum | cut -c 1-24; }
+home() { case $1 in /*) echo "$root/belt-binds/$(key_of "$1")" ;; *) echo "$root/volumes/$1" ;; esac; }
+data_of() { case $1 in /*) realpath -m "$1" ;; *) echo "$root/volumes/$1/_data" ;; esac; }
+has_data() { [ -f "$(data_of "$1")" ] || [ -n "$(find "$(data_of "$1")" -mindepth 1 -print -quit 2>/dev/null)" ]; }
+incoming() {
+  case $1 in
+    /*) if mountpoint -q "$1"; then echo "$1/.belt-incoming"; else echo "$(data_of "$1").belt-incoming"; fi ;;
+    *) echo "$(home "$1")/belt-incoming" ;;
+  esac
+}
+free_kb() { df -Pk "$1" | awk 'NR == 2 { print $4 }'; }
 exists() { [ -d "$(home "$1")" ]; }
 used_kb() { du -skx "$1" 2>/dev/null | cut -f 1 | grep . || echo 0; }
 # rsync writes in blocks of 1 kB with --sparse, so only a volume with a sparse file gets that flag.
@@ -18,16 +28,34 @@ lock() {
   flock -w 120 9 || fail "another volume $1 is in progress" 75
 }
 
-# require_space KB: keeps 64 MB free for Docker and the agent.
+# require_space KB [PATH]: keeps 64 MB free for Docker and the agent.
 require_space() {
-  free=$(df -Pk "$root/volumes" | awk 'NR == 2 { print $4 }')
+  free=$(free_kb "${2:-$root/volumes}")
   [ "$free" -ge $(($1 + 65536)) ] || fail "the disk has $((free / 1024)) MB free, and $(($1 / 1024 + 64)) MB are required" 73
+}
+
+# users_of NAME...: the running containers that mount one of the volumes, or can write to one of the paths.
+users_of() {
+  for one; do
+    case $one in
+      /*)
+        ids=$(docker ps -q --filter status=running) || echo unknown
+        [ -z "$ids" ] || docker inspect --format \
+          '{{$id := .Id}}{{range .Mounts}}{{if .RW}}{{printf "%.12s %s\n" $id .Source}}{{end -}}{{end -}}' $ids 2>/dev/null |
+          P=$one awk 'index(substr($0, 14) "/", ENVIRON["P"] "/") == 1 { print $1 }'
+        names=$(docker volume ls -q | xargs -r docker volume inspect --format '{{.Name}} {{index .Options "device"}}' 2>/dev/null |
+          P=$one awk '$0 == $1 " " ENVIRON["P"] { print $1 }') ;;
+      *) names=$one ;;
+    esac
+    for name in $names; do docker ps -q --filter "volume=$name" --filter status=running || echo unknown; done
+  done | sort -u
 }
 
 describe_node() {
   ready
   timeout 30 docker info --format '{{.Swarm.NodeAddr}} {{.Swarm.ControlAvailable}} {{.DockerRootDir}}' || fail 'Docker is not responding'
-  command -v rsync || :
+  command -v rsync || echo
+  restic version 2>/dev/null || :
 }
 
 # describe VOLUME: whether it has data, its definition, and the containers that mount it.
@@ -56,7 +84,7 @@ prepare() {
 
 discard() {
   lock transfer
-  rm -rf "$(home "$1")/belt-incoming"
+  rm -rf "$(incoming "$1")"
 }
 
 # await_idle VOLUME SECONDS: waits until no container that mounts the volume runs.

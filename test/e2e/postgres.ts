@@ -58,6 +58,8 @@ export function query(address, statement, port = 5432) {
 /** Inserts rows on every address that answers, so that a second, diverging server would get rows of its own. */
 export class PostgresWriter {
   acknowledged = [];
+  /** When each row was acknowledged, by ID. */
+  times = new Map();
   #next;
   #stopped = false;
   #running;
@@ -71,7 +73,10 @@ export class PostgresWriter {
     while (!this.#stopped) {
       for (const address of addresses) {
         const id = this.#next++;
-        if ((await query(address, `insert into rows values (${id})`)) !== null) this.acknowledged.push(id);
+        if ((await query(address, `insert into rows values (${id})`)) !== null) {
+          this.acknowledged.push(id);
+          this.times.set(id, Date.now());
+        }
       }
       await new Promise((resolve) => setTimeout(resolve, 150));
     }

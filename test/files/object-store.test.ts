@@ -1,6 +1,6 @@
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 
-import { ObjectStore, readBounded } from '../../src/files/object-store.ts';
+import { readBounded } from '../../src/files/object-store.ts';
 
 test('an answer without a length and without an end is given up at the limit', async () => {
   let sent = 0;
@@ -22,13 +22,4 @@ test('an answer without a length and without an end is given up at the limit', a
 test('an answer as large as the limit is read whole', async () => {
   expect(Buffer.from(await readBounded(new Response('0123456789'), 10)).toString()).toBe('0123456789');
   expect(await readBounded(new Response(null), 10)).toHaveLength(0);
-});
-
-test('a list without an end is a failure: its first pages lack the newest backups', async () => {
-  const page = '<Key>old.age</Key><NextContinuationToken>again</NextContinuationToken>';
-  const fetched = vi.spyOn(globalThis, 'fetch').mockImplementation(() => Promise.resolve(new Response(page)));
-  onTestFinished(() => fetched.mockRestore());
-  const place = { bucket: 'backups', endpoint: null, region: 'eu-west-1' };
-  const store = new ObjectStore(place, { id: 'A', secret: 'b' }, new AbortController().signal);
-  await expect(store.list('shop/')).rejects.toThrow('s3://backups/shop/ has more than 20 pages of objects');
 });

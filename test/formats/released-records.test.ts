@@ -6,7 +6,7 @@ import { gunzipSync } from 'node:zlib';
 import { beforeEach, describe, expect, test } from 'vitest';
 
 import { GroupState } from '../../src/operations/groups/group-state.ts';
-import { rememberPlaces } from '../../src/operations/recovery/backup-locations.ts';
+import { rememberPlaces } from '../../src/operations/backups/store-access.ts';
 import { activityRecord, readInstallation } from '../../src/swarm/controller/record.ts';
 import { decryptSecrets } from '../../src/swarm/controller/secrets.ts';
 import { readCatalog } from '../../src/swarm/images/catalog.ts';

@@ -27,7 +27,7 @@ import { readIdentities, recipientsOf, seal } from '../../src/swarm/recovery/bac
 import { CrashSite } from '../crash/crash.ts';
 import { releasedData } from './released.ts';
 import { Claims } from '../../drivers/generic/claims.ts';
-import { placeClaims } from '../../src/operations/recovery/backup-locations.ts';
+import { placeClaims } from '../../src/operations/backups/store-access.ts';
 import { decryptSecrets, encryptSecrets } from '../../src/swarm/controller/secrets.ts';
 import { rememberDestination } from '../../src/operations/volumes/backup-storage.ts';
 

@@ -48,7 +48,7 @@ export class Ledger {
   backups() {
     const { bucket } = this.world;
     return [...this.#backups]
-      .filter(([key, { archive }]) => key in bucket && archive in bucket)
+      .filter(([key, { archive, manifest = key }]) => manifest in bucket && archive in bucket)
       .map(([, backup]) => backup);
   }
 
@@ -127,6 +127,7 @@ export class Ledger {
 
   /** Rule 3: an outdated copy is never backed up as current. The manifest completes a backup. */
   stored(key, process) {
+    if (key.includes('/cluster-')) return key.includes('/catalog/') && this.#catalogued(key);
     const content = JSON.parse(this.world.bucket[key]);
     if (!('manifest' in content)) {
       process.upload = { ...content, archive: key, place: 'a backup', process };
@@ -139,6 +140,18 @@ export class Ledger {
         'outdated-backup',
         `The outdated copy of ${volume} on ${content.manifest.node} was backed up with ${show(data.rows)}`,
       );
+  }
+
+  #catalogued(manifest) {
+    const { bucket } = this.world;
+    for (const { name, node, content } of JSON.parse(bucket[manifest]).content.data) {
+      const repository = manifest.replace(/catalog.*/, content.repository);
+      const { pack } = JSON.parse(bucket[`${repository}/snapshots/${content.snapshot}`]);
+      const archive = `${repository}/data/${pack.slice(0, 2)}/${pack}`;
+      const saved = JSON.parse(bucket[archive]);
+      this.#backups.set(`${manifest} ${archive}`, { ...saved, archive, manifest, place: 'a backup' });
+      if (saved.isOutdated) this.fail('outdated-backup', `The outdated copy of ${name} on ${node} was backed up`);
+    }
   }
 
   /**

@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 
+import { generateYear } from './backup-year.ts';
 import { generate, shrink } from './history.ts';
 import { launch } from './launch.ts';
 import { PLANTED } from './planted.ts';
@@ -14,6 +15,7 @@ const { values: options } = parseArgs({
     steps: { type: 'string', default: '40' },
     failures: { type: 'string', default: '1' },
     replay: { type: 'string' },
+    year: { type: 'string' },
     planted: { type: 'boolean' },
     plant: { type: 'string' },
     verbose: { type: 'boolean' },
@@ -31,7 +33,7 @@ function count(name) {
 function* histories() {
   if (options.replay) return yield* Object.entries(JSON.parse(readFileSync(options.replay, 'utf8')));
   for (let seed = count('seed'); seed < count('seed') + count('seeds'); seed += 1)
-    yield [`seed ${seed}`, generate(seed, count('steps'))];
+    yield [`seed ${seed}`, options.year ? generateYear(seed, count('year')) : generate(seed, count('steps'))];
 }
 
 function format({ belt, by, exit, output, change, running, name: _name, ...event }) {
@@ -71,7 +73,7 @@ async function search(patches) {
     kinds.add(kind);
     // An expected exit code only holds after all earlier steps.
     const short =
-      violation.rule === 'exit'
+      violation.rule === 'exit' || options.year
         ? history
         : await shrink(history, async (candidate) => (await simulate(candidate)).violation?.rule === violation.rule);
     const result = await simulate(short);

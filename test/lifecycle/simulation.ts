@@ -3,6 +3,7 @@ import { run } from '../../src/cli/run.ts';
 import { BeltError } from '../../src/errors.ts';
 import { Random } from '../sim/random.ts';
 import { clusterFile, composeFile, STACK } from './application.ts';
+import { BACKUP_EVENTS, rowsInUse } from './backup-year.ts';
 import { CLAIMS, consentOf } from './claims.ts';
 import { Ledger } from './ledger.ts';
 import { clock, EPOCH, processes } from './runtime/clock.ts';
@@ -22,6 +23,7 @@ let pids = 0;
 
 /** Each event gets the simulation, the step with its `machine`, and the command that it interrupts. */
 const EVENTS = {
+  ...BACKUP_EVENTS,
   write: ({ ledger }, _, process) => ledger.write({ isAlone: process === undefined }),
   wait: (_, { seconds }) => clock.sleep(seconds * 1000),
   edit: ({ edits }, { service, set }) => {
@@ -59,6 +61,8 @@ class Simulation {
   edits = {};
   /** The steps as they ran, with real names, exit codes and output. */
   trace = [];
+  /** The rows in use at the start of each command. */
+  rowsAt = [];
   #running = new Set();
   #consents = [];
   #lastCommand;
@@ -152,6 +156,7 @@ class Simulation {
     const { belt: line, by: operator = OPERATORS[0] } = entry;
     const ended = Promise.withResolvers();
     const startedAt = clock.now;
+    this.rowsAt.push({ at: startedAt, rows: rowsInUse(world) });
     let concurrent = null;
     const process = {
       pid: ++pids,
@@ -183,7 +188,12 @@ class Simulation {
     const terminal = { stdout: output('stdout'), stderr: output('stderr'), stdin: {} };
     const ports = {
       cwd: `${ROOT}/${operator}/shop`,
-      env: { HOME: `${ROOT}/${operator}`, BELT_OPERATOR: operator },
+      env: {
+        HOME: `${ROOT}/${operator}`,
+        BELT_OPERATOR: operator,
+        BELT_BACKUP_ACCESS_KEY_ID: 'id',
+        BELT_BACKUP_SECRET_ACCESS_KEY: 'store-secret',
+      },
       now: Date.now,
       signal: process.stop.signal,
       drivers: { docker: simulatedDriver(world, process.io) },
@@ -192,7 +202,7 @@ class Simulation {
       .run(process, () => run([...process.words, '--yes', '--progress=none'], terminal, ports, '0.3.0'))
       .then(process.end, ended.reject);
     const exit = await ended.promise;
-    const name = process.words.slice(0, /^(stack|swarm|volume|service) /.test(line) ? 2 : 1).join(' ');
+    const name = process.words.slice(0, /^(backup|stack|swarm|volume|service) /.test(line) ? 2 : 1).join(' ');
     Object.assign(entry, { name, exit, output: process.stdout + process.stderr });
 
     const { error, restored } = process;

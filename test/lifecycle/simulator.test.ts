@@ -21,6 +21,12 @@ describe('the lifecycle simulator', { timeout: 600_000 }, () => {
     expect(summary.writes).toBeGreaterThan(0);
   });
 
+  test('restores every complete backup after a year of schedules and failures', async () => {
+    const summary = await launch('--year', '7');
+    expect(reportsOf(summary)).toBe('');
+    expect(summary.commands['backup restore'][0]).toBeGreaterThan(4);
+  });
+
   test.each(Object.entries(PLANTED))('finds the planted fault %s', async (name, { rule }) => {
     expect((await launch('--plant', name)).failures).toMatchObject([{ rule }]);
   });

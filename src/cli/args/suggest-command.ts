@@ -31,7 +31,7 @@ const ALIASES: Readonly<Record<string, string | null>> = {
   join: 'swarm join',
   promote: 'swarm promote',
   token: 'swarm token',
-  backup: 'swarm backup',
+
   label: 'swarm label',
   drain: 'swarm drain',
   scp: 'cp',

@@ -8,6 +8,7 @@ import { defineCommand } from '../command.ts';
 import { DRY_RUN, textOr } from '../options.ts';
 import { showPreview } from '../views/steps.ts';
 import { tryUpdatingController } from '../../operations/controller/install-controller.ts';
+import { resealSchedule } from '../../operations/recovery/schedule-backups.ts';
 
 export const command = defineCommand({
   options: { ...DRY_RUN, timeout: textOr('5m', 'Time to wait for all nodes') },
@@ -16,7 +17,7 @@ export const command = defineCommand({
     const timeoutMs = parseDuration(args.timeout, 'timeout');
     if (args['dry-run']) return showPreview(ctx, await previewRotation(ctx));
     const status = await rotateAuthority(ctx, timeoutMs);
-    for (const problem of [await tryRenewingExporter(ctx), await tryUpdatingController(ctx)])
+    for (const problem of [await resealSchedule(ctx), await tryRenewingExporter(ctx), await tryUpdatingController(ctx)])
       if (problem !== null) ctx.ui.warn(problem, 'agent_problem');
     const left = rotationLeft(status, (name) => ctx.cluster().state.machines[name]?.driver);
     ctx.ui.report(status, (ui) => {
@@ -27,7 +28,7 @@ export const command = defineCommand({
     });
     if (left !== null) throw left;
     ctx.ui.warn(
-      'Other operators need a new belt cluster export. Backups from before the rotation are no longer accepted, including those of volumes (belt volume backup). Take a new one now: belt swarm backup',
+      'Other operators need a new belt cluster export. Earlier backups contain the retired CA, and earlier files of belt swarm backup are no longer accepted. Without a schedule, take a new backup now: belt backup create',
       'old_backup',
     );
   },

@@ -11,6 +11,7 @@ import type { Columns } from '../output/table.ts';
 import { flag, oneOf } from '../options.ts';
 import { showServices } from '../views/services.ts';
 import { controllerLine } from '../views/controller.ts';
+import { backupsDocument, backupsLine } from '../../operations/backups/status.ts';
 
 /** Of the status, what scripts may use. */
 const FIELDS = [
@@ -35,6 +36,7 @@ export const command = defineCommand({
       storage,
       services,
       controller: seen.controller,
+      backups: seen.backups && backupsDocument(seen.backups),
       volumeBackups: seen.volumeBackups && volumeBackupDocument(seen.volumeBackups),
     };
     ctx.ui.report(document, (ui) => show(ui, seen, ctx.ports.now(), output === 'wide'));
@@ -45,11 +47,12 @@ export const command = defineCommand({
 
 function show(
   ui: Ui,
-  { status, warnings, storage, services, volumeBackups, controller }: SwarmReport,
+  { status, warnings, storage, services, volumeBackups, backups, controller }: SwarmReport,
   now: number,
   isWide: boolean,
 ): void {
   for (const line of statusLines(status, now)) ui.text(line);
+  if (backups !== null) ui.text(backupsLine(backups, now));
   for (const line of volumeBackups === null ? [] : volumeBackupLines(volumeBackups, now)) ui.text(line);
   if (controller !== null) ui.text(controllerLine(controller, now));
   if (isWide) ui.text(raftLine(status));

@@ -9,6 +9,8 @@ import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { newBackupFile, readBackup } from '../../operations/recovery/backup-files.ts';
 import { recoveryScript } from '../../operations/recovery/recovery-script.ts';
 import type { ExportWish } from '../../operations/cluster/share-cluster.ts';
+import { hasDestination } from '../../operations/backups/destination.ts';
+import { readRestoreInputs } from '../../operations/backups/restore-inputs.ts';
 
 interface Typed {
   /** `-` for stdout. */
@@ -48,6 +50,17 @@ export async function exportScript(ws: WorkspaceView, named: string | undefined)
     throw new BeltError('usage', `--script prints to stdout. Redirect it with > ${quoted(named)}`, {
       hint: cmd`belt cluster export --script`,
     });
+  if (await hasDestination(ws)) {
+    const {
+      backup,
+      destination: { to, access },
+    } = await readRestoreInputs(ws, { id: 'latest' });
+    const storeFlags =
+      access === null
+        ? []
+        : ['--region', access.region, ...(access.endpoint === null ? [] : ['--endpoint', access.endpoint])];
+    return recoveryScript({ backup, place: to, key: 'backup.key', storeFlags });
+  }
   const { file, backup } = await readBackup(ws, 'latest', { force: false });
   // Later backups have other names, and a backup on a manager's disk is lost with the cluster.
   const place = file.startsWith('s3://') ? file.slice(0, file.lastIndexOf('/')) : 'backups';

@@ -38,16 +38,16 @@ export async function readSchedule(ws: WorkspaceView, args: TypedSchedule): Prom
     endpoint: args.endpoint ?? null,
     region,
     recipients: args.recipient ?? [],
-    key: args['store-key'] ? await readKey(ws) : null,
+    key: args['store-key'] ? await readStoreKey(ws) : null,
   };
 }
 
-async function readKey({ ports }: WorkspaceView): Promise<StoreKey> {
+export async function readStoreKey({ ports }: WorkspaceView): Promise<StoreKey> {
   const [id, secret, ...more] = ((await ports.readStdin?.(KEY_BYTES_MAX)) ?? '')
     .split(/\s+/)
     .filter((word) => word !== '');
   if (id !== undefined && secret !== undefined && more.length === 0) return { id, secret };
   throw new BeltError('usage', '--store-key requires an access key ID and a secret on stdin, separated by whitespace', {
-    hint: 'For example: echo "$ID $SECRET" | belt swarm backup --every 6h --to s3://BUCKET/PREFIX --store-key',
+    hint: 'For example: echo "$ID $SECRET" | belt backup schedule --every 6h --to s3://BUCKET/PREFIX --store-key',
   });
 }

@@ -26,6 +26,7 @@ import { runPlan } from '../../workspace/run-plan.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { CA_PASSPHRASE, issueOperator } from '../../workspace/new-cluster.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
+import { addRetired } from '../recovery/backup-trust.ts';
 
 type Status = CallResult<'ca.status'>;
 const LOOK_MS = 300;
@@ -125,6 +126,13 @@ async function dropOld(ctx: Workspace, next: Authority, ask: Ask): Promise<void>
     return swarm.recordOwn();
   });
   await briefly(ctx, ({ files }) => {
+    const former = splitPem(readFileSync(files.caCertificate, 'utf8')).filter(
+      (root) => root.trim() !== next.certificate.trim(),
+    );
+    addRetired(
+      files,
+      former.map((root) => ({ root, at: ctx.ports.now() })),
+    );
     trust(files, [next.certificate]);
     for (const file of nextFiles(files)) rmSync(file, { force: true });
   });

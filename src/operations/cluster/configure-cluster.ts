@@ -23,7 +23,7 @@ import { beltLine } from '../../workspace/hints/command-line.ts';
 import { needSwarmsPort } from '../../workspace/network/data-path-port.ts';
 import { SILENT } from '../../workspace/listener.ts';
 import { Workspace, type WorkspaceView } from '../../workspace/workspace.ts';
-import { placeClaims } from '../recovery/backup-locations.ts';
+import { placeClaims } from '../backups/store-access.ts';
 import { lineToFollow } from './config-follow-up.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
 

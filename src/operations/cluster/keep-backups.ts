@@ -7,7 +7,7 @@ import type { ClusterView, WorkspaceView } from '../../workspace/workspace.ts';
 import { replaceFileSync } from '../../files/atomic-file.ts';
 
 /** The key also opens the copies in other places, and `backups.json` lists those places. */
-const KEPT = ['backups', 'backups.json', 'volume-backups.json', 'backup.key'];
+const KEPT = ['backups', 'backups.json', 'backup-destination.json', 'volume-backups.json', 'backup.key'];
 
 /** No cluster can have this name, and a new cluster with the old name must not find these backups. */
 function archiveOf({ home }: WorkspaceView, { name, tag }: ClusterView): string {

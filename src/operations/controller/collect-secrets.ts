@@ -17,7 +17,10 @@ import { needYes } from '../../workspace/consent.ts';
 import { hookClaims } from '../../workspace/hooks.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { OWN_FOLDER } from './manager-workspace.ts';
-import { placeClaims } from '../recovery/backup-locations.ts';
+import { readVolumeBackups } from '../../swarm/volumes/backup-record.ts';
+import { withSwarm } from '../../workspace/swarm-session.ts';
+import { filesAt, storeAccess, testStore } from '../backups/store-access.ts';
+import { readRetired } from '../recovery/backup-trust.ts';
 
 export interface SecretsRequest {
   /** `NAME` or `NAME=VALUE` of further environment variables. */
@@ -38,7 +41,6 @@ export interface Collected extends Omit<ControllerSecrets, 'cluster'> {
 /** Configuration keys that name a file. */
 const FILE_KEYS: readonly string[] = ['cloud_init', 'ca_file', 'cacert'];
 const AWS_KEYS: readonly string[] = ['access_key_id', 'secret_access_key', 'session_token'];
-const S3_PLACE: readonly string[] = ['AWS_REGION', 'AWS_ENDPOINT_URL_S3', 'AWS_ENDPOINT_URL'];
 const FILE_MAX = 64 << 20;
 
 const base64 = (content: string | Buffer): string => Buffer.from(content).toString('base64');
@@ -50,6 +52,7 @@ export function clusterKeys(ws: WorkspaceView, access: SwarmAccess): ControllerS
   const content = {
     'state.json': encodeState({ ...state, machines: {}, orders: {}, hostKeys: {}, removals: {}, resizing: [] }),
     'ca.crt': access.roots,
+    'retired-cas.json': JSON.stringify({ version: 1, retired: readRetired(files) }),
     'ca.key': exportKey(access.authority),
     ssh_key: readFileSync(files.sshKey),
     'ssh_key.pub': readFileSync(files.sshPublicKey),
@@ -105,12 +108,10 @@ export async function collectSecrets(ws: Workspace, request: SecretsRequest): Pr
   all.variable('BELT_DRIVER', settings.driver, false);
   if (!heals) all.variable('BELT_NO_CLOUD', '1', false);
   const drivers = new Set(heals ? [settings.driver, ...driversInPlay(ws.cluster().state)] : []);
-  // Volume backups to S3 require an access key, which the ec2 driver then uses too.
-  const mayUseRole = drivers.has('ec2') && !request.usesS3;
-  const profile = mayUseRole ? inForce(settings, 'ec2', 'instance_profile')?.value : undefined;
+  const profile = drivers.has('ec2') ? inForce(settings, 'ec2', 'instance_profile')?.value : undefined;
   if (profile !== undefined) all.listed.push(`No AWS key: the managers use their instance profile ${String(profile)}`);
   for (const driver of drivers) await collectDriver(ws, settings, driver, all, profile !== undefined);
-  if (request.usesS3) await collectS3(ws, all);
+  if (request.usesS3) await collectS3(ws, all, profile !== undefined);
   if (Object.keys(all.env).some((name) => name.endsWith('_SESSION_TOKEN')))
     throw new BeltError('refused', 'The AWS credentials are temporary, so they would expire on the managers', {
       hint: 'Set ec2.instance_profile, or use the access key of an IAM user with the policy from belt keep --policy.',
@@ -126,18 +127,18 @@ export async function collectSecrets(ws: Workspace, request: SecretsRequest): Pr
   return { env: all.env, files: all.files, hook, listed: all.listed };
 }
 
-async function collectS3(ws: Workspace, all: Collector): Promise<void> {
-  const { env } = ws.ports;
-  const { name, files } = ws.cluster();
-  if (!env['AWS_ACCESS_KEY_ID'] || !env['AWS_SECRET_ACCESS_KEY'])
-    throw new BeltError('config', 'The volume backup schedule requires AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY', {
-      hint: 'Set both to credentials that can write to the bucket.',
-    });
-  for (const variable of S3_PLACE) all.variable(variable, env[variable], false);
-  for (const variable of AWS_KEYS.map((key) => `AWS_${key.toUpperCase()}`)) all.variable(variable, env[variable]);
-  await needYes(ws, placeClaims(files));
-  const places = path.join(files.folder, 'backups.json');
-  if (existsSync(places)) all.files[`project/.belt/${name}/backups.json`] = base64(readFileSync(places));
+/** The store gets variables of its own, so that its endpoint and key do not reach the ec2 driver. Tests the bucket. */
+async function collectS3(ws: Workspace, all: Collector, hasRole: boolean): Promise<void> {
+  const to = (await withSwarm(ws, ws.cluster(), readVolumeBackups)).schedule?.to ?? '';
+  const { endpoint, region, key } = await storeAccess(ws, to);
+  if (!ws.choice.dryRun) await testStore((await filesAt(ws, to)).within(`${ws.cluster().tag.clusterId}/volumes`));
+  all.variable('BELT_BACKUP_ENDPOINT', endpoint ?? undefined, false);
+  all.variable('BELT_BACKUP_REGION', region, false);
+  if (key === 'role' || (hasRole && endpoint === null && key.token !== undefined))
+    return all.variable('BELT_BACKUP_INSTANCE_ROLE', 'true');
+  all.variable('BELT_BACKUP_ACCESS_KEY_ID', key.id);
+  all.variable('BELT_BACKUP_SECRET_ACCESS_KEY', key.secret);
+  all.variable('BELT_BACKUP_SESSION_TOKEN', key.token);
 }
 
 async function collectDriver(ws: Workspace, settings: Settings, name: string, all: Collector, hasRole: boolean) {

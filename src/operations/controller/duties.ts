@@ -24,4 +24,15 @@ export const DUTIES: readonly Duty[] = [
     name: 'scheduled jobs',
     run: async (ws) => (await import('../services/scheduled-jobs.ts')).runScheduledJobs(ws),
   },
+  {
+    name: 'backups',
+    event: 'backup',
+    recordsFailures: true,
+    run: async (ws) => (await import('../backups/scheduled-run.ts')).runDueBackup(ws),
+  },
+  {
+    name: 'the update of cluster backups',
+    event: 'backup',
+    run: async (ws) => (await import('../recovery/schedule-backups.ts')).resealSchedule(ws),
+  },
 ];

@@ -17,6 +17,7 @@ import { localBackups } from '../recovery/backup-age.ts';
 import { readBackup } from '../recovery/backup-files.ts';
 import { servicesOf } from '../services/check-services.ts';
 import { readDataProblems } from '../volumes/data-problems.ts';
+import { visibleBackups } from '../../swarm/backups/record.ts';
 
 /** A row of `belt doctor --json`. It has the keys of every other finding, and `severity`. */
 export interface Advice extends Partial<Omit<UnhealthyService, 'name'>> {
@@ -62,7 +63,7 @@ export async function adviceFor(ws: WorkspaceView): Promise<Advice[]> {
       ...(services?.total ? await holdAdvice(swarm) : []),
       ...unfinished.map((one) => advice('unfinished operation', one.action, describeUnfinished(one), one.next)),
       // Managers take a new scheduled backup by themselves after the CA changes.
-      ...(backup?.last == null ? await backupAdvice(ws) : []),
+      ...(backup?.last == null && (await visibleBackups(swarm)) === null ? await backupAdvice(ws) : []),
     ];
   }).catch((error: unknown) => {
     if (!isBeltError(error) || error.code === 'interrupted') throw error;

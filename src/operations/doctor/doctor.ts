@@ -86,7 +86,7 @@ async function balancerFindings(
   for (const driver of drivers.filter((name) => !down.some((one) => one.driver === name))) {
     try {
       for (const { name, region, address } of await findOrphans(ctx, cluster, driver)) {
-        const next = 'belt doctor --remove # or declare it in the cluster file and run belt apply, to keep its address';
+        const next = 'belt plan # declare it in the cluster file to keep its address, or run belt doctor --remove';
         const document = { finding: 'orphaned load balancer', name, driver, id: address, region, next } as const;
         findings.push({ about: 'balancer', balancer: { name, region }, document });
       }

@@ -29,6 +29,9 @@ import { resumed } from './manage-groups.ts';
 import { openContext, type GroupContext } from './context.ts';
 import { shareConfig } from '../controller/share-config.ts';
 import { declareBalancers, removeUndeclared } from '../load-balancers/reconcile.ts';
+import { applyDeclaredSchedule } from '../backups/schedule.ts';
+import { storeAccess } from '../backups/store-access.ts';
+import { resealSchedule } from '../recovery/schedule-backups.ts';
 
 export interface ApplyOptions {
   readonly file?: string | undefined;
@@ -55,8 +58,10 @@ export async function applyGroups(
 ): Promise<GroupsPlan> {
   const ctx = await openContext(ws, request.file, request.edit);
   const { groupState, declared } = ctx;
-  const resumeGroups = (): void =>
+  const resumeGroups = (): void => {
+    groupState.resumeRestored();
     groupState.update(resumed(groupState.current, request.resumes ?? [], groupState.now(ws.ports)));
+  };
   // Stored with the first round, so that the groups stay paused if the plan is declined.
   resumeGroups();
   const plan = await planObserved(ctx, await observe(ctx), request.force);
@@ -71,6 +76,9 @@ export async function applyGroups(
     ...(request.file ? ['--file', request.file] : []),
   ]);
   await needYes(ctx.ws, ctx.claims ?? [], trust);
+  const changesSchedule = plan.configuration.some(({ key }) => key === 'backup');
+  // Missing credentials are reported before any machine is created.
+  if (changesSchedule && ctx.backup !== undefined) await storeAccess(ctx.ws, ctx.backup.to, ctx.backup);
   if (isChanged) await confirmPlan(ctx.ws, plan);
   // Also if the plan is empty, because the file must match the declaration that the cluster stores.
   if (ctx.edited !== null) writeEdited(ctx.edited);
@@ -86,6 +94,9 @@ export async function applyGroups(
     });
   };
   await reconcile(ctx, request, storeDeclaration);
+  if (changesSchedule) await applyDeclaredSchedule(ctx.ws, ctx.backup);
+  const outdated = isChanged ? await resealSchedule(ctx.ws) : null;
+  if (outdated !== null) ws.tell('old_backup', outdated);
   return plan;
 }
 

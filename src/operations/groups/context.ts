@@ -28,7 +28,8 @@ import { requireBalancers, resolveEntries } from '../load-balancers/declared.ts'
 import type { FileClaim } from '../../config/consent.ts';
 import { setupIdentity, setupOf } from '../../planning/groups/setup-specification.ts';
 import { PLAIN_MARK } from '../../planning/groups/setup-state.ts';
-import { setupClaims, withInlineSetup } from './setup-files.ts';
+import { setupClaims, withInlineSetup, backupClaims } from './setup-files.ts';
+import type { BackupEntry } from '../../planning/backups/specification.ts';
 
 export interface GroupContext {
   readonly ws: Workspace;
@@ -42,6 +43,8 @@ export interface GroupContext {
   readonly declared: { readonly groups: Readonly<Record<string, GroupEntry>>; readonly limits: Limits };
   /** The load balancers of the file. Empty if there is no file. */
   readonly loadBalancers: DeclaredBalancers;
+  /** The backup schedule of the file. */
+  readonly backup?: BackupEntry | undefined;
   /** Keys that the file sets in the cluster's configuration. */
   readonly config: readonly ConfigValue[];
   /** The cluster file as this command edited it. It is not written yet. */
@@ -64,9 +67,10 @@ export async function openContext(ws: Workspace, file?: string, edit?: Edit): Pr
   return {
     ...context,
     loadBalancers: resolveEntries(declared.loadBalancers, context.declared.groups, driver),
+    backup: declared.backup,
     config: declared.config,
     edited: declared.edited,
-    claims: setupClaims(declared, groups, groupState.current.groups),
+    claims: [...setupClaims(declared, groups, groupState.current.groups), ...backupClaims(declared)],
   };
 }
 

@@ -11,6 +11,7 @@ import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { issueCertificate } from '../certs/operators.ts';
 import { tryRenewingExporter } from '../metrics/exporter-certificate.ts';
+import { visibleBackups } from '../../swarm/backups/record.ts';
 
 /** A problem that is sent to the hook, because an operator would not notice it otherwise. */
 export interface Alert {
@@ -55,8 +56,9 @@ async function renew(ws: Workspace, name: string): Promise<string | null> {
 
 /** The time of the last backup in ms since 1970, or null if there is none. */
 async function lastBackup(ws: Workspace): Promise<number | null> {
-  const { entries, scheduled } = await withSwarm(ws, ws.cluster(), async (swarm) => ({
+  const { entries, scheduled, complete } = await withSwarm(ws, ws.cluster(), async (swarm) => ({
     entries: await journalOf(swarm),
+    complete: (await visibleBackups(swarm))?.lastComplete?.takenAt,
     scheduled: (await swarm.cluster('cluster.status', {})).backup?.last?.at,
   }));
   // A backup without Docker's Swarm state is not journaled, so check the local files too.
@@ -67,7 +69,7 @@ async function lastBackup(ws: Workspace): Promise<number | null> {
         .filter((file) => file.isFile())
         .map(({ mtimeMs }) => mtimeMs)
     : [];
-  const times = [...files, ...backupTimes(entries, scheduled)];
+  const times = [...files, ...backupTimes(entries, scheduled), ...(complete === undefined ? [] : [complete])];
   return times.length === 0 ? null : Math.max(...times);
 }
 

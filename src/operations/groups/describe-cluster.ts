@@ -17,6 +17,7 @@ import { readDeclared } from './declared.ts';
 import { withoutPins } from '../../planning/volumes/pin-label.ts';
 import { readStored } from '../load-balancers/declared.ts';
 import type { ConfigValue } from '../../config/config-file.ts';
+import { readBackupState } from '../../swarm/backups/record.ts';
 import { inForce } from '../../config/settings.ts';
 
 /** The file with every default written out. */
@@ -44,14 +45,15 @@ async function hostSettings(ws: Workspace): Promise<ConfigValue[]> {
  */
 export async function describeCluster(ws: Workspace, { nodesOnly = false } = {}): Promise<string> {
   const cluster = ws.cluster();
-  const { nodes, page, balancers } = await withSwarm(ws, cluster, async (swarm) => ({
+  const { nodes, page, balancers, backup } = await withSwarm(ws, cluster, async (swarm) => ({
     nodes: (await swarm.cluster('cluster.nodes', {})).nodes.map((node) => (nodesOnly ? { ...node, labels: {} } : node)),
     page: (await GroupState.read(swarm)).current,
     balancers: (await readStored(swarm)).declared,
+    backup: (await readBackupState(swarm)).schedule?.declared ?? undefined,
   }));
   const { groups, limits } = page;
   const loadBalancers = Object.fromEntries(Object.entries(balancers).map(([name, { entry }]) => [name, entry]));
-  const declared = { cluster: cluster.name, groups, limits, loadBalancers, config: await hostSettings(ws) };
+  const declared = { cluster: cluster.name, groups, limits, loadBalancers, backup, config: await hostSettings(ws) };
   if (!nodesOnly && Object.keys(groups).length > 0) return withoutDefaults(declared);
   const { machines } = await currentFleet(ws, cluster);
   const managers = nodes.filter(({ role }) => role === 'manager');

@@ -17,6 +17,7 @@ import {
   type RecordVersion,
 } from '../../swarm/records/cluster-record.ts';
 import { withoutSetup } from '../../planning/groups/setup-specification.ts';
+import { RESTORED_PAUSE } from '../../planning/backups/specification.ts';
 
 const times = v.record(v.string(), v.number());
 const Failure = v.object({ why: v.string(), at: v.number(), times: v.number() });
@@ -104,6 +105,13 @@ export class GroupState {
 
   get current(): StoredGroups {
     return this.#page;
+  }
+
+  /** Resumes, in memory, the groups that a restore has paused. */
+  resumeRestored(): void {
+    const { history } = this.#page;
+    const paused = Object.fromEntries(Object.entries(history.paused).filter(([, { why }]) => why !== RESTORED_PAUSE));
+    this.update({ history: { ...history, paused } });
   }
 
   /** Changes the state in memory. The next {@link write} stores it. */

@@ -19,6 +19,7 @@ import { sparingData } from './spare-data.ts';
 import { checkHooks, hookedSteps } from '../../workspace/hooks.ts';
 import { checkUserData } from '../machines/user-data.ts';
 import { type BalancersPlan, planLoadBalancers } from '../load-balancers/reconcile.ts';
+import { declaredScheduleChange } from '../backups/schedule.ts';
 
 export interface GroupsPlan {
   readonly cluster: string;
@@ -43,6 +44,7 @@ export const hasChanges = ({ steps, configuration, loadBalancers }: GroupsPlan):
 /** Throws `config` with all errors of the file, `no_quorum`, and driver errors. */
 export async function planGroups(ws: Workspace, file?: string, force = false): Promise<GroupsPlan> {
   const ctx = await openContext(ws, file);
+  ctx.groupState.resumeRestored();
   return planObserved(ctx, await observe(ctx), force);
 }
 
@@ -76,7 +78,10 @@ export async function planObserved(
     cluster: ws.clusterName,
     steps: [...steps, ...dropped.steps],
     waits,
-    configuration: changes.map((change) => ({ ...change, next: lineToFollow(change.key, world.members.size, stay) })),
+    configuration: [
+      ...changes.map((change) => ({ ...change, next: lineToFollow(change.key, world.members.size, stay) })),
+      ...(await declaredScheduleChange(ws, ctx.backup)).map((change) => ({ ...change, next: null })),
+    ],
     loadBalancers: balancers.changes,
     ...counts,
     price: price && { before: price.before + balancers.price.before, after: price.after + balancers.price.after },

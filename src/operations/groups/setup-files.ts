@@ -119,6 +119,15 @@ export function setupClaims({ ws, placeOf }: Declared, groups: Entries, applied:
   });
 }
 
+/** A cloned project must not make the backups, which have the CA key, readable for a stranger. */
+export function backupClaims({ ws, backup, path: place }: Declared): FileClaim[] {
+  const [key, recipients = []] = ['backup.recipients', backup?.recipients] as const;
+  const does = `lets ${recipients.join(', ')} decrypt the backups`;
+  return recipients.length === 0
+    ? []
+    : [{ key, place, first: 'ask', does, hash: claimHash(ws.home.folder, key, recipients) }];
+}
+
 /** Everything in the cluster file that requires consent, for `belt cluster config --trust`. Empty without a file. */
 export async function clusterFileClaims(ws: Workspace, file: string | undefined): Promise<FileClaim[]> {
   if (file !== undefined) return claimsIn(ws, file);
@@ -134,5 +143,5 @@ async function claimsIn(ws: Workspace, file: string | undefined): Promise<FileCl
   const declared = await readDeclared(any, file);
   const settings = await declared.ws.settings();
   const keys = (await ws.blocks()).flatMap((block) => claimsOf(settings, block, ws.home.folder));
-  return [...keys, ...setupClaims(declared, withInlineSetup(declared))];
+  return [...keys, ...setupClaims(declared, withInlineSetup(declared)), ...backupClaims(declared)];
 }

@@ -13,12 +13,14 @@ import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { outdatedBackupWarnings } from '../recovery/backup-age.ts';
 import { engineBugsIn } from '../upgrade/engine-warnings.ts';
-import { readVolumeBackups } from '../../swarm/volumes/backup-record.ts';
 import type { VolumeBackups } from '../../swarm-agent/protocol/volume-backups.ts';
 import { volumeBackupWarnings } from '../volumes/backup-status.ts';
 import { servicesOf } from '../services/check-services.ts';
 import { type ControllerStatus, controllerWarnings, readControllerStatus } from '../../swarm/controller/status.ts';
 import { mayHaveDataProblems, readDataProblems } from '../volumes/data-problems.ts';
+import { type BackupState, visibleBackups } from '../../swarm/backups/record.ts';
+import { readCurrentBackups } from '../../swarm/volumes/backup-record.ts';
+import { backupWarnings } from '../backups/status.ts';
 
 type Storage = NonNullable<CallResult<'node.health'>['storage']>;
 
@@ -36,6 +38,8 @@ export interface SwarmReport {
   readonly services: ServiceHealth | null;
   /** Null if the record cannot be read, as with a read-only certificate. */
   readonly volumeBackups: VolumeBackups | null;
+  /** Null unless `belt backup` is in use. */
+  readonly backups: BackupState | null;
   /** Null if the managers do not run the controller, or the record cannot be read. */
   readonly controller: ControllerStatus | null;
 }
@@ -43,7 +47,7 @@ export interface SwarmReport {
 /** Throws `no_quorum` where the managers have none. `withEngines`: also check the nodes' engine versions. */
 export async function reportSwarm(ws: WorkspaceView, withEngines = true): Promise<SwarmReport> {
   const cluster = ws.cluster();
-  const { status, answers, bugs, services, unfinished, volumeBackups, controller, data } = await withSwarm(
+  const { status, answers, bugs, services, unfinished, volumeBackups, backups, controller, data } = await withSwarm(
     ws,
     cluster,
     async (swarm) => {
@@ -51,18 +55,19 @@ export async function reportSwarm(ws: WorkspaceView, withEngines = true): Promis
         const answers = await swarm.healths(Object.keys(cluster.state.machines));
         throw outOfDate(ws, answers) ?? withoutStopped(answers, error);
       });
-      const [answers, bugs, services, unfinished, volumeBackups, controller, isDoubtful] = await Promise.all([
+      const [answers, bugs, services, unfinished, volumeBackups, backups, controller, isDoubtful] = await Promise.all([
         swarm.healths(known.managers.map(({ name }) => name)),
         withEngines ? engineBugsIn(swarm, known, ws.signal) : [],
         servicesOf(swarm, ws.signal, known.engines),
         withEngines ? readUnfinished(swarm, ws.ports.now(), JOURNAL_READ) : [],
-        withEngines ? readVolumeBackups(swarm).catch(() => null) : null,
+        withEngines ? readCurrentBackups(swarm).catch(() => null) : null,
+        withEngines ? visibleBackups(swarm) : null,
         withEngines ? readControllerStatus(swarm) : null,
         withEngines && known.engines != null && mayHaveDataProblems(swarm, ws.signal),
       ]);
       const isSuspect = isDoubtful || (services?.unhealthy.length ?? 0) + (known.engines?.down.length ?? 0) > 0;
       const data = withEngines && isSuspect && services?.error === null ? await readDataProblems(swarm, ws.signal) : [];
-      return { status: known, answers, bugs, services, unfinished, volumeBackups, controller, data };
+      return { status: known, answers, bugs, services, unfinished, volumeBackups, backups, controller, data };
     },
   );
   const expiring = expiryWarnings(cluster.files, ws.ports.now());
@@ -76,15 +81,17 @@ export async function reportSwarm(ws: WorkspaceView, withEngines = true): Promis
       ...data.map(({ message, next }) => `${message} Run: ${next}`),
       ...problemsOf(answers),
       ...staleBackups(status, ws.ports.now()),
+      ...backupWarnings(backups, ws.ports.now()),
       ...(volumeBackups === null ? [] : volumeBackupWarnings(volumeBackups, ws.ports.now())),
       ...controllerWarnings(controller),
       ...expiring,
       ...bugs,
       ...unfinished.map((one) => `${describeUnfinished(one)}. To continue, run: ${one.next}`),
-      ...(status.backup?.last == null ? outdatedBackupWarnings(cluster.files) : []),
+      ...(status.backup?.last == null && backups === null ? outdatedBackupWarnings(cluster.files) : []),
     ],
     services,
     volumeBackups,
+    backups,
     controller,
     storage: Object.fromEntries(storage),
   };

@@ -24,6 +24,10 @@ import type { ClusterFiles } from '../../state/cluster.ts';
 import type { ClusterView, Workspace } from '../../workspace/workspace.ts';
 import { downloadImages } from '../images/image-backup.ts';
 import { includeVolumes } from './include-volumes.ts';
+import type { RecordClient } from '../../swarm/records/cluster-record.ts';
+import { readVolumeBackups } from '../../swarm/volumes/backup-record.ts';
+import { lastKnownRecords, readDataRecord } from '../../swarm/volumes/data-record.ts';
+import { readRetired } from './backup-trust.ts';
 
 export interface BackupResult {
   /** The encrypted archive. */
@@ -58,27 +62,20 @@ export function backUpSwarm(
   { recipients, cold, images: withImages, volumes: withVolumes }: BackupOptions,
 ): Promise<BackupResult> {
   const cluster = ws.cluster();
-  const { files, state } = cluster;
+  const { files } = cluster;
   if (cluster.exists && !existsSync(files.caKey)) return Promise.reject(missingCaKey(files));
   return withSwarm(ws, ws.cluster(), async (swarm) => {
-    const survey = await swarm.survey();
-    if (survey.voters.length === 0) throw noSwarm();
-    // The leader has every acknowledged change. Without a leader, any manager is better than none.
-    const from = survey.leader ?? survey.reachable[0];
-    if (from === undefined) throw quorumError(survey, swarm);
+    await sourceManager(swarm);
     const all = await withOwnRecipient(files.backupKey, recipients);
     // Volumes take longest, so they come first, and the cluster's state is as recent as possible.
     const { volumes, volumeFailure } = await includeVolumes(ws, withVolumes, all);
-    const agents = await unpackBackup((await swarm.node(from, 'node.backup', {}, { timeoutMs: 30_000 })).backup);
-    const quorum = hasQuorum(survey) && survey.leader !== null;
-    if (!quorum)
-      ws.tell(
-        'old_backup',
-        `The backup may be missing recent changes, because there is no quorum: ${quorumError(survey).message}`,
-      );
-    const { docker, failure, warnings } = await ws.during('backup', 'backing up', null, () =>
-      copyDocker(ws, swarm, agents, { leader: survey.leader, quorum, cold }),
-    );
+    const {
+      backup: core,
+      quorum,
+      failure,
+      warnings,
+    } = await ws.during('backup', 'backing up', null, () => captureSwarm(ws, swarm, { cold, action: 'swarm backup' }));
+    const { agents, docker } = core;
     const images = withImages ? await downloadImages(ws, swarm) : undefined;
     const excluded = await listExcluded(
       ws,
@@ -89,10 +86,7 @@ export function backUpSwarm(
       volumes,
     );
     const backup = {
-      agents,
-      docker,
-      machines: Object.values(state.machines),
-      folder: folderOf(ws, cluster),
+      ...core,
       excluded,
       images,
       volumes,
@@ -107,6 +101,56 @@ export function backUpSwarm(
       warnings: all.length > 1 ? warnings : [...warnings, singleKeyWarning(files)],
     };
   });
+}
+
+/** The leader has every acknowledged change. Without a leader, any manager is better than none. */
+async function sourceManager(swarm: Swarm): Promise<string> {
+  const survey = await swarm.survey();
+  if (survey.voters.length === 0) throw noSwarm();
+  const from = survey.leader ?? survey.reachable[0];
+  if (from === undefined) throw quorumError(survey, swarm);
+  return from;
+}
+
+/** Reads belt's state, Docker's Swarm state and the cluster's folder. */
+export async function captureSwarm(
+  ws: Workspace,
+  swarm: Swarm,
+  options: Pick<CopyOptions, 'cold' | 'action'>,
+): Promise<Omit<BackupResult, 'sealed' | 'volumeFailure'>> {
+  void swarm.forgetSurvey();
+  const [from, survey] = [await sourceManager(swarm), await swarm.survey()];
+  const agents = await unpackBackup((await swarm.node(from, 'node.backup', {}, { timeoutMs: 30_000 })).backup);
+  const quorum = hasQuorum(survey) && survey.leader !== null;
+  if (!quorum)
+    ws.tell(
+      'old_backup',
+      `The backup may be missing recent changes, because there is no quorum: ${quorumError(survey).message}`,
+    );
+  const { docker, failure, warnings } = await copyDocker(ws, swarm, agents, {
+    ...options,
+    leader: survey.leader,
+    quorum,
+  });
+  const records = quorum ? swarm : lastKnownRecords(swarm);
+  const data = [...(await readDataRecord(records)).values()];
+  const backup = {
+    agents,
+    docker,
+    data,
+    machines: Object.values(ws.cluster().state.machines),
+    folder: await currentFolder(ws, records),
+  };
+  return { backup, quorum, failure, warnings };
+}
+
+/** {@link folderOf}, with what a restore requires to find and trust the volume backups. */
+export async function currentFolder(ws: Workspace, records: RecordClient): Promise<ClusterFolder> {
+  const cluster = ws.cluster();
+  const { schedule, last } = await readVolumeBackups(records);
+  const volumeDestinations = [...new Set([schedule, ...last].flatMap((one) => one?.to ?? []))].sort().slice(-20);
+  const isUnattended = schedule !== null || cluster.state.hasController === true;
+  return { ...folderOf(ws, cluster), retired: readRetired(cluster.files), volumeDestinations, isUnattended };
 }
 
 /** The error for a backup that was written without Docker's Swarm state. */
@@ -153,7 +197,7 @@ async function listExcluded(
   return excludedFrom(hosts, list, includedDigests);
 }
 
-const missingCaKey = ({ caKey }: ClusterFiles): BeltError =>
+export const missingCaKey = ({ caKey }: ClusterFiles): BeltError =>
   new BeltError(
     'certificate',
     `A backup requires the CA key, but ${caKey} is missing. Run the backup where the key is, or import an export that was written with --with-keys.`,
@@ -177,9 +221,9 @@ interface DockerCopy extends Pick<BackupResult, 'failure' | 'warnings'> {
   readonly docker: FullBackup['docker'];
 }
 
-const ACTION = 'swarm backup';
-
 interface CopyOptions extends Pick<BackupOptions, 'cold'> {
+  /** The name of the journal entry. */
+  readonly action: string;
   /** The leader of belt's managers. */
   readonly leader: string | null;
   readonly quorum: boolean;
@@ -190,7 +234,7 @@ async function copyDocker(
   ws: Workspace,
   swarm: Swarm,
   agents: Backup,
-  { leader, quorum, cold }: CopyOptions,
+  { leader, quorum, cold, action }: CopyOptions,
 ): Promise<DockerCopy> {
   const machines = new Map(agents.nodes.flatMap(({ dockerId, name }) => (dockerId === null ? [] : [[dockerId, name]])));
   if (machines.size === 0) return { docker: null, failure: null, warnings: [] };
@@ -202,7 +246,7 @@ async function copyDocker(
     if (cold && sources[0] !== undefined) await confirmStop(ws, swarm, sources[0], canSpare(managers));
     for (const source of cold ? sources.slice(0, 1) : sources) {
       try {
-        const { folder, facts } = await copyFrom(ws, swarm, source, { quorum, cold });
+        const { folder, facts } = await copyFrom(ws, swarm, source, { quorum, cold, action });
         const docker = { folder, facts: { ...facts, holds } };
         return { docker, failure: null, warnings: warningsOf(docker, managers) };
       } catch (error) {
@@ -240,7 +284,7 @@ async function copyFrom(
   ws: Workspace,
   swarm: Swarm,
   { machine: name, nodeId, address }: DockerManager,
-  { quorum, cold }: Pick<CopyOptions, 'quorum' | 'cold'>,
+  { quorum, cold, action }: Omit<CopyOptions, 'leader'>,
 ): Promise<DockerState> {
   const machine = ws.cluster().state.machines[name];
   if (machine === undefined)
@@ -252,7 +296,7 @@ async function copyFrom(
     await checkFolder(copied.folder, `the copy of ${name}`);
     return copied;
   };
-  const operation = { action: ACTION, subject: [name], keeps: {} };
+  const operation = { action, subject: [name], keeps: {} };
   const { folder, frozenMs, locked } = quorum ? await withJournalEntry(swarm, operation, act) : await act();
   await remote.pinNewKeys();
   return { folder, facts: { machine: name, nodeId, address, locked, frozenMs, holds: null } };
@@ -272,7 +316,9 @@ function warningsOf({ facts }: DockerState, managers: readonly DockerManager[]):
 }
 
 async function lastSource(swarm: Swarm): Promise<string | null> {
-  return (await journalOf(swarm)).find(({ action }) => action === ACTION)?.subject ?? null;
+  return (
+    (await journalOf(swarm)).find(({ action }) => action === 'swarm backup' || action === 'backup')?.subject ?? null
+  );
 }
 
 async function countOf(swarm: Swarm): Promise<DockerState['facts']['holds']> {

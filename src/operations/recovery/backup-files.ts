@@ -18,6 +18,7 @@ import { type FoundBackup, latestBackup, newestIn, storedBackup } from './backup
 import { readHead } from '../../files/user-text.ts';
 import { LIMITS } from '../../input/limits.ts';
 import { readBackupBytes } from './backup-input.ts';
+import { splitPem } from '../../certs/identity.ts';
 
 /** The path for a new backup: the named file, or else one in the cluster's folder. Throws `usage`. */
 export function newBackupFile(ws: WorkspaceView, named: string | undefined): string {
@@ -134,6 +135,15 @@ export function identitiesFor(ws: WorkspaceView, identity: string | undefined): 
 export async function verifyBackup(ws: WorkspaceView, named: string, options: OpenOptions): Promise<OpenBackup> {
   const open = await readBackup(ws, named, options);
   if (open.backup.docker !== null) await checkFolder(open.backup.docker.folder, open.file);
+  const { folder, agents } = open.backup;
+  if (
+    !options.force &&
+    folder != null &&
+    !splitPem(folder.caCertificate).some((root) => root.trim() === agents.root.trim())
+  )
+    throw new BeltError('refused', `${open.file} contains a retired CA, so it cannot recreate a lost cluster folder`, {
+      hint: 'Set the schedule again with belt swarm backup --every.',
+    });
   return open;
 }
 

@@ -1,21 +1,17 @@
 /** Finds backups on this computer, on the managers and in object stores. */
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import path from 'node:path';
-import * as v from 'valibot';
 
-import { asBeltError, BeltError, isBeltError, cmd } from '../../errors.ts';
-import { replaceFileSync } from '../../files/atomic-file.ts';
-import { BACKUP_BYTES_MAX, ObjectStore, parseStoreUrl } from '../../files/object-store.ts';
+import { asBeltError, BeltError, isBeltError } from '../../errors.ts';
+import { BACKUP_BYTES_MAX } from '../../files/object-store.ts';
 import { quoted } from '../../hint.ts';
-import type { ClusterFiles } from '../../state/cluster.ts';
-import { claimHash, type FileClaim } from '../../config/consent.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
-import { type BackupPlace, PART_BYTES } from '../../swarm-agent/protocol/backup-calls.ts';
-import { needYes } from '../../workspace/consent.ts';
+import { PART_BYTES } from '../../swarm-agent/protocol/backup-calls.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { readBackupBytes } from './backup-input.ts';
-import { refuseNewerJson } from '../../files/format-version.ts';
+import { type FileStore, readWhole } from '../../files/file-store.ts';
+import { filesAt, isStoreUrl, placesOf, type StoreLocation } from '../backups/store-access.ts';
 
 export interface FoundBackup {
   /** The display name. */
@@ -25,49 +21,6 @@ export interface FoundBackup {
   read(): Promise<Uint8Array>;
   /** For the newest of several backups: the others, newest first. */
   readonly older?: readonly FoundBackup[];
-}
-
-type Place = Pick<BackupPlace, 'to' | 'nodes' | 'endpoint' | 'region'>;
-const Places = v.array(
-  v.object({
-    to: v.string(),
-    nodes: v.array(v.string()),
-    endpoint: v.nullable(v.string()),
-    // The region becomes part of an AWS host name.
-    region: v.pipe(v.string(), v.regex(/^[\w-]*$/)),
-  }),
-);
-const placesFile = ({ folder }: ClusterFiles): string => path.join(folder, 'backups.json');
-
-function placesOf(files: ClusterFiles): readonly Place[] {
-  const file = placesFile(files);
-  if (!existsSync(file)) return [];
-  const text = readFileSync(file, 'utf8');
-  refuseNewerJson(text, 1, file);
-  try {
-    return v.parse(Places, JSON.parse(text));
-  } catch (error) {
-    throw new BeltError('state_damaged', `${file} is corrupt`, { cause: error, hint: cmd`rm ${file}` });
-  }
-}
-
-/** The custom endpoints that would receive the operator's credentials. The folder may come from someone else. */
-export function placeClaims(files: ClusterFiles, places = placesOf(files)): FileClaim[] {
-  return places.flatMap(({ endpoint }) => (endpoint === null ? [] : [claimOf(files, endpoint)]));
-}
-
-function claimOf(files: ClusterFiles, endpoint: string): FileClaim {
-  const key = 'backups.endpoint';
-  const hash = claimHash(files.folder, key, endpoint);
-  return { key, place: placesFile(files), first: 'ask', does: `sends your credentials to ${endpoint}`, hash };
-}
-
-/** Records the destinations of scheduled backups. Former ones are kept, because they still hold backups. */
-export function rememberPlaces({ consents }: WorkspaceView, files: ClusterFiles, places: readonly Place[]): void {
-  const known = placesOf(files).filter(({ to }) => !places.some((place) => place.to === to));
-  const all = [...places, ...known].map(({ to, nodes, endpoint, region }) => ({ to, nodes, endpoint, region }));
-  replaceFileSync(placesFile(files), `${JSON.stringify(all, null, 1)}\n`);
-  consents.add(placeClaims(files, places));
 }
 
 interface Candidate extends FoundBackup {
@@ -84,7 +37,10 @@ export async function latestBackup(ws: WorkspaceView): Promise<FoundBackup> {
   const found = inFolder(ws, path.join(files.folder, 'backups'));
   for (const place of placesOf(files)) {
     try {
-      found.push(...(place.to.startsWith('s3://') ? await inStore(ws, place) : await onNodes(ws, place)));
+      const store = isStoreUrl(place.to) ? await filesAt(ws, place.to) : null;
+      found.push(
+        ...(store === null ? await onNodes(ws, place) : await inStore(store.within(ws.cluster().tag.clusterId))),
+      );
     } catch (error) {
       if (isBeltError(error, 'interrupted')) throw error;
       ws.tell('old_backup', `Failed to list ${place.to}, which may have a newer backup: ${asBeltError(error).message}`);
@@ -106,71 +62,33 @@ function inFolder(ws: WorkspaceView, folder: string): Candidate[] {
   });
 }
 
-/** The endpoint from the environment, which overrides any file. */
-const ownEndpoint = ({ ports: { env } }: WorkspaceView): string | null =>
-  env['AWS_ENDPOINT_URL_S3'] || env['AWS_ENDPOINT_URL'] || null;
-
-/** Opens a store with the operator's credentials from the environment. */
-function openStore(ws: WorkspaceView, { to, endpoint, region }: Pick<Place, 'to' | 'endpoint' | 'region'>) {
-  const { env, signal } = ws.ports;
-  const { bucket, prefix } = parseStoreUrl(to);
-  const { AWS_ACCESS_KEY_ID: id, AWS_SECRET_ACCESS_KEY: secret, AWS_SESSION_TOKEN: token } = env;
-  if (!id || !secret)
-    throw new BeltError('config', 'AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are not set', {
-      hint: 'Set both to credentials that can read the bucket.',
-    });
-  const at = ownEndpoint(ws) ?? endpoint;
-  const key = { id, secret, token: token || undefined };
-  return { store: new ObjectStore({ bucket, endpoint: at, region }, key, signal), prefix };
+async function inStore(store: FileStore): Promise<Candidate[]> {
+  return (await store.list('')).flatMap(({ name }) => (NAME.test(name) ? storedFile(store, name) : []));
 }
 
-/** Opens the store of an `s3://` URL, with the endpoint and region of the scheduled backups to the same bucket. */
-export async function storeAt(ws: WorkspaceView, url: string): Promise<ReturnType<typeof openStore>> {
-  const { files } = ws.cluster();
-  const { bucket } = parseStoreUrl(url);
-  const place = placesOf(files).find(({ to }) => to.startsWith('s3://') && parseStoreUrl(to).bucket === bucket);
-  const { endpoint = null, region = ws.ports.env['AWS_REGION'] || 'us-east-1' } = place ?? {};
-  if (endpoint !== null && ownEndpoint(ws) === null) await needYes(ws, [claimOf(files, endpoint)]);
-  return openStore(ws, { to: url, endpoint, region });
-}
-
-async function inStore(ws: WorkspaceView, place: Place): Promise<Candidate[]> {
-  if (place.endpoint !== null && ownEndpoint(ws) === null)
-    await needYes(ws, [claimOf(ws.cluster().files, place.endpoint)]);
-  const { store, prefix } = openStore(ws, place);
-  const { bucket } = parseStoreUrl(place.to);
-  const folder = [prefix, ws.cluster().tag.clusterId, ''].filter((part, at) => part !== '' || at === 2).join('/');
-  return (await store.list(folder))
-    .filter((key) => NAME.test(key))
-    .map((key) => ({
-      name: nameIn(key),
-      file: `s3://${bucket}/${key}`,
-      scheduled: true,
-      read: () => store.get(key),
-    }));
-}
+const storedFile = (store: FileStore, name: string): Candidate => ({
+  name: nameIn(name),
+  file: `${store.location}/${name}`,
+  scheduled: true,
+  read: () => readWhole(store, name, BACKUP_BYTES_MAX),
+});
 
 /**
  * The backup at an `s3://` URL, or the newest under that prefix. Throws `config` without credentials, and `usage` if
  * there is no backup or there are backups of several clusters.
  */
 export async function storedBackup(ws: WorkspaceView, url: string): Promise<FoundBackup> {
-  const { store, prefix } = openStore(ws, {
-    to: url,
-    endpoint: null,
-    region: ws.ports.env['AWS_REGION'] || 'us-east-1',
-  });
-  if (url.endsWith('.age')) return { file: url, scheduled: true, read: () => store.get(prefix) };
-  const keys = (await store.list(prefix === '' ? '' : `${prefix}/`)).filter((key) => NAME.test(key));
-  const folders = [...new Set(keys.map((key) => path.posix.dirname(key)))];
-  const { bucket } = parseStoreUrl(url);
+  if (url.endsWith('.age')) return storedFile(await filesAt(ws, path.posix.dirname(url)), path.posix.basename(url));
+  const store = await filesAt(ws, url);
+  const names = (await store.list('', true)).flatMap(({ name }) => (NAME.test(name) ? name : []));
+  const folders = [...new Set(names.map((name) => path.posix.dirname(`${store.location}/${name}`)))];
   if (folders.length > 1)
     throw new BeltError('usage', `${url} contains backups of ${folders.length} clusters`, {
-      hint: `Specify one of ${folders.map((folder) => quoted(`s3://${bucket}/${folder}`)).join(', ')}.`,
+      hint: `Specify one of ${folders.map((folder) => quoted(folder)).join(', ')}.`,
     });
-  const key = keys.toSorted().at(-1);
-  if (key === undefined) throw noBackup(url);
-  return { file: `s3://${bucket}/${key}`, scheduled: true, read: () => store.get(key) };
+  const name = names.toSorted().at(-1);
+  if (name === undefined) throw noBackup(url);
+  return storedFile(store, name);
 }
 
 /** The newest backup in a local directory. Throws `usage` if there is none. */
@@ -186,12 +104,14 @@ function newestOf(found: readonly Candidate[]): FoundBackup | undefined {
 }
 
 const noBackup = (place: string): BeltError =>
-  new BeltError('usage', `No backup found in ${place}`, { hint: 'Specify a backup file.' });
+  new BeltError('usage', `No backup found in ${place}`, {
+    hint: 'Specify a backup file. For the backups of belt backup, use belt backup restore.',
+  });
 
 /** How long a manager may take to answer, ms. */
 const ANSWER_MS = 20_000;
 
-async function onNodes(ws: WorkspaceView, { nodes }: Place): Promise<Candidate[]> {
+async function onNodes(ws: WorkspaceView, { nodes }: StoreLocation): Promise<Candidate[]> {
   const cluster = ws.cluster();
   const there = nodes.filter((name) => cluster.state.machines[name] !== undefined);
   const lists: Candidate[] = [];

@@ -12,15 +12,18 @@ import { portableConfig } from '../../config/portable-config.ts';
 import { CA_PASSPHRASE, newCluster } from '../../workspace/new-cluster.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import type { OpenBackup } from './backup-files.ts';
+import { addRetired } from './backup-trust.ts';
 
 /**
  * Recreates `.belt/<cluster>/` with its CA, configuration, machines and host keys, and with a new operator certificate
- * and SSH key. Does nothing if the cluster exists. Throws `usage`, and `refused` for a backup without a CA.
+ * and, unless `keys` has one, a new SSH key. Does nothing if the cluster exists.
+ * Throws `usage`, and `refused` for a backup without a CA.
  */
 export async function clusterFromBackup(
   ws: Workspace,
   { backup, file }: Omit<OpenBackup, 'digest'>,
   identity: string | undefined,
+  keys?: { readonly backupKey: string; readonly sshKey: { readonly private: string; readonly public: string } | null },
 ): Promise<void> {
   if (clusterExists(ws.home, ws.clusterName)) return;
   const { agents, folder, machines } = backup;
@@ -47,10 +50,13 @@ export async function clusterFromBackup(
   replaceFileSync(files.config, portableConfig([folder.config, network]));
   if (identity !== undefined && !existsSync(files.backupKey))
     replaceFileSync(files.backupKey, readFileSync(path.resolve(ws.ports.cwd, identity), 'utf8'));
+  if (keys !== undefined && !existsSync(files.backupKey)) replaceFileSync(files.backupKey, keys.backupKey);
+  addRetired(files, folder.retired ?? []);
   // A dry run has a temporary project, and leaves no record in the user's own folders either.
   const isTemporary = ws.choice.home !== undefined;
   await newCluster(ws.home, name, ws.command, isTemporary ? { ...ws.ports, env: passphraseOf(ws) } : ws.ports, {
     settle: () => writeCurrent(ws.home, { ...readCurrent(ws.home), cluster: name }),
+    sshKey: keys?.sshKey ? { privateKey: keys.sshKey.private, publicKey: keys.sshKey.public.trim() } : undefined,
     known: {
       machines: Object.fromEntries(machines.map((machine) => [machine.name, machine])),
       hostKeys: folder.hostKeys,

@@ -9,13 +9,13 @@ import path from 'node:path';
 import { needOwnFolder } from '../../files/own-folder.ts';
 import { takeLock } from '../../state/lock.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
-import type { FullBackup } from '../../swarm/recovery/backup-archive.ts';
+import type { FullBackup, ClusterFolder } from '../../swarm/recovery/backup-archive.ts';
 import type { NodeRow } from '../../swarm/client/nodes.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import { Workspace } from '../../workspace/workspace.ts';
 import { backUpSwarm, folderOf } from './back-up-swarm.ts';
 import { excludedLines } from './backup-contents.ts';
-import { verifyBackup } from './backup-files.ts';
+import { verifyBackup, type OpenBackup } from './backup-files.ts';
 import { clusterFromBackup } from './cluster-from-backup.ts';
 import { rebuildFailure, rebuildSwarm } from './rebuild-swarm.ts';
 import { removeCluster } from '../cluster/remove-cluster.ts';
@@ -71,15 +71,32 @@ export async function drillSwarm(
   ws: Workspace,
   { backup: named, identity, lose, force = false }: DrillOptions,
 ): Promise<DrillResult> {
-  const { file, backup } = await verifyBackup(ws, named, { identity, force });
-  const { agents, docker } = backup;
-  const copy = localCopy(backup);
-  const own = { ...folderOf(ws, ws.cluster()), config: 'driver: local\n', hostKeys: {} };
+  return drillState(ws, await verifyBackup(ws, named, { identity, force }), lose, folderOf(ws, ws.cluster()));
+}
+
+/** Runs `act` in an isolated, temporary project, and then removes that with its machines. */
+export async function withSandbox<T>(ws: Workspace, act: (sandbox: Workspace) => Promise<T>): Promise<T> {
   await clearKilled(ws);
   const folder = mkdtempSync(path.join(tmpdir(), PREFIX));
   takeLock(lockIn(folder), ws.command, ws.ports.now());
-  const sandbox = sandboxIn(ws, folder);
   try {
+    return await act(sandboxIn(ws, folder));
+  } finally {
+    await removeCopy(ws, folder);
+  }
+}
+
+/** The drill of a backup that is already open. `folder` has the CA. */
+export function drillState(
+  ws: Workspace,
+  { file, backup }: OpenBackup,
+  lose: DrillLoss,
+  folder: ClusterFolder,
+): Promise<DrillResult> {
+  const { agents, docker } = backup;
+  const copy = localCopy(backup);
+  const own = { ...folder, config: 'driver: local\n', hostKeys: {} };
+  return withSandbox(ws, async (sandbox) => {
     let began = performance.now();
     await clusterFromBackup(sandbox, { file, backup: { ...copy, folder: own } }, undefined);
     await restoreBackup(sandbox, copy, AS_BEFORE);
@@ -104,9 +121,7 @@ export async function drillSwarm(
       excluded: backup.excluded ?? null,
       warnings: excludedLines(backup),
     };
-  } finally {
-    await removeCopy(ws, folder);
-  }
+  });
 }
 
 const lockIn = (folder: string): string => path.join(folder, 'lock');

@@ -16,6 +16,7 @@ export async function includeVolumes(
     to: choice.to,
     recipients,
     keep: null,
+    isIncluded: true,
   }).catch((error: unknown) => ({ at: 0, backups: [], failure: failureIn(error) }));
   const copies = backups.map(({ volume, node }) => ({ volume, node }));
   const volumes: IncludedVolumes = { version: 1, to: choice.to, stamp: stampOf(at), volumes: copies };

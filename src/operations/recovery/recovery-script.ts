@@ -13,6 +13,8 @@ export interface ScriptFacts {
   readonly place: string;
   /** The path of a copy of the backup key. */
   readonly key: string;
+  /** Set for a destination of `belt backup`. */
+  readonly storeFlags?: readonly string[];
 }
 
 /** Keeps text from the backup, which the managers write, on one comment line. */
@@ -20,7 +22,7 @@ export interface ScriptFacts {
 const remark = (text: string): string => text.replaceAll(/[\u0000-\u001f\u007f]+/g, ' ');
 
 /** An `sh` script of belt commands that restores the cluster from its newest backup. It contains no secrets. */
-export function recoveryScript({ backup, place, key }: ScriptFacts): string {
+export function recoveryScript({ backup, place, key, storeFlags }: ScriptFacts): string {
   const { clusterName, takenAt } = backup.agents;
   const { compare } = new Intl.Collator('en', { numeric: true });
   const nodes = backup.agents.nodes.toSorted((a, b) => compare(a.role + a.name, b.role + b.name));
@@ -28,6 +30,23 @@ export function recoveryScript({ backup, place, key }: ScriptFacts): string {
   const drivers = [...new Set(nodes.flatMap(({ driver }) => driver ?? []))];
   const store = place.startsWith('s3://') ? ' (set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY)' : '';
   const open = '"$backup" --identity "$key"';
+  const from = ['latest --from', open, ...(storeFlags ?? []).map((word) => quoted(word))].join(' ');
+  const [check, restore] =
+    storeFlags === undefined
+      ? [
+          `belt swarm backup verify ${open}`,
+          `# Then managers, workers, labels, services, networks, configs, secrets and the volumes that have a backup are restored.
+belt swarm restore ${open} --create --yes
+
+# Check the result. Scheduled backups stay off until you rerun belt swarm backup --every.`,
+        ]
+      : [
+          `belt backup show ${from}`,
+          `# Then services, images, data, load balancers, the backup schedule and the controller are restored.
+belt backup restore ${from} --create --yes
+
+# Check the result. Groups stay paused until you run belt apply.`,
+        ];
   return `#!/bin/sh
 # Recovers cluster ${cluster} after the loss of all its machines. Usage: sh recover.sh [BACKUP] [KEY]
 # Based on the backup of ${takenAt}. Regenerate this file when the nodes or the backup location change.
@@ -42,16 +61,13 @@ backup=\${1:-${quoted(place)}}
 key=\${2:-${quoted(key)}}
 
 # Check that the backup can be decrypted, and print its cluster and age.
-belt swarm backup verify ${open}
+${check}
 
 # These machines are recreated if they no longer exist, with their names and private addresses:
 ${batches(nodes)
   .map(({ names, role, size, region }) => `#   ${remark(`${compressNames(names)}: ${role}s, ${size}, ${region}`)}`)
   .join('\n')}
-# Then managers, workers, labels, services, networks, configs and secrets are restored. Volumes are not.
-belt swarm restore ${open} --create --yes
-
-# Check the result. Scheduled backups stay off until you rerun belt swarm backup --every.
+${restore}
 belt swarm status
 belt swarm nodes
 

@@ -28,6 +28,10 @@ import { listSome } from '../../planning/volumes/messages.ts';
 import { volumeAccess } from '../volumes/volume-access.ts';
 import { restoreImages } from '../images/image-backup.ts';
 import { reconnectBalancers } from '../load-balancers/after-restore.ts';
+import { storedDigest } from '../../planning/images/reference.ts';
+import { IMAGES_ADVICE } from '../../planning/volumes/excluded.ts';
+import type { Swarm } from '../../swarm/client/swarm.ts';
+import { findVolumeSources, type VolumeSourceOptions } from './find-volumes.ts';
 
 export interface Restored extends RestoredSwarm {
   readonly volumes: readonly VolumeOutcome[];
@@ -45,10 +49,22 @@ export interface RestoreRequest extends OpenOptions, RestoreTarget {
 export async function previewRestore(ws: Workspace, request: RestoreRequest): Promise<Preview> {
   const preview = async (on: Workspace): Promise<Preview> => {
     const { backup, file } = await openBackup(on, request);
-    const volumes = await VolumeRestore.find(on, backup, { ...request, found: file });
+    const volumes = await findVolumes(on, backup, { ...request, found: file });
     const { steps } = await prepareRestore(readOnly(on), backup, request);
     return { steps, warnings: [...volumeLines(volumes), ...restoreWarnings(backup, volumes)] };
   };
+  return withScratchFolder(ws, preview);
+}
+
+async function findVolumes(ws: Workspace, backup: FullBackup, options: VolumeSourceOptions): Promise<VolumeRestore> {
+  return new VolumeRestore(backup, await findVolumeSources(ws, backup, options), lacksImages(backup) ? 0 : undefined);
+}
+
+const lacksImages = ({ excluded }: FullBackup): boolean =>
+  excluded?.images.some((image) => storedDigest(image) !== null) === true;
+
+/** Runs `preview` in a temporary project if the cluster's folder is lost. */
+export async function withScratchFolder(ws: Workspace, preview: (ws: Workspace) => Promise<Preview>): Promise<Preview> {
   if (clusterExists(ws.home, ws.clusterName)) return preview(ws);
   const scratch = mkdtempSync(path.join(tmpdir(), 'belt-dry-run-'));
   const home = { ...ws.home, folder: path.join(scratch, '.belt') };
@@ -65,7 +81,7 @@ export async function restoreSwarm(
   request: RestoreRequest,
 ): Promise<{ readonly restored: Restored; readonly file: string; readonly takenAt: string }> {
   const { backup, digest, file } = await openBackup(ws, request);
-  const volumes = await VolumeRestore.find(ws, backup, { ...request, found: file });
+  const volumes = await findVolumes(ws, backup, { ...request, found: file });
   return { restored: await restoreBackup(ws, backup, request, digest, volumes), file, takenAt: backup.agents.takenAt };
 }
 
@@ -93,6 +109,17 @@ async function openBackup(ws: Workspace, request: RestoreRequest): Promise<OpenB
   return request.withoutServices ? { ...open, backup: { ...open.backup, docker: null } } : open;
 }
 
+/** What `belt backup restore` adds. It also restores the balancers, and reports what is missing. */
+export interface RestoreParts {
+  /** Sentences for the prompt. */
+  readonly notes: readonly string[];
+  /** Runs after the confirmation, before the first change. */
+  readonly begin: () => Promise<unknown>;
+  readonly images: (swarm: Swarm) => Promise<unknown>;
+  /** The services are stopped, but the caller restores their data. */
+  readonly defersData: boolean;
+}
+
 /** Restores a backup that is already open. A rerun recognizes its file by `digest`. */
 export function restoreBackup(
   ws: Workspace,
@@ -100,10 +127,12 @@ export function restoreBackup(
   target: RestoreTarget,
   digest?: string,
   volumes?: VolumeRestore,
+  parts?: RestoreParts,
 ): Promise<Restored> {
   const restore = async (leased: Workspace): Promise<Restored> => {
     const plan = await prepareRestore(leased, backup, target);
-    await confirm(leased, plan, volumes);
+    await confirm(leased, plan, [...volumeLines(volumes), ...(parts?.notes ?? excludedLines(backup, volumes?.copies))]);
+    await parts?.begin();
     const cache = agentCache(leased.cluster().files);
     if (digest !== undefined) cache.beginRestore(digest);
     // Otherwise the new machines would count as bootstrapped, and fail their first join.
@@ -115,8 +144,12 @@ export function restoreBackup(
           for (const name of gone) forget(state, name);
         }),
       );
-    const restored = await execute(leased, plan, volumes);
-    return { ...restored, warnings: [...restored.warnings, ...(await reconnectBalancers(leased))] };
+    const restored = await execute(leased, plan, volumes, parts);
+    if (parts !== undefined) return restored;
+    return {
+      ...restored,
+      warnings: [...restored.warnings, ...restoreWarnings(backup, volumes), ...(await reconnectBalancers(leased))],
+    };
   };
   return withLease(ws, restore, { allowWithoutQuorum: true });
 }
@@ -124,13 +157,13 @@ export function restoreBackup(
 async function confirm(
   ws: Workspace,
   { backup, target, recreation }: PlannedRestore,
-  volumes?: VolumeRestore,
+  notes: readonly string[],
 ): Promise<void> {
   const { takenAt } = backup.agents;
   const isMade = recreation !== null && namesIn(recreation).length > 0;
   const first = isMade ? `First ${await describeRecreation(ws, recreation)}, then restore` : 'Restore';
   const lost = 'Changes since the backup will be lost, and the join tokens will change.';
-  const message = `${first} the backup of ${takenAt} on ${target.name}? ${[lost, ...volumeLines(volumes), ...excludedLines(backup, volumes?.copies)].join(' ')}`;
+  const message = `${first} the backup of ${takenAt} on ${target.name}? ${[lost, ...notes].join(' ')}`;
   await ws.ask({ code: 'restore', message, default: false });
 }
 
@@ -139,7 +172,12 @@ function volumeLines(volumes: VolumeRestore | undefined): string[] {
   return copies.length === 0 ? [] : [`Volumes are restored unless their node still has data: ${listSome(copies)}.`];
 }
 
-function execute(ws: Workspace, plan: PlannedRestore, volumes?: VolumeRestore): Promise<Restored> {
+function execute(
+  ws: Workspace,
+  plan: PlannedRestore,
+  volumes?: VolumeRestore,
+  parts?: RestoreParts,
+): Promise<Restored> {
   const { steps, backup, recreation, bare } = plan;
   return withSwarmAccess(ws, (access, open) =>
     ws.during('restore', 'restoring the swarm', 1, async (report) => {
@@ -162,17 +200,23 @@ function execute(ws: Workspace, plan: PlannedRestore, volumes?: VolumeRestore): 
       // Which volumes are restored depends on what every machine holds.
       const holders = volumes?.isNeeded ? namesIn(recreation) : [];
       const unstarted = await recovery.run(steps, actions, [plan.target.name, ...holders]);
-      const imageWarnings = await restoreImages(ws, access.swarm, backup.images);
-      const restored = await work.end(context);
-      const outcomes = await volumes?.restore(ws, volumeAccess(access), (note) => report({ note }));
+      const finishSwarm = async (): Promise<RestoredSwarm> => {
+        await parts?.images(access.swarm);
+        const imageWarnings = await restoreImages(ws, access.swarm, backup.images);
+        const ended = await work.end(context);
+        return { ...ended, warnings: [...ended.warnings, ...imageWarnings] };
+      };
+      const ready = finishSwarm();
+      if (parts?.defersData !== true)
+        await volumes?.restore(ws, volumeAccess(access), (note) => report({ note }), ready);
+      const restored = await ready;
       const why = `from the backup of ${backup.agents.takenAt}`;
       if (!restored.already)
         await journalDecision(access.swarm, { action: 'swarm restore', on: [restored.manager], why });
       return {
         ...restored,
         joined: [...restored.joined, ...unstarted],
-        volumes: outcomes ?? [],
-        warnings: [...restored.warnings, ...imageWarnings, ...restoreWarnings(backup, volumes)],
+        volumes: volumes?.outcomes ?? [],
       };
     }),
   );
@@ -193,5 +237,13 @@ function restoreWarnings(backup: FullBackup, volumes?: VolumeRestore): string[] 
     agents.journal?.some(({ action }) => action === 'apply');
   const healing =
     'Healing stays off after a restore. Run belt apply to declare the groups again, so that belt keep works.';
-  return [...excludedLines(backup, volumes?.copies), ...(wasDeclared ? [healing] : [])];
+  const unattended =
+    'This backup does not restore backup schedules or the controller. Run belt backup schedule and belt keep --install.';
+  return [
+    ...excludedLines(backup, volumes?.copies).map((line) =>
+      line.replace(IMAGES_ADVICE, ' Run belt deploy --build in each project to start their services.'),
+    ),
+    ...(wasDeclared ? [healing] : []),
+    ...(backup.isScheduled || backup.folder?.isUnattended ? [unattended] : []),
+  ];
 }

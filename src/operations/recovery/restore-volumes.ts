@@ -2,26 +2,27 @@
  * The volumes of a cluster restore. Their services are stopped as soon as Swarm is back and before any node takes
  * tasks. Each service starts again once all its volumes are in place.
  */
-import path from 'node:path';
 
 import { whileFailing } from '../../concurrency/poll.ts';
 import { BeltError, cmd, failureIn } from '../../errors.ts';
 import type { Service, Workload } from '../../planning/tasks/workload.ts';
-import { newestBackup } from '../../planning/volumes/backups.ts';
-import { isPinned, isVolumeName, servicesUsing } from '../../planning/volumes/locate.ts';
+import { isPinned, servicesUsing } from '../../planning/volumes/locate.ts';
 import { type CopyDecision, decideCopies, type VolumeCopy } from '../../planning/volumes/restore.ts';
-import { stoppedIn } from '../../planning/volumes/stopped.ts';
+import { stoppedIn, wantedReplicas } from '../../planning/volumes/stopped.ts';
 import type { FullBackup } from '../../swarm/recovery/backup-archive.ts';
 import { readWorkload } from '../../swarm/tasks/read-workload.ts';
-import { recordBackups } from '../../swarm/volumes/backup-record.ts';
 import { readData } from '../../swarm/volumes/read-data.ts';
-import { awaitStarted, setHome, startService, stopService } from '../../swarm/volumes/volume-services.ts';
+import { awaitStarted, setHome, startService, stopService, attachVolume } from '../../swarm/volumes/volume-services.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { knownDestinations } from '../volumes/backup-storage.ts';
-import { findBackups, noVolumeBackup, openVolumeBackup, stageBackup } from '../volumes/restore-copy.ts';
+import { noVolumeBackup, type DataSource } from '../volumes/restore-copy.ts';
 import type { VolumeAccess } from '../volumes/volume-access.ts';
-import type { OpenOptions } from './backup-files.ts';
 import { pinLabel } from '../../planning/volumes/pin-label.ts';
+import { eachOf } from '../../concurrency/fan-out.ts';
+import type { SavedData } from '../../planning/backups/manifest.ts';
+import { isBindPath } from '../../planning/volumes/copies.ts';
+import { activateData, holdsData } from '../../swarm/backups/node-data.ts';
+import type { Swarm } from '../../swarm/client/swarm.ts';
+import { noteRestored, restoreDataRecord } from '../../swarm/volumes/restored-data.ts';
 
 export interface VolumeOutcome extends VolumeCopy {
   /** `kept`: the node still had data, which is newer than the backup. */
@@ -33,71 +34,37 @@ export interface VolumeOutcome extends VolumeCopy {
   readonly stopped: readonly string[];
 }
 
-interface Source extends VolumeCopy {
-  /** Null if the backup was not found. */
-  readonly file: string | null;
-  readonly to: string | null;
-}
-
-export interface VolumeSourceOptions extends OpenOptions {
-  /** The cluster backup as the operator named it, and the one that was found. */
-  readonly file: string;
-  readonly found: string;
+export interface VolumeSource extends VolumeCopy {
+  /** Null if no backup was found. */
+  readonly open: (() => Promise<DataSource>) | null;
+  /** Whether it counts even if no service uses it. */
+  readonly isRequired: boolean;
+  readonly mount?: SavedData['mount'] | undefined;
 }
 
 /** How long Docker's API may take to come up, and how long restored services may take to start, ms. */
 const ENGINE = { forMs: 60_000, everyMs: 250 } as const;
 const START_MS = 120_000;
-const ANONYMOUS = /^[0-9a-f]{64}$/;
+const NODES_AT_ONCE = 4;
 const NO_WORK: Workload = { nodes: [], services: [], tasks: [] };
 
 export class VolumeRestore {
+  readonly outcomes: VolumeOutcome[] = [];
+  readonly started: Service[] = [];
   readonly #backup: FullBackup;
-  readonly #sources: readonly Source[];
-  readonly #options: OpenOptions;
+  readonly #sources: readonly VolumeSource[];
+  readonly #startMs: number;
   #decisions: readonly CopyDecision[] = [];
   #work = NO_WORK;
 
-  private constructor(backup: FullBackup, sources: readonly Source[], options: OpenOptions) {
-    this.#backup = backup;
-    this.#sources = sources;
-    this.#options = options;
-  }
-
-  /**
-   * Finds a backup for each volume of the cluster backup: the newest one, or the one taken with it if the operator
-   * named a file. Volumes without a backup are left out, unless they are pinned: their services must not start empty.
-   */
-  static async find(ws: Workspace, backup: FullBackup, options: VolumeSourceOptions): Promise<VolumeRestore> {
-    const included = backup.volumes;
-    const others = (backup.excluded?.volumes ?? []).map(({ name: volume, node }) => ({ volume, node }));
-    const copies = [
-      ...(included?.volumes ?? []),
-      ...others.filter(({ volume }) => isVolumeName(volume) && !ANONYMOUS.test(volume)),
-    ];
-    const destinations = copies.length === 0 ? [] : destinationsFor(ws, backup, options.found);
-    const sources: Source[] = [];
-    const unreadable = new Set<string | null>();
-    for (const [volume, own] of Map.groupBy(copies, (copy) => copy.volume)) {
-      const found = await findBackups(ws, volume, destinations, unreadable);
-      const isPinnedVolume = backup.agents.nodes.some((one) => isPinned(one, volume));
-      for (const copy of own) {
-        const { node } = copy;
-        const stamp = included?.volumes.includes(copy) === true ? included.stamp : null;
-        const isExact = stamp !== null && options.file.endsWith('.age');
-        const usable = found.filter((one) => stamp === null || (isExact ? one.stamp === stamp : one.stamp >= stamp));
-        const newest = newestOrOwn(usable, node, own.length === 1);
-        // A backup that should exist, or may exist, is not mistaken for one that was never taken.
-        if (newest !== undefined || isPinnedVolume || stamp !== null || unreadable.size > 0)
-          sources.push({ volume, node, file: newest?.file ?? null, to: newest?.to ?? null });
-      }
-    }
-    return new VolumeRestore(backup, sources, options);
+  /** `startMs`: how long to wait for the services. Zero if the caller waits, or their images are missing. */
+  constructor(backup: FullBackup, sources: readonly VolumeSource[], startMs = START_MS) {
+    [this.#backup, this.#sources, this.#startMs] = [backup, sources, startMs];
   }
 
   /** The copies that have a backup. */
   get copies(): readonly VolumeCopy[] {
-    return this.#sources.filter(({ file }) => file !== null);
+    return this.#sources.filter(({ open }) => open !== null);
   }
 
   /** Whether any service may have to wait for its data. */
@@ -106,108 +73,155 @@ export class VolumeRestore {
   }
 
   /** Stops the services whose data is missing. Call it right after Swarm's state is restored. */
-  async stopServices({ swarm, signal }: VolumeAccess, machines: readonly string[]): Promise<void> {
+  async stopServices({ swarm, signal, open }: VolumeAccess, machines: readonly string[]): Promise<void> {
     if (this.#sources.length === 0) return;
     const read = () => whileFailing('unreachable', () => readWorkload(swarm), ENGINE, signal);
     if (this.#backup.docker !== null) this.#work = await whileFailing('engine', read, ENGINE, signal);
     const { nodes } = await swarm.cluster('cluster.nodes', {});
     const targets = machines.map((name) => ({ name, isNode: false }));
-    const hosts = [...(await readData(swarm, targets, null, signal))].map(([name, data]) => {
+    const hosts = [
+      ...(await readData(swarm, targets, null, signal, this.#sources.map(({ volume }) => volume).filter(isBindPath))),
+    ].map(([name, data]) => {
       const { labels = {}, dockerId = null } = nodes.find((node) => node.name === name) ?? {};
       return { name, data, labels, dockerId };
     });
     const pinned = this.#sources.flatMap(({ volume }) =>
       this.#backup.agents.nodes.filter((node) => isPinned(node, volume)).map(({ name: node }) => ({ volume, node })),
     );
-    this.#decisions = decideCopies(this.#sources, pinned, { hosts, work: this.#work });
-    for (const { volume, node, action, isHome } of this.#decisions)
-      for (const service of action === 'keep' ? [] : servicesUsing(volume, this.#work))
-        await stopService(swarm, service, { awaits: [{ volume, node }], pins: isHome ? [volume] : [] });
-  }
-
-  /** Restores the volumes and starts their services. A failure affects only its own volume. */
-  async restore(ws: Workspace, access: VolumeAccess, report: (note: string) => void): Promise<VolumeOutcome[]> {
-    const outcomes: VolumeOutcome[] = [];
-    const started: Service[] = [];
+    const wanted = this.#sources.filter(
+      ({ volume, isRequired }) => isRequired || servicesUsing(volume, this.#work).length > 0,
+    );
+    this.#decisions = decideCopies(wanted, pinned, { hosts, work: this.#work }).map((one) => ({
+      ...one,
+      isHome: one.isHome && !this.#sourceOf(one)?.mount,
+    }));
+    for (const [at, one] of this.#decisions.entries()) {
+      if (one.action !== 'keep' || !isBindPath(one.volume)) continue;
+      // The agent takes `lost+found` and unreadable directories for data, so root looks again.
+      const isEmpty = async (): Promise<boolean> => {
+        await using node = await open(one.node);
+        return !(await holdsData(node, one.volume));
+      };
+      if (await isEmpty().catch((error: unknown) => failureIn(error) && false))
+        this.#decisions = this.#decisions.with(at, { ...one, action: 'restore' });
+    }
     for (const decision of this.#decisions) {
       const { volume, node, action, isHome } = decision;
-      const services = servicesUsing(volume, this.#work);
-      const hasBackup = this.#sources.some((one) => one.volume === volume && one.file !== null);
-      const isIncluded = this.#backup.volumes?.volumes.some((one) => one.volume === volume) === true;
-      if (!hasBackup && !isIncluded && services.length === 0) continue;
-      try {
-        const takenAt = await this.#fill(ws, access, decision, report);
-        const isWaiting = action !== 'keep' || services.some(({ labels }) => stoppedIn(labels) !== null);
-        if (isHome && isWaiting) await setHome(access.swarm, [volume], node, 'copied');
-        for (const service of services)
-          if (
-            await startService(
-              access.swarm,
-              service,
-              (copy) => copy.volume === volume && (isHome || copy.node === node),
-            )
-          )
-            started.push(service);
-        outcomes.push({
-          volume,
-          node,
-          status: takenAt === null ? 'kept' : 'restored',
-          takenAt,
-          error: null,
-          stopped: [],
-        });
-      } catch (error) {
-        const stopped = services.filter(({ mode }) => mode !== 'job').map(({ name }) => name);
-        outcomes.push({ volume, node, status: 'failed', takenAt: null, error: failureIn(error).message, stopped });
-      }
+      for (const service of action === 'keep' ? [] : this.#usersOf(decision))
+        await stopService(swarm, service, { awaits: [{ volume, node }], pins: isHome ? [volume] : [] });
     }
-    if (started.length > 0)
-      await awaitStarted(access.swarm, started, { timeoutMs: START_MS, signal: access.signal, report }).catch(
-        (error: unknown) => ws.tell('volume_backup', failureIn(error).message),
-      );
-    return outcomes;
   }
 
-  /** Returns when the restored backup was taken, or null if the node has data. */
-  async #fill(ws: Workspace, access: VolumeAccess, decision: CopyDecision, report: (note: string) => void) {
+  #sourceOf({ volume, node }: VolumeCopy): VolumeSource | undefined {
+    return this.#sources.find((one) => one.volume === volume && one.node === node);
+  }
+
+  /** Only a service with one replica can get its anonymous volume back. */
+  #usersOf(copy: VolumeCopy): Service[] {
+    const mount = this.#sourceOf(copy)?.mount;
+    if (!mount) return servicesUsing(copy.volume, this.#work);
+    return this.#work.services.filter(
+      (one) => one.name === mount.user && one.mode === 'replicated' && wantedReplicas(one) === 1,
+    );
+  }
+
+  /**
+   * Restores the data of several nodes at once, and starts each service when its own data is there. The transfers do
+   * not wait for `ready`, which resolves once the swarm can run services. A failure affects only its own volume.
+   */
+  async restore(
+    ws: Workspace,
+    access: VolumeAccess,
+    report: (note: string) => void,
+    ready: Promise<unknown> = Promise.resolve(),
+  ): Promise<void> {
+    const { swarm, signal } = access;
+    const { started } = this;
+    // Records and services change one at a time.
+    let changes = ready.then(() => restoreDataRecord(swarm, this.#backup.data ?? [], this.#sources));
+    changes.catch(() => undefined);
+    const restoreOn = async (decisions: readonly CopyDecision[]): Promise<void> => {
+      for (const decision of decisions) {
+        const { volume, node } = decision;
+        const fail = (error: unknown): void => {
+          const stopped = this.#usersOf(decision).flatMap(({ mode, name }) => (mode === 'job' ? [] : name));
+          this.outcomes.push({
+            volume,
+            node,
+            status: 'failed',
+            takenAt: null,
+            error: failureIn(error).message,
+            stopped,
+          });
+        };
+        const source = await this.#fill(access, decision, report).catch(fail);
+        if (source === undefined) continue;
+        changes = changes.then(() => this.#start(ws, swarm, decision, source).catch(fail));
+        changes.catch(() => undefined);
+      }
+    };
+    await eachOf([...Map.groupBy(this.#decisions, ({ node }) => node).values()], restoreOn, NODES_AT_ONCE).finally(
+      () => changes,
+    );
+    const rank = (copy: VolumeCopy): number =>
+      this.#decisions.findIndex(({ volume, node }) => volume === copy.volume && node === copy.node);
+    this.outcomes.sort((a, b) => rank(a) - rank(b));
+
+    if (started.length > 0 && this.#startMs > 0)
+      await awaitStarted(swarm, started, { timeoutMs: this.#startMs, signal, report }).catch((error: unknown) =>
+        ws.tell('volume_backup', failureIn(error).message),
+      );
+  }
+
+  /** Returns the restored backup, or null if the node has data. */
+  async #fill(
+    access: VolumeAccess,
+    decision: CopyDecision,
+    report: (note: string) => void,
+  ): Promise<DataSource | null> {
     const { volume, node: name, action, other } = decision;
-    const source = this.#sources.find((one) => one.volume === volume && one.node === name);
-    if (action === 'keep' || source === undefined) return null;
+    const wanted = this.#sourceOf(decision);
+    if (action === 'keep' || wanted === undefined) return null;
     if (other !== undefined)
       throw new BeltError(
         'refused',
         `${other} has data in this volume that may be newer. To use it, run belt swarm label ${other} ${pinLabel(volume)}=true, and then belt volume move ${volume} ${other}`,
       );
     await using node = await access.open(name);
-    if ((await node.describe(volume)).hasData) return null;
-    if (source.file === null) throw noVolumeBackup(volume);
-    const backup = await openVolumeBackup(ws, source.file, this.#options, volume);
-    await stageBackup(ws, node, volume, backup, { ...this.#options, report });
-    await node.activate(volume);
-    const { takenAt, bytes } = backup.manifest;
-    await recordBackups(access.swarm, [{ volume, node: name, at: Date.parse(takenAt), bytes, to: source.to }]);
-    return takenAt;
+    const backup = await wanted.open?.();
+    if (await holdsData(node, backup?.source ?? volume)) return null;
+    if (backup === undefined) throw noVolumeBackup(volume);
+    await backup.stage(node, report);
+    await activateData(node, backup);
+    return backup;
   }
-}
 
-/** Where volume backups may be: where this folder has written any, and next to the cluster backup. */
-function destinationsFor(ws: Workspace, { volumes, agents }: FullBackup, found: string): (string | null)[] {
-  const beside = found.startsWith('s3://')
-    ? path.posix.dirname(found).replace(`/${agents.clusterId}`, '')
-    : path.dirname(path.resolve(ws.ports.cwd, found));
-  return [null, volumes?.to ?? null, beside, ...knownDestinations(ws)];
-}
-
-/** A volume that was on one node may have been backed up before it moved there. */
-function newestOrOwn<T extends Parameters<typeof newestBackup>[0][number]>(
-  backups: T[],
-  node: string,
-  isOnly: boolean,
-) {
-  try {
-    return newestBackup(backups, node, isOnly);
-  } catch {
-    return newestBackup(backups, node, false);
+  async #start(ws: Workspace, swarm: Swarm, decision: CopyDecision, backup: DataSource | null): Promise<void> {
+    const { volume, node, action, isHome } = decision;
+    const services = this.#usersOf(decision);
+    const mount = this.#sourceOf(decision)?.mount;
+    const isWaiting = action !== 'keep' || services.some(({ labels }) => stoppedIn(labels) !== null);
+    if (isHome && isWaiting) await setHome(swarm, [volume], node, 'copied');
+    if (backup !== null) await noteRestored(swarm, decision, backup);
+    if (mount && backup !== null && services.length === 0)
+      ws.tell(
+        'volume_backup',
+        `${mount.user} does not get its anonymous volume back. The data is in volume ${volume} on ${node}.`,
+      );
+    for (const service of services) {
+      if (mount) await attachVolume(swarm, service, decision, mount.target);
+      if (await startService(swarm, service, (copy) => copy.volume === volume && (isHome || copy.node === node)))
+        this.started.push(service);
+    }
+    const takenAt = backup && new Date(backup.takenAt).toISOString();
+    this.outcomes.push({
+      volume,
+      node,
+      status: backup === null ? 'kept' : 'restored',
+      takenAt,
+      error: null,
+      stopped: [],
+    });
   }
 }
 

@@ -1,10 +1,12 @@
 /** Schedules backups on the managers, and waits for the first one. */
+import { existsSync } from 'node:fs';
 import { gzipSync } from 'node:zlib';
+import * as v from 'valibot';
 
 import { lookFor } from '../../concurrency/poll.ts';
-import { BeltError, isBeltError, cmd } from '../../errors.ts';
+import { BeltError, isBeltError, cmd, failureIn } from '../../errors.ts';
 import { parseStoreUrl, type StoreKey } from '../../files/object-store.ts';
-import { encodeContents } from '../../swarm/recovery/backup-archive.ts';
+import { encodeContents, type ClusterFolder } from '../../swarm/recovery/backup-archive.ts';
 import { ownIdentities, recipientsOf } from '../../swarm/recovery/backup-keys.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { BackupPlace, BackupSchedule } from '../../swarm-agent/protocol/backup-calls.ts';
@@ -13,9 +15,12 @@ import { seal } from '../../swarm-agent/protocol/sealed-archive.ts';
 import { readRanges } from '../../workspace/ranges.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { ClusterView, Workspace, WorkspaceView } from '../../workspace/workspace.ts';
-import { folderOf } from './back-up-swarm.ts';
-import { rememberPlaces } from './backup-locations.ts';
+import { rememberPlaces } from '../backups/store-access.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
+import { splitPem } from '../../certs/identity.ts';
+import { sha256Of } from '../../swarm/backups/keys.ts';
+import { ClusterRecord } from '../../swarm/records/cluster-record.ts';
+import { currentFolder } from './back-up-swarm.ts';
 
 export interface ScheduleRequest {
   readonly everyMs: number;
@@ -55,12 +60,78 @@ export async function scheduleBackups(ws: Workspace, request: ScheduleRequest): 
     const own = await recipientsOf(await ownIdentities(cluster.files.backupKey));
     const recipients = [...new Set([...own, ...request.recipients])];
     const { everyMs, keep, key } = request;
-    const schedule = { everyMs, keep, places, recipients, left: await operatorData(ws, cluster, recipients) };
-    await setSchedule(swarm, schedule, key);
-    rememberPlaces(ws, cluster.files, places);
+    await storeSwarmSchedule(ws, swarm, { everyMs, keep, places, recipients }, key);
     const status = await ws.during('backup', 'waiting for the first backup', null, () => firstBackup(ws, swarm));
     return { status, policy, warnings: warningsOf(places, recipients) };
   });
+}
+
+type SwarmSchedule = Omit<BackupSchedule, 'left'>;
+
+/** Digests of what the schedule's encrypted part was made from. */
+const SEALED = new ClusterRecord(
+  'backup-seal',
+  v.object({ version: v.literal(1), essentials: v.string(), rest: v.string() }),
+  {
+    empty: { version: 1, essentials: '', rest: '' },
+  },
+);
+
+function digestsOf(
+  ws: Workspace,
+  { caCertificate, volumeDestinations, config }: ClusterFolder,
+): { version: 1; essentials: string; rest: string } {
+  const machines = Object.values(ws.cluster().state.machines).map(({ name, id }) => `${name} ${id}`);
+  return {
+    version: 1,
+    essentials: sha256Of(JSON.stringify([splitPem(caCertificate)[0], volumeDestinations])),
+    rest: sha256Of(JSON.stringify([config, machines.sort()])),
+  };
+}
+
+export async function storeSwarmSchedule(
+  ws: Workspace,
+  swarm: Swarm,
+  schedule: SwarmSchedule,
+  key: StoreKey | null,
+): Promise<void> {
+  const folder = await currentFolder(ws, swarm);
+  await setSchedule(swarm, { ...schedule, left: await operatorData(ws.cluster(), folder, schedule.recipients) }, key);
+  await SEALED.update(swarm, () => digestsOf(ws, folder));
+  rememberPlaces(ws, ws.cluster().files, schedule.places);
+}
+
+/** Null without a schedule, and if the managers' agents are too old to return it. */
+export async function readSwarmSchedule(swarm: Swarm): Promise<SwarmSchedule | null> {
+  if ((await swarm.cluster('cluster.status', {})).backup == null) return null;
+  return swarm.cluster('backups.reseal', {}).then(
+    ({ schedule }) => schedule,
+    (error: unknown) => (isBeltError(error, 'bad_request') ? null : Promise.reject(error)),
+  );
+}
+
+/** Gives the schedule the current CA, configuration, machines and volume destinations. Returns why it failed, or null. */
+export async function resealSchedule(ws: Workspace): Promise<string | null> {
+  const reseal = async (swarm: Swarm): Promise<void> => {
+    if ((await swarm.cluster('cluster.status', {})).backup == null) return;
+    const folder = await currentFolder(ws, swarm);
+    const [digests, before] = [digestsOf(ws, folder), (await SEALED.read(swarm))?.value];
+    const backUp = digests.essentials !== before?.essentials;
+    if ((!backUp && digests.rest === before?.rest) || (await swarm.cluster('ca.status', {})).phase !== 'none') return;
+    const schedule = await readSwarmSchedule(swarm);
+    if (schedule === null) throw new BeltError('refused', "the managers' agents are too old");
+    await swarm.cluster('backups.reseal', {
+      left: await operatorData(ws.cluster(), folder, schedule.recipients),
+      backUp,
+    });
+    await SEALED.update(swarm, () => digests);
+  };
+  if (!existsSync(ws.cluster().files.caKey)) return null;
+  return withSwarm(ws, ws.cluster(), reseal).then(
+    () => null,
+    (error: unknown) =>
+      `Scheduled cluster backups may have an outdated CA or configuration: ${failureIn(error).message}. Rerun belt swarm backup --every.`,
+  );
 }
 
 /** Removes the schedule, and keeps the existing backups. */
@@ -126,8 +197,11 @@ async function firstBackup(ws: Workspace, swarm: Swarm): Promise<BackupStatus> {
 const OPERATOR_DATA_MAX = 45_000;
 
 /** Encrypts the operator's data that the managers add to each backup. A large cluster includes fewer machines. */
-async function operatorData(ws: Workspace, cluster: ClusterView, recipients: readonly string[]): Promise<string> {
-  const folder = folderOf(ws, cluster);
+async function operatorData(
+  cluster: ClusterView,
+  folder: ClusterFolder,
+  recipients: readonly string[],
+): Promise<string> {
   const machines = Object.values(cluster.state.machines);
   for (const most of [machines.length, 100, 0]) {
     const kept = machines.slice(0, most);

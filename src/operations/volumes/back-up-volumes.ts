@@ -1,6 +1,5 @@
 /** Backs up volumes: takes a snapshot on the node, and streams it through this computer, which encrypts and verifies it. */
 import { BeltError, cmd, failureIn } from '../../errors.ts';
-import { renderShell } from '../../files/template.ts';
 import {
   ARCHIVE_SUFFIX,
   baseName,
@@ -8,6 +7,8 @@ import {
   type Snapshot,
   stampOf,
   surplusFiles,
+  INCLUDED_SUFFIX,
+  lastLargeBackups,
 } from '../../planning/volumes/backups.ts';
 import { stoppedIn } from '../../planning/volumes/stopped.ts';
 import { requireVolumeName, servicesUsing, type VolumeView } from '../../planning/volumes/locate.ts';
@@ -17,15 +18,7 @@ import { Checksum, encrypt, signManifest } from '../../swarm/volumes/backup-arch
 import { recordBackups } from '../../swarm/volumes/backup-record.ts';
 import type { NodeVolumes } from '../../swarm/volumes/node-volumes.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import {
-  folderOf,
-  listFiles,
-  manifestOf,
-  readStream,
-  rememberDestination,
-  removeFile,
-  writeStream,
-} from './backup-storage.ts';
+import { folderOf, manifestOf, rememberDestination } from './backup-storage.ts';
 import { type VolumeAccess, withVolumeAccess } from './volume-access.ts';
 import { readVolumeView } from '../../swarm/volumes/read-view.ts';
 import type { DataEntry, DataRecord } from '../../planning/volumes/copies.ts';
@@ -33,6 +26,12 @@ import { editDataRecord, readDataRecord, saveDataRecord } from '../../swarm/volu
 import type { LastBackup } from '../../swarm-agent/protocol/volume-backups.ts';
 import { learnShared } from '../../workspace/shared-state.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
+import type { BackupSigner } from '../../swarm-agent/protocol/sealed-archive.ts';
+import { sha256Of } from '../../swarm/backups/keys.ts';
+import { clusterFolderName, requireOwner } from '../../swarm/backups/ownership.ts';
+import { readBackupState } from '../../swarm/backups/record.ts';
+import { packedCopy, withLocalCopy } from '../../swarm/volumes/local-copy.ts';
+import { filesAt } from '../backups/store-access.ts';
 
 export interface VolumeBackupRequest {
   /** Empty for all protected named volumes. */
@@ -45,6 +44,8 @@ export interface VolumeBackupRequest {
   readonly keep: number | null;
   /** Skip the copies that have a backup in this destination that is younger than this, ms. */
   readonly freshMs?: number;
+  /** The backups belong to a cluster backup, so retention leaves them alone. */
+  readonly isIncluded?: boolean;
 }
 
 export interface WrittenBackup {
@@ -64,6 +65,8 @@ export interface VolumeBackupResult {
 
 interface Run extends VolumeBackupRequest {
   readonly ws: Workspace;
+  /** Read at the start, because a certificate that is renewed later was not valid at `at`. */
+  readonly signer: BackupSigner;
   readonly at: number;
   readonly report: (note: string) => void;
 }
@@ -74,7 +77,16 @@ export async function backUpVolumes(ws: Workspace, request: VolumeBackupRequest)
   await learnShared(ws);
   return withVolumeAccess(ws, (access) =>
     ws.during('backup', 'Backing up volumes', null, (report) =>
-      backUpAll({ ...request, ws, at: ws.ports.now(), report: (note) => report({ note }) }, access),
+      backUpAll(
+        {
+          ...request,
+          ws,
+          at: ws.ports.now(),
+          signer: signerIn(ws.cluster().files),
+          report: (note) => report({ note }),
+        },
+        access,
+      ),
     ),
   );
 }
@@ -89,6 +101,9 @@ async function backUpAll(run: Run, access: VolumeAccess): Promise<VolumeBackupRe
     ws,
     plan.snapshots.flatMap(({ node, volumes }) => stepOn('copy', [node], `back up ${volumes.join(', ')}${retention}`)),
   );
+  const { generation } = await readBackupState(access.swarm);
+  if (generation > 0 && to !== null)
+    await requireOwner((await filesAt(ws, to)).within(clusterFolderName(ws.cluster().tag.clusterId)), generation);
   await saveDataRecord(access.swarm, view);
   const backups: WrittenBackup[] = [];
   const errors = view.hosts.flatMap(({ name, data }) =>
@@ -150,72 +165,81 @@ function failureOf(errors: readonly BeltError[], written: number): BeltError | n
   });
 }
 
-async function backUpSnapshot(run: Run, node: NodeVolumes, { volumes, dumps, pauses }: Snapshot) {
-  const script = renderShell('volumes/archive.sh');
+async function backUpSnapshot(run: Run, node: NodeVolumes, snapshot: Snapshot): Promise<WrittenBackup[]> {
   const labels = new Map<string, Readonly<Record<string, string>>>();
-  for (const volume of volumes) labels.set(volume, (await node.describe(volume)).labels);
-  await node.requireRsync(run.report);
-  for (const { volume, service, command } of dumps) {
-    run.report(`running the dump command of ${service}`);
-    await node.run(`run the dump command of service ${service}`, ['dump', volume, service, command], { script });
-  }
-  run.report(`copying ${volumes.join(', ')} on ${node.name}`);
-  const snapshot = await node.start('take a snapshot', ['snapshot', pauses ? 'yes' : 'no', ...volumes], { script });
-  try {
-    await snapshot.ready;
+  for (const volume of snapshot.volumes) labels.set(volume, (await node.describe(volume)).labels);
+  return withLocalCopy(node, snapshot, run.report, async () => {
     const written: WrittenBackup[] = [];
-    for (const volume of volumes) written.push(await upload(run, node, volume, labels.get(volume) ?? {}));
+    for (const [volume, own] of labels) written.push(await upload(run, node, volume, own));
     return written;
-  } finally {
-    snapshot.stream.stdout.resume();
-    snapshot.stream.stdin.end();
-    await snapshot.done.catch(() => undefined);
-  }
+  });
 }
 
-/** Writes the archive and reads it back. The manifest comes last, so only a verified backup is ever listed. */
+/** The store checks the checksum of every part, so only the end is read back. The manifest comes last. */
 async function upload(
-  { ws, at, to, recipients, report }: Run,
+  { ws, at, to, recipients, report, signer, isIncluded }: Run,
   node: NodeVolumes,
   volume: string,
   labels: Readonly<Record<string, string>>,
 ): Promise<WrittenBackup> {
-  const { files, tag } = ws.cluster();
-  const file = `${folderOf(ws, to, volume)}/${baseName({ stamp: stampOf(at), node: node.name })}${ARCHIVE_SUFFIX}`;
+  const store = await filesAt(ws, folderOf(ws, to, volume));
+  const base = baseName({ stamp: stampOf(at), node: node.name });
+  const name = base + ARCHIVE_SUFFIX;
   const kb = await node.size(volume, 'belt-snapshot');
-  const { stream, ready, done } = await node.start(`archive volume ${volume}`, ['pack', volume], {
-    script: renderShell('volumes/archive.sh'),
-  });
+  const sent = new Checksum();
+  let end: Uint8Array = new Uint8Array();
   async function* archive(): AsyncGenerator<Uint8Array> {
-    await ready;
-    yield* stream.stdout.iterator({ destroyOnReturn: false });
-    await done;
+    for await (const chunk of sent.of(encrypt(packedCopy(node, volume), recipients))) {
+      report(`writing ${volume}: ${formatBytes(sent.bytes)}`);
+      end = chunk;
+      yield chunk;
+    }
   }
-  const [sent, stored] = [new Checksum(), new Checksum()];
-  try {
-    const progress = (bytes: number): void => report(`writing ${volume}: ${formatBytes(bytes)}`);
-    await writeStream(ws, file, sent.of(encrypt(archive(), recipients), progress), kb * 1024);
-    for await (const _chunk of stored.of(readStream(ws, file)))
-      report(`verifying ${volume}: ${formatBytes(stored.bytes)}`);
-    if (stored.sha256 !== sent.sha256) throw new BeltError('failed', `${file} differs from what was written`);
-  } catch (error) {
-    stream.close();
-    await removeFile(ws, file).catch(() => undefined);
-    throw error;
-  }
+  await store.write(name, archive(), kb * 1024);
   const { bytes, sha256 } = sent;
-  const origin = { clusterId: tag.clusterId, volume, node: node.name, takenAt: new Date(at).toISOString() };
-  const manifest = signManifest({ ...origin, labels, kb, bytes, sha256 }, signerIn(files));
-  await writeStream(ws, manifestOf(file), [Buffer.from(manifest)]);
-  return { volume, node: node.name, file, bytes };
+  const stored = new Checksum();
+  for await (const _chunk of stored.of(store.read(name, { start: bytes - end.length }))) report(`verifying ${volume}`);
+  if (stored.sha256 !== sha256Of(end))
+    throw new BeltError('failed', `${store.location}/${name} differs from what was written`);
+  if (isIncluded)
+    await store.put(
+      base + INCLUDED_SUFFIX,
+      Buffer.from('This backup belongs to a cluster backup. Delete this file to let --keep remove it.\n'),
+    );
+  const origin = {
+    clusterId: ws.cluster().tag.clusterId,
+    volume,
+    node: node.name,
+    takenAt: new Date(at).toISOString(),
+  };
+  await store.put(manifestOf(name), Buffer.from(signManifest({ ...origin, labels, kb, bytes, sha256 }, signer)));
+  return { volume, node: node.name, file: `${store.location}/${name}`, bytes };
 }
+
+/** An unfinished upload of this age belongs to a process that was killed, ms. */
+const ABANDONED_MS = 2 * 86_400_000;
 
 async function prune({ ws, at, to, keep }: Run, volume: string, entry: DataEntry | undefined): Promise<void> {
   if (keep === null) return;
-  const folder = folderOf(ws, to, volume);
   try {
-    for (const file of surplusFiles(await listFiles(ws, folder), keep, stampOf(at), entry))
-      await removeFile(ws, `${folder}/${file}`);
+    const store = await filesAt(ws, folderOf(ws, to, volume));
+    const listed = await store.list('');
+    const large = lastLargeBackups(listed);
+    for (const name of large)
+      ws.tell(
+        'volume_backup',
+        `Volume ${volume} is much smaller than in ${store.location}/${name}${ARCHIVE_SUFFIX}, so that backup is kept`,
+      );
+    for (const file of surplusFiles(
+      listed.map(({ name }) => name),
+      keep,
+      stampOf(at),
+      entry,
+      large,
+    ))
+      await store.remove(file);
+    // The permissions that earlier releases asked for do not include this.
+    await store.abortUploads(at - ABANDONED_MS).catch(failureIn);
   } catch (error) {
     ws.tell('volume_backup', `Failed to delete older backups of volume ${volume}: ${failureIn(error).message}`);
   }

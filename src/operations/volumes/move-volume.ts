@@ -29,6 +29,7 @@ import type { Workspace } from '../../workspace/workspace.ts';
 import { tryUndo, type VolumeAccess, withVolumeAccess } from './volume-access.ts';
 import { readVolumeView } from '../../swarm/volumes/read-view.ts';
 import { syncData } from './sync-data.ts';
+import { DataLock } from '../../swarm/volumes/data-lock.ts';
 
 export interface MoveOptions {
   /** The limit for a service to stop or start, ms. */
@@ -81,6 +82,7 @@ export async function runMove(
   for (const warning of plan.warnings) ws.tell('work_moves', warning);
   await using source = from === to ? null : await access.open(from);
   await using target = from === to ? null : await access.open(to);
+  await using _lock = source && (await DataLock.take(source, volumes));
   const copy = source && target && (await MoveCopy.inspect(ws, source, target, volumes, options));
   const tasks = activeTasks(view.work.tasks);
   // A service that was already failing is not waited for.

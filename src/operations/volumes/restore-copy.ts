@@ -1,28 +1,32 @@
 /** Puts one backup into a volume on one node. The volume changes only after the whole backup has been verified. */
-import path from 'node:path';
 
 import { BeltError, cmd, failureIn } from '../../errors.ts';
-import { renderShell } from '../../files/template.ts';
 import { parseName, stampOf } from '../../planning/volumes/backups.ts';
 import { formatBytes } from '../../planning/volumes/messages.ts';
-import {
-  Checksum,
-  damagedVolumeBackup,
-  decrypt,
-  type Manifest,
-  readManifest,
-} from '../../swarm/volumes/backup-archive.ts';
+import { damagedVolumeBackup, decrypt, readManifest } from '../../swarm/volumes/backup-archive.ts';
 import type { NodeVolumes } from '../../swarm/volumes/node-volumes.ts';
-import { readRoots } from '../../workspace/cluster-credentials.ts';
-import { agentCache } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { identitiesFor, type OpenOptions } from '../recovery/backup-files.ts';
-import { listBackups, manifestOf, readStream, readText, type StoredBackup } from './backup-storage.ts';
+import { listBackups, manifestOf, type StoredBackup, fileAt } from './backup-storage.ts';
+import { readWhole } from '../../files/file-store.ts';
+import type { SavedData } from '../../planning/backups/manifest.ts';
+import { readChecked } from '../../swarm/backups/stored-files.ts';
+import { unpackInto } from '../../swarm/volumes/local-copy.ts';
+import { readRetired, signatureTrust } from '../recovery/backup-trust.ts';
 
-export interface OpenVolumeBackup {
+/** One backup of a volume or bind mount, in any format. */
+export interface DataSource extends Pick<SavedData, 'node' | 'source' | 'isFile'> {
   readonly file: string;
-  readonly manifest: Manifest;
+  readonly to: string | null;
+  /** ms since 1970. */
+  readonly takenAt: number;
+  /** For an archive of `belt volume backup`: its size. */
+  readonly bytes?: number;
+  /** Puts the verified data next to the current data, ready to be activated. Leaves nothing behind if that fails. */
+  stage(node: NodeVolumes, report: (note: string) => void): Promise<void>;
 }
+
+const MANIFEST_BYTES_MAX = 1024 * 1024;
 
 /** The backups of a volume in all `destinations`. Warns about each one that is not in `unreadable` yet, and adds it. */
 export async function findBackups(
@@ -45,65 +49,36 @@ export async function findBackups(
   return found;
 }
 
-/** Reads and checks a backup's manifest. With `volume`, the backup must be the one that its location claims. */
-export async function openVolumeBackup(
+/** Checks an archive's manifest. With `isListed`, the backup must be the one of `volume` that its location claims. */
+export async function archiveSource(
   ws: WorkspaceView,
-  file: string,
-  { force }: OpenOptions,
-  volume?: string,
-): Promise<OpenVolumeBackup> {
-  const { files, tag } = ws.cluster();
-  const { revoked, revokedSigners, shutOut } = agentCache(files);
-  const trust = force ? null : { roots: readRoots(files), revoked: new Set([...revoked, ...revokedSigners]), shutOut };
-  const manifest = readManifest(await readText(ws, manifestOf(file)), file, tag.clusterId, trust);
-  const name = parseName(path.basename(file));
-  const isAsNamed = name?.node === manifest.node && name.stamp === stampOf(Date.parse(manifest.takenAt));
-  if (volume !== undefined && !(isAsNamed && manifest.volume === volume))
-    throw damagedVolumeBackup(file, 'it was renamed');
-  return { file, manifest };
-}
-
-/** Extracts a backup next to the volume's data, ready for `node.activate()`. Leaves nothing behind if that fails. */
-export async function stageBackup(
-  ws: WorkspaceView,
-  node: NodeVolumes,
+  { file, to }: Pick<DataSource, 'file' | 'to'>,
+  { force, identity }: OpenOptions,
   volume: string,
-  { file, manifest }: OpenVolumeBackup,
-  options: OpenOptions & { readonly report: (note: string) => void },
-): Promise<void> {
-  const identities = identitiesFor(ws, options.identity);
-  await node.prepare(volume, manifest.kb, manifest.labels);
-  const { stream, ready, done } = await node.start(`extract volume ${volume}`, ['unpack', volume], {
-    script: renderShell('volumes/archive.sh'),
-  });
-  const read = new Checksum();
-  const progress = (bytes: number): void => {
-    if (bytes > manifest.bytes) throw damagedVolumeBackup(file, 'it is larger than its manifest says');
-    options.report(`${volume} on ${node.name}: ${formatBytes(bytes)} of ${formatBytes(manifest.bytes)}`);
+  isListed: boolean,
+): Promise<DataSource> {
+  const { files, tag } = ws.cluster();
+  const [store, archive] = await fileAt(ws, file);
+  const text = String(await readWhole(store, manifestOf(archive), MANIFEST_BYTES_MAX));
+  const listed = readRetired(files).length === 0 ? [] : await store.list('');
+  const trust = signatureTrust(files, listed.find((one) => one.name === manifestOf(archive))?.storedAt);
+  const manifest = readManifest(text, file, tag.clusterId, force ? null : trust);
+  const { node: origin, bytes, sha256 } = manifest;
+  const [name, takenAt] = [parseName(archive), Date.parse(manifest.takenAt)];
+  if (isListed && !(name?.node === origin && name.stamp === stampOf(takenAt) && manifest.volume === volume))
+    throw damagedVolumeBackup(file, 'it was renamed');
+  const stage = async (node: NodeVolumes, report: (note: string) => void): Promise<void> => {
+    const identities = identitiesFor(ws, identity);
+    await node.prepare(volume, manifest.kb, manifest.labels);
+    const progress = (read: number): void =>
+      report(`${volume} on ${node.name}: ${formatBytes(read)} of ${formatBytes(bytes)}`);
+    await unpackInto(
+      node,
+      volume,
+      decrypt(readChecked(store, { file: archive, bytes, sha256 }, progress), identities, file),
+    );
   };
-  let hasEnded = false;
-  let wake = (): void => undefined;
-  const end = (): void => {
-    hasEnded = true;
-    wake();
-  };
-  done.then(end, end);
-  try {
-    await ready;
-    stream.stdout.resume();
-    stream.stdin.on('drain', () => wake());
-    for await (const chunk of decrypt(read.of(readStream(ws, file), progress), identities, file)) {
-      if (hasEnded) await done;
-      else if (!stream.stdin.write(chunk)) await new Promise<void>((resolve) => (wake = resolve));
-    }
-    if (read.sha256 !== manifest.sha256) throw damagedVolumeBackup(file, 'its checksum differs from its manifest');
-    stream.stdin.end();
-    await done;
-  } catch (error) {
-    stream.close();
-    await node.discard(volume).catch(() => undefined);
-    throw error;
-  }
+  return { file, to, node: origin, takenAt, bytes, source: volume, isFile: false, stage };
 }
 
 export const noVolumeBackup = (volume: string, where = ''): BeltError =>

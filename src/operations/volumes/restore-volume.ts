@@ -1,6 +1,6 @@
 /** `belt volume restore`: restores one volume into a running swarm. */
 import { BeltError, cmd } from '../../errors.ts';
-import { ARCHIVE_SUFFIX, backupsOfHome, newestBackup } from '../../planning/volumes/backups.ts';
+import { ARCHIVE_SUFFIX, backupsOfHome, newestBackup, stampOf } from '../../planning/volumes/backups.ts';
 import { currentHome, hasOneHome, requireVolumeName, type VolumeView } from '../../planning/volumes/locate.ts';
 import { planRestore, replacedName, type RestorePlan } from '../../planning/volumes/restore.ts';
 import { withJournalEntry } from '../../swarm/records/journal.ts';
@@ -17,11 +17,16 @@ import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import type { OpenOptions } from '../recovery/backup-files.ts';
 import { knownDestinations, resolveLocation } from './backup-storage.ts';
-import { findBackups, noVolumeBackup, type OpenVolumeBackup, openVolumeBackup, stageBackup } from './restore-copy.ts';
+import { findBackups, noVolumeBackup, archiveSource, type DataSource } from './restore-copy.ts';
 import { tryUndo, type VolumeAccess, withVolumeAccess } from './volume-access.ts';
 import { syncData } from './sync-data.ts';
-import { homeOf } from '../../planning/volumes/copies.ts';
+import { homeOf, describeData, isBindPath } from '../../planning/volumes/copies.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
+import { isNotFound } from '../../files/file-store.ts';
+import { activateData } from '../../swarm/backups/node-data.ts';
+import { DataLock } from '../../swarm/volumes/data-lock.ts';
+import { findDataSource } from '../backups/data-source.ts';
+import type { BackupChoice } from '../backups/inspect-backups.ts';
 
 export interface VolumeRestoreRequest extends OpenOptions {
   readonly volume: string;
@@ -46,37 +51,63 @@ export interface RestoredVolume {
 
 /** Throws `refused` if the volume has data, `failed` without a backup, and `state_damaged` for a damaged one. */
 export function restoreVolume(ws: Workspace, request: VolumeRestoreRequest): Promise<RestoredVolume> {
+  requireVolumeName(request.volume);
+  return restoreFrom(ws, request, (leased, access, view) => chooseBackup(leased, access, request, view));
+}
+
+type DataRequest = Omit<VolumeRestoreRequest, 'backup'>;
+
+/** `belt backup restore --volume`, which also restores bind mounts. Throws as {@link restoreVolume} does. */
+export function restoreSavedData(ws: Workspace, request: DataRequest & BackupChoice): Promise<RestoredVolume> {
+  const { volume, node, id } = request;
+  if (!isBindPath(volume)) requireVolumeName(volume);
+  return restoreFrom(ws, request, async (leased, _access, view) => {
+    const source = await findDataSource(leased, request, volume, node, view);
+    if (source !== undefined) return source;
+    throw new BeltError(
+      'failed',
+      `${id === 'latest' ? 'No backup has' : `Backup ${id} does not have`} ${describeData(volume)}`,
+      { hint: cmd`belt backup show ${id}` },
+    );
+  });
+}
+
+function restoreFrom(
+  ws: Workspace,
+  request: DataRequest,
+  choose: (ws: Workspace, access: VolumeAccess, view: VolumeView) => Promise<DataSource>,
+): Promise<RestoredVolume> {
   const { volume } = request;
-  requireVolumeName(volume);
   return withLease(ws, (leased) =>
     withVolumeAccess(leased, async (access) => {
       const view = await syncData(leased, access, { names: [volume] });
-      const backup = await chooseBackup(leased, access, request, view);
-      const { file, manifest } = backup;
-      const plan = planRestore({ ...request, origin: manifest.node }, view);
+      const backup = await choose(leased, access, view);
+      const [file, takenAt] = [backup.file, new Date(backup.takenAt).toISOString()];
+      const plan = planRestore({ ...request, origin: backup.node }, view);
       const { node, replaces } = plan;
       const services = plan.services.map(({ name }) => name);
       const kept = replaces ? ', and keep its current data in another volume' : '';
       endDryRun(ws, [
         ...stepOn('suspend', services, 'stop the services'),
-        ...stepOn('restore', [node], `restore ${volume} from the backup of ${manifest.takenAt}${kept}`),
+        ...stepOn('restore', [node], `restore ${volume} from the backup of ${takenAt}${kept}`),
         ...stepOn('resume', services, `start the services on ${node}`),
       ]);
-      const message = `Replace the data in volume ${volume} on ${node} with the backup of ${manifest.takenAt}?`;
+      const message = `Replace the data in ${describeData(volume)} on ${node} with the backup of ${takenAt}?`;
       if (replaces) await leased.ask({ code: 'restore', message, default: false });
       const replaced = await leased.during('restore', `Restoring volume ${volume}`, null, (report) =>
         withJournalEntry(access.swarm, { action: 'volume restore', subject: [node], keeps: { volume } }, () =>
           execute(leased, access, plan, backup, { ...request, report: (note) => report({ note }) }),
         ),
       );
-      return { volume, node, file, takenAt: manifest.takenAt, replaced };
+      return { volume, node, file, takenAt, replaced };
     }),
   );
 }
 
 async function chooseBackup(ws: Workspace, { swarm }: VolumeAccess, request: VolumeRestoreRequest, view: VolumeView) {
   const { volume, backup } = request;
-  if (backup.endsWith(ARCHIVE_SUFFIX)) return openVolumeBackup(ws, resolveLocation(ws, backup), request);
+  if (backup.endsWith(ARCHIVE_SUFFIX))
+    return archiveSource(ws, { file: resolveLocation(ws, backup), to: null }, request, volume, false);
   const { schedule, last } = await readVolumeBackups(swarm);
   const known = [null, ...knownDestinations(ws), schedule?.to ?? null, ...last.map(({ to }) => to)];
   const found = await findBackups(ws, volume, backup === 'latest' ? known : [resolveLocation(ws, backup)]);
@@ -88,8 +119,17 @@ async function chooseBackup(ws: Workspace, { swarm }: VolumeAccess, request: Vol
   const newest = anyNode
     ? newestBackup(backupsOfHome(found, entry), homeOf(entry)?.node ?? node, true)
     : newestBackup(found, node, false);
+  // The copy's last backup may be one of `belt backup`.
+  const recorded = (anyNode ? homeOf(entry) : entry?.copies.find((copy) => copy.node === node))?.backup;
+  if (backup === 'latest' && recorded?.to != null && stampOf(recorded.at) > (newest?.stamp ?? '')) {
+    const choice = { ...request, id: 'latest', location: recorded.to };
+    const saved = await findDataSource(ws, choice, volume, node ?? undefined, view).catch((error: unknown) =>
+      isNotFound(error) ? undefined : Promise.reject(error),
+    );
+    if (saved !== undefined && stampOf(saved.takenAt) > (newest?.stamp ?? '')) return saved;
+  }
   if (newest === undefined) throw noVolumeBackup(volume, backup === 'latest' ? '' : ` in ${backup}`);
-  return openVolumeBackup(ws, newest.file, request, volume);
+  return archiveSource(ws, newest, request, volume, true);
 }
 
 /** Returns the volume that has the replaced data. */
@@ -97,25 +137,30 @@ async function execute(
   ws: Workspace,
   access: VolumeAccess,
   { node: name, services, pins, replaces, starts, isHome }: RestorePlan,
-  backup: OpenVolumeBackup,
-  options: VolumeRestoreRequest & { readonly report: (note: string) => void },
+  backup: DataSource,
+  options: DataRequest & { readonly report: (note: string) => void },
 ): Promise<string | null> {
   const { swarm, signal } = access;
   const { volume, report, timeoutMs } = options;
   const wait = { timeoutMs, signal, report };
   await using node = await access.open(name);
-  const [container] = (await node.describe(volume)).containers;
+  const { source } = backup;
+  await using _lock = await DataLock.take(node, [source]);
+  const [container] = isBindPath(source) ? [] : (await node.describe(volume)).containers;
   if (container !== undefined)
     throw new BeltError('refused', `Standalone container ${container} uses volume ${volume}. Remove it first.`, {
       hint: cmd`belt volume ls --all ${name}`,
     });
-  const replaced = replaces ? await node.freeName(replacedName(volume)) : null;
-  await stageBackup(ws, node, volume, backup, options);
+  const replaced = !replaces
+    ? null
+    : isBindPath(source)
+      ? `${replacedName(source)}-${stampOf(ws.ports.now())}`
+      : await node.freeName(replacedName(volume));
+  await backup.stage(node, report);
   try {
     report('stopping services');
     for (const service of services) await stopService(swarm, service, { pins: pins ? [volume] : [] });
-    await node.awaitIdle(volume, timeoutMs);
-    await node.activate(volume, replaced ?? '');
+    await activateData(node, backup, replaced ?? '', timeoutMs);
   } catch (error) {
     await tryUndo(ws, async (late) => {
       // The services require the pin label now. Without the current data here, they must keep waiting for it.

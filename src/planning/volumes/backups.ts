@@ -16,12 +16,15 @@ import {
 import { type BackupRef, copiesIn, type DataEntry, homeOf, isSetAside } from './copies.ts';
 import { pinLabel } from './pin-label.ts';
 import { isOutdated, outdatedInUse, protectedBackups, whyNoHome } from './rules.ts';
+import { hasShrunk, keptBy } from './retention.ts';
 
 /** Service labels: a shell command that runs in the container before the copy, and `false` to skip the pause. */
 const LABEL = { dump: 'belt.backup.dump', pause: 'belt.backup.pause' } as const;
 
 export const ARCHIVE_SUFFIX = '.tar.gz.age';
 export const MANIFEST_SUFFIX = '.json';
+/** Marks a backup that belongs to a cluster backup. */
+export const INCLUDED_SUFFIX = '.keep';
 
 /** Volumes of one node that are copied at the same moment. */
 export interface Snapshot {
@@ -87,15 +90,24 @@ function snapshotsOf(names: readonly string[], view: VolumeView): Snapshot[] {
       names.length === 0 ? all : names.filter((name) => hasData(host, name) && !isSkipped(host, name, view));
     return volumeSets(wanted, work).map((set): Snapshot => {
       const volumes = set.volumes.filter((volume) => wanted.includes(volume));
-      const dumps = set.services.flatMap((service) => {
-        const volume = volumes.find((one) => servicesUsing(one, work).includes(service));
-        const command = service.labels[LABEL.dump];
-        return volume === undefined || command === undefined ? [] : [{ volume, service: service.name, command }];
-      });
-      const optsOut = ({ labels }: Service): boolean => labels[LABEL.pause] === 'false';
-      return { node: host.name, volumes, dumps, pauses: set.services.length === 0 || !set.services.every(optsOut) };
+      const uses = set.services.map((service) => ({
+        service,
+        volume: volumes.find((one) => servicesUsing(one, work).includes(service)),
+      }));
+      return { node: host.name, volumes, ...snapshotRules(uses) };
     });
   });
+}
+
+/** What the labels of a snapshot's services ask for. Each service comes with a volume of the snapshot that it mounts. */
+export function snapshotRules(
+  uses: readonly { readonly service: Service; readonly volume: string | undefined }[],
+): Pick<Snapshot, 'dumps' | 'pauses'> {
+  const dumps = uses.flatMap(({ service, volume }) => {
+    const command = service.labels[LABEL.dump];
+    return volume === undefined || command === undefined ? [] : [{ volume, service: service.name, command }];
+  });
+  return { dumps, pauses: uses.length === 0 || !uses.every(({ service }) => service.labels[LABEL.pause] === 'false') };
 }
 
 /** One backup of one copy of a volume. */
@@ -121,13 +133,31 @@ export function parseName(file: string): (BackupName & { readonly suffix: string
  * run `current` always stays, even if a wrong clock has given older runs later names. So does the last backup of
  * every copy in `entry`.
  */
-export function surplusFiles(files: readonly string[], keep: number, current: string, entry?: DataEntry): string[] {
+export function surplusFiles(
+  files: readonly string[],
+  keep: number,
+  current: string,
+  entry?: DataEntry,
+  large: readonly string[] = [],
+): string[] {
   const named = files.flatMap((file) => {
     const name = parseName(file);
-    return name === null || name.stamp >= current ? [] : [{ file, ...name }];
+    return name === null ||
+      name.stamp >= current ||
+      large.includes(baseName(name)) ||
+      files.includes(baseName(name) + INCLUDED_SUFFIX)
+      ? []
+      : [{ file, ...name }];
   });
   const complete = named.filter(({ suffix }) => suffix === MANIFEST_SUFFIX);
-  const kept = [...new Set(complete.map(({ stamp }) => stamp))].toSorted((a, b) => (a < b ? 1 : -1)).slice(0, keep - 1);
+  const runs = complete.map(({ stamp }) => ({
+    stamp,
+    takenAt: Date.parse(stamp.replace(/-(..)-(..)-(...Z)$/, ':$1:$2.$3')),
+  }));
+  const kept = keptBy(
+    runs.toSorted((a, b) => b.takenAt - a.takenAt),
+    { last: keep - 1 },
+  ).map(({ stamp }) => stamp);
   const surplus = [...complete, ...named.filter((one) => !complete.includes(one))];
   const spared = new Set(protectedBackups(entry).map(({ at, node }) => baseName({ stamp: stampOf(at), node })));
   // The record does not know the nodes that were lost before it was filled in, or their backups in other destinations.
@@ -136,6 +166,25 @@ export function surplusFiles(files: readonly string[], keep: number, current: st
       if (!files.includes(baseName({ stamp: current, node }) + MANIFEST_SUFFIX))
         spared.add(own.map(baseName).toSorted().at(-1) ?? '');
   return surplus.filter((one) => !kept.includes(one.stamp) && !spared.has(baseName(one))).map(({ file }) => file);
+}
+
+/** For each node whose newest archive has shrunk to almost nothing, the base name of the last large one. */
+export function lastLargeBackups(files: readonly { readonly name: string; readonly bytes: number }[]): string[] {
+  const archives = files.flatMap(({ name, bytes }) => {
+    const parsed = parseName(name);
+    return parsed?.suffix === ARCHIVE_SUFFIX ? { ...parsed, kb: bytes / 1024 } : [];
+  });
+  return [
+    ...Map.groupBy(
+      archives.toSorted((a, b) => (a.stamp < b.stamp ? 1 : -1)),
+      ({ node }) => node,
+    ).values(),
+  ].flatMap((own) =>
+    own
+      .filter(({ kb }) => hasShrunk(kb, own[0]?.kb ?? kb))
+      .slice(0, 1)
+      .map(baseName),
+  );
 }
 
 /** Those of `backups` that hold the data of the entry's home, and not that of an outdated or undecided copy. */

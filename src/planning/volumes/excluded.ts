@@ -46,6 +46,8 @@ export function excludedFrom(
   return { version: 1, volumes: volumes.slice(0, ENTRIES_MAX), images: images.slice(0, ENTRIES_MAX), omitted };
 }
 
+export const IMAGES_ADVICE = ' Use swarm backup --images to include the images that belt stores.';
+
 /** One sentence, or none if nothing is missing. `excluded` is missing in backups of earlier releases. */
 export function describeExcluded(excluded: Excluded | null | undefined, hasImages = false, hasVolumes = false): string {
   if (excluded == null) return 'Not in the backup: volume data and images.';
@@ -60,6 +62,6 @@ export function describeExcluded(excluded: Excluded | null | undefined, hasImage
         : ['volume data']),
     ...(names.length > 0 ? [`local images (${listSome(names)})`] : hasImages ? [] : ['images']),
   ];
-  const advice = stored.length > 0 ? ' Use swarm backup --images to include the images that belt stores.' : '';
+  const advice = stored.length > 0 ? IMAGES_ADVICE : '';
   return parts.length === 0 ? '' : `Not in the backup: ${parts.join(' and ')}.${advice}`;
 }

@@ -103,7 +103,8 @@ function restoreCommand(volume: string, view: VolumeView): Command | undefined {
   const withSiblings = constraints.filter(isPin).flatMap((pin) => eligibleHosts([...own, pin], view));
   const target = withSiblings[0] ?? hosts[0];
   return (
-    target && cmd`belt volume restore ${volume} --node ${target.name} ${hasData(target, volume) ? ['--overwrite'] : []}`
+    target &&
+    cmd`belt ${isBindPath(volume) ? ['backup', 'restore', '--volume'] : ['volume', 'restore']} ${volume} --node ${target.name} ${hasData(target, volume) ? ['--overwrite'] : []}`
   );
 }
 

@@ -89,6 +89,20 @@ export class BackupKeeper {
     return { changed: true };
   }
 
+  /** Replaces the CA, configuration and machines that each backup includes. The store's key stays. */
+  async reseal({ left, backUp }: CheckedParams<'backups.reseal'>, { request, first }: Write) {
+    const { group } = this.#options;
+    const kept = keptSchedule(group.state.tables);
+    if (kept === null) return { schedule: null };
+    if (left !== undefined) {
+      const due = backUp ? [keepMade({ ...madeBackups(group.state.tables), first: true })] : [];
+      await group.write(request, { type: 'all', changes: [keepSchedule({ ...kept, left }), ...due] }, first);
+      if (backUp) [this.#job, this.#nextAt] = [null, 0];
+    }
+    const { key: _key, left: _left, ...schedule } = kept;
+    return { schedule };
+  }
+
   /** Does what is next; never more than one thing, and always false: nothing waits for it. */
   async work(): Promise<boolean> {
     const { group, clock } = this.#options;

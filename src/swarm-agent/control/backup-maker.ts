@@ -152,7 +152,8 @@ export class BackupMaker {
     const { sealer, signal } = this.#options;
     const { bucket, prefix } = parseStoreUrl(to);
     const access = key === null ? await instanceKey(signal) : (JSON.parse(sealer.open(STORE_KEY, key)) as StoreKey);
-    const store = new ObjectStore({ bucket, endpoint, region }, access, signal);
+    // The leader repeats a failed backup as a whole, and reports the failure meanwhile.
+    const store = new ObjectStore({ bucket, endpoint, region }, access, signal, { retryMs: 0 });
     const file = (name: string): string => [prefix, cluster, `${name}.age`].filter((part) => part !== '').join('/');
     return {
       put: (name, body) => store.put(file(name), body),

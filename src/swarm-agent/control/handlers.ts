@@ -60,6 +60,7 @@ export function clusterHandlers({
     'journal.end': onLeader((params, context) => calls.endOperation(params, writeOf(context))),
     'notes.read': onLeader((params) => calls.readNote(params)),
     'notes.write': onLeader((params, context) => calls.writeNote(params, writeOf(context))),
+    'backups.reseal': onLeader((params, context) => backups.reseal(params, writeOf(context))),
     'backups.schedule': onLeader((params, context) => backups.schedule(params, writeOf(context))),
     'mesh.phase': onLeader((params, context) => mesh.turn(params, writeOf(context))),
     'nodes.move': onLeader((params, context) => calls.move(params, writeOf(context))),

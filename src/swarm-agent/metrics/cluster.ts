@@ -3,10 +3,12 @@ import * as v from 'valibot';
 import { gauge, type Metric } from '../../planning/metrics/exposition.ts';
 import { journalEntries } from '../control/journal.ts';
 import type { NodeRow } from '../protocol/shapes.ts';
-import { VOLUME_BACKUP_RECORD, VolumeBackups } from '../protocol/volume-backups.ts';
+import { VOLUME_BACKUP_RECORD, VolumeBackups, LastBackup, OLDER_VOLUME_BACKUPS } from '../protocol/volume-backups.ts';
 import { backupStatus } from '../store/backup-schedule.ts';
 import type { ReplicatedState } from '../store/state.ts';
-import { readRecord } from '../store/operator-records.ts';
+import { readRecord, readPagedRecord } from '../store/operator-records.ts';
+import { DataEntry } from '../../planning/volumes/copies.ts';
+import { currentBackups } from '../../planning/volumes/current-backups.ts';
 
 const Groups = v.object({
   groups: v.record(v.string(), v.unknown()),
@@ -27,8 +29,8 @@ export function clusterMetrics(state: ReplicatedState, nodes: readonly NodeRow[]
   const groups = readRecord(state, 'groups', Groups);
   return [
     ...(nodes === null ? [] : nodeMetrics(nodes)),
-    ...backupMetrics(state),
-    ...volumeBackupMetrics(readRecord(state, VOLUME_BACKUP_RECORD, VolumeBackups), now),
+    ...backupMetrics(state, now),
+    ...volumeBackupMetrics(state, now),
     gauge(
       'belt_group_paused',
       'Whether healing and updates of the group are paused.',
@@ -83,21 +85,44 @@ function nodeMetrics(nodes: readonly NodeRow[]): Metric[] {
   ];
 }
 
-function backupMetrics(state: ReplicatedState): Metric[] {
+const Backups = v.object({
+  schedule: v.nullable(v.object({ everyMs: v.number() })),
+  problem: v.nullable(v.string()),
+  lastComplete: v.nullable(v.object({ takenAt: v.number() })),
+});
+
+function backupMetrics(state: ReplicatedState, now: number): Metric[] {
   const schedule = backupStatus(state.tables);
   const manual = journalEntries(state, Number.POSITIVE_INFINITY).find(
     (entry) => entry.action === 'swarm backup' && entry.state === 'done',
   );
-  const last = Math.max(seconds(schedule?.last?.at) || 0, seconds(manual?.intendedAt) || 0);
+  const backups = readRecord(state, 'backups', Backups);
+  const complete = (backups?.lastComplete?.takenAt ?? 0) / 1000;
+  // Under a schedule of `belt backup`, a backup without data must not silence the alert.
+  const last = backups?.schedule
+    ? complete
+    : Math.max(complete, seconds(schedule?.last?.at) || 0, seconds(manual?.intendedAt) || 0);
+  const active = backups?.schedule ?? schedule;
   return [
     gauge('belt_backup_last_success_timestamp_seconds', 'Time of the last backup, or 0 if none is known.', last),
-    gauge('belt_backup_interval_seconds', 'Interval of the backup schedule.', schedule && schedule.everyMs / 1000),
-    gauge('belt_backup_failing', 'Whether the last scheduled backup failed.', schedule && Number(!!schedule.problem)),
+    gauge(
+      'belt_backup_complete_age_seconds',
+      'Seconds since the last complete backup.',
+      complete === 0 ? null : now / 1000 - complete,
+    ),
+    gauge('belt_backup_interval_seconds', 'Interval of the backup schedule.', active && active.everyMs / 1000),
+    gauge(
+      'belt_backup_failing',
+      'Whether the last scheduled backup failed.',
+      active && Number(!!(schedule?.problem ?? backups?.problem)),
+    ),
   ];
 }
 
-function volumeBackupMetrics(backups: VolumeBackups | null, now: number): Metric[] {
-  const { last = [], schedule = null } = backups ?? {};
+function volumeBackupMetrics(state: ReplicatedState, now: number): Metric[] {
+  const { last: newest = [], schedule = null } = readRecord(state, VOLUME_BACKUP_RECORD, VolumeBackups) ?? {};
+  const all = [...newest, ...(readPagedRecord(state, OLDER_VOLUME_BACKUPS, LastBackup) ?? [])];
+  const last = all.length === 0 ? [] : currentBackups(all, readPagedRecord(state, 'data', DataEntry) ?? []);
   return [
     gauge(
       'belt_volume_backup_age_seconds',

@@ -54,6 +54,15 @@ export const BACKUP_CALLS = {
     result: changedReply,
     does: 'set or remove the backup schedule',
   },
+  /** Without `left`, only returns the schedule. `backUp`: take a backup with the new part at once. */
+  'backups.reseal': {
+    plane: 'cluster',
+    roles: ['operator'],
+    write: true,
+    params: v.object({ left: v.optional(BackupSchedule.entries.left), backUp: v.optional(v.boolean(), false) }),
+    result: v.object({ schedule: v.nullable(v.omit(BackupSchedule, ['left'])) }),
+    does: "replace the operator's part of scheduled backups",
+  },
   /**
    * Starts a backup, or reports its progress if the name is repeated. `index`: what it must include. `drop`: older
    * backups to delete on success. `stray`: leftovers of failed attempts. `says`: why the backup or a deletion failed.

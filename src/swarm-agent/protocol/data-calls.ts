@@ -71,7 +71,12 @@ export const DATA_CALLS = {
     plane: 'node',
     roles: ['operator', 'reader'],
     write: false,
-    params: v.object({ name: v.optional(v.pipe(v.string(), v.regex(/^(data(-\d{1,3})?|volume-backups)$/)), 'data') }),
+    params: v.object({
+      name: v.optional(
+        v.pipe(v.string(), v.regex(/^(data(-\d{1,3})?|volume-backups|volume-backup-list(-\d{1,3})?|backups)$/)),
+        'data',
+      ),
+    }),
     result: v.object({ text: v.nullable(v.string()), revision: Count }),
     does: "read this manager's copy of the records of data and volume backups",
   },

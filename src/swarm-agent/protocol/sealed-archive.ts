@@ -1,7 +1,6 @@
 /** The backup format that operators and agents share: a tar archive, signed by its creator and encrypted with age. */
 import { createHash, createPrivateKey, sign } from 'node:crypto';
-import { gunzip } from 'node:zlib';
-import { promisify } from 'node:util';
+import { createGunzip } from 'node:zlib';
 import * as v from 'valibot';
 
 import { BeltError, cmd } from '../../errors.ts';
@@ -43,6 +42,10 @@ export const MEMBER = {
   images: 'images.json',
   /** Names the volume backups that were taken with `--volumes`. */
   volumes: 'volumes.json',
+  /** The data record. */
+  data: 'data.json',
+  /** The keys, groups, schedules and controller, in the backups of `belt backup`. */
+  setup: 'setup.json',
 } as const;
 
 /** Who signs a backup, PEM. */
@@ -96,15 +99,41 @@ const FOLDER_BYTES_MAX = 2 * 1024 ** 3;
 /** What Docker cannot do without. */
 const NEEDED = [/^(\.\/)?certificates\/swarm-node\.key$/, /^(\.\/)?raft\/wal[^/]*\/.+/] as const;
 
+const TAR_BLOCK = 512;
+
+/** The names in a .tar.gz. It is streamed, because Docker's preallocated logs unpack to 128 MB. */
+async function namesIn(packed: Uint8Array): Promise<string[]> {
+  const names: string[] = [];
+  let [header, skip, total, hasEnded] = [Buffer.alloc(0), 0, 0, false];
+  const field = (from: number, to: number): string => header.toString('latin1', from, to).replace(/\0.*/s, '');
+  for await (const chunk of createGunzip().end(packed) as AsyncIterable<Buffer>) {
+    total += chunk.length;
+    if (total > FOLDER_BYTES_MAX) throw new Error('it is too large');
+    while (skip < chunk.length && !hasEnded) {
+      const part = chunk.subarray(skip, skip + TAR_BLOCK - header.length);
+      [header, skip] = [Buffer.concat([header, part]), skip + part.length];
+      if (header.length < TAR_BLOCK) break;
+      hasEnded = header.every((byte) => byte === 0);
+      const [sum, size] = [
+        header.reduce((all, byte, at) => all + (at >= 148 && at < 156 ? 32 : byte), 0),
+        Number.parseInt(field(124, 136), 8),
+      ];
+      if (!hasEnded && !(sum === Number.parseInt(field(148, 156), 8) && size >= 0))
+        throw new Error('a tar header is invalid');
+      names.push(field(0, 100));
+      [header, skip] = [Buffer.alloc(0), skip + Math.ceil(size / TAR_BLOCK) * TAR_BLOCK];
+    }
+    skip -= chunk.length;
+  }
+  if (!hasEnded) throw new Error('the tar archive is truncated');
+  return names;
+}
+
 /** Reads a packed swarm directory through. Throws `state_damaged` where a part is missing or it ends too early. */
 export async function checkFolder(folder: Uint8Array, file: string): Promise<void> {
-  const { unpackTar } = await import('./archive-libraries.ts');
   let names: string[];
   try {
-    const entries = await unpackTar(await promisify(gunzip)(folder, { maxOutputLength: FOLDER_BYTES_MAX }), {
-      strict: true,
-    });
-    names = entries.map(({ header }) => header.name);
+    names = await namesIn(folder);
   } catch (error) {
     throw damagedBackup(file, `failed to read Docker's Swarm state: ${(error as Error).message}`, error);
   }

@@ -2,6 +2,8 @@
 import * as v from 'valibot';
 
 export const VOLUME_BACKUP_RECORD = 'volume-backups';
+/** The paged record of the entries that do not fit into that one. */
+export const OLDER_VOLUME_BACKUPS = 'volume-backup-list';
 
 const Amount = v.pipe(v.number(), v.safeInteger(), v.minValue(0), v.maxValue(8.64e15));
 const Name = v.pipe(v.string(), v.maxLength(256));
@@ -9,7 +11,7 @@ const Name = v.pipe(v.string(), v.maxLength(256));
 const Destination = v.nullable(v.pipe(v.string(), v.maxLength(1024)));
 
 /** The newest verified backup of one copy of a volume. `at` is in ms since 1970. */
-const LastBackup = v.object({ volume: Name, node: Name, at: Amount, bytes: Amount, to: Destination });
+export const LastBackup = v.object({ volume: Name, node: Name, at: Amount, bytes: Amount, to: Destination });
 export type LastBackup = v.InferOutput<typeof LastBackup>;
 
 const VolumeSchedule = v.object({
@@ -30,7 +32,7 @@ export type VolumeSchedule = v.InferOutput<typeof VolumeSchedule>;
 export const VolumeBackups = v.object({
   version: v.literal(1),
   schedule: v.nullable(VolumeSchedule),
-  /** Newest first. The oldest are dropped, so that the record fits into one note without compression. */
+  /** Newest first. The oldest are stored in pages, so that the record fits into one note without compression. */
   last: v.array(LastBackup),
 });
 export type VolumeBackups = v.InferOutput<typeof VolumeBackups>;

@@ -51,6 +51,18 @@ export class ImageStore {
     return response.statusCode === 404 ? null : content;
   }
 
+  /** Streams a blob. Throws `failed` if this manager does not have it. */
+  async *stream(digest: string): AsyncGenerator<Buffer> {
+    const response = await this.#send({ method: 'GET', path: `/blobs/${digest}` });
+    try {
+      if (response.statusCode === 404) throw new BeltError('failed', `${this.manager} does not have layer ${digest}`);
+      yield* response;
+    } catch (error) {
+      response.destroy();
+      throw this.#failure(error);
+    }
+  }
+
   /** `sync` first copies missing images from the other managers. `prune` also deletes unlisted blobs. */
   async status(first: 'sync' | 'prune' | null = null): Promise<StoreStatus> {
     const ms = first === null ? STATUS_MS : SYNC_MS;

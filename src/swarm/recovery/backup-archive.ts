@@ -7,7 +7,7 @@ import { gunzipSync } from 'node:zlib';
 import * as v from 'valibot';
 
 import { readPem } from '../../certs/authority.ts';
-import { splitPem, verifyCertificate } from '../../certs/identity.ts';
+import { splitPem, verifyCertificate, factsOf } from '../../certs/identity.ts';
 import { BeltError, isBeltError } from '../../errors.ts';
 import { type Format, unwrap, wrap } from '../../state/envelope.ts';
 import { HostKeyRecord, MachineRecord } from '../../state/state.ts';
@@ -25,6 +25,8 @@ import { Excluded } from '../../planning/volumes/excluded.ts';
 import { BACKUP_WORDS, decodeBackup, encodeBackup } from './backup-file.ts';
 import { type Identities, isEncrypted, decrypt } from './backup-keys.ts';
 import { ImageCatalog, type StoredImage } from '../../swarm-agent/protocol/images.ts';
+import { refuseNewerJson } from '../../files/format-version.ts';
+import { DataEntry } from '../../planning/volumes/copies.ts';
 
 export { type BackupSigner, checkFolder } from '../../swarm-agent/protocol/sealed-archive.ts';
 
@@ -42,6 +44,11 @@ export interface FullBackup {
   readonly images?: BackupImages | undefined;
   /** The volume backups that were taken with it. They are separate files. */
   readonly volumes?: IncludedVolumes | undefined;
+  /** The data record. */
+  readonly data?: readonly DataEntry[] | undefined;
+  /** JSON that only `belt backup` writes and reads. */
+  readonly setup?: string | undefined;
+  readonly isScheduled?: true;
 }
 
 export interface BackupImages {
@@ -52,6 +59,12 @@ export interface BackupImages {
 
 const BLOB_PREFIX = 'images/';
 
+/** Former CA certificates (PEM), each with the time of its retirement in ms since 1970. */
+export const RetiredAuthorities = v.array(v.object({ root: v.string(), at: v.number() }));
+export type RetiredAuthorities = v.InferOutput<typeof RetiredAuthorities>;
+
+const SavedRecord = v.object({ version: v.literal(1), entries: v.array(DataEntry) });
+
 /** The cluster directory, without cloud credentials or operator keys. */
 const ClusterFolder = v.object({
   /** PEM, the signing root first. */
@@ -61,6 +74,11 @@ const ClusterFolder = v.object({
   /** YAML. */
   config: v.string(),
   hostKeys: v.record(v.string(), HostKeyRecord),
+  retired: v.optional(RetiredAuthorities),
+  /** Where `belt volume backup` writes. */
+  volumeDestinations: v.optional(v.array(v.string())),
+  /** Whether the cluster had a controller or a volume schedule. */
+  isUnattended: v.optional(v.boolean()),
 });
 export type ClusterFolder = v.InferOutput<typeof ClusterFolder>;
 
@@ -80,7 +98,7 @@ const FORMAT: Format = {
 
 /** Packs and signs an operator's backup. The result is not encrypted yet. */
 export function packArchive(
-  { agents, docker, machines, folder = null, excluded, images, volumes }: FullBackup,
+  { agents, docker, machines, folder = null, excluded, images, volumes, data, setup }: FullBackup,
   signer: BackupSigner,
 ): Promise<Uint8Array> {
   const members = new Map<string, Uint8Array>([
@@ -90,6 +108,8 @@ export function packArchive(
   if (docker !== null) members.set(MEMBER.folder, docker.folder);
   if (excluded !== undefined) members.set(MEMBER.excluded, Buffer.from(JSON.stringify(excluded)));
   if (volumes !== undefined) members.set(MEMBER.volumes, Buffer.from(JSON.stringify(volumes)));
+  if (data?.length) members.set(MEMBER.data, Buffer.from(JSON.stringify({ version: 1, entries: data })));
+  if (setup !== undefined) members.set(MEMBER.setup, Buffer.from(setup));
   if (images !== undefined)
     members.set(MEMBER.images, Buffer.from(JSON.stringify({ version: 1, images: images.images })));
   for (const [digest, blob] of images?.blobs ?? []) members.set(BLOB_PREFIX + digest, blob);
@@ -161,8 +181,18 @@ export async function readArchive(bytes: Uint8Array, file: string, trust: Trust)
     folder,
     ...images,
     ...volumes,
+    ...(members.has(MEMBER.data) ? { data: readRecord(text(MEMBER.data), file) } : {}),
+    ...(members.has(MEMBER.setup) ? { setup: text(MEMBER.setup) } : {}),
+    ...(members.has(MEMBER.packed) ? { isScheduled: true } : {}),
     ...(excluded.success ? { excluded: excluded.output } : {}),
   };
+}
+
+function readRecord(text: string, file: string): DataEntry[] {
+  refuseNewerJson(text, 1, file);
+  const record = v.safeParse(v.pipe(v.string(), v.parseJson(), SavedRecord), text);
+  if (!record.success) throw damagedBackup(file, `${MEMBER.data} is invalid`);
+  return record.output.entries;
 }
 
 function readVolumes(text: string, file: string): IncludedVolumes {
@@ -264,14 +294,18 @@ export function verifySignature(
   try {
     const { certificate, signature } = v.parse(Signature, JSON.parse(text));
     const signer = readPem(certificate);
+    // A controller is revoked whenever its manager leaves. It also had the CA key, so distrusting its past gains nothing.
+    const holder = factsOf(signer).name;
+    const isPast =
+      holder.startsWith('controller.') && Date.parse(agents.takenAt) <= (shutOut[`operator ${holder}`] ?? 0);
     const { role, name, notAfter } = verifyCertificate(signer, {
       nowMs: Date.parse(agents.takenAt),
       roots,
-      revoked,
+      revoked: isPast ? new Set() : revoked,
       cluster: agents.clusterId,
       roles: scheduled === true ? ['operator', 'manager'] : ['operator'],
     });
-    if (notAfter <= (shutOut[`${role} ${name}`] ?? 0))
+    if (!isPast && notAfter <= (shutOut[`${role} ${name}`] ?? 0))
       throw new BeltError('certificate', `${role} ${name} was revoked after the signing certificate expired`);
     if (verify('sha256', digest, signer.publicKey, Buffer.from(signature, 'base64'))) return;
   } catch (error) {

@@ -1,14 +1,40 @@
 /** The age of each volume's last backup and the backup schedule, shared by all operators. */
 import { whileFailing } from '../../concurrency/poll.ts';
 import { NOTE_MAX } from '../../swarm-agent/protocol/journal-calls.ts';
-import { type LastBackup, VOLUME_BACKUP_RECORD, VolumeBackups } from '../../swarm-agent/protocol/volume-backups.ts';
+import {
+  LastBackup,
+  VOLUME_BACKUP_RECORD,
+  VolumeBackups,
+  OLDER_VOLUME_BACKUPS,
+} from '../../swarm-agent/protocol/volume-backups.ts';
 import { ClusterRecord, CONFLICTS, managersTooOld, type RecordClient } from '../records/cluster-record.ts';
+import { currentBackups } from '../../planning/volumes/current-backups.ts';
+import { PagedRecord } from '../records/paged-record.ts';
+import { readDataRecord } from './data-record.ts';
 
 const EMPTY: VolumeBackups = { version: 1, schedule: null, last: [] };
 const RECORD = new ClusterRecord<VolumeBackups>(VOLUME_BACKUP_RECORD, VolumeBackups, { empty: EMPTY });
 
+const keyOf = ({ volume, node }: LastBackup): string => `${volume} ${node}`;
+const OLDER = new PagedRecord<LastBackup>(OLDER_VOLUME_BACKUPS, LastBackup, keyOf);
+
+/** Only a record that is nearly full has pages. */
+async function withOlder(swarm: RecordClient, record: VolumeBackups): Promise<VolumeBackups> {
+  if (JSON.stringify(record).length < NOTE_MAX / 2) return record;
+  const known = new Set(record.last.map(keyOf));
+  return { ...record, last: [...record.last, ...(await OLDER.read(swarm)).filter((one) => !known.has(keyOf(one)))] };
+}
+
 export async function readVolumeBackups(swarm: RecordClient): Promise<VolumeBackups> {
-  return (await RECORD.read(swarm))?.value ?? EMPTY;
+  return withOlder(swarm, (await RECORD.read(swarm))?.value ?? EMPTY);
+}
+
+/** The same without the backups of superseded copies. */
+export async function readCurrentBackups(swarm: RecordClient): Promise<VolumeBackups> {
+  const record = await readVolumeBackups(swarm);
+  return record.last.length === 0
+    ? record
+    : { ...record, last: currentBackups(record.last, [...(await readDataRecord(swarm)).values()]) };
 }
 
 /** `change` gets the leader's time in ms since 1970. Throws `refused` if the managers are too old. */
@@ -16,15 +42,28 @@ export async function updateVolumeBackups(
   swarm: RecordClient,
   change: (record: VolumeBackups, now: number) => VolumeBackups,
 ): Promise<void> {
-  const update = () => RECORD.update(swarm, (record, now) => fitted(change(record, now)));
+  const update = async (): Promise<true | null> => {
+    const stored = await RECORD.read(swarm);
+    if (stored === null) return null;
+    const before = await withOlder(swarm, stored.value);
+    const [record, older] = fitted(change(before, stored.now ?? 0));
+    if (older.length > 0 || before !== stored.value) await OLDER.update(swarm, () => older);
+    if (JSON.stringify(record) !== JSON.stringify(stored.value)) await RECORD.write(swarm, record, stored);
+    return true;
+  };
   const written = await whileFailing('refused', update, CONFLICTS, new AbortController().signal);
   if (written === null) managersTooOld('volume backups');
 }
 
-function fitted(record: VolumeBackups): VolumeBackups {
-  const last = record.last.toSorted((a, b) => b.at - a.at);
-  while (last.length > 0 && JSON.stringify({ ...record, last }).length > NOTE_MAX) last.pop();
-  return { ...record, last };
+/** The record with the newest entries that fit into one note, and the other entries. */
+function fitted(record: VolumeBackups): [VolumeBackups, LastBackup[]] {
+  const all = record.last.toSorted((a, b) => b.at - a.at);
+  let size = JSON.stringify({ ...record, last: [] }).length;
+  const last = all.filter((one) => {
+    size += JSON.stringify(one).length + 1;
+    return size <= NOTE_MAX;
+  });
+  return [{ ...record, last }, all.slice(last.length)];
 }
 
 /** Replaces the entries that `isOutdated` accepts with `entries`. */

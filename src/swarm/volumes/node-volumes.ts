@@ -3,7 +3,7 @@ import type { Readable } from 'node:stream';
 import * as v from 'valibot';
 
 import { asRoot } from '../../bootstrap/login.ts';
-import { BeltError, cmd, type ErrorCode } from '../../errors.ts';
+import { BeltError, cmd, type ErrorCode, isBeltError } from '../../errors.ts';
 import { renderShell } from '../../files/template.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { requireVolumeName } from '../../planning/volumes/locate.ts';
@@ -53,11 +53,11 @@ const SET_ASIDE_MAX = 100;
 const READY = 'belt-ready\n';
 const CODES: Readonly<Record<number, ErrorCode>> = { 73: 'disk', 75: 'locked' };
 
-const INSTALL_RSYNC = `log=/var/lib/belt/packages.log
-if command -v apt-get; then apt-get -q update; DEBIAN_FRONTEND=noninteractive apt-get -qy -o DPkg::Lock::Timeout=600 --no-remove --no-install-recommends install rsync
-elif command -v zypper; then zypper --non-interactive install rsync
-else "$(command -v dnf || command -v yum)" --assumeyes install rsync; fi >>"$log" 2>&1 </dev/null || { tail -n 2 "$log" >&2; exit 1; }
-install_rsync() { command -v rsync; }
+const installScript = (name: string): string => `log=/var/lib/belt/packages.log
+if command -v apt-get; then apt-get -q update; DEBIAN_FRONTEND=noninteractive apt-get -qy -o DPkg::Lock::Timeout=600 --no-remove --no-install-recommends install ${name}
+elif command -v zypper; then zypper --non-interactive install ${name}
+else "$(command -v dnf || command -v yum)" --assumeyes install ${name}; fi >>"$log" 2>&1 </dev/null || { tail -n 2 "$log" >&2; exit 1; }
+install_${name}() { command -v ${name}; }
 `;
 
 export class NodeVolumes implements AsyncDisposable {
@@ -70,6 +70,8 @@ export class NodeVolumes implements AsyncDisposable {
   readonly #signal: AbortSignal;
   #root = '';
   #hasRsync = false;
+  /** The output of `restic version`. Empty if it is not installed. */
+  #restic = '';
 
   private constructor(machine: Machine, connection: SshConnection, signal: AbortSignal) {
     this.name = machine.name;
@@ -86,6 +88,7 @@ export class NodeVolumes implements AsyncDisposable {
       const [, address = '', manages, root, rsync] = /^([\d.a-f:]*) (\w+) (\/.*)\n(.*)/.exec(output) ?? [];
       if (root === undefined) throw new BeltError('engine', `Docker on ${machine.name} reported no data directory`);
       [node.address, node.isManager, node.#root, node.#hasRsync] = [address, manages === 'true', root, rsync !== ''];
+      node.#restic = /^restic (.*)/m.exec(output)?.[1] ?? '';
       return node;
     } catch (error) {
       await connection.close();
@@ -100,8 +103,23 @@ export class NodeVolumes implements AsyncDisposable {
   async requireRsync(report: (note: string) => void): Promise<void> {
     if (this.#hasRsync) return;
     report(`installing rsync on ${this.name}`);
-    await this.run('install rsync', ['install_rsync'], { script: INSTALL_RSYNC });
+    await this.run('install rsync', ['install_rsync'], { script: installScript('rsync') });
     this.#hasRsync = true;
+  }
+
+  /** Installs restic from the distribution if necessary. Returns why it cannot be used, or null. */
+  async ensureRestic(report: (note: string) => void): Promise<string | null> {
+    if (this.#restic === '') {
+      report(`installing restic on ${this.name}`);
+      try {
+        this.#restic = await this.run('install restic', ['restic', 'version'], { script: installScript('restic') });
+      } catch (error) {
+        if (!isBeltError(error, 'remote_command')) throw error;
+        return error.message;
+      }
+    }
+    const [version = 'unknown', major = 0, minor = 0] = /(\d+)\.(\d+)\.\d+(?= |-)/.exec(this.#restic) ?? [];
+    return Number(major) > 0 || Number(minor) >= 14 ? null : `${this.name} has restic ${version}, and 0.14 is required`;
   }
 
   /** Throws `refused` for a volume that Docker does not store in its own directory. */
@@ -239,7 +257,7 @@ export class NodeVolumes implements AsyncDisposable {
 }
 
 /** Consumes `output` up to and including the ready line. */
-function skipToReady(output: Readable): Promise<void> {
+export function skipToReady(output: Readable): Promise<void> {
   return new Promise((resolve) => {
     let seen = Buffer.alloc(0);
     const read = (chunk: Buffer): void => {

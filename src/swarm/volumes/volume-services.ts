@@ -14,6 +14,7 @@ import { requireAmong } from '../client/nodes.ts';
 import { editDataRecord } from './data-record.ts';
 import { endHoldEntry, withoutHold } from './holds.ts';
 import { copyHostOf } from './read-view.ts';
+import type { VolumeCopy } from '../../planning/volumes/restore.ts';
 
 type Cluster = Pick<Swarm, 'cluster' | 'engine'>;
 
@@ -80,6 +81,27 @@ export async function startService(
 /** Makes a running service require the pin labels of `volumes`. */
 export async function pinService(swarm: Cluster, { id, mode }: Service, volumes: readonly string[]): Promise<void> {
   if (mode === 'replicated') await updateService(swarm, id, (spec) => withPins(spec, volumes));
+}
+
+/** Gives a service the anonymous volume of a lost task, and keeps the service on that node. */
+export async function attachVolume(
+  swarm: Cluster,
+  { id }: Service,
+  { volume, node }: VolumeCopy,
+  target: string,
+): Promise<void> {
+  const dockerId = (await swarm.cluster('cluster.nodes', {})).nodes.find(({ name }) => name === node)?.dockerId;
+  if (dockerId == null) throw new BeltError('failed', `${node} has not joined Docker's swarm`, { machine: node });
+  await updateService(swarm, id, (spec) => {
+    const { ContainerSpec: container } = spec.TaskTemplate;
+    if (container == null) return null;
+    const Mounts = [
+      ...(container.Mounts ?? []).filter((one) => one['Target'] !== target),
+      { Type: 'volume', Source: volume, Target: target },
+    ];
+    const mounted = { ...spec, TaskTemplate: { ...spec.TaskTemplate, ContainerSpec: { ...container, Mounts } } };
+    return withConstraints(mounted, (own) => [...own.filter((one) => !namesNode(one)), `node.id==${dockerId}`]);
+  });
 }
 
 /** Pins replace a hold, and any other constraint that names a node. */

@@ -4,13 +4,20 @@ import { expect, test } from 'vitest';
 import { databaseNode } from './clients.ts';
 import { eventually } from './cluster.ts';
 
-const DESTINATION = 's3://backups/production';
+export const DESTINATION = 's3://backups/production';
+
+/** Waits until the managers have taken a complete backup after `since`. */
+export const awaitCompleteBackup = (cluster, since) =>
+  eventually('a new complete backup', async () => {
+    const { lastComplete } = (await cluster.read('swarm status')).backups;
+    return new Date(lastComplete.takenAt) > since && lastComplete;
+  });
 
 /** Waits for a scheduled cluster backup that is newer than `since`, and verifies the newest one in the bucket. */
 export async function awaitClusterBackup(cluster, since) {
   await eventually('a new cluster backup', async () => {
-    const { last, problem } = (await cluster.read('swarm status')).backup;
-    return problem === null && new Date(last.at) > since;
+    const { last, problem, first } = (await cluster.read('swarm status')).backup;
+    return problem === null && !first && new Date(last.at) > since;
   });
   await cluster.belt(`swarm backup verify ${DESTINATION}`);
 }

@@ -82,4 +82,11 @@ export async function withWrites(cluster, act = async () => {}) {
   }
   const rows = new Set(numbers(await ask('select id from rows')));
   expect(ledger().filter((id) => !rows.has(id))).toEqual([]);
+  return writer;
+}
+
+/** Takes the rows that `writer` got acknowledged after `time` off the ledger, because a restore may lose those. */
+export function forgetWritesAfter(cluster, writer, time) {
+  const kept = numbers(readFileSync(cluster.file(LEDGER), 'utf8')).filter((id) => (writer.times.get(id) ?? 0) < time);
+  cluster.write(LEDGER, `${kept.join('\n')}\n`);
 }

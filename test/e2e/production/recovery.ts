@@ -1,7 +1,8 @@
 /** The loss of quorum, and the loss of every machine. */
+import { readFileSync, renameSync, rmSync } from 'node:fs';
 import { expect, test } from 'vitest';
 
-import { awaitClusterBackup, awaitVolumeBackup } from './backups.ts';
+import { awaitClusterBackup, awaitCompleteBackup, DESTINATION } from './backups.ts';
 import { balancer, expectPages, withWrites } from './clients.ts';
 import { MANAGERS } from './cluster.ts';
 
@@ -25,25 +26,36 @@ export function rebuild(cluster) {
 export function restore(cluster) {
   const images = async () => (await cluster.json('image ls')).map(({ name, status }) => `${name} ${status}`).sort();
 
-  test('a backup with --images and the scheduled volume backup bring back every release, image and row', async () => {
-    const lastWrite = Date.now();
+  test('one command brings everything back after the loss of every machine, the folder and the sources', async () => {
     const { address } = await balancer(cluster);
     const [history, stored] = [await cluster.json('stack history app'), await images()];
     expect(stored).toContain('belt-test-app-web kept for rollback');
-    // Scheduled cluster backups contain no images.
-    const file = `${lastWrite}.age`;
-    await cluster.belt(`swarm backup ${file} --images`);
-    await awaitVolumeBackup(cluster, lastWrite);
+    const authority = () => readFileSync(cluster.file(`.belt/${cluster.cluster}/ca.crt`), 'utf8').trim();
+    const rotated = authority();
     const workers = await cluster.workers();
     // The managers go first, or their controller could replace a worker.
     await cluster.destroy(...MANAGERS);
     await cluster.destroy(...workers);
+    renameSync(cluster.file(`.belt/${cluster.cluster}/backup.key`), cluster.file('backup.key'));
+    for (const name of ['.belt', 'app', 'belt.cluster.yml']) rmSync(cluster.file(name), { recursive: true });
+    const lostAt = Date.now();
 
-    const { volumes } = await cluster.json(`swarm restore ${file} --create --yes`);
-    expect(volumes).toMatchObject([{ volume: 'app_data', status: 'restored' }]);
-    await withWrites(cluster, () => cluster.apply());
+    const restored = await cluster.json(
+      `backup restore latest --from ${DESTINATION} --identity backup.key --create --yes`,
+    );
+    expect(restored.volumes).toContainEqual(expect.objectContaining({ volume: 'app_data', status: 'restored' }));
+    expect(restored).toMatchObject({ services: { unhealthy: [] }, balancers: [{ address }] });
+    expect([restored.controller.toSorted(), authority()]).toEqual([MANAGERS, rotated]);
+    await withWrites(cluster);
     await expectPages(cluster);
-    expect(await balancer(cluster)).toMatchObject({ address });
     expect([await cluster.json('stack history app'), await images()]).toEqual([history, stored]);
+    await awaitCompleteBackup(cluster, lostAt);
+  });
+
+  test('the groups stay paused until the next apply, which changes no machine', async () => {
+    const paused = async () => (await cluster.json('group ls')).map((group) => group.paused !== null);
+    expect(await paused()).toEqual([true, true]);
+    expect(await cluster.apply()).not.toMatch(/create|destroy/);
+    expect(await paused()).toEqual([false, false]);
   });
 }

@@ -17,6 +17,15 @@ const io =
   () =>
   (...args) =>
     current().io[method](...args);
+const backupEdges = (...names) =>
+  Object.fromEntries(
+    names.map((name) => [
+      name,
+      () =>
+        (...args) =>
+          current().io.backupEdge(name, ...args),
+    ]),
+  );
 const constant = (value) => () => () => value;
 
 /** Keeps the results of a slow function whose result depends only on the key. */
@@ -50,7 +59,27 @@ const EDGES = {
   'swarm/services/engine-stream.ts': { openEngineStream: constant(Promise.resolve(EMPTY_LOG)) },
   'operations/stacks/render-stack.ts': { renderFiles: io('renderFiles') },
   'operations/stacks/docker-stack.ts': { engineSocket: constant({ path: '', [Symbol.asyncDispose]: async () => {} }) },
-  'operations/recovery/backup-locations.ts': { storeAt: io('bucket') },
+  'operations/backups/store-access.ts': backupEdges('openBucket'),
+  'swarm/backups/relay.ts': backupEdges('runRestic'),
+  'swarm/recovery/swarm-folder.ts': backupEdges('copySwarm', 'putSwarm'),
+  'operations/controller/ensure-controller.ts': backupEdges(
+    'ensureController',
+    'readControllerSetup',
+    'controllerCredentials',
+    'restoreController',
+  ),
+  'operations/controller/controller-secret.ts': backupEdges('controllerSecret'),
+  'swarm-agent/protocol/backup.ts': {
+    packBackup: () => async (backup) => JSON.stringify(backup),
+    unpackBackup: () => async (text) => JSON.parse(text),
+  },
+  'swarm-agent/protocol/sealed-archive.ts': { checkFolder: constant(undefined) },
+  'swarm/recovery/backup-keys.ts': {
+    isEncrypted: constant(true),
+    decrypt: () => (plain) => plain,
+    withOwnRecipient: cached(allArguments),
+    recipientsOf: cached(allArguments),
+  },
   'files/object-streams.ts': {
     putStream: () => async (store, name, chunks) => store.put(name, Buffer.concat(await Array.fromAsync(chunks))),
   },
@@ -88,7 +117,7 @@ const CACHES = {
   'config/variables.ts': { unknownVariables: cached(({ HOME }) => HOME) },
   'state/cluster.ts': { clusterFiles: cached(({ folder }, name) => folder + name) },
   'files/template.ts': { renderShell: cached(allArguments) },
-  'swarm/recovery/backup-keys.ts': { withOwnRecipient: cached(allArguments) },
+
   'workspace/access/ssh-key.ts': { readSshKey: byFolder },
   'workspace/cluster-credentials.ts': { readCredentials: byFolder, readAuthority: byFolder },
 };

@@ -2,6 +2,7 @@
 import { BeltError } from '../../../src/errors.ts';
 import { bindCandidate, candidatesOf } from '../../../src/planning/volumes/engine-lists.ts';
 import { clock } from '../runtime/clock.ts';
+import { files } from '../runtime/files.ts';
 import { containerList, volumeList } from './disks.ts';
 import { enforceConstraints } from './scheduler.ts';
 import { LAG_MS } from './world.ts';
@@ -174,6 +175,30 @@ export const AGENT_CALLS = {
       ? { asOf: null, nodes: rows(world), managers: world.managers.map(member) }
       : { asOf: null, nodes: [], managers: [] },
   'node.network': () => ({ caller: null, interfaces: [], routes: [], engine: null }),
+  'node.backup': (world) => {
+    const folder = [...files.keys()].find((file) => file.endsWith('/ca.crt')).slice(0, -'/ca.crt'.length);
+    const { id, name } = JSON.parse(files.get(`${folder}/state.json`).text).body.cluster;
+    const place = { driver: 'docker', region: 'a', size: '1gb', publicIpv4: null, certificate: null };
+    const nodes = world.belt.nodes.map((node) => ({ ...node, ...place, privateIpv4: node.nodeAddress }));
+    const facts = {
+      epoch: 0,
+      index: 1,
+      generation: 1,
+      takenAt: new Date().toISOString(),
+      certificates: [],
+      mesh: null,
+    };
+    return {
+      backup: JSON.stringify({
+        ...facts,
+        clusterId: id,
+        clusterName: name,
+        root: files.get(`${folder}/ca.crt`).text,
+        nodes,
+      }),
+    };
+  },
+  'node.restore': (world, _, machine) => join(world, machine, 'manager'),
   'node.reach': () => ({ unreached: [] }),
   'node.init': (world, _, machine) => join(world, machine, 'manager'),
   'node.join': (world, { token }, machine) => join(world, machine, token),

@@ -15,9 +15,9 @@ function listed({ listed: machine, isOn }) {
   return { ...machine, status: !isOn ? 'off' : clock.now < Date.parse(machine.createdAt) + BOOT_MS ? 'new' : 'active' };
 }
 
-function create(world, order, { name, region }) {
+function create(world, order, { name, region, privateIpv4 }) {
   const serial = world.next();
-  const ip = `198.18.${serial >> 8}.${serial & 255}`;
+  const ip = privateIpv4 ?? `198.18.${serial >> 8}.${serial & 255}`;
   const machine = {
     name,
     isOn: true,
@@ -60,7 +60,7 @@ export function simulatedDriver(world, io) {
   };
   return {
     name: 'docker',
-    abilities: { userData: false, resize: false, pause: false, destroys: true, givesAddress: null },
+    abilities: { userData: false, resize: false, pause: false, destroys: true, givesAddress: 'region' },
     validate: async () => [],
     types: async () => SIZES,
     async *create(order, signal) {

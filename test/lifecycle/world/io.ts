@@ -8,12 +8,13 @@ import { BeltError } from '../../../src/errors.ts';
 import { CALLS } from '../../../src/swarm-agent/protocol/calls.ts';
 import { clock } from '../runtime/clock.ts';
 import { AGENT_CALLS, nodeOn } from './agents.ts';
+import { BACKUP_EDGES } from './backups.ts';
 import { dockerApi } from './docker-api.ts';
 import { composeConfig, renderFile } from './docker-cli.ts';
 import { ShellExit, VolumeShell } from './volume-shell.ts';
 
 const LATENCY_MS = { call: 20, engine: 250, ssh: 200, bootstrap: 5_000, unreachable: 1_500 };
-const READ_ONLY_SHELL = new Set(['describe_node', 'describe', 'size']);
+const READ_ONLY_SHELL = new Set(['describe_node', 'describe', 'size', 'hold', 'probe', 'read_data']);
 
 const unreachable = (machine) => new BeltError('unreachable', `${machine} is unreachable`, { machine });
 
@@ -149,6 +150,7 @@ export class ProcessIo {
     const session = {
       process: this.process,
       input: input.promise,
+      stdin,
       print: (out) => stdout.push(out),
       warn: (out) => stderr.push(out),
     };
@@ -184,29 +186,7 @@ export class ProcessIo {
     return renderFile(stack, files[0] === '-' ? JSON.parse(input) : this.process.compose);
   }
 
-  async bucket({ signal }, url) {
-    const { bucket, observer } = this.world;
-    const request =
-      (changes, act) =>
-      (...args) =>
-        this.call({ changes, signal }).then(() => act(...args));
-    const store = {
-      signal,
-      put: request(true, (key, body) => {
-        bucket[key] = body.toString();
-        observer.stored(key, this.process);
-      }),
-      remove: request(true, (key) => delete bucket[key]),
-      list: request(false, (prefix) =>
-        Object.keys(bucket)
-          .filter((key) => key.startsWith(prefix))
-          .toSorted(),
-      ),
-      send: request(false, (_get, key) => {
-        if (!(key in bucket)) throw new BeltError('failed', `${key}: The specified key does not exist`);
-        return Buffer.from(bucket[key]);
-      }),
-    };
-    return { store, prefix: url.split('/').slice(3).join('/') };
+  backupEdge(name, ...args) {
+    return BACKUP_EDGES[name](this, ...args);
   }
 }

@@ -23,6 +23,7 @@ export class VolumeShell {
   }
 
   #home(volume) {
+    if (volume.startsWith('/')) return this.machine.paths[volume];
     if (!this.volumes[volume]) throw new ShellExit(`${volume}: No such file or directory`);
     return this.volumes[volume];
   }
@@ -41,7 +42,9 @@ export class VolumeShell {
 
   describe_node() {
     const isManager = nodeOn(this.world, this.machine)?.role === 'manager';
-    this.#ready(`${this.machine.listed.privateIpv4} ${isManager} /var/lib/docker\n/usr/bin/rsync\n`);
+    this.#ready(
+      `${this.machine.listed.privateIpv4} ${isManager} /var/lib/docker\n/usr/bin/rsync\nrestic 0.18.0 compiled\n`,
+    );
   }
 
   describe(volume) {
@@ -111,6 +114,54 @@ export class VolumeShell {
     this.#requireIdle(volume);
     this.set_aside(volume, keepAs);
     this.remove(volume);
+  }
+
+  /** The lock ends with its process. */
+  async hold(...names) {
+    const { machine, session, world } = this;
+    const isTaken = () =>
+      [...world.locks].some(
+        (one) => one.machine === machine && !one.process.hasEnded && one.names.some((name) => names.includes(name)),
+      );
+    for (const end = clock.now + 120_000; isTaken(); await clock.sleep(1_000))
+      if (clock.now > end) throw new ShellExit('a backup, move or restore is in progress', 75);
+    const lock = { machine, names, process: session.process };
+    const contents = () => names.map((name) => (this.volumes[name] ?? machine.paths[name])?.data);
+    let marked;
+    const changes = () =>
+      contents()
+        .map((data, at) => (data === marked[at] ? -1 : 8))
+        .join(' ');
+    const answers = {
+      'mark\n': () => (marked = contents()) && '',
+      'changes\n': changes,
+      'pause\n': changes,
+      'resume\n': () => 'still',
+    };
+    session.stdin.on('data', (request) => answers[request] && session.print(`${answers[request]()}\n`));
+    world.locks.add(lock);
+    this.#ready();
+    await session.input;
+    world.locks.delete(lock);
+  }
+
+  probe(name) {
+    const definition = this.volumes[name] ? volumeJson(this.machine, name) : null;
+    this.#ready(JSON.stringify({ kind: this.#home(name).data ? 'data' : 'empty', kb: 8, definition, mounts: null }));
+  }
+
+  read_data(volume) {
+    const { data } = this.#home(volume);
+    this.#ready(JSON.stringify({ volume, data, ...this.world.observer.snapshotTaken(volume, data) }));
+  }
+
+  prepare_path() {
+    this.#requireSpace();
+  }
+
+  activate_path(path) {
+    // Every machine has the directory, so most backups of it are empty.
+    if (this.#home(path).incoming.data !== null) this.activate(path);
   }
 
   async snapshot(_pause, ...volumes) {

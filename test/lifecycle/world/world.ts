@@ -19,6 +19,8 @@ export const emptyState = () => ({
 export class World {
   /** When a machine last stopped or started. */
   disturbedAt = 0;
+  /** The held locks on data. */
+  locks = new Set();
   #isAwake = false;
   #isReportDue = false;
 

@@ -17,6 +17,7 @@ import type { GroupView, JournalView, ReleaseView, ServiceView } from '../model.
 import { isJob, modeOf, STACK_LABEL } from '../../../planning/docker/objects.ts';
 import { hasCompleted, isUpdating, ONE_TIME_LABEL } from '../../../planning/docker/health.ts';
 import { mayHaveDataProblems, readDataProblems, type ServiceDataProblem } from '../../volumes/data-problems.ts';
+import { type BackupState, visibleBackups } from '../../../swarm/backups/record.ts';
 
 /** A frozen leader must not hide an election. Docker blocks for 20 s without quorum. */
 const TIMEOUT_MS = { status: 2_000, engine: 10_000 } as const;
@@ -166,6 +167,7 @@ export interface Checks {
   /** What the managers' own agents report as wrong. */
   readonly agents: readonly { readonly name: string; readonly problems: readonly string[] }[];
   readonly engineBugs: readonly string[];
+  readonly backups: BackupState | null;
   readonly data: readonly ServiceDataProblem[];
 }
 
@@ -182,6 +184,7 @@ export async function readChecks(
     agents: answers.map((answer) => ({ name: answer.machine, problems: problemsOf([answer]) })),
     // Without the leader's summary, the check would list all of Docker's nodes.
     engineBugs: status?.engines == null ? [] : await engineBugsIn(swarm, status, signal),
+    backups: await visibleBackups(swarm),
     data: isSuspect ? await readDataProblems(swarm, signal) : [],
   };
 }

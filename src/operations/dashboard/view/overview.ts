@@ -62,8 +62,10 @@ export function priceOf(inventory: Inventory | null, prices: Prices | null): Ove
   return hourly === 0 ? null : { hourly, unknown, datacenters: [...datacenters] };
 }
 
-/** The newer of the scheduled backup and the last one on this computer. */
-export function backupOf({ managers, machines }: Observed): Overview['backup'] {
+/** The last complete backup. Without `belt backup`: the newer of the scheduled one and the last on this computer. */
+export function backupOf({ managers, machines, checks }: Observed): Overview['backup'] {
+  const { lastComplete, schedule } = checks?.backups ?? {};
+  if (checks?.backups != null) return { at: lastComplete?.takenAt ?? null, everyMs: schedule?.everyMs ?? null };
   const scheduled = managers?.status?.backup;
   const at = Math.max(machines?.backupAt ?? 0, Date.parse(scheduled?.last?.at ?? '') || 0);
   return { at: at || null, everyMs: scheduled?.everyMs ?? null };

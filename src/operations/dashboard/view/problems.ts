@@ -11,6 +11,7 @@ import type { Managers, Service } from '../cluster/read-swarm.ts';
 import type { Observed } from '../cluster/watcher.ts';
 import type { NodeView, Problem, QuorumView, Severity } from '../model.ts';
 import { DOWN } from './nodes.ts';
+import { backupWarnings } from '../../backups/status.ts';
 
 const SEVERITIES: readonly Severity[] = ['critical', 'warning', 'notice'];
 /** Percentages from which a node is reported. */
@@ -173,7 +174,8 @@ function serviceProblems(services: readonly Service[]): Problem[] {
 function upkeepProblems({ observed: { machines, managers, journal, groups, checks, usage }, now }: Facts): Problem[] {
   const status = managers?.error === null ? managers.status : null;
   const backup = [cmd`belt swarm backup`];
-  const hasNoBackup = status !== null && status.backup === null && machines?.backupAt === null;
+  const hasNoBackup =
+    status !== null && status.backup === null && machines?.backupAt === null && checks?.backups == null;
   const old = [...(usage?.failures ?? [])].flatMap(([name, { code }]) => (code === 'refused' ? name : []));
   const upgrade = cmd`belt swarm upgrade --agent ${compressNames(old)}`;
   return [
@@ -184,7 +186,8 @@ function upkeepProblems({ observed: { machines, managers, journal, groups, check
       paused === null ? [] : problem('warning', `Group ${name} is paused`, [cmd`belt group resume ${name}`], paused),
     ),
     ...(status === null ? [] : staleBackups(status, now)).map((text) => problem('warning', text, backup)),
-    ...(status?.backup?.last == null ? (machines?.backupWarnings ?? []) : []).map((text) =>
+    ...backupWarnings(checks?.backups ?? null, now).map((text) => problem('warning', text, [cmd`belt backup ls`])),
+    ...(status?.backup?.last == null && checks?.backups == null ? (machines?.backupWarnings ?? []) : []).map((text) =>
       problem('warning', text, backup),
     ),
     ...(machines?.certificateWarnings ?? []).map((text) => problem('warning', text, [cmd`belt certs ls`])),

@@ -1,0 +1,139 @@
+/** `belt backup restore` and `belt backup drill`. */
+import { DRY_RUN, flag, text, textOr } from '../options.ts';
+import { BeltError } from '../../errors.ts';
+import { cmd } from '../../hint.ts';
+import { drillFullBackup } from '../../operations/backups/drill-backup.ts';
+import {
+  previewClusterRestore,
+  restoreCluster,
+  restoreClusterFolder,
+  type RestoredCluster,
+} from '../../operations/backups/restore-cluster.ts';
+import { restoreSavedData } from '../../operations/volumes/restore-volume.ts';
+import { describeSchedule } from '../../planning/backups/specification.ts';
+import { compressNames } from '../../range/compress.ts';
+import { counted } from '../../range/counted.ts';
+import { parseDuration } from '../../workspace/duration.ts';
+import { readName, readRanges } from '../../workspace/ranges.ts';
+import { defineCommand } from '../command.ts';
+import type { Ui } from '../output/ui.ts';
+import { BACKUP_FORCE, BACKUP_FROM, readDestination } from '../requests/backup.ts';
+import { showServices } from '../views/services.ts';
+import { showPreview } from '../views/steps.ts';
+import { keepHeapSmall } from '../../workspace/small-heap.ts';
+
+export const restore = defineCommand({
+  positionals: { id: 'optional' },
+  options: {
+    ...DRY_RUN,
+    ...BACKUP_FROM,
+    create: flag('Recreate the lost machines with their names and addresses'),
+    size: text('With --create: size of the managers (default: their former size)'),
+    workers: text('With --create: size of the lost workers, or none to skip them'),
+    managers: text('Existing machines that become the managers (default: the former ones)'),
+    'without-services': flag("Restore everything but Docker's Swarm state, on any machines"),
+    'folder-only': flag('Only recreate a lost cluster folder, without touching any machine'),
+    volume: text('Restore only this volume or bind mount, into the running cluster'),
+    node: text("With --volume: node to restore on (default: the volume's node)"),
+    overwrite: flag('With --volume: replace existing data, and keep it under another name'),
+    ...BACKUP_FORCE,
+    timeout: textOr('10m', 'Longest wait for services to stop, or to become healthy'),
+  },
+  examples: [
+    'belt backup restore latest --from s3://backups/shop --identity backup.key --create',
+    'belt backup restore latest --volume shop_data --node node2',
+    'belt backup restore 20300102-030405 --volume shop_data --overwrite',
+  ],
+  async run(ctx, { id = 'latest', ...args }) {
+    const { volume, force, overwrite, workers } = args;
+    for (const [name, required] of [
+      ['node', 'volume'],
+      ['overwrite', 'volume'],
+      ['size', 'create'],
+      ['workers', 'create'],
+    ] as const)
+      if (args[name] && !args[required]) throw new BeltError('usage', `--${name} requires --${required}`);
+    const [one, other] = (['volume', 'create', 'managers', 'folder-only'] as const).filter((name) => args[name]);
+    if (other !== undefined) throw new BeltError('usage', `--${one} cannot be used with --${other}`);
+    const choice = {
+      ...(await readDestination(ctx, args)),
+      id,
+      force,
+      timeoutMs: parseDuration(args.timeout, 'timeout'),
+    };
+    keepHeapSmall();
+    if (volume !== undefined) {
+      const node = args.node === undefined ? undefined : readName(ctx, args.node, 'specify one node');
+      const restored = await restoreSavedData(ctx, { ...choice, volume, node, overwrite });
+      return ctx.ui.report(restored, (ui) => {
+        ui.line(`${volume}: restored on ${restored.node} from the backup of ${restored.takenAt}`);
+        if (restored.replaced !== null) ui.note(`The previous data is kept in ${restored.replaced}.`);
+      });
+    }
+    if (args['folder-only']) {
+      const cluster = await restoreClusterFolder(ctx, choice);
+      return ctx.ui.report({ cluster }, (ui) => ui.line(`${cluster}: the cluster folder is ready`));
+    }
+    const managers = args.managers === undefined ? [] : readRanges(ctx, [args.managers]);
+    const request = {
+      ...choice,
+      withoutServices: args['without-services'],
+      managers,
+      workers,
+      create: args.size ?? args.create,
+    };
+    if (args['dry-run']) return showPreview(ctx, await previewClusterRestore(ctx, request));
+    const { failure, ...restored } = await restoreCluster(ctx, request);
+    ctx.ui.report(restored, (ui) => showRestored(ui, restored));
+    for (const warning of restored.warnings) ctx.ui.warn(warning);
+    if (failure !== null) throw failure;
+  },
+});
+
+function showRestored(
+  ui: Ui,
+  { backup, volumes, services, balancers, controller, schedule }: Omit<RestoredCluster, 'failure'>,
+): void {
+  ui.text(`Restored cluster ${backup.cluster} from backup ${backup.id}`);
+  for (const { volume, node, status, takenAt } of volumes)
+    if (status !== 'failed')
+      ui.text(
+        `${volume} on ${node}: ${status === 'kept' ? 'kept, because the node has data' : `restored as of ${takenAt}`}`,
+      );
+  showServices(ui, services);
+  for (const { name, address } of balancers) ui.text(`Load balancer ${name}: ${address ?? 'no address yet'}`);
+  if (controller.length > 0) ui.text(`Controller: on ${compressNames(controller)}`);
+  if (schedule !== null) ui.text(`Backups: ${describeSchedule(schedule)}`);
+}
+
+export const drill = defineCommand({
+  positionals: { id: 'optional' },
+  options: {
+    ...BACKUP_FROM,
+    ...BACKUP_FORCE,
+    services: flag('Also start the services, in a container without outside network access'),
+    timeout: textOr('5m', 'Longest wait for the services to start'),
+  },
+  examples: ['belt backup drill', 'belt backup drill --services'],
+  async run(ctx, { id = 'latest', force, services, ...args }) {
+    const timeoutMs = parseDuration(args.timeout, 'timeout');
+    const result = await drillFullBackup(ctx, {
+      ...(await readDestination(ctx, args)),
+      id,
+      force,
+      services,
+      timeoutMs,
+    });
+    ctx.ui.report(result, (ui) => {
+      ui.text(
+        `Backup ${result.backup.id}: restored ${counted(result.nodes, 'node')} and ${counted(result.layers, 'image layer')} in ${result.seconds}s`,
+      );
+      for (const { name, node } of result.data) ui.text(`${name} of ${node}: restored, checksums match`);
+      for (const name of result.services ?? []) ui.text(`Service ${name}: started`);
+    });
+    if (result.problems.length > 0)
+      throw new BeltError('failed', `The drill failed.\n${result.problems.join('\n')}`, {
+        hint: cmd`belt backup verify --read-data`,
+      });
+  },
+});

@@ -1,0 +1,194 @@
+/** `belt backup create`, `ls`, `show`, `verify`, `prune`, `rm` and `schedule`. */
+import { DATA_LOSS, DRY_RUN, flag, RECIPIENT, text, textOr } from '../options.ts';
+import { BeltError } from '../../errors.ts';
+import { cmd } from '../../hint.ts';
+import { takeFullBackup } from '../../operations/backups/create-backup.ts';
+import {
+  type BackupDescription,
+  verifyEntry,
+  chooseEntry,
+  describeBackupsIn,
+  describeEntry,
+  whyNotComplete,
+} from '../../operations/backups/inspect-backups.ts';
+import { pruneDestination, type PruneResult, removeBackupsById } from '../../operations/backups/prune-backups.ts';
+import { endBackupSchedule, parseBackupOption, setBackupSchedule } from '../../operations/backups/schedule.ts';
+import { BackupEntry, describeSchedule } from '../../planning/backups/specification.ts';
+import { formatBytes } from '../../planning/volumes/messages.ts';
+import { counted } from '../../range/counted.ts';
+import { parseDuration } from '../../workspace/duration.ts';
+import type { Context } from '../command-context.ts';
+import { defineCommand } from '../command.ts';
+import { minuteOf } from '../output/document.ts';
+import { BACKUP_FORCE, BACKUP_FROM, BACKUP_STORE, readDestination, readKeep } from '../requests/backup.ts';
+import { LIST, showList } from '../views/list.ts';
+import { keepHeapSmall } from '../../workspace/small-heap.ts';
+
+const KEEP = { keep: text('Backups to keep, such as 10 or last=6,daily=7,weekly=4,monthly=0 (the default)') } as const;
+
+export const create = defineCommand({
+  options: {
+    ...DRY_RUN,
+    to: text("Directory or s3://BUCKET/PREFIX (default: the schedule's, or the last one used)"),
+    ...BACKUP_STORE,
+    ...RECIPIENT,
+    full: flag('Upload everything again, instead of building on earlier backups'),
+  },
+  examples: ['belt backup create', 'belt backup create --to s3://backups/shop', 'belt backup create --to /mnt/safe'],
+  async run(ctx, { to, recipient = [], full, ...store }) {
+    keepHeapSmall();
+    const { entry, ...figures } = await takeFullBackup(ctx, {
+      ...(await readDestination(ctx, { ...store, from: to })),
+      recipients: recipient,
+      full,
+    });
+    const backup = describeEntry(entry);
+    ctx.ui.report({ ...backup, ...figures }, (ui) => {
+      ui.line(backupSummary(backup));
+      ui.note(
+        `Added ${formatBytes(backup.addedBytes)} to ${figures.to}. A restore requires ${store.identity ?? ctx.cluster().files.backupKey}, so keep a copy elsewhere.`,
+      );
+    });
+    throwUnlessComplete(ctx, backup);
+  },
+});
+
+function throwUnlessComplete(ctx: Context, backup: BackupDescription): void {
+  for (const warning of backup.warnings) ctx.ui.warn(warning);
+  const failure = whyNotComplete(backup);
+  if (failure !== null) throw failure;
+}
+
+const backupSummary = ({ id, status, nodes, services, images, data }: BackupDescription): string =>
+  `${id}: ${status} backup of ${counted(nodes, 'node')}, ${counted(services ?? 0, 'service')}, ${counted(images.length, 'image')} and ${counted(data.length, 'volume')}`;
+
+export const ls = defineCommand({
+  options: { ...BACKUP_FROM, ...LIST },
+  examples: ['belt backup ls', 'belt backup ls --from s3://backups/shop --identity backup.key'],
+  async run(ctx, args) {
+    await showList(ctx, args, await describeBackupsIn(ctx, await readDestination(ctx, args)), {
+      name: ({ id }) => id,
+      columns: {
+        ID: ({ id }) => id,
+        TAKEN: ({ takenAt }) => minuteOf(takenAt),
+        STATUS: ({ status }) => status,
+        VOLUMES: { figure: ({ data }) => data.length },
+        DATA: { figure: ({ data }) => formatBytes(data.reduce((sum, { bytes }) => sum + bytes, 0)) },
+        ADDED: { figure: ({ addedBytes }) => formatBytes(addedBytes) },
+      },
+      wide: { IMAGES: { figure: ({ images }) => images.length }, PROBLEM: ({ problems }) => problems[0] ?? '' },
+    });
+  },
+});
+
+export const show = defineCommand({
+  positionals: { id: 'optional' },
+  options: BACKUP_FROM,
+  examples: ['belt backup show latest', 'belt backup show 20300102-030405'],
+  async run(ctx, { id = 'latest', ...args }) {
+    const { entry, destination } = await chooseEntry(ctx, { ...(await readDestination(ctx, args)), id });
+    const backup = describeEntry(entry);
+    ctx.ui.report({ ...backup, location: destination.store.location }, (ui) => {
+      ui.line(backupSummary(backup));
+      ui.line(`Cluster: ${backup.cluster}`);
+      ui.line(`Taken: ${backup.takenAt}`);
+      ui.line(`Location: ${destination.store.location}`);
+      if (backup.images.length > 0) ui.text(`Images: ${[...new Set(backup.images)].join(', ')}`);
+      if (backup.data.length > 0)
+        ui.table(backup.data, {
+          DATA: ({ name }) => name,
+          NODE: ({ node }) => node,
+          SIZE: { figure: ({ bytes }) => formatBytes(bytes) },
+          FORMAT: ({ format }) => format,
+        });
+      for (const line of [...backup.problems, ...backup.warnings]) ui.warn(line);
+    });
+  },
+});
+
+export const verify = defineCommand({
+  positionals: { id: 'optional' },
+  options: { ...BACKUP_FROM, ...BACKUP_FORCE, 'read-data': flag('Read every file instead of a sample') },
+  examples: ['belt backup verify', 'belt backup verify 20300102-030405 --read-data'],
+  async run(ctx, { id = 'latest', force, ...args }) {
+    const backup = await verifyEntry(ctx, { ...(await readDestination(ctx, args)), id, force }, args['read-data']);
+    ctx.ui.report(backup, (ui) => {
+      ui.line(backupSummary(backup));
+      ui.line(`Compared the checksums of ${formatBytes(backup.readBytes)} of ${formatBytes(backup.totalBytes)}`);
+    });
+    throwUnlessComplete(ctx, backup);
+  },
+});
+
+function showPruned(ctx: Context, result: PruneResult): void {
+  ctx.ui.report(result, (ui) =>
+    ui.line(`Removed ${counted(result.removed.length, 'backup')}, kept ${result.kept.length}`),
+  );
+  if (result.warnings.length > 0)
+    throw new BeltError('partly', result.warnings.join('\n'), { hint: 'The next prune tries again.' });
+}
+
+export const prune = defineCommand({
+  options: {
+    ...DRY_RUN,
+    ...BACKUP_FROM,
+    keep: text("Backups to keep, such as 10 or last=6,daily=7 (default: the schedule's policy)"),
+  },
+  examples: ['belt backup prune --dry-run', 'belt backup prune --keep last=3,weekly=8'],
+  run: async (ctx, args) =>
+    showPruned(ctx, await pruneDestination(ctx, await readDestination(ctx, args), readKeep(args.keep))),
+});
+
+export const rm = defineCommand({
+  positionals: { ids: 'many' },
+  options: { ...DRY_RUN, ...BACKUP_FROM, ...DATA_LOSS },
+  examples: ['belt backup rm 20300102-030405'],
+  run: async (ctx, args) => showPruned(ctx, await removeBackupsById(ctx, await readDestination(ctx, args), args.ids)),
+});
+
+export const schedule = defineCommand({
+  options: {
+    ...DRY_RUN,
+    every: text('Interval, such as 1h; off removes the schedule'),
+    to: text('Destination, as s3://BUCKET/PREFIX'),
+    ...KEEP,
+    ...BACKUP_STORE,
+    'instance-role': flag("Have the managers use their EC2 instance role instead of the store's key"),
+    ...RECIPIENT,
+    timeout: textOr('10m', 'Longest wait for the first backup, which continues afterwards'),
+  },
+  examples: ['belt backup schedule --every 1h --to s3://backups/shop', 'belt backup schedule --every off'],
+  async run(ctx, args) {
+    const { every, to, endpoint, region, recipient: recipients } = args;
+    if (every === 'off') {
+      await endBackupSchedule(ctx);
+      return ctx.ui.report({ schedule: null }, (ui) =>
+        ui.text('Scheduled backups are disabled. Existing backups are kept.'),
+      );
+    }
+    if (every === undefined || to === undefined)
+      throw new BeltError('usage', 'A schedule requires --every and --to', { hint: cmd`belt backup schedule --help` });
+    const entry = parseBackupOption(BackupEntry, {
+      every,
+      to,
+      endpoint,
+      region,
+      recipients,
+      keep: readKeep(args.keep),
+      instance_role: args['instance-role'],
+    });
+    const result = await setBackupSchedule(ctx, {
+      ...(await readDestination(ctx, args)),
+      entry,
+      waitMs: parseDuration(args.timeout, 'timeout'),
+    });
+    ctx.ui.report(result, (ui) => {
+      ui.text(`The managers back up ${describeSchedule(result.schedule)}`);
+      ui.text(
+        result.first === null
+          ? 'The first backup has not finished yet. Check it with belt swarm status.'
+          : `First backup: ${result.first}`,
+      );
+    });
+  },
+});

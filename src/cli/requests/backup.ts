@@ -1,0 +1,48 @@
+/** The options that the `belt backup` commands share. */
+import { flag, IDENTITY, text } from '../options.ts';
+import { BeltError } from '../../errors.ts';
+import type { DestinationChoice } from '../../operations/backups/destination.ts';
+import { parseBackupOption } from '../../operations/backups/schedule.ts';
+import { KeepPolicy } from '../../planning/backups/specification.ts';
+import type { WorkspaceView } from '../../workspace/workspace.ts';
+import { readStoreKey } from './schedule.ts';
+
+export const BACKUP_STORE = {
+  ...IDENTITY,
+  endpoint: text('URL of an S3-compatible store (default: $BELT_BACKUP_ENDPOINT)'),
+  region: text('Region of the store (default: $BELT_BACKUP_REGION)'),
+  'store-key': flag("Read the store's access key ID and secret from stdin (default: from the environment)"),
+} as const;
+
+export const BACKUP_FROM = {
+  from: text("Directory or s3://BUCKET/PREFIX (default: the schedule's, or the last one used)"),
+  ...BACKUP_STORE,
+} as const;
+
+export const BACKUP_FORCE = {
+  force: flag('Accept a backup that is damaged, or whose signer is no longer trusted'),
+} as const;
+
+type StoreFlags = { readonly [name in 'from' | 'identity' | 'endpoint' | 'region']?: string | undefined } & {
+  readonly 'store-key': boolean;
+};
+
+export async function readDestination(ws: WorkspaceView, args: StoreFlags): Promise<DestinationChoice> {
+  const { from: location, identity, endpoint, region } = args;
+  return { location, identity, endpoint, region, key: args['store-key'] ? await readStoreKey(ws) : undefined };
+}
+
+/** `10` keeps only the last ten. In `last=3,weekly=8`, the other periods have their defaults. Throws `usage`. */
+export function readKeep(typed: string | undefined): KeepPolicy | undefined {
+  if (typed === undefined) return undefined;
+  if (/^\d+$/.test(typed)) return parseBackupOption(KeepPolicy, { last: Number(typed), daily: 0, weekly: 0 });
+  const pairs = typed.split(',').map((pair) => {
+    const [, period, count] = /^(last|daily|weekly|monthly)=(\d+)$/.exec(pair.trim()) ?? [];
+    if (period === undefined)
+      throw new BeltError('usage', `Invalid value '${pair}' for --keep`, {
+        hint: 'Use a number, or a list such as last=6,daily=7,weekly=4,monthly=12.',
+      });
+    return [period, Number(count)];
+  });
+  return parseBackupOption(KeepPolicy, Object.fromEntries(pairs));
+}

@@ -1,0 +1,125 @@
+/** The requests and results of the `belt backup` functions. */
+import type { BeltError } from '../errors.ts';
+import type { ServiceHealth } from '../planning/tasks/service-health.ts';
+import type { Names } from './workplace.ts';
+
+export interface BackupStore {
+  /** The file with the age secret key. Default: the cluster's own key. */
+  readonly identity?: string;
+  /** The URL, region and access key of an S3-compatible store. Default: from the environment. */
+  readonly endpoint?: string;
+  readonly region?: string;
+  readonly key?: { readonly id: string; readonly secret: string };
+}
+
+export interface BackupLocation extends BackupStore {
+  /** A directory or an `s3://` URL. Default: that of the schedule, or else the last one used. */
+  readonly from?: string;
+}
+
+export interface BackupSelector extends BackupLocation {
+  /** Default: `latest`. */
+  readonly id?: string;
+  /** Accept a backup that is damaged, or whose signer is no longer trusted. */
+  readonly force?: boolean;
+}
+
+export interface CreateBackupRequest extends BackupStore {
+  readonly to?: string;
+  /** Additional age public keys that can decrypt the destination's backups. */
+  readonly recipients?: readonly string[];
+  /** Upload everything again, instead of building on earlier backups. */
+  readonly full?: boolean;
+}
+
+/** The defaults are 6, 7, 4 and 0. */
+export type Retention = Readonly<Partial<Record<'last' | 'daily' | 'weekly' | 'monthly', number>>>;
+
+export interface ScheduleBackupsRequest extends Omit<CreateBackupRequest, 'full'> {
+  readonly to: string;
+  /** An interval such as `1h`. */
+  readonly every: string;
+  readonly keep?: Retention;
+  /** The managers use their EC2 instance role instead of the access key. */
+  readonly instanceRole?: boolean;
+  /** How long to wait for the first backup. Default: `10m`. */
+  readonly timeout?: string;
+}
+
+export interface BackupDetails {
+  readonly id: string;
+  readonly cluster: string;
+  /** In ISO 8601 format. */
+  readonly takenAt: string;
+  readonly status: 'complete' | 'partial' | 'damaged';
+  /** What is missing or damaged. */
+  readonly problems: readonly string[];
+  readonly warnings: readonly string[];
+  readonly nodes: number;
+  readonly services: number | null;
+  readonly images: readonly string[];
+  readonly data: readonly { readonly name: string; readonly node: string; readonly bytes: number }[];
+  readonly addedBytes: number;
+}
+
+export interface PruneReport {
+  readonly removed: readonly string[];
+  readonly kept: readonly string[];
+  /** Why some space was not freed. */
+  readonly warnings: readonly string[];
+}
+
+export interface DrillReport {
+  readonly backup: BackupDetails;
+  /** The data that was restored and matched its checksums. */
+  readonly data: readonly { readonly name: string; readonly node: string }[];
+  /** The services that started. Null unless they were asked for. */
+  readonly services: readonly string[] | null;
+  readonly problems: readonly string[];
+}
+
+export interface RestoreBackupRequest extends BackupSelector {
+  /** Recreate the lost machines. A size such as `4gb` applies to the managers. */
+  readonly create?: boolean | string;
+  /** The size of the lost workers, or `none` to skip them. */
+  readonly workers?: string;
+  /** Existing machines that become the managers. Default: the former ones. */
+  readonly managers?: Names;
+  /** Restore everything but Docker's Swarm state, on any machines. */
+  readonly withoutServices?: boolean;
+  /** How long the application may take to become healthy. Default: `10m`. */
+  readonly timeout?: string;
+}
+
+export interface RestoreBackupResult {
+  readonly backup: BackupDetails;
+  readonly volumes: readonly {
+    readonly volume: string;
+    readonly node: string;
+    readonly status: 'restored' | 'kept' | 'failed';
+    /** The services that stay stopped without this data. */
+    readonly stopped: readonly string[];
+  }[];
+  readonly services: ServiceHealth | null;
+  readonly balancers: readonly { readonly name: string; readonly address: string | null }[];
+  /** The managers that run the controller. */
+  readonly controller: readonly string[];
+  readonly warnings: readonly string[];
+  readonly failure: BeltError | null;
+}
+
+export interface RestoreVolumeRequest extends BackupSelector {
+  /** A volume's name, or the host path of a bind mount. */
+  readonly volume: string;
+  readonly node?: string;
+  /** Replace existing data after confirmation, and keep it under another name. */
+  readonly overwrite?: boolean;
+  readonly timeout?: string;
+}
+
+export interface VolumeRestoreResult {
+  readonly node: string;
+  readonly takenAt: string;
+  /** The volume or path that has the replaced data. */
+  readonly replaced: string | null;
+}

@@ -1,0 +1,188 @@
+/** The `belt backup` commands. */
+import * as v from 'valibot';
+
+import { changing, listOf, on, rangesOf } from './call.ts';
+import type { Preview } from './preview.ts';
+import type {
+  BackupDetails,
+  BackupLocation,
+  BackupSelector,
+  CreateBackupRequest,
+  DrillReport,
+  PruneReport,
+  RestoreBackupRequest,
+  RestoreBackupResult,
+  RestoreVolumeRequest,
+  Retention,
+  ScheduleBackupsRequest,
+  VolumeRestoreResult,
+} from './backup-types.ts';
+import { FLAG, NAMES, readRequest, TEXT } from './request.ts';
+import type { BeltError } from '../errors.ts';
+import { takeFullBackup } from '../operations/backups/create-backup.ts';
+import type { DestinationChoice } from '../operations/backups/destination.ts';
+import { drillFullBackup } from '../operations/backups/drill-backup.ts';
+import {
+  chooseEntry,
+  describeBackupsIn,
+  describeEntry,
+  verifyEntry,
+  whyNotComplete,
+} from '../operations/backups/inspect-backups.ts';
+import { pruneDestination, removeBackupsById } from '../operations/backups/prune-backups.ts';
+import {
+  type ClusterRestoreRequest,
+  previewClusterRestore,
+  restoreCluster,
+} from '../operations/backups/restore-cluster.ts';
+import { endBackupSchedule, parseBackupOption, setBackupSchedule } from '../operations/backups/schedule.ts';
+import { restoreSavedData } from '../operations/volumes/restore-volume.ts';
+import { BackupEntry, KeepPolicy } from '../planning/backups/specification.ts';
+import { parseDuration } from '../workspace/duration.ts';
+import { readRanges } from '../workspace/ranges.ts';
+import type { Workspace } from '../workspace/workspace.ts';
+import { previewOf } from './dry-run.ts';
+import type { Names, Workplace } from './workplace.ts';
+
+const OPTIONAL = v.optional(TEXT);
+const STORE = {
+  identity: OPTIONAL,
+  endpoint: OPTIONAL,
+  region: OPTIONAL,
+  key: v.optional(v.strictObject({ id: TEXT, secret: TEXT })),
+};
+const FROM = { ...STORE, from: OPTIONAL };
+const SELECTOR = { ...FROM, id: v.optional(TEXT, 'latest'), force: FLAG };
+const TIMEOUT = v.optional(TEXT, '10m');
+const RECIPIENTS = v.optional(v.array(TEXT), []);
+
+const located = <T extends { readonly from?: string | undefined }>(request: T): T & DestinationChoice => ({
+  ...request,
+  location: request.from,
+});
+const timed = <T extends { readonly timeout: string }>(request: T): T & { timeoutMs: number } => ({
+  ...request,
+  timeoutMs: parseDuration(request.timeout, 'timeout'),
+});
+
+/** Backs up everything. A partial backup has a `failure`. Rejects if no backup was written. */
+export function createBackup(
+  place: Workplace,
+  request: CreateBackupRequest = {},
+): Promise<BackupDetails & { readonly failure: BeltError | null }> {
+  return on(place, async (ws) => {
+    const { to: location, ...options } = readRequest(
+      { ...STORE, to: OPTIONAL, recipients: RECIPIENTS, full: FLAG },
+      request,
+    );
+    const backup = describeEntry((await takeFullBackup(ws, { ...options, location })).entry);
+    return { ...backup, failure: whyNotComplete(backup) };
+  });
+}
+
+/** The backups in a destination, newest first. */
+export function listBackups(place: Workplace, request: BackupLocation = {}): Promise<readonly BackupDetails[]> {
+  return on(place, (ws) => describeBackupsIn(ws, located(readRequest(FROM, request))));
+}
+
+export function showBackup(place: Workplace, request: BackupSelector = {}): Promise<BackupDetails> {
+  return on(place, async (ws) => describeEntry((await chooseEntry(ws, located(readRequest(SELECTOR, request)))).entry));
+}
+
+/** `belt backup verify`. A partial or damaged backup has a `failure`. */
+export function checkBackup(
+  place: Workplace,
+  request: BackupSelector & { readonly readData?: boolean } = {},
+): Promise<BackupDetails & { readonly failure: BeltError | null }> {
+  return on(place, async (ws) => {
+    const { readData, ...choice } = readRequest({ ...SELECTOR, readData: FLAG }, request);
+    const backup = await verifyEntry(ws, located(choice), readData);
+    return { ...backup, failure: whyNotComplete(backup) };
+  });
+}
+
+/** Applies `keep`, or else the schedule's policy. Requires confirmation. */
+export function pruneBackups(
+  place: Workplace,
+  request: BackupLocation & { readonly keep?: Retention } = {},
+): Promise<PruneReport> {
+  return on(place, (ws) => {
+    const { keep, ...choice } = readRequest({ ...FROM, keep: v.optional(KeepPolicy) }, request);
+    return pruneDestination(ws, located(choice), keep);
+  });
+}
+
+/** Requires confirmation, and `allowDataLoss` for the last backup of any data. */
+export function removeBackups(
+  place: Workplace,
+  request: BackupLocation & { readonly ids: Names },
+): Promise<PruneReport> {
+  return on(place, (ws) => {
+    const { ids, ...choice } = readRequest({ ...FROM, ids: NAMES }, request);
+    return removeBackupsById(ws, located(choice), listOf(ids));
+  });
+}
+
+/** Sets the schedule after confirmation, or removes it with null. `first` is the first backup, if it has finished. */
+export function scheduleBackups(
+  place: Workplace,
+  request: ScheduleBackupsRequest | null,
+): Promise<{ readonly first: string | null }> {
+  const options = {
+    ...STORE,
+    to: TEXT,
+    every: TEXT,
+    keep: v.optional(KeepPolicy),
+    recipients: RECIPIENTS,
+    instanceRole: FLAG,
+    timeout: TIMEOUT,
+  };
+  return on(place, async (ws) => {
+    if (request === null) return endBackupSchedule(ws).then(() => ({ first: null }));
+    const { identity, key, timeout, instanceRole, ...rest } = readRequest(options, request);
+    const entry = parseBackupOption(BackupEntry, { ...rest, instance_role: instanceRole });
+    return setBackupSchedule(ws, { identity, key, entry, waitMs: parseDuration(timeout, 'timeout') });
+  });
+}
+
+/** Restores a backup on this computer. The drill has passed if `problems` is empty. */
+export function drillBackup(
+  place: Workplace,
+  request: BackupSelector & { readonly services?: boolean; readonly timeout?: string } = {},
+): Promise<DrillReport> {
+  return on(place, (ws) =>
+    drillFullBackup(ws, timed(located(readRequest({ ...SELECTOR, services: FLAG, timeout: TIMEOUT }, request)))),
+  );
+}
+
+async function readRestore(ws: Workspace, request: RestoreBackupRequest): Promise<ClusterRestoreRequest> {
+  const options = {
+    ...SELECTOR,
+    create: v.optional(v.union([v.boolean(), TEXT]), false),
+    workers: OPTIONAL,
+    withoutServices: FLAG,
+    managers: v.optional(NAMES),
+    timeout: TIMEOUT,
+  };
+  const { managers, ...rest } = timed(located(readRequest(options, request)));
+  return { ...rest, managers: managers === undefined ? [] : readRanges(ws, await rangesOf(ws, managers)) };
+}
+
+export function previewBackupRestore(place: Workplace, request: RestoreBackupRequest): Promise<Preview> {
+  return on(place, async (ws) => previewOf(ws, await previewClusterRestore(ws, await readRestore(ws, request))));
+}
+
+/** Restores the whole cluster after confirmation. `failure` is null only if the application is healthy again. */
+export function restoreBackup(place: Workplace, request: RestoreBackupRequest): Promise<RestoreBackupResult> {
+  return changing(place, async (ws) => restoreCluster(ws, await readRestore(ws, request)));
+}
+
+/** Restores one volume or bind mount into the running cluster. */
+export function restoreVolume(place: Workplace, request: RestoreVolumeRequest): Promise<VolumeRestoreResult> {
+  return on(place, (ws) => {
+    const options = timed(
+      located(readRequest({ ...SELECTOR, volume: TEXT, node: OPTIONAL, overwrite: FLAG, timeout: TIMEOUT }, request)),
+    );
+    return restoreSavedData(ws, { ...options, node: options.node });
+  });
+}

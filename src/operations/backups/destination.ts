@@ -1,0 +1,156 @@
+/** Finds a cluster's folder in a destination, and the key that belongs to it. */
+import { existsSync, readFileSync } from 'node:fs';
+import path from 'node:path';
+import * as v from 'valibot';
+import { decrypt, seal, type Identities, ownIdentities, readIdentities } from '../../swarm/recovery/backup-keys.ts';
+import { BeltError, failureIn } from '../../errors.ts';
+import { replaceFileSync } from '../../files/atomic-file.ts';
+import { type FileStore, readWhole } from '../../files/file-store.ts';
+import { refuseNewerJson } from '../../files/format-version.ts';
+import { quoted } from '../../hint.ts';
+import { clusterExists } from '../../state/cluster.ts';
+import type { Destination } from '../../swarm/backups/catalog.ts';
+import { keyIdOf, sha256Of, type WriterKeys, writerKeysOf } from '../../swarm/backups/keys.ts';
+import { clusterFolderName, type DestinationOwner, readOwner } from '../../swarm/backups/ownership.ts';
+import { type BackupState, readBackupState } from '../../swarm/backups/record.ts';
+import { lastKnownRecords } from '../../swarm/volumes/data-record.ts';
+import { withSwarm } from '../../workspace/swarm-session.ts';
+import type { WorkspaceView } from '../../workspace/workspace.ts';
+import { identitiesFor } from '../recovery/backup-files.ts';
+import { resolveLocation } from '../volumes/backup-storage.ts';
+import {
+  filesAt,
+  isStoreUrl,
+  rememberPlaces,
+  type StoreAccess,
+  storeAccess,
+  type StoreChoice,
+} from './store-access.ts';
+
+export interface DestinationChoice extends StoreChoice {
+  /** A directory or `s3://` URL. Default: that of the schedule, or else the last one used. */
+  readonly location?: string | undefined;
+  /** The key file. Default: the cluster's own. */
+  readonly identity?: string | undefined;
+}
+
+export interface OpenDestination extends Destination {
+  readonly identities: Identities;
+  /** Null for a directory. */
+  readonly access: StoreAccess | null;
+}
+
+const Remembered = v.object({ version: v.literal(1), to: v.string() });
+const rememberedFile = (ws: WorkspaceView): string => path.join(ws.cluster().files.folder, 'backup-destination.json');
+const ownDirectory = (ws: WorkspaceView): string => path.join(ws.cluster().files.folder, 'backups');
+const WRAPPED_KEYS_MAX = 64;
+
+function rememberedLocation(ws: WorkspaceView): string | null {
+  const file = rememberedFile(ws);
+  const text = existsSync(file) ? readFileSync(file, 'utf8') : null;
+  refuseNewerJson(text, 1, file);
+  const parsed = v.safeParse(v.pipe(v.string(), v.parseJson(), Remembered), text);
+  return parsed.success ? parsed.output.to : null;
+}
+
+/** Keeps the destination in the cluster's folder, because a lost cluster cannot name it. */
+export function rememberLocation(ws: WorkspaceView, { to, access }: OpenDestination, isDefault = true): void {
+  if (access !== null) rememberPlaces(ws, ws.cluster().files, [{ to, nodes: [], ...access }]);
+  if (isDefault) replaceFileSync(rememberedFile(ws), `${JSON.stringify({ version: 1, to })}\n`);
+}
+
+/** The record as any reachable manager has it. Null without a cluster folder. */
+async function lastBackupState(ws: WorkspaceView): Promise<BackupState | null> {
+  if (!clusterExists(ws.home, ws.clusterName)) return null;
+  return withSwarm(ws, ws.cluster(), async (swarm) =>
+    readBackupState((await swarm.survey()).leader === null ? lastKnownRecords(swarm) : swarm),
+  ).catch((error: unknown) => failureIn(error) && null);
+}
+
+/** Whether the cluster has a destination of `belt backup`. */
+export const hasDestination = async (ws: WorkspaceView): Promise<boolean> =>
+  rememberedLocation(ws) !== null || (await lastBackupState(ws))?.schedule != null;
+
+/**
+ * Throws `usage` if there are no backups, and `config` for the wrong key. With `mayBeNew`, an empty destination gets
+ * the cluster's own key, which is created if necessary. Writes nothing to the destination.
+ */
+export async function openDestination(
+  ws: WorkspaceView,
+  choice: DestinationChoice,
+  mayBeNew = false,
+): Promise<OpenDestination> {
+  const isHere = clusterExists(ws.home, ws.clusterName);
+  if (!isHere && (choice.location === undefined || choice.identity === undefined))
+    throw new BeltError(
+      'usage',
+      'No cluster found here. Specify the destination with --from, and the backup key with --identity.',
+    );
+  const scheduled = choice.location === undefined ? (await lastBackupState(ws))?.schedule?.entry : undefined;
+  const to = resolveLocation(ws, choice.location ?? scheduled?.to ?? rememberedLocation(ws) ?? ownDirectory(ws));
+  const access = isStoreUrl(to) ? await storeAccess(ws, to, { ...choice, shared: scheduled }) : null;
+  const [, parent = to, named] = /^(.*)\/(cluster-[0-9a-f]{32})$/.exec(to) ?? [];
+  const root = await filesAt(ws, parent, access ?? {});
+  const own = isHere ? clusterFolderName(ws.cluster().tag.clusterId) : undefined;
+  if (own !== undefined && (named ?? own) !== own)
+    throw new BeltError('usage', `${to} does not belong to cluster ${ws.clusterName}`, {
+      hint: 'Run the command in an empty directory.',
+    });
+  const store = root.within(own ?? named ?? (await onlyCluster(root)));
+  const owner = await readOwner(store);
+  if (owner === undefined && !mayBeNew && (await store.list('catalog')).length === 0) throw noBackups(to);
+  const isNew = owner === undefined && mayBeNew && choice.identity === undefined;
+  const given = isNew ? await ownIdentities(ws.cluster().files.backupKey) : identitiesFor(ws, choice.identity);
+  const found = (await matchingKey(given.keys, owner)) ?? (await matchingKey(await unwrapKeys(store, given), owner));
+  if (found === undefined)
+    throw new BeltError('config', `No key in ${given.file} matches the backups in ${to}`, {
+      hint: 'Pass the matching key file with --identity.',
+    });
+  return { to: parent, store, access, keys: found.keys, identities: { file: given.file, keys: [found.identity] } };
+}
+
+export const noBackups = (location: string): BeltError =>
+  new BeltError('usage', `No backup found in ${location}`, {
+    reason: 'not_found',
+    hint: 'Specify another destination with --from. For a file of belt swarm backup, use belt swarm restore.',
+  });
+
+async function onlyCluster(root: FileStore): Promise<string> {
+  const [first, ...others] = (await root.list('')).flatMap(
+    ({ name }) => /^(cluster-[0-9a-f]{32})\/$/.exec(name)?.[1] ?? [],
+  );
+  if (first === undefined) throw noBackups(root.location);
+  if (others.length === 0) return first;
+  throw new BeltError('usage', `${root.location} contains backups of ${others.length + 1} clusters`, {
+    hint: `Specify one of ${[first, ...others].map((name) => quoted(`${root.location}/${name}`)).join(', ')}.`,
+  });
+}
+
+async function matchingKey(
+  identities: readonly string[],
+  owner: DestinationOwner | undefined,
+): Promise<{ identity: string; keys: WriterKeys } | undefined> {
+  for (const identity of identities) {
+    const keys = await writerKeysOf(identity);
+    if (owner === undefined || keyIdOf(keys) === owner.keyId) return { identity, keys };
+  }
+  return undefined;
+}
+
+async function unwrapKeys(store: FileStore, given: Identities): Promise<string[]> {
+  const keys: string[] = [];
+  for (const { name } of (await store.list('keys')).slice(0, WRAPPED_KEYS_MAX)) {
+    const plain = await decrypt(await readWhole(store, `keys/${name}`, 65_536), given, name).catch(() => null);
+    if (plain !== null) keys.push(...readIdentities(Buffer.from(plain).toString(), name).keys);
+  }
+  return keys;
+}
+
+/** Stores the backup key for each recipient, who can then open every backup in the destination. */
+export async function shareKey({ store, identities }: OpenDestination, recipients: readonly string[]): Promise<void> {
+  for (const recipient of recipients)
+    await store.put(
+      `keys/${sha256Of(recipient).slice(0, 16)}.age`,
+      await seal(Buffer.from(`${identities.keys.join('\n')}\n`), [recipient]),
+    );
+}

@@ -1,0 +1,232 @@
+/** `belt backup ls`, `show` and `verify`. They require no running cluster, and never write to the destination. */
+import { BeltError } from '../../errors.ts';
+import { isNotFound } from '../../files/file-store.ts';
+import { cmd } from '../../hint.ts';
+import {
+  BACKUP_ID,
+  backupCondition,
+  type BackupCondition,
+  type CatalogEntry,
+  contentFile,
+  resticSnapshotsOf,
+  type StoredFile,
+  storedFilesOf,
+} from '../../planning/backups/manifest.ts';
+import { formatBytes, listSome } from '../../planning/volumes/messages.ts';
+import { clusterExists } from '../../state/cluster.ts';
+import { checkFolder } from '../../swarm-agent/protocol/sealed-archive.ts';
+import { type BackupCatalog, readBackupCatalog, readInventory } from '../../swarm/backups/catalog.ts';
+import { Repository } from '../../swarm/backups/repository.ts';
+import {
+  findDamage,
+  readChecked,
+  repositoryChecks,
+  SAMPLE_BYTES_MAX,
+  sampleOf,
+} from '../../swarm/backups/stored-files.ts';
+import { readArchive } from '../../swarm/recovery/backup-archive.ts';
+import type { WorkspaceView } from '../../workspace/workspace.ts';
+import type { OpenBackup } from '../recovery/backup-files.ts';
+import { rotatedAt, signatureTrust } from '../recovery/backup-trust.ts';
+import { type ClusterSetup, setupOfBackup } from './cluster-setup.ts';
+import { type DestinationChoice, noBackups, openDestination, type OpenDestination } from './destination.ts';
+
+export interface ChosenBackup {
+  readonly destination: OpenDestination;
+  readonly catalog: BackupCatalog;
+  readonly entry: CatalogEntry;
+}
+
+export interface BackupChoice extends DestinationChoice {
+  /** An ID or `latest`. */
+  readonly id: string;
+  /** Accept a backup that is damaged, or whose signer is no longer trusted. */
+  readonly force?: boolean | undefined;
+}
+
+export interface BackupDescription {
+  readonly id: string;
+  readonly cluster: string;
+  readonly takenAt: string;
+  readonly status: BackupCondition;
+  /** What is missing or damaged. */
+  readonly problems: readonly string[];
+  readonly warnings: readonly string[];
+  readonly nodes: number;
+  readonly services: number | null;
+  readonly images: readonly string[];
+  readonly data: readonly {
+    readonly name: string;
+    readonly node: string;
+    readonly bytes: number;
+    readonly format: 'restic' | 'archive';
+    readonly file: string;
+  }[];
+  readonly addedBytes: number;
+}
+
+export function describeEntry(entry: CatalogEntry): BackupDescription {
+  const { id, cluster, takenAt, missing, warnings, nodes, services, images, data, addedBytes } = entry.manifest;
+  return {
+    id,
+    cluster,
+    takenAt: new Date(takenAt).toISOString(),
+    status: backupCondition(entry),
+    problems: [...new Set([...missing.map(({ why }) => why), ...entry.damage.values()])],
+    warnings,
+    nodes,
+    services,
+    images,
+    data: data.map(({ name, node, kb, content }) => ({
+      name,
+      node,
+      bytes: kb * 1024,
+      format: content.format,
+      file: contentFile(content),
+    })),
+    addedBytes,
+  };
+}
+
+/** The error for a backup that is not complete; null otherwise. */
+export function whyNotComplete({ id, status, problems }: BackupDescription): BeltError | null {
+  if (status === 'complete') return null;
+  return new BeltError(
+    status === 'partial' ? 'partly' : 'state_damaged',
+    `Backup ${id} is ${status}.\n${listSome([...problems], 0, '\n')}`,
+    {
+      hint:
+        status === 'partial'
+          ? cmd`belt swarm status`
+          : {
+              commands: [cmd`belt backup create --full`],
+              text: 'A full backup does not build on the damaged files.',
+              verbatim: true,
+            },
+    },
+  );
+}
+
+/** Newest first. */
+export async function describeBackupsIn(ws: WorkspaceView, choice: DestinationChoice): Promise<BackupDescription[]> {
+  const destination = await openDestination(ws, choice).catch((error: unknown) =>
+    isNotFound(error) ? null : Promise.reject(error),
+  );
+  if (destination === null) return [];
+  const { entries, unreadable } = await readBackupCatalog(destination);
+  for (const { id, error } of unreadable) ws.tell('backup_damaged', `Backup ${id} is unreadable: ${error.message}`);
+  return entries.map(describeEntry);
+}
+
+/** `latest` is the newest backup that `isUsable` accepts. An unreadable newer one is an error, and is never skipped. */
+export async function chooseEntry(
+  ws: WorkspaceView,
+  choice: BackupChoice,
+  isUsable: (entry: CatalogEntry) => boolean = () => true,
+): Promise<ChosenBackup> {
+  const { id } = choice;
+  requireBackupId(id);
+  const destination = await openDestination(ws, choice);
+  const catalog = await readBackupCatalog(destination);
+  const entry =
+    id === 'latest'
+      ? (catalog.entries.find(isUsable) ?? catalog.entries[0])
+      : catalog.entries.find(({ manifest }) => manifest.id === id);
+  const broken = catalog.unreadable.find((one) =>
+    id === 'latest' ? one.id > (entry?.manifest.id ?? '') : one.id === id,
+  );
+  if (broken !== undefined)
+    throw new BeltError(broken.error.code, `Backup ${broken.id} is unreadable: ${broken.error.message}`, {
+      hint: otherBackup(catalog),
+    });
+  if (entry === undefined)
+    throw id === 'latest'
+      ? noBackups(destination.to)
+      : new BeltError('usage', `Backup ${id} not found in ${destination.to}`, { hint: otherBackup(catalog) });
+  return { destination, catalog, entry };
+}
+
+export function requireBackupId(id: string): void {
+  if (id !== 'latest' && !BACKUP_ID.test(id))
+    throw new BeltError('usage', `Invalid backup ID '${id.slice(0, 100)}'`, {
+      hint: 'Use latest, or an ID from belt backup ls. Specify a destination with --from.',
+    });
+}
+
+export function otherBackup({ entries }: BackupCatalog): string {
+  const complete = entries.find((one) => backupCondition(one) === 'complete');
+  return complete === undefined
+    ? 'The destination has no complete backup.'
+    : `The newest complete backup is ${complete.manifest.id}.`;
+}
+
+export interface OpenState extends OpenBackup {
+  readonly setup: ClusterSetup;
+}
+
+/** Decrypts and checks the cluster's state. Throws `state_damaged`, and `refused` if it is missing or untrusted. */
+export async function openState(
+  ws: WorkspaceView,
+  { destination, catalog, entry }: ChosenBackup,
+  force = false,
+): Promise<OpenState> {
+  const { id, state, missing } = entry.manifest;
+  if (state === null)
+    throw new BeltError('refused', `Backup ${id} is partial. ${missing.find(({ part }) => part === 'state')?.why}`, {
+      hint: otherBackup(catalog),
+    });
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of readChecked(destination.store, state)) chunks.push(chunk);
+  const files = clusterExists(ws.home, ws.clusterName) ? ws.cluster().files : null;
+  const current = files === null ? { roots: 'own' as const, revoked: new Set<string>() } : signatureTrust(files);
+  // The manifest's signature already covers this file, and a leaked CA cannot backdate what the store receives.
+  const roots = force ? null : files !== null && entry.storedAt <= rotatedAt(files) ? 'own' : current.roots;
+  const backup = await readArchive(Buffer.concat(chunks), id, {
+    ...current,
+    roots,
+    identities: async () => destination.identities,
+  });
+  if (backup.docker !== null) await checkFolder(backup.docker.folder, id);
+  return { file: `Backup ${id}`, backup, digest: state.sha256, setup: setupOfBackup(backup, id) };
+}
+
+export interface VerifiedBackup extends BackupDescription {
+  readonly readBytes: number;
+  readonly totalBytes: number;
+}
+
+/** Checks that every file exists, and the checksums of a sample or of all. Damage is a result. */
+export async function verifyEntry(ws: WorkspaceView, choice: BackupChoice, readsAll: boolean): Promise<VerifiedBackup> {
+  const chosen = await chooseEntry(ws, choice);
+  const { destination, entry } = chosen;
+  const { state } = entry.manifest;
+  if (state !== null && !entry.damage.has(state.file)) await openState(ws, chosen, choice.force);
+  const files = storedFilesOf(entry.manifest).map((one) => ({ ...one, place: one.file }));
+  for (const { repository: place, snapshot } of resticSnapshotsOf(entry.manifest)) {
+    const repository = await Repository.open(destination.store.within(place));
+    for (const check of repositoryChecks(place, snapshot, repository.files)) files.push(check);
+    const inventory = await readInventory(destination, place);
+    if (inventory !== null)
+      files.push({
+        place,
+        file: `${place}/config`,
+        bytes: repository.files.get('config') ?? 0,
+        sha256: inventory.config,
+      });
+  }
+  const sample = readsAll ? files : sampleOf(files, SAMPLE_BYTES_MAX);
+  const bytesIn = (some: readonly StoredFile[]): number => some.reduce((sum, { bytes }) => sum + bytes, 0);
+  let readBytes = 0;
+  const total = formatBytes(bytesIn(sample));
+  const damage = await ws.during('check', `Verifying backup ${entry.manifest.id}`, null, (report) =>
+    findDamage(destination.store, sample, (bytes) => {
+      readBytes += bytes;
+      report({ note: `${formatBytes(readBytes)} of ${total}` });
+    }),
+  );
+  return {
+    ...describeEntry({ ...entry, damage: new Map([...damage, ...entry.damage]) }),
+    readBytes,
+    totalBytes: bytesIn(files),
+  };
+}

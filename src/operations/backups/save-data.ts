@@ -1,0 +1,240 @@
+/** Saves the volumes and bind mounts of a backup. A failure affects only its own data. */
+import { eachOf } from '../../concurrency/fan-out.ts';
+import { BeltError, failureIn, isBeltError } from '../../errors.ts';
+import {
+  coverData,
+  type DataSet,
+  missingData,
+  previousVersion,
+  shrinkWarnings,
+} from '../../planning/backups/coverage.ts';
+import {
+  type BackupManifest,
+  type CatalogEntry,
+  type DataVersion,
+  dataVersions,
+  resticSnapshotsOf,
+  type SavedData,
+} from '../../planning/backups/manifest.ts';
+import { largeBackups } from '../../planning/backups/retention.ts';
+import { itemsOf } from '../../planning/volumes/at-risk.ts';
+import { ARCHIVE_SUFFIX } from '../../planning/volumes/backups.ts';
+import type { VolumeView } from '../../planning/volumes/locate.ts';
+import { type BackupCatalog, damageMarker, inventoryFile, writeInventory } from '../../swarm/backups/catalog.ts';
+import { repositoryPassword, sha256Of } from '../../swarm/backups/keys.ts';
+import { probeData } from '../../swarm/backups/node-data.ts';
+import { Repository } from '../../swarm/backups/repository.ts';
+import { ResticSnapshot, type SnapshotTarget } from '../../swarm/backups/snapshot.ts';
+import { type CheckedFile, repositoryChecks, writeEncrypted } from '../../swarm/backups/stored-files.ts';
+import { DataLock } from '../../swarm/volumes/data-lock.ts';
+import { packedCopy, runDumps, withLocalCopy } from '../../swarm/volumes/local-copy.ts';
+import type { NodeVolumes } from '../../swarm/volumes/node-volumes.ts';
+import type { WorkspaceView } from '../../workspace/workspace.ts';
+import type { BackupRun } from './backup-run.ts';
+
+/** A run that writes a backup. */
+export interface SaveRun extends BackupRun {
+  readonly id: string;
+  readonly catalog: BackupCatalog;
+  /** Build on nothing that the destination already has. */
+  readonly isFull: boolean;
+  /** Collects the results. */
+  readonly draft: BackupDraft;
+}
+
+export interface BackupDraft extends Pick<BackupManifest, 'data' | 'missing' | 'warnings' | 'addedBytes'> {
+  /** The files of the repositories in use, for the sample. */
+  readonly checks: CheckedFile[];
+  /** The longest pause of any container, ms. */
+  pausedMs: number;
+}
+
+type Described = Omit<SavedData, 'content'> & { readonly previous: DataVersion | undefined };
+
+/** Each node's uploads pass through this process's memory. */
+const NODES_AT_ONCE = 2;
+
+/** The data of `resumed`, a partial backup, is not saved again. */
+export async function saveData(run: SaveRun, view: VolumeView, resumed: CatalogEntry | undefined): Promise<void> {
+  const { draft, catalog } = run;
+  const { sets, missing } = coverData(view);
+  const versions = dataVersions(catalog.entries);
+  draft.missing.push(...missing);
+  const due = sets.filter(({ host: { nodeId }, volumes }) => {
+    const done = volumes.flatMap((name) => {
+      const last = previousVersion({ name, nodeId, mount: null }, versions, view.record);
+      return last?.isIntact && last.id === resumed?.manifest.id && last.nodeId === nodeId ? last : [];
+    });
+    if (done.length === volumes.length) draft.data.push(...done);
+    return done.length < volumes.length;
+  });
+  const saveOn = async (own: readonly DataSet[]): Promise<void> => {
+    for (const set of own)
+      await attempt(run, set, set.volumes, async () => {
+        await using node = await run.nodes.open(set.node);
+        await saveSet(run, node, set, await describeSet(run, node, set, view, versions));
+      });
+  };
+  await eachOf([...Map.groupBy(due, ({ node }) => node).values()], saveOn, NODES_AT_ONCE);
+  draft.warnings.push(...shrinkWarnings(draft.data, versions, view));
+}
+
+/** Notes a failure for each of `names` that has no result yet. A full destination ends the whole run. */
+async function attempt(
+  { ws, draft }: SaveRun,
+  { node }: DataSet,
+  names: readonly string[],
+  act: () => Promise<unknown>,
+): Promise<void> {
+  try {
+    await act();
+  } catch (error) {
+    const { message } = partFailure(ws, error);
+    const open = names.filter(
+      (name) => ![...draft.data, ...draft.missing].some((one) => one.name === name && one.node === node),
+    );
+    draft.missing.push(...open.map((name) => missingData(name, node, message)));
+  }
+}
+
+/** The failure of one part of a backup. Throws what no part can survive. */
+export function partFailure(ws: WorkspaceView, error: unknown): BeltError {
+  ws.signal.throwIfAborted();
+  if (isBeltError(error, 'disk') && error.machine === undefined) throw error;
+  return failureIn(error);
+}
+
+async function describeSet(
+  run: SaveRun,
+  node: NodeVolumes,
+  set: DataSet,
+  view: VolumeView,
+  versions: readonly DataVersion[],
+): Promise<Described[]> {
+  const { nodeId } = set.host;
+  const ids = new Set(run.catalog.entries.map(({ manifest }) => manifest.id));
+  const described: Described[] = [];
+  for (const item of itemsOf(set.host, view.work).filter(({ name }) => set.volumes.includes(name)))
+    await attempt(run, set, [item.name], async () => {
+      const {
+        name,
+        users: [user],
+      } = item;
+      const { source, kind, kb, labels, target } = await probeData(node, name);
+      if (kind === 'absent' && item.ignored === 'empty') return;
+      if (kind === 'absent') throw new BeltError('failed', 'it was moved or removed during the backup');
+      const mount =
+        item.kind === 'anonymous' && user !== undefined && target !== null ? { user: user.name, target } : null;
+      const previous = previousVersion({ name, nodeId, mount }, versions, view.record);
+      const lineage = previous?.lineage ?? sha256Of(`${run.id} ${nodeId} ${name}`).slice(0, 12);
+      const large = largeBackups(previous, kb, ids);
+      described.push({
+        name,
+        source,
+        node: set.node,
+        nodeId,
+        lineage,
+        isFile: kind === 'file',
+        kb,
+        labels,
+        mount,
+        large,
+        previous,
+      });
+    });
+  return described;
+}
+
+async function saveSet(run: SaveRun, node: NodeVolumes, set: DataSet, items: readonly Described[]): Promise<void> {
+  if (items.length === 0) return;
+  const whyNot = await node.ensureRestic(run.report);
+  const volumes = items.map(({ source }) => source);
+  if (whyNot === null) {
+    await using lock = await DataLock.take(node, volumes);
+    await runDumps(node, set.dumps, run.report);
+    return await saveWithRestic(
+      run,
+      new ResticSnapshot(node, lock, { tag: run.id, pauses: set.pauses, report: run.report }),
+      set,
+      items,
+    );
+  }
+  run.draft.warnings.push(
+    `The data on ${node.name} is saved as full archives, because restic is unavailable. ${whyNot}`,
+  );
+  await withLocalCopy(node, { ...set, volumes }, run.report, async () => {
+    for (const item of items)
+      await attempt(run, set, [item.name], async () => {
+        run.report(`archiving ${item.name}`);
+        const file = `archives/${run.id}-${placeName(item, '')}${ARCHIVE_SUFFIX}`;
+        const stored = await writeEncrypted(run.destination, file, packedCopy(node, item.source), item.kb * 1024);
+        run.draft.addedBytes += stored.bytes;
+        run.draft.data.push({ ...item, content: { format: 'archive', ...stored } });
+      });
+  });
+}
+
+const placeName = ({ name, nodeId }: Described, salt: string): string =>
+  `${name.replaceAll(/[^\w]/g, '_').slice(-40)}-${sha256Of(`${nodeId} ${name} ${salt}`).slice(0, 10)}`;
+
+/** Data keeps its repository. A new one has a predictable name, so that an interrupted first upload is resumed. */
+function repositoryFor(
+  { catalog, isFull }: SaveRun,
+  item: Described,
+): { readonly place: string; readonly parent: string | null } {
+  const { previous } = item;
+  if (
+    !isFull &&
+    previous?.isIntact &&
+    previous.content.format === 'restic' &&
+    (item.mount === null || previous.name === item.name)
+  )
+    // The files of another node have other inodes, and could match the parent's only by accident.
+    return {
+      place: previous.content.repository,
+      parent: previous.nodeId === item.nodeId ? previous.content.snapshot : null,
+    };
+  const used = new Set(
+    catalog.entries.flatMap(({ manifest }) => resticSnapshotsOf(manifest).map(({ repository }) => repository)),
+  );
+  for (let number = 0; ; number += 1) {
+    const place = `restic/${placeName(item, String(number))}`;
+    if (!used.has(place) && ![damageMarker(place), inventoryFile(place)].some((file) => catalog.files.has(file)))
+      return { place, parent: null };
+  }
+}
+
+async function saveWithRestic(
+  run: SaveRun,
+  snapshots: ResticSnapshot,
+  set: DataSet,
+  items: readonly Described[],
+): Promise<void> {
+  const { destination, draft } = run;
+  const targets: (SnapshotTarget & { readonly item: Described; readonly place: string })[] = [];
+  for (const item of items) {
+    const { place, parent } = repositoryFor(run, item);
+    const repository = await Repository.open(destination.store.within(place));
+    targets.push({
+      item,
+      place,
+      repository,
+      source: item.source,
+      password: repositoryPassword(destination.keys, place),
+      snapshot: parent,
+    });
+  }
+  await snapshots.take(targets);
+  draft.pausedMs = Math.max(draft.pausedMs, snapshots.pausedMs);
+  for (const { item, place, repository, snapshot, failure } of targets)
+    await attempt(run, set, [item.name], async () => {
+      if (failure !== undefined || snapshot === null) throw failure;
+      // The snapshots of earlier passes are inconsistent, and plain restic would offer them.
+      for (const file of repository.added)
+        if (file.startsWith('snapshots/') && !file.endsWith(snapshot)) await repository.remove(file);
+      await writeInventory(destination, place, repository);
+      draft.addedBytes += repository.addedBytes;
+      for (const check of repositoryChecks(place, snapshot, repository.files)) draft.checks.push(check);
+      draft.data.push({ ...item, content: { format: 'restic', repository: place, snapshot } });
+    });
+}

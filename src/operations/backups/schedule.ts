@@ -1,0 +1,165 @@
+/** `belt backup schedule` and the key `backup` of a cluster file: stores the schedule, and equips the controller. */
+import { isDeepStrictEqual } from 'node:util';
+import * as v from 'valibot';
+
+import { lookFor } from '../../concurrency/poll.ts';
+import type { ConfigChange } from '../../config/cluster-file.ts';
+import { BeltError } from '../../errors.ts';
+import { cmd } from '../../hint.ts';
+import { durationMs } from '../../input/duration.ts';
+import { type BackupEntry, describeSchedule } from '../../planning/backups/specification.ts';
+import { clusterExists } from '../../state/cluster.ts';
+import { requireOwner } from '../../swarm/backups/ownership.ts';
+import { readBackupState, updateBackupState } from '../../swarm/backups/record.ts';
+import { noSwarm } from '../../swarm/client/survey.ts';
+import type { Swarm } from '../../swarm/client/swarm.ts';
+import { validateRecipients } from '../../swarm/recovery/backup-keys.ts';
+import { needCluster } from '../../workspace/need-cluster.ts';
+import { endDryRun, propose, stepOn } from '../../workspace/propose.ts';
+import { hasSwarm, withSwarm } from '../../workspace/swarm-session.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
+import { ensureController } from '../controller/ensure-controller.ts';
+import type { SecretChange } from '../controller/setup.ts';
+import type { WriterTarget } from './backup-run.ts';
+import { type DestinationChoice, openDestination, rememberLocation, shareKey } from './destination.ts';
+import { testStore } from './store-access.ts';
+
+export const STORE_SECRET = 'backup-store';
+
+export interface ScheduleOptions extends Pick<DestinationChoice, 'identity' | 'key'> {
+  readonly entry: BackupEntry;
+  readonly isDeclared?: boolean;
+  /** How long to wait for the first backup, ms. It continues on the managers afterwards. */
+  readonly waitMs: number;
+}
+
+export interface ScheduleResult {
+  readonly schedule: BackupEntry;
+  /** The first backup. Null if it has not finished. */
+  readonly first: string | null;
+}
+
+/** Throws `usage` with every mistake. */
+export function parseBackupOption<T>(schema: v.GenericSchema<unknown, T>, input: unknown): T {
+  const parsed = v.safeParse(schema, input);
+  if (parsed.success) return parsed.output;
+  throw new BeltError(
+    'usage',
+    parsed.issues.map((issue) => `Invalid ${v.getDotPath(issue) ?? 'value'}: ${issue.message}`).join('\n'),
+  );
+}
+
+/** The destination is part of the secret, so a changed record cannot send the backups elsewhere. */
+export function storeSecret(
+  { to, keys, access }: WriterTarget,
+  usesRole = false,
+): SecretChange & { readonly label: string } {
+  const key = usesRole || access === null ? 'role' : access.key;
+  if (key !== 'role' && key.token !== undefined)
+    throw new BeltError('refused', "The store's credentials are temporary, so they would expire on the managers", {
+      hint: 'Use a permanent access key, or the instance role.',
+    });
+  const store = `${to}${access?.endpoint ? ` at ${access.endpoint}` : ''}`;
+  return {
+    name: STORE_SECRET,
+    value: JSON.stringify({ to, keys, access: { ...access, key } }),
+    label: `${key === 'role' ? 'The' : "The store's access key, and the"} key of the volume backups in ${store}`,
+  };
+}
+
+/** Tests the store, and asks before any key goes onto the managers. Throws `failed` if the first backup fails. */
+export async function setBackupSchedule(ws: Workspace, options: ScheduleOptions): Promise<ScheduleResult> {
+  const { entry: given } = options;
+  const cluster = needCluster(ws);
+  const recipients = await validateRecipients(given.recipients ?? []);
+  if (!(await hasSwarm(ws))) throw noSwarm();
+  const steps = stepOn(
+    'update',
+    [ws.clusterName],
+    `have the controller on the managers back up ${describeSchedule(given)}`,
+  );
+  endDryRun(ws, steps);
+  const destination = await openDestination(ws, { ...options, ...given, location: given.to }, true);
+  const secret = storeSecret(destination, given.instance_role);
+  const before = await withSwarm(ws, cluster, readBackupState);
+  await requireOwner(destination.store, before.generation || before.now);
+  await testStore(destination.store);
+  propose(ws, steps);
+  await ensureController(ws, { purpose: 'run scheduled backups', secrets: [secret] });
+  await shareKey(destination, recipients);
+  const entry = entryFor(given, destination);
+  const schedule = { entry, everyMs: durationMs(entry.every), declared: options.isDeclared ? given : null };
+  const { dueAt } = await withSwarm(ws, ws.cluster(), (swarm) =>
+    updateBackupState(swarm, (_state, now) => ({
+      schedule,
+      dueAt: now,
+      problem: null,
+      failures: 0,
+      compactedAt: before.compactedAt || now,
+    })),
+  );
+  rememberLocation(ws, destination);
+  if (recipients.length === 0)
+    ws.tell('backup_note', `Keep a copy of ${destination.identities.file} elsewhere. A restore requires it.`);
+  return { schedule: entry, first: options.waitMs === 0 ? null : await awaitFirst(ws, dueAt, options.waitMs) };
+}
+
+export const entryFor = (entry: BackupEntry, { to, access }: WriterTarget): BackupEntry => ({
+  ...entry,
+  to,
+  endpoint: access?.endpoint ?? undefined,
+  region: access?.region,
+});
+
+function awaitFirst(ws: Workspace, since: number, forMs: number): Promise<string | null> {
+  const look = async (swarm: Swarm): Promise<string | null> => {
+    const { problem, last, dueAt } = await readBackupState(swarm);
+    const id = dueAt !== since && last !== null && last.takenAt >= since ? last.id : null;
+    if (problem === null) return id;
+    throw new BeltError(
+      id === null ? 'failed' : 'partly',
+      `The schedule is set, but its first run failed: ${problem}`,
+      {
+        hint: { commands: [cmd`belt swarm status`], text: 'The managers retry automatically.' },
+      },
+    );
+  };
+  return ws.during('backup', 'Waiting for the first backup', null, () =>
+    withSwarm(ws, ws.cluster(), (swarm) => lookFor(() => look(swarm), { forMs, everyMs: 500 }, ws.signal)),
+  );
+}
+
+/** Removes the schedule and the managers' key of the store. The backups and the controller stay. */
+export async function endBackupSchedule(ws: Workspace): Promise<void> {
+  const cluster = needCluster(ws);
+  propose(ws, stepOn('update', [ws.clusterName], 'disable scheduled backups'));
+  await withSwarm(ws, cluster, (swarm) =>
+    updateBackupState(swarm, () => ({ schedule: null, problem: null, failures: 0 })),
+  );
+  await ensureController(ws, {
+    purpose: 'disable scheduled backups',
+    secrets: [{ name: STORE_SECRET, value: null, label: '' }],
+  });
+}
+
+/** What a cluster file changes, as one line of its plan. A schedule that no file has set is only ever replaced. */
+export async function declaredScheduleChange(ws: Workspace, entry: BackupEntry | undefined): Promise<ConfigChange[]> {
+  const exists = clusterExists(ws.home, ws.clusterName) && (await hasSwarm(ws));
+  const schedule = exists ? (await withSwarm(ws, ws.cluster(), readBackupState)).schedule : null;
+  if (isDeepStrictEqual(schedule?.declared ?? undefined, entry)) return [];
+  return [
+    {
+      key: 'backup',
+      was: schedule ? describeSchedule(schedule.entry) : undefined,
+      becomes: entry ? describeSchedule(entry) : 'off',
+    },
+  ];
+}
+
+/** Waits only long enough to notice a store that the managers cannot reach, ms. */
+const APPLY_WAIT_MS = 60_000;
+
+export async function applyDeclaredSchedule(ws: Workspace, entry: BackupEntry | undefined): Promise<void> {
+  if (entry === undefined) await endBackupSchedule(ws);
+  else await setBackupSchedule(ws, { entry, isDeclared: true, waitMs: APPLY_WAIT_MS });
+}

@@ -1,0 +1,162 @@
+/** Opens the directories and buckets of every kind of backup, with the store's own endpoint and key. */
+import { existsSync, readFileSync } from 'node:fs';
+import path from 'node:path';
+import * as v from 'valibot';
+
+import { claimHash, type FileClaim } from '../../config/consent.ts';
+import { BeltError } from '../../errors.ts';
+import { replaceFileSync } from '../../files/atomic-file.ts';
+import { bucketFiles, directoryFiles, type FileStore, readWhole } from '../../files/file-store.ts';
+import { refuseNewerJson } from '../../files/format-version.ts';
+import { instanceKey, ObjectStore, parseStoreUrl, type StoreKey } from '../../files/object-store.ts';
+import { cmd } from '../../hint.ts';
+import { type BackupEntry, STORE_SETTINGS } from '../../planning/backups/specification.ts';
+import { clusterFiles, type ClusterFiles } from '../../state/cluster.ts';
+import type { BackupPlace } from '../../swarm-agent/protocol/backup-calls.ts';
+import { needYes } from '../../workspace/consent.ts';
+import type { WorkspaceView } from '../../workspace/workspace.ts';
+
+export interface StoreAccess {
+  /** Null for Amazon S3. */
+  readonly endpoint: string | null;
+  readonly region: string;
+  /** `role`: the EC2 instance role of this machine. */
+  readonly key: StoreKey | 'role';
+}
+
+/** What a command specifies. It overrides the environment. */
+export type StoreChoice = { readonly [K in keyof StoreAccess]?: StoreAccess[K] | undefined } & {
+  /** The settings in the cluster, which another operator may have chosen. */
+  readonly shared?: Pick<BackupEntry, 'endpoint' | 'region'> | undefined;
+};
+
+export const isStoreUrl = (location: string): boolean => location.startsWith('s3://');
+
+/** The store's own variables come first, because the `AWS_` ones also configure the ec2 driver. */
+function storeEnvironment({ ports: { env } }: WorkspaceView): StoreChoice {
+  const prefix = env['BELT_BACKUP_ACCESS_KEY_ID'] ? 'BELT_BACKUP' : 'AWS';
+  const [id, secret, token] = ['ACCESS_KEY_ID', 'SECRET_ACCESS_KEY', 'SESSION_TOKEN'].map(
+    (name) => env[`${prefix}_${name}`] || undefined,
+  );
+  return {
+    endpoint: env['BELT_BACKUP_ENDPOINT'] || env['AWS_ENDPOINT_URL_S3'] || env['AWS_ENDPOINT_URL'] || undefined,
+    region: env['BELT_BACKUP_REGION'] || undefined,
+    key: env['BELT_BACKUP_INSTANCE_ROLE'] === 'true' ? 'role' : id && secret ? { id, secret, token } : undefined,
+  };
+}
+
+/** Throws `config` without credentials, and `protected` for a remembered endpoint that this user has not approved. */
+export async function storeAccess(ws: WorkspaceView, url: string, choice: StoreChoice = {}): Promise<StoreAccess> {
+  const files = clusterFiles(ws.home, ws.clusterName);
+  const { bucket } = parseStoreUrl(url);
+  const own = storeEnvironment(ws);
+  const known =
+    choice.shared ?? placesOf(files).find(({ to }) => isStoreUrl(to) && parseStoreUrl(to).bucket === bucket);
+  const chosen = choice.endpoint === undefined ? own.endpoint : choice.endpoint;
+  if (chosen === undefined && known?.endpoint != null) await needYes(ws, [claimOf(files, known.endpoint)]);
+  const endpoint = chosen === undefined ? (known?.endpoint ?? null) : chosen;
+  const region = choice.region ?? own.region ?? known?.region ?? (ws.ports.env['AWS_REGION'] || 'us-east-1');
+  const [issue] = v.safeParse(v.object(STORE_SETTINGS), { endpoint: endpoint ?? undefined, region }).issues ?? [];
+  if (issue !== undefined)
+    throw new BeltError('config', `The ${v.getDotPath(issue)} of the backup store ${issue.message}`);
+  const key = choice.key ?? own.key;
+  if (key === undefined)
+    throw new BeltError(
+      'config',
+      `No credentials for ${url}: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are not set`,
+      {
+        hint: 'Set both, or BELT_BACKUP_ACCESS_KEY_ID and BELT_BACKUP_SECRET_ACCESS_KEY for a key of the store only.',
+      },
+    );
+  return { endpoint, region, key };
+}
+
+/** Opens an absolute path or an `s3://` URL. */
+export async function filesAt(ws: WorkspaceView, location: string, choice?: StoreChoice): Promise<FileStore> {
+  if (!isStoreUrl(location)) return directoryFiles(location, ws.signal);
+  const { bucket, prefix } = parseStoreUrl(location);
+  return bucketFiles(
+    openBucket(ws, bucket, await storeAccess(ws, location, choice)),
+    prefix,
+    location.replace(/\/+$/, ''),
+  );
+}
+
+/** How long a role's key is used, and the least time between two warnings about retries, ms. */
+const MINUTE_MS = 60_000;
+
+function openBucket(ws: WorkspaceView, bucket: string, { key, ...place }: StoreAccess): ObjectStore {
+  let role: { readonly at: number; readonly key: StoreKey } | undefined;
+  const roleKey = async (): Promise<StoreKey> => {
+    if (role === undefined || performance.now() - role.at > MINUTE_MS)
+      role = { at: performance.now(), key: await instanceKey(ws.signal) };
+    return role.key;
+  };
+  let warnedAt = Number.NEGATIVE_INFINITY;
+  const onRetry = (why: string): void => {
+    if (performance.now() - warnedAt < MINUTE_MS) return;
+    warnedAt = performance.now();
+    ws.tell('backup_note', `A request to s3://${bucket} failed (${why}). Retrying.`);
+  };
+  return new ObjectStore({ bucket, ...place }, key === 'role' ? roleKey : key, ws.signal, { onRetry });
+}
+
+/** Writes, lists, reads and deletes a small file. Throws as the store does. */
+export async function testStore(store: FileStore): Promise<void> {
+  const name = `test-${Math.random().toString(36).slice(2)}`;
+  await store.put(name, Buffer.from(name));
+  try {
+    const isListed = (await store.list('')).some((one) => one.name === name);
+    if (!isListed || String(await readWhole(store, name, 1024)) !== name)
+      throw new BeltError('failed', `${store.location} did not return a file that was just written`);
+  } finally {
+    await store.remove(name);
+  }
+}
+
+export type StoreLocation = Pick<BackupPlace, 'to' | 'nodes' | 'endpoint' | 'region'>;
+const Places = v.array(
+  v.object({
+    to: v.string(),
+    nodes: v.array(v.string()),
+    endpoint: v.nullable(v.string()),
+    // The region becomes part of an AWS host name.
+    region: v.pipe(v.string(), v.regex(/^[\w-]*$/)),
+  }),
+);
+const placesFile = ({ folder }: ClusterFiles): string => path.join(folder, 'backups.json');
+
+export function placesOf(files: ClusterFiles): readonly StoreLocation[] {
+  const file = placesFile(files);
+  if (!existsSync(file)) return [];
+  const text = readFileSync(file, 'utf8');
+  refuseNewerJson(text, 1, file);
+  try {
+    return v.parse(Places, JSON.parse(text));
+  } catch (error) {
+    throw new BeltError('state_damaged', `${file} is corrupt`, { cause: error, hint: cmd`rm ${file}` });
+  }
+}
+
+/** The custom endpoints that would receive the operator's credentials. The folder may come from someone else. */
+export function placeClaims(files: ClusterFiles, places = placesOf(files)): FileClaim[] {
+  return places.flatMap(({ endpoint }) => (endpoint === null ? [] : [claimOf(files, endpoint)]));
+}
+
+function claimOf(files: ClusterFiles, endpoint: string): FileClaim {
+  const key = 'backups.endpoint';
+  const hash = claimHash(files.folder, key, endpoint);
+  return { key, place: placesFile(files), first: 'ask', does: `sends your credentials to ${endpoint}`, hash };
+}
+
+/** Records the destinations of scheduled backups. Former ones are kept, because they still hold backups. */
+export function rememberPlaces(
+  { consents }: WorkspaceView,
+  files: ClusterFiles,
+  places: readonly StoreLocation[],
+): void {
+  const known = placesOf(files).filter(({ to }) => !places.some((place) => place.to === to));
+  const all = [...places, ...known].map(({ to, nodes, endpoint, region }) => ({ to, nodes, endpoint, region }));
+  replaceFileSync(placesFile(files), `${JSON.stringify(all, null, 1)}\n`);
+  consents.add(placeClaims(files, places));
+}

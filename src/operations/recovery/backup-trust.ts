@@ -1,0 +1,48 @@
+/**
+ * Whose signatures count. A retired CA stays valid for what a store received before the rotation: a signer can choose
+ * the time in a backup, but not the time at which the store received it.
+ */
+import { X509Certificate } from 'node:crypto';
+import { existsSync, readFileSync, statSync } from 'node:fs';
+import path from 'node:path';
+import * as v from 'valibot';
+
+import { BACKDATE_MS } from '../../certs/profiles.ts';
+import { replaceFileSync } from '../../files/atomic-file.ts';
+import { refuseNewerJson } from '../../files/format-version.ts';
+import type { ClusterFiles } from '../../state/cluster.ts';
+import { RetiredAuthorities, type SignatureTrust } from '../../swarm/recovery/backup-archive.ts';
+import { readRoots } from '../../workspace/cluster-credentials.ts';
+import { agentCache } from '../../workspace/swarm-session.ts';
+
+const Stored = v.object({ version: v.literal(1), retired: RetiredAuthorities });
+const retiredFile = ({ folder }: ClusterFiles): string => path.join(folder, 'retired-cas.json');
+const RETIRED_MAX = 10;
+/** The longest that a rotation is assumed to take, ms. */
+const ROTATION_MS = 86_400_000;
+
+export function readRetired(files: ClusterFiles): RetiredAuthorities {
+  const text = existsSync(retiredFile(files)) ? readFileSync(retiredFile(files), 'utf8') : null;
+  refuseNewerJson(text, 1, retiredFile(files));
+  const parsed = v.safeParse(v.pipe(v.string(), v.parseJson(), Stored), text);
+  return parsed.success ? parsed.output.retired : [];
+}
+
+export function addRetired(files: ClusterFiles, more: RetiredAuthorities): void {
+  const known = readRetired(files);
+  const retired = [...known, ...more.filter(({ root }) => !known.some((one) => one.root === root))].slice(-RETIRED_MAX);
+  if (more.length > 0) replaceFileSync(retiredFile(files), `${JSON.stringify({ version: 1, retired })}\n`);
+}
+
+/** When the current CA took over, ms since 1970. The folder of another operator has only the certificate to go by. */
+export function rotatedAt({ caCertificate }: ClusterFiles): number {
+  const createdAt = Date.parse(new X509Certificate(readFileSync(caCertificate)).validFrom) + BACKDATE_MS;
+  return Math.min(statSync(caCertificate).mtimeMs, createdAt + ROTATION_MS);
+}
+
+/** The trust in a file that its store received at `storedAt`. */
+export function signatureTrust(files: ClusterFiles, storedAt = Number.POSITIVE_INFINITY): SignatureTrust {
+  const { revoked, revokedSigners, shutOut } = agentCache(files);
+  const retired = readRetired(files).flatMap(({ root, at }) => (storedAt <= at ? root : []));
+  return { roots: [...readRoots(files), ...retired], revoked: new Set([...revoked, ...revokedSigners]), shutOut };
+}

@@ -1,0 +1,101 @@
+/** Finds the backups of `belt volume backup` that belong to a backup of `belt swarm backup`. */
+import path from 'node:path';
+
+import { failureIn } from '../../errors.ts';
+import { newestBackup } from '../../planning/volumes/backups.ts';
+import { isPinned, isVolumeName } from '../../planning/volumes/locate.ts';
+import type { FullBackup } from '../../swarm/recovery/backup-archive.ts';
+import type { WorkspaceView } from '../../workspace/workspace.ts';
+import { knownDestinations, type StoredBackup, storedVolumes } from '../volumes/backup-storage.ts';
+import { archiveSource, findBackups } from '../volumes/restore-copy.ts';
+import type { OpenOptions } from './backup-files.ts';
+import type { VolumeSource } from './restore-volumes.ts';
+
+export interface VolumeSourceOptions extends OpenOptions {
+  /** The cluster backup as the operator named it, and the one that was found. */
+  readonly file: string;
+  readonly found: string;
+}
+
+const ANONYMOUS = /^[0-9a-f]{64}$/;
+
+/**
+ * The newest backup of each volume, or the one taken with the cluster backup if the operator named a file. Volumes
+ * without a backup are left out, unless they are pinned: their services must not start empty.
+ */
+export async function findVolumeSources(
+  ws: WorkspaceView,
+  backup: FullBackup,
+  options: VolumeSourceOptions,
+): Promise<VolumeSource[]> {
+  const { volumes: included, agents } = backup;
+  const listed = [
+    ...(included?.volumes ?? []),
+    ...(backup.excluded?.volumes ?? []).flatMap(({ name: volume, node }) =>
+      isVolumeName(volume) && !ANONYMOUS.test(volume) ? { volume, node } : [],
+    ),
+  ];
+  if (!agents.nodes.some(({ engine }) => engine === 'docker') && listed.length === 0) return [];
+  const destinations = destinationsFor(ws, backup, options.found);
+  // The backup's own list has a size limit, so the destinations and the data record count too.
+  const names = new Set([
+    ...listed.map(({ volume }) => volume),
+    ...(backup.data ?? []).flatMap(({ name }) => (isVolumeName(name) && backup.excluded?.omitted ? name : [])),
+  ]);
+  for (const to of destinations)
+    for (const name of await storedVolumes(ws, to).catch((error: unknown) => failureIn(error) && [])) names.add(name);
+  const sources: VolumeSource[] = [];
+  const unreadable = new Set<string | null>();
+  for (const volume of names) {
+    const found = await findBackups(ws, volume, destinations, unreadable);
+    const pinned = agents.nodes.filter((one) => isPinned(one, volume));
+    const known = listed.filter((copy) => copy.volume === volume);
+    const lastRun = found
+      .map(({ stamp }) => stamp)
+      .sort()
+      .at(-1);
+    const holders =
+      pinned.length > 0
+        ? pinned
+        : agents.nodes.filter(({ name }) => found.some(({ node, stamp }) => node === name && stamp === lastRun));
+    const own = known.length > 0 ? known : holders.map(({ name: node }) => ({ volume, node }));
+    for (const copy of own) {
+      const stamp = included?.volumes.includes(copy) === true ? included.stamp : null;
+      const exact = options.file.endsWith('.age') ? found.filter((one) => one.stamp === stamp) : [];
+      const newest = newestOrOwn(
+        exact.length > 0 ? exact : found.filter((one) => one.stamp >= (stamp ?? '')),
+        copy.node,
+        own.length === 1,
+      );
+      if (newest !== undefined && stamp !== null && exact.length === 0 && options.file.endsWith('.age'))
+        ws.tell(
+          'volume_backup',
+          `The backup of volume ${volume} that belongs to this file was deleted. Using ${newest.file} instead.`,
+        );
+      const open = newest === undefined ? null : () => archiveSource(ws, newest, options, volume, true);
+      // A backup that should exist, or may exist, is not mistaken for one that was never taken.
+      if (open !== null || pinned.length > 0 || stamp !== null || unreadable.size > 0)
+        sources.push({ ...copy, open, isRequired: stamp !== null || (open !== null && known.length > 0) });
+    }
+  }
+  return sources;
+}
+
+/** Where volume backups may be: where the cluster and this folder have written any, and next to the cluster backup. */
+function destinationsFor(ws: WorkspaceView, { volumes, agents, folder }: FullBackup, found: string): (string | null)[] {
+  const beside = found.startsWith('s3://')
+    ? path.posix.dirname(found).replace(`/${agents.clusterId}`, '')
+    : path.dirname(path.resolve(ws.ports.cwd, found));
+  return [
+    ...new Set([null, volumes?.to ?? null, beside, ...(folder?.volumeDestinations ?? []), ...knownDestinations(ws)]),
+  ];
+}
+
+/** A volume that was on one node may have been backed up before it moved there. */
+function newestOrOwn<T extends StoredBackup>(backups: T[], node: string, isOnly: boolean): T | undefined {
+  try {
+    return newestBackup(backups, node, isOnly);
+  } catch {
+    return newestBackup(backups, node, false);
+  }
+}

@@ -1,0 +1,187 @@
+/** Decides which data a backup covers, and which version of it a restore uses. Versions are newest first. Pure. */
+import { itemsOf } from '../volumes/at-risk.ts';
+import { type Snapshot, snapshotRules } from '../volumes/backups.ts';
+import { type DataCopy, type DataRecord, describeData, homeOf } from '../volumes/copies.ts';
+import { currentHome, servicesUsing, type VolumeHost, type VolumeView } from '../volumes/locate.ts';
+import { formatBytes } from '../volumes/messages.ts';
+import type { DataItem } from '../volumes/model.ts';
+import { hasShrunk } from '../volumes/retention.ts';
+import { isOutdated, outdatedInUse, whyNoHome } from '../volumes/rules.ts';
+import { stoppedIn } from '../volumes/stopped.ts';
+import { type CatalogEntry, type DataVersion, dataVersions, type MissingPart, type SavedData } from './manifest.ts';
+import { concerns } from './retention.ts';
+
+/** Data of one node that is saved as it is at one moment. */
+export interface DataSet extends Snapshot {
+  readonly host: VolumeHost;
+}
+
+export interface DataCoverage {
+  readonly sets: readonly DataSet[];
+  readonly missing: readonly MissingPart[];
+}
+
+export const missingData = (name: string, node: string | null, why: string): MissingPart => ({
+  part: 'data',
+  name,
+  node,
+  why: `Failed to back up ${describeData(name)}${node === null ? '' : ` on ${node}`}: ${why}`.slice(0, 1000),
+});
+
+/** All current data. An empty bind mount counts, because its service cannot start without the directory. */
+export function coverData(view: VolumeView): DataCoverage {
+  const { hosts, work } = view;
+  const sets: DataSet[] = [];
+  const missing: MissingPart[] = [];
+  for (const host of hosts) {
+    const { name: node, data } = host;
+    const items = itemsOf(host, work).filter(
+      ({ kind, name, ignored, users }) =>
+        (ignored === null || (kind === 'bind' && ignored === 'empty' && users.length > 0 && data.source === 'live')) &&
+        !isOutdated(host, name, view),
+    );
+    if (data.source === 'unknown')
+      missing.push({ part: 'node', name: null, node, why: `${node} is unreachable and may have data` });
+    else if ('omitted' in data && data.omitted > 0)
+      missing.push({
+        part: 'node',
+        name: null,
+        node,
+        why: `${node} has ${data.omitted} more volumes than it can list`,
+      });
+    if (data.source === 'live') sets.push(...setsOn(host, items, view));
+    else missing.push(...items.map(({ name }) => missingData(name, node, 'the node is unreachable')));
+  }
+  const used = work.services.flatMap(({ disposable, mounts }) =>
+    disposable ? [] : mounts.map(({ source }) => source),
+  );
+  const named = new Set(missing.map(({ name }) => name));
+  for (const name of new Set(used.filter((one) => !named.has(one)))) {
+    const why = whyIncomplete(name, view);
+    if (why !== null) missing.push(missingData(name, null, why));
+  }
+  return { sets, missing };
+}
+
+function whyIncomplete(name: string, view: VolumeView): string | null {
+  const entry = view.record.get(name);
+  const user = outdatedInUse(name, view);
+  if (user !== undefined) return `the copy in use on ${user.name} is superseded`;
+  if (servicesUsing(name, view.work).some(({ labels }) => stoppedIn(labels) !== null))
+    return 'its service is stopped for a move or restore';
+  if (entry?.perNode === true) return null;
+  const home = currentHome(name, view);
+  return (
+    whyNoHome(name, view)?.message ??
+    (home === undefined || home.data.source === 'live' ? null : `${home.name} is unreachable`)
+  );
+}
+
+/** Data belongs together if a service or container mounts both. */
+function setsOn(host: VolumeHost, items: readonly DataItem[], { work }: VolumeView): DataSet[] {
+  const left = new Set(items);
+  const sets: DataSet[] = [];
+  for (const first of left) {
+    const members = new Set([first]);
+    for (const member of members) {
+      left.delete(member);
+      for (const other of left)
+        if (other.users.some((a) => member.users.some((b) => a.name === b.name))) members.add(other);
+    }
+    const uses = work.services.flatMap((service) => {
+      const item = [...members].find(({ users }) =>
+        users.some(({ kind, name }) => kind === 'service' && name === service.name),
+      );
+      return item === undefined ? [] : { service, volume: item.name };
+    });
+    sets.push({ host, node: host.name, volumes: [...members].map(({ name }) => name), ...snapshotRules(uses) });
+  }
+  return sets;
+}
+
+/** The last backup of the data that `data` continues. Only the data record knows whether it does. */
+export function previousVersion(
+  { name, nodeId, mount }: Pick<SavedData, 'name' | 'nodeId' | 'mount'>,
+  versions: readonly DataVersion[],
+  record: DataRecord,
+): DataVersion | undefined {
+  const copy = record.get(name)?.copies.find((one) => one.nodeId === nodeId);
+  if (copy !== undefined) return versionOfCopy(name, copy, versions);
+  const own = versions.filter((one) => one.nodeId === nodeId);
+  // Each task gets a new anonymous volume, and retention would keep the last backup of every one.
+  const isSameMount = (one: DataVersion): boolean =>
+    mount !== null && one.mount?.user === mount.user && one.mount.target === mount.target;
+  return own.find((one) => one.name === name) ?? own.find(isSameMount);
+}
+
+/** The newest version of a recorded copy, which may be from before a move. */
+export function versionOfCopy(
+  name: string,
+  { backup, nodeId }: DataCopy,
+  versions: readonly DataVersion[],
+): DataVersion | undefined {
+  if (backup === null) return undefined;
+  return versions.find(
+    (one) => one.name === name && one.node === backup.node && (one.takenAt <= backup.at || one.nodeId === nodeId),
+  );
+}
+
+/** Data that a cluster restore must bring to a node. Without a version, its services stay stopped. */
+export interface WantedData {
+  readonly name: string;
+  readonly node: string;
+  readonly version: DataVersion | undefined;
+}
+
+/** The data of `entry`. What it lacks comes from the `older` backups. `record` is the data record in the backup. */
+export function dataToRestore(entry: CatalogEntry, older: readonly CatalogEntry[], record: DataRecord): WantedData[] {
+  const earlier = dataVersions(older).filter(({ isIntact }) => isIntact);
+  const wanted = new Map<string, WantedData>();
+  const want = (name: string, node: string, version: DataVersion | undefined): void => {
+    if (!wanted.has(`${node} ${name}`)) wanted.set(`${node} ${name}`, { name, node, version });
+  };
+  for (const one of dataVersions([entry])) want(one.name, one.node, one);
+  for (const part of entry.manifest.missing) {
+    const names =
+      part.name === null ? earlier.filter((one) => concerns(part, one)).map(({ name }) => name) : [part.name];
+    for (const name of new Set(names)) {
+      const known = record.get(name);
+      const home = known?.perNode === false ? homeOf(known) : undefined;
+      const copies = home
+        ? [home]
+        : (known?.copies ?? []).filter(({ node, state }) => state !== 'superseded' && node === (part.node ?? node));
+      for (const copy of copies) want(name, copy.node, versionOfCopy(name, copy, earlier));
+      if (known === undefined && part.part === 'data' && part.node !== null)
+        want(
+          name,
+          part.node,
+          earlier.find((one) => one.name === name && one.node === part.node),
+        );
+    }
+  }
+  return [...wanted.values()];
+}
+
+/** Warnings about data that is now almost empty, although an earlier backup has much more. */
+export function shrinkWarnings(
+  saved: readonly SavedData[],
+  versions: readonly DataVersion[],
+  { hosts, record }: VolumeView,
+): string[] {
+  const emptied = hosts.flatMap(({ name: node, nodeId, data }) =>
+    (data.source === 'live' ? data.items : [])
+      .filter(({ kind, ignored }) => kind === 'volume' && ignored === 'empty')
+      .map(({ name }) => ({
+        name,
+        node,
+        kb: 0,
+        before: previousVersion({ name, nodeId, mount: null }, versions, record),
+      })),
+  );
+  return [...saved.map((one) => ({ ...one, before: one.large.at(-1) })), ...emptied].flatMap(
+    ({ name, node, kb, before }) =>
+      before !== undefined && hasShrunk(before.kb, kb)
+        ? `The ${describeData(name)} on ${node} shrank from ${formatBytes(before.kb * 1024)} to ${formatBytes(kb * 1024)}. Backup ${before.id} has the earlier data, and is kept until you run belt backup rm ${before.id} --allow-data-loss.`
+        : [],
+  );
+}

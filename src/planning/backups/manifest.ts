@@ -1,0 +1,124 @@
+/** The manifest of a backup: what it contains, where that is stored, and what is missing. Pure. */
+import * as v from 'valibot';
+
+import { isVolumeName } from '../volumes/locate.ts';
+
+const Amount = v.pipe(v.number(), v.safeInteger(), v.minValue(0), v.maxValue(8.64e15));
+const Text = v.pipe(v.string(), v.maxLength(4096));
+const Sha256 = v.pipe(v.string(), v.regex(/^[0-9a-f]{64}$/));
+const Place = v.pipe(v.string(), v.regex(/^[a-z]+\/\w[\w.-]*$/));
+const DataName = v.pipe(
+  Text,
+  v.check((name) => isVolumeName(name) || /^\/[^\n]+$/.test(name)),
+);
+
+/** The time in UTC, such as `20300102-030405`. */
+export const BACKUP_ID = /^(\d{4})(\d\d)(\d\d)-(\d\d)(\d\d)(\d\d)$/;
+const Id = v.pipe(v.string(), v.regex(BACKUP_ID));
+
+/** A file that is encrypted with age, with the size and checksum that it has in the destination. */
+const StoredFile = v.object({ file: Place, bytes: Amount, sha256: Sha256 });
+export type StoredFile = v.InferOutput<typeof StoredFile>;
+
+const DataContent = v.variant('format', [
+  v.object({ format: v.literal('restic'), repository: Place, snapshot: Sha256 }),
+  v.object({ format: v.literal('archive'), ...StoredFile.entries }),
+]);
+export type DataContent = v.InferOutput<typeof DataContent>;
+
+const SavedData = v.object({
+  /** A volume's name, or the host path of a bind mount. */
+  name: DataName,
+  /** The same, or the host path that a volume is bound to. */
+  source: DataName,
+  node: Text,
+  nodeId: Text,
+  /** Stays the same when the data is moved or restored, and changes when a service starts over with other data. */
+  lineage: Text,
+  isFile: v.boolean(),
+  kb: Amount,
+  labels: v.record(v.string(), v.string()),
+  /** For an anonymous volume: the service or container that mounts it, and where. */
+  mount: v.nullable(v.object({ user: Text, target: Text })),
+  /** The last backups from before the data shrank to almost nothing, oldest first. */
+  large: v.array(v.object({ id: Id, kb: Amount })),
+  content: DataContent,
+});
+export type SavedData = v.InferOutput<typeof SavedData>;
+
+const MissingPart = v.object({
+  /** `node`: it is unknown which data that node has. */
+  part: v.picklist(['state', 'images', 'data', 'node']),
+  name: v.nullable(Text),
+  node: v.nullable(Text),
+  why: Text,
+});
+export type MissingPart = v.InferOutput<typeof MissingPart>;
+
+export const BackupManifest = v.object({
+  id: Id,
+  clusterId: Text,
+  cluster: Text,
+  /** Every write that was acknowledged before this time (ms since 1970) is included. A retry keeps the time. */
+  takenAt: Amount,
+  nodes: Amount,
+  services: v.nullable(Amount),
+  /** belt's and Docker's state, in the format of `belt swarm backup`. */
+  state: v.nullable(StoredFile),
+  images: v.array(Text),
+  layers: v.array(v.object({ digest: Text, size: Amount, ...StoredFile.entries })),
+  data: v.array(SavedData),
+  missing: v.array(MissingPart),
+  warnings: v.array(Text),
+  /** What the run added to the destination. */
+  addedBytes: Amount,
+});
+export type BackupManifest = v.InferOutput<typeof BackupManifest>;
+
+/** An ID that sorts after `last`, even if a clock was wrong. */
+export function nextBackupId(last: string | undefined, now: number): string {
+  const before = Date.parse((last ?? '').replace(BACKUP_ID, '$1-$2-$3T$4:$5:$6Z')) || 0;
+  return new Date(Math.max(now, before + 1000)).toISOString().slice(0, 19).replaceAll(/[-:]/g, '').replace('T', '-');
+}
+
+export const storedFilesOf = ({ state, layers, data }: BackupManifest): StoredFile[] => [
+  ...(state === null ? [] : [state]),
+  ...layers,
+  ...data.flatMap(({ content }) => (content.format === 'archive' ? content : [])),
+];
+
+export const resticSnapshotsOf = ({ data }: BackupManifest): Extract<DataContent, { format: 'restic' }>[] =>
+  data.flatMap(({ content }) => (content.format === 'restic' ? content : []));
+
+/** The file that stands for the content. */
+export const contentFile = (content: DataContent): string =>
+  content.format === 'archive' ? content.file : `${content.repository}/snapshots/${content.snapshot}`;
+
+export interface CatalogEntry {
+  readonly manifest: BackupManifest;
+  /** When the destination received the manifest, ms since 1970. */
+  readonly storedAt: number;
+  /** What is wrong with its files, by file. */
+  readonly damage: ReadonlyMap<string, string>;
+}
+
+export type BackupCondition = 'complete' | 'partial' | 'damaged';
+
+export const backupCondition = ({ manifest, damage }: CatalogEntry): BackupCondition =>
+  damage.size > 0 ? 'damaged' : manifest.missing.length > 0 ? 'partial' : 'complete';
+
+/** Whether a cluster can be restored from the entry, apart from its data. */
+export const hasClusterState = ({ manifest: { state, missing }, damage }: CatalogEntry): boolean =>
+  state !== null && !damage.has(state.file) && !missing.some(({ part }) => part === 'state');
+
+/** One volume or bind mount in one backup. */
+export interface DataVersion extends SavedData {
+  readonly id: string;
+  readonly takenAt: number;
+  readonly isIntact: boolean;
+}
+
+export const dataVersions = (entries: readonly CatalogEntry[]): DataVersion[] =>
+  entries.flatMap(({ manifest: { id, takenAt, data }, damage }) =>
+    data.map((one) => ({ ...one, id, takenAt, isIntact: !damage.has(contentFile(one.content)) })),
+  );

@@ -1,0 +1,137 @@
+/**
+ * The backups in a destination, checked against its file listing. A backup exists once its manifest does, which is
+ * written last. docs/internals/recovery.md describes the layout.
+ */
+import * as v from 'valibot';
+
+import { eachOf } from '../../concurrency/fan-out.ts';
+import { BeltError, isBeltError } from '../../errors.ts';
+import { type FileStore, isNotFound, readWhole } from '../../files/file-store.ts';
+import type { StoredObject } from '../../files/object-store.ts';
+import {
+  BACKUP_ID,
+  BackupManifest,
+  type CatalogEntry,
+  contentFile,
+  resticSnapshotsOf,
+  storedFilesOf,
+} from '../../planning/backups/manifest.ts';
+import { readDocument, sha256Of, signDocument, type WriterKeys } from './keys.ts';
+import type { Repository } from './repository.ts';
+
+/** One cluster's folder in a destination. */
+export interface Destination {
+  /** As the operator names it. */
+  readonly to: string;
+  readonly store: FileStore;
+  readonly keys: WriterKeys;
+}
+
+export interface BackupCatalog {
+  /** Newest first. */
+  readonly entries: readonly CatalogEntry[];
+  /** Manifests that are damaged, or were written by a newer release. */
+  readonly unreadable: readonly { readonly id: string; readonly error: BeltError }[];
+  /** The size of every file in the folder. */
+  readonly files: ReadonlyMap<string, number>;
+}
+
+const DOCUMENT_BYTES_MAX = 64 * 1024 * 1024;
+export const REQUESTS_AT_ONCE = 8;
+
+/** The files of a repository after its last change. Without it, only restic could notice that a pack is missing. */
+const Inventory = v.object({ config: v.string(), files: v.array(v.tuple([v.string(), v.number()])) });
+export type Inventory = v.InferOutput<typeof Inventory>;
+
+export const manifestFile = (id: string): string => `catalog/${id}.json`;
+export const inventoryFile = (repository: string): string => `${repository}/inventory.json`;
+/** Marks a file or a repository as damaged, so that no later backup builds on it. */
+export const damageMarker = (place: string): string => `damaged/${place.replace('/', '_')}`;
+
+async function read<T>({ store, keys }: Destination, name: string, schema: v.GenericSchema<unknown, T>): Promise<T> {
+  return readDocument(keys, name, String(await readWhole(store, name, DOCUMENT_BYTES_MAX)), schema);
+}
+
+export function writeManifest({ store, keys }: Destination, manifest: BackupManifest): Promise<void> {
+  const name = manifestFile(manifest.id);
+  return store.put(name, signDocument(keys, name, v.parse(BackupManifest, manifest)));
+}
+
+/** Null while the repository is being pruned. */
+export const readInventory = (destination: Destination, repository: string): Promise<Inventory | null> =>
+  read(destination, inventoryFile(repository), Inventory).catch((error: unknown) =>
+    isNotFound(error) ? null : Promise.reject(error),
+  );
+
+export async function writeInventory(destination: Destination, place: string, repository: Repository): Promise<void> {
+  const { store, keys } = destination;
+  const config = sha256Of(await readWhole(repository.store, 'config', 65_536));
+  const files = [...repository.files].filter(([file]) => !file.startsWith('snapshots/'));
+  await store.put(inventoryFile(place), signDocument(keys, inventoryFile(place), { config, files }));
+}
+
+/** Reads no data. Rejects if the destination fails, because that must not look like damage. */
+export async function readBackupCatalog(destination: Destination): Promise<BackupCatalog> {
+  const found: Omit<CatalogEntry, 'damage'>[] = [];
+  const unreadable: BackupCatalog['unreadable'][number][] = [];
+  const readOne = async ({ name, storedAt }: StoredObject): Promise<void> => {
+    const id = name.slice(0, -'.json'.length);
+    if (!name.endsWith('.json') || !BACKUP_ID.test(id)) return;
+    try {
+      found.push({ manifest: await read(destination, manifestFile(id), BackupManifest), storedAt });
+    } catch (error) {
+      if (isBeltError(error, 'state_damaged') || isBeltError(error, 'state_newer')) unreadable.push({ id, error });
+      else if (!isNotFound(error)) throw error;
+    }
+  };
+  await eachOf(await destination.store.list('catalog'), readOne, REQUESTS_AT_ONCE);
+  const repositories = [
+    ...new Set(found.flatMap(({ manifest }) => resticSnapshotsOf(manifest).map(({ repository }) => repository))),
+  ];
+  const inventories = new Map<string, Inventory | BeltError | null>();
+  const keepDamage = (error: unknown): BeltError | Promise<never> =>
+    isBeltError(error, 'state_damaged') ? error : Promise.reject(error);
+  await eachOf(
+    repositories,
+    async (one) => inventories.set(one, await readInventory(destination, one).catch(keepDamage)),
+    REQUESTS_AT_ONCE,
+  );
+  // The listing comes last, so that it has the files of everything that was read.
+  const files = new Map((await destination.store.list('', true)).map(({ name, bytes }) => [name, bytes]));
+  const broken = new Map(
+    [...inventories].map(([place, inventory]) => [place, repositoryDamage(place, inventory, files)]),
+  );
+  const entries = found
+    .filter(({ manifest }) => files.has(manifestFile(manifest.id)))
+    .map((entry): CatalogEntry => {
+      const checks = [
+        ...storedFilesOf(entry.manifest).map(({ file, bytes }) => [file, fileDamage(file, bytes, files)] as const),
+        ...resticSnapshotsOf(entry.manifest).map(
+          (one) => [contentFile(one), broken.get(one.repository) ?? fileDamage(contentFile(one), null, files)] as const,
+        ),
+      ];
+      return { ...entry, damage: new Map(checks.flatMap(([file, why]) => (why === null ? [] : [[file, why]]))) };
+    });
+  return { entries: entries.toSorted((a, b) => (a.manifest.id < b.manifest.id ? 1 : -1)), unreadable, files };
+}
+
+function fileDamage(file: string, bytes: number | null, files: BackupCatalog['files']): string | null {
+  const size = files.get(file);
+  if (size === undefined) return `${file} is missing`;
+  if (size !== (bytes ?? size)) return `${file} has ${size} bytes instead of ${bytes}`;
+  return files.has(damageMarker(file)) ? `${file} failed a checksum test` : null;
+}
+
+function repositoryDamage(
+  place: string,
+  inventory: Inventory | BeltError | null,
+  files: BackupCatalog['files'],
+): string | null {
+  if (inventory instanceof BeltError) return inventory.message;
+  if (files.has(damageMarker(place))) return `A file of ${place} failed a checksum test`;
+  for (const [file, bytes] of inventory !== null && files.has(inventoryFile(place)) ? inventory.files : []) {
+    const why = fileDamage(`${place}/${file}`, bytes, files);
+    if (why !== null) return why;
+  }
+  return fileDamage(`${place}/config`, null, files);
+}

@@ -1,0 +1,83 @@
+/** Volumes and bind mounts on a node, as backups see them (templates/volumes/paths.sh). */
+import * as v from 'valibot';
+
+import { BeltError } from '../../errors.ts';
+import { renderShell } from '../../files/template.ts';
+import type { SavedData } from '../../planning/backups/manifest.ts';
+import { isBindPath } from '../../planning/volumes/copies.ts';
+import { requireVolumeName } from '../../planning/volumes/locate.ts';
+import type { CallOptions, NodeVolumes } from '../volumes/node-volumes.ts';
+
+const Strings = v.nullish(v.record(v.string(), v.string()));
+const Probe = v.object({
+  kind: v.picklist(['file', 'data', 'empty', 'absent']),
+  kb: v.pipe(v.number(), v.safeInteger(), v.minValue(0), v.maxValue(1e15)),
+  definition: v.nullable(v.object({ Driver: v.string(), Labels: Strings, Options: Strings })),
+  mounts: v.nullable(
+    v.array(v.object({ Name: v.optional(v.string()), Destination: v.pipe(v.string(), v.maxLength(4096)) })),
+  ),
+});
+
+export interface ProbedData extends Pick<SavedData, 'source' | 'kb' | 'labels'> {
+  readonly kind: v.InferOutput<typeof Probe>['kind'];
+  /** Where a container mounts an anonymous volume. */
+  readonly target: string | null;
+}
+
+const script = (): CallOptions => ({ script: renderShell('volumes/paths.sh') });
+
+/** Throws `refused` for a volume whose files the host cannot read. */
+export async function probeData(node: NodeVolumes, name: string): Promise<ProbedData> {
+  if (!/^\/[^\n]{1,4000}$/.test(name)) requireVolumeName(name);
+  const parsed = v.safeParse(
+    v.pipe(v.string(), v.parseJson(), Probe),
+    await node.run(`inspect ${name}`, ['probe', name], script()),
+  );
+  if (!parsed.success) throw new BeltError('engine', `${node.name} returned an invalid description of ${name}`);
+  const { kind, kb, definition, mounts } = parsed.output;
+  const { Driver = 'local', Labels, Options } = definition ?? {};
+  const { device, o = '' } = Options ?? {};
+  if (Driver === 'local' && device?.startsWith('/') && /(^|,)r?bind(,|$)/.test(o) && !isBindPath(name))
+    return probeData(node, device);
+  if (Driver !== 'local' || device !== undefined)
+    throw new BeltError(
+      'refused',
+      'it has a driver or device of its own. Back it up with other tools, and label its service belt.data=disposable.',
+    );
+  return {
+    source: name,
+    kind,
+    kb,
+    labels: Labels ?? {},
+    target: mounts?.find(({ Name }) => Name === name)?.Destination ?? null,
+  };
+}
+
+export async function holdsData(node: NodeVolumes, source: string): Promise<boolean> {
+  if (!isBindPath(source)) return (await node.describe(source)).hasData;
+  return ['file', 'data'].includes((await probeData(node, source)).kind);
+}
+
+/** Throws `disk` if `kb` do not fit. */
+export async function prepareData(
+  node: NodeVolumes,
+  { source, kb, labels }: Pick<SavedData, 'source' | 'kb' | 'labels'>,
+): Promise<void> {
+  if (!isBindPath(source)) return node.prepare(source, kb, labels);
+  await node.run(`create ${source}`, ['prepare_path', source, String(kb)], script());
+}
+
+/** Puts the received data in place once no container uses it. Existing data is kept as `keepAs`, or is an error. */
+export async function activateData(
+  node: NodeVolumes,
+  { source, isFile }: Pick<SavedData, 'source' | 'isFile'>,
+  keepAs = '',
+  timeoutMs = 60_000,
+): Promise<void> {
+  if (!isBindPath(source)) {
+    await node.awaitIdle(source, timeoutMs);
+    return node.activate(source, keepAs);
+  }
+  const words = ['activate_path', source, isFile ? 'file' : 'directory', keepAs, String(Math.ceil(timeoutMs / 1000))];
+  await node.run(`activate the copy of ${source}`, words, script());
+}

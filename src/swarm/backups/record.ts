@@ -1,0 +1,104 @@
+/** The cluster record `backups`: the schedule, the last results, and the claim of the run in progress. */
+import * as v from 'valibot';
+
+import { whileFailing } from '../../concurrency/poll.ts';
+import { backupCondition, type CatalogEntry } from '../../planning/backups/manifest.ts';
+import { BackupEntry } from '../../planning/backups/specification.ts';
+import { ClusterRecord, CONFLICTS, managersTooOld, type RecordClient } from '../records/cluster-record.ts';
+import { isBeltError } from '../../errors.ts';
+import type { Swarm } from '../client/swarm.ts';
+import { lastKnownRecords } from '../volumes/data-record.ts';
+
+const Time = v.pipe(v.number(), v.minValue(0), v.maxValue(8.64e15));
+const Taken = v.object({ id: v.string(), takenAt: Time, to: v.string() });
+
+export const StoredSchedule = v.object({
+  /** With the endpoint and region that were in force when it was set. */
+  entry: BackupEntry,
+  everyMs: Time,
+  /** The entry in the cluster file, if `belt apply` set the schedule. */
+  declared: v.nullable(BackupEntry),
+});
+export type StoredSchedule = v.InferOutput<typeof StoredSchedule>;
+
+const BackupState = v.object({
+  version: v.literal(1),
+  /** See ownership.ts. Zero until the first backup. */
+  generation: Time,
+  schedule: v.nullable(StoredSchedule),
+  dueAt: Time,
+  /** Why the last scheduled run failed, and how many runs in a row did. */
+  problem: v.nullable(v.string()),
+  failures: v.number(),
+  /** When the schedule last freed the space of removed backups. */
+  compactedAt: Time,
+  /** A digest of the CA at the last scheduled run. */
+  authority: v.string(),
+  last: v.nullable(v.object({ ...Taken.entries, missing: v.array(v.string()), warnings: v.array(v.string()) })),
+  lastComplete: v.nullable(Taken),
+  run: v.nullable(v.object({ token: v.string(), since: Time, until: Time })),
+});
+export type BackupState = v.InferOutput<typeof BackupState>;
+
+const EMPTY: BackupState = {
+  version: 1,
+  generation: 0,
+  schedule: null,
+  dueAt: 0,
+  problem: null,
+  failures: 0,
+  compactedAt: 0,
+  authority: '',
+  last: null,
+  lastComplete: null,
+  run: null,
+};
+const RECORD = new ClusterRecord<BackupState>('backups', BackupState, { empty: EMPTY });
+
+/** `now` is the leader's time, ms since 1970. */
+export async function readBackupState(swarm: RecordClient): Promise<BackupState & { readonly now: number }> {
+  const stored = await RECORD.read(swarm);
+  return { ...(stored?.value ?? EMPTY), now: stored?.now ?? Date.now() };
+}
+
+export async function updateBackupState(
+  swarm: RecordClient,
+  change: (state: BackupState, now: number) => Partial<BackupState>,
+): Promise<BackupState> {
+  const update = () => RECORD.update(swarm, (state, now) => ({ ...state, ...change(state, now || Date.now()) }));
+  return (
+    (await whileFailing('refused', update, CONFLICTS, new AbortController().signal)) ?? managersTooOld('belt backup')
+  );
+}
+
+const summarized = (texts: readonly string[]): string[] => [
+  ...texts.slice(0, 10).map((text) => text.slice(0, 1000)),
+  ...(texts.length > 10 ? [`belt backup show lists ${texts.length - 10} more.`] : []),
+];
+
+/** What status shows of a destination's backups, which are newest first. */
+export function resultsOf(
+  to: string,
+  entries: readonly CatalogEntry[],
+  before: BackupState,
+): Pick<BackupState, 'last' | 'lastComplete'> {
+  const taken = ({ manifest: { id, takenAt } }: CatalogEntry) => ({ id, takenAt, to });
+  const [newest, complete] = [entries[0], entries.find((one) => backupCondition(one) === 'complete')];
+  const last = newest && {
+    ...taken(newest),
+    missing: summarized([...newest.manifest.missing.map(({ why }) => why), ...newest.damage.values()]),
+    warnings: summarized(newest.manifest.warnings),
+  };
+  // Another destination may have a newer backup.
+  const newer = <T extends v.InferOutput<typeof Taken>>(own: T | undefined, old: T | null): T | null =>
+    old !== null && old.to !== to && old.takenAt > (own?.takenAt ?? 0) ? old : (own ?? null);
+  return { last: newer(last, before.last), lastComplete: newer(complete && taken(complete), before.lastComplete) };
+}
+
+/** The record for a status report, also with a read-only certificate. Null unless there is a schedule or a backup. */
+export async function visibleBackups(swarm: Swarm): Promise<BackupState | null> {
+  const state = await readBackupState(swarm).catch((error: unknown) =>
+    isBeltError(error, 'forbidden') ? readBackupState(lastKnownRecords(swarm)) : null,
+  );
+  return state?.schedule || state?.last ? state : null;
+}

@@ -1,0 +1,53 @@
+# restic, with belt as its repository. The rclone backend speaks REST over a program's stdin and stdout, which are
+# joined to this session's. The node thus opens no port and gets no key of the store. The first line is the password.
+read -r RESTIC_PASSWORD
+export RESTIC_PASSWORD RESTIC_REPOSITORY=rclone:belt RESTIC_PACK_SIZE=8 RESTIC_PROGRESS_FPS=0.5 GOGC=40
+unset RESTIC_REPOSITORY_FILE RESTIC_PASSWORD_FILE RESTIC_PASSWORD_COMMAND
+
+relayed() {
+  echo belt-ready
+  restic -o 'rclone.program=sh -c' -o "rclone.args='cat <&6 2>/dev/null 7>&- 9>&- & exec cat >&7'" \
+    -o rclone.connections=2 "$@" 6<&0 7>&1 >&2 </dev/null
+}
+
+on_node() {
+  # If memory runs out, the kernel ends the backup and not the database.
+  echo 1000 2>/dev/null >/proc/self/oom_score_adj
+  if [ "$(awk '/^MemTotal/ { print $2 }' /proc/meminfo)" -lt 1500000 ]; then export GOMAXPROCS=1; fi
+  cache=/var/cache/belt-restic
+  if [ "$(free_kb /var/cache)" -ge 1048576 ]; then
+    export TMPDIR=/var/tmp
+    relayed --cache-dir "$cache" --cleanup-cache "$@"
+  else
+    export TMPDIR=/dev/shm
+    relayed --no-cache "$@"
+  fi
+}
+
+restic_init() { on_node init --quiet --repository-version 2; }
+
+# restic_backup NAME TAG PARENT: the snapshot has one entry, so that it includes the directory's own owner and mode.
+restic_backup() {
+  data=$(data_of "$1")
+  cd "${data%/*}/" || exit 1
+  if [ -n "$3" ]; then base=--parent=$3; else base=--force; fi
+  on_node backup --quiet --host belt --tag "$2" "$base" "./${data##*/}"
+}
+
+# restic_restore NAME SNAPSHOT: leaves the data where `unpack` does.
+restic_restore() {
+  lock transfer
+  folder=$(incoming "$1")
+  rm -rf "$folder" "$folder.part" && mkdir -m 700 "$folder.part" || exit 1
+  trap 'rm -rf "$folder.part"' EXIT
+  on_node restore --quiet --no-lock --verify $(sparse) --target "$folder.part" "$2" || exit 1
+  entry=$(find "$folder.part" -mindepth 1 -maxdepth 1 ! -type l)
+  if [ -d "$entry" ]; then mv -T "$entry" "$folder"; else mkdir "$folder" && mv -T "$entry" "$folder/file"; fi
+}
+
+sparse() { restic restore --help </dev/null | grep -o -m 1 -e --sparse; }
+
+# restic_extract DIRECTORY SNAPSHOT: for a drill on the operator's computer.
+restic_extract() { relayed restore --quiet --no-lock --no-cache --verify $(sparse) --target "$1" "$2"; }
+
+restic_prune() { on_node prune --quiet --max-unused 10%; }

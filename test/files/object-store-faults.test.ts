@@ -1,0 +1,87 @@
+/** The errors that S3 documents, from a server on loopback. Waiting takes no real time. */
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import { buffer } from 'node:stream/consumers';
+import { expect, onTestFinished, test } from 'vitest';
+
+import { ObjectStore } from '../../src/files/object-store.ts';
+import { abortUploads, getStream, putStream } from '../../src/files/object-streams.ts';
+
+const LARGE = Buffer.alloc(8 * 1024 * 1024 + 1);
+const error = (status, code) => [status, `<Error><Code>${code}</Code></Error>`];
+
+/** `answer` gets a request such as `POST uploadId`, and returns a status and a body, or nothing for success. */
+async function storeWith(answer, signal = new AbortController().signal) {
+  const seen = [];
+  let now = 0;
+  const server = createServer(async (request, response) => {
+    await buffer(request);
+    seen.push(`${request.method} ${/\?([\w-]+)/.exec(request.url)?.[1] ?? request.headers.range ?? ''}`.trim());
+    const [status, body] = answer(seen.at(-1), { now, response }) ?? [200, '<UploadId>u</UploadId>'];
+    if (!response.headersSent) response.writeHead(status, { etag: 'e' }).end(body);
+  }).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  onTestFinished(() => server.close().closeAllConnections());
+  const place = { bucket: 'safe', endpoint: `http://127.0.0.1:${server.address().port}`, region: 'r' };
+  const pace = { now: () => now, sleep: async (ms) => void (now += ms) };
+  return { seen, store: new ObjectStore(place, { id: 'a', secret: 'b' }, signal, { pace }) };
+}
+
+test.each([
+  ['POST uploads', error(503, 'SlowDown'), 300_000],
+  ['PUT partNumber', error(400, 'RequestTimeout'), 1],
+  ['POST uploadId', error(503, 'SlowDown'), 300_000],
+  ['POST uploadId', error(200, 'InternalError'), 300_000],
+])('an upload survives when %s gets %j for %i ms', async (failing, reply, ms) => {
+  const { store, seen } = await storeWith((request, { now }) => (request === failing && now < ms ? reply : null));
+  await putStream(store, 'a', [LARGE], 0);
+  expect([seen.length > 4, seen.at(-1)]).toEqual([true, 'POST uploadId']);
+});
+
+test('a full store fails at once, and the upload is aborted', async () => {
+  const { store, seen } = await storeWith((request) =>
+    request === 'PUT partNumber' ? error(507, 'XMinioStorageFull') : null,
+  );
+  await expect(putStream(store, 'a', [LARGE], 0)).rejects.toMatchObject({ code: 'disk' });
+  expect(seen).toEqual(['POST uploads', 'PUT partNumber', 'DELETE uploadId']);
+});
+
+test('an interrupted upload is aborted', async () => {
+  const stop = new AbortController();
+  const { store, seen } = await storeWith(
+    (request) => (request === 'PUT partNumber' ? stop.abort() : null),
+    stop.signal,
+  );
+  await expect(putStream(store, 'a', [LARGE], 0)).rejects.toMatchObject({ code: 'interrupted' });
+  expect(seen.at(-1)).toBe('DELETE uploadId');
+});
+
+test('only old uploads under the prefix are aborted', async () => {
+  const upload = (key, year) =>
+    `<Upload><Key>${key}</Key><UploadId>u</UploadId><Initiated>${year}-01-01T00:00:00Z</Initiated></Upload>`;
+  const { store, seen } = await storeWith(() => [
+    200,
+    upload('own/a', 2020) + upload('own/b', 2040) + upload('other/c', 2020),
+  ]);
+  await abortUploads(store, 'own/', Date.UTC(2030, 0));
+  expect(seen).toEqual(['GET uploads', 'DELETE uploadId']);
+});
+
+test('a download resumes where it broke off', async () => {
+  let first;
+  const { store, seen } = await storeWith((request, { response }) => {
+    if (request !== 'GET') return [206, 'def'];
+    (first = response).writeHead(200, { 'content-length': 6 }).write('abc');
+  });
+  let text = '';
+  for await (const chunk of getStream(store, 'a')) {
+    text += chunk;
+    first.destroy();
+  }
+  expect([text, seen]).toEqual(['abcdef', ['GET', 'GET bytes=3-']]);
+});
+
+test('a list without an end is a failure: its first pages lack the newest backups', async () => {
+  const { store } = await storeWith(() => [200, '<NextContinuationToken>again</NextContinuationToken>']);
+  await expect(store.list('shop/')).rejects.toThrow('s3://safe/shop/ does not end');
+});

@@ -1,0 +1,99 @@
+/** `belt backup` and its library functions, with real agents and a directory as the destination. */
+import { execFileSync } from 'node:child_process';
+import { copyFileSync, existsSync, readdirSync, readFileSync, statSync, utimesSync, writeFileSync } from 'node:fs';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+
+import * as belt from '../../src/library.ts';
+import { ownIdentities, recipientsOf } from '../../src/swarm/recovery/backup-keys.ts';
+import { CrashSite } from '../crash/crash.ts';
+import { BELT } from '../program.ts';
+
+describe('belt backup', { timeout: 300_000 }, () => {
+  const [site, other] = [new CrashSite(), new CrashSite()];
+  const [place, empty] = [site, other].map(({ folder, env }) => ({ folder, env, listener: { ask: async () => true } }));
+  const [from, identity] = [`${site.folder}/safe`, `${site.folder}/colleague.key`];
+  const stored = (name) => `${from}/${readdirSync(from)[0]}/${name}`;
+  const contents = () => readdirSync(from, { recursive: true }).sort();
+  const codeOf = (call) =>
+    call.then(
+      () => 'resolved',
+      ({ code }) => code,
+    );
+  const authority = ({ folder }) => readFileSync(`${folder}/.belt/default/ca.crt`, 'utf8');
+  let first;
+
+  beforeAll(async () => {
+    await site.done('create 512mb mg0');
+    await site.done('swarm form 1/1 mg0');
+    first = await belt.createBackup(place, { to: from, recipients: await recipientsOf(await ownIdentities(identity)) });
+  }, 300_000);
+  afterAll(async () => {
+    await other.end();
+    await site.end();
+  }, 300_000);
+
+  test('a backup is listed and reported, and a recipient can drill it without the cluster', async () => {
+    expect(await site.done('backup ls')).toMatch(new RegExp(`${first.id} .* complete`));
+    expect([await belt.showBackup(place)]).toEqual(await belt.listBackups(empty, { from, identity }));
+    expect((await belt.swarmStatus(place)).backups.lastComplete.id).toBe(first.id);
+    expect(await site.done('metrics')).toMatch(/^belt_backup_complete_age_seconds \d/m);
+    const before = contents();
+    expect(await belt.drillBackup(empty, { from, identity })).toMatchObject({ problems: [], nodes: 1 });
+    expect(contents()).toEqual(before);
+  });
+
+  test('a wrong key, a damaged file or a running manager stops a restore before any change', async () => {
+    const before = contents();
+    const restore = (more) => codeOf(belt.restoreBackup(empty, { from, identity, create: true, ...more }));
+    expect(await restore({ identity: (await ownIdentities(`${site.folder}/wrong.key`)).file })).toBe('config');
+    for (const file of [stored(`state/${first.id}.age`), stored(`catalog/${first.id}.json`)]) {
+      const intact = readFileSync(file);
+      writeFileSync(file, intact.with(70, intact[70] ^ 1));
+      expect([await restore(), await codeOf(belt.checkBackup(place))]).toEqual(['state_damaged', 'state_damaged']);
+      writeFileSync(file, intact);
+    }
+    expect(await codeOf(belt.restoreBackup(place, { create: true }))).toBe('refused');
+    expect([existsSync(`${other.folder}/.belt`), contents()]).toEqual([false, before]);
+  });
+
+  test('a backup outlives a CA rotation, unless the store received it afterwards', async () => {
+    await site.done('certs rotate');
+    expect(await belt.checkBackup(place, { readData: true })).toMatchObject({ failure: null });
+    const manifest = stored(`catalog/${first.id}.json`);
+    const { mtime } = statSync(manifest);
+    utimesSync(manifest, new Date(), new Date());
+    expect(await codeOf(belt.checkBackup(place))).toBe('refused');
+    utimesSync(manifest, mtime, mtime);
+  });
+
+  test('the last backup is only removed with consent', async () => {
+    const [second, third] = [await belt.createBackup(place), await belt.createBackup(place)];
+    expect(await codeOf(belt.removeBackups(place, { ids: third.id }))).toBe('refused');
+    expect(await belt.removeBackups(place, { ids: second.id })).toEqual({
+      removed: [second.id],
+      kept: [third.id, first.id],
+      warnings: [],
+    });
+    expect(readdirSync(stored('state'))).toHaveLength(2);
+  });
+
+  test('the exported script restores an old backup under the current CA, and shuts the original out', async () => {
+    const script = (await site.done('cluster export --script')).replaceAll(' latest ', ` ${first.id} `);
+    await site.done('stop --yes --force mg0');
+    const { steps } = await belt.previewBackupRestore(empty, { from, identity, create: true });
+    expect(steps.map((step) => step.do)).toContain('restore');
+    copyFileSync(identity, `${other.folder}/backup.key`);
+    execFileSync('sh', ['-c', `belt() { "${BELT}" "$@"; }\n${script}`], { cwd: other.folder, env: other.env });
+    expect(authority(other)).toBe(authority(site));
+    expect(await belt.createBackup(empty)).toMatchObject({ status: 'complete' });
+    await other.done('rm --yes --force mg0');
+    await site.done('start mg0');
+    await expect.poll(() => codeOf(belt.swarmStatus(place)), { timeout: 120_000 }).toBe('resolved');
+    const before = contents();
+    expect([await codeOf(belt.createBackup(place)), await codeOf(belt.pruneBackups(place))]).toEqual([
+      'refused',
+      'refused',
+    ]);
+    expect(contents()).toEqual(before);
+  });
+});

@@ -1,0 +1,120 @@
+/** This computer's restic, with the nodes' script, against the relay. */
+import { execFileSync, spawnSync } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+
+import { BeltError } from '../../../src/errors.ts';
+import { directoryFiles } from '../../../src/files/file-store.ts';
+import { renderShell } from '../../../src/files/template.ts';
+import { readSnapshot } from '../../../src/operations/backups/data-source.ts';
+import { localRunner } from '../../../src/operations/backups/drill-backup.ts';
+import { repositoryPassword, sha256Of, writerKeysOf } from '../../../src/swarm/backups/keys.ts';
+import { runRestic } from '../../../src/swarm/backups/relay.ts';
+import { Repository } from '../../../src/swarm/backups/repository.ts';
+import { ResticSnapshot } from '../../../src/swarm/backups/snapshot.ts';
+import { ownIdentities } from '../../../src/swarm/recovery/backup-keys.ts';
+
+describe.skipIf(spawnSync('restic', ['version']).status !== 0)('restic through the relay', { timeout: 300_000 }, () => {
+  const { signal } = new AbortController();
+  const PLACE = 'restic/db';
+  const large = randomBytes(10 * 1024 * 1024);
+  let folder, data, node, destination, target;
+
+  beforeAll(async () => {
+    folder = mkdtempSync(`${tmpdir()}/belt-restic-`);
+    data = `${folder}/volumes/db/_data`;
+    mkdirSync(data, { recursive: true, mode: 0o750 });
+    writeFileSync(`${data}/large`, large);
+    // A node without free space uses no cache.
+    node = localRunner(
+      { ports: { env: process.env, signal } },
+      `${renderShell('volumes/common.sh', { root: folder })}free_kb() { echo 0; }\n`,
+    );
+    const keys = await writerKeysOf((await ownIdentities(`${folder}/backup.key`)).keys[0]);
+    destination = { keys, store: directoryFiles(`${folder}/store`, signal) };
+    const repository = await Repository.open(destination.store.within(PLACE));
+    target = { source: 'db', repository, password: repositoryPassword(keys, PLACE), snapshot: null };
+  });
+  afterAll(() => rmSync(folder, { recursive: true }));
+
+  const take = (lock, own = target) =>
+    new ResticSnapshot(
+      node,
+      { mark() {}, changes: () => new Map(), ...lock },
+      { tag: 'test', pauses: true, report() {} },
+    ).take([own]);
+  const extract = (name) =>
+    readSnapshot(
+      node,
+      destination,
+      { repository: PLACE, snapshot: target.snapshot },
+      ['restic_extract', `${folder}/${name}`],
+      () => {},
+    );
+
+  test('a snapshot has the data as it was during the pause, and stores unchanged data once', async () => {
+    const write = (text, result) => async () => writeFileSync(`${data}/log`, text) ?? result;
+    const changed = new Map([['db', 4]]);
+    await take({ changes: write('live', changed), pause: write('paused', changed), resume: write('resumed', true) });
+    expect(target.failure).toBeUndefined();
+    expect(target.repository.addedBytes).toBeLessThan(large.length * 1.01);
+    await extract('first');
+    expect(readFileSync(`${folder}/first/_data/log`, 'utf8')).toBe('paused');
+    expect(readFileSync(`${folder}/first/_data/large`).equals(large)).toBe(true);
+    expect(statSync(`${folder}/first/_data`).mode).toBe(statSync(data).mode);
+  });
+
+  test('plain restic opens the repository with the password that the guide derives', () => {
+    const guide = readFileSync(new URL('../../../docs/guides/backup-and-recovery.md', import.meta.url), 'utf8');
+    const [lines] = /^hmac\(\).*\n.*\n.*\n/m.exec(guide);
+    const script = `repository=${PLACE}\n${lines}restic --no-cache --no-lock -r store/$repository dump ${target.snapshot} /_data/log`;
+    expect(execFileSync('sh', ['-c', script], { cwd: folder, encoding: 'utf8' })).toBe('paused');
+  });
+
+  test('a node can neither delete nor replace a file, nor leave its repository', async () => {
+    const { repository } = target;
+    const before = await destination.store.list('', true);
+    const status = async (method, path, access = 'append') =>
+      (await repository.answer({ method, path, body: [Buffer.from('x')] }, access)).status;
+    for (const file of repository.files.keys())
+      for (const method of ['DELETE', 'POST', 'PUT'])
+        expect(await status(method, `/${file.replace(/\/..\//, '/')}`)).toBeGreaterThanOrEqual(400);
+    for (const path of ['/../other/config', '/data/../../catalog/', '/inventory.json'])
+      expect(await status('GET', path)).toBe(404);
+    expect(await status('POST', `/keys/${sha256Of('x')}`)).toBe(403);
+    expect(await status('POST', `/data/${sha256Of('x')}`, 'read')).toBe(403);
+    expect(await destination.store.list('', true)).toEqual(before);
+  });
+
+  test('a full store fails the snapshot with its own error', async () => {
+    const full = new BeltError('disk', 'full');
+    const own = {
+      ...target,
+      repository: new Repository(
+        { ...target.repository.store, put: () => Promise.reject(full) },
+        target.repository.files,
+      ),
+    };
+    await take({}, own);
+    expect(own.failure).toBe(full);
+  });
+
+  test('prune frees the data of removed snapshots, and a damaged pack is named', async () => {
+    const { repository } = target;
+    writeFileSync(`${data}/large`, randomBytes(100_000));
+    await take({});
+    for (const file of repository.files.keys())
+      if (file.startsWith('snapshots/') && !file.endsWith(target.snapshot)) await repository.remove(file);
+    await runRestic(node, { ...target, action: 'prune', words: ['restic_prune'], access: 'prune' });
+    const [[pack, bytes]] = [...repository.files].sort((a, b) => b[1] - a[1]);
+    expect(bytes).toBeLessThan(110_000);
+    await extract('second');
+    writeFileSync(`${folder}/store/${PLACE}/${pack}`, randomBytes(bytes));
+    await expect(extract('third')).rejects.toMatchObject({
+      code: 'state_damaged',
+      message: expect.stringContaining(pack),
+    });
+  });
+});
