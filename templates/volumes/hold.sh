@@ -25,7 +25,11 @@ changed() {
 
 # Timestamps miss a write within the same clock tick, or to a mapped page that is already dirty. A new ctime makes
 # restic read such files again.
-invalidate() { for one; do changed "$one" -type f -execdir touch -c -a -h {} +; done; }
+invalidate() (
+  # -execdir refuses a PATH with a relative entry.
+  PATH=/usr/bin:/bin
+  for one; do changed "$one" -type f -execdir touch -c -a -h {} +; done
+)
 
 # Prints the kB in the changed files of each name, or -1 if nothing has changed.
 changes() {

@@ -1,10 +1,11 @@
-/** The end of a restore: waits until the services run and every load balancer has a healthy member. */
+/** The end of a restore: waits until the services and the controller run, and every load balancer has a healthy member. */
 import { lookFor } from '../../concurrency/poll.ts';
 import { failureIn } from '../../errors.ts';
 import type { Report } from '../../machines/progress.ts';
 import { notServing } from '../../planning/load-balancers/maintenance.ts';
 import { machineSays } from '../../swarm/client/agent-errors.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
+import { readControllerStatus } from '../../swarm/controller/status.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { BalancerSet, describeBalancer } from '../load-balancers/balancer-set.ts';
@@ -66,7 +67,8 @@ async function readHealth(
         `Service ${name} runs ${running} of ${desired} tasks${error === null ? '' : `: ${machineSays('Docker', error)}`}`,
     );
   if (services?.error != null) problems.push(`Failed to check the services: ${services.error}`);
-  const balancers = problems.length > 0 ? [] : await set.list();
+  if ((await readControllerStatus(swarm))?.active === null) problems.push('No manager runs the controller');
+const balancers = problems.length > 0 ? [] : await set.list();
   for (const balancer of services?.total ? balancers : []) {
     // A node that was not ready a moment ago is not a member yet.
     await set.addMissing(balancer, await set.nodes());

@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs';
 import * as v from 'valibot';
 
+import { portableConfig } from '../../config/portable-config.ts';
 import { isBeltError } from '../../errors.ts';
 import { missingData } from '../../planning/backups/coverage.ts';
 import {
@@ -164,7 +165,10 @@ async function saveCluster(
       noteMissing(run, 'state', 'The backup lacks the current CA, because a rotation has not finished');
     const { images, layers } = await saveImages(run);
     const setup = await captureSetup(ws, swarm, images, docker !== null);
-    const archive = await packArchive({ ...backup, setup: JSON.stringify(setup) }, signerIn(files));
+    // The driver may come from a variable, as it does in the controller.
+const driver = `driver: ${(await ws.settings()).driver}`;
+const folder = backup.folder && { ...backup.folder, config: portableConfig([driver, backup.folder.config]) };
+const archive = await packArchive({ ...backup, folder, setup: JSON.stringify(setup) }, signerIn(files));
     const state = await writeEncrypted(destination, `state/${run.id}.age`, inSlices(archive), archive.length);
     draft.addedBytes += state.bytes;
     return {

@@ -3,6 +3,7 @@
  * Whatever changed meanwhile is saved again while its containers are paused.
  */
 import { BeltError, failureIn } from '../../errors.ts';
+import type { Chunks } from '../../files/object-streams.ts';
 import { formatBytes } from '../../planning/volumes/messages.ts';
 import type { DataLock } from '../volumes/data-lock.ts';
 import { type ResticRun, runRestic, type ScriptRunner } from './relay.ts';
@@ -103,7 +104,8 @@ export class ResticSnapshot {
       await paused;
       if (method === 'POST' && path.startsWith('/snapshots/') && queue.length === 0) await resume();
       const stall = setTimeout(cutShort, stallMs);
-      return answer().finally(() => clearTimeout(stall));
+      const reply = await answer().finally(() => clearTimeout(stall));
+return reply.body === undefined ? reply : { ...reply, body: watched(reply.body, stallMs, cutShort) };
     };
     const limit = setTimeout(cutShort, PAUSE_MS_MAX);
     try {
@@ -146,3 +148,13 @@ export class ResticSnapshot {
 }
 
 const mayRepeat = ({ failure }: SnapshotTarget): boolean => failure === undefined || failure.code === 'remote_command';
+
+/** A download only starts when it is read, so it requires a timer of its own. */
+async function* watched(body: Chunks, ms: number, onLate: () => void): AsyncGenerator<Uint8Array> {
+  const timer = setTimeout(onLate, ms);
+  try {
+    yield* body;
+  } finally {
+    clearTimeout(timer);
+  }
+}
