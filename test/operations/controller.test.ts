@@ -18,7 +18,7 @@ function collect(config, variables = {}, request = {}) {
   mkdirSync(path.join(cwd, 'bin'));
   const env = { HOME: cwd, PATH: path.join(cwd, 'bin'), DIGITALOCEAN_TOKEN: 'of-another-cloud', ...variables };
   const ports = { cwd, env, now: Date.now, signal: new AbortController().signal };
-  return collectSecrets(new Workspace(ports, SILENT, {}, 'keep'), { env: [], hook: null, usesS3: false, ...request });
+  return collectSecrets(new Workspace(ports, SILENT, {}, 'keep'), { env: [], hook: null, ...request });
 }
 
 test('copies the credentials of the driver in use, and lists them without their values', async () => {
@@ -30,10 +30,11 @@ test('copies the credentials of the driver in use, and lists them without their 
   expect(listed.join()).not.toContain('hunter2');
 });
 
-test("prefers the machines' own identity, unless volume backups require a key", async () => {
+test("prefers the machines' own identity, also if the backup store has a key", async () => {
   const config = 'ec2: { instance_profile: belt-shop }\n';
   expect(Object.values((await collect(config, { ...AWS, AWS_SESSION_TOKEN: 't' })).env)).not.toContain('hunter2');
-  expect((await collect(config, AWS, { usesS3: true })).env).toMatchObject(AWS);
+  const { env } = await collect(config, AWS, { store: 's3://backups' });
+  expect(Object.keys(env).filter((name) => env[name] === 'hunter2')).toEqual(['BELT_BACKUP_SECRET_ACCESS_KEY']);
   const azure = await collect('azure: { managed_identity: true }\n', { AZURE_CLIENT_SECRET: 'hunter2' });
   expect(Object.values(azure.env)).not.toContain('hunter2');
 });
@@ -43,7 +44,7 @@ test.for([
   ['the generic driver', 'driver: generic', {}, {}, 'refused'],
   ['a missing hook program', 'driver: local', {}, { hook: './missing' }, 'config'],
   ['an unset variable', 'driver: local', {}, { env: ['UNSET'] }, 'usage'],
-  ['volume backups without a key', 'driver: local', {}, { usesS3: true }, 'config'],
+  ['volume backups without a key', 'driver: local', {}, { store: 's3://backups' }, 'config'],
 ] as const)('refuses %s', async ([, config, env, request, code]) => {
   await expect(collect(config, env, request)).rejects.toMatchObject({ code });
 });

@@ -68,7 +68,7 @@ async function readHealth(
     );
   if (services?.error != null) problems.push(`Failed to check the services: ${services.error}`);
   if ((await readControllerStatus(swarm))?.active === null) problems.push('No manager runs the controller');
-const balancers = problems.length > 0 ? [] : await set.list();
+  const balancers = problems.length > 0 ? [] : await set.list();
   for (const balancer of services?.total ? balancers : []) {
     // A node that was not ready a moment ago is not a member yet.
     await set.addMissing(balancer, await set.nodes());

@@ -166,9 +166,9 @@ async function saveCluster(
     const { images, layers } = await saveImages(run);
     const setup = await captureSetup(ws, swarm, images, docker !== null);
     // The driver may come from a variable, as it does in the controller.
-const driver = `driver: ${(await ws.settings()).driver}`;
-const folder = backup.folder && { ...backup.folder, config: portableConfig([driver, backup.folder.config]) };
-const archive = await packArchive({ ...backup, folder, setup: JSON.stringify(setup) }, signerIn(files));
+    const driver = `driver: ${(await ws.settings()).driver}`;
+    const folder = backup.folder && { ...backup.folder, config: portableConfig([driver, backup.folder.config]) };
+    const archive = await packArchive({ ...backup, folder, setup: JSON.stringify(setup) }, signerIn(files));
     const state = await writeEncrypted(destination, `state/${run.id}.age`, inSlices(archive), archive.length);
     draft.addedBytes += state.bytes;
     return {

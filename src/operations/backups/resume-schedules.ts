@@ -51,6 +51,9 @@ export async function scheduleCredentials(ws: Workspace, inputs: RestoreInputs):
       : [...(await controllerCredentials(ws, controller)), ...renewedSecrets(inputs).map(({ label }) => label)];
   return [
     ...new Set(own),
+    ...(controller !== null && isStoreUrl(inputs.setup.volumeSchedule?.to ?? '')
+      ? ["The store's access key for the schedule of belt volume backup"]
+      : []),
     ...(swarmScheduleKey(inputs) === null ? [] : ["The store's access key for the schedule of belt swarm backup"]),
   ];
 }

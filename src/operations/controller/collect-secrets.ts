@@ -17,9 +17,7 @@ import { needYes } from '../../workspace/consent.ts';
 import { hookClaims } from '../../workspace/hooks.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { OWN_FOLDER } from './manager-workspace.ts';
-import { readVolumeBackups } from '../../swarm/volumes/backup-record.ts';
-import { withSwarm } from '../../workspace/swarm-session.ts';
-import { filesAt, storeAccess, testStore } from '../backups/store-access.ts';
+import { storeAccess } from '../backups/store-access.ts';
 import { readRetired } from '../recovery/backup-trust.ts';
 
 export interface SecretsRequest {
@@ -29,8 +27,8 @@ export interface SecretsRequest {
   readonly hook: string | null;
   /** False: leave out the cloud credentials and the lifecycle hooks. */
   readonly heals?: boolean;
-  /** Whether a volume backup schedule writes to S3. */
-  readonly usesS3: boolean;
+  /** The `s3://` URL that a volume backup schedule writes to. */
+  readonly store?: string | undefined;
 }
 
 export interface Collected extends Omit<ControllerSecrets, 'cluster'> {
@@ -111,7 +109,7 @@ export async function collectSecrets(ws: Workspace, request: SecretsRequest): Pr
   const profile = drivers.has('ec2') ? inForce(settings, 'ec2', 'instance_profile')?.value : undefined;
   if (profile !== undefined) all.listed.push(`No AWS key: the managers use their instance profile ${String(profile)}`);
   for (const driver of drivers) await collectDriver(ws, settings, driver, all, profile !== undefined);
-  if (request.usesS3) await collectS3(ws, all, profile !== undefined);
+  if (request.store !== undefined) await collectS3(ws, request.store, all, profile !== undefined);
   if (Object.keys(all.env).some((name) => name.endsWith('_SESSION_TOKEN')))
     throw new BeltError('refused', 'The AWS credentials are temporary, so they would expire on the managers', {
       hint: 'Set ec2.instance_profile, or use the access key of an IAM user with the policy from belt keep --policy.',
@@ -127,11 +125,9 @@ export async function collectSecrets(ws: Workspace, request: SecretsRequest): Pr
   return { env: all.env, files: all.files, hook, listed: all.listed };
 }
 
-/** The store gets variables of its own, so that its endpoint and key do not reach the ec2 driver. Tests the bucket. */
-async function collectS3(ws: Workspace, all: Collector, hasRole: boolean): Promise<void> {
-  const to = (await withSwarm(ws, ws.cluster(), readVolumeBackups)).schedule?.to ?? '';
+/** The store gets variables of its own, so that its endpoint and key do not reach the ec2 driver. */
+async function collectS3(ws: Workspace, to: string, all: Collector, hasRole: boolean): Promise<void> {
   const { endpoint, region, key } = await storeAccess(ws, to);
-  if (!ws.choice.dryRun) await testStore((await filesAt(ws, to)).within(`${ws.cluster().tag.clusterId}/volumes`));
   all.variable('BELT_BACKUP_ENDPOINT', endpoint ?? undefined, false);
   all.variable('BELT_BACKUP_REGION', region, false);
   if (key === 'role' || (hasRole && endpoint === null && key.token !== undefined))

@@ -55,7 +55,7 @@ export async function readControllerSetup(ws: Workspace): Promise<ControllerSetu
 /** What {@link restoreController} would store on the managers, one phrase each, without values. */
 export async function controllerCredentials(ws: Workspace, stored: unknown): Promise<string[]> {
   const setup = parseSetup(stored);
-  const { listed } = await collectSecrets(ws, { heals: setup.heals, env: [], hook: null, usesS3: false });
+  const { listed } = await collectSecrets(ws, { heals: setup.heals, env: [], hook: null });
   return [...new Set([CLUSTER_KEYS, ...listed, ...describeSetup(setup)])];
 }
 

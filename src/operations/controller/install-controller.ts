@@ -12,6 +12,7 @@ import { onEachManager } from '../../workspace/spread-controller.ts';
 import { withSwarm, withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
+import { filesAt, testStore } from '../backups/store-access.ts';
 import { GroupState } from '../groups/group-state.ts';
 import { collectSecrets } from './collect-secrets.ts';
 import { readProgram } from './program.ts';
@@ -71,13 +72,15 @@ export async function installController(ws: Workspace, request: InstallRequest):
       hint: { commands: [cmd`belt apply`], text: 'To run only schedules and notifications, add --no-heal.' },
     });
   });
-  const usesS3 = schedule?.to?.startsWith('s3://') === true;
+  const store = schedule?.to?.startsWith('s3://') ? schedule.to : undefined;
+  if (store !== undefined && !ws.choice.dryRun)
+    await testStore((await filesAt(ws, store)).within(`${ws.cluster().tag.clusterId}/volumes`));
   const given = env.filter((one) => !/^\w+=$/.test(one));
-  const collected = await collectSecrets(ws, { heals, usesS3, env: given, hook: request.hook ?? null });
+  const collected = await collectSecrets(ws, { heals, store, env: given, hook: request.hook ?? null });
   const setup = changedSetup(request.base ?? (await setupToKeep(ws)), request, collected);
   const names = voters.map(({ name }) => name);
   await requireRoutes(ws, names);
-  if (schedule !== null && !usesS3)
+  if (schedule !== null && store === undefined)
     ws.tell('controller_problem', 'The managers will not run the volume backup schedule, because it does not use S3.');
   if (!request.confirmed)
     listCredentials(ws, [...new Set([CLUSTER_KEYS, ...collected.listed, ...describeSetup(setup)])]);

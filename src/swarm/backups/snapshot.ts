@@ -105,7 +105,7 @@ export class ResticSnapshot {
       if (method === 'POST' && path.startsWith('/snapshots/') && queue.length === 0) await resume();
       const stall = setTimeout(cutShort, stallMs);
       const reply = await answer().finally(() => clearTimeout(stall));
-return reply.body === undefined ? reply : { ...reply, body: watched(reply.body, stallMs, cutShort) };
+      return reply.body === undefined ? reply : { ...reply, body: watched(reply.body, stallMs, cutShort) };
     };
     const limit = setTimeout(cutShort, PAUSE_MS_MAX);
     try {
