@@ -16,7 +16,7 @@ import { isJob, modeOf, STACK_LABEL } from '../../planning/docker/objects.ts';
 import { readServiceStates } from '../../swarm/services/read-health.ts';
 import { hasCompleted } from '../../planning/docker/health.ts';
 import { DEFINITION_LABEL, FAILED_DEFINITION, hasContainer } from '../../planning/stacks/live.ts';
-import { isIdle, SCHEDULE_LABEL, scheduleStateOf } from '../../planning/docker/jobs.ts';
+import { DUE_LABEL, SCHEDULE_LABEL, scheduleStateOf } from '../../planning/docker/jobs.ts';
 import { minuteOf } from '../output/document.ts';
 import { ATTACH } from '../requests/service-options.ts';
 
@@ -29,23 +29,17 @@ export const ls = defineCommand({
   async run(ctx, args) {
     const rows = (await withEngines(ctx, (swarm) => readServiceStates(swarm))).flatMap((state) => {
       const { service, running, unhealthy } = state;
-      if (!hasContainer(service)) return [];
+      if (!hasContainer(service) || DUE_LABEL in service.Spec.Labels) return [];
       const { ID: id, Spec, ServiceStatus, Endpoint } = service;
       const desired = isJob(Spec) ? (ServiceStatus?.DesiredTasks ?? 0) : state.desired;
       const ports = Endpoint.Ports.map(
         ({ PublishedPort, TargetPort, Protocol }) => `${PublishedPort ?? '*'}:${TargetPort}/${Protocol}`,
       );
       const schedule = Spec.Labels[SCHEDULE_LABEL] ?? null;
-      const last = scheduleStateOf(Spec)?.last;
+      const { last, startedAt } = scheduleStateOf(Spec) ?? {};
       const hasFailed = Spec.Labels[DEFINITION_LABEL] === FAILED_DEFINITION;
-      const progress =
-        schedule !== null && isIdle(Spec)
-          ? 'scheduled'
-          : hasCompleted(service) && !hasFailed
-            ? 'complete'
-            : running > 0
-              ? 'running'
-              : 'incomplete';
+      const ofRun = hasCompleted(service) && !hasFailed ? 'complete' : running > 0 ? 'running' : 'incomplete';
+      const progress = schedule === null ? ofRun : startedAt === undefined ? 'scheduled' : 'running';
       const [stack, image] = [Spec.Labels[STACK_LABEL] ?? null, Spec.TaskTemplate.ContainerSpec.Image];
       return {
         name: Spec.Name,

@@ -4,6 +4,7 @@ import { closest } from '../../input/closest.ts';
 import { type LiveService, type LiveTask, shortName } from '../../planning/stacks/live.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { readLiveServices, readLiveTasks, readNodeNames } from '../../swarm/stacks/read-stack.ts';
+import { DUE_LABEL, RUN_LABEL } from '../../planning/docker/jobs.ts';
 
 /** A task that has a container. */
 export interface ServiceContainer {
@@ -42,7 +43,8 @@ export async function findContainers(
       hint: cmd`belt service ls`,
     });
   }
-  const containers = (await readLiveTasks(swarm, [service])).flatMap((task): ServiceContainer[] => {
+  const runs = services.filter(({ Spec }) => DUE_LABEL in Spec.Labels && Spec.Labels[RUN_LABEL] === service.Spec.Name);
+  const containers = (await readLiveTasks(swarm, [service, ...runs])).flatMap((task): ServiceContainer[] => {
     const [id, node] = [task.Status.ContainerStatus?.ContainerID ?? '', nodes.names.get(task.NodeID)];
     const own = String(task.Slot ?? node);
     if (id === '' || node === undefined || (slot !== undefined && slot !== own)) return [];

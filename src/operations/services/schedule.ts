@@ -71,5 +71,5 @@ export function whenRunning(
     );
   if (tasks.some(({ NodeID }) => down.has(NodeID))) return ended('its node is down');
   const isStuck = tasks.every(({ NodeID }) => NodeID === '') && now - (state.startedAt ?? state.after) > PENDING_MS;
-  return isStuck ? ended(tasks[0]?.Status.Err || 'no node took it') : null;
+  return isStuck ? ended(tasks[0]?.Status.Err || 'it did not start') : null;
 }

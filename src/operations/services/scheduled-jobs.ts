@@ -1,20 +1,15 @@
-/** The controller's duty for `belt.schedule`. A job runs in its own service, which has its registry login and its logs. */
+/**
+ * The controller's duty for `belt.schedule`. Swarm never deletes the finished tasks of a job, so each run gets a copy of
+ * the job's service, which keeps its log until the next run.
+ */
 import { BeltError, failureIn, isBeltError } from '../../errors.ts';
-import {
-  isCronjob,
-  isIdle,
-  NO_RETRY,
-  SCHEDULE_LABEL,
-  type ScheduleState,
-  scheduleStateOf,
-  tasksOfRun,
-  withCompletions,
-  withScheduleState,
-} from '../../planning/docker/jobs.ts';
-import { ApiService, filtered } from '../../planning/docker/objects.ts';
+import { DUE_LABEL, isCronjob, isIdle, NO_RETRY, RUN_LABEL, SCHEDULE_LABEL, type ScheduleState, scheduleStateOf, tasksOfRun, withCompletions, withScheduleState } from '../../planning/docker/jobs.ts';
+import { ApiService, type ApiSpec, filtered, STACK_LABEL } from '../../planning/docker/objects.ts';
+import { pick } from '../../planning/stacks/compose.ts';
 import { canonical } from '../../planning/stacks/live.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
-import { updateService } from '../../swarm/services/service-update.ts';
+import { createService, updateService } from '../../swarm/services/service-update.ts';
+import { removeUnlessInUse } from '../../swarm/stacks/objects.ts';
 import { observeStack, readList, readNodeNames } from '../../swarm/stacks/read-stack.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
@@ -26,54 +21,96 @@ export async function runScheduledJobs(ws: Workspace): Promise<string | null> {
   const cluster = ws.cluster();
   if (!mayHoldData(cluster, Object.keys(cluster.state.machines))) return null;
   return withSwarm(ws, cluster, async (swarm) => {
+    const labelled = async (label: string): Promise<ApiService[]> =>
+      (await readList(swarm, filtered('/services', { label: [label] }), ApiService)).filter(({ Spec }) => label in Spec.Labels);
+    const runs = await labelled(DUE_LABEL).catch(failureIn);
     // Status reports by itself that Docker is missing or has no leader. The due times are kept.
-    const services = await readList(swarm, filtered('/services', { label: [SCHEDULE_LABEL] }), ApiService).catch(
-      (error: unknown) => failureIn(error) && [],
-    );
+    if (isBeltError(runs)) return null;
+    const jobs = (await labelled(SCHEDULE_LABEL)).filter(({ Spec }) => !isCronjob(Spec.Labels));
     const failures: (readonly [name: string, why: string])[] = [];
-    for (const service of services.filter(({ Spec }) => SCHEDULE_LABEL in Spec.Labels && !isCronjob(Spec.Labels))) {
-      const why = await advanceJob(ws, swarm, service).catch((error: unknown) => failureIn(error).message);
-      if (why !== null) failures.push([service.Spec.Name, why]);
+    for (const job of jobs) {
+      const own = runs.filter(({ Spec }) => Spec.Labels[RUN_LABEL] === job.Spec.Name);
+      const why = await new ScheduledJob(swarm, job, own).advance(ws).catch((error: unknown) => failureIn(error).message);
+      if (why !== null) failures.push([job.Spec.Name, why]);
     }
+    for (const { ID, Spec } of runs)
+      if (!jobs.some((job) => job.Spec.Name === Spec.Labels[RUN_LABEL])) await removeUnlessInUse(swarm, `/services/${ID}`);
     const [first] = failures;
-    return first === undefined
-      ? null
-      : `${failures.map(([name, why]) => `${name}: ${why}`).join('; ')}. Run: belt service logs ${first[0]}`;
+    return first === undefined ? null : `${failures.map(([name, why]) => `${name}: ${why}`).join('; ')}. Run: belt service logs ${first[0]}`;
   });
 }
 
-/** Returns the error of the job's last run, or null. */
-export async function advanceJob(ws: Workspace, swarm: Swarm, service: ApiService): Promise<string | null> {
-  const { parseSchedule, whenIdle, whenRunning } = await import('./schedule.ts');
-  const { ID, Spec } = service;
-  const schedule = parseSchedule(Spec.Labels[SCHEDULE_LABEL] ?? '');
-  if (typeof schedule === 'string') throw new BeltError('config', `invalid ${SCHEDULE_LABEL}: ${schedule}`);
-  if (Spec.Mode.ReplicatedJob === undefined)
-    throw new BeltError('config', `${SCHEDULE_LABEL} requires a replicated job`);
-  const now = ws.ports.now();
-  let stored = scheduleStateOf(Spec);
-  /** Does nothing if another controller has changed the state since it was read. */
-  const write = async (state: ScheduleState, starts: boolean): Promise<void> => {
-    await updateService(swarm, ID, (spec) => {
-      if (canonical(scheduleStateOf(spec)) !== canonical(stored)) return null;
-      const once = { ...spec, TaskTemplate: { ...spec.TaskTemplate, RestartPolicy: NO_RETRY } };
-      return withScheduleState(withCompletions(once, Number(starts)), state);
-    });
-    stored = state;
-  };
-  if (!isIdle(Spec)) {
-    const { tasks, downNodes } = await observeStack(swarm, { id: ID }, (await readNodeNames(swarm)).down);
-    const ended = whenRunning(stored ?? { after: now }, tasksOfRun(service, tasks), downNodes, now);
-    if (ended === null) return stored?.last?.error ?? null;
-    await write(ended, false);
+const oneRun = (spec: ApiSpec): ApiSpec => withCompletions({ ...spec, TaskTemplate: { ...spec.TaskTemplate, RestartPolicy: NO_RETRY } }, 1);
+
+export class ScheduledJob {
+  readonly #swarm: Swarm;
+  readonly #job: ApiService;
+  readonly #runs: readonly ApiService[];
+  #state: ScheduleState | null;
+
+  constructor(swarm: Swarm, job: ApiService, runs: readonly ApiService[]) {
+    [this.#swarm, this.#job, this.#runs, this.#state] = [swarm, job, runs, scheduleStateOf(job.Spec)];
   }
-  const next = stored === null ? { state: { after: now }, starts: false } : whenIdle(schedule, stored, now);
-  const hasData = Spec.TaskTemplate.ContainerSpec?.Mounts?.some(({ Source }) => Source) === true;
-  // The lease keeps a run from starting while its volume is moved or restored.
-  if (next?.starts && hasData)
-    await withLease(ws, () => write(next.state, true)).catch((error: unknown) => {
-      if (!isBeltError(error, 'locked')) throw error;
+
+  /** Returns the error of the job's last run, or null. */
+  async advance(ws: Workspace): Promise<string | null> {
+    const { parseSchedule, whenIdle } = await import('./schedule.ts');
+    const [{ Spec }, now] = [this.#job, ws.ports.now()];
+    const schedule = parseSchedule(Spec.Labels[SCHEDULE_LABEL] ?? '');
+    if (typeof schedule === 'string') throw new BeltError('config', `invalid ${SCHEDULE_LABEL}: ${schedule}`);
+    if (Spec.Mode.ReplicatedJob === undefined) throw new BeltError('config', `${SCHEDULE_LABEL} requires a replicated job`);
+    const isFree = (isIdle(Spec) && this.#state?.startedAt === undefined) || (await this.#finish(now));
+    const next = this.#state === null ? { state: { after: now }, starts: false } : whenIdle(schedule, this.#state, now);
+    if (isFree && next !== null) {
+      if (!next.starts) await this.#claim(next.state);
+      else if (!Spec.TaskTemplate.ContainerSpec?.Mounts?.some(({ Source }) => Source)) await this.#start(next.state);
+      // The lease keeps a run from starting while its volume is moved or restored.
+      else
+        await withLease(ws, () => this.#start(next.state)).catch((error: unknown) => {
+          if (!isBeltError(error, 'locked')) throw error;
+        });
+    }
+    return this.#state?.last?.error ?? null;
+  }
+
+  /** Writes the state, and returns the job's specification. Null if another controller has changed the state first. */
+  async #claim(state: ScheduleState): Promise<ApiSpec | null> {
+    let claimed: ApiSpec | null = null;
+    const exists = await updateService(this.#swarm, this.#job.ID, (spec) => {
+      claimed = canonical(scheduleStateOf(spec)) === canonical(this.#state) ? spec : null;
+      return claimed && withScheduleState(state.isInPlace ? oneRun(spec) : withCompletions(spec, 0), state);
     });
-  else if (next !== null) await write(next.state, next.starts);
-  return stored?.last?.error ?? null;
+    if (claimed !== null) this.#state = state;
+    return exists ? claimed : null;
+  }
+
+  async #start(state: ScheduleState): Promise<void> {
+    const spec = await this.#claim(state);
+    if (spec === null) return;
+    const kept = pick(spec.Labels, [STACK_LABEL, 'belt.data']) as Record<string, string>;
+    await createService(this.#swarm, {
+      ...oneRun(spec),
+      Name: `${spec.Name.slice(0, 40)}-run-${this.#job.ID.slice(0, 4)}${state.after / 1000}`,
+      Labels: { ...kept, [RUN_LABEL]: spec.Name, [DUE_LABEL]: String(state.after) },
+      EndpointSpec: { Mode: 'dnsrr' },
+    });
+    for (const { ID } of this.#runs) await removeUnlessInUse(this.#swarm, `/services/${ID}`);
+  }
+
+  /** Records the result of the current run. False if it continues. */
+  async #finish(now: number): Promise<boolean> {
+    const { whenRunning } = await import('./schedule.ts');
+    const [swarm, state] = [this.#swarm, this.#state ?? { after: now }];
+    const copy = this.#runs.find(({ Spec }) => Spec.Labels[DUE_LABEL] === String(state.after));
+    const run = state.isInPlace || copy === undefined ? this.#job : copy;
+    const { tasks: all, downNodes } = await observeStack(swarm, { id: run.ID }, (await readNodeNames(swarm)).down);
+    const tasks = run === copy ? all : tasksOfRun(run, all);
+    const ended = whenRunning(state, tasks, downNodes, now);
+    if (ended === null) return false;
+    if (run === copy) await updateService(swarm, run.ID, (spec) => withCompletions(spec, 0));
+    // Docker does not reveal a service's registry login, so a node that lacks a private image rejects the copy. The job's
+    // own service then pulls the image, and later copies find it on that node.
+    const lacksImage = run === copy && tasks.some(({ Status }) => Status.State === 'rejected' && /image|pull/i.test(Status.Err));
+    return (await this.#claim(lacksImage ? { ...state, isInPlace: true } : ended)) !== null && !lacksImage;
+  }
 }

@@ -5,10 +5,12 @@ import type { ApiService, ApiSpec, ApiTask } from './objects.ts';
 
 /** A cron expression. */
 export const SCHEDULE_LABEL = 'belt.schedule';
-/** The {@link ScheduleState}. It is part of the service, so one write both claims a due time and starts its run. */
+/** The {@link ScheduleState}. A controller claims a due time by writing it, at the version of the service that it read. */
 const SCHEDULE_STATE_LABEL = 'belt.schedule.state';
-/** Marks the temporary service of `belt service run`, and names the service that it copies. */
+/** Marks the temporary service of a one-off or scheduled run, and names the service that it copies. */
 export const RUN_LABEL = 'belt.run';
+/** The due time of a scheduled run's service. */
+export const DUE_LABEL = 'belt.run.due';
 
 /** Whether swarm-cronjob starts the service, by changing its replicas. */
 export const isCronjob = (labels: Readonly<Record<string, string>>): boolean =>
@@ -42,6 +44,8 @@ const ScheduleState = v.object({
   after: Time,
   /** Set during a run, whose due time is `after`. */
   startedAt: v.optional(Time),
+  /** The run has moved from its temporary service to the job's own. */
+  isInPlace: v.optional(v.boolean()),
   last: v.optional(v.object({ dueAt: Time, endedAt: Time, error: v.nullable(v.string()) })),
 });
 export type ScheduleState = v.InferOutput<typeof ScheduleState>;

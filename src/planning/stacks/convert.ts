@@ -178,14 +178,16 @@ class Conversion {
     const local = service.volumes.filter(isLocal);
     const own = local.map((mount) => [mount, this.#mountAsConfigs(name, mount)] as const);
     const others = [...service.volumes, ...service.configs, ...service.secrets];
-    // As under Compose, a mount inside a directory hides the directory's files at that path.
-    const mounted = own.flatMap(([mount, files]) =>
+    // Under Compose, a mount inside a directory hides the directory's files at that path.
+    const hidden = own.flatMap(([mount, files]) =>
       files.filter(({ target }) =>
-        others.every(
-          ({ target: inner = '' }) => inner.length <= mount.target.length || !`${target}/`.startsWith(`${inner}/`),
-        ),
+        others.some(({ target: inner = '' }) => inner.length > mount.target.length && `${target}/`.startsWith(`${inner}/`)),
       ),
     );
+    const all = own.flatMap(([, files]) => files);
+    const mounted = all.filter((use) => !hidden.includes(use) || ![...all, ...others].some((other) => other !== use && other.target === use.target));
+    for (const { target } of hidden.filter((use) => mounted.includes(use)))
+      this.#findings.warnings.push(`Service ${name}: ${target} stays visible, although another mount covers its directory`);
     const folders = own.flatMap(([{ target }, [first]]) =>
       first === undefined || first.target === target ? [] : target,
     );

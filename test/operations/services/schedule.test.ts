@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 
 import { BeltError } from '../../../src/errors.ts';
 import { parseSchedule, whenIdle, whenRunning } from '../../../src/operations/services/schedule.ts';
-import { advanceJob } from '../../../src/operations/services/scheduled-jobs.ts';
+import { ScheduledJob } from '../../../src/operations/services/scheduled-jobs.ts';
 import { withScheduleState } from '../../../src/planning/docker/jobs.ts';
 import { succeeding } from '../../../src/planning/stacks/specification.ts';
 import { liveService, liveTask } from '../../planning/stacks/live.ts';
@@ -57,18 +57,35 @@ test.each([
   expect(whenRunning({ after: 0 }, [task], new Set(['down']), HOUR)?.last.error).toBe(error);
 });
 
-test('overlapping controllers start a due time once, and a deployment does not reset it', async () => {
-  const read = liveService('job', { Mode: { ReplicatedJob: { TotalCompletions: 0 } } });
-  read.Spec = withScheduleState({ ...read.Spec, Labels: { 'belt.schedule': '@hourly' } }, { after: 0 });
-  const specs = [read.Spec];
+/** An hourly job. Its engine rejects an update of an outdated version, and lists `tasks` for the job's copy. */
+function hourlyJob(tasks = []) {
+  const job = liveService('job', { Mode: { ReplicatedJob: { TotalCompletions: 0 } } });
+  const specs = [withScheduleState({ ...job.Spec, Labels: { 'belt.schedule': '@hourly' } }, { after: 0 })];
+  const copies = [];
   const engine = async ({ method, path, body }) => {
+    if (path === '/services/create') return copies[copies.push({ ID: 'copy', Spec: body }) - 1];
+    if (path.startsWith('/services/copy')) return copies[0];
+    if (path.startsWith('/services?')) return path.includes('copy') ? copies : [];
+    if (path.startsWith('/tasks')) return tasks;
     if (method === 'GET') return { Version: { Index: specs.length }, Spec: specs.at(-1) };
     if (!path.endsWith(`=${specs.length}`)) throw new BeltError('engine', 'outdated', { reason: 'out of sequence' });
     return specs.push(body);
   };
-  const controller = (service) => advanceJob({ ports: { now: () => HOUR + 1 } }, { engine }, service);
-  await Promise.all([controller(read), controller(read)]);
-  specs.push(succeeding(read.Spec, specs.at(-1), 0));
-  await Promise.all([controller(read), controller({ ...read, Spec: specs.at(-1) })]);
-  expect(specs.map(({ Mode }) => Mode.ReplicatedJob.TotalCompletions)).toEqual([0, 1, 0]);
+  const swarm = { engine, cluster: async () => ({ nodes: [] }) };
+  const controller = (Spec = specs.at(-1)) => new ScheduledJob(swarm, { ...job, Spec }, [...copies]).advance({ ports: { now: () => HOUR + 1 } });
+  return { specs, copies, controller };
+}
+
+test('overlapping controllers start a due time once, and a deployment does not reset it', async () => {
+  const { specs, copies, controller } = hourlyJob([liveTask('a', 'failed', { error: 'exit 2' })]);
+  await Promise.all([controller(), controller()]);
+  specs.push(succeeding(specs[0], specs.at(-1), 0));
+  await Promise.all([controller(specs[0]), controller(), controller()]);
+  expect([await controller(), copies.length]).toEqual(['exit 2', 1]);
+});
+
+test("a run whose node lacks the image moves once to the job's own service, which has the registry login", async () => {
+  const { specs, controller } = hourlyJob([liveTask('a', 'rejected', { error: 'No such image: private' })]);
+  for (let round = 0; round < 3; round += 1) await Promise.all([controller(), controller()]);
+  expect(specs.map(({ Mode }) => Mode.ReplicatedJob.TotalCompletions)).toEqual([0, 0, 1]);
 });
