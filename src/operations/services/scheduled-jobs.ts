@@ -3,7 +3,19 @@
  * the job's service, which keeps its log until the next run.
  */
 import { BeltError, failureIn, isBeltError } from '../../errors.ts';
-import { DUE_LABEL, isCronjob, isIdle, NO_RETRY, RUN_LABEL, SCHEDULE_LABEL, type ScheduleState, scheduleStateOf, tasksOfRun, withCompletions, withScheduleState } from '../../planning/docker/jobs.ts';
+import {
+  DUE_LABEL,
+  isCronjob,
+  isIdle,
+  NO_RETRY,
+  RUN_LABEL,
+  SCHEDULE_LABEL,
+  type ScheduleState,
+  scheduleStateOf,
+  tasksOfRun,
+  withCompletions,
+  withScheduleState,
+} from '../../planning/docker/jobs.ts';
 import { ApiService, type ApiSpec, filtered, STACK_LABEL } from '../../planning/docker/objects.ts';
 import { pick } from '../../planning/stacks/compose.ts';
 import { canonical } from '../../planning/stacks/live.ts';
@@ -22,7 +34,9 @@ export async function runScheduledJobs(ws: Workspace): Promise<string | null> {
   if (!mayHoldData(cluster, Object.keys(cluster.state.machines))) return null;
   return withSwarm(ws, cluster, async (swarm) => {
     const labelled = async (label: string): Promise<ApiService[]> =>
-      (await readList(swarm, filtered('/services', { label: [label] }), ApiService)).filter(({ Spec }) => label in Spec.Labels);
+      (await readList(swarm, filtered('/services', { label: [label] }), ApiService)).filter(
+        ({ Spec }) => label in Spec.Labels,
+      );
     const runs = await labelled(DUE_LABEL).catch(failureIn);
     // Status reports by itself that Docker is missing or has no leader. The due times are kept.
     if (isBeltError(runs)) return null;
@@ -30,17 +44,23 @@ export async function runScheduledJobs(ws: Workspace): Promise<string | null> {
     const failures: (readonly [name: string, why: string])[] = [];
     for (const job of jobs) {
       const own = runs.filter(({ Spec }) => Spec.Labels[RUN_LABEL] === job.Spec.Name);
-      const why = await new ScheduledJob(swarm, job, own).advance(ws).catch((error: unknown) => failureIn(error).message);
+      const why = await new ScheduledJob(swarm, job, own)
+        .advance(ws)
+        .catch((error: unknown) => failureIn(error).message);
       if (why !== null) failures.push([job.Spec.Name, why]);
     }
     for (const { ID, Spec } of runs)
-      if (!jobs.some((job) => job.Spec.Name === Spec.Labels[RUN_LABEL])) await removeUnlessInUse(swarm, `/services/${ID}`);
+      if (!jobs.some((job) => job.Spec.Name === Spec.Labels[RUN_LABEL]))
+        await removeUnlessInUse(swarm, `/services/${ID}`);
     const [first] = failures;
-    return first === undefined ? null : `${failures.map(([name, why]) => `${name}: ${why}`).join('; ')}. Run: belt service logs ${first[0]}`;
+    return first === undefined
+      ? null
+      : `${failures.map(([name, why]) => `${name}: ${why}`).join('; ')}. Run: belt service logs ${first[0]}`;
   });
 }
 
-const oneRun = (spec: ApiSpec): ApiSpec => withCompletions({ ...spec, TaskTemplate: { ...spec.TaskTemplate, RestartPolicy: NO_RETRY } }, 1);
+const oneRun = (spec: ApiSpec): ApiSpec =>
+  withCompletions({ ...spec, TaskTemplate: { ...spec.TaskTemplate, RestartPolicy: NO_RETRY } }, 1);
 
 export class ScheduledJob {
   readonly #swarm: Swarm;
@@ -58,7 +78,8 @@ export class ScheduledJob {
     const [{ Spec }, now] = [this.#job, ws.ports.now()];
     const schedule = parseSchedule(Spec.Labels[SCHEDULE_LABEL] ?? '');
     if (typeof schedule === 'string') throw new BeltError('config', `invalid ${SCHEDULE_LABEL}: ${schedule}`);
-    if (Spec.Mode.ReplicatedJob === undefined) throw new BeltError('config', `${SCHEDULE_LABEL} requires a replicated job`);
+    if (Spec.Mode.ReplicatedJob === undefined)
+      throw new BeltError('config', `${SCHEDULE_LABEL} requires a replicated job`);
     const isFree = (isIdle(Spec) && this.#state?.startedAt === undefined) || (await this.#finish(now));
     const next = this.#state === null ? { state: { after: now }, starts: false } : whenIdle(schedule, this.#state, now);
     if (isFree && next !== null) {
@@ -110,7 +131,8 @@ export class ScheduledJob {
     if (run === copy) await updateService(swarm, run.ID, (spec) => withCompletions(spec, 0));
     // Docker does not reveal a service's registry login, so a node that lacks a private image rejects the copy. The job's
     // own service then pulls the image, and later copies find it on that node.
-    const lacksImage = run === copy && tasks.some(({ Status }) => Status.State === 'rejected' && /image|pull/i.test(Status.Err));
+    const lacksImage =
+      run === copy && tasks.some(({ Status }) => Status.State === 'rejected' && /image|pull/i.test(Status.Err));
     return (await this.#claim(lacksImage ? { ...state, isInPlace: true } : ended)) !== null && !lacksImage;
   }
 }

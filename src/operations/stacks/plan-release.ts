@@ -121,7 +121,10 @@ export async function planRelease(
     if (change === 'unchanged' && spec && isHeldBack(spec))
       return { service, change: 'update', details: ['finish its interrupted update'] };
     if (!written.includes(service)) return one;
-    const isSkipped = request.isRollback && extensionOf(file.services[service]).role === 'migration';
+    const isSkipped =
+      request.isRollback &&
+      extensionOf(file.services[service]).role === 'migration' &&
+      file.services[service]?.deploy.mode === 'replicated-job';
     const notes = [
       rollouts.get(service)?.note,
       isSkipped && 'not run by a rollback',

@@ -116,7 +116,7 @@ const READINGS: readonly (readonly [RegExp, string])[] = [
   ],
   [/^restart$/, 'docker stack deploy ignores restart. Remove the key, or set deploy.restart_policy.'],
   [/^networks\./, 'docker stack deploy ignores container_name and network_mode.'],
-  [/^(volumes|configs)\./, 'belt deploys project files as configs, and applies tmpfs and shm_size.'],
+  [/^(volumes|configs)\./, 'Project files become configs, and tmpfs and shm_size become mounts.'],
   [/^image$/, 'Compose reads .env, and belt uploads an image that it builds or finds only on this computer.'],
 ];
 

@@ -181,13 +181,20 @@ class Conversion {
     // Under Compose, a mount inside a directory hides the directory's files at that path.
     const hidden = own.flatMap(([mount, files]) =>
       files.filter(({ target }) =>
-        others.some(({ target: inner = '' }) => inner.length > mount.target.length && `${target}/`.startsWith(`${inner}/`)),
+        others.some(
+          ({ target: inner = '' }) => inner.length > mount.target.length && `${target}/`.startsWith(`${inner}/`),
+        ),
       ),
     );
     const all = own.flatMap(([, files]) => files);
-    const mounted = all.filter((use) => !hidden.includes(use) || ![...all, ...others].some((other) => other !== use && other.target === use.target));
+    const mounted = all.filter(
+      (use) =>
+        !hidden.includes(use) || ![...all, ...others].some((other) => other !== use && other.target === use.target),
+    );
     for (const { target } of hidden.filter((use) => mounted.includes(use)))
-      this.#findings.warnings.push(`Service ${name}: ${target} stays visible, although another mount covers its directory`);
+      this.#findings.warnings.push(
+        `Service ${name}: ${target} stays visible, although another mount covers its directory`,
+      );
     const folders = own.flatMap(([{ target }, [first]]) =>
       first === undefined || first.target === target ? [] : target,
     );

@@ -136,6 +136,9 @@ export function succeeding(wanted: LiveSpec, live: ApiSpec | null, now: number):
   const schedule = spec.Labels[SCHEDULE_LABEL];
   if (schedule === undefined || isCronjob(spec.Labels)) return spec;
   const state = (live && scheduleStateOf(live)) ?? { after: now };
-  const after = live?.Labels[SCHEDULE_LABEL] === schedule || state.startedAt !== undefined ? state.after : Math.max(state.after, now);
+  const after =
+    live?.Labels[SCHEDULE_LABEL] === schedule || state.startedAt !== undefined
+      ? state.after
+      : Math.max(state.after, now);
   return withScheduleState(withCompletions(spec, 0), { ...state, after });
 }

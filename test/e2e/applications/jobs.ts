@@ -68,7 +68,10 @@ export function jobs(cluster) {
     expect(await exits(cluster, 1, DEPLOY)).toContain('web-pre-start-2 failed');
     expect([(await runs('first')).length, (await runs('second')).length]).toEqual([1, 1]);
     const minutes = (await runs('tick')).map((line) => Math.floor(line.split(' ')[1] / 60));
-    await eventually('only the last run is kept', async () => (await cluster.inside('mg0', 'docker service ls -qf label=belt.run | wc -l')) === '1\n');
+    await eventually(
+      'only the last run is kept',
+      async () => (await cluster.inside('mg0', 'docker service ls -qf label=belt.run | wc -l')) === '1\n',
+    );
     // A run can start in the minute after its due time.
     expect(minutes.length).toBeLessThanOrEqual(minutes.at(-1) - minutes[0] + 2);
   });

@@ -69,11 +69,8 @@ export function differential(cluster, cases) {
     await compose('down --volumes');
     await cluster.belt('stack rm probe --yes');
     await cluster.shell(`docker image rm ${IMAGE}`);
-    await cluster.inside(
-      'mg0',
-      `docker image rm ${IMAGE}; docker volume ls -qf name=probe_ | xargs -r docker volume rm`,
-    );
-    await cluster.belt('image prune --yes');
+    await cluster.inside('mg0', `docker image rm -f ${IMAGE}`);
+    await cluster.purge('probe');
   });
 
   test.each([

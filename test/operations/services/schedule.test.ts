@@ -72,7 +72,8 @@ function hourlyJob(tasks = []) {
     return specs.push(body);
   };
   const swarm = { engine, cluster: async () => ({ nodes: [] }) };
-  const controller = (Spec = specs.at(-1)) => new ScheduledJob(swarm, { ...job, Spec }, [...copies]).advance({ ports: { now: () => HOUR + 1 } });
+  const controller = (Spec = specs.at(-1)) =>
+    new ScheduledJob(swarm, { ...job, Spec }, [...copies]).advance({ ports: { now: () => HOUR + 1 } });
   return { specs, copies, controller };
 }
 
