@@ -6,11 +6,13 @@ export const SECTIONS = {
     'Getting started': 'docs/getting-started.md',
   },
   Guides: {
+    'Existing servers and swarms': 'docs/guides/adoption.md',
     Clouds: 'docs/guides/clouds.md',
     'Cluster file': 'docs/guides/cluster-file.md',
     Controller: 'docs/guides/controller.md',
     Applications: 'docs/guides/applications.md',
     'Migrations and jobs': 'docs/guides/jobs.md',
+    'Deploy from CI': 'docs/guides/ci.md',
     Operations: 'docs/guides/operations.md',
     Dashboard: 'docs/guides/dashboard.md',
     Monitoring: 'docs/guides/monitoring.md',

@@ -48,7 +48,7 @@ export function judgeStranger(
     const whose = `another cluster (${stranger.cluster.slice(0, 8)}...)`;
     if (!isAsked)
       throw refuse(
-        `${machine} belongs to ${whose}. If that cluster no longer exists, pass --reset to take over the machine.`,
+        `${machine} belongs to ${whose}. If that cluster no longer exists, pass --reset to take over the machine. That erases its Swarm state, which belt swarm adopt --replace-agents keeps.`,
       );
     return whose;
   }

@@ -8,12 +8,14 @@ import { BeltError } from '../errors.ts';
 /**
  * `operator`: a person or script with the CLI. `reader`: one who may look and change nothing; agents of 0.2 do not know
  * the word, and turn its certificates away. `machine`: node plane only, before a role. `worker`, `manager`: nodes.
+ * `deployer`: a deploy token, whose grant follows the name after a `?`.
  */
-export type Role = 'operator' | 'reader' | 'machine' | 'worker' | 'manager';
-export const ROLES: readonly Role[] = ['operator', 'reader', 'machine', 'worker', 'manager'];
+export type Role = 'operator' | 'reader' | 'deployer' | 'machine' | 'worker' | 'manager';
+export const ROLES: readonly Role[] = ['operator', 'reader', 'deployer', 'machine', 'worker', 'manager'];
 
 /** Whether a certificate is a person's or a script's: it calls, and no agent may show it. */
-export const isCallersOwn = (role: Role): role is 'operator' | 'reader' => role === 'operator' || role === 'reader';
+export const isCallersOwn = (role: Role): role is 'operator' | 'reader' | 'deployer' =>
+  role === 'operator' || role === 'reader' || role === 'deployer';
 
 /** What a certificate says. */
 export interface Identity {
@@ -22,6 +24,8 @@ export interface Identity {
   readonly role: Role;
   /** Node id, machine name or operator name. */
   readonly name: string;
+  /** Only for a `deployer`: what it may do, as base64url. */
+  readonly grant?: string;
 }
 
 const DAY_MS = 86_400_000;
@@ -29,6 +33,7 @@ const DAY_MS = 86_400_000;
 export const LIFETIME_MS: Readonly<Record<Role, number>> = {
   operator: 90 * DAY_MS,
   reader: 90 * DAY_MS,
+  deployer: 365 * DAY_MS,
   machine: 30 * DAY_MS,
   worker: 30 * DAY_MS,
   manager: 30 * DAY_MS,
@@ -43,16 +48,22 @@ const CLUSTER = /^[0-9a-f]{32}$/;
 export const CERTIFIED_NAME = /^[A-Za-z0-9]([A-Za-z0-9._-]{0,62}[A-Za-z0-9])?$/;
 
 /** The URI of an identity; throws a plain `Error` for one that could not be read back. */
-export function identityUri({ cluster, role, name }: Identity): string {
+export function identityUri({ cluster, role, name, grant }: Identity): string {
   if (!CLUSTER.test(cluster)) throw new Error(`"${cluster}" is not a cluster id`);
   if (!CERTIFIED_NAME.test(name)) throw new Error(`"${name}" is not a valid name for a certificate`);
-  return `belt://${cluster}/${role}/${name}`;
+  return `belt://${cluster}/${role}/${name}${grant === undefined ? '' : `?${grant}`}`;
 }
 
 /** The identity a URI says; throws `certificate` where it says none. */
 export function parseIdentityUri(uri: string): Identity {
-  const [, cluster = '', role = '', name = ''] = /^belt:\/\/([^/]*)\/([^/]*)\/([^/]*)$/.exec(uri) ?? [];
-  if (!CLUSTER.test(cluster) || !ROLES.includes(role as Role) || !CERTIFIED_NAME.test(name))
+  const [, cluster = '', role = '', name = '', grant] =
+    /^belt:\/\/([^/]*)\/([^/]*)\/([^/?]*)(?:\?([\w-]+))?$/.exec(uri) ?? [];
+  if (
+    !CLUSTER.test(cluster) ||
+    !ROLES.includes(role as Role) ||
+    !CERTIFIED_NAME.test(name) ||
+    (grant !== undefined && role !== 'deployer')
+  )
     throw new BeltError('certificate', 'The certificate does not name a cluster and a role');
-  return { cluster, role: role as Role, name };
+  return { cluster, role: role as Role, name, ...(grant === undefined ? {} : { grant }) };
 }

@@ -14,12 +14,17 @@ export class Context extends Workspace {
   constructor(
     ports: Ports,
     ui: Ui,
-    flags: GlobalFlags & Pick<Choice, 'allowDataLoss' | 'dryRun' | 'proposed'>,
+    flags: GlobalFlags & Pick<Choice, 'allowDataLoss' | 'dryRun' | 'proposed' | 'home' | 'grant'>,
     command: string,
     typed: readonly string[] = [],
   ) {
-    const { cluster, driver, allowDataLoss, dryRun, proposed } = flags;
-    super(ports, terminalListener(ui, flags), { cluster, driver, allowDataLoss, dryRun, proposed, typed }, command);
+    const { cluster, driver, allowDataLoss, dryRun, proposed, home, grant } = flags;
+    super(
+      ports,
+      terminalListener(ui, flags),
+      { cluster, driver, allowDataLoss, dryRun, proposed, home, grant, typed },
+      command,
+    );
     this.ui = ui;
     this.flags = flags;
   }

@@ -78,6 +78,9 @@ interface Line {
   readonly argv: readonly string[];
 }
 
+/** The commands that use `BELT_TOKEN` in place of a cluster's folder. */
+const TAKES_TOKEN = /^(deploy|stack (deploy|ls|ps|history|rollback|rm)|service (ls|logs|restart)|image (push|ls))$/;
+
 async function runParsed(command: Command, parsed: ParsedLine, { ports, ui, path, argv }: Line): Promise<number> {
   // The help does without, which is half of what there is to load.
   const { Context } = await import('./command-context.ts');
@@ -88,6 +91,12 @@ async function runParsed(command: Command, parsed: ParsedLine, { ports, ui, path
     proposed: [],
   };
   const context = new Context(ports, ui, flags, path, argv);
+  if (ports.env['BELT_TOKEN'] && TAKES_TOKEN.test(path)) {
+    const { withToken } = await import('../operations/tokens/use-token.ts');
+    return withToken(context, (inner, choice) =>
+      runParsed(command, { ...parsed, flags: { ...parsed.flags, ...choice } }, { ports: inner, ui, path, argv }),
+    );
+  }
   const args = await selected(context, parsed.args);
   // Flags hold ranges too: `belt --host @role=manager docker …`.
   const selecting = args === parsed.args ? context : new Context(ports, ui, { ...flags, ...args }, path, argv);

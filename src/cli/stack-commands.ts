@@ -16,6 +16,7 @@ export const STACK_COMMANDS = commandGroup('Applications', {
   'stack history STACK  List the releases of a stack': stack('history'),
   'stack rollback STACK [RELEASE]  Deploy an earlier release again': deploy('rollback'),
   'stack rm STACK  Remove a stack, but keep its volumes': stack('rm'),
+  'stack token [NAME]  Issue, list or revoke deploy tokens for CI': () => import('./commands/stack-token.ts'),
   'stack init TEMPLATE [DIR]  Start a project from a template, such as hello or traefik': () =>
     import('./commands/stack-init.ts'),
   'service ls  List services': service('ls'),

@@ -36,6 +36,7 @@ const OTHER_VARIABLES: readonly string[] = [
   'BELT_RANGE',
   'BELT_RESULT',
   'BELT_STACK',
+  'BELT_TOKEN',
   'BELT_UPDATE_NOTICE',
 ];
 

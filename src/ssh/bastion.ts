@@ -13,6 +13,7 @@ import { forwardThrough } from './forward.ts';
 import { hostKeyAlgorithms, HostKeyCheck, type HostKeyPolicy, type HostKey } from './host-key.ts';
 import { type OpenSshLogin, OpenSshWay } from './openssh-way.ts';
 import { type ExecResult, runCommand } from './channel.ts';
+import { setTimeout as sleep } from 'node:timers/promises';
 
 /** A login on the way. */
 export interface Hop extends KeySources {
@@ -35,6 +36,8 @@ export interface Hop extends KeySources {
 const HOP_MS = 15_000;
 /** How long a login with nothing open is kept for what comes next, ms. */
 const IDLE_MS = 300;
+/** How long a new route waits for the login, ms. */
+const AHEAD_MS = 5_000;
 
 export class Bastion {
   readonly #hops: readonly Hop[];
@@ -72,7 +75,16 @@ export class Bastion {
     const { host, port } = needHostPort(address);
     const known = this.#bridges.get(address) ?? openBridge(() => this.forward(host, port));
     this.#bridges.set(address, known);
+    await this.#logInAhead();
     return (await known).address;
+  }
+
+  /** A caller allows an agent too little time to include a login. If this one fails, the connection reports why. */
+  async #logInAhead(): Promise<void> {
+    if (this.#openssh !== null) return;
+    this.#open += 1;
+    await Promise.race([this.#login().catch(() => undefined), sleep(AHEAD_MS, undefined, { ref: false })]);
+    this.#ended();
   }
 
   /** Closes the ports; the login ends by itself when nothing goes through it. */

@@ -49,6 +49,8 @@ function oneOf(folder: string, names: readonly [string, string]): string | null 
 export interface Home {
   /** The `.belt` folder; it may not exist yet. */
   readonly folder: string;
+  /** Where the clusters' folders are, if not in `folder`. */
+  readonly clusters?: string;
   /** The project's configuration, null when there is none. */
   readonly projectFile: string | null;
 }

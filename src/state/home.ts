@@ -87,5 +87,5 @@ export function clusterFolder(home: Home, name: string): string {
       slip: CLUSTER_NAME.test(plain) ? { typed: name, meant: plain } : undefined,
     });
   }
-  return path.join(home.folder, name);
+  return path.join(home.clusters ?? home.folder, name);
 }

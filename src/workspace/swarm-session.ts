@@ -63,7 +63,7 @@ export async function withSwarm<T>(
     return await act(swarm);
   } catch (error) {
     // Nothing was done where no manager has answered.
-    if (isBeltError(error, 'no_quorum') && (await mayBeReplaced(swarm)))
+    if (isBeltError(error, 'no_quorum') && ctx.choice.grant === undefined && (await mayBeReplaced(swarm)))
       found = await (await import('./record-others.ts')).findAgain(ctx);
     if (found === null) throw error;
   } finally {

@@ -41,7 +41,9 @@ export async function withLease<T>(
   { waitMs: patienceMs = WAIT_MS, allowWithoutQuorum: mends = false, restoresQuorum = false }: LeaseOptions = {},
 ): Promise<T> {
   if (ws.choice.leased === true || ws.choice.dryRun === true || !clusterExists(ws.home, ws.clusterName)) return act(ws);
-  if (!mends) await meetCluster(ws);
+  // A deploy token has no machine records to learn or share.
+  const isToken = ws.choice.grant !== undefined;
+  if (!mends && !isToken) await meetCluster(ws);
   const { files } = ws.cluster();
   const isFormed = mends ? agentCache(files).managers.length > 0 : await hasSwarm(ws);
   if (!isFormed) return withLocalLock(ws, act, { waitMs: patienceMs, allowWithoutQuorum: mends });
@@ -55,6 +57,7 @@ export async function withLease<T>(
       return restoresQuorum ? sharing(holding(ws, ws.signal), null, act) : act(holding(ws, ws.signal));
     const held = holding(ws, mends ? ws.signal : AbortSignal.any([ws.signal, lease.lost]));
     try {
+      if (isToken) return await act(held);
       if (lease.before !== folderId(ws)) await catchUp(held).then(() => learnShared(held, swarm));
       return await sharing(held, swarm, act);
     } finally {

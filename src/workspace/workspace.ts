@@ -39,6 +39,7 @@ import { readSettings } from './read-settings.ts';
 import { type EventCode, EVENTS, type Listener, type Question, type TaskCode } from './listener.ts';
 import type { Step } from '../planning/steps/step.ts';
 import { DryRun } from './propose.ts';
+import type { Grant } from '../planning/tokens/grant.ts';
 
 /** The world outside, given by `main.ts`, and by tests. */
 export interface Ports {
@@ -90,6 +91,8 @@ export interface Choice {
   readonly declared?: ConfigFile | undefined;
   /** A project to use instead of the one that the working directory is in. */
   readonly home?: Home | undefined;
+  /** Set if the command runs with a deploy token, which has no SSH key, no cloud and few of the agents' calls. */
+  readonly grant?: Grant | undefined;
   /** Operations end before their first change, and take no lease (propose.ts). */
   readonly dryRun?: boolean | undefined;
   /** Receives the steps that are journaled when the command ends. */

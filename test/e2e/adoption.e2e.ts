@@ -5,6 +5,9 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { HandMadeSwarm } from './hand-made-swarm.ts';
 import { writeWebContext } from './stack-images.ts';
 import { skipReason, until } from './stage.ts';
+import { rm } from 'node:fs/promises';
+import { Session } from './session.ts';
+import { asToken, expectConfined } from './token-limits.ts';
 
 const SHOP = `
 services:
@@ -25,12 +28,21 @@ services:
     build: .
     stop_grace_period: 1s
     deploy: { placement: { constraints: [node.labels.blog==here] } }
+  db:
+    image: shop.invalid/web:1
+    stop_grace_period: 1s
+    volumes: ['data:/data']
+    secrets: [key]
+volumes: { data: {} }
+secrets: { key: { file: ./index.html } }
 `;
 
 describe.skipIf(skipReason !== null)('an existing swarm', () => {
   let swarm;
   let user;
   let before;
+  /** A checkout that has nothing but the token. */
+  let ci;
   const adopt = (flags) => `swarm adopt root@${swarm.addresses.alpha} ${flags}`;
   const write = (file, text) => writeFileSync(path.join(user.folder, file), text);
 
@@ -65,7 +77,7 @@ describe.skipIf(skipReason !== null)('an existing swarm', () => {
     await swarm.onAll('touch /root/before');
     before = await swarm.fingerprint();
   });
-  afterAll(() => swarm?.close());
+  afterAll(() => Promise.all([swarm?.close(), ci && rm(ci.folder, { recursive: true })]));
 
   test('a dry run reports the risks and leaves no trace', async () => {
     const { nodes, warnings } = JSON.parse(await user.belt(adopt('--dry-run --json')));
@@ -107,15 +119,51 @@ describe.skipIf(skipReason !== null)('an existing swarm', () => {
   });
 
   test('is redeployed and backed up', async () => {
-    // REDEPLOY
+    await user.belt('deploy -c docker-stack.yml shop --healthy-for 1s');
     await user.belt('swarm backup --volumes --yes');
     expect(await swarm.fingerprint()).toEqual(before);
   });
 
+  test('a token deploys its stack from an empty checkout', async () => {
+    ci = new Session('none');
+    const issued = await user.tried('stack token ci --stack blog');
+    expect(issued.code, issued.stderr).toBe(0);
+    ci.env.BELT_TOKEN = issued.stdout;
+    writeWebContext(ci.folder, 'blog');
+    writeFileSync(path.join(ci.folder, 'compose.yaml'), BLOG.replace('data:/data', '/srv:/data'));
+    expect((await ci.tried('deploy blog --dry-run')).stderr).toContain('--allow bind=/srv');
+    writeFileSync(path.join(ci.folder, 'compose.yaml'), BLOG);
+    await ci.belt('deploy blog --healthy-for 1s');
+    expect(await ci.belt('service ls')).not.toContain('shop_');
+    expect(existsSync(path.join(ci.folder, '.belt'))).toBe(false);
+    expect((await user.nodes())[1].labels).toHaveProperty(['belt.volume.blog_data']);
+    expect(JSON.parse((await user.tried('swarm journal --json')).stdout)).toContainEqual(
+      expect.objectContaining({ action: 'stack deploy', by: 'deployer token.ci', state: 'done' }),
+    );
+    expect(await user.belt('image ls')).toContain('token/blog-web');
+  });
+
+  test('a token reaches nothing else, and ends when it is revoked', async () => {
+    const container = await swarm.on('beta', 'docker ps -qf name=shop_web | head -n 1');
+    await asToken(ci, (api) => expectConfined(api, container));
+    // The token has written release 9 by hand, with a bind mount.
+    expect((await user.tried('stack rollback blog 9 --dry-run')).stderr).toContain('bind mount of /srv');
+    expect((await user.tried('certs rotate --dry-run')).stderr).toContain('belt stack token ci --stack blog');
+    await user.belt('stack token --revoke ci');
+    const { stderr } = await ci.tried('stack ls');
+    expect(stderr).toContain('is revoked');
+    expect(stderr).not.toContain('clock');
+  });
+
+  test('belt docker works without the SSH key', async () => {
+    await user.shell('mv .belt/default/ssh_key key');
+    const [one, many] = [await user.tried('docker node ls'), await user.tried('--host beta,gamma docker ps')];
+    await user.shell('mv key .belt/default/ssh_key');
+    expect(one).toMatchObject({ code: 0, stdout: expect.stringContaining('gamma') });
+    expect(many).toMatchObject({ code: 0, stdout: expect.stringMatching(/gamma.*shop_/) });
+  });
+
   test('keeps running after a detach, and can move a service with an uploaded image', async () => {
-    writeWebContext(path.join(user.folder, 'blog'), 'blog');
-    write('blog/compose.yaml', BLOG);
-    await user.belt('deploy -c blog/compose.yaml blog --healthy-for 1s');
     await user.belt('cluster detach --yes');
 
     expect(await swarm.fingerprint()).toEqual(before);

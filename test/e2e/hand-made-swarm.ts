@@ -3,7 +3,7 @@ import { copyFileSync, mkdirSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { expect } from 'vitest';
 import { Session } from './session.ts';
-import { sh } from './stage.ts';
+import { until, sh } from './stage.ts';
 
 export class HandMadeSwarm {
   /** Stands in for the hosting provider. It creates the hosts, and never installs an agent. */
@@ -24,7 +24,7 @@ export class HandMadeSwarm {
       this.addresses[name] = publicIpv4 ?? privateIpv4;
     mkdirSync(path.join(user.folder, '.ssh'), { mode: 0o700 });
     copyFileSync(path.join(provider.folder, '.belt/provider/ssh_key'), path.join(user.folder, '.ssh/id_ed25519'));
-    await provider.belt(`exec ${names.join(',')} -- systemctl start docker`);
+    await until('the hosts have booted', 180_000, () => this.onAll('systemctl start docker ssh'));
   }
 
   /** The first `managers` hosts become managers. */

@@ -155,7 +155,9 @@ test('an engine that says a sentence for its host’s name has none of it told b
   };
   const { warnings } = decide({ ...none, docker: [toEngineNode(node)] });
   expect(warnings).toEqual([
-    expect.stringMatching(/^[\w.?-]{1,64} \(d1\) is in the swarm but is not managed by belt$/),
+    expect.stringMatching(
+      /^[\w.?-]{1,64} \(d1\) is in the swarm but is not managed by belt\. To add it, see belt swarm adopt --help$/,
+    ),
   ]);
   const work = await readWorkload({ engine: async ({ path }) => (path === '/nodes' ? [node] : []) });
   expect(work.nodes[0]?.hostname).toMatch(/^[\w.?-]{1,64}$/);

@@ -4,6 +4,7 @@ import { minuteOf } from '../output/document.ts';
 import { expiryWarnings } from '../../workspace/expiry.ts';
 import { defineCommand } from '../command.ts';
 import { LIST, showList } from '../views/list.ts';
+import { TOKEN_PREFIX } from '../../planning/tokens/grant.ts';
 
 export const command = defineCommand({
   options: LIST,
@@ -14,7 +15,8 @@ export const command = defineCommand({
     await showList(ctx, args, certificates, {
       columns: {
         NAME: ({ name }) => name,
-        ROLE: ({ role, name }) => (name?.startsWith('reader.') === true ? 'reader' : role),
+        ROLE: ({ role, name }) =>
+          name?.startsWith('reader.') === true ? 'reader' : name?.startsWith(TOKEN_PREFIX) ? 'deployer' : role,
         EXPIRES: ({ notAfter }) => minuteOf(notAfter),
         STATUS: (one) => standing(one, now),
         SERIAL: ({ serial }) => serial,

@@ -9,12 +9,14 @@ import { DRY_RUN, textOr } from '../options.ts';
 import { showPreview } from '../views/steps.ts';
 import { tryUpdatingController } from '../../operations/controller/install-controller.ts';
 import { resealSchedule } from '../../operations/recovery/schedule-backups.ts';
+import { warnOfEndingTokens } from '../../operations/tokens/manage-tokens.ts';
 
 export const command = defineCommand({
   options: { ...DRY_RUN, timeout: textOr('5m', 'Time to wait for all nodes') },
   examples: ['belt certs rotate'],
   async run(ctx, args) {
     const timeoutMs = parseDuration(args.timeout, 'timeout');
+    await warnOfEndingTokens(ctx);
     if (args['dry-run']) return showPreview(ctx, await previewRotation(ctx));
     const status = await rotateAuthority(ctx, timeoutMs);
     for (const problem of [await resealSchedule(ctx), await tryRenewingExporter(ctx), await tryUpdatingController(ctx)])

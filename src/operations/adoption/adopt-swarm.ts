@@ -74,8 +74,8 @@ async function readProgress(
   const { nodes } = await withSwarm(ws, ws.cluster(), (swarm) => swarm.cluster('cluster.nodes', {}));
   const ids = new Set(work?.nodes.map(({ id }) => id));
   const done = nodes.filter(
-    ({ dockerId, status, role, name }) =>
-      ids.has(dockerId ?? '') && status === 'ready' && (role === 'worker' || managers.includes(name)),
+    ({ dockerId, status, role, managerStatus }) =>
+      ids.has(dockerId ?? '') && status === 'ready' && (role === 'worker' || managerStatus !== null),
   );
   return { managers, done: new Set(done.map(({ name }) => name)) };
 }
@@ -210,7 +210,9 @@ export async function adoptSwarm(ws: Workspace, plan: AdoptionPlan): Promise<Ado
   const failed = new Map<string, BeltError>();
   const run = async (leased: Workspace): Promise<void> => {
     await runPlan(leased, { steps, actions: adoptionActions(leased, plan, failed), managers: null });
-    await withSwarm(reloaded(leased), leased.cluster(), (swarm) => swarm.recordOwn());
+    // An earlier run may have been killed at the very end of its `init`.
+    if (!steps.some((step) => step.do === 'init'))
+      await withSwarm(reloaded(leased), leased.cluster(), (swarm) => swarm.recordOwn());
   };
   const joiners = steps.flatMap((step) => (step.do === 'bootstrap' ? step.on : []));
   await withHooks(ws, joining(ws, joiners), () => withLease(reloaded(ws), run, { allowWithoutQuorum: true }));

@@ -15,6 +15,10 @@ export interface Duty {
 
 export const DUTIES: readonly Duty[] = [
   {
+    name: 'rollouts for deploy tokens',
+    run: async (ws) => (await import('../tokens/rollout-duty.ts')).runTokenRollout(ws),
+  },
+  {
     name: 'volume backups',
     event: 'backup',
     recordsFailures: true,

@@ -21,6 +21,7 @@ import { followDocker, missingToken } from './docker-swarm.ts';
 import { composeFiles, isFile, withComposeFile } from './local-files.ts';
 import { type OnOutput, shareStdin, streamLine } from '../remote/run-on-machines.ts';
 import { routeStack, runLocalDocker } from './stack-file.ts';
+import { dockerOverApi, dockerOverApiOnMany, hasSshKey } from './over-api.ts';
 
 const AT_ONCE = 50;
 const isDone = ({ code }: ExitStatus): boolean => code === 0;
@@ -34,6 +35,7 @@ export async function dockerOnOne(
   onOutput: OnOutput,
 ): Promise<ExitStatus> {
   const words = withoutDoubledFlags(asked);
+  if (!hasSshKey(ws)) return dockerOverApi(ws, words, machine.name);
   const swarm = readSwarmLine(words);
   const route = await routeStack(ws, words, machine.name);
   if (route.where === 'here') return runLocalDocker(ws, words, machine, route);
@@ -77,6 +79,7 @@ export async function dockerOnMany(
     throw new BeltError('usage', 'A stack is deployed through one manager, not through several machines', {
       hint: cmd`belt docker ${words}`,
     });
+  if (!hasSshKey(ws)) return dockerOverApiOnMany(ws, words, machines, onOutput);
   warnOfRemoteVariables(ws, words);
   const swarm = readSwarmLine(words);
   const access = new RemoteAccess(ws, ws.cluster());

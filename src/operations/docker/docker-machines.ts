@@ -9,6 +9,7 @@ import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { activeMachine } from '../machines/active-machine.ts';
 import { needEngines } from './docker-swarm.ts';
+import { hasSshKey } from './over-api.ts';
 
 /** Whether a docker line without `--host` has a machine to go to. */
 export function hasActive(ws: WorkspaceView): boolean {
@@ -33,7 +34,7 @@ export async function dockerMachines(
   const names = async (): Promise<string[]> => (host === undefined ? [await active()] : readRanges(ws, [host]));
   const machines = isVain ? all : await requireMachines(ws, cluster, await names());
   machines.forEach(needOwnEngine);
-  await needEngines(ws, machines);
+  if (hasSshKey(ws)) await needEngines(ws, machines);
   return machines;
 }
 

@@ -16,6 +16,7 @@ import { withLeasedSwarm } from '../../workspace/with-lease.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { requireEngines, withEngines } from '../services/require-engines.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
+import { removeTokenImages } from '../../swarm/images/token-images.ts';
 
 /** A deployment removes unused stored images only after this long, because `belt image push` may precede their use. */
 const AUTOMATIC_AFTER_MS = 86_400_000;
@@ -89,6 +90,7 @@ export async function pruneStoredImages(
   await updateCatalog(swarm, (listed) =>
     listed.filter(({ name, digest }) => !removed.some((image) => image.name === name && image.digest === digest)),
   );
+  await removeTokenImages(swarm, removed);
   // A manager that is not reached deletes the blobs by itself later.
   await storeStatuses(await imageStores(swarm, ws.signal), 'prune', ws.signal);
   return removed;

@@ -1,5 +1,5 @@
 /** Machines become nodes, many at once; what lacks an agent gets one first. */
-import { BeltError, type Outcome, cmd, NO_SWARM } from '../../errors.ts';
+import { BeltError, type Outcome, cmd, NO_SWARM, isBeltError } from '../../errors.ts';
 import type { StateStore } from '../../state/store.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
@@ -26,6 +26,7 @@ import type { LockedCluster, Workspace, WorkspaceView } from '../../workspace/wo
 import { keepManagersIdle, tellSmallManagers } from '../tasks/drain-managers.ts';
 import { warnAfterJoin } from '../upgrade/engine-warnings.ts';
 import type { Preview } from '../preview.ts';
+import { guardJoiners } from '../adoption/foreign-joiners.ts';
 
 export interface JoinSwarmRequest {
   /** Name of a manager to join by; where it does not answer, the others are asked. */
@@ -136,11 +137,14 @@ async function planFor(
   const { role, as: heirOf, why } = request;
   const { swarm } = access;
   const names = request.names.filter((name) => name !== request.by);
-  const [by, ...machines] = await requireMachines(ws, ws.cluster(store), [request.by, ...names]);
+  const [by, ...machines] = await requireMachines(ws, ws.cluster(store), [request.by, ...names]).catch(
+    (error: unknown) => Promise.reject(suggestFirstManager(error, swarm, request.by, names)),
+  );
   if (by === undefined || request.names.includes(request.by))
     throw new BeltError('usage', `${request.by} cannot join itself`, { hint: cmd`belt swarm join <manager> <range>` });
   const survey = await swarm.census();
   requireManager(ws, survey, by.name, names);
+  if (hasEngines(access, machines)) await guardJoiners(ws, swarm, machines);
   if (heirOf !== undefined) await requireHeritage(swarm, names, heirOf);
   const { workers } = await swarm.cluster('cluster.status', {});
   const coming = role === 'manager' || !hasEngines(access, machines) ? 0 : machines.length;
@@ -156,6 +160,16 @@ async function planFor(
     machines,
     managers: dialOrder(by, survey),
   };
+}
+
+/** Suggests creating the manager if there is no swarm yet, and it is the only machine that is missing. */
+function suggestFirstManager(error: unknown, swarm: Swarm, by: string, names: readonly string[]): unknown {
+  const machines = names.map((name) => swarm.machine(name));
+  const size = machines.includes(undefined) ? undefined : machines[0]?.size;
+  if (!isBeltError(error, 'unknown_machine') || swarm.cache.managers.length > 0 || size === undefined) return error;
+  return new BeltError(error.code, error.message, {
+    hint: { commands: [cmd`belt create ${size} ${by}`, cmd`belt ls`] },
+  });
 }
 
 /** Throws where the machine that is joined by does not manage: `failed` without a swarm, `refused` beside one. */

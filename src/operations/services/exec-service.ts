@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import * as v from 'valibot';
 
 import { within } from '../../concurrency/clock.ts';
-import { BeltError } from '../../errors.ts';
+import { BeltError, failureIn } from '../../errors.ts';
 import type { TerminalStreams } from '../../ssh/terminal.ts';
 import type { EngineRequest } from '../../swarm/client/engine-call.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
@@ -14,6 +14,7 @@ import { demultiplex, engineFailure, engineRejection } from '../../swarm/service
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { requireRunning, type ServiceContainer } from './find-service.ts';
 import { withEngines } from './require-engines.ts';
+import { journalDecision } from '../../swarm/records/journal.ts';
 
 export interface ExecRequest {
   /** `SERVICE` or `SERVICE.SLOT`. */
@@ -31,9 +32,13 @@ const Inspected = v.object({ Running: v.boolean(), ExitCode: v.nullable(v.number
 
 /** Resolves with the command's exit code. Throws `failed` if no task is running, and `unreachable`. */
 export function execInService(ws: WorkspaceView, request: ExecRequest, streams: TerminalStreams): Promise<number> {
-  return withEngines(ws, async (swarm) =>
-    execInContainer(ws, swarm, await requireRunning(swarm, request.target), request, streams),
-  );
+  return withEngines(ws, async (swarm) => {
+    const container = await requireRunning(swarm, request.target);
+    // Only the program, because its arguments can be secrets.
+    const why = `run ${request.command[0]?.split(' ')[0]} in ${request.target}`;
+    await journalDecision(swarm, { action: 'service exec', on: [container.node], why }).catch(failureIn);
+    return execInContainer(ws, swarm, container, request, streams);
+  });
 }
 
 export async function execInContainer(

@@ -28,6 +28,7 @@ import { BalancerSet, describeBalancer, type FoundBalancer } from '../load-balan
 import { readStored } from '../load-balancers/declared.ts';
 import { tryUndo } from '../volumes/volume-access.ts';
 import type { Deadline } from './deadline.ts';
+import { whyNoDelegate, delegateRollout } from '../tokens/delegate.ts';
 
 const POLL_MS = 250;
 /** How long Docker may take to create the new tasks, and to act on an update of a node. */
@@ -62,8 +63,15 @@ export async function planRollouts(
   const set = new BalancerSet({ ws, swarm }, await readStored(swarm));
   const balanced = updates.filter(([{ Spec }]) => balancersOf(set, Spec).length > 0);
   if (balanced.length === 0) return plans;
+  const isToken = ws.choice.grant !== undefined;
+  const undelegated = isToken ? await whyNoDelegate(swarm) : null;
+  if (undelegated !== null)
+    ws.tell(
+      'load_balancer_problem',
+      `Nodes stay in the load balancer while their tasks are replaced, because ${undelegated}`,
+    );
   const [found, { names }, nodes] = await Promise.all([
-    set.list().catch(failureIn),
+    isToken ? [] : set.list().catch(failureIn),
     readNodeNames(swarm),
     readDockerNodes(swarm),
   ]);
@@ -78,7 +86,9 @@ export async function planRollouts(
         tasks.some((task) => task.ServiceID === ID && task.NodeID === id && !hasEnded(task)),
     );
     if (hosts.length === 0) continue;
-    const obstacle = Array.isArray(found) ? whyNotHeld(Spec, wanted) : `belt cannot reach it (${found.message})`;
+    const obstacle = Array.isArray(found)
+      ? (undelegated ?? whyNotHeld(Spec, wanted))
+      : `belt cannot reach it (${found.message})`;
     const isAlone = Array.isArray(found) && found.some((one) => own.includes(one.name) && serving(one).length === 1);
     const isEvicted = hosts.some((node) =>
       wanted.TaskTemplate.Placement?.Constraints?.some((one) => !meets(node, one)),
@@ -111,6 +121,7 @@ export interface RolloutLimits {
  * then leaves the remaining nodes on their old tasks. Call {@link restoreMembers} once such a failure is handled.
  */
 export function rollOut(ws: Workspace, swarm: Swarm, id: string, limits: RolloutLimits): Promise<void> {
+  if (ws.choice.grant !== undefined) return delegateRollout(ws, swarm, id, limits);
   return ws.during('change', 'replacing tasks behind the load balancer', null, async (report) => {
     const set = new BalancerSet({ ws, swarm }, await readStored(swarm));
     const rollout = new Rollout(ws, swarm, set, id, limits, (note) => report({ note }));
@@ -121,6 +132,8 @@ export function rollOut(ws: Workspace, swarm: Swarm, id: string, limits: Rollout
 
 /** Puts back every node that belongs in a balancer. It also works after Ctrl-C, and only warns on failure. */
 export async function restoreMembers(ws: Workspace): Promise<void> {
+  // The controller has done this for a deploy token.
+  if (ws.choice.grant !== undefined) return;
   const isRestored = await tryUndo(ws, async (swarm, signal) => {
     const late = new Workspace({ ...ws.ports, signal }, ws.listener, ws.choice, ws.command, ws.consents);
     const set = new BalancerSet({ ws: late, swarm }, await readStored(swarm));

@@ -119,6 +119,8 @@ export function rollBackStack(
     hooked(unleased, { rollback: [stack] }, choice.dryRun, () =>
       runRelease(unleased, { ...choice, deadline }, async (ws, swarm) => {
         const target = rollbackTarget(stack, await readReleases(swarm, stack), number);
+        const { grant } = target;
+        if (grant !== undefined) (await import('../tokens/check-release.ts')).checkStoredFile(target);
         // The digest that Docker resolved then, because a tag may have moved since.
         const services = mapValues(target.file.services, (service, name) => {
           const { reference = service.image, platforms = [] } = extensionOf(service).resolved ?? {};
@@ -140,7 +142,7 @@ export function rollBackStack(
         const keep = (absent: readonly string[]): Promise<string[]> =>
           Promise.resolve(absent.filter((name) => Object.hasOwn(target.deployed, name)));
         const description = `${ROLLBACK}${target.number}`;
-        return { stack, file: { ...target.file, services }, objects: [], description, keep, isRollback: true };
+        return { stack, file: { ...target.file, services }, objects: [], description, keep, isRollback: true, grant };
       }),
     ),
   );

@@ -33,7 +33,7 @@ export async function runDockerOn(
 }
 
 /** A private Unix socket that leads to the manager's engine, through a bastion if there is one. */
-async function engineSocket(
+export async function engineSocket(
   swarm: Swarm,
   manager: string,
   signal: AbortSignal,

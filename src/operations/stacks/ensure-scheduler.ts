@@ -7,7 +7,13 @@ import type { Workspace } from '../../workspace/workspace.ts';
 /** Installs the controller, after asking, if the file has a scheduled job. Throws `protected` if that is declined. */
 export async function ensureScheduler(ws: Workspace, file: StackFile, dryRun: boolean): Promise<void> {
   if (!Object.values(file.services).some((service) => extensionOf(service).role === 'scheduled')) return;
-  if (!dryRun)
+  if (ws.choice.grant !== undefined) {
+    if ((await withSwarm(ws, ws.cluster(), readInstallation)) === null)
+      ws.tell(
+        'stack_warning',
+        'Scheduled jobs do not run until an operator installs the controller: belt keep --install --no-heal',
+      );
+  } else if (!dryRun)
     await (await import('../controller/ensure-controller.ts')).ensureController(ws, { purpose: 'run scheduled jobs' });
   else if ((await withSwarm(ws, ws.cluster(), readInstallation)) === null)
     ws.tell('stack_note', 'The deployment installs the controller on the managers to run scheduled jobs');

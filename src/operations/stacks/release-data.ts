@@ -125,7 +125,9 @@ const LABEL_MS = 60_000;
 export async function pinVolumes(ws: Workspace, swarm: Swarm, pins: ReleaseData['pins']): Promise<void> {
   for (const [node, own] of Map.groupBy(pins, (pin) => pin.node)) {
     const volumes = own.map(({ volume }) => volume);
-    await setHome(swarm, volumes, node, 'chosen');
+    // The data record learns of a token's pin from the label.
+    if (ws.choice.grant !== undefined) await swarm.cluster('volumes.pin', { node, volumes });
+    else await setHome(swarm, volumes, node, 'chosen');
     await awaitPins(swarm, volumes, node, { timeoutMs: LABEL_MS, signal: ws.signal });
   }
 }

@@ -2,10 +2,13 @@
 import type { StackFile } from '../../planning/stacks/compose.ts';
 import type { StackObject } from '../../planning/stacks/convert.ts';
 import type { RenderedStack } from './render-stack.ts';
+import type { Grant } from '../../planning/tokens/grant.ts';
 
 export interface ReleaseRequest {
   readonly stack: string;
   readonly file: StackFile;
+  /** Set if `file` comes from a deploy token, whose limits then apply to whoever deploys it. */
+  readonly grant?: Grant | undefined;
   readonly objects: readonly StackObject[];
   /** The `VOLUME` paths of the images on this computer, by service. */
   readonly imageVolumes?: ReadonlyMap<string, readonly string[]>;

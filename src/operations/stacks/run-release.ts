@@ -47,6 +47,7 @@ import type { Deadline } from './deadline.ts';
 import { ensureScheduler } from './ensure-scheduler.ts';
 import { awaitJobs, JobsRunning, runningJobs } from './long-jobs.ts';
 import type { ReleaseRequest } from './release-request.ts';
+import { isDeepStrictEqual } from 'node:util';
 
 export interface ReleaseOptions {
   readonly dryRun: boolean;
@@ -85,6 +86,9 @@ export async function runRelease(
     withSwarm(ws, ws.cluster(), async (swarm) => {
       request ??= await prepare(ws, swarm);
       const planned = await planRelease(ws, swarm, request, dryRun, resumed);
+      for (const grant of [ws.choice.grant, request.grant])
+        if (grant !== undefined)
+          await (await import('../tokens/check-release.ts')).checkRelease(ws, swarm, planned, grant);
       if (shown === undefined) {
         options.onPlan(planned.plan);
         await confirmReplacement(ws, planned, dryRun);
@@ -178,6 +182,7 @@ class ReleaseRun {
     const isSettled = !isChange && current !== undefined && (last === current || last?.status === 'rolled back');
     const isCovered =
       continues &&
+      this.#trusts(last) &&
       data.carries.length === 0 &&
       named(plan, 'create', 'update').every((name) => Object.hasOwn(last?.undo ?? {}, name));
     const release = isSettled ? null : isCovered && last ? last : await this.#begin(last);
@@ -223,6 +228,11 @@ class ReleaseRun {
     }
   }
 
+  /** What a token has stored for undoing a release must not be applied with more rights than that token has. */
+  #trusts(release: Release | undefined): boolean {
+    return release?.grant === undefined || isDeepStrictEqual(release.grant, this.#ws.choice.grant);
+  }
+
   #header(number: number) {
     const ws = this.#ws;
     return {
@@ -257,7 +267,10 @@ class ReleaseRun {
     const specs = new Map(before.services.map(({ Spec }) => [shortName(Spec), Spec]));
     const own = named(plan, 'create', 'update').map((name) => [name, specs.get(name) ?? null] as const);
     // After an interrupted deployment, the state to go back to is the one before that deployment.
-    const earlier = { ...Object.fromEntries(own), ...(last?.status === 'deploying' && last.undo) };
+    const earlier = {
+      ...Object.fromEntries(own),
+      ...(last?.status === 'deploying' && this.#trusts(last) && last.undo),
+    };
     const undo = mapValues(earlier, (spec) => spec && withData(spec, data));
     const changes = plan.changes
       .filter(({ change }) => change !== 'unchanged')

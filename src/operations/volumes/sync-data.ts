@@ -13,7 +13,7 @@ import { type VolumeAccess, withVolumeAccess } from './volume-access.ts';
 
 /** Updates the record, derives the pin labels from it and sets outdated copies aside. Returns the resulting view. */
 export async function syncData(ws: Workspace, access: VolumeAccess, options: ViewOptions = {}): Promise<ObservedView> {
-  if (ws.choice.dryRun) return readVolumeView(access, options);
+  if (ws.choice.dryRun || ws.choice.grant !== undefined) return readVolumeView(access, options);
   const observe = async (): Promise<ObservedView> => {
     const view = await readVolumeView(access, options);
     await saveDataRecord(access.swarm, view);

@@ -41,15 +41,17 @@ export async function withVolumeAccess<T>(
   open?: Swarm,
 ): Promise<T> {
   const cluster = needCluster(ws);
-  const remote = new RemoteAccess(ws, cluster);
+  // Opened on first use, because a deployment that only reads has no need of the SSH key.
+  let remote: RemoteAccess | undefined;
   const connect = ({ name }: Machine): Promise<SshConnection> => {
     const record = cluster.state.machines[name];
     if (record === undefined) throw new BeltError('unknown_machine', `Machine ${name} not found`, { machine: name });
+    remote ??= new RemoteAccess(ws, cluster);
     return remote.connect(record, ws.signal);
   };
   const run = (swarm: Swarm): Promise<T> => act(accessBy(swarm, ws.signal, connect));
   const result = await (open === undefined ? withSwarm(ws, cluster, run) : run(open));
-  await remote.pinNewKeys();
+  await remote?.pinNewKeys();
   return result;
 }
 

@@ -4,6 +4,7 @@ import * as v from 'valibot';
 import { BeltError } from '../../errors.ts';
 import { type DataItem, type DataUser, isDisposable } from './model.ts';
 import { cleanPath, isSystemPath, volumeKind } from './storage-kinds.ts';
+import { STACK_LABEL } from '../docker/objects.ts';
 
 const text = v.optional(v.string(), '');
 const strings = v.nullish(v.record(v.string(), v.string()));
@@ -91,7 +92,10 @@ function volumeCandidate(volume: v.InferOutput<typeof Volume>, containers: reado
   const path = Driver !== 'local' ? null : device === undefined ? Mountpoint : isBind ? device : null;
   const ignored = storage !== 'local' ? storage : isDisposable(Labels) ? 'disposable' : null;
   const kind = isAnonymous ? 'anonymous' : 'volume';
-  return [{ kind, name: Name, path, bytes: null, ignored, users: usersOf(owners) }];
+  const stack = Labels?.[STACK_LABEL]?.slice(0, 128);
+  return [
+    { kind, name: Name, ...(stack === undefined ? {} : { stack }), path, bytes: null, ignored, users: usersOf(owners) },
+  ];
 }
 
 function isEndedTask({ Labels, State }: Container): boolean {

@@ -20,6 +20,8 @@ export interface DataItem {
   readonly kind: 'volume' | 'anonymous' | 'bind';
   /** The volume's name, or the host path of a bind mount. */
   readonly name: string;
+  /** The stack in a volume's labels. */
+  readonly stack?: string | undefined;
   /** Null if the size was not measured. */
   readonly bytes: number | null;
   /** Why the item needs no protection; null if it does. */

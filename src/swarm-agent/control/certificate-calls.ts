@@ -2,7 +2,7 @@
 import { X509Certificate } from 'node:crypto';
 
 import { factsOf, keyDigest, signedByOne } from '../../certs/identity.ts';
-import { LIFETIME_MS } from '../../certs/profiles.ts';
+import { LIFETIME_MS, isCallersOwn } from '../../certs/profiles.ts';
 import { BeltError } from '../../errors.ts';
 import type { Clock } from '../../concurrency/clock.ts';
 import type { Change } from '../store/commands.ts';
@@ -66,8 +66,8 @@ export class CertificateCalls {
     const issuedAt = signedByOne(x509, roots.slice(0, 1)) ? clock.now() : changedAt;
     const certificate: Change = {
       type: 'certificate.issued',
-      // A reader's is told apart by its name: managers of 0.2 keep this list too, and know no such role.
-      certificate: { serial, role: role === 'reader' ? 'operator' : role, name, fingerprint, issuedAt, notAfter },
+      // Readers and tokens are told apart by name: older managers keep this list too, and know neither role.
+      certificate: { serial, role: isCallersOwn(role) ? 'operator' : role, name, fingerprint, issuedAt, notAfter },
     };
     // A new certificate for a machine whose node was removed is the operator's word that it may join again.
     const admitted = role === 'machine' ? [admitKey(keyDigest(x509))] : [];

@@ -15,6 +15,7 @@ import type { RaftGroup } from '../member/group.ts';
 import { detailText, journalEntries, leftOpen, readDetail } from './journal.ts';
 import { nodeRow, nodeRows, swarmStatus, type Sight } from './view.ts';
 import { isAdopted } from '../engine/swarm-record.ts';
+import { pinLabel } from '../../planning/volumes/pin-label.ts';
 
 export interface ClusterCallsOptions {
   readonly group: RaftGroup;
@@ -146,6 +147,20 @@ export class ClusterCalls {
         unset.every((key) => !Object.hasOwn(labels, key));
       return same ? null : { type: 'node.label', node: id, set, remove: unset };
     });
+  }
+
+  /** Only an operator may move a pin, because that decides which copy of the data counts. */
+  async pin({ node: ref, volumes }: CheckedParams<'volumes.pin'>, write: Write): Promise<Done> {
+    const { id } = await this.#node(ref);
+    for (const other of this.#options.group.state.tables.nodes.values()) {
+      const taken = volumes.find((volume) => other.id !== id && Object.hasOwn(other.labels, pinLabel(volume)));
+      if (taken !== undefined)
+        throw new BeltError('forbidden', `${taken} is pinned to ${other.name}, and a deploy token cannot move it`);
+    }
+    return this.label(
+      { node: ref, set: Object.fromEntries(volumes.map((volume) => [pinLabel(volume), 'true'])), unset: [] },
+      write,
+    );
   }
 
   availability({ node: ref, availability }: CheckedParams<'nodes.availability'>, write: Write): Promise<Done> {

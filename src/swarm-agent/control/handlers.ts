@@ -65,6 +65,7 @@ export function clusterHandlers({
     'mesh.phase': onLeader((params, context) => mesh.turn(params, writeOf(context))),
     'nodes.move': onLeader((params, context) => calls.move(params, writeOf(context))),
     'nodes.label': onLeader((params, context) => calls.label(params, writeOf(context))),
+    'volumes.pin': onLeader((params, context) => calls.pin(params, writeOf(context))),
     'nodes.availability': onLeader((params, context) => calls.availability(params, writeOf(context))),
     'nodes.promote': onLeader((params, context) => calls.promote(params, writeOf(context))),
     'nodes.demote': onLeader((params, context) => calls.demote(params, writeOf(context))),

@@ -23,6 +23,7 @@ import { type StorageLook, storageWarnings, StorageWatch } from './storage-watch
 import { overlayMtu } from './overlay-mtu.ts';
 import { openEngineProxy, type EngineProxy } from './proxy.ts';
 import { readText, writeText } from '../identity/files.ts';
+import type { VolumeReports } from '../../planning/tokens/policy.ts';
 
 export interface AttachmentOptions {
   readonly engine: Engine;
@@ -37,6 +38,7 @@ export interface AttachmentOptions {
   /** This machine's end of the mesh; left out where it can have none. */
   readonly mesh?: MeshLink | undefined;
   readonly reportMesh: MeshFollowerOptions['report'];
+  readonly volumes: () => VolumeReports;
   /** Port for operators; 0 lets the system choose. Default {@link ENGINE_PORT}. */
   readonly port?: number;
 }
@@ -141,6 +143,7 @@ export class EngineAttachment {
         socketPath: engine.socketPath,
         credentials: identity.credentials(),
         identify: identity.identify,
+        volumes: this.#options.volumes,
         refused: (address, error) => refused(address, error, `${port}: `),
       });
     } catch (error) {

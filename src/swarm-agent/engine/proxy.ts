@@ -2,6 +2,7 @@
  * Port 2376: Docker's API for operators. The TLS handshake says who calls; then bytes are piped to the engine's socket
  * and back unread, each way with its own end and at its own pace, so that `exec -it`, `attach`, `logs -f`, `events` and
  * `build` work as on the machine itself, and a client that reads slowly holds back its own stream alone.
+ * A deploy token gets token-gateway.ts instead.
  */
 import { connect, type Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
@@ -10,7 +11,8 @@ import { signedByOne } from '../../certs/identity.ts';
 import { asBeltError, BeltError, cmd } from '../../errors.ts';
 import { ADMISSION, type Admission, sendAway, type AdmissionLimits } from '../transport/admission.ts';
 import { openTlsPort, type TlsPort } from '../transport/tls-port.ts';
-import { peerOf, type Credentials, type Identify, type PeerIdentity } from '../transport/tls-identity.ts';
+import { peerOf, type Credentials, type Identify, type PeerIdentity, grantOn } from '../transport/tls-identity.ts';
+import type { VolumeReports } from '../../planning/tokens/policy.ts';
 
 export interface EngineProxyOptions {
   readonly host: string;
@@ -22,6 +24,8 @@ export interface EngineProxyOptions {
   readonly identify: Identify;
   /** A caller that was turned away, for the log. */
   readonly refused?: (address: string, error: BeltError) => void;
+  /** The nodes' volumes, by which a deploy token's mounts are judged. Without this, tokens are turned away. */
+  readonly volumes?: () => VolumeReports;
   /** Overrides of {@link ADMISSION}, for tests. */
   readonly limits?: Partial<AdmissionLimits>;
 }
@@ -34,10 +38,10 @@ export interface EngineProxy extends TlsPort {
   recheck(): void;
 }
 
-/** Only operators are admitted here, so that the share for them is all there is. */
+/** Operators may take all connections, and deploy tokens half of them. */
 const PROXY_CONNECTIONS = {
   connections: 512,
-  reserved: 512,
+  reserved: 256,
   handshakes: 512,
   handshakesPerAddress: 256,
   strangers: 64,
@@ -83,9 +87,9 @@ export async function openEngineProxy(options: EngineProxyOptions): Promise<Engi
   };
 }
 
-function operatorOf(socket: TLSSocket, identify: Identify): PeerIdentity {
+function callerOf(socket: TLSSocket, identify: Identify): PeerIdentity {
   const peer = peerOf(socket, identify);
-  if (peer.role !== 'operator')
+  if (peer.role !== 'operator' && peer.role !== 'deployer')
     throw new BeltError(
       'forbidden',
       `${peer.role} ${peer.name} is not allowed to use the Docker API: an operator certificate is required`,
@@ -96,7 +100,7 @@ function operatorOf(socket: TLSSocket, identify: Identify): PeerIdentity {
 /** TLS's own verdict is as old as the handshake: it knows nothing of a root that has gone since. */
 function counts(socket: TLSSocket, identify: Identify, roots: readonly string[]): boolean {
   try {
-    operatorOf(socket, identify);
+    callerOf(socket, identify);
   } catch {
     return false;
   }
@@ -106,9 +110,10 @@ function counts(socket: TLSSocket, identify: Identify, roots: readonly string[])
 
 function accept(socket: TLSSocket, options: EngineProxyOptions, admission: Admission): void {
   socket.on('error', () => socket.destroy());
+  let peer: PeerIdentity;
   try {
-    const { role, name } = operatorOf(socket, options.identify);
-    admission.admit(socket, role, name);
+    peer = callerOf(socket, options.identify);
+    admission.admit(socket, peer.role, peer.name);
   } catch (error) {
     const why = asBeltError(error, 'certificate');
     admission.admitStranger(socket);
@@ -121,12 +126,24 @@ function accept(socket: TLSSocket, options: EngineProxyOptions, admission: Admis
     return;
   }
   cutAt(socket, socket.getPeerX509Certificate()?.validToDate.getTime() ?? 0);
+  if (peer.role !== 'operator') return void acceptToken(socket, options).catch(() => socket.destroy());
   const engine = connect({ path: options.socketPath, allowHalfOpen: true });
   engine.once('connect', () => join(socket, engine));
   engine.once('error', (error) =>
     answer(socket, '503 Service Unavailable', `Docker Engine is not responding on this machine: ${error.message}`),
   );
   socket.once('close', () => engine.destroy());
+}
+
+async function acceptToken(socket: TLSSocket, { socketPath, volumes, refused }: EngineProxyOptions): Promise<void> {
+  if (volumes === undefined) return answer(socket, '403 Forbidden', 'This agent does not accept deploy tokens');
+  const [grant, from] = [grantOn(socket), socket.remoteAddress ?? '?'];
+  const [{ serveToken }, { decodeGrant }] = await Promise.all([
+    import('./token-gateway.ts'),
+    import('../../planning/tokens/grant.ts'),
+  ]);
+  if (!socket.destroyed)
+    serveToken(socket, { socketPath, volumes, grant: decodeGrant(grant), denied: (error) => refused?.(from, error) });
 }
 
 /** The longest a Node timer can wait, ms. */

@@ -57,7 +57,7 @@ async function sendBlob(
 /** A manager's API. `mayWrite` is true for operators; nodes can only read blobs. */
 export function managerApi(
   store: BlobStore,
-  replica: Replica,
+  replica: Pick<Replica, 'sync' | 'status'>,
   now: () => number,
   mayWrite: boolean,
 ): (socket: Socket) => void {

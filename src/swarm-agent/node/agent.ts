@@ -96,6 +96,7 @@ export class Agent implements AgentHandle {
       random,
       log,
       mesh: ports.mesh,
+      volumes: () => this.#data.volumeReports(),
       report: (report) => this.#tellLeader('engine.report', report),
       reportMesh: (report) => this.#tellLeader('mesh.report', report),
       refused: (...refusal) => this.#callers.refusals.add(...refusal),

@@ -45,7 +45,12 @@ export function callHandlers(agent: AgentHandle, data: DataService, metrics: Met
     ...metrics.handlers,
     forward: (params, context) => forwarded(agent, byManager, params, context),
   };
-  return (name) => own[name] ?? byManager(name);
+  const handlerOf: HandlerOf = (name) => own[name] ?? byManager(name);
+  const forTokens = { agent, handlerOf, volumes: () => data.volumeReports() };
+  return (name) => (params, context) =>
+    context.caller.role === 'deployer'
+      ? import('./token-calls.ts').then(({ answerToken }) => answerToken(forTokens, name, params, context))
+      : handlerOf(name)(params, context);
 }
 
 /** The first caller is judged here again: who passes the call on may not have heard that it was demoted. */

@@ -13,7 +13,7 @@ import { isRevoked } from '../protocol/revoked.ts';
 import type { AgentPorts } from '../recovery/agent-handle.ts';
 import { ALPN } from '../transport/listener.ts';
 import { Refusals } from '../transport/refusals.ts';
-import type { PeerIdentity } from '../transport/tls-identity.ts';
+import { type PeerIdentity, grantOn } from '../transport/tls-identity.ts';
 import type { CallerIdentity } from '../rpc/authorize.ts';
 import { callMemories } from '../rpc/call-memory.ts';
 import { CALLER_RATE, isPaced, JOIN_RATE, RateLimiters } from '../rpc/limiter.ts';
@@ -83,7 +83,8 @@ export class CallerConnections {
         socket,
         new BeltError('forbidden', `A certificate with role ${role} (${name}) is not allowed to use ${ALPN.call}`),
       );
-    this.#keep(socket, serveCalls(socket, { role, name }, serial, certificate.validToDate.getTime(), this.#serve));
+    const caller = role === 'deployer' ? { role, name, grant: grantOn(socket) } : { role, name };
+    this.#keep(socket, serveCalls(socket, caller, serial, certificate.validToDate.getTime(), this.#serve));
   }
 
   /** Every stranger, for one call. */

@@ -51,6 +51,13 @@ export class DataService {
     },
   };
 
+  /** The last report of each node that has an engine. Throws `unreachable` if this agent is not a manager. */
+  volumeReports(): Map<string, DataScan | null> {
+    const { manager, store } = this.#store();
+    const nodes = [...manager.group.state.tables.nodes.values()].filter(({ engine }) => engine === 'docker');
+    return new Map(nodes.map(({ name }) => [name, store.page(null, [name]).reports[0] ?? null]));
+  }
+
   /** Runs until `signal` aborts. Does nothing on a machine without an engine. */
   start(signal: AbortSignal): void {
     const scanner = this.#scanner;

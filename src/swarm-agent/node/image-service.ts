@@ -6,12 +6,23 @@ import { REGISTRY_PORT } from '../../net/ports.ts';
 import type { Replica } from '../images/replica.ts';
 import { isVoter } from '../member/running-group.ts';
 import { dialAddress } from '../protocol/endpoint.ts';
-import { IMAGE_PAGES, IMAGE_RECORD, ImageCatalog, PagedCatalog, StoredImage } from '../protocol/images.ts';
+import {
+  IMAGE_PAGES,
+  IMAGE_RECORD,
+  ImageCatalog,
+  PagedCatalog,
+  StoredImage,
+  tokenCatalogName,
+  TOKEN_IMAGES,
+  TokenCatalogs,
+} from '../protocol/images.ts';
 import type { AgentHandle } from '../recovery/agent-handle.ts';
 import { dialPeer } from '../transport/dial.ts';
-import type { PeerIdentity } from '../transport/tls-identity.ts';
+import { type PeerIdentity, grantOn } from '../transport/tls-identity.ts';
 import { readPagedRecord, readRecord, revisionOf } from '../store/operator-records.ts';
 import type { ReplicatedState } from '../store/state.ts';
+import type { TLSSocket } from 'node:tls';
+import { decodeGrant } from '../../planning/tokens/grant.ts';
 
 /** How often a manager looks for a changed catalog, and how often it syncs regardless. */
 const INTERVAL_MS = { check: 2_000, sync: 30_000 } as const;
@@ -19,6 +30,8 @@ const CONNECTIONS_MAX = 256;
 
 interface Parts {
   readonly replica: Replica;
+  /** The operator's API without pruning, and with the status of one catalog only. */
+  readonly serveToken: (socket: Socket, catalog: string) => void;
   readonly serve: Readonly<Record<'engine' | 'node' | 'operator', (socket: Socket) => void>>;
 }
 
@@ -37,12 +50,19 @@ export class ImageService {
     void this.#keepInSync(signal);
   }
 
-  /** Takes a connection of `belt-images/1`. Only a manager serves it, and only to operators and current nodes. */
-  accept(socket: Socket, { role, name }: PeerIdentity): void {
+  /** Takes a connection of `belt-images/1`. Only a manager serves it, to operators, tokens and current nodes. */
+  accept(socket: TLSSocket, { role, name }: PeerIdentity): void {
     const nodes = this.#agent.manager?.group.state.tables.nodes;
     const isNode = (role === 'worker' || role === 'manager') && nodes?.has(name) === true;
-    if (nodes === undefined || (role !== 'operator' && !isNode)) socket.destroy();
+    if (nodes !== undefined && role === 'deployer') this.#acceptToken(socket).catch(() => socket.destroy());
+    else if (nodes === undefined || (role !== 'operator' && !isNode)) socket.destroy();
     else this.#serve(socket, isNode ? 'node' : 'operator');
+  }
+
+  async #acceptToken(socket: TLSSocket): Promise<void> {
+    socket.on('error', () => socket.destroy());
+    const catalog = tokenCatalogName(decodeGrant(grantOn(socket)).stacks);
+    (await this.#load()).serveToken(socket, catalog);
   }
 
   #listen(port: number, signal: AbortSignal): void {
@@ -82,7 +102,10 @@ export class ImageService {
     while (!signal.aborted) {
       await pause(clock, this.#agent.manager === null ? INTERVAL_MS.sync : INTERVAL_MS.check, signal);
       const state = this.#state();
-      const revision = state === null ? 0 : Math.max(revisionOf(state, IMAGE_RECORD), revisionOf(state, IMAGE_PAGES));
+      const revision =
+        state === null
+          ? 0
+          : Math.max(...[IMAGE_RECORD, IMAGE_PAGES, TOKEN_IMAGES].map((name) => revisionOf(state, name)));
       if (revision === 0 || (revision === last.revision && clock.monotonic() < last.at + INTERVAL_MS.sync)) continue;
       await (await this.#load()).replica.sync();
       last = { revision, at: clock.monotonic() };
@@ -116,16 +139,34 @@ export class ImageService {
       random,
       monotonic: () => clock.monotonic(),
     });
-    const catalog = (): ImageCatalog | null => {
+    const ofOperators = (): ImageCatalog | null => {
       const state = this.#state();
       if (state === null) return null;
       if (readRecord(state, IMAGE_RECORD, PagedCatalog) === null) return readRecord(state, IMAGE_RECORD, ImageCatalog);
       const images = readPagedRecord(state, IMAGE_PAGES, StoredImage);
       return images && { version: 1, images };
     };
+    const imagesIn = (record: string): StoredImage[] => {
+      const state = this.#state();
+      return (state && readRecord(state, record, ImageCatalog))?.images ?? [];
+    };
+    const catalog = (): ImageCatalog | null => {
+      const [state, own] = [this.#state(), ofOperators()];
+      const tokens = state && readRecord(state, TOKEN_IMAGES, TokenCatalogs);
+      // A catalog that cannot be read must keep the replica from deleting blobs.
+      if (state === null || tokens === null || (own === null && revisionOf(state, IMAGE_RECORD) > 0)) return own;
+      return { version: 1, images: [...(own?.images ?? []), ...tokens.records.flatMap(imagesIn)] };
+    };
     const now = (): number => clock.now();
     const replica = new Replica({ store, fetchBlob, catalog, now, log });
     const [node, operator] = [managerApi(store, replica, now, false), managerApi(store, replica, now, true)];
-    return { replica, serve: { engine: localRegistry(store, fetchBlob), node, operator } };
+    const serveToken = (socket: Socket, record: string): void => {
+      const status: Replica['status'] = async () => {
+        const [all, own] = [await replica.status(), imagesIn(record).map(({ digest }) => digest)];
+        return { ...all, complete: all.complete.filter((digest) => own.includes(digest)) };
+      };
+      managerApi(store, { status, sync: () => replica.sync() }, now, true)(socket);
+    };
+    return { replica, serveToken, serve: { engine: localRegistry(store, fetchBlob), node, operator } };
   }
 }

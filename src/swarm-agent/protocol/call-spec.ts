@@ -2,8 +2,8 @@
 import * as v from 'valibot';
 
 /** Who calls: the role in the client's certificate, `none` where there is no certificate. */
-export type Caller = 'operator' | 'reader' | 'manager' | 'worker' | 'machine' | 'none';
-export const CALLERS: readonly Caller[] = ['operator', 'reader', 'manager', 'worker', 'machine', 'none'];
+export type Caller = 'operator' | 'reader' | 'deployer' | 'manager' | 'worker' | 'machine' | 'none';
+export const CALLERS: readonly Caller[] = ['operator', 'reader', 'deployer', 'manager', 'worker', 'machine', 'none'];
 export type Plane = 'node' | 'cluster' | 'join';
 
 type Schema = v.GenericSchema;

@@ -44,7 +44,7 @@ export const CALLS = {
   ...NODE_CALLS,
   'cluster.nodes': {
     plane: 'cluster',
-    roles: ['operator', 'reader', 'manager'],
+    roles: ['operator', 'reader', 'manager', 'deployer'],
     write: false,
     params: nothing,
     result: v.object({ nodes: v.array(NodeRow) }),
@@ -81,6 +81,18 @@ export const CALLS = {
     params: v.object({ node: NodeRef, set: v.optional(Labels, {}), unset: v.optional(v.array(LabelKey), []) }),
     result: changedReply,
     does: 'set and remove labels',
+  },
+  /** A label holds only the end of a longer name, which could be the end of another volume's. */
+  'volumes.pin': {
+    plane: 'cluster',
+    roles: ['deployer'],
+    write: true,
+    params: v.object({
+      node: NodeRef,
+      volumes: v.pipe(v.array(v.pipe(v.string(), v.regex(/^(\/.{0,4095}|.{1,99})$/))), v.maxLength(64)),
+    }),
+    result: changedReply,
+    does: 'pin volumes that have no node yet',
   },
   'nodes.availability': {
     plane: 'cluster',

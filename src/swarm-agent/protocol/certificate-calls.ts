@@ -7,7 +7,7 @@ import { CertificateRow, Pem, RevokedWord, RotationStatus, ShortText } from './s
 export const CERTIFICATE_CALLS = {
   'certs.list': {
     plane: 'cluster',
-    roles: ['operator'],
+    roles: ['operator', 'deployer'],
     write: false,
     params: v.object({ revoked: v.optional(v.boolean(), false) }),
     result: v.object({ certificates: v.array(CertificateRow), signed: v.nullable(RevokedWord) }),

@@ -20,6 +20,7 @@ const HostPath = v.pipe(v.string(), v.maxLength(4096));
 const Item = v.object({
   kind: v.picklist(['volume', 'anonymous', 'bind']),
   name: HostPath,
+  stack: v.optional(v.pipe(v.string(), v.maxLength(128))),
   bytes: v.nullable(Count),
   ignored: v.nullable(v.picklist(['empty', 'disposable', 'network'])),
   users: v.pipe(
@@ -49,7 +50,7 @@ export const DATA_CALLS = {
   /** `paths`: host paths that services may write to, checked even if no container on this node uses them. */
   'node.data': {
     plane: 'node',
-    roles: ['operator'],
+    roles: ['operator', 'deployer'],
     write: false,
     params: v.object({ paths: v.optional(v.pipe(v.array(HostPath), v.maxLength(DATA_LIMITS.paths)), []) }),
     result: v.object({ engine: v.boolean(), ...scan }),
@@ -58,7 +59,7 @@ export const DATA_CALLS = {
   /** Reports are not written to the Raft log. Managers copy them from each other with this call. */
   'node.data-reports': {
     plane: 'node',
-    roles: ['operator', 'reader', 'manager'],
+    roles: ['operator', 'reader', 'manager', 'deployer'],
     write: false,
     params: v.object({
       after: v.optional(v.nullable(Cursor), null),

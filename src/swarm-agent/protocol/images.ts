@@ -5,6 +5,7 @@
 import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http';
 import type { Duplex, Readable } from 'node:stream';
 import * as v from 'valibot';
+import { createHash } from 'node:crypto';
 
 export const IMAGE_PROTOCOL = 'belt-images/1';
 /** The name of the cluster record that lists the stored images. */
@@ -102,4 +103,13 @@ export function requestOn(socket: Duplex, options: ImageRequest): Promise<Incomi
     if (body === undefined) sent.end();
     else body.once('error', (error) => sent.destroy(error)).pipe(sent);
   });
+}
+
+/** The record that lists the catalogs of deploy tokens. Each is an {@link ImageCatalog} in a record of its own. */
+export const TOKEN_IMAGES = 'token-images';
+export const TokenCatalogs = v.object({ version: v.literal(1), records: v.array(v.string()) });
+
+/** Tokens for the same stacks share a catalog, so that a new token finds the images of the one that it replaces. */
+export function tokenCatalogName(stacks: readonly string[]): string {
+  return `${TOKEN_IMAGES}-${createHash('sha256').update(stacks.toSorted().join()).digest('hex').slice(0, 24)}`;
 }

@@ -42,7 +42,7 @@ export const JOURNAL_CALLS = {
   /** Opens an entry, idempotently by `id`. `again` also closes interrupted entries of the same action and subject. */
   'journal.begin': {
     plane: 'cluster',
-    roles: ['operator'],
+    roles: ['operator', 'deployer'],
     write: true,
     params: v.object({
       id: Id,
@@ -58,7 +58,7 @@ export const JOURNAL_CALLS = {
   /** After the act. One that has ended is left as it is. */
   'journal.end': {
     plane: 'cluster',
-    roles: ['operator'],
+    roles: ['operator', 'deployer'],
     write: true,
     params: v.object({ id: Id, state: v.picklist(['done', 'failed']), says: v.optional(Told, '') }),
     result: changedReply,
@@ -67,7 +67,7 @@ export const JOURNAL_CALLS = {
   /** `text`: null where there is none. `now`: the leader's time, ms since 1970, for the times that a note holds. */
   'notes.read': {
     plane: 'cluster',
-    roles: ['operator'],
+    roles: ['operator', 'deployer'],
     write: false,
     params: v.object({ name: NoteName }),
     result: v.object({ text: v.nullable(v.string()), revision: Count, now: v.optional(Count) }),
@@ -76,7 +76,7 @@ export const JOURNAL_CALLS = {
   /** Compare-and-swap on `revision` (0 for a new note). Rejects with `refused` on conflict. Revisions only grow. */
   'notes.write': {
     plane: 'cluster',
-    roles: ['operator'],
+    roles: ['operator', 'deployer'],
     write: true,
     params: v.object({ name: NoteName, text: NoteText, revision: Count }),
     result: v.object({ revision: Count }),

@@ -111,7 +111,10 @@ export const MEMBER_CALLS = {
       call: ShortText,
       params: v.unknown(),
       request: Id,
-      caller: v.object({ role: v.picklist(['operator', 'reader', 'manager', 'worker', 'none']), name: ShortText }),
+      caller: v.object({
+        role: v.picklist(['operator', 'reader', 'deployer', 'manager', 'worker', 'none']),
+        name: ShortText,
+      }),
       /** The address at which the manager that passes it on saw the caller. */
       from: v.optional(v.nullable(ShortText), null),
     }),

@@ -31,7 +31,7 @@ export const NODE_CALLS = {
   /** `state` adds a hash of the manager's state, for drills. It blocks the manager, so never call it on a timer. */
   'node.health': {
     plane: 'node',
-    roles: ['operator', 'reader', 'manager'],
+    roles: ['operator', 'reader', 'manager', 'deployer'],
     write: false,
     params: v.object({ state: v.optional(v.boolean(), false) }),
     result: Health,
@@ -55,7 +55,7 @@ export const NODE_CALLS = {
   },
   'node.cluster': {
     plane: 'node',
-    roles: ['operator', 'reader'],
+    roles: ['operator', 'reader', 'deployer'],
     write: false,
     params: nothing,
     result: LastKnown,

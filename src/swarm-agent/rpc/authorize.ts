@@ -10,6 +10,8 @@ export interface CallerIdentity {
   readonly name: string;
   /** False for a manager's certificate of a node that this agent's own record does not have as a manager. */
   readonly known?: boolean;
+  /** A deploy token's encoded grant. */
+  readonly grant?: string;
 }
 
 /**

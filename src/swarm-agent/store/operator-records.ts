@@ -13,7 +13,11 @@ export function readRecord<T>(
   name: string,
   schema: v.GenericSchema<unknown, T>,
 ): T | null {
-  const text = tables.settings.get(`note/${name}`)?.value ?? '';
+  return parseRecord(tables.settings.get(`note/${name}`)?.value ?? '', schema);
+}
+
+/** Like {@link readRecord}, for a record's text. */
+export function parseRecord<T>(text: string, schema: v.GenericSchema<unknown, T>): T | null {
   try {
     const options = { maxOutputLength: RECORD_BYTES_MAX };
     const json = text.startsWith('~') ? inflateRawSync(Buffer.from(text.slice(1), 'base64'), options) : text;

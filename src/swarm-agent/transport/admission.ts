@@ -41,7 +41,7 @@ export const ADMISSION: AdmissionLimits = {
   connections: 16_384,
   reserved: 1_024,
   strangers: 512,
-  perCaller: { operator: 512, reader: 64, manager: 64, worker: 16, machine: 4 },
+  perCaller: { operator: 512, reader: 64, deployer: 64, manager: 64, worker: 16, machine: 4 },
 };
 
 const SLOW = 'The TLS handshake timed out';

@@ -4,11 +4,11 @@
  */
 import type { X509Certificate } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
-import { outOfTime } from '../../certs/identity.ts';
+import { outOfTime, factsOf } from '../../certs/identity.ts';
 import { BeltError } from '../../errors.ts';
 
 /** The roles a certificate of a cluster can carry (docs/internals/authorization.md). */
-export type PeerRole = 'operator' | 'reader' | 'manager' | 'worker' | 'machine';
+export type PeerRole = 'operator' | 'reader' | 'deployer' | 'manager' | 'worker' | 'machine';
 
 /** What the URI `belt://<cluster>/<role>/<name>` of a checked certificate says. */
 export interface PeerIdentity {
@@ -46,4 +46,10 @@ export function peerOf(socket: TLSSocket, identify: Identify, now = Date.now()):
   if (!socket.authorized)
     throw new BeltError('certificate', `The peer's certificate was rejected: ${String(socket.authorizationError)}`);
   return identify(certificate);
+}
+
+/** The encoded grant in the certificate of a deploy token whose connection has been verified. */
+export function grantOn(socket: TLSSocket): string {
+  const certificate = socket.getPeerX509Certificate();
+  return (certificate && factsOf(certificate).grant) ?? '';
 }

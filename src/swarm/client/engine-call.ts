@@ -7,13 +7,14 @@ import { request as httpRequest } from 'node:http';
 import { connect, type TLSSocket } from 'node:tls';
 
 import { within } from '../../concurrency/clock.ts';
-import { BeltError, isBeltError } from '../../errors.ts';
+import { BeltError, isBeltError, cmd } from '../../errors.ts';
 import { joinHostPort, needHostPort } from '../../net/addresses.ts';
 import type { AgentClientOptions, AgentEndpoint, OperatorCredentials } from './agent-client.ts';
 import { judgeAgent } from './verify-agent.ts';
 import { parseExact, stringifyExact } from './exact-json.ts';
 import { DialContext } from '../../swarm-agent/rpc/client.ts';
 import { ENGINE_PORT } from '../../net/ports.ts';
+import { machineSays } from './agent-errors.ts';
 
 export interface EngineRequest {
   readonly method: 'GET' | 'POST' | 'DELETE';
@@ -167,6 +168,11 @@ function read(text: string, status: number, machine: string, exact: boolean): un
   const value: unknown = text === '' ? null : exact ? parseExact(text) : JSON.parse(text);
   if (status < 400) return value;
   const message = (value as { message?: unknown } | null)?.message;
+  if (status === 403 && String(message).startsWith('The deploy token'))
+    throw new BeltError('forbidden', machineSays(machine, String(message)), {
+      machine,
+      hint: cmd`belt stack token --help`,
+    });
   throw new BeltError('engine', `Docker on ${machine} reported: ${typeof message === 'string' ? message : status}`, {
     machine,
     reason: REASONS.find(([, pattern]) => pattern.test(String(message)))?.[0],

@@ -17,6 +17,7 @@ import type { Swarm } from '../client/swarm.ts';
 import { ClusterRecord, managersTooOld, type RecordClient } from '../records/cluster-record.ts';
 import { ImageStore } from './store-client.ts';
 import { PagedRecord } from '../records/paged-record.ts';
+import { readTokenImages } from './token-images.ts';
 
 const CATALOG = new ClusterRecord(IMAGE_RECORD, v.variant('version', [ImageCatalog, PagedCatalog]), {
   version: 2,
@@ -28,6 +29,10 @@ const oldestFirst = (images: readonly StoredImage[]): StoredImage[] =>
   images.toSorted((a, b) => a.pushedAt - b.pushedAt);
 
 export async function readCatalog(swarm: RecordClient): Promise<readonly StoredImage[]> {
+  return (await Promise.all([readTokenImages(swarm), readOwnCatalog(swarm)])).flat();
+}
+
+async function readOwnCatalog(swarm: RecordClient): Promise<readonly StoredImage[]> {
   const catalog = (await CATALOG.read(swarm))?.value;
   return catalog?.version === 2 ? oldestFirst(await PAGES.read(swarm)) : (catalog?.images ?? []);
 }

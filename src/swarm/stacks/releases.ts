@@ -9,6 +9,7 @@ import { BeltError, cmd } from '../../errors.ts';
 import { StackFile } from '../../planning/stacks/compose.ts';
 import { type EngineApi, readList } from './read-stack.ts';
 import { ContainerServiceSpec, filtered } from '../../planning/docker/objects.ts';
+import { type Grant, TOKEN_LABEL, decodeGrant } from '../../planning/tokens/grant.ts';
 
 const LABEL = {
   stack: 'belt.release.stack',
@@ -40,6 +41,8 @@ export interface Release extends ReleaseContent {
   readonly stack: string;
   readonly id: string;
   readonly status: ReleaseStatus;
+  /** The grant of the deploy token that last wrote it, as the agent recorded it. */
+  readonly grant?: Grant;
   readonly deployed: DeployedServices;
 }
 
@@ -62,7 +65,14 @@ export async function readReleases(swarm: EngineApi, stack: string | null): Prom
       const text = gunzipSync(Buffer.from(Data, 'base64'), { maxOutputLength: CONTENT_BYTES_MAX }).toString();
       const status = v.parse(v.picklist(STATUSES), Labels[LABEL.status]);
       const deployed = v.parse(Deployed, JSON.parse(Labels[LABEL.services] ?? '{}'));
-      return { ...v.parse(Content, JSON.parse(text)), stack: Labels[LABEL.stack] ?? '', id, status, deployed };
+      return {
+        ...v.parse(Content, JSON.parse(text)),
+        stack: Labels[LABEL.stack] ?? '',
+        id,
+        status,
+        deployed,
+        ...(TOKEN_LABEL in Labels && { grant: decodeGrant(Labels[TOKEN_LABEL]) }),
+      };
     } catch (cause) {
       throw new BeltError(
         'state_newer',

@@ -1,0 +1,198 @@
+/** Issues, lists and revokes deploy tokens. A token is a certificate with the role `deployer`. */
+import * as v from 'valibot';
+import { signKey } from '../../certs/authority.ts';
+import { newKey } from '../../certs/csr.ts';
+import { CERTIFIED_NAME, AUTHORITY_LIFETIME_MS } from '../../certs/profiles.ts';
+import { runAll } from '../../concurrency/run-all.ts';
+import { BeltError, cmd, failureIn, isBeltError } from '../../errors.ts';
+import { formatCommand } from '../../hint.ts';
+import { needHostPort } from '../../net/addresses.ts';
+import {
+  type Grant,
+  TOKEN_PREFIX,
+  permissionProblem,
+  encodeGrant,
+  decodeGrant,
+  owns,
+} from '../../planning/tokens/grant.ts';
+import { type PolicyView, serviceDenials, describeDenials } from '../../planning/tokens/policy.ts';
+import { compressNames } from '../../range/compress.ts';
+import { readPolicyView } from '../../swarm-agent/protocol/token-view.ts';
+import type { Swarm } from '../../swarm/client/swarm.ts';
+import { PagedRecord } from '../../swarm/records/paged-record.ts';
+import { secretNamingKey } from '../../swarm/stacks/objects.ts';
+import { readReportedData } from '../../swarm/volumes/read-data.ts';
+import { propose, stepOn } from '../../workspace/propose.ts';
+import { withSwarm, withSwarmAccess } from '../../workspace/swarm-session.ts';
+import type { WorkspaceView, Workspace } from '../../workspace/workspace.ts';
+import { revokeOperator } from '../certs/operators.ts';
+import { requireEngines } from '../services/require-engines.ts';
+import { checkStackName } from '../stacks/read-compose.ts';
+import { encodeToken } from './token-value.ts';
+
+export interface TokenRequest extends Grant {
+  readonly name: string;
+  readonly lifetimeMs: number;
+}
+
+export interface TokenRow {
+  readonly name: string;
+  readonly serial: string;
+  /** ISO 8601. */
+  readonly expires: string;
+  /** Null if a restore did not bring back the record of grants. */
+  readonly stacks: readonly string[] | null;
+  readonly allow: readonly string[] | null;
+}
+
+/** The grant must fit into a TLS handshake. */
+const GRANT_CHARACTERS_MAX = 4_000;
+
+/** Only for display. Agents go by the grant in the certificate. */
+const GRANTS = new PagedRecord(
+  'deploy-tokens',
+  v.object({ serial: v.string(), grant: v.string(), notAfter: v.number() }),
+  ({ serial }) => serial,
+);
+
+function checkRequest({ name, stacks, allow, lifetimeMs }: TokenRequest): void {
+  const problems = [
+    ...(name !== '' && CERTIFIED_NAME.test(TOKEN_PREFIX + name)
+      ? []
+      : [`Invalid token name '${name}': use up to 58 letters, digits, ".", "_" and "-"`]),
+    ...(stacks.length === 0 ? ['--stack is required'] : []),
+    ...(lifetimeMs >= 3_600_000 && lifetimeMs <= AUTHORITY_LIFETIME_MS
+      ? []
+      : ['--expires must be a duration from 1h to 3650d']),
+    ...allow.flatMap((one) => permissionProblem(one) ?? []).map((problem) => `--allow ${problem}`),
+    ...(encodeGrant({ stacks, allow }).length > GRANT_CHARACTERS_MAX
+      ? ['Too many stacks and permissions for one token']
+      : []),
+  ];
+  if (problems.length > 0) throw new BeltError('usage', problems.join('\n'));
+  for (const stack of stacks) checkStackName(stack);
+}
+
+async function validTokens(ws: WorkspaceView, swarm: Swarm): Promise<TokenRow[]> {
+  const [{ certificates }, grants] = await Promise.all([swarm.cluster('certs.list', {}), GRANTS.read(swarm)]);
+  return certificates.flatMap(({ role, name, serial, notAfter, revokedAt, caDropped }) => {
+    if (
+      role !== 'operator' ||
+      !name?.startsWith(TOKEN_PREFIX) ||
+      revokedAt !== null ||
+      caDropped ||
+      Date.parse(notAfter) <= ws.ports.now()
+    )
+      return [];
+    const known = grants.find((one) => one.serial === serial);
+    return {
+      name: name.slice(TOKEN_PREFIX.length),
+      serial,
+      expires: notAfter,
+      ...(known === undefined ? { stacks: null, allow: null } : decodeGrant(known.grant)),
+    };
+  });
+}
+
+/** The tokens that are neither expired nor revoked. */
+export function listTokens(ws: WorkspaceView): Promise<TokenRow[]> {
+  return withSwarm(ws, ws.cluster(), (swarm) => validTokens(ws, swarm));
+}
+
+/** Only agents that know tokens know this call, and they refuse it to an operator. */
+async function requireNewAgents(ws: WorkspaceView, swarm: Swarm): Promise<void> {
+  const nodes = (await swarm.cluster('cluster.nodes', {})).nodes.filter(({ status }) => status === 'ready');
+  const outcomes = await runAll(nodes, ({ name }) => swarm.node(name, 'volumes.pin' as 'node.facts', {}), {
+    limit: 50,
+    signal: ws.signal,
+    nameOf: ({ name }) => name,
+  });
+  const old = compressNames(outcomes.flatMap((one) => (!one.ok && one.error.code === 'bad_request' ? one.name : [])));
+  if (old !== '')
+    throw new BeltError('refused', `The agent on ${old} is too old for deploy tokens`, {
+      hint: { commands: [cmd`belt swarm upgrade --agent ${old}`], verbatim: true },
+    });
+}
+
+/** What the agents judge a token's requests by, read as an operator. */
+export async function policyViewOf(ws: WorkspaceView, swarm: Swarm): Promise<PolicyView> {
+  const names = (await swarm.cluster('cluster.nodes', {})).nodes.map(({ name }) => name);
+  const reports = [...(await readReportedData(swarm, names, ws.signal))];
+  return readPolicyView(
+    (path) => swarm.engine({ method: 'GET', path }),
+    new Map(reports.map(([name, data]) => [name, 'items' in data ? data : null])),
+  );
+}
+
+/** Warns now about what would fail in the pipeline later. */
+async function warnOfGaps(ws: WorkspaceView, swarm: Swarm, grant: Grant): Promise<void> {
+  const view = await policyViewOf(ws, swarm);
+  for (const { ID, Spec } of view.services.filter((service) => owns(grant, service.Spec.Labels))) {
+    const denials = serviceDenials(grant, Spec, { id: ID, name: Spec.Name, labels: Spec.Labels }, view);
+    if (denials.length > 0)
+      ws.tell('stack_warning', `The token cannot update service ${Spec.Name}: ${describeDenials(denials)}`);
+  }
+  const risky = grant.allow.filter((one) => /^(bind=|cap=|volume-driver=|network=host$)/.test(one));
+  if (risky.length > 0)
+    ws.tell('stack_warning', `${risky.join(', ')} gives the token access to the hosts, managers included`);
+  if ((await ws.settings()).top.ssh_proxy !== undefined)
+    ws.tell(
+      'stack_warning',
+      'The nodes are behind ssh_proxy. A runner outside their network requires BELT_SSH_PROXY and a login there.',
+    );
+}
+
+/** Returns the token's text, which is stored nowhere. Earlier tokens with that name stay valid. */
+export async function issueToken(ws: Workspace, request: TokenRequest): Promise<TokenRow & { readonly token: string }> {
+  checkRequest(request);
+  requireEngines(ws);
+  const { name, stacks, allow, lifetimeMs } = request;
+  const grant = encodeGrant({ stacks, allow });
+  return withSwarmAccess(ws, async ({ swarm, authority, roots, cluster }) => {
+    await requireNewAgents(ws, swarm);
+    await warnOfGaps(ws, swarm, { stacks, allow });
+    for (const earlier of (await validTokens(ws, swarm)).filter((one) => one.name === name))
+      ws.tell(
+        'stack_warning',
+        `An earlier token ${name} stays valid. To end it, run: belt stack token --revoke ${earlier.serial}`,
+      );
+    propose(ws, stepOn('update', [name], `issue a deploy token for ${[...stacks, ...allow].join(', ')}`));
+    // A token may read this key, but not choose it.
+    await secretNamingKey(swarm, true);
+    const { pem: key, publicKey } = newKey();
+    const identity = { cluster: cluster.id, role: 'deployer', name: TOKEN_PREFIX + name, grant } as const;
+    const { certificate, serial, notAfter } = signKey(authority, publicKey, identity, {
+      nowMs: ws.ports.now(),
+      lifetimeMs,
+    });
+    await GRANTS.update(swarm, (entries, now) => [
+      ...entries.filter((one) => one.notAfter > now),
+      { serial, grant, notAfter },
+    ]);
+    // A token that the cluster does not list could not be revoked, so it is only printed afterwards.
+    await swarm.cluster('certs.record', { certificate });
+    const managers = Object.fromEntries(
+      (await swarm.survey()).voters.map((one) => [one.name, needHostPort(swarm.endpoint(one.name).address).host]),
+    );
+    const token = encodeToken({ cluster: cluster.name, key, certificate, roots, managers });
+    return { name, serial, expires: new Date(notAfter).toISOString(), stacks, allow, token };
+  });
+}
+
+/** Revokes all tokens with a name, or the one with a serial number. Returns their serial numbers. */
+export function revokeToken(ws: WorkspaceView, which: string): Promise<readonly string[]> {
+  return revokeOperator(ws, /^[0-9a-f]{24,32}$/.test(which) ? which : TOKEN_PREFIX + which);
+}
+
+/** Names the tokens that a CA rotation ends, each with the command that replaces it. */
+export async function warnOfEndingTokens(ws: WorkspaceView): Promise<void> {
+  // The rotation itself reports managers that do not answer.
+  const tokens = await listTokens(ws).catch(failureIn);
+  for (const { name, stacks, allow } of isBeltError(tokens) ? [] : tokens) {
+    const command = cmd`belt stack token ${name} --stack ${stacks?.join() ?? 'STACK'} ${allow?.length ? ['--allow', allow.join()] : []}`;
+    ws.tell(
+      'stack_warning',
+      `The rotation ends deploy token ${name}. Replace it afterwards: ${formatCommand(command)}`,
+    );
+  }
+}

@@ -1,0 +1,200 @@
+/** Narrows the calls of a deploy token to its own stacks. The agent that the token is connected to applies this. */
+import * as v from 'valibot';
+import { createHash, randomBytes } from 'node:crypto';
+import { BeltError } from '../../errors.ts';
+import { allows, stackOfLabels, type Grant, isInNamespace, decodeGrant } from '../../planning/tokens/grant.ts';
+import { holdsLease, tokenLease } from '../../planning/tokens/lease.ts';
+import { type VolumeReports, volumeDenials, describeDenials } from '../../planning/tokens/policy.ts';
+import type { DataScan } from '../../planning/volumes/model.ts';
+import { askEngine } from '../engine/call.ts';
+import type { CallName, CALLS, CheckedParams, CallResult } from '../protocol/calls.ts';
+import { TOKEN_IMAGES, IMAGE_RECORD, tokenCatalogName, ImageCatalog, TokenCatalogs } from '../protocol/images.ts';
+import { listServices } from '../protocol/token-view.ts';
+import type { AgentHandle } from '../recovery/agent-handle.ts';
+import type { HandlerOf, CallContext } from '../rpc/dispatch.ts';
+import { parseRecord } from '../store/operator-records.ts';
+import { ROLLOUT_RECORD, TokenRollout } from '../protocol/token-rollout.ts';
+
+/** The calls whose row in the table lists `deployer`. One without a guard below does not compile. */
+type TokenCall = { [N in CallName]: 'deployer' extends (typeof CALLS)[N]['roles'][number] ? N : never }[CallName];
+
+interface Session {
+  readonly agent: AgentHandle;
+  readonly volumes: () => VolumeReports;
+  readonly name: string;
+  readonly grant: Grant;
+  /** Makes a call without its guard. `request` is for a write other than the one that the token asked for. */
+  readonly call: <N extends CallName>(call: N, params: CheckedParams<N>, request?: string) => Promise<CallResult<N>>;
+}
+
+type Guards<Names extends CallName> = {
+  readonly [N in Names]: (params: CheckedParams<N>, session: Session) => Promise<CallResult<N>>;
+};
+
+function deny(what: string): never {
+  throw new BeltError('forbidden', `The deploy token does not allow this: ${what}`);
+}
+
+const parsed = <T>(schema: v.GenericSchema<unknown, T>, text: string | null): T | null => {
+  const result = v.safeParse(v.pipe(v.string(), v.parseJson(), schema), text);
+  return result.success ? result.output : null;
+};
+
+/** Whether the token may learn that this data exists. Using it takes more (planning/tokens/policy.ts). */
+function seesData(
+  grant: Grant,
+  { name, stack }: { readonly name: string; readonly stack?: string | undefined },
+): boolean {
+  if (allows(grant, `volume=${name}`) || allows(grant, `bind=${name}`)) return true;
+  return stack === undefined ? isInNamespace(grant, name) : grant.stacks.includes(stack);
+}
+
+const ownItems = <S extends DataScan>(grant: Grant, scan: S): S => ({
+  ...scan,
+  items: scan.items.filter((item) => seesData(grant, item)),
+});
+
+/** A token's journal entries have IDs that no other caller uses, so it cannot end another's. */
+const entryId = (name: string, id: string): string =>
+  createHash('sha256').update(`${name} ${id}`).digest('hex').slice(0, 32);
+
+async function servicesOf({ ports }: AgentHandle): ReturnType<typeof listServices> {
+  const socketPath = ports.engine.socketPath ?? deny('a manager without Docker');
+  return listServices((path) => askEngine(socketPath, { method: 'GET', path }, AbortSignal.timeout(10_000)));
+}
+
+const READABLE = ['lease', 'data', 'load-balancers'];
+/** A token learns whether a controller is active, but not its configuration or problems. */
+const REDACTED = new Map<string, { readonly kept: readonly string[]; readonly blank: object }>([
+  ['controller', { kept: ['revision', 'version', 'everyMs', 'drainMs', 'managers'], blank: { config: '' } }],
+  ['controller-activity', { kept: ['active', 'heartbeatAt', 'checkedAt'], blank: { problem: null } }],
+  ['controller-health', { kept: ['version', 'revision', 'heals', 'succeededAt'], blank: { duties: {} } }],
+]);
+/** A deployment reads these but works without them, so they look empty. */
+const HIDDEN = [TOKEN_IMAGES, 'volume-backups'];
+
+const readNote: Guards<TokenCall>['notes.read'] = async ({ name }, { grant, call, volumes }) => {
+  if (READABLE.includes(name)) return call('notes.read', { name });
+  if (HIDDEN.includes(name)) return { text: null, revision: 0 };
+  if (name === IMAGE_RECORD) return call('notes.read', { name: tokenCatalogName(grant.stacks) });
+  if (name === ROLLOUT_RECORD) {
+    const note = await call('notes.read', { name });
+    return grant.stacks.includes(parsed(TokenRollout, note.text)?.stack ?? '') ? note : { ...note, text: null };
+  }
+  const redaction = REDACTED.get(name);
+  if (redaction !== undefined) {
+    const note = await call('notes.read', { name });
+    const value = parseRecord(note.text ?? '', v.looseObject({}));
+    return {
+      ...note,
+      text:
+        value &&
+        JSON.stringify({ ...Object.fromEntries(redaction.kept.map((key) => [key, value[key]])), ...redaction.blank }),
+    };
+  }
+  if (!/^data-\d+$/.test(name)) deny(`reading the record ${name}`);
+  const page = await call('notes.read', { name });
+  if (page.text === null) return page;
+  const stacks = new Map(
+    [...volumes().values()].flatMap((scan) => scan?.items.map((item) => [item.name, item.stack] as const) ?? []),
+  );
+  const entries =
+    parseRecord(page.text, v.array(v.looseObject({ name: v.string() }))) ?? deny(`reading the invalid record ${name}`);
+  return {
+    ...page,
+    text: JSON.stringify(
+      entries.filter((entry) => seesData(grant, { name: entry.name, stack: stacks.get(entry.name) })),
+    ),
+  };
+};
+
+const writeLease: Guards<TokenCall>['notes.write'] = async (params, { name, call }) => {
+  const { text, revision, now = 0 } = await call('notes.read', { name: 'lease' });
+  // Such a write cannot succeed, but a retry still gets the answer to its first attempt.
+  if (params.revision < revision) return call('notes.write', params);
+  if (params.revision > revision) deny('a revision of the lease that does not exist');
+  const verdict = tokenLease(name, params.text, text, now);
+  return 'denied' in verdict ? deny(verdict.denied) : call('notes.write', { ...params, text: verdict.text });
+};
+
+/** A token's images have their own catalog, so it can neither remove nor impersonate anyone else's. */
+const writeCatalog: Guards<TokenCall>['notes.write'] = async ({ text, revision }, { grant, call }) => {
+  const catalog = parsed(ImageCatalog, text) ?? deny('an invalid image catalog');
+  const name = tokenCatalogName(grant.stacks);
+  const index = await call('notes.read', { name: TOKEN_IMAGES });
+  const records = parsed(TokenCatalogs, index.text)?.records ?? [];
+  if (!records.includes(name)) {
+    const listed = JSON.stringify({ version: 1, records: [...records, name] });
+    await call(
+      'notes.write',
+      { name: TOKEN_IMAGES, text: listed, revision: index.revision },
+      randomBytes(16).toString('hex'),
+    );
+  }
+  return call('notes.write', { name, text: JSON.stringify(catalog), revision });
+};
+
+/** The controller acts under the token's lease, and only on one of the token's services. */
+const requestRollout: Guards<TokenCall>['notes.write'] = async (params, { agent, name, grant, call }) => {
+  const request = parsed(TokenRollout, params.text) ?? deny('an invalid request to the controller');
+  const { text, now = 0 } = await call('notes.read', { name: 'lease' });
+  if (!holdsLease(name, text, now)) deny('a request to the controller without the cluster lease');
+  const stack = stackOfLabels((await servicesOf(agent)).find(({ ID }) => ID === request.service)?.Spec.Labels);
+  if (stack === null || !grant.stacks.includes(stack)) deny(`service ${request.service} belongs to another stack`);
+  return call('notes.write', { ...params, text: JSON.stringify({ ...request, stack, takenBy: null, result: null }) });
+};
+
+const WRITABLE = new Map([
+  [ROLLOUT_RECORD, requestRollout],
+  ['lease', writeLease],
+  [IMAGE_RECORD, writeCatalog],
+]);
+
+const JOURNALED = /^(belt )?(stack (deploy|rollback|rm)|image push|service restart)$/;
+
+const GUARDS: Guards<TokenCall> = {
+  'node.health': (_params, { call }) => call('node.health', { state: false }),
+  'node.cluster': (params, { call }) => call('node.cluster', params),
+  'cluster.nodes': (params, { call }) => call('cluster.nodes', params),
+  // The token must not trust a manager that was removed.
+  'certs.list': (params, { call }) => (params.revoked ? call('certs.list', params) : deny('listing certificates')),
+  'node.data': async ({ paths }, { grant, call }) =>
+    ownItems(grant, await call('node.data', { paths: paths.filter((one) => allows(grant, `bind=${one}`)) })),
+  'node.data-reports': async (params, { grant, call }) => {
+    const page = await call('node.data-reports', params);
+    return { ...page, reports: page.reports.map((report) => ownItems(grant, report)) };
+  },
+  'notes.read': readNote,
+  'notes.write': (params, session) =>
+    (WRITABLE.get(params.name) ?? deny(`writing the record ${params.name}`))(params, session),
+  'journal.begin': (params, { name, grant, call }) => {
+    if (!JOURNALED.test(params.action)) deny(`the journal action ${params.action}`);
+    // Readers of the journal expand the subject as a range.
+    const subject =
+      grant.stacks.includes(params.subject) && /^[a-z0-9-]*[a-z0-9]$/.test(params.subject) ? params.subject : '';
+    // Ending the earlier entry bounds the number of open ones.
+    return call('journal.begin', { ...params, id: entryId(name, params.id), subject, keeps: '', again: true });
+  },
+  'journal.end': (params, { name, call }) => call('journal.end', { ...params, id: entryId(name, params.id) }),
+  'volumes.pin': async (params, { agent, grant, volumes, call }) => {
+    const view = { services: await servicesOf(agent), volumes: volumes() };
+    const denials = params.volumes.flatMap((volume) =>
+      allows(grant, `bind=${volume}`) ? [] : volumeDenials(grant, volume, view),
+    );
+    return denials.length > 0 ? deny(describeDenials(denials)) : call('volumes.pin', params);
+  },
+};
+
+/** Answers a token's call with `handlerOf`, as far as its grant allows. Rejects with `forbidden`. */
+export async function answerToken<N extends CallName>(
+  { agent, volumes, handlerOf }: Pick<Session, 'agent' | 'volumes'> & { readonly handlerOf: HandlerOf },
+  name: N,
+  params: CheckedParams<N>,
+  context: CallContext,
+): Promise<CallResult<N>> {
+  const guards: Partial<Guards<CallName>> = GUARDS;
+  const guard = guards[name] ?? deny(name);
+  const call: Session['call'] = (inner, given, request) =>
+    handlerOf(inner)(given, { ...context, call: inner, request: request ?? context.request });
+  return guard(params, { agent, volumes, call, name: context.caller.name, grant: decodeGrant(context.caller.grant) });
+}

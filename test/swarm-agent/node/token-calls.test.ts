@@ -1,0 +1,131 @@
+/** A deploy token's calls, made on a follower of a real group of agents. */
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { signKey } from '../../../src/certs/authority.ts';
+import { newKey } from '../../../src/certs/csr.ts';
+import { encodeGrant } from '../../../src/planning/tokens/grant.ts';
+import { dial } from '../../../src/swarm-agent/rpc/client.ts';
+import { installationRecord } from '../../../src/swarm/controller/record.ts';
+import { readControllerStatus } from '../../../src/swarm/controller/status.ts';
+import { readCatalog, updateCatalog } from '../../../src/swarm/images/catalog.ts';
+import { removeTokenImages } from '../../../src/swarm/images/token-images.ts';
+import { acquireLease } from '../../../src/swarm/records/lease.ts';
+import { Harness } from './harness.ts';
+
+const harness = new Harness();
+const clients = [];
+let [operator, shop, blog] = [];
+const FORBIDDEN = { code: 'forbidden' };
+
+beforeAll(async () => {
+  const { managers } = await harness.cluster(2, 0);
+  const connect = async (identity) => {
+    const { pem: key, publicKey } = newKey();
+    const { certificate: cert } = signKey(
+      harness.ca,
+      publicKey,
+      { cluster: harness.ca.cluster, ...identity },
+      { nowMs: Date.now() },
+    );
+    const { name: machine, endpoint } = managers[1];
+    const client = await dial({
+      address: endpoint.address,
+      machine,
+      protocol: 'belt/1',
+      identity: { key, cert },
+      roots: [harness.ca.certificate],
+      verify: () => undefined,
+      timeoutMs: 30_000,
+    });
+    clients.push(client);
+    return {
+      cluster: (call, params) =>
+        client.call(call, params, { timeoutMs: 30_000, request: crypto.randomUUID().replaceAll('-', '') }),
+    };
+  };
+  // The padding makes the certificate as large as a token's can be.
+  const token = (stack) =>
+    connect({
+      role: 'deployer',
+      name: `token.${stack}`,
+      grant: encodeGrant({ stacks: [stack], allow: [`config=${'x'.repeat(2_950)}`] }),
+    });
+  [operator, shop, blog] = await Promise.all([
+    connect({ role: 'operator', name: 'alice' }),
+    token('shop'),
+    token('blog'),
+  ]);
+});
+afterAll(() => {
+  for (const client of clients) client.close();
+  return harness.close();
+});
+
+test("takes a free lease under its own name, and cannot release an operator's", async () => {
+  const take = (swarm) =>
+    acquireLease(swarm, {
+      who: 'alice',
+      folder: '',
+      command: 'apply',
+      patienceMs: 0,
+      signal: new AbortController().signal,
+      now: Date.now,
+      anew: (send) => send(swarm),
+    });
+  const lease = await take(shop);
+  await expect(take(operator)).rejects.toThrow('token.shop');
+  await lease.release();
+  const held = await take(operator);
+  const { text, revision } = await shop.cluster('notes.read', { name: 'lease' });
+  await expect(
+    shop.cluster('notes.write', { name: 'lease', revision, text: text.replace('"free":false', '"free":true') }),
+  ).rejects.toMatchObject(FORBIDDEN);
+  await held.release();
+});
+
+test("has its own image catalog, which cannot stand in for an operator's", async () => {
+  const image = (digit) => ({
+    name: 'web:1',
+    id: `sha256:${'0'.repeat(64)}`,
+    digest: `sha256:${digit.repeat(64)}`,
+    bytes: 1,
+    pushedAt: 1,
+  });
+  await updateCatalog(operator, () => [image('a')]);
+  await updateCatalog(shop, () => [image('b')]);
+  expect([await readCatalog(shop), await readCatalog(blog)]).toEqual([[image('b')], []]);
+  const all = await readCatalog(operator);
+  expect(all).toEqual([{ ...image('b'), name: 'token/web:1', id: image('b').digest }, image('a')]);
+  await removeTokenImages(operator, all);
+  expect(await readCatalog(operator)).toEqual([image('a')]);
+});
+
+test("cannot end an operator's journal entry, or write one that an operation resumes from", async () => {
+  const entry = { id: 'a'.repeat(32), action: 'drain', subject: 'node1' };
+  await operator.cluster('journal.begin', entry);
+  expect(await shop.cluster('journal.end', { id: entry.id, state: 'done' })).toEqual({ changed: false });
+  await expect(shop.cluster('journal.begin', entry)).rejects.toMatchObject(FORBIDDEN);
+});
+
+test('learns of the controller without its configuration, and needs the lease to ask it for a rollout', async () => {
+  await installationRecord.update(operator, () => ({
+    revision: 'a'.repeat(16),
+    version: '1',
+    everyMs: 1,
+    drainMs: 1,
+    config: 'private',
+    managers: {},
+  }));
+  expect(await readControllerStatus(shop)).toMatchObject({ active: null, heals: true });
+  expect((await shop.cluster('notes.read', { name: 'controller' })).text).not.toContain('private');
+  const text = JSON.stringify({
+    version: 1,
+    id: 'a',
+    service: 'b',
+    stack: 'shop',
+    isUndo: false,
+    timeoutMs: 1,
+    takenBy: null,
+    result: null,
+  });
+  await expect(shop.cluster('notes.write', { name: 'token-rollout', text, revision: 0 })).rejects.toThrow('lease');
+});
