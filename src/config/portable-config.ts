@@ -9,6 +9,16 @@ type Block = Record<string, unknown>;
 const isBlock = (value: unknown): value is Block =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
+const OPERATOR_COMMENT = '# For backups: ';
+
+/** Keys that a controller must not read, but must include in its backups, as a comment without secrets. */
+export const operatorComment = (keys: Block): string =>
+  Object.keys(keys).length === 0 ? '' : `${OPERATOR_COMMENT}${JSON.stringify(withoutSecrets('', keys))}\n`;
+
+/** The keys of an {@link operatorComment} in a controller's configuration, as a file of their own. */
+export const operatorKeysIn = (content: string): string[] =>
+  content.split('\n').flatMap((line) => (line.startsWith(OPERATOR_COMMENT) ? line.slice(OPERATOR_COMMENT.length) : []));
+
 /** What these files say together, a later one above those before it, as one file without secrets. */
 export function portableConfig(contents: readonly string[]): string {
   const all: Block = {};

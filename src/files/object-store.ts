@@ -349,7 +349,7 @@ export async function instanceKey(signal: AbortSignal): Promise<StoreKey> {
       `Failed to get object store credentials from this machine's IAM role: ${(error as Error).message}`,
       {
         cause: error,
-        hint: 'Pass --store-key to belt swarm backup to use an access key instead.',
+        hint: 'Pass --store-key to use an access key instead.',
       },
     );
   }

@@ -1,7 +1,7 @@
 /** What of a configuration goes into a backup. */
 import { expect, test } from 'vitest';
 
-import { portableConfig } from '../../src/config/portable-config.ts';
+import { operatorComment, operatorKeysIn, portableConfig } from '../../src/config/portable-config.ts';
 
 test('is what the files say together, without a secret', () =>
   expect(
@@ -13,3 +13,9 @@ test('is what the files say together, without a secret', () =>
   ).toBe('driver: ec2\nec2:\n  region: eu-west-1\n  image: ami-1\nnetwork: mesh\n'));
 
 test('is nothing where there is none', () => expect(portableConfig(['# only a comment\n'])).toBe(''));
+
+test("a controller's backups include the keys that it does not read", () => {
+  const text = `driver: ec2\n${operatorComment({ trust: ['a'], token: 'secret' })}`;
+  expect(portableConfig([text])).toBe('driver: ec2\n');
+  expect(portableConfig(operatorKeysIn(text))).toBe('trust:\n  - a\n');
+});

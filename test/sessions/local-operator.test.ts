@@ -48,7 +48,7 @@ test('dry runs work while another command holds the cluster', async () => {
 test('a rotation of the CA asks for a new backup, and doctor and status report the old one until then', async () => {
   await site.done('swarm availability drain mg2');
   await site.done('swarm backup');
-  expect((await site.belt(['certs', 'rotate', '--yes'])).stderr).toMatch(/no longer accepted.*belt swarm backup/);
+  expect((await site.belt(['certs', 'rotate', '--yes'])).stderr).toMatch(/no longer accepted.*belt backup create/);
   expect(await json('doctor')).toMatchObject([{ finding: 'rejected backup', next: 'belt swarm backup' }]);
   expect((await site.belt(['doctor', '--strict'])).code).toBe(1);
   expect((await json('swarm status')).warnings).toContainEqual(expect.stringContaining('previous CA'));

@@ -165,7 +165,7 @@ async function saveCluster(
       noteMissing(run, 'state', 'The backup lacks the current CA, because a rotation has not finished');
     const { images, layers } = await saveImages(run);
     const setup = await captureSetup(ws, swarm, images, docker !== null);
-    // The driver may come from a variable, as it does in the controller.
+    // The driver may come from a variable or a flag.
     const driver = `driver: ${(await ws.settings()).driver}`;
     const folder = backup.folder && { ...backup.folder, config: portableConfig([driver, backup.folder.config]) };
     const archive = await packArchive({ ...backup, folder, setup: JSON.stringify(setup) }, signerIn(files));

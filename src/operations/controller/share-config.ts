@@ -11,9 +11,12 @@ const OPERATOR_KEYS: readonly string[] = ['notify', 'trust', 'backup'];
 /** The configuration as YAML, without secrets. */
 export async function controllerConfig(ws: WorkspaceView): Promise<string> {
   const { configText } = await import('../cluster/share-cluster.ts');
+  const { operatorComment } = await import('../../config/portable-config.ts');
   const settings = await ws.settings();
   const top = Object.fromEntries(Object.entries(settings.top).filter(([key]) => !OPERATOR_KEYS.includes(key)));
-  return (await configText({ ...settings, top }, false)).text;
+  const own = Object.entries(settings.top).filter(([key, { fromFile }]) => fromFile && OPERATOR_KEYS.includes(key));
+  const forBackups = operatorComment(Object.fromEntries(own.map(([key, { value }]) => [key, value])));
+  return (await configText({ ...settings, top }, false)).text + forBackups;
 }
 
 /** Does nothing if the cluster has no controller, or if this is the controller. Secrets are left out. */

@@ -85,7 +85,7 @@ function backupTimes(journal: readonly JournalEntry[], scheduled: string | undef
 
 /** A warning if the last backup is missing or stale. Pure. */
 export function staleBackup(lastMs: number | null, now: number): string | null {
-  if (lastMs === null) return 'The cluster has no backup. Run belt swarm backup.';
+  if (lastMs === null) return 'The cluster has no backup. Run belt backup create.';
   const days = Math.floor((now - lastMs) / DAY_MS);
-  return now - lastMs < STALE_MS ? null : `The last backup is ${days} days old. Run belt swarm backup.`;
+  return now - lastMs < STALE_MS ? null : `The last backup is ${days} days old. Run belt backup create.`;
 }

@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs';
 
 import { asBeltError, BeltError, cmd, isBeltError } from '../../errors.ts';
 import { readUserText } from '../../files/user-text.ts';
-import { portableConfig } from '../../config/portable-config.ts';
+import { operatorKeysIn, portableConfig } from '../../config/portable-config.ts';
 import { packArchive, type ClusterFolder, type FullBackup } from '../../swarm/recovery/backup-archive.ts';
 import { signerIn, withOwnRecipient } from '../../swarm/recovery/backup-keys.ts';
 import { canSpare, dockerManagers, type DockerManager, rankSources } from '../../swarm/recovery/backup-source.ts';
@@ -205,14 +205,14 @@ export const missingCaKey = ({ caKey }: ClusterFiles): BeltError =>
   );
 
 /** The files that are needed to recreate the cluster folder. */
-export function folderOf({ home }: Workspace, { files, state }: ClusterView): ClusterFolder {
+export function folderOf({ home, ports }: Workspace, { files, state }: ClusterView): ClusterFolder {
   const texts = [home.projectFile, files.config].flatMap((file) =>
     file !== null && existsSync(file) ? [readUserText(file)] : [],
   );
   return {
     caCertificate: readFileSync(files.caCertificate, 'utf8'),
     caKey: readFileSync(files.caKey, 'utf8'),
-    config: portableConfig(texts),
+    config: portableConfig(ports.env['BELT_CONTROLLER'] ? [...texts, ...texts.flatMap(operatorKeysIn)] : texts),
     hostKeys: state.hostKeys,
   };
 }

@@ -234,7 +234,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The cluster has no backup from the last two scheduled runs, or from the last 7 days
-          command: belt swarm backup
+          command: belt backup create
 
       - alert: BackupFailing
         expr: belt_backup_failing{job="belt"} == 1

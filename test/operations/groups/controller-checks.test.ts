@@ -13,8 +13,8 @@ vi.mock('../../../src/workspace/swarm-session.ts', () => ({
 }));
 
 test.each([
-  ['of a month, without a schedule', 30, null, ['The last backup is 30 days old. Run belt swarm backup.']],
-  ['of a day, with a schedule that fails', 1, 9, ['The last backup is 9 days old. Run belt swarm backup.']],
+  ['of a month, without a schedule', 30, null, ['The last backup is 30 days old. Run belt backup create.']],
+  ['of a day, with a schedule that fails', 1, 9, ['The last backup is 9 days old. Run belt backup create.']],
   ['of a day, without a schedule', 1, null, []],
 ])('a full journal %s', async (_what, days, scheduled, worries) => {
   const entries = Array.from({ length: 1000 }, () => ({ action: 'create', intendedAt: daysAgo(days) }));

@@ -27,8 +27,8 @@ test.each(['azure', 'digitalocean', 'hetzner', 'openstack'])('%s has a policy', 
 test('a cluster without a backup of this week is told of', () => {
   const day = 86_400_000;
   expect([staleBackup(null, 0), staleBackup(0, 6.9 * day), staleBackup(0, 7.5 * day)]).toEqual([
-    'The cluster has no backup. Run belt swarm backup.',
+    'The cluster has no backup. Run belt backup create.',
     null,
-    'The last backup is 7 days old. Run belt swarm backup.',
+    'The last backup is 7 days old. Run belt backup create.',
   ]);
 });

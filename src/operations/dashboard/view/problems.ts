@@ -173,7 +173,7 @@ function serviceProblems(services: readonly Service[]): Problem[] {
 /** Operations, groups, backups, certificates and versions. */
 function upkeepProblems({ observed: { machines, managers, journal, groups, checks, usage }, now }: Facts): Problem[] {
   const status = managers?.error === null ? managers.status : null;
-  const backup = [cmd`belt swarm backup`];
+  const backup = [cmd`belt backup create`];
   const hasNoBackup =
     status !== null && status.backup === null && machines?.backupAt === null && checks?.backups == null;
   const old = [...(usage?.failures ?? [])].flatMap(([name, { code }]) => (code === 'refused' ? name : []));
