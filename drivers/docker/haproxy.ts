@@ -2,7 +2,6 @@
 import * as v from 'valibot';
 
 import type { BalancerSettings, MemberHealth } from '../../src/planning/load-balancers/model.ts';
-import { CONNECTION_DRAIN_S } from '../../src/provision/load-balancers.ts';
 
 export const CONFIG_FILE = '/etc/haproxy/belt.cfg';
 export const ADMIN_SOCKET = '/run/haproxy.sock';
@@ -74,19 +73,24 @@ export function addCommands(id: string, address: string, settings: BalancerSetti
   ];
 }
 
-/** Stops new connections to all servers first, then lets each finish its open ones. */
+/** Stops new connections to the servers. */
+export const disableCommands = (ids: readonly string[]): string[] => ids.map((id) => `disable server ${BACKEND}/${id}`);
+
+/** Whether the answer to `show stat` lists a connection to one of the servers. `wait srv-removable` returns despite one. */
+export function hasSessions(csv: string, ids: readonly string[]): boolean {
+  const [header = [], ...rows] = csv.split('\n').map((line) => line.split(','));
+  return rows.some((row) => ids.includes(row[1] ?? '') && Number(row[header.indexOf('scur')]) > 0);
+}
+
+/** Removes disabled servers, and closes their remaining connections. */
 export function removeCommands(ids: readonly string[]): string[] {
-  const servers = ids.map((id) => `${BACKEND}/${id}`);
-  const waitMs = Math.ceil((CONNECTION_DRAIN_S * 1000) / servers.length);
-  return [
-    ...servers.map((server) => `disable server ${server}`),
-    ...servers.flatMap((server) => [
-      `wait ${waitMs} srv-removable ${server}`,
+  return ids
+    .map((id) => `${BACKEND}/${id}`)
+    .flatMap((server) => [
       `shutdown sessions server ${server}`,
       `wait 1000 srv-removable ${server}`,
       `del server ${server}`,
-    ]),
-  ];
+    ]);
 }
 
 /** Reads the answer to `show stat`. A disabled server is on its way out, and not a member. */

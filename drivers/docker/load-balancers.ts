@@ -5,14 +5,16 @@ import { lookFor } from '../../src/concurrency/poll.ts';
 import { BeltError, cmd } from '../../src/errors.ts';
 import type { ClusterTag, Machine } from '../../src/machines/machine.ts';
 import type { Balancer, BalancerKey, BalancerSettings } from '../../src/planning/load-balancers/model.ts';
-import type { LoadBalancers } from '../../src/provision/load-balancers.ts';
+import { CONNECTION_DRAIN_S, type LoadBalancers } from '../../src/provision/load-balancers.ts';
 import { numberToAddress } from './addresses.ts';
 import { connect } from './driver.ts';
 import { asDriverError, hasStatus } from './engine-errors.ts';
 import {
   addCommands,
   CONFIG_FILE,
+  disableCommands,
   type HaproxyConfig,
+  hasSessions,
   parseConfig,
   parseHealth,
   removeCommands,
@@ -99,7 +101,19 @@ class HaproxyBalancers implements LoadBalancers {
     }));
   }
 
-  removeMembers(cluster: ClusterTag, key: BalancerKey, ids: readonly string[], signal: AbortSignal): Promise<void> {
+  async removeMembers(
+    cluster: ClusterTag,
+    key: BalancerKey,
+    ids: readonly string[],
+    signal: AbortSignal,
+  ): Promise<void> {
+    const container = this.#docker.getContainer(nameOf(cluster, key));
+    await attempt(`Failed to change the members of load balancer ${key.name}`, async () => {
+      await sendCommands(container, disableCommands(ids), signal);
+      const isIdle = async () =>
+        !hasSessions((await sendCommands(container, ['show stat'], signal)) ?? '', ids) || null;
+      await lookFor(isIdle, { forMs: CONNECTION_DRAIN_S * 1000, everyMs: 200 }, signal);
+    });
     return this.#change(cluster, key, signal, ({ servers }) => ({
       servers: new Map([...servers].filter(([id]) => !ids.includes(id))),
       commands: removeCommands(ids),

@@ -11,7 +11,7 @@ import { exits, QUICK, taskIds } from './kit.ts';
 const IMAGE = 'belt-test-shop';
 const DEPLOY = 'deploy -c shop/compose.yaml --healthy-for 1s';
 /** Answers with its node's name only if the table of its release exists. */
-const PAGE = `#!/bin/sh\necho; psql -XAtc "select '$NODE' from release$RELEASE"\n`;
+const PAGE = `#!/bin/sh\nsleep 0.3; printf 'Content-Type: text/plain\\r\\n\\r\\n'; psql -XAtc "select '$NODE' from release$RELEASE"\n`;
 
 export function shop(cluster) {
   function write(release, { migration = `create table if not exists release${release} as select 1`, web = {} } = {}) {
