@@ -7,6 +7,7 @@ import { breaksOnReload } from './engine-issues.ts';
 import { compareEngines } from './engine-numbers.ts';
 import type { EngineFacts, HostFacts } from './host-facts.ts';
 import type { EngineSpec } from './desired-state.ts';
+import { logDefaults } from './log-defaults.ts';
 
 export type ConfigVerdict =
   | { readonly do: 'keep' }
@@ -88,7 +89,7 @@ export function judgeConfig(host: HostFacts, wish: EngineSpec, asRoot: Command, 
   const look = cmd`${asRoot} cat /etc/docker/daemon.json`;
   if (engine.config === 'damaged') return refuse('/etc/docker/daemon.json is not valid JSON', look);
   const has = engine.config ?? {};
-  const wanted = wish.config ?? {};
+  const wanted: Readonly<Record<string, unknown>> = { ...logDefaults(host, has, wish.config ?? {}), ...wish.config };
   if (has['live-restore'] === true && wanted['live-restore'] !== false)
     return refuse(
       '/etc/docker/daemon.json enables live-restore, which is incompatible with swarm mode',

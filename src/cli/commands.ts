@@ -14,6 +14,7 @@ const share = verbsOf(() => import('./commands/cluster-share.ts'));
 const driver = verbsOf(() => import('./commands/driver.ts'));
 const group = verbsOf(() => import('./commands/group.ts'));
 const network = verbsOf(() => import('./commands/network.ts'));
+const notify = verbsOf(() => import('./commands/notify.ts'));
 const power = verbsOf(() => import('./commands/power.ts'));
 const top = verbsOf(() => import('./commands/top.ts'));
 const volume = verbsOf(() => import('./commands/volume.ts'));
@@ -73,6 +74,10 @@ export const COMMAND_GROUPS: readonly CommandGroup<Command>[] = [
     'top services [RANGE…]  Show the resource usage of services': top('services'),
     'top tasks [RANGE…]  Show the resource usage of tasks': top('tasks'),
     'metrics [RANGE…]  Print Prometheus metrics, or serve them with --listen': () => import('./commands/metrics.ts'),
+    'notify enable  Have the managers send problems to a webhook': notify('enable'),
+    'notify disable  Stop notifications and the heartbeat': notify('disable'),
+    'notify test  Send a test notification from the managers': notify('test'),
+    'notify ls  List the problems that the managers are tracking': notify('ls'),
     'monitor  Deploy Prometheus, Alertmanager and Grafana on the cluster': () => import('./commands/monitor.ts'),
   }),
   commandGroup('Network', {
@@ -110,6 +115,7 @@ export const COMMAND_GROUPS: readonly CommandGroup<Command>[] = [
     'certs ls  List certificates and their expiry dates': () => import('./commands/certs-ls.ts'),
     'certs renew RANGE…  Renew agent certificates over SSH': () => import('./commands/certs-renew.ts'),
     'certs rotate  Replace the cluster CA without downtime': () => import('./commands/certs-rotate.ts'),
+    "ssh-key rotate  Replace the cluster's SSH key on every machine": () => import('./commands/ssh-key.ts'),
     'certs operator [NAME]  Issue, renew or revoke an operator certificate': () =>
       import('./commands/certs-operator.ts'),
   }),

@@ -106,7 +106,9 @@ function offsetOf({ place }: ConfigProblem): number {
 }
 
 /** The file may lie in a repository; what opens a cloud may not. */
-function secretProblem({ block, key, place }: ConfigValue): ConfigProblem[] {
+function secretProblem({ block, key, place, value }: ConfigValue): ConfigProblem[] {
+  if (block === null && key === 'notify' && typeof value === 'object')
+    return Object.keys(value ?? {}).flatMap((inner) => secretProblem({ block: key, key: inner, place, value: null }));
   if (!isSecretKey(key)) return [];
   return [
     {

@@ -119,6 +119,7 @@ function schemaOf(path: readonly string[], blocks: readonly DriverBlock[]): v.Ge
   const [first = '', second, ...more] = path;
   if (more.length > 0) return null;
   if (second === undefined) return Object.hasOwn(TOP_LEVEL, first) ? TOP_LEVEL[first as keyof typeof TOP_LEVEL] : null;
-  const entries = blocks.find((block) => block.name === first)?.schema.entries;
+  const entries: v.ObjectEntries | undefined =
+    first === 'notify' ? TOP_LEVEL.notify.entries : blocks.find((block) => block.name === first)?.schema.entries;
   return entries !== undefined && Object.hasOwn(entries, second) ? (entries[second] as v.GenericSchema) : null;
 }

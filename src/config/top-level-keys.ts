@@ -7,6 +7,7 @@ import { hasEffect, isConfidential } from '../machines/option-effects.ts';
 import { SshUser } from '../machines/user-option.ts';
 import { EngineConfig } from './engine-keys.ts';
 import { NETWORK_KEYS } from './network-keys.ts';
+import { Notify } from './notify-keys.ts';
 
 const Name = v.pipe(v.string(), v.minLength(1, 'must not be empty'));
 const Region = v.pipe(
@@ -89,6 +90,7 @@ export const TOP_LEVEL = {
   ),
   /** The images that deployments verify with cosign, and the public keys that must have signed them. */
   trust: v.array(v.strictObject({ images: Name, key: Name })),
+  notify: Notify,
   /** The lifetime of node certificates, which are renewed halfway. Bootstrap passes it to the managers. */
   certificate_lifetime: v.pipe(
     v.string(),

@@ -10,6 +10,9 @@ const CREDENTIALS = new RegExp(
     /do[opr]_v1_[0-9a-f]{8,}/,
     /-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]*?(?:-----END [A-Z ]*PRIVATE KEY-----|$)/,
     /(?<=:\/\/[^\s/:@]{1,200}:)[^\s/@]+(?=@)/,
+    // A hint may repeat the arguments of `belt keep --install`.
+    /(?<=(?:--env '|'--env=)\w{1,200}=)[^']+|(?<=--env[ =]\w{1,200}=)[^\s']+/,
+    /(?<=--hook[ =]'?)https?:\/\/[^\s']+/,
   ]
     .map(({ source }) => source)
     .join('|'),
@@ -24,7 +27,7 @@ const NAMED_LENGTH_MIN = 4;
 /** The values of the variables that hold credentials for belt or a cloud. */
 export function secretsIn(env: Readonly<Record<string, string | undefined>>): string[] {
   const pattern =
-    /^(BELT|AWS|AZURE|OS|DIGITALOCEAN|HCLOUD)_(.*_)?(TOKEN|SECRET|PASSWORD|PASSPHRASE|SECRET_ACCESS_KEY)$/;
+    /^(BELT|AWS|AZURE|OS|DIGITALOCEAN|HCLOUD)_(.*_)?(TOKEN|SECRET|PASSWORD|PASSPHRASE|SECRET_ACCESS_KEY|WEBHOOK|HEARTBEAT)$/;
   return Object.entries(env).flatMap(([name, value = '']) =>
     pattern.test(name) && value.length >= SECRET_LENGTH_MIN ? [value] : [],
   );
@@ -32,7 +35,7 @@ export function secretsIn(env: Readonly<Record<string, string | undefined>>): st
 
 /** Whether the values of a key (`token`, `azure.client_secret`) are secret. Such values appear in no message. */
 export function isSecretKey(key: string): boolean {
-  return /token|secret|password|passphrase|access_key|private_key|credential/i.test(key);
+  return /token|secret|password|passphrase|access_key|private_key|credential|(^|[._])(webhook|heartbeat)$/i.test(key);
 }
 
 /** The values of `keys`, and of any variable or option that looks secret. For programs that belt does not know. */

@@ -87,6 +87,7 @@ export const EVENTS = {
   host_key_conflict: 'warning',
   controller: 'note',
   controller_problem: 'warning',
+  unbounded_logs: 'warning',
 } as const;
 export type EventCode = keyof typeof EVENTS;
 

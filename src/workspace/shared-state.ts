@@ -16,6 +16,8 @@ import {
 } from '../swarm/records/shared-machines.ts';
 import { agentCache, withSwarm } from './swarm-session.ts';
 import type { Workspace, WorkspaceView } from './workspace.ts';
+import type { Swarm } from '../swarm/client/swarm.ts';
+import { recordDepartures } from './former-managers.ts';
 
 /** The timeout of each call after an operation, which may have stopped the managers, ms. */
 const SHARE_MS = 3_000;
@@ -89,7 +91,11 @@ export async function learnShared(ws: Workspace, swarm?: RecordClient): Promise<
     await learnMachines(ws, client);
     await recordController(ws, (await readInstallation(client)) !== null);
   };
-  await (swarm === undefined ? withSwarm(ws, cluster, learn) : learn(swarm)).catch((error: unknown) => {
+  const follow = (own: Swarm): Promise<void> => {
+    own.followManagers();
+    return learn(own);
+  };
+  await (swarm === undefined ? withSwarm(ws, cluster, follow) : learn(swarm)).catch((error: unknown) => {
     if (ws.signal.aborted || !(isBeltError(error) || isUnwritable(error))) throw error;
   });
 }
@@ -100,14 +106,18 @@ export async function learnShared(ws: Workspace, swarm?: RecordClient): Promise<
  */
 export function changeSharer(ws: Workspace, swarm: RecordClient | null): () => Promise<void> {
   const before = { machines: ownEntries(ws, 'machines'), hosts: ownEntries(ws, 'hosts') };
+  let managers = agentCache(ws.cluster().files).managers;
   const publish = async (over: RecordClient): Promise<void> => {
     const client: RecordClient = { cluster: (call, params) => over.cluster(call, params, { timeoutMs: SHARE_MS }) };
+    const machines = [...before.machines, ...before.hosts].map(({ machine }) => machine);
     for (const list of ['machines', 'hosts'] as const) {
       const after = ownEntries(ws, list);
       if (list === 'hosts' && before.hosts.length + after.length === 0) continue;
       await updateSharedMachines(client, after, (shared, now) => published(shared, before[list], after, now), list);
       before[list] = after;
     }
+    if (managers.length > 1) await recordDepartures(ws, client, managers, machines);
+    managers = agentCache(ws.cluster().files).managers;
   };
   const isOver = (): boolean => {
     const { files } = ws.cluster();

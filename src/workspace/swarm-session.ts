@@ -223,6 +223,8 @@ function openSwarm(
     met,
     signal: ctx.signal,
     idle: ctx.choice.idle,
+    // These directories cannot list the machines in the cloud.
+    followsManagers: !existsSync(files.sshKey) || Boolean(ctx.ports.env['BELT_NO_CLOUD']) || ctx.choice.followsShared,
     route: async ({ machine, address }) => {
       const there = state.machines[machine];
       return way !== null && there !== undefined && way.leadsTo(there) ? way.bastion.route(address) : address;

@@ -48,6 +48,10 @@ for package in $wanted; do
 done
 # The client is a package of its own on Debian 13 and newer Ubuntu.
 if [ -n "$client" ] && offered "$client"; then set -- "$@" "$client"; fi
+# Docker only recommends apparmor, and applies no profile without it.
+if [ "$current" = engine ] && grep -qs Y "$R/sys/module/apparmor/parameters/enabled" && offered apparmor; then
+  set -- "$@" $(missing apparmor)
+fi
 apt install -y --no-install-recommends "$@" $(missing iptables ca-certificates) || explain
 # Machines that update their packages by themselves would restart all engines in one night: belt upgrades them node by node.
 (umask 022 && mkdir -p "$R/etc/apt/apt.conf.d" &&

@@ -8,6 +8,7 @@ import { parseDuration } from '../../workspace/duration.ts';
 import { defineCommand } from '../command.ts';
 import { DRY_RUN, flag, text } from '../options.ts';
 import { DEFAULT_SETUP } from '../../operations/controller/setup.ts';
+import { notifySecrets } from '../../operations/notify/notify-settings.ts';
 
 const MODES = ['once', 'policy', 'install', 'uninstall'] as const;
 
@@ -29,7 +30,7 @@ export const command = defineCommand({
       'Program or URL to notify (as JSON) of paused groups, failing checks, backups and certificates, or none',
     ),
   },
-  examples: ['belt keep --install', 'belt keep --policy', 'belt keep --once --hook https://chat.example/hooks/ops'],
+  examples: ['belt keep --install', 'belt keep --policy', 'belt keep --once --hook ./alert.sh'],
   async run(ctx, args) {
     const [mode, other] = MODES.filter((name) => args[name]);
     if (other === 'install' || other === 'uninstall')
@@ -53,7 +54,7 @@ export const command = defineCommand({
       );
       const ws = onDeclared(ctx);
       const managers = await (args.install
-        ? installController(ws, { ...options, heals: args.heal, env: args.env })
+        ? installController(ws, { ...options, heals: args.heal, env: args.env, secrets: await notifySecrets(ws) })
         : uninstallController(ws));
       const line = `${args.install ? 'Installed the controller on' : 'Removed the controller from'} ${compressNames(managers)}`;
       return ctx.ui.report({ cluster: ws.clusterName, installed: args.install, managers }, (ui) => ui.line(line));

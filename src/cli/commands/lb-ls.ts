@@ -4,6 +4,7 @@ import { onDeclared } from '../../operations/groups/declared.ts';
 import { compressNames } from '../../range/compress.ts';
 import { defineCommand } from '../command.ts';
 import { LIST, showList } from '../views/list.ts';
+import { learnShared } from '../../workspace/shared-state.ts';
 
 /** Formats members as `web[1:2] (healthy), web3 (unhealthy)`. */
 function describeMembers({ members }: BalancerRow): string {
@@ -20,7 +21,9 @@ export const command = defineCommand({
   options: LIST,
   examples: ['belt lb ls', 'belt lb ls --json'],
   async run(ctx, args) {
-    await showList(ctx, args, await listBalancers(onDeclared(ctx)), {
+    const ws = onDeclared(ctx);
+    await learnShared(ws);
+    await showList(ctx, args, await listBalancers(ws), {
       columns: {
         NAME: ({ name }) => name,
         REGION: ({ region }) => region,

@@ -26,6 +26,7 @@ const OF_A_SWARM: Readonly<Record<string, string>> = {
 
 /** The command to run after `key` (`ec2.open`) has changed, or null. `nodes` counts the machines with an agent. */
 export function lineToFollow(key: string, machines: number, nodes: readonly string[]): string | null {
+  if (key.split('.')[0] === 'notify') return nodes.length === 0 ? null : 'belt notify enable';
   // In a driver's block `network` is where machines stand, not how engines meet.
   const word = key.endsWith('.network') ? key : (key.split('.').at(-1) ?? '');
   const bootstrap = nodes.length === 0 ? null : beltLine(['bootstrap', compressNames(nodes)]);

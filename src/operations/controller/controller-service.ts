@@ -16,6 +16,7 @@ import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 import { Workspace } from '../../workspace/workspace.ts';
 import type { Unpacked } from './manager-workspace.ts';
 import type { ActiveController } from './active-controller.ts';
+import { QuorumWatch } from '../notify/quorum-watch.ts';
 
 /** `restart`: start over as a standby, which also releases the memory of the active controller. */
 export type ServiceEnd = 'restart' | 'uninstalled';
@@ -51,6 +52,7 @@ export class ControllerService {
     agentCache(files).learnManagers(this.#node().membership.managers, null);
     const signal = AbortSignal.any([ws.signal, this.#stop.signal]);
     let lastError = '';
+    const quorum = new QuorumWatch(ws);
     try {
       while (!signal.aborted && this.#isManager() && (this.#keeping !== null || performance.now() < STANDBY_MS)) {
         let isRefused = false;
@@ -58,10 +60,12 @@ export class ControllerService {
           const end = await withSwarm(ws, ws.cluster(), (swarm) => this.#poll(swarm));
           if (end !== null) return end;
           lastError = '';
+          await quorum.observe(null);
         } catch (error) {
           if (!isBeltError(error) || ws.signal.aborted) throw error;
           if (error.message !== lastError) ws.tell('controller_problem', error.message);
           lastError = error.message;
+          await quorum.observe(error);
           isRefused = error.code === 'certificate';
         }
         await realPace.sleep(this.#pollMs, signal).catch(() => undefined);

@@ -14,6 +14,8 @@ export interface Duty {
 }
 
 export const DUTIES: readonly Duty[] = [
+  { name: 'notifications', run: async (ws) => (await import('../notify/send-notices.ts')).sendNotices(ws) },
+  { name: 'image pruning', run: async (ws) => (await import('../images/disk-pressure.ts')).relieveDiskPressure(ws) },
   {
     name: 'rollouts for deploy tokens',
     run: async (ws) => (await import('../tokens/rollout-duty.ts')).runTokenRollout(ws),

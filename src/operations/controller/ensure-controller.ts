@@ -37,7 +37,7 @@ export async function ensureController(ws: Workspace, need: ControllerNeed): Pro
   const health = await withSwarm(ws, ws.cluster(), (swarm) => healthRecord.read(swarm));
   if (changes.length === 0 && health?.value?.revision === installation.revision) return;
   const added = confirmed ? [] : changes.flatMap(({ value, label }) => (value === null ? [] : [label]));
-  if (added.length > 0) listCredentials(ws, added);
+  if (added.length > 0) listCredentials(ws, [...new Set(added)]);
   endDryRun(ws, stepOn('update', Object.keys(installation.managers), `update the controller to ${purpose}`));
   if (added.length > 0)
     await ws.ask({ code: 'controller', message: `Store this on the managers to ${purpose}?`, default: false });

@@ -120,6 +120,6 @@ export function describeSetup({ env, hook, secrets }: ControllerSetup): string[]
   return [
     ...Object.keys(env).map((name) => `$${name}`),
     ...(/^https?:\/\//.test(hook ?? '') ? ['The URL of --hook'] : []),
-    ...secrets.map(({ label }) => label),
+    ...new Set(secrets.map(({ label }) => label)),
   ];
 }

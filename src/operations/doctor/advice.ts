@@ -18,6 +18,7 @@ import { readBackup } from '../recovery/backup-files.ts';
 import { servicesOf } from '../services/check-services.ts';
 import { readDataProblems } from '../volumes/data-problems.ts';
 import { visibleBackups } from '../../swarm/backups/record.ts';
+import { upkeepFindings } from './upkeep.ts';
 
 /** A row of `belt doctor --json`. It has the keys of every other finding, and `severity`. */
 export interface Advice extends Partial<Omit<UnhealthyService, 'name'>> {
@@ -27,6 +28,10 @@ export interface Advice extends Partial<Omit<UnhealthyService, 'name'>> {
     | 'held service'
     | 'unavailable data'
     | 'unfinished operation'
+    | 'exposed key'
+    | 'outdated key'
+    | 'low disk space'
+    | 'notifications off'
     | 'rejected backup';
   readonly severity: 'warning';
   readonly name: string;
@@ -60,6 +65,7 @@ export async function adviceFor(ws: WorkspaceView): Promise<Advice[]> {
     return [
       ...data.map(({ volume, message, next }) => advice('unavailable data', volume, message, next)),
       ...serviceAdvice(services),
+      ...(await upkeepFindings(ws, swarm)).map((one) => advice(one.finding, one.name, one.message, one.next)),
       ...(services?.total ? await holdAdvice(swarm) : []),
       ...unfinished.map((one) => advice('unfinished operation', one.action, describeUnfinished(one), one.next)),
       // Managers take a new scheduled backup by themselves after the CA changes.

@@ -32,6 +32,7 @@ import { declareBalancers, removeUndeclared } from '../load-balancers/reconcile.
 import { applyDeclaredSchedule } from '../backups/schedule.ts';
 import { storeAccess } from '../backups/store-access.ts';
 import { resealSchedule } from '../recovery/schedule-backups.ts';
+import { applyNotifySettings } from '../notify/notify-settings.ts';
 
 export interface ApplyOptions {
   readonly file?: string | undefined;
@@ -97,6 +98,7 @@ export async function applyGroups(
   if (changesSchedule) await applyDeclaredSchedule(ctx.ws, ctx.backup);
   const outdated = isChanged ? await resealSchedule(ctx.ws) : null;
   if (outdated !== null) ws.tell('old_backup', outdated);
+  await applyNotifySettings(ctx.ws);
   return plan;
 }
 

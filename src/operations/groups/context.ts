@@ -30,6 +30,7 @@ import { setupIdentity, setupOf } from '../../planning/groups/setup-specificatio
 import { PLAIN_MARK } from '../../planning/groups/setup-state.ts';
 import { setupClaims, withInlineSetup, backupClaims } from './setup-files.ts';
 import type { BackupEntry } from '../../planning/backups/specification.ts';
+import { learnShared } from '../../workspace/shared-state.ts';
 
 export interface GroupContext {
   readonly ws: Workspace;
@@ -89,7 +90,11 @@ async function readGroupState(ws: Workspace): Promise<GroupState> {
   if (!clusterExists(ws.home, ws.clusterName)) return new GroupState();
   await meetCluster(ws);
   if (!(await hasSwarm(ws))) return new GroupState();
-  return withSwarm(ws, ws.cluster(), (swarm) => GroupState.read(swarm));
+  return withSwarm(ws, ws.cluster(), async (swarm) => {
+    const state = await GroupState.read(swarm);
+    if (ws.choice.leased !== true) await learnShared(ws, swarm);
+    return state;
+  });
 }
 
 async function buildContext(

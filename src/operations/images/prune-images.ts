@@ -55,11 +55,11 @@ export function listImages(ws: WorkspaceView): Promise<ImageRow[]> {
       imageStores(swarm, ws.signal).then((stores) => storeStatuses(stores, null, ws.signal)),
       neededImages(swarm),
     ]);
+    const kept = new Set(all.map(storedDigest));
     return images.map((image): ImageRow => {
       const { name, digest, bytes, pushedAt } = image;
       const services = users.get(digest) ?? [];
-      const status =
-        services.length > 0 ? 'in use' : all.map(storedDigest).includes(digest) ? 'kept for rollback' : 'unused';
+      const status = services.length > 0 ? 'in use' : kept.has(digest) ? 'kept for rollback' : 'unused';
       return {
         name,
         digest,
@@ -143,6 +143,18 @@ export function pruneImages(
     return { stored: await pruneStoredImages(ws, swarm, { automatic: false, dryRun: false }), nodes: removed };
   };
   return dryRun ? withEngines(whole, (swarm) => prune(whole, swarm)) : withLeasedSwarm(whole, prune);
+}
+
+/** Removes the unused images of the nodes, and returns their number. The caller holds the lease. */
+export async function pruneNodes(
+  ws: WorkspaceView,
+  swarm: Swarm,
+  names: readonly string[],
+): Promise<Outcome<number>[]> {
+  const { all: needed } = await neededImages(swarm);
+  const prune = async (name: string): Promise<number> =>
+    (await removeFrom(swarm, name, await unusedOn(swarm, name, needed, false))).length;
+  return runAll(names, prune, { limit: NODES_AT_ONCE, signal: ws.signal, nameOf: (name) => name });
 }
 
 const engineOn = (swarm: Swarm, name: string): Pick<Swarm, 'engine'> => ({

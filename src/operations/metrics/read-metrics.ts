@@ -24,6 +24,7 @@ const CONCURRENCY = 50;
 
 /** With `relay`, workers are read only through the managers. */
 export function operatorAccess(ws: WorkspaceView, swarm: Swarm, relay: boolean): AgentAccess {
+  swarm.followManagers();
   return {
     expiresAt: ownCertificate(ws.cluster().files).notAfter,
     node: (...call) => swarm.node(...call),

@@ -17,10 +17,10 @@ import type { VolumeBackups } from '../../swarm-agent/protocol/volume-backups.ts
 import { volumeBackupWarnings } from '../volumes/backup-status.ts';
 import { servicesOf } from '../services/check-services.ts';
 import { type ControllerStatus, controllerWarnings, readControllerStatus } from '../../swarm/controller/status.ts';
-import { mayHaveDataProblems, readDataProblems } from '../volumes/data-problems.ts';
 import { type BackupState, visibleBackups } from '../../swarm/backups/record.ts';
 import { readCurrentBackups } from '../../swarm/volumes/backup-record.ts';
 import { backupWarnings } from '../backups/status.ts';
+import { mayHaveDataProblems, readDataProblems, type ServiceDataProblem } from '../volumes/data-problems.ts';
 
 type Storage = NonNullable<CallResult<'node.health'>['storage']>;
 
@@ -32,6 +32,8 @@ const JOURNAL_READ = 200;
 export interface SwarmReport {
   readonly status: CallResult<'cluster.status'>;
   readonly warnings: readonly string[];
+  /** The services that cannot use their data. Each is also a warning. */
+  readonly data: readonly ServiceDataProblem[];
   /** Room on each manager's disk, by name; those that do not tell are left out. */
   readonly storage: Readonly<Record<string, Storage>>;
   /** Null if no node has an engine. */
@@ -51,6 +53,7 @@ export async function reportSwarm(ws: WorkspaceView, withEngines = true): Promis
     ws,
     cluster,
     async (swarm) => {
+      swarm.followManagers();
       const known = await swarm.cluster('cluster.status', {}).catch(async (error: unknown) => {
         const answers = await swarm.healths(Object.keys(cluster.state.machines));
         throw outOfDate(ws, answers) ?? withoutStopped(answers, error);
@@ -89,6 +92,7 @@ export async function reportSwarm(ws: WorkspaceView, withEngines = true): Promis
       ...unfinished.map((one) => `${describeUnfinished(one)}. To continue, run: ${one.next}`),
       ...(status.backup?.last == null && backups === null ? outdatedBackupWarnings(cluster.files) : []),
     ],
+    data,
     services,
     volumeBackups,
     backups,

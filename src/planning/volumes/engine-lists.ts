@@ -28,15 +28,17 @@ const Container = v.object({
 });
 type Container = v.InferOutput<typeof Container>;
 
-const DiskUsage = v.object({
-  Volumes: v.nullish(v.array(v.object({ Name: v.string(), UsageData: v.nullish(v.object({ Size: v.number() })) }))),
-});
+const VolumeUsage = v.nullish(
+  v.array(v.object({ Name: v.string(), UsageData: v.nullish(v.object({ Size: v.number() })) })),
+);
+/** API 1.53 replaces `Volumes` with `VolumeUsage`, which has `Items` only in a verbose reply. */
+const DiskUsage = v.object({ Volumes: VolumeUsage, VolumeUsage: v.nullish(v.object({ Items: VolumeUsage })) });
 
 /** The Engine API paths that the functions below parse. */
 export const ENGINE_LISTS = {
   volumes: '/volumes',
   containers: '/containers/json?all=1',
-  usage: '/system/df?type=volume',
+  usage: '/system/df?type=volume&verbose=1',
 } as const;
 
 /** An item whose content has not been inspected yet. */
@@ -120,7 +122,7 @@ function usersOf(containers: readonly Container[]): DataUser[] {
 /** Volume sizes in bytes, by name. Docker reports -1 for a volume that it cannot measure. */
 export function volumeSizes(usage: unknown): Map<string, number> {
   const parsed = v.safeParse(DiskUsage, usage);
-  const volumes = parsed.success ? (parsed.output.Volumes ?? []) : [];
+  const volumes = parsed.success ? (parsed.output.Volumes ?? parsed.output.VolumeUsage?.Items ?? []) : [];
   return new Map(
     volumes.flatMap(({ Name, UsageData }) =>
       UsageData != null && UsageData.Size >= 0 ? [[Name, UsageData.Size]] : [],

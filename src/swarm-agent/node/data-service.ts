@@ -12,7 +12,7 @@ import { ReportStore } from '../volumes/report-store.ts';
 import { DataScanner } from '../volumes/scanner.ts';
 
 /** Intervals, ms: between scans, between rounds of copying, and between reports when nothing has changed. */
-const INTERVAL_MS = { scan: 10_000, copy: 3_000, refresh: 1_800_000 } as const;
+const INTERVAL_MS = { scan: 10_000, copy: 3_000, firstRefresh: 60_000, refresh: 1_800_000 } as const;
 const CALL_MS = 5_000;
 /** Pages that are copied from one manager in one round. */
 const PAGES_MAX = 64;
@@ -23,6 +23,7 @@ export class DataService {
   #stored: { readonly manager: Manager; readonly store: ReportStore; cursors: Map<string, ReportCursor> } | null = null;
   /** The last report: what it listed, which manager received it, and when the next is due (monotonic ms). */
   #sent = { content: '', manager: '', dueAt: 0 };
+  #refreshMs: number = INTERVAL_MS.refresh;
 
   constructor(agent: AgentHandle) {
     this.#agent = agent;
@@ -93,12 +94,15 @@ export class DataService {
     const content = JSON.stringify(items.map(({ bytes: _bytes, ...item }) => item));
     const now = ports.clock.monotonic();
     if (content === this.#sent.content && receiver === this.#sent.manager && now < this.#sent.dueAt) return true;
+    // New data grows fastest, so its size is measured again soon.
+    const isNew = content !== this.#sent.content && items.length > 0;
+    this.#refreshMs = isNew ? INTERVAL_MS.firstRefresh : Math.min(2 * this.#refreshMs, INTERVAL_MS.refresh);
     await scanner.scan({ paths: [], measure: true });
     // A volume that the agent cannot read counts as data here, because it could be filled without changing the report.
     const report = fitReport(await scanner.scan({ paths: [], measure: false }));
     if (session !== null) await session.call('member.data', toParams(report));
     else this.#store().store.receive({ ...report, name: identity.config.machine, at: ports.clock.now() });
-    this.#sent = { content, manager: receiver, dueAt: now + INTERVAL_MS.refresh * (0.5 + ports.random() / 2) };
+    this.#sent = { content, manager: receiver, dueAt: now + this.#refreshMs * (0.5 + ports.random() / 2) };
     return true;
   }
 

@@ -21,6 +21,7 @@ import type { CallContext, Handlers } from '../rpc/dispatch.ts';
 import type { StatedFacts, Health, LastKnown } from '../protocol/shapes.ts';
 import { isoTime } from '../../concurrency/clock.ts';
 import { isCallersOwn } from '../../certs/profiles.ts';
+import { hasUnboundedLogs } from '../engine/log-limit.ts';
 
 /** The calls that no other manager answers, and `member.enter`, which tells of epochs before it is routed. */
 type NodeCall = Exclude<CallName, LeaderCall | keyof typeof DATA_CALLS | MetricsCall | 'forward'> | 'member.enter';
@@ -172,6 +173,7 @@ function healthOf(agent: AgentHandle): Omit<Health, 'state'> {
     level: COMMAND_LEVEL,
     mesh: manager === null ? null : subnetInUse(manager.group.state.tables),
     storage: agent.attachment.storage,
+    ...(agent.ports.engine.socketPath === null ? {} : { hasUnboundedLogs: hasUnboundedLogs() }),
   };
 }
 

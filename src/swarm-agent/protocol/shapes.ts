@@ -183,6 +183,8 @@ export const Health = v.object({
   mesh: v.optional(v.nullable(shortText), null),
   /** Null before the agent has looked, and from agents of older releases. */
   storage: v.optional(v.nullable(Storage), null),
+  /** Whether daemon.json lets container logs grow without a limit. Missing without an engine, and in older releases. */
+  hasUnboundedLogs: v.optional(v.boolean()),
 });
 export type Health = v.InferOutput<typeof Health>;
 

@@ -20,6 +20,8 @@ export interface SurveyorOptions {
   readonly signal: AbortSignal;
   /** Told of managers that are passed over for their certificates. */
   readonly warn: (message: string) => void;
+  /** Reach a manager where the other managers list it, if it does not answer at its recorded address. */
+  readonly followsManagers?: boolean | undefined;
   /** Shared by the steps of one command. */
   readonly idle?: AgentClientOptions['idle'];
 }
@@ -44,8 +46,13 @@ export class Surveyor {
   /** Managers that have begun and written nothing yet: there is no swarm before they do. */
   readonly #blank = new Set<string>();
 
+  /** The addresses of the managers that were found to differ from their records, by name. */
+  readonly moved = new Map<string, string>();
+  followsManagers: boolean;
+
   constructor(options: SurveyorOptions, client: AgentClient, endpoint: (name: string) => AgentEndpoint) {
     this.#options = options;
+    this.followsManagers = options.followsManagers === true;
     this.#client = client;
     this.#endpoint = endpoint;
   }
@@ -162,6 +169,34 @@ export class Surveyor {
   }
 
   async #askKnown(known: readonly KnownManager[], until: 'enough' | 'all'): Promise<Survey> {
+    let survey = await this.#askRecorded(known, until);
+    // A manager that is found may name further replacements.
+    for (let round = 0; this.followsManagers && round < 2; round += 1) {
+      const { reachable, leader, voters } = survey;
+      const isEnough =
+        until === 'enough' && hasQuorum(survey) && reachable.includes(leader ?? '') && survey.wrong.length === 0;
+      const missing = (voters.length > 0 ? voters : known).filter(({ name }) => !reachable.includes(name));
+      if (isEnough || !(await this.#findMoved(missing))) break;
+      survey = await this.#askRecorded(known, until);
+    }
+    return survey;
+  }
+
+  /** Returns whether one of the managers answered at its listed address, with that node's manager certificate. */
+  async #findMoved(managers: readonly KnownManager[]): Promise<boolean> {
+    const { signal, machines } = this.#options;
+    const find = async ({ name, id, address }: KnownManager): Promise<boolean> => {
+      if ((machines.has(name) || this.moved.has(name)) && this.#endpoint(name).address === address) return false;
+      const agent = { machine: name, address, nodeId: id, role: 'manager' } as const;
+      await this.#client.call(agent, 'node.health', {}, { signal, timeoutMs: BUSY_MS });
+      this.moved.set(name, address);
+      return true;
+    };
+    const found = await runAll(managers, find, { limit: SEARCH.atOnce, signal, nameOf: ({ name }) => name });
+    return found.some((one) => one.ok && one.value);
+  }
+
+  async #askRecorded(known: readonly KnownManager[], until: 'enough' | 'all'): Promise<Survey> {
     const names = known.map(({ name }) => name);
     const answers = await this.#askEach(names, until, known);
     const first = judgeSurvey(answers, known);

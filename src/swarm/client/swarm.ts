@@ -80,7 +80,13 @@ export class Swarm {
   /** Machines that were made, or moved, since the inventory was read. */
   meet(machines: readonly Machine[]): void {
     for (const machine of machines) this.#options.machines.set(machine.name, machine);
+    this.#surveyor.moved.clear();
     this.forgetSurvey();
+  }
+
+  /** For a command that only reads, and may outlive the managers that this directory has recorded. */
+  followManagers(): void {
+    this.#surveyor.followsManagers = true;
   }
 
   /** As the inventory has it. */
@@ -122,6 +128,8 @@ export class Swarm {
 
   /** Where a machine's agent is. Throws `unknown_machine`, `unreachable`. */
   endpoint(name: string): AgentEndpoint {
+    const moved = this.#surveyor.moved.get(name);
+    if (moved !== undefined) return { machine: name, address: moved };
     const machine = this.#options.machines.get(name);
     const manager = this.cache.managers.find((known) => known.name === name);
     if (machine === undefined && manager === undefined)

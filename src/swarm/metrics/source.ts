@@ -138,7 +138,7 @@ export class MetricsSource {
       const { text } = await this.#access.node(name, 'node.metrics', {}, { ...CALL, isLast });
       return parseMetrics(text.slice(0, NODE_TEXT_MAX));
     } catch (error) {
-      if (isManager || !isBeltError(error, 'unreachable')) throw error;
+      if (isManager || !(isBeltError(error, 'unreachable') || isBeltError(error, 'certificate'))) throw error;
       // Another operator may have replaced the machine, which the managers know.
       return this.#relay(name).catch(() => Promise.reject(error));
     }

@@ -1,0 +1,161 @@
+/**
+ * Replaces the cluster's SSH key. `ssh_key` always works on every machine: the next key waits in `ssh_key.new` until
+ * each machine has accepted a login with it, and the previous key is removed over a login with the new one.
+ */
+import { existsSync, readFileSync, renameSync, rmSync } from 'node:fs';
+
+import { asRoot } from '../../bootstrap/login.ts';
+import { within } from '../../concurrency/clock.ts';
+import { runAll } from '../../concurrency/run-all.ts';
+import { clusterClaim } from '../../config/consent.ts';
+import { BeltError, cmd, isBeltError } from '../../errors.ts';
+import { replaceFileSync } from '../../files/atomic-file.ts';
+import { renderShell } from '../../files/template.ts';
+import { compressNames } from '../../range/compress.ts';
+import { generateSshKeyPair } from '../../ssh/key-pair.ts';
+import { type ClusterFiles, clusterPublicKey } from '../../state/cluster.ts';
+import type { MachineRecord } from '../../state/state.ts';
+import { machineSays } from '../../swarm/client/agent-errors.ts';
+import { keysRecord } from '../../swarm/records/keys.ts';
+import { RemoteAccess } from '../../workspace/access/remote-access.ts';
+import { keyIdsOf } from '../../workspace/former-managers.ts';
+import { needCluster } from '../../workspace/need-cluster.ts';
+import { propose, stepOn } from '../../workspace/propose.ts';
+import { hasSwarm, withSwarm } from '../../workspace/swarm-session.ts';
+import { withLease } from '../../workspace/with-lease.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
+import { updateController } from '../controller/install-controller.ts';
+
+const MACHINES_AT_ONCE = 50;
+const TIMEOUT_MS = { connect: 10_000, machine: 90_000 } as const;
+
+export interface RotatedSshKey {
+  readonly publicKey: string;
+  readonly machines: readonly string[];
+}
+
+const keyFiles = (files: ClusterFiles, suffix: 'new' | 'old' | 'retired'): ClusterFiles => ({
+  ...files,
+  sshKey: `${files.sshKey}.${suffix}`,
+  sshPublicKey: `${files.sshKey}.${suffix}.pub`,
+});
+
+/** The private key comes last, so a pair is complete if that file exists. */
+function copyPair(from: ClusterFiles, to: ClusterFiles): void {
+  for (const file of ['sshPublicKey', 'sshKey'] as const) replaceFileSync(to[file], readFileSync(from[file], 'utf8'));
+}
+
+/** Throws `refused` while the previous key is still in use, and `partly` afterwards. A rerun continues. */
+export function rotateSshKey(here: Workspace): Promise<RotatedSshKey> {
+  const { files } = needCluster(here);
+  const [next, old, retired] = [keyFiles(files, 'new'), keyFiles(files, 'old'), keyFiles(files, 'retired')];
+  clusterPublicKey(files);
+  return withLease(here, async (ws) => {
+    const machines = Object.keys(ws.cluster().state.machines);
+    propose(ws, stepOn('update', machines, 'add a new SSH key, test it, and remove the previous one'));
+    if (!existsSync(old.sshKey)) {
+      await authorizeNext(ws, files, next);
+      copyPair(files, old);
+    }
+    if (existsSync(next.sshKey)) copyPair(next, files);
+    for (const file of [next.sshKey, next.sshPublicKey]) rmSync(file, { force: true });
+    ws.consents.add([clusterClaim(ws.clusterName, clusterPublicKey(files))]);
+    if (ws.cluster().state.hasController === true) await updateController(ws);
+    await removePrevious(ws, files, old);
+    if (await hasSwarm(ws))
+      await withSwarm(ws, ws.cluster(), (swarm) =>
+        keysRecord.update(swarm, (keys) => ({ ...keys, ssh: keyIdsOf(files).ssh })),
+      );
+    // Listed hosts that are not in use, and disk snapshots, accept only this key.
+    for (const file of ['sshKey', 'sshPublicKey'] as const) renameSync(old[file], retired[file]);
+    return { publicKey: clusterPublicKey(files), machines };
+  });
+}
+
+async function authorizeNext(ws: Workspace, current: ClusterFiles, next: ClusterFiles): Promise<void> {
+  if (!existsSync(next.sshKey)) {
+    const { privateKey, publicKey } = generateSshKeyPair(`belt-${ws.clusterName}`);
+    replaceFileSync(next.sshPublicKey, `${publicKey}\n`);
+    replaceFileSync(next.sshKey, privateKey);
+  }
+  const logins = [loginWith(ws, current), loginWith(ws, next)];
+  const failure = await onMachines(ws, 'Adding the new key', async (machine) => {
+    // The second run changes nothing, and proves that the new key gives root access.
+    for (const login of logins) await login(machine, script('add', machine, current, next));
+  });
+  if (failure !== null)
+    throw new BeltError('refused', `The SSH key was not replaced. Failed to add the new key on ${failure}`, {
+      hint: { commands: [cmd`belt ls`], text: 'Start or remove those machines, then rerun belt ssh-key rotate.' },
+    });
+}
+
+async function removePrevious(ws: Workspace, current: ClusterFiles, old: ClusterFiles): Promise<void> {
+  const [login, oldLogin] = [loginWith(ws, current), loginWith(ws, old)];
+  const isRejected = (error: unknown): boolean | Promise<never> =>
+    isBeltError(error, 'ssh_auth') || Promise.reject(error);
+  const failure = await onMachines(ws, 'Removing the previous key', async (machine) => {
+    const remove = script('remove', machine, old, current);
+    // The controller may have created a machine with the previous key since an interrupted run.
+    if (await login(machine, remove).catch(isRejected)) {
+      await oldLogin(machine, script('add', machine, old, current));
+      await login(machine, remove);
+    }
+    if (!(await oldLogin(machine, 'true').catch(isRejected)))
+      throw new BeltError('failed', `${machine.name} accepts the key from another source than authorized_keys`);
+  });
+  if (failure !== null)
+    throw new BeltError('partly', `The new SSH key is in use. Failed to remove the previous key from ${failure}`, {
+      hint: cmd`belt ssh-key rotate`,
+    });
+}
+
+function script(
+  action: 'add' | 'remove',
+  { sshUser: user }: MachineRecord,
+  old: ClusterFiles,
+  next: ClusterFiles,
+): string {
+  const blobOf = (files: ClusterFiles): string => {
+    const [, blob] = /^\S+ ([A-Za-z0-9+/=]{60,})/.exec(clusterPublicKey(files)) ?? [];
+    if (blob !== undefined) return blob;
+    throw new BeltError('state_damaged', `${files.sshPublicKey} is not a public key`, {
+      hint: cmd`ssh-keygen -y -f ${files.sshKey}`,
+    });
+  };
+  return renderShell('system/ssh-key.sh', { action, user, old: blobOf(old), new: blobOf(next) });
+}
+
+/** Returns a function that runs a script as root, over a new connection with the key in `files`. */
+function loginWith(ws: Workspace, files: ClusterFiles): (machine: MachineRecord, text: string) => Promise<undefined> {
+  const access = new RemoteAccess(ws, { ...ws.cluster(), files });
+  return async (machine, text) => {
+    const signal = within(TIMEOUT_MS.machine, ws.signal);
+    await using connection = await access.connect(machine, signal, TIMEOUT_MS.connect);
+    const { code, stderr } = await connection.exec(asRoot(machine, text), { signal });
+    if (code !== 0)
+      throw new BeltError('remote_command', machineSays(machine.name, stderr.trim() || `exit code ${code}`));
+    return undefined;
+  };
+}
+
+/** Returns the machines on which `act` failed, with the first reason, or null. */
+async function onMachines(
+  ws: Workspace,
+  title: string,
+  act: (machine: MachineRecord) => Promise<void>,
+): Promise<string | null> {
+  const machines = Object.values(ws.cluster().state.machines);
+  const outcomes = await ws.during('change', title, machines.length, (report) =>
+    runAll(machines, act, {
+      limit: MACHINES_AT_ONCE,
+      signal: ws.signal,
+      nameOf: ({ name }) => name,
+      onDone: (_outcome, done, failed) => report({ done, failed }),
+    }),
+  );
+  ws.signal.throwIfAborted();
+  const failed = outcomes.filter((outcome) => !outcome.ok);
+  return failed[0] === undefined
+    ? null
+    : `${compressNames(failed.map(({ name }) => name))}: ${failed[0].error.message}`;
+}

@@ -1,0 +1,45 @@
+/** The webhook and the heartbeat URL, as the controller on a manager has them. */
+import { failureIn } from '../../errors.ts';
+import { callWebhook } from '../../http/webhook.ts';
+import { redact } from '../../input/secrets.ts';
+import { type Notice, noticeDocument } from '../../planning/problems/notices.ts';
+import type { WorkspaceView } from '../../workspace/workspace.ts';
+import { hiddenValues, ownSetup } from '../controller/controller-secret.ts';
+
+export const NOTIFY_SECRETS = {
+  webhook: 'notify.webhook',
+  format: 'notify.format',
+  heartbeat: 'notify.heartbeat',
+} as const;
+
+/** A problem must last for two checks, and at most this long, ms. */
+const SETTLE_MAX_MS = 60_000;
+
+/** Each function returns why its request failed, or null. Without its URL, it does nothing. */
+export interface Channel {
+  readonly settleMs: number;
+  send(notice: Notice): Promise<string | null>;
+  beat(): Promise<string | null>;
+}
+
+/** Null if notifications are off, and on an operator's computer. */
+export function openChannel(ws: WorkspaceView): Channel | null {
+  const setup = ownSetup(ws);
+  const [webhook, format, heartbeat] = Object.values(NOTIFY_SECRETS).map(
+    (name) => setup?.secrets.find((secret) => secret.name === name)?.value,
+  );
+  if (setup === null || (webhook ?? heartbeat) === undefined) return null;
+  const isSlack = format === undefined ? webhook?.startsWith('https://hooks.slack.com/') : format === 'format=slack';
+  const call = async (what: string, url: string | undefined, document: object | null): Promise<string | null> => {
+    const failure = url === undefined ? undefined : await callWebhook(url, document, ws.signal).catch(failureIn);
+    return failure ? `Failed to call the ${what}: ${failure.message}` : null;
+  };
+  return {
+    settleMs: Math.min(2 * setup.everyMs, SETTLE_MAX_MS),
+    send: ({ event, about }) => {
+      const safe = { event, about: { ...about, message: redact(about.message, hiddenValues(ws)) } };
+      return call('webhook', webhook, noticeDocument(safe, ws.clusterName, isSlack ? 'slack' : 'json'));
+    },
+    beat: () => call('heartbeat URL', heartbeat, null),
+  };
+}

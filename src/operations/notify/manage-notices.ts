@@ -1,0 +1,100 @@
+/** `belt notify`: turns notifications on and off, tests them, and lists the tracked problems. */
+import { lookFor, whileFailing } from '../../concurrency/poll.ts';
+import { BeltError, cmd } from '../../errors.ts';
+import type { Tracked } from '../../planning/problems/notices.ts';
+import { readInstallation } from '../../swarm/controller/record.ts';
+import { noticesRecord, testRecord } from '../../swarm/notify/record.ts';
+import { CONFLICTS, type RecordClient } from '../../swarm/records/cluster-record.ts';
+import { endDryRun } from '../../workspace/propose.ts';
+import { withSwarm } from '../../workspace/swarm-session.ts';
+import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
+import { NOTIFY_SECRETS } from './channel.ts';
+import { NOTIFY_PURPOSE, notifySecrets } from './notify-settings.ts';
+import { ensureController } from '../controller/ensure-controller.ts';
+
+/** A standby may have to take over first, and each request can take 20 s. */
+const TEST = { forMs: 150_000, everyMs: 500 } as const;
+
+export async function areNoticesEnabled(swarm: RecordClient): Promise<boolean> {
+  return (await noticesRecord.read(swarm))?.value.isEnabled === true && (await readInstallation(swarm)) !== null;
+}
+
+async function requireEnabled(swarm: RecordClient): Promise<void> {
+  if (!(await areNoticesEnabled(swarm)))
+    throw new BeltError('failed', 'Notifications are not enabled', { hint: cmd`belt notify enable` });
+}
+
+/** Ends with a test from the managers. Throws `config` without a URL, and `failed` if the test fails. */
+export async function enableNotices(ws: Workspace): Promise<void> {
+  const secrets = await notifySecrets(ws);
+  if (secrets.length === 0)
+    throw new BeltError('config', 'No webhook or heartbeat URL is configured', {
+      hint: { commands: [cmd`belt cluster update notify.webhook=-`], text: 'You can also set $BELT_NOTIFY_WEBHOOK.' },
+    });
+  await ensureController(ws, { purpose: NOTIFY_PURPOSE, secrets });
+  endDryRun(ws, []);
+  await withSwarm(ws, ws.cluster(), async (swarm) => {
+    await setEnabled(ws, swarm, true);
+    await runTest(ws, swarm);
+  });
+}
+
+export async function disableNotices(ws: Workspace): Promise<void> {
+  const secrets = Object.values(NOTIFY_SECRETS).map((name) => ({ name, value: null, label: name }));
+  await ensureController(ws, { purpose: 'stop notifications', secrets });
+  endDryRun(ws, []);
+  await withSwarm(ws, ws.cluster(), (swarm) => setEnabled(ws, swarm, false));
+  if ((await notifySecrets(ws)).length > 0)
+    ws.tell('controller', 'belt apply enables notifications again until you remove the URLs from the configuration.');
+}
+
+async function setEnabled(ws: WorkspaceView, swarm: RecordClient, isEnabled: boolean): Promise<void> {
+  const update = (): Promise<unknown> =>
+    noticesRecord.update(swarm, (record) => ({ ...record, isEnabled, problems: isEnabled ? record.problems : [] }));
+  await whileFailing('refused', update, CONFLICTS, ws.signal);
+}
+
+export function testNotices(ws: WorkspaceView): Promise<void> {
+  return withSwarm(ws, ws.cluster(), async (swarm) => {
+    await requireEnabled(swarm);
+    await runTest(ws, swarm);
+  });
+}
+
+async function runTest(ws: WorkspaceView, swarm: RecordClient): Promise<void> {
+  await testRecord.update(swarm, (test) => ({ ...test, isRequested: true, failure: null }));
+  const look = async (): Promise<{ readonly failure: string | null } | null> => {
+    const test = (await testRecord.read(swarm))?.value;
+    return test?.isRequested === false ? test : null;
+  };
+  const answer = await ws.during('check', 'Waiting for the managers to send a test', null, () =>
+    lookFor(look, TEST, ws.signal),
+  );
+  if (answer === null)
+    throw new BeltError('timeout', 'Timed out waiting for the controller to send a test', {
+      hint: cmd`belt swarm status`,
+    });
+  if (answer.failure !== null)
+    throw new BeltError('failed', answer.failure, {
+      hint: {
+        commands: [cmd`belt notify enable`],
+        text: 'Correct the URL first, and check that the managers can reach it.',
+      },
+    });
+}
+
+export interface ProblemRow extends Pick<Tracked, 'id' | 'message' | 'command'> {
+  readonly since: string;
+  readonly status: 'pending' | 'undelivered' | 'notified' | 'ending';
+}
+
+export function listProblems(ws: WorkspaceView): Promise<ProblemRow[]> {
+  return withSwarm(ws, ws.cluster(), async (swarm) => {
+    await requireEnabled(swarm);
+    return ((await noticesRecord.read(swarm))?.value.problems ?? []).map(({ state, endedAt, since, ...problem }) => ({
+      ...problem,
+      since: new Date(since).toISOString(),
+      status: ({ new: 'pending', due: 'undelivered', sent: endedAt === null ? 'notified' : 'ending' } as const)[state],
+    }));
+  });
+}

@@ -1,0 +1,26 @@
+/** Which SSH key is current, and which former managers still have keys on their disks. Keys appear as digests. */
+import * as v from 'valibot';
+
+import { ClusterRecord } from './cluster-record.ts';
+
+const FormerManager = v.object({
+  name: v.string(),
+  driver: v.string(),
+  /** The machine's ID and creation time, because names are reused. */
+  machine: v.string(),
+  ca: v.string(),
+  /** Whether it ran the controller, which has the SSH key and credentials. */
+  hadController: v.boolean(),
+  /** The record's `ssh` when it left. */
+  ssh: v.nullable(v.string()),
+});
+export type FormerManager = v.InferOutput<typeof FormerManager>;
+
+const Keys = v.object({
+  version: v.literal(1),
+  /** Null until the first rotation. */
+  ssh: v.nullable(v.string()),
+  former: v.array(FormerManager),
+});
+
+export const keysRecord = new ClusterRecord('keys', Keys, { empty: { version: 1, ssh: null, former: [] } });
