@@ -47,6 +47,7 @@ import {
 } from './sweep.ts';
 import { listTypes } from './types.ts';
 import { imageProblems, noImage, noMachinesIn, optionProblems } from './validate.ts';
+import { requireWrite } from './permissions.ts';
 
 /** Names written before the next look: what Azure takes in a minute. */
 const NAMES_A_ROUND = 500;
@@ -247,6 +248,10 @@ class AzureDriver implements Driver {
     return sweepAll((await this.#api()).look(), wanted, signal, (cluster, vm, name, sweep) =>
       this.#machine(cluster, vm, name, sweep),
     );
+  }
+
+  async verifyWrite({ id }: Machine, _cluster: ClusterTag, signal: AbortSignal): Promise<void> {
+    await requireWrite(await this.#api(), placeOf(id).group, signal);
   }
 
   async power(ids: readonly string[], action: PowerAction, signal: AbortSignal): Promise<Outcome[]> {

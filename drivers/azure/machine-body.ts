@@ -71,6 +71,9 @@ function storageProfile(order: CreateOrder, options: AzureOptions): NonNullable<
   };
 }
 
+const identityOf = ({ machine_identity: id }: AzureOptions): Pick<VirtualMachine, 'identity'> =>
+  id === undefined ? {} : { identity: { type: 'UserAssigned', userAssignedIdentities: { [id]: {} } } };
+
 /** One named machine with its interface, which goes when it goes. */
 export function machineBody(
   order: CreateOrder,
@@ -81,6 +84,7 @@ export function machineBody(
 ): VirtualMachine {
   return {
     location: machine.region,
+    ...identityOf(options),
     tags: { ...orderTags(order, options), 'belt.name': machine.name },
     ...(machine.zone === null ? {} : { zones: [machine.zone] }),
     hardwareProfile: { vmSize: type },
@@ -106,6 +110,7 @@ export function scaleSetBody(
   const { customData, ...os } = osProfile(order, options);
   return {
     location: place.region,
+    ...identityOf(options),
     tags: { ...orderTags(order, options), ...splitNames(names) },
     ...(place.zone === null ? {} : { zones: [place.zone] }),
     sku: { name: order.type, capacity: names.length },

@@ -22,6 +22,17 @@ export const AzureOptions = v.strictObject({
   tenant_id: v.optional(Uuid),
   client_id: v.optional(v.pipe(v.string(), v.minLength(1))),
   client_secret: v.optional(v.pipe(v.string(), v.minLength(1))),
+  /** The resource ID of a user-assigned identity for new machines. */
+  machine_identity: v.optional(
+    v.pipe(
+      v.string(),
+      v.regex(
+        /^\/subscriptions\/\S+\/userAssignedIdentities\/[^/\s]+$/,
+        'must be the resource ID of a user-assigned identity',
+      ),
+      hasEffect({ first: 'tell', does: 'gives new machines the identity' }),
+    ),
+  ),
   /** Log in with this machine's managed identity. `client_id` selects a user-assigned identity. */
   managed_identity: v.optional(
     v.pipe(v.boolean(), hasEffect({ first: 'tell', does: "sets login with this machine's managed identity to" })),

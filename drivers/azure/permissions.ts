@@ -1,5 +1,5 @@
 /** What the caller's role allows in a resource group. */
-import { failureIn } from '../../src/errors.ts';
+import { BeltError, cmd, failureIn } from '../../src/errors.ts';
 import type { AzureApi } from './api.ts';
 import { readRaw } from './raw.ts';
 
@@ -12,9 +12,8 @@ interface Permissions {
  * group deletes them too. False when Azure does not report the permissions.
  */
 export async function readsEverything(api: AzureApi, group: string, signal: AbortSignal): Promise<boolean> {
-  const id = `/subscriptions/${api.subscription}/resourceGroups/${group}/providers/Microsoft.Authorization/permissions`;
   try {
-    const { value = [] } = await readRaw<Permissions>(api, 'groupRead', id, '2022-04-01', signal);
+    const { value = [] } = await readPermissions(api, group, signal);
     return value.some(
       ({ actions = [], notActions = [] }) =>
         actions.some((action) => /^\*(\/read)?$/i.test(action)) &&
@@ -26,4 +25,25 @@ export async function readsEverything(api: AzureApi, group: string, signal: Abor
     // A group that is gone has nothing to hide.
     return error.reason === 'ResourceGroupNotFound';
   }
+}
+
+function readPermissions(api: AzureApi, group: string, signal: AbortSignal): Promise<Permissions> {
+  const id = `/subscriptions/${api.subscription}/resourceGroups/${group}/providers/Microsoft.Authorization/permissions`;
+  return readRaw<Permissions>(api, 'groupRead', id, '2022-04-01', signal);
+}
+
+/** Throws `driver_auth` if no role of the caller can create machines in the group. */
+export async function requireWrite(api: AzureApi, group: string, signal: AbortSignal): Promise<void> {
+  const action = 'Microsoft.Compute/virtualMachines/write';
+  // Azure allows one wildcard in a pattern.
+  const covers = (pattern: string): boolean => {
+    const [head = '', tail] = pattern.toLowerCase().split('*');
+    const wanted = action.toLowerCase();
+    return tail === undefined ? wanted === head : wanted.startsWith(head) && wanted.endsWith(tail);
+  };
+  const { value = [] } = await readPermissions(api, group, signal);
+  if (!value.some(({ actions = [], notActions = [] }) => actions.some(covers) && !notActions.some(covers)))
+    throw new BeltError('driver_auth', `The Azure role does not allow ${action} in ${group}`, {
+      hint: cmd`belt keep --policy`,
+    });
 }

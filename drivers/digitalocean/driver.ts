@@ -106,7 +106,7 @@ class DigitalOceanDriver implements Driver {
         vcpus: size.vcpus,
         pricePerHour: size.price_hourly,
         regions: size.regions,
-        isSpecial: size.slug.startsWith('gpu-'),
+        isSpecial: /^(gpu|c\d?|m\d?|so[\d_]*)-/.test(size.slug),
       }))
       .sort((a, b) => a.memoryMb - b.memoryMb || a.pricePerHour - b.pricePerHour);
   }
@@ -180,6 +180,10 @@ class DigitalOceanDriver implements Driver {
   async list(cluster: ClusterTag | ClusterName, signal: AbortSignal): Promise<Machine[]> {
     const droplets = await (await this.#api()).look().dropletsByTag(whoseTag(cluster), signal);
     return droplets.map((droplet) => machineOf(droplet, this.#options, this.#pace.now()));
+  }
+
+  async verifyWrite({ id }: Machine, { clusterId }: ClusterTag, signal: AbortSignal): Promise<void> {
+    await (await this.#api()).look().tagDroplets(clusterTag(clusterId), true, [Number(id)], signal);
   }
 
   async power(ids: readonly string[], action: PowerAction, signal: AbortSignal): Promise<Outcome[]> {

@@ -101,12 +101,19 @@ export function admits(firewall: Firewall | undefined, id: string, settings: Bal
 
 /**
  * The latest sample of each droplet. The API does not document the series. They are labeled `server: node-ID`, and 0
- * means that the check fails. A droplet without such a series is `unknown`.
+ * means that the check fails. A droplet without such a series is `unknown`. `addedAt` has the droplets that
+ * were just added, in s since 1970. They are `starting` until they have a sample from after their first checks.
  */
-export function healthIn(ids: readonly number[], metrics: v.InferOutput<typeof HealthMetrics> | null) {
-  const latest = new Map(metrics?.data.result.map(({ metric, values }) => [metric['server'], values.at(-1)?.[1]]));
+export function healthIn(
+  ids: readonly number[],
+  metrics: v.InferOutput<typeof HealthMetrics> | null,
+  addedAt: ReadonlyMap<number, number> = new Map(),
+) {
+  const latest = new Map(metrics?.data.result.map(({ metric, values }) => [metric['server'], values.at(-1)]));
   const healthOf = (id: number): MemberHealth => {
-    const value = Number(latest.get(`node-${id}`));
+    const sample = latest.get(`node-${id}`);
+    if (metrics !== null && Number(sample?.[0] ?? 0) < (addedAt.get(id) ?? 0)) return 'starting';
+    const value = Number(sample?.[1]);
     if (Number.isNaN(value)) return 'unknown';
     return value > 0 ? 'healthy' : 'unhealthy';
   };

@@ -41,6 +41,8 @@ class DigitalOceanBalancers implements LoadBalancers {
   readonly pricePerHour = 12 / 672;
   readonly #options: DigitalOceanOptions;
   readonly #api: DigitalOceanApi;
+  /** Health is sampled every two minutes, so a returning droplet still has its sample from before the maintenance. */
+  readonly #addedAt = new Map<number, number>();
 
   constructor(options: DigitalOceanOptions, api: DigitalOceanApi) {
     this.#options = options;
@@ -48,6 +50,7 @@ class DigitalOceanBalancers implements LoadBalancers {
   }
 
   async list({ clusterId }: ClusterTag, signal: AbortSignal): Promise<Balancer[]> {
+    for (const [id, at] of this.#addedAt) if (this.#api.pace.now() / 1000 - at > SAMPLES_S) this.#addedAt.delete(id);
     const prefix = balancerPrefix(clusterId);
     const own = (await this.#api.look().loadBalancers(signal)).filter(({ name }) => name.startsWith(prefix));
     const firewalls = own.length > 0 && this.#options.firewall ? await this.#api.firewalls(signal) : null;
@@ -61,7 +64,11 @@ class DigitalOceanBalancers implements LoadBalancers {
         region,
         address: one.ip || null,
         settings: settings !== null && (firewalls === null || admits(firewall, one.id, settings)) ? settings : null,
-        members: healthIn(one.droplet_ids, one.droplet_ids.length === 0 ? null : await this.#metrics(one, signal)),
+        members: healthIn(
+          one.droplet_ids,
+          one.droplet_ids.length === 0 ? null : await this.#metrics(one, signal),
+          this.#addedAt,
+        ),
       });
     }
     return balancers;
@@ -83,6 +90,7 @@ class DigitalOceanBalancers implements LoadBalancers {
     const ids = machines.map(({ id }) => id);
     await this.#changeMembers('POST', cluster, key, ids, signal);
     await this.#api.pace.sleep(FIRST_CHECKS_MS, signal);
+    for (const id of ids) this.#addedAt.set(Number(id), Math.floor(this.#api.pace.now() / 1000));
   }
 
   /** The API does not report when a droplet's last connection has ended. */

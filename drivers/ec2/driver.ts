@@ -171,6 +171,12 @@ class Ec2Driver implements Driver {
     return machines;
   }
 
+  async verifyWrite({ id, region: name }: Machine, _cluster: ClusterTag, signal: AbortSignal): Promise<void> {
+    const region = await this.#regions.open(name);
+    const input = { Resources: [id.slice(id.indexOf('/') + 1)], Tags: [{ Key: 'belt', Value: '1' }] };
+    await region.call('tags', new region.sdk.CreateTagsCommand(input), signal);
+  }
+
   async power(ids: readonly string[], action: PowerAction, signal: AbortSignal): Promise<Outcome[]> {
     if (action === 'pause' || action === 'unpause') return cannotPause(ids, 'EC2 does not support pausing an instance');
     const request = this.#request((region, InstanceIds) => {

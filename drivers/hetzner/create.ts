@@ -31,7 +31,21 @@ interface Accepted {
   readonly actions: readonly Action[];
 }
 
-export class Creation {
+/** Orders the servers that are sold out again with each of `fallback_types`. */
+export async function* createServers(api: Api, order: CreateOrder): AsyncIterable<Created> {
+  let { machines } = order;
+  const types = [...new Set([order.type, ...api.options.fallback_types])];
+  for (const type of types) {
+    const soldOut = new Set<string>();
+    for await (const one of new Creation(api, { ...order, type, machines }).run())
+      if ('failed' in one && one.error.code === 'driver_capacity' && type !== types.at(-1)) soldOut.add(one.failed);
+      else yield one;
+    machines = machines.filter(({ name }) => soldOut.has(name));
+    if (machines.length === 0) return;
+  }
+}
+
+class Creation {
   readonly #api: Api;
   readonly #order: CreateOrder;
   /** Errors that further requests would only repeat, by location. The empty key is for all locations. */
@@ -90,8 +104,8 @@ export class Creation {
       const settled = await this.#api.settle(accepted.flatMap((one) => one.actions));
       actions = new Map(settled.map((action) => [action.id, action]));
     } catch (error) {
-      // These servers are billed, so they are recorded. One that awaits its address stays in the order.
-      for (const { machine, server } of accepted) if (machine.privateIpv4 === undefined) yield this.#machineOf(server);
+      // These servers are billed, so they are recorded. One that has not been started stays in the order.
+      for (const { machine, server } of accepted) if (!this.#startsLater(machine)) yield this.#machineOf(server);
       throw error;
     }
     yield* this.#finish(
@@ -119,7 +133,16 @@ export class Creation {
     }
   }
 
-  #body({ name, region, privateIpv4 }: OrderedMachine, { networks, groups, firewall, keys }: Setup) {
+  /**
+   * A server that boots while its network attaches can miss its private interface. A separate start costs requests
+   * that the hourly limit does not allow for a large order.
+   */
+  #startsLater({ privateIpv4 }: OrderedMachine): boolean {
+    return privateIpv4 !== undefined || this.#order.machines.length <= WAVE;
+  }
+
+  #body(machine: OrderedMachine, { networks, groups, firewall, keys }: Setup) {
+    const { name, region, privateIpv4 } = machine;
     const [order, { image, public_addresses: isPublic, ipv6 }] = [this.#order, this.#api.options];
     const network = networks.get(name) as Network;
     return {
@@ -142,7 +165,7 @@ export class Creation {
       placement_group: groups.get(name),
       // Only `attach_to_network` takes an address, and the server must have it before it boots.
       networks: privateIpv4 === undefined ? [network.id] : [],
-      start_after_create: privateIpv4 === undefined,
+      start_after_create: !this.#startsLater(machine),
     };
   }
 
@@ -152,7 +175,7 @@ export class Creation {
       try {
         const error = actions.map(actionError).find((one) => one !== null);
         if (error !== undefined) throw error;
-        if (machine.privateIpv4 !== undefined) await this.#startAt(server, machine.privateIpv4);
+        if (this.#startsLater(machine) || server.status === 'off') await this.#startAt(server, machine.privateIpv4);
         return [this.#machineOf(server)];
       } catch (thrown) {
         const error = failureIn(thrown);
@@ -162,9 +185,9 @@ export class Creation {
     });
   }
 
-  async #startAt(server: Server, ip: string): Promise<void> {
+  async #startAt(server: Server, ip: string | undefined): Promise<void> {
     const network = networkOf(server);
-    if (network.ip === null)
+    if (network.ip === null && ip !== undefined)
       await this.#api
         .run('server', server.id, 'attach_to_network', { network: network.id, ip })
         .catch(ignoring('server_already_attached'));

@@ -6,7 +6,7 @@ import { needAnswer } from '../../src/provision/reach.ts';
 import { cmd } from '../../src/errors.ts';
 import { Api, type ApiPorts, TOKEN_REQUIRED } from './api.ts';
 import { destroy, power, resize } from './changes.ts';
-import { Creation } from './create.ts';
+import { createServers } from './create.ts';
 import { machineOf } from './machine.ts';
 import { DEFAULT_IMAGE, type HetznerOptions } from './options.ts';
 import { LABELS, owned, withLabel } from './resources.ts';
@@ -42,8 +42,12 @@ export function createDriver(options: HetznerOptions, ports: ApiPorts = {}): Dri
       const listed = await types('', () => open(signal).look().list('server_type', ServerType));
       return machineTypes(listed, options.region, now());
     },
-    async *create(order, signal) {
-      yield* new Creation(open(signal), order).run();
+    create: (order, signal) => createServers(open(signal), order),
+    async verifyWrite({ id }, _cluster, signal) {
+      // An update without fields changes nothing.
+      await open(signal)
+        .look()
+        .call('PUT', `servers/${encodeURIComponent(id)}`, {});
     },
     async list(cluster, signal) {
       const api = open(signal).look();

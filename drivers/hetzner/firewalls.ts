@@ -100,7 +100,11 @@ export async function putRules(
     );
   if (found !== undefined && missing.length + surplus.length > 0)
     await api.run('firewall', found.id, 'set_rules', { rules });
-  return { firewall: found ?? (await createOwned(api, 'firewall', Firewall, cluster, { name, rules })), difference };
+  if (found !== undefined) return { firewall: found, difference };
+  // If the name was taken, this is another run's firewall, with that run's rules.
+  const firewall = await createOwned(api, 'firewall', Firewall, cluster, { name, rules });
+  await putRules(api, cluster, name, firewall, wanted, keepsOwn);
+  return { firewall, difference };
 }
 
 /** Creates or repairs the firewall of all servers, applies it to `servers`, and returns its ID. */

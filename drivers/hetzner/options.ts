@@ -18,6 +18,8 @@ export const HetznerOptions = v.strictObject({
   firewall: v.optional(v.boolean(), true),
   /** Whether machines join spread placement groups. */
   spread: v.optional(v.boolean(), true),
+  /** Server types to try, in order, when the requested one is sold out. */
+  fallback_types: v.optional(v.array(v.pipe(v.string(), v.minLength(1))), []),
   ipv6: v.optional(v.boolean(), false),
   public_addresses: v.optional(v.boolean(), true),
   calls_per_hour: v.optional(count(1, 1_000_000), 3_600),

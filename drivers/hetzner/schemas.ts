@@ -58,6 +58,7 @@ export const ServerType = v.object({
   /** GB. */
   memory: v.number(),
   architecture: v.string(),
+  cpu_type: v.optional(v.string()),
   prices: Prices,
   locations: v.array(
     v.object({

@@ -9,10 +9,7 @@ function offering({ locations }: ServerType, nowMs: number): ServerType['locatio
   );
 }
 
-/**
- * A type that is only sold out stays in the list. Otherwise a memory size would change its meaning with the stock, and
- * groups would replace their machines. Prices exclude VAT, and `pricePerHour` is the price in `home`.
- */
+/** A type that is only sold out stays in the list. Prices exclude VAT, and `pricePerHour` is the price in `home`. */
 export function machineTypes(types: readonly ServerType[], home: string, nowMs: number): MachineType[] {
   return types
     .map((type) => {
@@ -24,7 +21,9 @@ export function machineTypes(types: readonly ServerType[], home: string, nowMs: 
         pricePerHour: prices[home] ?? (type.prices.length === 0 ? null : Math.max(...Object.values(prices))),
         regionPrices: prices,
         regions: offering(type, nowMs).map(({ name }) => name),
-        isSpecial: type.architecture !== 'x86',
+        soldOutIn: offering(type, nowMs).flatMap(({ name, available }) => (available ? [] : name)),
+        isArm: type.architecture !== 'x86',
+        isSpecial: type.cpu_type === 'dedicated',
       };
     })
     .filter(({ regions }) => regions.length > 0)

@@ -153,6 +153,11 @@ class OpenStackDriver implements Driver {
     return machines;
   }
 
+  async verifyWrite({ id }: Machine, { clusterId }: ClusterTag, signal: AbortSignal): Promise<void> {
+    const path = `/servers/${id.slice(id.lastIndexOf('/') + 1)}/tags/${encodeURIComponent(clusterTag(clusterId))}`;
+    await this.#cloud.region(regionOfId(id)).look().call('nova', 'PUT', path, {}, signal);
+  }
+
   async power(ids: readonly string[], action: PowerAction, signal: AbortSignal): Promise<Outcome[]> {
     const { outcomes } = await changeAll(this.#cloud, ids, powerChange(action, signal), signal);
     return outcomes;

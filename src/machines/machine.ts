@@ -53,6 +53,10 @@ export interface MachineType {
   readonly regionPrices?: Readonly<Record<string, number>> | undefined;
   /** Regions that offer it; null where it is on offer everywhere or the table is the offline one. */
   readonly regions: readonly string[] | null;
+  /** The regions in which it is sold out now. Missing if the cloud does not report its stock. */
+  readonly soldOutIn?: readonly string[] | undefined;
+  /** Not x86. An amount of memory selects it only if no x86 type fits, even one that is sold out. */
+  readonly isArm?: boolean | undefined;
   /** A costlier special-purpose type (GPUs, large disks). A memory size selects it only if no other type fits. */
   readonly isSpecial?: boolean | undefined;
   /** Listed, but this account cannot launch it. An amount of memory resolves to it only when no other type fits. */

@@ -15,6 +15,7 @@ export function checkedDriver(driver: Driver): Driver {
     name: driver.name,
     abilities: driver.abilities,
     validate: (signal, image, regions) => driver.validate(signal, image, regions),
+    verifyWrite: async (machine, cluster, signal) => driver.verifyWrite?.(machine, cluster, signal),
     types: (signal) => driver.types(signal),
     create: (order, signal) => checkedCreate(driver, order, signal),
     list: async (cluster, signal) => {

@@ -141,6 +141,8 @@ export interface Driver {
    * address may have been corrected since. Dials nothing.
    */
   asListed?(machine: Machine): Machine;
+  /** Rejects with `driver_auth` if the credentials cannot change this listed machine. Changes nothing. */
+  verifyWrite?(machine: Machine, cluster: ClusterTag, signal: AbortSignal): Promise<void>;
   /**
    * Outcomes carry the machine's id as `name`. What is already as asked is ok with a note. An unknown id is a failure.
    */

@@ -40,18 +40,36 @@ export function memoryOfSize(size: string): number | null {
   return memoryMb;
 }
 
+const soldOutIn = ({ soldOutIn: all = [] }: MachineType, regions: readonly string[]): string[] =>
+  regions.filter((region) => all.includes(region));
+
 /**
- * Which of two types that both satisfy is the better one: open to the account, for no special purpose, least memory,
- * then fewest vCPUs, then cheapest where prices are known, then the one its driver lists first.
+ * Orders the types that are large enough: open to the account, x86, in stock, general-purpose, and then the cheapest.
+ * Without prices, the least memory and the fewest vCPUs decide, and then the driver's order.
  */
-function compareTypes(a: MachineType, b: MachineType): number {
+function compareTypes(a: MachineType, b: MachineType, regions: readonly string[]): number {
   return (
     Number(a.isClosed ?? false) - Number(b.isClosed ?? false) ||
+    Number(a.isArm ?? false) - Number(b.isArm ?? false) ||
+    Number(soldOutIn(a, regions).length > 0) - Number(soldOutIn(b, regions).length > 0) ||
     Number(a.isSpecial ?? false) - Number(b.isSpecial ?? false) ||
+    (a.pricePerHour ?? Number.MAX_VALUE) - (b.pricePerHour ?? Number.MAX_VALUE) ||
     a.memoryMb - b.memoryMb ||
-    a.vcpus - b.vcpus ||
-    (a.pricePerHour === null || b.pricePerHour === null ? 0 : a.pricePerHour - b.pricePerHour)
+    a.vcpus - b.vcpus
   );
+}
+
+/** A warning if `size` is sold out in `regions`, or means a dearer type because the usual one is. */
+export function stockWarning(types: readonly MachineType[], size: string, regions: readonly string[]): string | null {
+  const usual = resolveSize(
+    types.map((type) => ({ ...type, soldOutIn: [] })),
+    size,
+    regions,
+  ).type;
+  const where = types.flatMap((type) => (type.name === usual ? soldOutIn(type, regions) : []));
+  if (where.length === 0) return null;
+  const { type } = resolveSize(types, size, regions);
+  return `${usual} is sold out in ${where.join(', ')}${type === usual ? '' : `, so new machines of size ${size} are ${type}`}`;
 }
 
 /** The types that `region` offers; all, when region is null. */
@@ -99,7 +117,7 @@ function nativeType(types: readonly MachineType[], name: string): ResolvedSize {
 }
 
 /**
- * The smallest type that satisfies `size` in every one of `regions` (none: anywhere). A native name may pass though the
+ * The cheapest type that satisfies `size` in every one of `regions` (none: anywhere). A native name may pass though the
  * list does not have it: the cloud has the last word. Throws `usage` for what is none, `driver_capacity` when nothing
  * is large enough.
  */
@@ -110,7 +128,7 @@ export function resolveSize(listed: readonly MachineType[], size: string, region
   // A plugin need not list its sizes. Its cloud then interprets the name.
   if (types.length === 0) return { type: size, memoryMb: null, pricePerHour: null };
   const everywhere = types.filter((type) => regions.every((region) => offered([type], region).length === 1));
-  const best = everywhere.filter((type) => type.memoryMb >= memoryMb).sort(compareTypes)[0];
+  const best = everywhere.filter((type) => type.memoryMb >= memoryMb).sort((a, b) => compareTypes(a, b, regions))[0];
   if (best !== undefined) return { type: best.name, memoryMb: best.memoryMb, pricePerHour: best.pricePerHour };
   throw tooSmall(everywhere, size, memoryMb, regions.length === 0 ? '' : ` in ${regions.join(', ')}`);
 }

@@ -21,6 +21,7 @@ export const EVENTS = {
   machines_unfound: 'warning',
   likely_range: 'warning',
   no_spot: 'warning',
+  sold_out: 'warning',
   snapshots_unknown: 'warning',
   agent_problem: 'warning',
   swarm_unknown: 'warning',

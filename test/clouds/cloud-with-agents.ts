@@ -30,7 +30,8 @@ export function cloudWithAgents(cloud: Driver) {
   const both: Driver = {
     ...local,
     validate: (...all) => cloud.validate(...all),
-    types: (until) => cloud.types(until),
+    // The local driver's own default region is not one of the cloud's.
+    types: async (until) => (await cloud.types(until)).map((type) => ({ ...type, regions: null })),
     async *create(order, until) {
       const failed = new Set<string>();
       for await (const one of cloud.create(order, until))

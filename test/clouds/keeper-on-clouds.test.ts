@@ -1,4 +1,4 @@
-/** A keeper with real agents on the Azure and OpenStack fakes: its printed policy, and withdrawn sizes and images. */
+/** A keeper with real agents on every cloud's fake: its printed policy, and withdrawn sizes and images. */
 import * as v from 'valibot';
 import { expect, onTestFinished, test } from 'vitest';
 
@@ -11,11 +11,22 @@ import { azureStage, signal } from '../drivers/azure-stage.ts';
 import { scaledPace } from '../drivers/scaled-pace.ts';
 import { startOpenStack } from '../fakes/openstack/service.ts';
 import { cloudWithAgents } from './cloud-with-agents.ts';
+import { DigitalOceanOptions } from '../../drivers/digitalocean/options.ts';
+import { createDriver as pluginDriver } from '../../drivers/plugin/driver.ts';
+import { PluginOptions } from '../../drivers/plugin/options.ts';
+import { hetznerStage } from '../drivers/hetzner/stage.ts';
+import { startDigitalOcean } from '../fakes/digitalocean/service.ts';
+import { askFake } from '../fakes/ec2/ask-fake.ts';
+import { startEc2 } from '../fakes/ec2/service.ts';
+import { PluginCloud } from '../fakes/plugin/cloud.ts';
 
 async function azure() {
   const { fake, driver, firewalls, allowances } = await azureStage();
+  const machine_identity =
+    '/subscriptions/s/resourceGroups/ops/providers/Microsoft.ManagedIdentity/userAssignedIdentities/belt';
   return {
-    driver: driver(),
+    driver: driver({ machine_identity }),
+    allowOnlyReads: () => void (fake.settings.role = ['*/read']),
     firewalls: firewalls(),
     allowances: allowances(),
     denied: fake.denied,
@@ -38,8 +49,62 @@ async function openstack() {
     allowances: createAllowances(options, { pace }),
     denied: fake.denied,
     region: 'RegionOne',
+    allowOnlyReads: () => void (fake.settings.accessRules = rules.filter(({ method }) => method === 'GET')),
     enforce: () => void (fake.settings.accessRules = rules),
   };
+}
+
+async function partsOf(name, options, pace) {
+  const load = (file) => import(`../../drivers/${name}/${file}.ts`);
+  const driver = (await load('driver')).createDriver(options, { pace });
+  return { driver, firewalls: await (await load('firewalls')).createFirewalls(options, { pace }) };
+}
+
+async function ec2() {
+  const pace = scaledPace(20);
+  const fake = await startEc2({ clock: pace.now });
+  onTestFinished(() => fake.close());
+  const reads = { Statement: [{ Effect: 'Allow', Action: 'ec2:Describe*', Resource: '*' }] };
+  return {
+    ...(await partsOf('ec2', askFake(fake.url), pace)),
+    region: 'eu-west-1',
+    enforce: () => void (fake.settings.policy = JSON.parse(controllerPolicy('ec2'))),
+    allowOnlyReads: () => void (fake.settings.policy = reads),
+  };
+}
+
+async function digitalocean() {
+  const pace = scaledPace(20);
+  const fake = await startDigitalOcean({ clock: pace.now });
+  onTestFinished(() => fake.close());
+  const login = { token: 'dop_v1_fake', api_url: fake.apiUrl, allow_from: ['203.0.113.7'] };
+  const scopes = JSON.parse(controllerPolicy('digitalocean')).token_scopes;
+  return {
+    ...(await partsOf('digitalocean', v.parse(DigitalOceanOptions, login), pace)),
+    denied: fake.violations,
+    region: 'nyc3',
+    enforce: () => void (fake.settings.scopes = scopes),
+    allowOnlyReads: () => void (fake.settings.scopes = scopes.filter((scope) => scope.endsWith(':read'))),
+  };
+}
+
+/** The usual type sells out after the cluster was created. */
+async function hetzner() {
+  const { fake, driver, firewalls, pace } = await hetznerStage();
+  return {
+    driver,
+    firewalls,
+    region: 'fsn1',
+    enforce: () => (fake.settings.soldOut.push('cx23@fsn1'), pace.sleep(60_000, signal)),
+    allowOnlyReads: () => void (fake.settings.isReadOnly = true),
+  };
+}
+
+async function plugin() {
+  const pace = scaledPace(20);
+  const fake = await PluginCloud.start(pace.now);
+  onTestFinished(() => fake.close());
+  return { driver: await pluginDriver(fake.plugin, v.parse(PluginOptions, {}), pace), region: 'north' };
 }
 
 const group = (name: string, region: string, more: string) =>
@@ -58,7 +123,7 @@ const groupsOf = async (belt) =>
     JSON.parse((await belt('group ls --json')).stdout).map((row) => [row.group, [row.ready, row.paused]]),
   );
 
-test.each(Object.entries({ azure, openstack }))(
+test.each(Object.entries({ azure, digitalocean, ec2, hetzner, openstack, plugin }))(
   '%s: a keeper replaces a worker with only the rights that --policy prints',
   async (_name, start) => {
     const cloud = await start();
@@ -68,25 +133,31 @@ test.each(Object.entries({ azure, openstack }))(
       group('mg', region, 'role: manager, topology: 1/1, size: 2gb') + group('web', region, 'count: 1, size: 2gb'),
     );
     expect(await belt('apply --yes')).toMatchObject({ exit: 0 });
-    cloud.enforce();
+    await cloud.enforce?.();
     await destroy('web1');
     await expectDown(belt, 'web1');
     expect(await belt('keep --once')).toMatchObject({ exit: 0 });
     expect(await groupsOf(belt)).toEqual({ mg: [1, null], web: [1, null] });
 
     // A keeper also reads quotas and updates firewalls, which machines of the local driver do not have.
-    await cloud.allowances([region], signal, false);
+    await cloud.allowances?.([region], signal, false);
     const rules = [
       { set: 'base', to: 'members', protocol: 'tcp', first: 80, last: 80, sources: [{ kind: 'members' }] },
     ];
     const machines = await cloud.driver.list(tag(), signal);
-    await cloud.firewalls.apply(
+    await cloud.firewalls?.apply(
       tag(),
       [{ region, network: null, rules, machines, managers: [], labelled: [] }],
       [],
       signal,
     );
-    expect(cloud.denied).toEqual([]);
+    await cloud.driver.verifyWrite?.(machines[0], tag(), signal);
+    expect(cloud.denied ?? []).toEqual([]);
+    expect(JSON.parse((await belt('plan --json')).stdout)).toMatchObject({ steps: [], waits: [] });
+
+    if (cloud.allowOnlyReads === undefined) return;
+    cloud.allowOnlyReads();
+    await expect(cloud.driver.verifyWrite(machines[0], tag(), signal)).rejects.toMatchObject({ code: 'driver_auth' });
   },
   180_000,
 );

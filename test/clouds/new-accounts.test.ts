@@ -69,7 +69,7 @@ test('Hetzner: a read-only token, a type that is sold out, then the server limit
   onTestFinished(() => (line.remove(), fake.close()));
   expect((await line.belt('create', '4gb', 'node1')).stderr).toContain('Read & Write');
   fake.settings.isReadOnly = false;
-  expect((await line.belt('create', '4gb', 'node1')).stderr).toContain('cx23 in hel1');
+  expect((await line.belt('create', 'cx23', 'node1')).stderr).toContain('cx23 in hel1');
   const ran = await line.belt('create', '4gb', 'node[1:8]', '--region', 'hel1');
   expect([ran.exit, fake.project.all('servers').length, fake.violations]).toEqual([3, 5, []]);
   expect(ran.stderr).toContain('Request a higher limit');

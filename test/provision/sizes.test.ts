@@ -42,10 +42,10 @@ describe('sizes', () => {
 
   test.each<[string, string[], string]>([
     ['512mb', ['nyc1'], 's-half'],
-    ['512mb', ['sgp1'], 's-1'],
+    ['512mb', ['sgp1'], 'c-1'],
     ['512mb', ['nyc1', 'fra1'], 's-half'],
-    ['512mb', ['nyc1', 'sgp1'], 's-1'],
-    ['600mb', [], 's-1'],
+    ['512mb', ['nyc1', 'sgp1'], 'c-1'],
+    ['600mb', [], 'c-1'],
     ['8192MB', [], 's-8'],
     ['8gb', [], 's-8'],
     ['9gb', [], 's-16'],
@@ -65,6 +65,16 @@ describe('sizes', () => {
     const resolve = (): string => resolveSize([type('t3.micro', 1024, 2, null)], size, []).type;
     if (may) expect(resolve()).toBe(size);
     else expect(resolve).toThrow(`Unknown size '${size}'`);
+  });
+
+  test('without prices, the least memory and then the fewest vCPUs decide', () => {
+    expect(
+      resolveSize(
+        TYPES.map((one) => ({ ...one, pricePerHour: null })),
+        '600mb',
+        [],
+      ).type,
+    ).toBe('s-1');
   });
 
   test('a whole list has all types, and the one that was meant', () => {

@@ -155,6 +155,8 @@ async function collectDriver(ws: Workspace, settings: Settings, name: string, al
     if (!isReplaced) all.setting(name, key, sourced, cwd);
   }
   const options = await ws.driverOptions(name, settings);
+  if (name === 'azure' && options['managed_identity'] === true && options['machine_identity'] === undefined)
+    ws.tell('controller_problem', 'A replaced manager will have no managed identity. Set azure.machine_identity.');
   const variables = await findDriver(name, env)?.onManager?.(options as never, env);
   for (const [variable, value] of Object.entries(variables ?? {})) all.variable(variable, value, false);
   const plugin = pluginOf(name, env);

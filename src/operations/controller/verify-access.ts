@@ -13,5 +13,7 @@ export async function verifyAccess(ws: Workspace): Promise<void> {
   const problems = await driver.validate(ws.signal);
   if (problems.length > 0)
     throw new BeltError('config', problems.map(({ key, message }) => `${key}: ${message}`).join('; '));
-  await driver.list(ws.cluster().tag, ws.signal);
+  const { tag } = ws.cluster();
+  const machine = (await driver.list(tag, ws.signal)).find(({ status }) => status === 'active');
+  if (machine !== undefined) await driver.verifyWrite?.(machine, tag, ws.signal);
 }

@@ -49,12 +49,12 @@ export async function observe({
   const marks = marksOf(adopted);
   const owners = ownersOf(desired.groups);
   const isFit = ({ name, size, memoryMb }: Machine): boolean => {
-    const { size: asked, withdrawn } = requests.get(owners.get(name)?.name ?? '') ?? {};
+    const { size: asked, withdrawn, leastMb } = requests.get(owners.get(name)?.name ?? '') ?? {};
     return (
       asked === undefined ||
       withdrawn !== undefined ||
       size === asked.type ||
-      (memoryMb !== null && memoryMb === asked.memoryMb)
+      (memoryMb !== null && memoryMb >= (leastMb ?? asked.memoryMb ?? 0) && memoryMb <= (asked.memoryMb ?? 0))
     );
   };
   const now = groupState.now(ws.ports);
@@ -138,11 +138,12 @@ function resizedFrom(
   group: Group | undefined,
   requests: GroupContext['requests'],
 ): string | undefined {
-  const { size: asked, leastMb = null, withdrawn } = requests.get(group?.name ?? '') ?? {};
+  const { size: asked, leastMb = null, withdrawn, followsStock } = requests.get(group?.name ?? '') ?? {};
   if (asked === undefined || size === asked.type || tags[SPEC_TAG] !== group?.mark) return undefined;
   // If the machine's type was withdrawn, an amount of memory now resolves to a larger type or to none.
   const isEnough =
-    leastMb !== null && (memoryMb === null || (memoryMb >= leastMb && memoryMb <= (asked.memoryMb ?? 0)));
+    leastMb !== null &&
+    (memoryMb === null || (memoryMb >= leastMb && (followsStock || memoryMb <= (asked.memoryMb ?? 0))));
   if (isEnough || withdrawn !== undefined) return undefined;
   // The cheapest sufficient type may have changed to another with about the same memory.
   const ratio = (memoryMb ?? 1) / (asked.memoryMb ?? memoryMb ?? 1);

@@ -7,7 +7,7 @@ import type { CreateAsk } from '../../provision/create-plan.ts';
 import type { MachineType, OrderedMachine } from '../../machines/machine.ts';
 import type { Driver, Problem } from '../../provision/driver.ts';
 import { regionsOffering, unknownRegion, unsearched } from '../../provision/places.ts';
-import { memoryOfSize, type ResolvedSize, resolveSize, whyWithdrawn } from '../../provision/sizes.ts';
+import { memoryOfSize, type ResolvedSize, resolveSize, stockWarning, whyWithdrawn } from '../../provision/sizes.ts';
 import { parseTopology } from '../../planning/topology/parse.ts';
 import { dealOut } from '../../planning/topology/placement.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
@@ -41,6 +41,8 @@ export interface Asked {
   readonly ask: CreateAsk;
   /** The requested amount of memory, MB. Null when the size is a type name. */
   readonly leastMb?: number | null;
+  /** Whether the type that an amount of memory means changes with the cloud's stock. */
+  readonly followsStock?: boolean;
   /** With `allowWithdrawn`: why the size or the image is unavailable. `ask` must not be ordered then. */
   readonly withdrawn?: string | undefined;
 }
@@ -102,6 +104,8 @@ export async function readAsk(ctx: WorkspaceView, words: Words, { allowWithdrawn
     noSize === null
       ? resolveSize(types, words.size, regions)
       : { type: words.size, memoryMb: null, pricePerHour: null };
+  const stock = noSize === null ? stockWarning(types, words.size, regions) : null;
+  if (stock !== null) ctx.tell('sold_out', stock);
   const native = await imageOf(ctx, name, image, machines).catch((error: unknown) => {
     if (!allowWithdrawn || !isBeltError(error, 'failed')) throw error;
     withdrawn.push(error.message);
@@ -109,8 +113,9 @@ export async function readAsk(ctx: WorkspaceView, words: Words, { allowWithdrawn
   });
   const ask = { driver: name, machines, type: size.type, memoryMb: size.memoryMb, image: native, spot: words.spot };
   const vcpus = types.find((type) => type.name === size.type)?.vcpus ?? null;
+  const followsStock = types.some(({ soldOutIn }) => soldOutIn !== undefined);
   const found = { size, vcpus, leastMb: memoryOfSize(words.size), withdrawn: withdrawn.join('; ') || undefined };
-  return { names, timeoutMs, driver, settings, options, ask, ...found };
+  return { names, timeoutMs, driver, settings, options, ask, ...found, followsStock };
 }
 
 async function cloudProblems(

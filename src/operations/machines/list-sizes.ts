@@ -1,7 +1,7 @@
 /** What sizes mean on a driver, and cost. */
 import { topInForce } from '../../config/settings.ts';
 import { BeltError, cmd } from '../../errors.ts';
-import { type ResolvedSize, resolveSize } from '../../provision/sizes.ts';
+import { type ResolvedSize, resolveSize, stockWarning } from '../../provision/sizes.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { pricesOf } from './create-cost.ts';
 
@@ -35,6 +35,8 @@ export async function listSizes(
       throw new BeltError('config', `Unknown size '${asked}' on ${driver.name}`, {
         hint: { commands: [cmd`belt sizes`], text: 'Specify an amount of memory such as 512mb or 8gb.' },
       });
+    const stock = stockWarning(types, asked, within);
+    if (stock !== null) ws.tell('sold_out', stock);
     // Hosts that exist already may have any memory.
     return { size: asked, driver: driver.name, ...resolved, memoryMb: resolved.memoryMb || null };
   };

@@ -27,8 +27,8 @@ import { holdServices, releaseHoldsOn } from '../volumes/restart-holds.ts';
 import { BalancerMaintenance } from '../load-balancers/maintenance.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
 
-/** How long `activate` waits for a load balancer's health check before it warns, ms. */
-const HEALTHY_MS = 120_000;
+/** How long `activate` waits for a load balancer's health check before it warns, ms. EC2 starts checking after 3 min. */
+const HEALTHY_MS = 330_000;
 
 export interface Moved {
   readonly name: string;

@@ -2,7 +2,7 @@
 import { runAll } from '../../concurrency/run-all.ts';
 import { BeltError, cmd } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
-import { resolveSize } from '../../provision/sizes.ts';
+import { memoryOfSize, resolveSize } from '../../provision/sizes.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { EngineSource } from '../../swarm/upgrade/engine-packages.ts';
 import { bootstrapAll } from '../../swarm/client/operations.ts';
@@ -85,8 +85,11 @@ async function typesFor(
   const types = new Map<string, string>();
   for (const [name, group] of Map.groupBy(machines, ({ driver }) => driver)) {
     const regions = [...new Set(group.map(({ region }) => region))];
-    const { type } = resolveSize(await (await ws.driver(name)).types(ws.signal), size, regions);
-    for (const machine of group) types.set(machine.name, type);
+    const { type, pricePerHour } = resolveSize(await (await ws.driver(name)).types(ws.signal), size, regions);
+    // The cheapest type changes with prices and stock, which is no reason to resize a machine of that size.
+    const hasSize = ({ memoryMb }: Machine): boolean =>
+      pricePerHour !== null && memoryMb !== null && memoryMb === memoryOfSize(size);
+    for (const machine of group) types.set(machine.name, hasSize(machine) ? machine.size : type);
   }
   return types;
 }

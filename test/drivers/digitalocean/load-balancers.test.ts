@@ -9,6 +9,7 @@ import { controllerPolicy } from '../../../src/operations/groups/controller-poli
 import { startDigitalOcean } from '../../fakes/digitalocean/service.ts';
 import { CLUSTER, never, order } from '../order.ts';
 import { virtualPace } from '../virtual-pace.ts';
+import { healthIn } from '../../../drivers/digitalocean/load-balancer-body.ts';
 
 const SETTINGS = { ports: [80, 443], health: { port: 8080, path: '/ping' }, proxyProtocol: true };
 const WEB = { name: 'my-web', region: 'nyc3', settings: SETTINGS };
@@ -49,12 +50,22 @@ test("the controller's token creates a balancer, admits only it to the droplets,
   expect((await parts.find(CLUSTER, never)).parts).toEqual([]);
 
   const health = async () => Object.fromEntries((await listed())[0].members);
-  expect(await health()).toEqual({ [one.id]: 'unknown', [two.id]: 'unknown' });
+  expect(await health()).toEqual({ [one.id]: 'starting', [two.id]: 'starting' });
   fake.balancers.failing.add(Number(two.id));
-  await pace.sleep(60_000, never);
+  await pace.sleep(120_000, never);
   expect(await health()).toEqual({ [one.id]: 'healthy', [two.id]: 'unhealthy' });
   await cloud.removeMembers(CLUSTER, WEB, [two.id, '1'], never);
   expect(await health()).toEqual({ [one.id]: 'healthy' });
+});
+
+test('a returning droplet is not judged by a sample from before its return', () => {
+  const health = (at) =>
+    healthIn(
+      [7],
+      { data: { result: [{ metric: { server: 'node-7' }, values: [[at, '100']] }] } },
+      new Map([[7, 1_000]]),
+    ).get('7');
+  expect([health(720), health(1_080)]).toEqual(['starting', 'healthy']);
 });
 
 test('an update keeps the address, the members and the fields that belt does not manage', async () => {

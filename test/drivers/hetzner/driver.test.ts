@@ -1,9 +1,13 @@
 import { describe, expect, test } from 'vitest';
 
 import { serverName } from '../../../drivers/hetzner/machine.ts';
-import { resolveSize } from '../../../src/provision/sizes.ts';
+import { resolveSize, stockWarning } from '../../../src/provision/sizes.ts';
 import { CLUSTER, never } from '../order.ts';
 import { hetznerStage, KEY, range } from './stage.ts';
+import { Api } from '../../../drivers/hetzner/api.ts';
+import { putRules } from '../../../drivers/hetzner/firewalls.ts';
+import { firewallRules } from '../../../drivers/hetzner/rules.ts';
+import { baseRulesOf } from '../../../src/provision/firewall.ts';
 
 const allOk = (outcomes) => expect(outcomes.filter(({ ok }) => !ok)).toEqual([]);
 
@@ -131,14 +135,52 @@ describe('create', () => {
   });
 });
 
-test('sizes skip withdrawn and Arm types, ignore the stock, and have the price of their location', async () => {
+test('sizes skip withdrawn, Arm, dedicated and sold-out types, and have the price of their location', async () => {
   const { driver } = await hetznerStage({ soldOut: ['cx23@fsn1'] });
   const types = await driver.types(never);
-  expect(resolveSize(types, '4gb', ['fsn1'])).toMatchObject({ type: 'cx23', pricePerHour: 0.0064 });
+  expect(resolveSize(types, '4gb', ['nbg1'])).toMatchObject({ type: 'cx23', pricePerHour: 0.0064 });
+  expect(['2gb', '4gb', '8gb', '16gb', '32gb'].map((size) => resolveSize(types, size, ['fsn1']).type)).toEqual([
+    'cx33',
+    'cx33',
+    'cx33',
+    'cx43',
+    'ccx33',
+  ]);
+  expect(['4gb', 'cx23', '8gb'].map((size) => stockWarning(types, size, ['fsn1']))).toEqual([
+    'cx23 is sold out in fsn1, so new machines of size 4gb are cx33',
+    'cx23 is sold out in fsn1',
+    null,
+  ]);
   expect(resolveSize(types, '512mb', ['ash'])).toMatchObject({ type: 'cpx11', pricePerHour: 0.01 });
   expect(resolveSize(types, '512mb', ['fsn1', 'sin'])).toMatchObject({ type: 'cpx12', pricePerHour: 0.0256 });
   expect(resolveSize(types, 'cax11', ['fsn1']).memoryMb).toBe(4096);
   expect(() => resolveSize(types, 'cx22', ['fsn1'])).toThrow('cx22');
+});
+
+test('a sold-out type falls back to the first of fallback_types that is in stock', async () => {
+  const { create, list } = await hetznerStage(
+    { soldOut: ['cx23@fsn1', 'cx33@fsn1'] },
+    { fallback_types: ['cx33', 'cpx22'] },
+  );
+  expect((await create(['mg0', 'mg1'])).errors).toEqual([]);
+  expect((await list()).map(({ size, status }) => `${size} ${status}`)).toEqual(['cpx22 active', 'cpx22 active']);
+});
+
+test("a firewall that another run has just created gets this run's rules", async () => {
+  const { options, pace, all } = await hetznerStage();
+  const api = new Api(options, { pace }, never);
+  for (const address of ['203.0.113.1', '203.0.113.2'])
+    await putRules(
+      api,
+      CLUSTER,
+      'belt-test',
+      undefined,
+      firewallRules(baseRulesOf({ ...options, allow_from: [address] }).rules),
+    );
+  expect(new Set(all('firewalls').flatMap(({ rules }) => rules.flatMap((rule) => rule.source_ips)))).toContain(
+    '203.0.113.2/32',
+  );
+  expect(JSON.stringify(all('firewalls'))).not.toContain('203.0.113.1');
 });
 
 describe('changes', () => {

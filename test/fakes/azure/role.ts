@@ -30,12 +30,13 @@ const LINKS: readonly (readonly [RegExp, string])[] = [
   [/\/networkSecurityGroups\/[^/]+$/i, 'Microsoft.Network/networkSecurityGroups/join/action'],
   [/\/publicIPAddresses\/[^/]+$/i, 'Microsoft.Network/publicIPAddresses/join/action'],
   [/\/subnets\/[^/]+$/i, 'Microsoft.Network/virtualNetworks/subnets/join/action'],
+  [/\/userAssignedIdentities\/[^/]+$/i, 'Microsoft.ManagedIdentity/userAssignedIdentities/assign/action'],
   [/\/images\/[^/]+$/i, 'Microsoft.Compute/images/read'],
   [/\/snapshots\/[^/]+$/i, 'Microsoft.Compute/snapshots/read'],
 ];
 
 function linkedActions(path: string, body: string): string[] {
-  const ids = [...body.matchAll(/"id":"([^"]+)"/g)].map(([, id = '']) => id);
+  const ids = [...body.matchAll(/(?:"id":|"userAssignedIdentities":\{)"([^"]+)"/g)].map(([, id = '']) => id);
   const others = ids.filter((id) => !id.toLowerCase().startsWith(path.toLowerCase()));
   return LINKS.filter(([pattern]) => others.some((id) => pattern.test(id))).map(([, action]) => action);
 }

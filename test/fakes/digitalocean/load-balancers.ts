@@ -8,7 +8,7 @@ import { Refusal } from './refusal.ts';
 import { renderRegion } from './render.ts';
 import type { Account } from './state.ts';
 
-const MS = { create: 90_000, change: 8_000, firstSample: 60_000, leaveVpc: 20_000 };
+const MS = { create: 90_000, change: 8_000, firstSample: 60_000, sample: 120_000, leaveVpc: 20_000 };
 const DEFAULTS = {
   size_unit: 1,
   http_idle_timeout_seconds: 60,
@@ -104,7 +104,7 @@ export class LoadBalancers {
       .filter((id) => now - one.since.get(id) >= MS.firstSample)
       .map((id) => ({
         metric: { lb_id: one.id, server: `node-${id}` },
-        values: [[Math.floor(now / 1000), this.failing.has(id) ? '0' : '100']],
+        values: [[Math.floor(now / MS.sample) * (MS.sample / 1000), this.failing.has(id) ? '0' : '100']],
       }));
     return { status: 'success', data: { resultType: 'matrix', result } };
   }

@@ -43,6 +43,8 @@ const TYPES: [string, number, number, number, number, string[], string[]?][] = [
   ['cpx12', 1, 2, 40, 0.0128, [...EUROPE, 'sin']],
   ['cpx22', 2, 4, 80, 0.016, [...EUROPE, 'sin']],
   ['ccx33', 8, 32, 240, 0.1, ALL],
+  ['ccx13', 2, 8, 80, 0.05, ALL],
+  ['ccx23', 4, 16, 160, 0.08, ALL],
 ];
 
 export function serverTypes(isInStock: (type: string, location: string) => boolean) {

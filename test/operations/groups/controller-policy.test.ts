@@ -5,6 +5,20 @@ import { expect, test } from 'vitest';
 import { staleBackup } from '../../../src/operations/groups/controller-checks.ts';
 import { controllerPolicy } from '../../../src/operations/groups/controller-policy.ts';
 
+/** What AWS also checks when it receives a call. */
+const DEPENDENT_ACTIONS = {
+  'ec2:RunInstances': ['ec2:CreateTags', 'iam:CreateServiceLinkedRole', 'iam:PassRole'],
+  'elasticloadbalancing:CreateLoadBalancer': [
+    ...['AccountAttributes', 'Addresses', 'InternetGateways', 'SecurityGroups', 'Subnets', 'Vpcs'].map(
+      (what) => `ec2:Describe${what}`,
+    ),
+    'elasticloadbalancing:AddTags',
+    'iam:CreateServiceLinkedRole',
+  ],
+  'elasticloadbalancing:CreateTargetGroup': ['ec2:DescribeInternetGateways', 'ec2:DescribeVpcs'],
+  'elasticloadbalancing:RegisterTargets': ['ec2:DescribeInstances', 'ec2:DescribeInternetGateways'],
+};
+
 test('the policy of EC2 allows the calls that its driver makes, but for snapshots and deleting a load balancer, and no others', () => {
   const calls = globSync('drivers/ec2/*.ts')
     .filter((file) => !file.endsWith('snapshots.ts'))
@@ -16,7 +30,7 @@ test('the policy of EC2 allows the calls that its driver makes, but for snapshot
   const { Statement } = JSON.parse(controllerPolicy('ec2') ?? '') as { Statement: { Action: string | string[] }[] };
   const allowed = new Set(Statement.flatMap(({ Action }) => Action));
   expect([...allowed].filter((action) => action !== 'ec2:DescribeSnapshots').toSorted()).toEqual(
-    [...new Set(calls), 'elasticloadbalancing:AddTags', 'iam:CreateServiceLinkedRole', 'iam:PassRole'].toSorted(),
+    [...new Set(calls.flatMap((call) => [call, ...(DEPENDENT_ACTIONS[call] ?? [])]))].toSorted(),
   );
 });
 

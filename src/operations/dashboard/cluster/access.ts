@@ -100,6 +100,7 @@ function openSession(ws: Workspace, cluster: () => ClusterView): Session {
       const [swarm, closed] = [Promise.withResolvers<Swarm>(), Promise.withResolvers<void>()];
       open = { view, swarm: swarm.promise, close: closed.resolve };
       withSwarm(ws, view, (opened) => {
+        opened.followManagers();
         swarm.resolve(opened);
         return closed.promise;
       }).catch((error: unknown) => {
