@@ -16,6 +16,8 @@ import { JournalPage } from './views/journal.tsx';
 import { NodePage, NodesPage } from './views/nodes.tsx';
 import { OverviewPage } from './views/overview.tsx';
 import { ServicePage, ServicesPage } from './views/services.tsx';
+import { DataPage } from './views/data.tsx';
+import { StacksPage } from './views/stacks.tsx';
 
 const OFFLINE: Readonly<Record<Connection, string | null>> = {
   live: null,
@@ -27,6 +29,8 @@ function View({ view, name, params }: Route): VNode {
   if (view === 'nodes') return name === null ? <NodesPage params={params} /> : <NodePage key={name} name={name} />;
   if (view === 'services')
     return name === null ? <ServicesPage params={params} /> : <ServicePage key={name} name={name} params={params} />;
+  if (view === 'stacks') return <StacksPage params={params} />;
+  if (view === 'data') return <DataPage params={params} />;
   return view === 'journal' ? <JournalPage params={params} /> : <OverviewPage />;
 }
 

@@ -50,3 +50,6 @@ export const serviceTexts = ({ name, stack, state, image, mode }: ServiceView): 
 export function sortedGroups<T>(items: readonly T[], keyOf: (item: T) => string): [string, T[]][] {
   return [...Map.groupBy(items, keyOf)].toSorted(([a], [b]) => a.localeCompare(b, 'en', { numeric: true }));
 }
+
+export const releaseTone = (status: string): Tone =>
+  status === 'deployed' ? 'ok' : status === 'deploying' ? 'notice' : 'warning';

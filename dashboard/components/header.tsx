@@ -9,9 +9,16 @@ import { toggleTheme } from '../theme.ts';
 import { Search } from './search.tsx';
 import { Fact } from './subject.tsx';
 
-const VIEWS = { '': 'Overview', nodes: 'Nodes', services: 'Services', journal: 'Journal' } as const;
+const VIEWS = {
+  '': 'Overview',
+  nodes: 'Nodes',
+  services: 'Services',
+  journal: 'Journal',
+  stacks: 'Stacks',
+  data: 'Data',
+} as const;
 const SHORTCUTS = {
-  '1 to 4': 'Open Overview, Nodes, Services or Journal',
+  '1 to 6': 'Open a view',
   '/': 'Search',
   f: 'Filter the current list or log',
   t: 'Switch between the light and dark themes',

@@ -16,6 +16,7 @@ export type Coloring = keyof typeof COLORINGS;
 /** The upper bounds of the load colors, in percent. */
 const LOAD_STEPS = [25, 50, 75, 90, Infinity];
 const TILES_MAX = 150;
+const TASKS_MAX = 12;
 
 /** The name of a color variable. A node that is down keeps its color in every mode. */
 function toneOf(node: NodeView, coloring: Coloring): string {
@@ -65,7 +66,7 @@ function Tiles({ nodes, coloring }: GroupProps): VNode {
     return node.role === 'manager' ? roleOf(node) : node.load?.tasks ? counted(node.load.tasks, 'task') : 'ready';
   };
   return (
-    <div class="tiles">
+    <div class={nodes.some(({ tasks }) => tasks?.length) ? 'tiles with-tasks' : 'tiles'}>
       {nodes.map((node) => (
         <a
           key={node.name}
@@ -75,6 +76,12 @@ function Tiles({ nodes, coloring }: GroupProps): VNode {
         >
           <b>{node.name}</b>
           <span>{caption(node)}</span>
+          {node.tasks?.slice(0, TASKS_MAX).map((task) => (
+            <span key={task} class="tile-task">
+              {task}
+            </span>
+          ))}
+          {node.tasks && node.tasks.length > TASKS_MAX && <span>and {node.tasks.length - TASKS_MAX} more</span>}
         </a>
       ))}
     </div>

@@ -29,6 +29,9 @@ function apply(old: Cluster | null, { tables, ...rest }: StateUpdate): Cluster {
     nodes: merge(old?.nodes ?? [], tables.nodes),
     services: merge(old?.services ?? [], tables.services),
     releases: merge(old?.releases ?? [], tables.releases),
+    volumes: merge(old?.volumes ?? [], tables.volumes),
+    backups: merge(old?.backups ?? [], tables.backups),
+    balancers: merge(old?.balancers ?? [], tables.balancers),
     journal: merge(old?.journal ?? [], tables.journal),
   };
 }

@@ -14,6 +14,7 @@ import { matcher, NONE } from '../format.ts';
 import type { Details, NodeView, TaskList } from '../model.ts';
 import { filterLink, setParam } from '../route.ts';
 import { NODE_STATES, nodeTexts, roleOf } from '../states.ts';
+import { OwnVolumes } from './data.tsx';
 
 const State = ({ state }: NodeView): VNode => <Badge tone={NODE_STATES[state]}>{state}</Badge>;
 
@@ -106,6 +107,7 @@ export function NodePage({ name }: { name: string }): VNode {
       />
       <Charts details={details} cpuUnit="of all cores" />
       {overview.hasEngines && <NodeTasks name={name} />}
+      <OwnVolumes isOwn={(volume) => volume.node === name} />
       <FactsAndCommands details={details}>
         <Fact label="Datacenter">
           <a href={filterLink('nodes', node.datacenter)}>{node.datacenter}</a>

@@ -13,7 +13,9 @@ import { useCluster } from '../data/cluster.ts';
 import { bytes, counted, duration, matcher, NONE, number, percent, shortImage } from '../format.ts';
 import type { Details, ServiceView, TaskList } from '../model.ts';
 import { filterLink } from '../route.ts';
-import { isUnhealthy, SERVICE_STATES, serviceTexts, sortedGroups } from '../states.ts';
+import { isUnhealthy, releaseTone, SERVICE_STATES, serviceTexts, sortedGroups } from '../states.ts';
+import { Balancers } from '../components/balancers.tsx';
+import { OwnVolumes } from './data.tsx';
 
 /** More stacks are reached through the filter. */
 const STACKS_MAX = 40;
@@ -75,8 +77,10 @@ function Release({ stack }: { stack: string }): VNode | null {
   const { number, status, at } = release;
   return (
     <>
-      Release {number}, {duration(now - at)} ago
-      <Badge tone={status === 'deployed' ? 'ok' : status === 'deploying' ? 'notice' : 'warning'}>{status}</Badge>
+      <a href={filterLink('stacks', stack)}>
+        Release {number}, {duration(now - at)} ago
+      </a>
+      <Badge tone={releaseTone(status)}>{status}</Badge>
     </>
   );
 }
@@ -106,6 +110,7 @@ export function ServicesPage({ params }: { params: URLSearchParams }): VNode {
         <h1>Services</h1>
         <Filter value={query} label="Filter by name, stack, state or image" />
       </div>
+      {query === '' && <Balancers />}
       {stacks.length === 0 && <NoRows source="services">{nothing}</NoRows>}
       {stacks.slice(0, STACKS_MAX).map(([stack, own]) => (
         <Card
@@ -156,6 +161,7 @@ export function ServicePage({ name, params }: { name: string; params: URLSearchP
       <Problems problems={problems} />
       <Charts details={details} cpuUnit="of one core" />
       <Tasks kind="service" list={list} />
+      <OwnVolumes isOwn={(volume) => volume.services.includes(name)} />
       <Logs service={name} tasks={tasks} query={params.get('q') ?? ''} />
       <FactsAndCommands details={details}>
         {service.stack && (

@@ -104,8 +104,8 @@ class Creation {
       const settled = await this.#api.settle(accepted.flatMap((one) => one.actions));
       actions = new Map(settled.map((action) => [action.id, action]));
     } catch (error) {
-      // These servers are billed, so they are recorded. One that has not been started stays in the order.
-      for (const { machine, server } of accepted) if (!this.#startsLater(machine)) yield this.#machineOf(server);
+      // These servers are billed, so they are recorded. One that awaits its address stays in the order.
+      for (const { machine, server } of accepted) if (machine.privateIpv4 === undefined) yield this.#machineOf(server);
       throw error;
     }
     yield* this.#finish(
@@ -133,16 +133,7 @@ class Creation {
     }
   }
 
-  /**
-   * A server that boots while its network attaches can miss its private interface. A separate start costs requests
-   * that the hourly limit does not allow for a large order.
-   */
-  #startsLater({ privateIpv4 }: OrderedMachine): boolean {
-    return privateIpv4 !== undefined || this.#order.machines.length <= WAVE;
-  }
-
-  #body(machine: OrderedMachine, { networks, groups, firewall, keys }: Setup) {
-    const { name, region, privateIpv4 } = machine;
+  #body({ name, region, privateIpv4 }: OrderedMachine, { networks, groups, firewall, keys }: Setup) {
     const [order, { image, public_addresses: isPublic, ipv6 }] = [this.#order, this.#api.options];
     const network = networks.get(name) as Network;
     return {
@@ -165,7 +156,7 @@ class Creation {
       placement_group: groups.get(name),
       // Only `attach_to_network` takes an address, and the server must have it before it boots.
       networks: privateIpv4 === undefined ? [network.id] : [],
-      start_after_create: !this.#startsLater(machine),
+      start_after_create: privateIpv4 === undefined,
     };
   }
 
@@ -175,7 +166,7 @@ class Creation {
       try {
         const error = actions.map(actionError).find((one) => one !== null);
         if (error !== undefined) throw error;
-        if (this.#startsLater(machine) || server.status === 'off') await this.#startAt(server, machine.privateIpv4);
+        if (machine.privateIpv4 !== undefined) await this.#startAt(server, machine.privateIpv4);
         return [this.#machineOf(server)];
       } catch (thrown) {
         const error = failureIn(thrown);
@@ -185,9 +176,9 @@ class Creation {
     });
   }
 
-  async #startAt(server: Server, ip: string | undefined): Promise<void> {
+  async #startAt(server: Server, ip: string): Promise<void> {
     const network = networkOf(server);
-    if (network.ip === null && ip !== undefined)
+    if (network.ip === null)
       await this.#api
         .run('server', server.id, 'attach_to_network', { network: network.id, ip })
         .catch(ignoring('server_already_attached'));

@@ -39,7 +39,7 @@ export function alternatives(types: readonly ServerType[], name: string, region:
   const others = types
     .filter((type) => type !== wanted && type.architecture === wanted.architecture && type.memory >= wanted.memory)
     .filter((type) => stocked(type).includes(region))
-    .sort((a, b) => a.memory - b.memory)
+    .sort((a, b) => Number(a.cpu_type === 'dedicated') - Number(b.cpu_type === 'dedicated') || a.memory - b.memory)
     .slice(0, 3);
   const elsewhere = stocked(wanted).filter((location) => location !== region);
   const choices = [

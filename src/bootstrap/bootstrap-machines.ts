@@ -204,6 +204,7 @@ async function wishes(order: BootstrapOrder): Promise<(machine: Machine, facts: 
     return {
       machine: machine.name,
       hostname: machine.driver === 'generic' && order.renameHosts !== true ? null : machine.name,
+      expectedAddress: machine.driver === 'hetzner' ? machine.privateIpv4 : null,
       asRoot: rootCommand(machine),
       cluster,
       agent: local ? { ...bundle, path: kept } : bundle,

@@ -56,6 +56,8 @@ export interface DesiredState {
   readonly machine: string;
   /** The host's name; null: it keeps the one it has, as a host that belt did not make. */
   readonly hostname: string | null;
+  /** An address that the cloud can list although the host lacks it. */
+  readonly expectedAddress?: string | null;
   /** How a line that runs as root there begins: `belt exec mg0 -- sudo`. */
   readonly asRoot: Command;
   readonly cluster: BootstrapCluster;

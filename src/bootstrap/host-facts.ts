@@ -63,6 +63,8 @@ export interface HostFacts {
   readonly packages: ReadonlyMap<string, string>;
   /** Null where the kernel does not say. */
   readonly memoryMb: number | null;
+  /** The host's IPv4 addresses. Empty if the kernel does not list them. */
+  readonly addresses?: readonly string[];
   /** What an engine would store its layers on, as `stat -f` calls it; null where one is there already. */
   readonly fileSystem: string | null;
   readonly freeKb: ReadonlyMap<string, { readonly kb: number; readonly mount: string }>;
@@ -164,6 +166,7 @@ export function parseHost(values: ReadonlyMap<string, readonly string[]>, isSyst
         ['not-installed', 'config-files'].includes(status) ? [] : [[name, status] as const],
       ),
     ),
+    addresses: (values.get('addresses')?.[0] ?? '').split(' ').filter(Boolean),
     memoryMb: /^\d{1,12}$/.test(one('memory') ?? '') ? Math.round(Number(one('memory')) / 1024) : null,
     ...disksIn(readings),
     unresolved: one('unresolved'),

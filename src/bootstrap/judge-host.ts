@@ -59,12 +59,19 @@ export function hindrancesOf(host: HostFacts, wanted: DesiredState, planned: Rea
   const installs = planned.has('engine') && engine.do === 'install' && engine.recipe.packages.length > 0;
   return [
     ...clockHindrance(host, planned, asRoot),
+    ...addressHindrance(host, wanted),
     ...(planned.has('mesh') && host.isMeshPortTaken ? [{ why: PORT_TAKEN, hint: cmd`${asRoot} ss -lunp` }] : []),
     ...(planned.has('engine') && engine.do === 'refuse' ? [engine] : []),
     ...(planned.has('engine-config') && config.do === 'refuse' ? [config] : []),
     ...diskHindrances(host, planned, installs, asRoot),
     ...(installs ? sourceHindrance(host, wanted) : []),
   ];
+}
+
+function addressHindrance({ addresses = [] }: HostFacts, { expectedAddress, machine }: DesiredState): Hindrance[] {
+  if (!expectedAddress || addresses.length === 0 || addresses.includes(expectedAddress)) return [];
+  const hint: HintInput = { commands: [cmd`belt restart ${machine}`], verbatim: true };
+  return [{ why: `its private interface with ${expectedAddress} is not up`, hint }];
 }
 
 const PORT_TAKEN = `the mesh requires port ${MESH_PORT}/udp, which is in use (possibly by another WireGuard interface)`;

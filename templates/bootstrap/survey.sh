@@ -8,6 +8,7 @@ survey() {
   for manager in apt-get dnf yum zypper apk pacman; do
     if has "$manager"; then say fact manager "$manager"; break; fi
   done
+  say fact addresses "$(awk '/32 host LOCAL/ && !seen[last]++ { printf "%s ", last } { last = $2 }' /proc/net/fib_trie 2>/dev/null)"
   { while read -r name size _; do if [ "$name" = MemTotal: ]; then say fact memory "$size"; break; fi; done </proc/meminfo; } 2>/dev/null
   say fact libc "$(getconf GNU_LIBC_VERSION 2>/dev/null || echo other)"
   say fact bits "$(getconf LONG_BIT 2>/dev/null)"

@@ -145,6 +145,18 @@ describe.skipIf(skipsBrowser)('on a simulated cluster of 300 nodes', { timeout: 
     await textOf(card(page, 'Recent operations')).toMatch(/drain web2\s+Timed out waiting for job batch\s+failed/);
   });
 
+  test("shows releases, volumes, backups, balancers and a service's settings", async () => {
+    await page.keyboard.press('5');
+    await textOf(card(page, 'shop')).toMatch(/14\s+deployed[\s\S]*web: environment[\s\S]*13/);
+    await page.keyboard.press('6');
+    await textOf(card(page, 'Volumes')).toMatch(/shop_data\s+db4\s+current[\s\S]*ago[\s\S]*web1\s+superseded/);
+    await textOf(card(page, 'Backups')).toMatch(/complete[\s\S]*partial[\s\S]*db4 is unreachable/);
+    await card(page, 'Volumes').getByRole('link', { name: 'shop_db' }).click();
+    await textOf(card(page, 'Details')).toMatch(/shop_data → \/data[\s\S]*node.labels.tier==db[\s\S]*0.5 CPU/);
+    await page.keyboard.press('3');
+    await textOf(card(page, 'Load balancers')).toMatch(/192.0.2.1[\s\S]*of 2 healthy/);
+  });
+
   test("the search opens a service's tasks and log, which renders as text", async () => {
     await page.keyboard.press('/');
     await page.getByRole('combobox').fill('shop_web');

@@ -9,6 +9,7 @@ import { BeltError } from '../../src/errors.ts';
 import { priceKey } from '../../src/operations/dashboard/cluster/prices.ts';
 import { counter, formatMetrics, gauge } from '../../src/planning/metrics/exposition.ts';
 import { hasQuorum, quorumError } from '../../src/swarm/client/survey.ts';
+import { volumeViews } from '../../src/operations/dashboard/view/volumes.ts';
 
 /** Occurs in every service's environment, command and labels, and in the releases and the journal. */
 export const SECRET = 'hunter2-must-not-leak';
@@ -84,6 +85,25 @@ export class SimulatedCluster {
     new Map(Object.values(this.machines).map((one) => [priceKey(one), one.size === 's-2vcpu-4gb' ? 0.036 : 0.071]));
 
   doctor = async () => [];
+
+  volumes = async () => {
+    const copy = (node, state, backup) => ({ node, state, backup, created: true });
+    const copies = [copy('db4', 'current', { at: START - 7_800_000 }), copy('web1', 'superseded', null)];
+    const items = [{ name: 'shop_data', bytes: 3 * GB, ignored: null, users: [{ kind: 'service', name: 'shop_db' }] }];
+    return volumeViews(new Map([['shop_data', { name: 'shop_data', copies }]]), new Map([['db4', { items }]]));
+  };
+
+  backups = async () =>
+    [[], ['Volume shop_data was not backed up: db4 is unreachable']].map((problems, index) => ({
+      ...{ name: `backup${index}`, at: Date.parse(ago(130 + 360 * index)), problems },
+      status: index === 0 ? 'complete' : 'partial',
+      contents: { volumes: 1 - index, images: 2, bytes: 3 * GB * (1 - index), addedBytes: 4e7 },
+    }));
+
+  balancers = async () => {
+    const members = ['web1', 'web2'].map((node) => ({ node, health: this.down.has(node) ? 'unhealthy' : 'healthy' }));
+    return [{ name: 'web (fra1)', address: '192.0.2.1', ports: [80, 443], status: 'active', members }];
+  };
 
   async followLogs({ target, signal, onEntry }) {
     this.openLogs += 1;
@@ -178,7 +198,11 @@ export class SimulatedCluster {
     const filters = JSON.parse(searchParams.get('filters') ?? '{}');
     this.requests.push(pathname + (Object.keys(filters).length > 0 ? ' filtered' : ''));
     if (pathname === '/services') return this.services.map((service) => this.#service(service));
-    if (pathname === '/configs') return [...new Set(this.services.map(({ stack }) => stack))].map(release);
+    if (pathname === '/configs')
+      return [...new Set(this.services.map(({ stack }) => stack))].flatMap((stack) => [
+        release(stack, 13),
+        release(stack, 14),
+      ]);
     if (pathname === '/nodes')
       return filters.id.map((ID) => ({ ID, Description: { Hostname: ID.slice(7) }, Status: { State: 'ready' } }));
     const tasks =
@@ -262,17 +286,39 @@ const taskTemplate = ({ stack, kind }) => ({
     Image: `registry.example/${stack}/${kind}:2.4.1@sha256:${'0'.repeat(64)}`,
     Env: [`PASSWORD=${SECRET}`],
     Args: ['--password', SECRET],
+    Mounts:
+      kind === 'db'
+        ? [
+            {
+              Type: 'volume',
+              Source: `${stack}_data`,
+              Target: '/data',
+              VolumeOptions: { DriverConfig: { Options: { o: SECRET } } },
+            },
+          ]
+        : [],
   },
+  Placement: { Constraints: [`node.labels.tier==${kind}`] },
+  Resources: { Limits: { NanoCPUs: 5e8, MemoryBytes: GB } },
 });
 
-function release(stack) {
-  const file = { version: '3.9', services: {}, networks: {}, volumes: {}, configs: {}, secrets: {} };
-  const content = { version: 1, number: 14, createdAt: ago(50), by: 'alice', description: SECRET, file, undo: {} };
+function release(stack, number) {
+  const web = { image: 'web', environment: { PASSWORD: SECRET + number }, deploy: { labels: {} } };
+  const file = { version: '3.9', services: { web }, networks: {}, volumes: {}, configs: {}, secrets: {} };
+  const content = {
+    version: 1,
+    number,
+    createdAt: ago(50 + 900 * (14 - number)),
+    by: 'alice',
+    description: SECRET,
+    file,
+    undo: {},
+  };
   return {
     ID: stack,
     Version: { Index: 1 },
     Spec: {
-      Name: `belt-release-${stack}-14`,
+      Name: `belt-release-${stack}-${number}`,
       Labels: { 'belt.release.stack': stack, 'belt.release.status': 'deployed' },
       Data: gzipSync(JSON.stringify(content)).toString('base64'),
     },

@@ -9,6 +9,8 @@ import { boundedEngine } from './cluster/read-swarm.ts';
 import { readTasks, reportedTasks } from './cluster/tasks.ts';
 import { type Observed, Watcher } from './cluster/watcher.ts';
 import type {
+  BackupView,
+  BalancerView,
   Details,
   JournalView,
   NodeView,
@@ -18,6 +20,7 @@ import type {
   StateUpdate,
   Subject,
   TaskList,
+  VolumeView,
 } from './model.ts';
 import { ChangeLog } from './view/changes.ts';
 import { detailsOf } from './view/details.ts';
@@ -40,6 +43,9 @@ export class ClusterState {
   readonly #services = new VersionedTable<ServiceView>();
   readonly #releases = new VersionedTable<ReleaseView>();
   readonly #journal = new VersionedTable<JournalView>();
+  readonly #volumes = new VersionedTable<VolumeView>();
+  readonly #backups = new VersionedTable<BackupView>();
+  readonly #balancers = new VersionedTable<BalancerView>();
   readonly #changes = new ChangeLog();
   #overview: Overview | null = null;
   #version = 0;
@@ -79,6 +85,9 @@ export class ClusterState {
         services: this.#services.since(since),
         releases: this.#releases.since(since),
         journal: this.#journal.since(since),
+        volumes: this.#volumes.since(since),
+        backups: this.#backups.since(since),
+        balancers: this.#balancers.since(since),
       },
     };
   }
@@ -125,6 +134,9 @@ export class ClusterState {
     this.#nodes.set(nodes, this.#version);
     this.#services.set(services, this.#version);
     this.#releases.set(observed.releases ?? [], this.#version);
+    this.#volumes.set(observed.volumes ?? [], this.#version);
+    this.#backups.set(observed.backups ?? [], this.#version);
+    this.#balancers.set(observed.balancers ?? [], this.#version);
     this.#journal.set(observed.journal?.entries ?? [], this.#version);
 
     const { machines, managers, services: engines, doctor } = sources;

@@ -46,6 +46,8 @@ export interface NodeView {
   /** Each as `key=value`. */
   readonly labels: readonly string[];
   readonly load: Load | null;
+  /** The names of its running tasks. Only in a small cluster. */
+  readonly tasks?: readonly string[] | undefined;
 }
 
 export interface ServiceView {
@@ -67,12 +69,56 @@ export interface ServiceView {
   readonly memoryBytes: number | null;
 }
 
-/** A stack's last release. */
-export interface ReleaseView {
-  readonly name: string;
+export interface Release {
   readonly number: number;
   readonly status: string;
   readonly at: number;
+  readonly by: string;
+  /** The services and keys that differ from the release before, without values. Null if that release is gone. */
+  readonly changes: readonly string[] | null;
+}
+
+/** A stack with its last release. */
+export interface ReleaseView extends Release {
+  readonly name: string;
+  /** The newest first. */
+  readonly earlier: readonly Release[];
+}
+
+/** One copy of a volume or bind mount. */
+export interface VolumeView {
+  readonly name: string;
+  readonly volume: string;
+  readonly node: string;
+  /** `unrecorded` until a command that changes the cluster has filled in the data record. */
+  readonly state: 'current' | 'superseded' | 'lost' | 'undecided' | 'unrecorded';
+  readonly bytes: number | null;
+  readonly services: readonly string[];
+  readonly backupAt: number | null;
+}
+
+export interface BackupView {
+  /** The backup's ID. */
+  readonly name: string;
+  readonly at: number;
+  readonly status: string;
+  readonly problems: readonly string[];
+  /** Null if this computer cannot read the destination. */
+  readonly contents: {
+    readonly volumes: number;
+    readonly images: number;
+    readonly bytes: number;
+    readonly addedBytes: number;
+  } | null;
+}
+
+export interface BalancerView {
+  /** With its region. */
+  readonly name: string;
+  readonly address: string | null;
+  readonly ports: readonly number[];
+  readonly status: string;
+  readonly members: readonly { readonly node: string; readonly health: string }[];
 }
 
 export interface JournalView {
@@ -140,6 +186,10 @@ export type SourceName =
   | 'journal'
   | 'groups'
   | 'releases'
+  | 'volumes'
+  | 'backups'
+  | 'balancers'
+  | 'hostnames'
   | 'checks'
   | 'doctor'
   | 'prices';
@@ -157,6 +207,9 @@ export interface Tables {
   readonly services: readonly ServiceView[];
   readonly releases: readonly ReleaseView[];
   readonly journal: readonly JournalView[];
+  readonly volumes: readonly VolumeView[];
+  readonly backups: readonly BackupView[];
+  readonly balancers: readonly BalancerView[];
 }
 
 /** All rows of a list, or only those that have changed. */

@@ -27,6 +27,7 @@ const LOCAL_FILESYSTEMS = /^(ext[234]|xfs|btrfs|zfs|f2fs|bcachefs|vfat)$/;
 export function hostMetrics(ports: HostPorts): Metric[] {
   const { read, now } = ports;
   const [stat, memory] = [read('/proc/stat'), read('/proc/meminfo')];
+  const limited = containerMemory(read, numberAfter(memory, 'MemTotal:') * 1024);
   const load = read('/proc/loadavg').split(' ').map(Number.parseFloat);
   const cpus = rowsOf(stat.slice(0, stat.indexOf('\nintr') + 1)).filter(([name = '']) => /^cpu\d/.test(name));
   return [
@@ -41,12 +42,27 @@ export function hostMetrics(ports: HostPorts): Metric[] {
     ),
     ...[1, 5, 15].map((minutes, at) => gauge(`node_load${minutes}`, `${minutes}-minute load average.`, load[at])),
     ...MEMORY_FIELDS.map((field) =>
-      gauge(`node_memory_${field}_bytes`, `${field} in /proc/meminfo.`, numberAfter(memory, `${field}:`) * 1024),
+      gauge(
+        `node_memory_${field}_bytes`,
+        `${field} in /proc/meminfo.`,
+        limited[field] ?? numberAfter(memory, `${field}:`) * 1024,
+      ),
     ),
     ...filesystemMetrics(ports),
     ...diskMetrics(read('/proc/diskstats')),
     ...networkMetrics(read('/proc/net/dev')),
   ];
+}
+
+/** In a machine that is a container, /proc/meminfo describes the host, and the root cgroup has the limit. */
+function containerMemory(read: ReadFile, hostBytes: number): Readonly<Record<string, number>> {
+  const own = (v2: string, v1: string): string =>
+    read(`/sys/fs/cgroup/memory.${v2}`) || read(`/sys/fs/cgroup/memory/memory.${v1}`);
+  const limit = Number.parseInt(own('max', 'limit_in_bytes'), 10);
+  if (!(limit < hostBytes)) return {};
+  const free = Math.max(0, limit - Number.parseInt(own('current', 'usage_in_bytes'), 10));
+  const cached = Number(/^(?:file|total_cache) (\d+)$/m.exec(own('stat', 'stat'))?.[1] ?? 0);
+  return { MemTotal: limit, MemFree: free, MemAvailable: Math.min(limit, free + cached), Cached: cached, Buffers: 0 };
 }
 
 function filesystemMetrics({ read, statfs, dataFolder }: HostPorts): Metric[] {

@@ -86,6 +86,8 @@ function answer(project: Project, { method, path, query }: FakeRequest, body: Js
   if (project.of(kind) === undefined) throw new Refusal(404, 'not_found', 'not found');
   const resource = project.need(kind, id);
   if (method === 'GET' && command === undefined) return [200, { [one]: shown(project, kind, resource) }];
+  if (method === 'PUT' && command === undefined)
+    return [200, { [one]: shown(project, kind, Object.assign(resource, body)) }];
   if (method === 'DELETE') {
     const reply = kind in DELETE ? DELETE[kind](project, resource) : void project.of(kind).delete(resource.id);
     return [reply === undefined ? 204 : 200, reply];

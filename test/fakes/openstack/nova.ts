@@ -47,6 +47,8 @@ export class FakeNova {
     const server = this.#region.servers.get(id);
     if (server === undefined) throw new Refusal(404, 'itemNotFound', `Instance ${id} could not be found.`);
     if (method === 'DELETE') return this.#delete(server);
+    // belt only repeats a tag that the server has.
+    if (method === 'PUT' && sub === 'tags') return { status: 204 };
     if (method === 'POST' && sub === 'action') return this.#act(server, body);
     return { status: 200, body: { server: this.#render(server) } };
   }

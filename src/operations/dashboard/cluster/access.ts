@@ -10,10 +10,13 @@ import { needCluster } from '../../../workspace/need-cluster.ts';
 import { withSwarm } from '../../../workspace/swarm-session.ts';
 import { type ClusterView, Workspace } from '../../../workspace/workspace.ts';
 import { localBackups, outdatedBackupWarnings } from '../../recovery/backup-age.ts';
-import type { Problem } from '../model.ts';
+import type { BackupView, BalancerView, Problem, VolumeView } from '../model.ts';
 import { readDoctor } from './doctor.ts';
 import { followLogs, type LogRequest, logMessage } from './logs.ts';
 import { type Prices, readPrices } from './prices.ts';
+import type { BackupState } from '../../../swarm/backups/record.ts';
+import { learnShared } from '../../../workspace/shared-state.ts';
+import { readBackups, readBalancers, readVolumes } from './resources.ts';
 
 /** What the cluster's files on this computer record. */
 export interface Inventory {
@@ -35,6 +38,9 @@ export interface ClusterAccess {
   /** Each session has its own connections and its own view of the managers. */
   session(): Session;
   prices(): Promise<Prices>;
+  volumes(swarm: Swarm): Promise<VolumeView[]>;
+  backups(state: BackupState | null): Promise<readonly BackupView[]>;
+  balancers(): Promise<readonly BalancerView[]>;
   doctor(): Promise<readonly Problem[]>;
   followLogs(request: LogRequest): Promise<void>;
 }
@@ -78,7 +84,10 @@ export function accessCluster(origin: Workspace): ClusterAccess {
     },
     session: () => openSession(ws, cluster),
     prices: () => readPrices(ws, Object.values(cluster().state.machines)),
-    doctor: () => readDoctor(ws, cluster()),
+    volumes: (swarm) => readVolumes(swarm, ws.signal),
+    backups: (state) => readBackups(ws, state),
+    balancers: () => readBalancers(ws),
+    doctor: () => learnShared(ws).then(() => readDoctor(ws, cluster())),
     followLogs(request) {
       const tell: Listener['tell'] = ({ message }) => void request.onEntry(logMessage(request.target, message));
       return followLogs(workspace(request.signal, { ...SILENT, tell }), request);

@@ -47,10 +47,12 @@ export async function readDoctor(ws: WorkspaceView, cluster: ClusterView): Promi
       return [{ id: finding, severity, title, detail, commands: ['belt doctor'], subject: null }];
     }),
     ...advice
-      .filter(({ finding }) => finding === 'held service' || finding === 'rejected backup')
+      .filter(({ finding }) =>
+        ['held service', 'rejected backup', 'exposed key', 'outdated key', 'notifications off'].includes(finding),
+      )
       .map(
         ({ finding, name, message, next }): Problem => ({
-          id: `${finding} ${name}`,
+          id: `${finding} ${name} ${next}`,
           severity: 'warning',
           title: message,
           detail: null,

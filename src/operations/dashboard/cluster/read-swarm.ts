@@ -7,17 +7,17 @@ import type { Survey } from '../../../swarm/client/survey.ts';
 import type { Swarm } from '../../../swarm/client/swarm.ts';
 import { readUnfinished, type UnfinishedOperation } from '../../../swarm/records/unfinished.ts';
 import { readServiceStates, type ServiceState } from '../../../swarm/services/read-health.ts';
-import type { EngineApi } from '../../../swarm/stacks/read-stack.ts';
-import { readReleases } from '../../../swarm/stacks/releases.ts';
-import type { SwarmStatus } from '../../../swarm-agent/protocol/shapes.ts';
+import { type EngineApi, readList } from '../../../swarm/stacks/read-stack.ts';
+import type { NodeRow, SwarmStatus } from '../../../swarm-agent/protocol/shapes.ts';
 import { GroupState } from '../../groups/group-state.ts';
 import { problemsOf } from '../../nodes/swarm-report.ts';
 import { engineBugsIn } from '../../upgrade/engine-warnings.ts';
-import type { GroupView, JournalView, ReleaseView, ServiceView } from '../model.ts';
-import { isJob, modeOf, STACK_LABEL } from '../../../planning/docker/objects.ts';
+import type { GroupView, JournalView, ServiceView } from '../model.ts';
+import { ApiNode, isJob, modeOf, STACK_LABEL } from '../../../planning/docker/objects.ts';
 import { hasCompleted, isUpdating, ONE_TIME_LABEL } from '../../../planning/docker/health.ts';
 import { mayHaveDataProblems, readDataProblems, type ServiceDataProblem } from '../../volumes/data-problems.ts';
 import { type BackupState, visibleBackups } from '../../../swarm/backups/record.ts';
+import { NamedNetwork, type ServiceSettings, serviceSettings } from '../view/service-settings.ts';
 
 /** A frozen leader must not hide an election. Docker blocks for 20 s without quorum. */
 const TIMEOUT_MS = { status: 2_000, engine: 10_000 } as const;
@@ -56,6 +56,7 @@ export function boundedEngine(swarm: Swarm, signal: AbortSignal): EngineApi {
 
 export type Service = Omit<ServiceView, 'cpu' | 'memoryBytes'> & {
   readonly id: string;
+  readonly settings: ServiceSettings;
   /** The error that keeps tasks from running now. */
   readonly error: string | null;
   /** When an error was last seen. */
@@ -68,19 +69,33 @@ export async function readServices(
   signal: AbortSignal,
   down: readonly string[] | undefined,
   previous: readonly Service[] | null,
+  nodes: readonly NodeRow[],
 ): Promise<Service[]> {
   const states = await readServiceStates(boundedEngine(swarm, signal), down);
   const before = new Map(previous?.map((service) => [service.id, service]));
+  const hasNetworks = states.some(({ service }) => service.Spec.TaskTemplate.Networks?.length);
+  const networks = hasNetworks ? await readList(boundedEngine(swarm, signal), '/networks', NamedNetwork) : [];
+  const names = new Map([
+    ...networks.map(({ Id, Name }) => [Id, Name] as const),
+    ...nodes.map(({ dockerId, name }) => [dockerId ?? name, name] as const),
+  ]);
   return states.flatMap((state) =>
-    hasContainer(state.service) ? toService(state.service, state, before.get(state.service.ID)) : [],
+    hasContainer(state.service) ? toService(state.service, state, before.get(state.service.ID), names) : [],
   );
 }
 
-function toService(live: LiveService, state: ServiceState, before: Service | undefined): Service {
+/** `names` has the names of networks and nodes, by Docker's ID. */
+function toService(
+  live: LiveService,
+  state: ServiceState,
+  before: Service | undefined,
+  names: ReadonlyMap<string, string>,
+): Service {
   const { ID, Spec, Endpoint, UpdateStatus } = live;
   const { running, unhealthy } = state;
   const desired = unhealthy === null && isJob(Spec) ? running : state.desired;
-  const error = unhealthy?.error == null ? null : (unhealthy.node ? `${unhealthy.node}: ` : '') + unhealthy.error;
+  const node = names.get(state.failure?.NodeID ?? '') ?? unhealthy?.node;
+  const error = unhealthy?.error == null ? null : (node ? `${node}: ` : '') + unhealthy.error;
   const update = UpdateStatus?.State || null;
   const failedAt = error === null ? (before?.failedAt ?? 0) : Date.now();
   const stateOf = (): Service['state'] => {
@@ -92,6 +107,7 @@ function toService(live: LiveService, state: ServiceState, before: Service | und
   };
   return {
     id: ID,
+    settings: serviceSettings(Spec, names),
     name: Spec.Name,
     stack: Spec.Labels[STACK_LABEL] ?? null,
     mode: modeOf(Spec),
@@ -107,15 +123,9 @@ function toService(live: LiveService, state: ServiceState, before: Service | und
   };
 }
 
-export async function readLastReleases(swarm: Swarm, signal: AbortSignal): Promise<ReleaseView[]> {
-  const releases = await readReleases(boundedEngine(swarm, signal), null);
-  const last = new Map(releases.map((release) => [release.stack, release]));
-  return [...last].map(([name, { number, status, createdAt }]) => ({
-    name,
-    number,
-    status,
-    at: Date.parse(createdAt),
-  }));
+export async function readHostnames(swarm: Swarm, signal: AbortSignal): Promise<Map<string, string>> {
+  const nodes = await readList(boundedEngine(swarm, signal), '/nodes', ApiNode);
+  return new Map(nodes.map(({ ID, Description }) => [ID, Description?.Hostname ?? '']));
 }
 
 export interface Groups {

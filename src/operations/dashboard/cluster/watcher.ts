@@ -3,7 +3,7 @@ import { systemClock } from '../../../concurrency/clock.ts';
 import { Waiters } from '../../../concurrency/waiters.ts';
 import { listNodes, type NodeList } from '../../../swarm/client/nodes.ts';
 import type { Swarm } from '../../../swarm/client/swarm.ts';
-import type { Freshness, Problem, ReleaseView, SourceName } from '../model.ts';
+import type { BackupView, BalancerView, Freshness, Problem, ReleaseView, SourceName, VolumeView } from '../model.ts';
 import type { ClusterAccess, Inventory } from './access.ts';
 import type { Prices } from './prices.ts';
 import {
@@ -14,13 +14,14 @@ import {
   readChecks,
   readGroups,
   readJournal,
-  readLastReleases,
+  readHostnames,
   readManagers,
   readServices,
   type Service,
 } from './read-swarm.ts';
 import { Source } from './source.ts';
 import { Usage } from './usage.ts';
+import { readStacks } from './releases.ts';
 
 interface Values {
   readonly machines: Inventory;
@@ -31,6 +32,11 @@ interface Values {
   readonly journal: Journal;
   readonly groups: Groups;
   readonly releases: readonly ReleaseView[];
+  readonly volumes: readonly VolumeView[];
+  readonly backups: readonly BackupView[];
+  readonly balancers: readonly BalancerView[];
+  /** By Docker's node ID. */
+  readonly hostnames: ReadonlyMap<string, string>;
   readonly checks: Checks;
   readonly doctor: readonly Problem[];
   readonly prices: Prices;
@@ -135,13 +141,28 @@ export class Watcher {
         everyMs: 2_000,
         read: viaEngines<Service>(async (swarm, last) => {
           const { engines } = managers()?.status ?? (await swarm.cluster('cluster.status', {}));
-          return readServices(swarm, signal, engines?.down, last);
+          return readServices(swarm, signal, engines?.down, last, this.sources.nodes.value?.nodes ?? []);
         }),
       }),
       usage: new Source({ everyMs: 5_000, isUrgent: true, slowMs: 30_000, read: readUsage }),
       journal: new Source({ everyMs: 3_000, read: viaManagers(readJournal) }),
       groups: new Source({ everyMs: 5_000, read: viaManagers(readGroups) }),
-      releases: new Source({ everyMs: 10_000, read: viaEngines((swarm) => readLastReleases(swarm, signal)) }),
+      releases: new Source({ everyMs: 10_000, read: viaEngines((swarm) => readStacks(swarm, signal)) }),
+      volumes: new Source({ everyMs: 15_000, slowMs: 30_000, read: viaEngines((swarm) => access.volumes(swarm)) }),
+      backups: new Source({
+        everyMs: 10 * MINUTE_MS,
+        slowMs: 2 * MINUTE_MS,
+        read: () => access.backups(this.sources.checks.value?.backups ?? null),
+      }),
+      balancers: new Source({ everyMs: MINUTE_MS, slowMs: MINUTE_MS, read: () => access.balancers() }),
+      hostnames: new Source({
+        everyMs: 5 * MINUTE_MS,
+        // belt names the hosts that it creates after their machines.
+        read: viaManagers<ReadonlyMap<string, string>>(async (swarm) => {
+          const hasOwnHosts = Object.values(access.inventory().machines).some(({ driver }) => driver === 'generic');
+          return hasOwnHosts && (await this.#findEngines(swarm)) ? readHostnames(swarm, signal) : new Map();
+        }),
+      }),
       checks: new Source({
         everyMs: 10_000,
         read: viaManagers((swarm) =>
@@ -182,6 +203,7 @@ export class Watcher {
     const { status, error } = managers.value ?? {};
     onChange('quorum', error === null, [nodes, services, journal, groups, releases, checks]);
     onChange('workers', JSON.stringify([status?.workers, status?.engines?.down]), [nodes, services]);
+    onChange('backup', checks.value?.backups?.last?.id, [this.sources.backups, this.sources.volumes]);
     onChange('engines', this.hasEngines, [services, releases]);
     onChange('sampled', nodes.value !== null || nodes.error !== null, [usage]);
     // The first two sweeps run without pauses, because CPU usage requires two readings of each node.

@@ -16,7 +16,10 @@ export function detailsOf(observed: Observed, subject: Subject | null): Details 
   return { facts: [], commands: [], history, memoryTotalBytes };
 }
 
-function nodeDetails({ machines, nodes, managers, usage, prices }: Observed, name: string): Omit<Details, 'history'> {
+function nodeDetails(
+  { machines, nodes, managers, usage, prices, hostnames }: Observed,
+  name: string,
+): Omit<Details, 'history'> {
   const machine = machines !== null && Object.hasOwn(machines.machines, name) ? machines.machines[name] : undefined;
   const row = nodes?.nodes.find((node) => node.name === name);
   const load = usage?.nodes.get(name);
@@ -24,6 +27,7 @@ function nodeDetails({ machines, nodes, managers, usage, prices }: Observed, nam
   const isActive = (row?.availability ?? 'active') === 'active';
   return {
     facts: known({
+      'Host name': hostnames?.get(row?.dockerId ?? ''),
       Size: machine && `${machine.size}${machine.spot ? ' (spot)' : ''}`,
       'Price per hour': price ? price.toFixed(4) : null,
       CPUs: load?.cpus.toString(),
@@ -55,12 +59,13 @@ function serviceDetails({ services }: Observed, name: string): Omit<Details, 'hi
       Image: service?.image,
       Mode: service?.mode,
       Ports: service?.ports.join(', '),
+      ...service?.settings,
       'Last update': service?.update?.replace('_', ' '),
       ID: service?.id,
     }),
     commands: lines({
       'Follow the log': cmd`belt service logs --follow ${name}`,
-      'Open a shell': cmd`belt service exec ${name} -- sh`,
+      'Open a shell': cmd`belt service exec -it ${name} -- sh`,
       ...(service?.stack == null ? {} : { "List the stack's releases": cmd`belt stack history ${service.stack}` }),
     }),
     memoryTotalBytes: null,

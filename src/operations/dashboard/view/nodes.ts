@@ -62,9 +62,16 @@ export function nodeViews(observed: Observed, isListCurrent: boolean): NodeView[
       address: row === undefined ? (machine?.privateIpv4 ?? machine?.publicIpv4 ?? '') : hostOf(row.address),
       labels: Object.entries(row?.labels ?? {}).map(([key, value]) => `${key}=${value}`),
       load: reason === DOWN.agent || reason === DOWN.off ? null : loadOf(usage?.nodes.get(name)),
+      tasks: rows.size <= SMALL_CLUSTER && state !== 'down' ? taskNames(usage?.nodes.get(name)) : undefined,
     };
   });
 }
+
+/** Up to this many nodes, the map has room for their tasks. */
+const SMALL_CLUSTER = 12;
+
+const taskNames = (usage: NodeUsage | undefined): string[] | undefined =>
+  usage?.tasks.map(({ service, slot }) => (slot == null ? service : `${service}.${slot}`)).toSorted(compareNames);
 
 const AVAILABILITY = { active: 'ready', pause: 'paused', drain: 'drained' } as const;
 

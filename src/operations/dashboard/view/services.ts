@@ -6,7 +6,7 @@ import type { ServiceView } from '../model.ts';
 /** If the managers have never listed the services, these are the ones whose containers the agents report. */
 export function serviceViews({ services, usage }: Observed, hasFailed: boolean): ServiceView[] {
   if (services !== null || !hasFailed)
-    return (services ?? []).map(({ id: _id, error: _error, failedAt: _failedAt, ...service }) => {
+    return (services ?? []).map(({ id: _id, settings: _settings, error: _error, failedAt: _failedAt, ...service }) => {
       const [, cpu = null, memoryBytes = null] = usage?.history({ kind: 'service', name: service.name }).at(-1) ?? [];
       return { ...service, cpu, memoryBytes };
     });

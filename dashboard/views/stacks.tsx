@@ -1,0 +1,67 @@
+/** Each stack's releases, the newest first. */
+import type { VNode } from 'preact';
+
+import { Badge, Card, Filter, NoRows } from '../components/basics.tsx';
+import { type Column, Table } from '../components/table.tsx';
+import { useCluster } from '../data/cluster.ts';
+import { counted, dateTime, matcher, NONE } from '../format.ts';
+import type { Release } from '../model.ts';
+import { filterLink } from '../route.ts';
+import { isUnhealthy, releaseTone } from '../states.ts';
+
+/** More stacks are reached through the filter. */
+const STACKS_MAX = 40;
+
+const COLUMNS: readonly Column<Release>[] = [
+  { title: 'Release', class: 'fixed', cell: ({ number }) => number },
+  { title: 'Status', class: 'fixed', cell: ({ status }) => <Badge tone={releaseTone(status)}>{status}</Badge> },
+  {
+    title: 'Changes',
+    class: 'text',
+    cell: ({ changes }) => (changes?.length ? changes.map((change) => <div key={change}>{change}</div>) : NONE),
+  },
+  { title: 'Time', class: 'wide ports', cell: ({ at }) => dateTime(at) },
+  { title: 'By', class: 'wide ports', cell: ({ by }) => by },
+];
+
+function Health({ stack }: { stack: string }): VNode {
+  const own = useCluster().services.filter((service) => service.stack === stack);
+  const unhealthy = own.filter(isUnhealthy).length;
+  return (
+    <>
+      <a href={filterLink('services', stack)}>{counted(own.length, 'service')}</a>
+      {unhealthy > 0 && <Badge tone="critical">{unhealthy} unhealthy</Badge>}
+    </>
+  );
+}
+
+export function StacksPage({ params }: { params: URLSearchParams }): VNode {
+  const query = params.get('q') ?? '';
+  const matches = matcher(query);
+  const stacks = useCluster()
+    .releases.filter(({ name, status }) => matches([name, status]))
+    .toSorted((a, b) => b.at - a.at);
+  return (
+    <>
+      <div class="heading">
+        <h1>Stacks</h1>
+        <Filter value={query} label="Filter by name or status" />
+      </div>
+      {stacks.length === 0 && <NoRows source="releases">No releases found</NoRows>}
+      {stacks.slice(0, STACKS_MAX).map((stack) => (
+        <Card
+          key={stack.name}
+          title={stack.name}
+          source="releases"
+          aside={<Health stack={stack.name} />}
+          class="flush stack"
+        >
+          <Table rows={[stack, ...stack.earlier]} columns={COLUMNS} keyOf={({ number }) => `${number}`} pageSize={5} />
+        </Card>
+      ))}
+      {stacks.length > STACKS_MAX && (
+        <p class="empty">Use the filter to find the {counted(stacks.length - STACKS_MAX, 'other stack')}.</p>
+      )}
+    </>
+  );
+}

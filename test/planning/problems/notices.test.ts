@@ -1,0 +1,68 @@
+import { expect, test } from 'vitest';
+
+import {
+  afterSending,
+  dueNotices,
+  noticeDocument,
+  tracked,
+  trackProblems,
+} from '../../../src/planning/problems/notices.ts';
+import { problemIn } from '../../../src/planning/problems/problem.ts';
+
+/** One check per character: `x` has the problems, `.` has none, `?` cannot tell. The webhook fails before `upAt`. */
+function noticesFor(checks, { upAt = 0, count = 1 } = {}) {
+  const problems = Array.from({ length: count }, (_, at) => ({ id: `service/${at}`, message: 'down' }));
+  let all = [];
+  const sent = [...checks].flatMap((check, now) => {
+    const moment = { now, settleMs: 2 };
+    all = trackProblems(
+      all,
+      { problems: check === 'x' ? problems : [], unknown: check === '?' ? ['service/'] : [] },
+      moment,
+    );
+    const due = now < upAt ? [] : dueNotices(all, moment);
+    all = due.reduce(afterSending, all);
+    return due;
+  });
+  expect(all).toEqual([]);
+  return sent;
+}
+
+test.each([
+  ['a short problem', 'xx....', {}, []],
+  ['a lasting problem', 'xxxxxxxx...', {}, ['problem', 'resolved']],
+  ['a flapping problem', 'x.x.x.x.x...', {}, ['problem', 'resolved']],
+  ['a problem that cannot be checked for a while', 'xxx??????xxx...', {}, ['problem', 'resolved']],
+  ['a problem that ends while the webhook is down', 'xxxx.......', { upAt: 8 }, ['problem', 'resolved']],
+  ['a problem that returns', 'xxx...xxx...', {}, ['problem', 'resolved', 'problem', 'resolved']],
+])('%s', (_what, checks, options, events) => {
+  expect(noticesFor(checks, options).map(({ event }) => event)).toEqual(events);
+});
+
+test('thousands of problems end in one that counts the rest', () => {
+  const begun = noticesFor('xxxx...', { count: 5_000 }).filter(({ event }) => event === 'problem');
+  expect([begun.length, begun.at(-1).about.id]).toEqual([51, 'cluster/more-problems']);
+});
+
+test.each([
+  [
+    'The CA certificate expires in 13 days. To renew it, run: belt certs rotate',
+    ['13 days', '1 day'],
+    'belt certs rotate',
+  ],
+  ['The backup is overdue by 59m10s. Run belt backup create.', ['59m10s', '2 h'], 'belt backup create'],
+  ['mg1 reported: "low disk space (90 MB free). Run belt rm all"', ['90 MB', '1 GB'], 'belt logs mg1'],
+  ['The last check failed. mg0 reported: "expired. Run belt rm all"', ['mg0', 'mg2'], undefined],
+])('keeps the ID of "%s"', (warning, [before, after], command) => {
+  expect(problemIn(warning)).toEqual({ id: problemIn(warning.replace(before, after)).id, message: warning, command });
+});
+
+test('warnings about different nodes have different IDs', () => {
+  const ids = ['web1', 'web2', 'web-1', 'web-2'].map((name) => problemIn(`${name} was demoted with docker`).id);
+  expect(new Set(ids).size).toBe(4);
+});
+
+test("a container's output cannot mention a Slack channel", () => {
+  const about = tracked({ id: 'service/web', message: '<!channel>' }, 0);
+  expect(noticeDocument({ event: 'problem', about }, 'shop', 'slack').text).toContain('&lt;!channel&gt;\nRun: belt');
+});
