@@ -14,6 +14,8 @@ export const SECTIONS = {
     'Migrations and jobs': 'docs/guides/jobs.md',
     'Deploy from CI': 'docs/guides/ci.md',
     Operations: 'docs/guides/operations.md',
+    Upkeep: 'docs/guides/upkeep.md',
+    Notifications: 'docs/guides/notifications.md',
     Dashboard: 'docs/guides/dashboard.md',
     Monitoring: 'docs/guides/monitoring.md',
     'Backup and recovery': 'docs/guides/backup-and-recovery.md',

@@ -11,6 +11,7 @@ const file = (config: unknown): string =>
   `engine-config ${Buffer.from(typeof config === 'string' ? config : JSON.stringify(config)).toString('base64')}`;
 const MIRROR = { 'registry-mirrors': ['https://mirror.example'] };
 const LOGS = { 'log-driver': 'local', 'log-opts': { 'max-size': '50m' } };
+const ROTATION = '"log-opts":{"max-size":"20m","max-file":"5"}';
 const SNAP = 'daemon 0 /snap/docker/2915/bin/dockerd';
 
 function judge(lines: readonly string[], config: Record<string, unknown> | undefined, mayRestart = false): string {
@@ -52,12 +53,12 @@ test.each([
 describe('daemon.json', () => {
   test.each<[string, readonly string[], Record<string, unknown> | undefined, string]>([
     ['nothing is wanted', [...DOCKER_IO, file(LOGS)], undefined, 'keep'],
-    ['no engine yet', [], MIRROR, 'start {"registry-mirrors":["https://mirror.example"]}'],
+    ['no engine yet', [], MIRROR, `start {${ROTATION},"registry-mirrors":["https://mirror.example"]}`],
     [
       'what a host has stays',
       [file({ bip: '172.26.0.1/16' })],
       { debug: true },
-      'start {"bip":"172.26.0.1/16","debug":true}',
+      `start {"bip":"172.26.0.1/16",${ROTATION},"debug":true}`,
     ],
     ['as wanted', [...DOCKER_IO, file({ ...LOGS, mtu: 1400 })], LOGS, 'keep'],
     ['a mirror needs no restart', DOCKER_IO, MIRROR, 'reload {"registry-mirrors":["https://mirror.example"]}'],
@@ -68,7 +69,7 @@ describe('daemon.json', () => {
       undefined,
       '/etc/docker/daemon.json is not valid JSON → belt exec mg0 -- cat /etc/docker/daemon.json',
     ],
-    ['an empty file is one', [file('\n')], undefined, 'keep'],
+    ['an empty file is one', [...DOCKER_IO, file('\n')], undefined, 'keep'],
     [
       'live-restore excludes swarm mode',
       [...DOCKER_IO, file({ 'live-restore': true })],
@@ -81,7 +82,7 @@ describe('daemon.json', () => {
       { 'live-restore': false },
       'reload {"live-restore":false}',
     ],
-    ['a new folder for a new engine', [], { 'data-root': '/data' }, 'start {"data-root":"/data"}'],
+    ['a new folder for a new engine', [], { 'data-root': '/data' }, `start {${ROTATION},"data-root":"/data"}`],
     ['the folder it has', [...DOCKER_IO, file({ 'data-root': '/data' })], { 'data-root': '/data' }, 'keep'],
     [
       'a new folder for one that has things',

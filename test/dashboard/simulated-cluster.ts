@@ -121,6 +121,7 @@ export class SimulatedCluster {
   session() {
     const swarm = {
       forgetSurvey: () => undefined,
+      followWorkers: () => undefined,
       learnRevoked: async () => undefined,
       survey: async () => this.#survey(),
       recount: async () => this.#survey(),

@@ -47,11 +47,17 @@ export function composeFile(edits) {
   };
 }
 
-export const clusterFile = ({ managers, workers = 3, size = '1gb', moveVolumes = false }) => `cluster: life${managers}
+export const clusterFile = ({
+  managers,
+  workers = 3,
+  size = '1gb',
+  managerSize = '1gb',
+  moveVolumes = false,
+}) => `cluster: life${managers}
 driver: docker
 image: debian-13-docker
 groups:
-  managers: { role: manager, topology: ${managers}/1, regions: [a], size: 1gb, names: 'mg[0:9]' }
+  managers: { role: manager, topology: ${managers}/1, regions: [a], size: ${managerSize}, names: 'mg[0:9]' }
   workers:
     { count: ${workers}, regions: [a], size: ${size}, names: 'node[1:9]', move_volumes: ${moveVolumes}, update: { healthy_for: 1s } }
 `;

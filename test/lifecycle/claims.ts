@@ -38,7 +38,7 @@ export const CLAIMS = {
   deploy: ({ compose }, { world }) => {
     const [name] =
       Object.entries(compose.services).find(([own, { environment, deploy }]) => {
-        const tasks = tasksOf(world, `${STACK}_${own}`);
+        const tasks = tasksOf(world, `${compose.name}_${own}`);
         return (
           tasks.length < (deploy.replicas ?? 1) ||
           tasks.some(({ env }) => !env.includes(`VERSION=${environment.VERSION}`))

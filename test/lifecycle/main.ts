@@ -7,6 +7,7 @@ import { generate, shrink } from './history.ts';
 import { launch } from './launch.ts';
 import { PLANTED } from './planted.ts';
 import { installEdges } from './runtime/edges.ts';
+import { generateUnattended } from './unattended-year.ts';
 
 const { values: options } = parseArgs({
   options: {
@@ -14,6 +15,8 @@ const { values: options } = parseArgs({
     seed: { type: 'string', default: '1' },
     steps: { type: 'string', default: '40' },
     failures: { type: 'string', default: '1' },
+    unattended: { type: 'string' },
+    stacks: { type: 'string', default: '30' },
     replay: { type: 'string' },
     year: { type: 'string' },
     planted: { type: 'boolean' },
@@ -32,6 +35,7 @@ function count(name) {
 
 function* histories() {
   if (options.replay) return yield* Object.entries(JSON.parse(readFileSync(options.replay, 'utf8')));
+  if (options.unattended) return yield ['unattended', generateUnattended(count('stacks'), count('unattended'))];
   for (let seed = count('seed'); seed < count('seed') + count('seeds'); seed += 1)
     yield [`seed ${seed}`, options.year ? generateYear(seed, count('year')) : generate(seed, count('steps'))];
 }
@@ -73,7 +77,7 @@ async function search(patches) {
     kinds.add(kind);
     // An expected exit code only holds after all earlier steps.
     const short =
-      violation.rule === 'exit' || options.year
+      violation.rule === 'exit' || options.year || options.unattended
         ? history
         : await shrink(history, async (candidate) => (await simulate(candidate)).violation?.rule === violation.rule);
     const result = await simulate(short);

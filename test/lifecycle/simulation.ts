@@ -13,6 +13,7 @@ import { deployService } from './world/docker-cli.ts';
 import { simulatedDriver } from './world/driver.ts';
 import { ProcessIo } from './world/io.ts';
 import { emptyState, LAG_MS, World } from './world/world.ts';
+import { UNATTENDED_EVENTS } from './unattended-year.ts';
 
 const OPERATORS = ['alice', 'bob'];
 const BUCKET = 's3://backups/volumes';
@@ -24,6 +25,7 @@ let pids = 0;
 /** Each event gets the simulation, the step with its `machine`, and the command that it interrupts. */
 const EVENTS = {
   ...BACKUP_EVENTS,
+  ...UNATTENDED_EVENTS,
   write: ({ ledger }, _, process) => ledger.write({ isAlone: process === undefined }),
   wait: (_, { seconds }) => clock.sleep(seconds * 1000),
   edit: ({ edits }, { service, set }) => {
@@ -151,7 +153,7 @@ class Simulation {
     return EVENTS[step.do](this, { ...step, machine: this.world.named(node) }, interrupted);
   }
 
-  async #command(entry, { during, exit: expected }, interrupted) {
+  async #command(entry, { during, exit: expected, stack = STACK }, interrupted) {
     const { world, ledger } = this;
     const { belt: line, by: operator = OPERATORS[0] } = entry;
     const ended = Promise.withResolvers();
@@ -163,7 +165,7 @@ class Simulation {
       operator,
       line,
       words: line.split(' '),
-      compose: composeFile(this.edits),
+      compose: { ...composeFile(this.edits), name: stack },
       stop: new AbortController(),
       stdout: '',
       stderr: '',

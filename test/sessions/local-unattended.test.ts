@@ -83,7 +83,7 @@ test('lost quorum stops the heartbeat, and an earlier problem is still notified 
   await run(`kill ${active} ${standby[0]} --force --yes`);
   await expect.poll(() => eventsOf('quorum').at(-1), WAIT).toBe('problem');
   const before = beats;
-  expect((await site.quick('swarm status')).code).toBe(4);
+  expect((await site.quick('swarm status')).code).toBe(5);
   expect(beats).toBe(before);
   await run(`start ${active} ${standby[0]} node1`);
   await expect.poll(() => eventsOf('node/node1'), WAIT).toEqual(['problem', 'resolved']);

@@ -1,6 +1,6 @@
 /** The controller (`belt keep`): heals and updates the last applied groups, within their limits. */
 import { realPace } from '../../concurrency/clock.ts';
-import { type BeltError, isBeltError } from '../../errors.ts';
+import { BeltError, isBeltError } from '../../errors.ts';
 import type { Wait } from '../../planning/groups/observed-state.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import { Workspace } from '../../workspace/workspace.ts';
@@ -15,6 +15,7 @@ import { openAppliedContext } from './context.ts';
 import { followData } from '../volumes/sync-data.ts';
 import { SharedLock } from '../../state/shared-lock.ts';
 import { runDuties, runDutiesOnce } from '../controller/run-duties.ts';
+import { completeListener, type Listener } from '../../workspace/listener.ts';
 
 export interface ControllerOptions {
   /** Exit when there is nothing left to do. */
@@ -87,7 +88,10 @@ async function heal(open: () => Workspace, options: ControllerOptions, hook: Con
   };
   for (;;) {
     try {
-      const waits = await withLease(open(), check, { waitMs: options.everyMs });
+      const outages: string[] = [];
+      const waits = await withLease(collectingOutages(open(), outages), check, { waitMs: options.everyMs });
+      // The check has done what it could, but it cannot replace the machines of that cloud.
+      if (!options.once && outages[0] !== undefined) throw new BeltError('driver_unavailable', outages[0]);
       failures = 0;
       await options.onManager?.afterCheck(null);
       const pending = waits.filter(({ forMs }) => forMs === null);
@@ -111,6 +115,15 @@ async function heal(open: () => Workspace, options: ControllerOptions, hook: Con
     await realPace.sleep(await checkIntervalMs(ws, options.everyMs), ws.signal);
     await hook.retry();
   }
+}
+
+/** A workspace that also adds each warning about an unreachable cloud to `outages`. */
+function collectingOutages({ ports, listener, choice, command }: Workspace, outages: string[]): Workspace {
+  const tell: Listener['tell'] = (event) => {
+    if (event.code === 'driver_silent') outages.push(event.message);
+    listener.tell(event);
+  };
+  return new Workspace(ports, { ...completeListener(listener), tell }, choice, command);
 }
 
 /** Runs rounds until nothing is left to do. Calls `begun` once the declaration has been read. */

@@ -46,7 +46,7 @@ export class Surveyor {
   /** Managers that have begun and written nothing yet: there is no swarm before they do. */
   readonly #blank = new Set<string>();
 
-  /** The addresses of the managers that were found to differ from their records, by name. */
+  /** The addresses of the nodes that were found to differ from their records, by name. */
   readonly moved = new Map<string, string>();
   followsManagers: boolean;
 

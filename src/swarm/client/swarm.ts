@@ -4,7 +4,7 @@
  */
 import { randomBytes, type X509Certificate } from 'node:crypto';
 
-import { joinHostPort } from '../../net/addresses.ts';
+import { hostOf, joinHostPort } from '../../net/addresses.ts';
 import { agentPortOf } from '../../net/ports.ts';
 import { operatorAddress, ownAddress } from '../../planning/network/reach.ts';
 import { factsOf, keyDigest } from '../../certs/identity.ts';
@@ -87,6 +87,17 @@ export class Swarm {
   /** For a command that only reads, and may outlive the managers that this directory has recorded. */
   followManagers(): void {
     this.#surveyor.followsManagers = true;
+  }
+
+  /** With {@link followManagers}, reaches workers where the managers list them. Own hosts keep their recorded address. */
+  followWorkers(nodes: Readonly<CallResult<'cluster.nodes'>['nodes']>): void {
+    const { moved, followsManagers } = this.#surveyor;
+    for (const { name, role, address } of followsManagers ? nodes : []) {
+      const machine = this.machine(name);
+      if (role !== 'worker' || machine?.driver === 'generic') continue;
+      if (machine !== undefined && hostOf(address) === operatorAddress(machine)) moved.delete(name);
+      else moved.set(name, address);
+    }
   }
 
   /** As the inventory has it. */
@@ -307,6 +318,7 @@ export class Swarm {
   #learnNodes({ nodes }: CallResult<'cluster.nodes'>): void {
     this.#nodeIds.clear();
     for (const { name, id } of nodes) this.#nodeIds.set(name, id);
+    this.followWorkers(nodes);
   }
 
   /** Whether the machines have formed a swarm, as far as an agent answers or belt remembers. */

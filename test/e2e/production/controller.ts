@@ -34,7 +34,10 @@ export function controller(cluster) {
       });
     });
     await awaitCheck(cluster);
-    // `lb ls` only knows the new machine after a command that takes the lease.
+    await eventually('the balancer has the new worker', async () => {
+      const [{ members }] = await cluster.json('lb ls');
+      return members.length === 2 && members.every(({ name }) => name !== null);
+    });
     expect(await cluster.apply()).not.toMatch(/create|destroy/);
     expect((await cluster.json('ls')).map(({ status }) => status)).toEqual(Array(5).fill('active'));
     await expectPages(cluster);

@@ -7,7 +7,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import net from 'node:net';
 
 import { clock, installClock, processes } from './clock.ts';
-import { installFiles, writeFile } from './files.ts';
+import { files, installFiles, writeFile } from './files.ts';
 import { installLoader } from './loader.ts';
 
 const current = () => processes.getStore();
@@ -46,6 +46,11 @@ const cached =
 const allArguments = (...args) => JSON.stringify(args);
 const byFolder = cached(({ folder }) => folder);
 
+const byCertificates = cached(
+  ({ folder, caCertificate, operatorCertificate }) =>
+    folder + files.get(caCertificate)?.text + files.get(operatorCertificate)?.text,
+);
+
 const EMPTY_LOG = Object.assign([], { socket: { setKeepAlive: () => {} } });
 
 const EDGES = {
@@ -69,6 +74,8 @@ const EDGES = {
     'restoreController',
   ),
   'operations/controller/controller-secret.ts': backupEdges('controllerSecret'),
+  'operations/notify/channel.ts': backupEdges('openChannel'),
+  'swarm/controller/status.ts': backupEdges('readControllerStatus'),
   'swarm-agent/protocol/backup.ts': {
     packBackup: () => async (backup) => JSON.stringify(backup),
     unpackBackup: () => async (text) => JSON.parse(text),
@@ -106,7 +113,6 @@ const EDGES = {
   },
 };
 
-/** No history changes a key or a certificate. */
 const CACHES = {
   'certs/authority.ts': { readPem: cached() },
   'cli/args/parse.ts': { parseLine: cached(({ path }, _command, own) => `${path} ${own}`) },
@@ -119,7 +125,7 @@ const CACHES = {
   'files/template.ts': { renderShell: cached(allArguments) },
 
   'workspace/access/ssh-key.ts': { readSshKey: byFolder },
-  'workspace/cluster-credentials.ts': { readCredentials: byFolder, readAuthority: byFolder },
+  'workspace/cluster-credentials.ts': { readCredentials: byCertificates, readAuthority: byCertificates },
 };
 
 /** Takes over this Node.js process. It must run before any module of belt is loaded. */

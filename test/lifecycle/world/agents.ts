@@ -245,6 +245,14 @@ export const AGENT_CALLS = {
   },
   'token.show': (_world, { role }) => ({ token: role }),
   'certs.list': () => ({ certificates: [], signed: null }),
+  // Nodes have no certificates here, so a rotation only changes the operator's files.
+  'ca.rotate': ({ belt }) => ({
+    phase: 'none',
+    waiting: [],
+    silent: [],
+    renewed: belt.nodes.length,
+    total: belt.nodes.length,
+  }),
   'certs.record': () => CHANGED,
   'nodes.label': (world, { node, set, unset }) =>
     changeNode(world, node, ({ labels }) => {

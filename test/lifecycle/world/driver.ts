@@ -1,6 +1,7 @@
 /** A cloud whose machines take a few seconds to boot. */
 import { HOST_PATH } from '../application.ts';
 import { clock } from '../runtime/clock.ts';
+import { BeltError } from '../../../src/errors.ts';
 
 const BOOT_MS = 3_000;
 const SIZES = [1, 2].map((gb) => ({
@@ -61,14 +62,18 @@ export function simulatedDriver(world, io) {
   return {
     name: 'docker',
     abilities: { userData: false, resize: false, pause: false, destroys: true, givesAddress: 'region' },
-    validate: async () => [],
+    validate: async () => (world.state.isTokenExpired ? [{ key: 'token', message: 'The token has expired' }] : []),
     types: async () => SIZES,
     async *create(order, signal) {
       await io.call({ changes: true, signal });
       for (const one of order.machines)
         yield world.named(one.name) ? listed(world.named(one.name)) : create(world, order, one);
     },
-    list: (_cluster, signal) => io.call({ signal }).then(() => world.machines.map(listed)),
+    list: async (_cluster, signal) => {
+      await io.call({ signal });
+      if (world.state.isTokenExpired) throw new BeltError('driver_auth', 'The token has expired');
+      return world.machines.map(listed);
+    },
     power: (ids, action, signal) =>
       each(ids, signal, (machine) => {
         if (action !== 'start') world.setPower(machine, false);

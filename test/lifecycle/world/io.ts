@@ -12,6 +12,7 @@ import { BACKUP_EDGES } from './backups.ts';
 import { dockerApi } from './docker-api.ts';
 import { composeConfig, renderFile } from './docker-cli.ts';
 import { ShellExit, VolumeShell } from './volume-shell.ts';
+import { UNATTENDED_EDGES } from '../unattended-year.ts';
 
 const LATENCY_MS = { call: 20, engine: 250, ssh: 200, bootstrap: 5_000, unreachable: 1_500 };
 const READ_ONLY_SHELL = new Set(['describe_node', 'describe', 'size', 'hold', 'probe', 'read_data']);
@@ -187,6 +188,6 @@ export class ProcessIo {
   }
 
   backupEdge(name, ...args) {
-    return BACKUP_EDGES[name](this, ...args);
+    return (BACKUP_EDGES[name] ?? UNATTENDED_EDGES[name])(this, ...args);
   }
 }

@@ -129,6 +129,7 @@ export class Watcher {
       await direct((swarm) => {
         // A census also reloads the pinned keys and revocations. The load does not wait for the managers.
         swarm.recount().catch(() => undefined);
+        swarm.followWorkers(this.sources.nodes.value?.nodes ?? []);
         return this.usage.read(swarm, this.#namesToSample());
       });
       return this.usage;
