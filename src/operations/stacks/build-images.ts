@@ -140,9 +140,11 @@ async function build(
   });
   const request =
     target === null ? loaded.request : await withOverride(ws, loaded.request, `services:\n${overrides.join('')}`);
+  // Compose rejects a default platform that differs from the override.
+  const env = { ...ws.ports.env, ...(target !== null && { DOCKER_DEFAULT_PLATFORM: '' }) };
   const subject = services.join(', ') + (target === null ? '' : ` for ${target.platform}`);
   const { code, stdout, stderr } = await ws.during('copy', `building ${subject}`, null, (report) =>
-    runCompose(ws, request, ['build', '--', ...services], {
+    runCompose({ ports: { ...ws.ports, env } }, request, ['build', '--', ...services], {
       onText: (text) => report({ note: text.trim().split('\n').at(-1)?.slice(0, 80) ?? '' }),
     }),
   );

@@ -53,7 +53,7 @@ export function checkStackName(name: string): string {
 
 /** Runs `docker compose` on the project. */
 export async function runCompose(
-  { ports }: WorkspaceView,
+  { ports }: Pick<WorkspaceView, 'ports'>,
   { name, files, envFiles, profiles, stdin = '', overrides }: ComposeRequest,
   args: readonly string[],
   options?: DockerRunOptions,

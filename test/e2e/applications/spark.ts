@@ -6,14 +6,14 @@ import { must } from './kit.ts';
 const IMAGE = 'belt-test-spark';
 /** Leaves out the largest libraries that a batch job does not load. */
 const ASSEMBLE = `java=$(realpath /usr/lib/jvm/java-*-openjdk-*/ | head -1)
-libraries=$(ldd /bin/bash $java/bin/java $java/lib/server/libjvm.so $java/lib/libzip.so 2>/dev/null | grep -oE ' ?/lib\\S+' | sort -u)
-rm -rf root; mkdir -p root/bin root/usr/bin root/tmp root/etc root/opt/spark
+libraries=$(ldd /bin/bash $java/bin/java $java/lib/server/libjvm.so $java/lib/libzip.so 2>/dev/null | grep -oE '[[:space:]]/lib\\S+' | sort -u)
+rm -rf root; mkdir -p root/bin root/usr/bin root/tmp root/etc
 cp /bin/busybox /bin/bash root/bin; ln -s /bin/busybox root/usr/bin/env
 for name in $(busybox --list); do [ -e root/bin/$name ] || ln -s busybox root/bin/$name; done
 echo root:x:0:0::/:/bin/sh >root/etc/passwd
 cp -L --parents $libraries root; cp -r --parents /etc/java-*-openjdk root
-tar -c -C root . -C / --exclude={jmods,'classes*.jsa',ct.sym,'*.zip','rocksdb*','hive*','spark-connect*','kubernetes*','breeze*'} \\
-  --transform 's|^opt/belt-spark.*/pyspark|opt/spark|' \${java#/} $(cd /; find opt/belt-spark -path '*/pyspark/bin' -o -path '*/pyspark/jars') |
+tar -c -C root . -C / --exclude={jmods,'classes*.jsa',ct.sym,'*.zip','rocksdb*','hive*','spark-hive*',connect-repl,'spark-mllib*','spire*','spark-connect*','kubernetes*','breeze*'} \\
+  --transform 's|^opt/belt-spark.*/pyspark/|opt/spark/|' \${java#/} $(cd /; find opt/belt-spark -path '*/pyspark/bin' -o -path '*/pyspark/jars') |
   docker import -c "ENV JAVA_HOME=$java SPARK_HOME=/opt/spark SPARK_SCALA_VERSION=2.13 JAVA_TOOL_OPTIONS=-XX:TieredStopAtLevel=1" - ${IMAGE}`;
 const JOB = 'println("sum=" + sc.range(1, 1001, 1, 2).reduce(_ + _) + " on " + sc.master)\n';
 
@@ -24,7 +24,7 @@ export function spark(cluster) {
   });
 
   test('a worker computes a job for the master', async () => {
-    await must(cluster, ASSEMBLE);
+    await must(cluster, `docker image inspect ${IMAGE} >/dev/null && exit\n${ASSEMBLE}`);
     await cluster.belt('stack init spark');
     cluster.write('spark/.env', `SPARK_IMAGE=${IMAGE}\n`);
     // One worker is enough, and test kernels may lack IPVS for virtual addresses.
