@@ -38,7 +38,9 @@ test("the README's first example runs on one address without GNU tools", { timeo
     .replaceAll(/^belt |'| +#.*/gm, '')
     .trim()
     .split('\n');
-  for (const line of example.slice(0, -1)) await belt(line);
+  await belt(example[0]);
+  await expect(belt('swarm join mg7 node[1:3]')).rejects.toThrow('next: belt create 512mb mg7');
+  for (const line of example.slice(1, -1)) await belt(line);
   const machines = JSON.parse(await belt('ls --json'));
   expect(machines.map(({ publicIpv4 }) => publicIpv4)).toEqual(Array(6).fill('127.0.0.1'));
   expect(JSON.parse(await belt('swarm nodes --json')).map(({ status }) => status)).toEqual(Array(6).fill('ready'));

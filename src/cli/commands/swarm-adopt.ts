@@ -33,7 +33,7 @@ export const command = defineCommand({
   options: {
     ...DRY_RUN,
     node: text('Logins for nodes that belt cannot find, as NODE=[USER@]HOST[:PORT][,…]'),
-    'replace-agents': flag('Replace the agents of a belt cluster whose directory is lost'),
+    'replace-agents': flag('Replace the agents of a cluster whose directory is lost'),
   },
   examples: [
     'belt swarm adopt root@203.0.113.5 --dry-run',

@@ -94,7 +94,7 @@ function guardOtherAgents(owned: readonly FoundHost[], { entry }: Discovery, may
     needs.length === 0
       ? 'If it is lost, pass --replace-agents.'
       : `Its agents cannot be replaced, because they provide ${listSome(needs)}.`;
-  throw new BeltError('refused', `Another belt cluster manages ${compressNames(owned.map(({ name }) => name))}`, {
+  throw new BeltError('refused', `Another cluster's agents run on ${compressNames(owned.map(({ name }) => name))}`, {
     hint: {
       commands: [cmd`belt cluster import --help`],
       text: `Use that cluster's directory, or import it. ${otherwise}`,

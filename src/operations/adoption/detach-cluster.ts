@@ -176,7 +176,7 @@ async function uninstall(ws: Workspace, choice: DetachChoice): Promise<string[]>
       `${compressNames(created)} and the cluster's networks, firewalls and load balancers stay with their provider, and belt can no longer change or remove them.`,
     );
   if (skipped.length > 0)
-    ws.tell('left_behind', `belt stays installed on ${compressNames(skipped)}, which gets no image copies.`);
+    ws.tell('left_behind', `The agent stays installed on ${compressNames(skipped)}, which gets no image copies.`);
   const nodes = [...managers, ...workers].filter((name) => needs.cpus.has(name));
   const steps = [
     ...stepOn(

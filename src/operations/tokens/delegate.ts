@@ -34,6 +34,12 @@ export function delegateRollout(
   }: { readonly deadline: Deadline; readonly by: 'verdictBy' | 'endBy'; readonly isUndo?: boolean },
 ): Promise<void> {
   const wait = async (): Promise<void> => {
+    // A service can be left held back by an earlier deployment. A standby may still replace an inactive controller.
+    if ((await readControllerStatus(swarm))?.heals !== true)
+      throw new BeltError(
+        'failed',
+        'Without a controller, only an operator can finish the update behind the load balancer',
+      );
     const [id, timeoutMs] = [
       randomBytes(16).toString('hex'),
       Math.max(0, deadline.allowance(TOKEN_LEASE.holdMs, deadline[by])),
