@@ -139,15 +139,18 @@ async function repaired(
       });
     return file === undefined || request.files.length > 0 ? null : { ...request, files: [file] };
   }
-  if (!/secret.* must declare either|secrets.*must be set/.test(stderr) || request.overrides !== undefined) return null;
   // Compose requires a file or a variable, even of a secret with a driver.
-  const lenient = await runCompose(ws, request, ['--all-resources', 'config', '--format=json', '--no-consistency']);
+  const [, named] = /secret "([^"]+)" must declare either/.exec(stderr) ?? [];
+  if (named === undefined || request.overrides?.texts.some((text) => text.includes(`"${named}":`))) return null;
+  const lenient = await runCompose(ws, request, ['config', '--format=json', '--no-consistency']);
   if (lenient.code !== 0) return null;
-  const secrets = Object.entries(parseProject(lenient.stdout).secrets).flatMap(
-    ([key, { driver, file, environment }]) =>
-      driver === 'exec' && (file ?? environment) === undefined ? [[key, { file: '/dev/null' }]] : [],
+  // Compose checks an unused secret too, but does not print it.
+  const all = { [named]: { driver: 'exec' }, ...parseProject(lenient.stdout).secrets };
+  const keys = Object.entries(all).flatMap(([key, secret]) =>
+    secret.driver === 'exec' && !('file' in secret || 'environment' in secret) ? key : [],
   );
-  return withOverride(ws, request, JSON.stringify({ secrets: Object.fromEntries(secrets) }));
+  const secrets = Object.fromEntries(keys.map((key) => [key, { file: '/dev/null' }]));
+  return keys.includes(named) ? withOverride(ws, request, JSON.stringify({ secrets })) : null;
 }
 
 /** Throws `config` if Compose is missing or rejects the files. */

@@ -74,7 +74,7 @@ export function images(cluster) {
       await cluster.inside(name, `systemctl -q is-active registry.socket || ${relay}`);
     cluster.write('client/config.json', {
       auths: { [REGISTRY]: { auth: btoa('test:test') } },
-      cliPluginsExtraDirs: ['/opt/belt-buildx/bin'],
+      cliPluginsExtraDirs: ['/opt/belt-sid-buildx/usr/libexec/docker/cli-plugins'],
     });
     // cosign would ask Sigstore's servers for their keys.
     const offline = {
