@@ -30,12 +30,14 @@ export interface CreateBackupRequest extends BackupStore {
   readonly recipients?: readonly string[];
   /** Upload everything again, instead of building on earlier backups. */
   readonly full?: boolean;
+  /** Stop the source engine instead of freezing it. Requires confirmation. */
+  readonly cold?: boolean;
 }
 
 /** The defaults are 6, 7, 4 and 0. */
 export type Retention = Readonly<Partial<Record<'last' | 'daily' | 'weekly' | 'monthly', number>>>;
 
-export interface ScheduleBackupsRequest extends Omit<CreateBackupRequest, 'full'> {
+export interface ScheduleBackupsRequest extends Omit<CreateBackupRequest, 'full' | 'cold'> {
   readonly to: string;
   /** An interval such as `1h`. */
   readonly every: string;

@@ -72,7 +72,7 @@ export function createBackup(
 ): Promise<BackupDetails & { readonly failure: BeltError | null }> {
   return on(place, async (ws) => {
     const { to: location, ...options } = readRequest(
-      { ...STORE, to: OPTIONAL, recipients: RECIPIENTS, full: FLAG },
+      { ...STORE, to: OPTIONAL, recipients: RECIPIENTS, full: FLAG, cold: FLAG },
       request,
     );
     const backup = describeEntry((await takeFullBackup(ws, { ...options, location })).entry);

@@ -32,15 +32,17 @@ export const create = defineCommand({
     to: text("Directory or s3://BUCKET/PREFIX (default: the schedule's, or the last one used)"),
     ...BACKUP_STORE,
     ...RECIPIENT,
+    cold: flag('Stop Docker on one manager during the copy instead of pausing it, for very large swarms'),
     full: flag('Upload everything again, instead of building on earlier backups'),
   },
   examples: ['belt backup create', 'belt backup create --to s3://backups/shop', 'belt backup create --to /mnt/safe'],
-  async run(ctx, { to, recipient = [], full, ...store }) {
+  async run(ctx, { to, recipient = [], full, cold, ...store }) {
     keepHeapSmall();
     const { entry, ...figures } = await takeFullBackup(ctx, {
       ...(await readDestination(ctx, { ...store, from: to })),
       recipients: recipient,
       full,
+      cold,
     });
     const backup = describeEntry(entry);
     ctx.ui.report({ ...backup, ...figures }, (ui) => {
@@ -157,6 +159,7 @@ export const schedule = defineCommand({
     ...RECIPIENT,
     timeout: textOr('10m', 'Longest wait for the first backup, which continues afterwards'),
   },
+  isWhole: ({ every, to }) => every === 'off' || (every !== undefined && to !== undefined),
   examples: ['belt backup schedule --every 1h --to s3://backups/shop', 'belt backup schedule --every off'],
   async run(ctx, args) {
     const { every, to, endpoint, region, recipient: recipients } = args;

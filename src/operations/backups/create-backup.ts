@@ -41,6 +41,8 @@ export interface CreateOptions extends DestinationChoice {
   readonly recipients: readonly string[];
   /** Build on nothing that the destination already has. */
   readonly full: boolean;
+  /** Stop the source engine, after confirmation, instead of freezing it. */
+  readonly cold: boolean;
 }
 
 export interface CreatedBackup {
@@ -74,7 +76,7 @@ export async function takeFullBackup(ws: Workspace, options: CreateOptions): Pro
   await learnShared(ws);
   return withBackupRun(ws, destination, 'Backing up', async (run) => {
     await shareKey(destination, options.recipients);
-    const created = await writeFullBackup(run, { isFull: options.full, resumeMs: 0 });
+    const created = await writeFullBackup(run, { isFull: options.full, cold: options.cold, resumeMs: 0 });
     rememberLocation(ws, destination, (run.state.schedule?.entry.to ?? destination.to) === destination.to);
     return created;
   });
@@ -83,7 +85,7 @@ export async function takeFullBackup(ws: Workspace, options: CreateOptions): Pro
 /** If the newest backup is partial and younger than `resumeMs`, only the data that it lacks is saved. */
 export async function writeFullBackup(
   base: BackupRun,
-  { isFull, resumeMs }: { readonly isFull: boolean; readonly resumeMs: number },
+  { isFull, resumeMs, cold = false }: { readonly cold?: boolean; readonly isFull: boolean; readonly resumeMs: number },
 ): Promise<CreatedBackup> {
   const { ws, nodes, destination, startedAt } = base;
   const catalog = await readBackupCatalog(destination);
@@ -112,7 +114,7 @@ export async function writeFullBackup(
     name: cluster,
     tag: { clusterId },
   } = ws.cluster();
-  const rest = await saveCluster(run, view);
+  const rest = await saveCluster(run, view, cold);
   const manifest = v.parse(BackupManifest, {
     id,
     cluster,
@@ -145,6 +147,7 @@ function noteMissing({ draft }: SaveRun, part: MissingPart['part'], why: string)
 async function saveCluster(
   run: SaveRun,
   view: VolumeView | null,
+  cold: boolean,
 ): Promise<Pick<BackupManifest, 'state' | 'nodes' | 'services' | 'images' | 'layers'>> {
   const {
     ws,
@@ -155,7 +158,7 @@ async function saveCluster(
   const { files } = ws.cluster();
   try {
     run.report("saving the cluster's state");
-    const { backup, failure } = await captureSwarm(ws, swarm, { cold: false, action: 'backup' });
+    const { backup, failure } = await captureSwarm(ws, swarm, { cold, action: 'backup' });
     const { agents, docker } = backup;
     if (view !== null) dropMovedData(draft, view.record, new Map(backup.data?.map((entry) => [entry.name, entry])));
     if (failure !== null) noteMissing(run, 'state', `Failed to back up Docker's Swarm state: ${failure.message}`);

@@ -72,7 +72,7 @@ export const hasDestination = async (ws: WorkspaceView): Promise<boolean> =>
   rememberedLocation(ws) !== null || (await lastBackupState(ws))?.schedule != null;
 
 /**
- * Throws `usage` if there are no backups, and `config` for the wrong key. With `mayBeNew`, an empty destination gets
+ * Throws `failed` if there are no backups, and `config` for the wrong key. With `mayBeNew`, an empty destination gets
  * the cluster's own key, which is created if necessary. Writes nothing to the destination.
  */
 export async function openDestination(
@@ -110,7 +110,7 @@ export async function openDestination(
 }
 
 export const noBackups = (location: string): BeltError =>
-  new BeltError('usage', `No backup found in ${location}`, {
+  new BeltError('failed', `No backup found in ${location}`, {
     reason: 'not_found',
     hint: 'Specify another destination with --from. For a file of belt swarm backup, use belt swarm restore.',
   });

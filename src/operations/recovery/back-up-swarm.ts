@@ -244,7 +244,9 @@ async function copyDocker(
     const holds = await countOf(swarm);
     const sources = rankSources({ managers, leader, last: quorum ? await lastSource(swarm) : null });
     if (cold && sources[0] !== undefined) await confirmStop(ws, swarm, sources[0], canSpare(managers));
-    for (const source of cold ? sources.slice(0, 1) : sources) {
+    // A busy manager can miss the time limit of the freeze, so the only one gets as many attempts as three would.
+    const attempts = sources.length === 1 ? [...sources, ...sources, ...sources] : sources;
+    for (const source of cold ? sources.slice(0, 1) : attempts) {
       try {
         const { folder, facts } = await copyFrom(ws, swarm, source, { quorum, cold, action });
         const docker = { folder, facts: { ...facts, holds } };

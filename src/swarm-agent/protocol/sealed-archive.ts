@@ -4,6 +4,7 @@ import { createGunzip } from 'node:zlib';
 import * as v from 'valibot';
 
 import { BeltError, cmd } from '../../errors.ts';
+import { noteSpent } from '../../files/spent-buffers.ts';
 
 const Name = v.pipe(v.string(), v.maxLength(256));
 const Amount = v.pipe(v.number(), v.integer(), v.minValue(0));
@@ -106,8 +107,9 @@ async function namesIn(packed: Uint8Array): Promise<string[]> {
   const names: string[] = [];
   let [header, skip, total, hasEnded] = [Buffer.alloc(0), 0, 0, false];
   const field = (from: number, to: number): string => header.toString('latin1', from, to).replace(/\0.*/s, '');
-  for await (const chunk of createGunzip().end(packed) as AsyncIterable<Buffer>) {
+  for await (const chunk of createGunzip({ chunkSize: 1 << 18 }).end(packed) as AsyncIterable<Buffer>) {
     total += chunk.length;
+    noteSpent(chunk.length);
     if (total > FOLDER_BYTES_MAX) throw new Error('it is too large');
     while (skip < chunk.length && !hasEnded) {
       const part = chunk.subarray(skip, skip + TAR_BLOCK - header.length);

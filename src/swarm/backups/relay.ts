@@ -5,6 +5,7 @@ import { pipeline } from 'node:stream/promises';
 
 import { untilAborted } from '../../concurrency/clock.ts';
 import { BeltError, isBeltError } from '../../errors.ts';
+import { noteSpent } from '../../files/spent-buffers.ts';
 import { renderShell } from '../../files/template.ts';
 import type { SshStream } from '../../ssh/channel.ts';
 import type { NodeVolumes } from '../volumes/node-volumes.ts';
@@ -70,9 +71,13 @@ function serveRest(
 ): () => Promise<void> {
   const socket = new Duplex({
     read: () => void stdout.resume(),
-    write: (chunk, _encoding, written) => void stdin.write(chunk, () => written()),
+    write: (chunk, _encoding, written) => {
+      noteSpent(chunk.length);
+      stdin.write(chunk, () => written());
+    },
   });
   stdout.on('data', (chunk: Buffer) => socket.destroyed || socket.push(chunk) || stdout.pause());
+  stdout.on('data', ({ length }: Buffer) => noteSpent(length));
   const server = createServer({
     settings: { initialWindowSize: WINDOW_BYTES, maxFrameSize: 1 << 18, maxConcurrentStreams: 8 },
   });

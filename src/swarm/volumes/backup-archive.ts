@@ -6,6 +6,7 @@ import { createHash, createPrivateKey, sign } from 'node:crypto';
 import * as v from 'valibot';
 
 import { BeltError, isBeltError } from '../../errors.ts';
+import { noteSpent } from '../../files/spent-buffers.ts';
 import { refuseNewerJson } from '../../files/format-version.ts';
 import { type BackupSigner, type SignatureTrust, verifySignature } from '../recovery/backup-archive.ts';
 import type { Identities } from '../recovery/backup-keys.ts';
@@ -62,6 +63,7 @@ export class Checksum {
     for await (const chunk of chunks) {
       this.#hash.update(chunk);
       this.bytes += chunk.length;
+      noteSpent(chunk.length);
       onChunk?.(this.bytes);
       yield chunk;
     }
