@@ -12,7 +12,12 @@ import {
   whyNotComplete,
 } from '../../operations/backups/inspect-backups.ts';
 import { pruneDestination, type PruneResult, removeBackupsById } from '../../operations/backups/prune-backups.ts';
-import { endBackupSchedule, parseBackupOption, setBackupSchedule } from '../../operations/backups/schedule.ts';
+import {
+  endBackupSchedule,
+  parseBackupOption,
+  readBackupSchedule,
+  setBackupSchedule,
+} from '../../operations/backups/schedule.ts';
 import { BackupEntry, describeSchedule } from '../../planning/backups/specification.ts';
 import { formatBytes } from '../../planning/volumes/messages.ts';
 import { counted } from '../../range/counted.ts';
@@ -159,10 +164,23 @@ export const schedule = defineCommand({
     ...RECIPIENT,
     timeout: textOr('10m', 'Longest wait for the first backup, which continues afterwards'),
   },
-  isWhole: ({ every, to }) => every === 'off' || (every !== undefined && to !== undefined),
-  examples: ['belt backup schedule --every 1h --to s3://backups/shop', 'belt backup schedule --every off'],
+  examples: [
+    'belt backup schedule',
+    'belt backup schedule --every 1h --to s3://backups/shop',
+    'belt backup schedule --every off',
+  ],
   async run(ctx, args) {
     const { every, to, endpoint, region, recipient: recipients } = args;
+    if ([every, to, endpoint, region, recipients, args.keep].every((one) => one === undefined)) {
+      const current = await readBackupSchedule(ctx);
+      return ctx.ui.report({ schedule: current }, (ui) =>
+        ui.text(
+          current === null
+            ? 'No backups are scheduled. Specify --every and --to.'
+            : `The managers back up ${describeSchedule(current)}`,
+        ),
+      );
+    }
     if (every === 'off') {
       await endBackupSchedule(ctx);
       return ctx.ui.report({ schedule: null }, (ui) =>

@@ -67,6 +67,10 @@ export function storeSecret(
   };
 }
 
+export async function readBackupSchedule(ws: Workspace): Promise<BackupEntry | null> {
+  return (await withSwarm(ws, needCluster(ws), readBackupState)).schedule?.entry ?? null;
+}
+
 /** Tests the store, and asks before any key goes onto the managers. Throws `failed` if the first backup fails. */
 export async function setBackupSchedule(ws: Workspace, options: ScheduleOptions): Promise<ScheduleResult> {
   const { entry: given } = options;
