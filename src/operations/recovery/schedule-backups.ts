@@ -113,7 +113,9 @@ export async function readSwarmSchedule(swarm: Swarm): Promise<SwarmSchedule | n
 /** Gives the schedule the current CA, configuration, machines and volume destinations. Returns why it failed, or null. */
 export async function resealSchedule(ws: Workspace): Promise<string | null> {
   const reseal = async (swarm: Swarm): Promise<void> => {
-    if ((await swarm.cluster('cluster.status', {})).backup == null) return;
+    // Without quorum it is unknown whether there is a schedule, and other checks report the outage.
+    const status = await swarm.cluster('cluster.status', {}).catch((error: unknown) => failureIn(error) && null);
+    if (status?.backup == null) return;
     const folder = await currentFolder(ws, swarm);
     const [digests, before] = [digestsOf(ws, folder), (await SEALED.read(swarm))?.value];
     const backUp = digests.essentials !== before?.essentials;
