@@ -9,15 +9,19 @@ import { readControllerStatus } from '../../swarm/controller/status.ts';
 import { ClusterRecord, type RecordClient, CONFLICTS } from '../../swarm/records/cluster-record.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import type { Deadline } from '../stacks/deadline.ts';
+import { activityRecord } from '../../swarm/controller/record.ts';
 
 export const rolloutRecord = new ClusterRecord<TokenRollout | null>(ROLLOUT_RECORD, v.nullable(TokenRollout), {
   empty: null,
 });
 
+/** Longer than status allows, because a busy manager or a change of controller is worth waiting for. */
+const HEARTBEAT_MS = 120_000;
+
 /** Why the controller cannot change the cloud now, or null. */
 export async function whyNoDelegate(swarm: RecordClient): Promise<string | null> {
-  const status = await readControllerStatus(swarm);
-  return status?.heals && status.active !== null
+  const [status, activity] = await Promise.all([readControllerStatus(swarm), activityRecord.read(swarm)]);
+  return status?.heals && activity !== null && (activity.now ?? 0) - activity.value.heartbeatAt < HEARTBEAT_MS
     ? null
     : 'a deploy token changes it only through an active controller (belt keep --install)';
 }
@@ -34,12 +38,9 @@ export function delegateRollout(
   }: { readonly deadline: Deadline; readonly by: 'verdictBy' | 'endBy'; readonly isUndo?: boolean },
 ): Promise<void> {
   const wait = async (): Promise<void> => {
-    // A service can be left held back by an earlier deployment. A standby may still replace an inactive controller.
-    if ((await readControllerStatus(swarm))?.heals !== true)
-      throw new BeltError(
-        'failed',
-        'Without a controller, only an operator can finish the update behind the load balancer',
-      );
+    // An earlier deployment may have left the service held back.
+    const why = await whyNoDelegate(swarm);
+    if (why !== null) throw new BeltError('failed', `Cannot update the load balancer, because ${why}`);
     const [id, timeoutMs] = [
       randomBytes(16).toString('hex'),
       Math.max(0, deadline.allowance(TOKEN_LEASE.holdMs, deadline[by])),

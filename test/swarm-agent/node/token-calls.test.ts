@@ -4,12 +4,13 @@ import { signKey } from '../../../src/certs/authority.ts';
 import { newKey } from '../../../src/certs/csr.ts';
 import { encodeGrant } from '../../../src/planning/tokens/grant.ts';
 import { dial } from '../../../src/swarm-agent/rpc/client.ts';
-import { installationRecord } from '../../../src/swarm/controller/record.ts';
+import { activityRecord, installationRecord } from '../../../src/swarm/controller/record.ts';
 import { readControllerStatus } from '../../../src/swarm/controller/status.ts';
 import { readCatalog, updateCatalog } from '../../../src/swarm/images/catalog.ts';
 import { removeTokenImages } from '../../../src/swarm/images/token-images.ts';
 import { acquireLease } from '../../../src/swarm/records/lease.ts';
 import { Harness } from './harness.ts';
+import { whyNoDelegate } from '../../../src/operations/tokens/delegate.ts';
 
 const harness = new Harness();
 const clients = [];
@@ -113,9 +114,18 @@ test('learns of the controller without its configuration, and needs the lease to
     everyMs: 1,
     drainMs: 1,
     config: 'private',
-    managers: {},
+    managers: { mg0: 'id' },
   }));
   expect(await readControllerStatus(shop)).toMatchObject({ active: null, heals: true });
+  expect(await whyNoDelegate(shop)).toContain('belt keep --install');
+  await activityRecord.update(operator, (activity, now) => ({
+    ...activity,
+    active: 'mg0',
+    heartbeatAt: now - 30_000,
+    problem: 'private',
+  }));
+  expect(await whyNoDelegate(shop)).toBeNull();
+  expect((await activityRecord.read(shop)).value).toMatchObject({ active: 'mg0', problem: null });
   expect((await shop.cluster('notes.read', { name: 'controller' })).text).not.toContain('private');
   const text = JSON.stringify({
     version: 1,
