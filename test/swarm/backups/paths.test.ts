@@ -1,0 +1,28 @@
+/** The nodes' scripts archive and restore bind mounts in a temporary directory. No container uses them. */
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { expect, onTestFinished, test } from 'vitest';
+
+import { renderShell } from '../../../src/files/template.ts';
+
+test.each([
+  ['directory', 'mkdir -m 751 "$p"', '"$p/a"'],
+  ['file', 'touch "$p"; chmod 751 "$p"', '"$p"'],
+])('a %s is restored, and replaces data only if that can be kept', { timeout: 120_000 }, (kind, create, file) => {
+  const root = mkdtempSync(`${tmpdir()}/belt-paths-`);
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  const functions = ['archive', 'paths'].map((name) => renderShell(`volumes/${name}.sh`)).join('');
+  const script = `${renderShell('volumes/common.sh', { root })}${functions}
+    docker() { :; }; lock() { :; }; ready() { :; }; sync() { :; }; clean_up() { :; }
+    cd "$root"; mkdir volumes srv; p="$root/srv/my data"; ${create}; echo saved >${file}
+    stage() { prepare_path "$p" 8 && unpack "$p" <archive; }
+    snapshot yes "$p" </dev/null; pack "$p" >archive; rm -r srv
+    stage; activate_path "$p" ${kind} '' 0; stat -c %a "$p"; cat ${file}
+    echo newer >${file}; stage; (activate_path "$p" ${kind} '' 0) 2>&1
+    activate_path "$p" ${kind} "$p.replaced" 0; cat ${file}; p=$p.replaced; cat ${file}`;
+  expect(spawnSync('sh', ['-c', script], { encoding: 'utf8' })).toMatchObject({
+    stdout: '751\nsaved\nit has data\nsaved\nnewer\n',
+    stderr: '',
+  });
+});
