@@ -20,7 +20,7 @@ const COLUMNS: readonly Column<Release>[] = [
     class: 'text',
     cell: ({ changes }) => (changes?.length ? changes.map((change) => <div key={change}>{change}</div>) : NONE),
   },
-  { title: 'Time', class: 'wide ports', cell: ({ at }) => dateTime(at) },
+  { title: 'Time', class: 'wide clipped', cell: ({ at }) => dateTime(at) },
   { title: 'By', class: 'wide ports', cell: ({ by }) => by },
 ];
 

@@ -27,6 +27,10 @@ describe('the lifecycle simulator', { timeout: 600_000 }, () => {
     expect(summary.commands['backup restore'][0]).toBeGreaterThan(4);
   });
 
+  test('an unattended year notifies each problem once, and its state levels off', async () => {
+    expect(reportsOf(await launch('--unattended', '240', '--stacks', '2'))).toBe('');
+  });
+
   test.each(Object.entries(PLANTED))('finds the planted fault %s', async (name, { rule }) => {
     expect((await launch('--plant', name)).failures).toMatchObject([{ rule }]);
   });
