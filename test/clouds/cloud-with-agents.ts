@@ -31,7 +31,8 @@ export function cloudWithAgents(cloud: Driver) {
     ...local,
     validate: (...all) => cloud.validate(...all),
     // The local driver's own default region is not one of the cloud's.
-    types: async (until) => (await cloud.types(until)).map((type) => ({ ...type, regions: null })),
+    types: async (until) =>
+      (await cloud.types(until)).map((type) => ({ ...type, regions: type.regions && [...type.regions, 'local'] })),
     async *create(order, until) {
       const failed = new Set<string>();
       for await (const one of cloud.create(order, until))

@@ -125,7 +125,7 @@ const groupsOf = async (belt) =>
 
 test.each(Object.entries({ azure, digitalocean, ec2, hetzner, openstack, plugin }))(
   '%s: a keeper replaces a worker with only the rights that --policy prints',
-  async (_name, start) => {
+  async (name, start) => {
     const cloud = await start();
     const { region } = cloud;
     const { belt, declare, destroy, tag } = cloudWithAgents(cloud.driver);
@@ -136,8 +136,9 @@ test.each(Object.entries({ azure, digitalocean, ec2, hetzner, openstack, plugin 
     await cloud.enforce?.();
     await destroy('web1');
     await expectDown(belt, 'web1');
-    expect(await belt('keep --once')).toMatchObject({ exit: 0 });
-    expect(await groupsOf(belt)).toEqual({ mg: [1, null], web: [1, null] });
+    const healed = await belt('keep --once');
+    expect(healed).toMatchObject({ exit: 0 });
+    expect(await groupsOf(belt), healed.stderr).toEqual({ mg: [1, null], web: [1, null] });
 
     // A keeper also reads quotas and updates firewalls, which machines of the local driver do not have.
     await cloud.allowances?.([region], signal, false);
@@ -147,7 +148,7 @@ test.each(Object.entries({ azure, digitalocean, ec2, hetzner, openstack, plugin 
     const machines = await cloud.driver.list(tag(), signal);
     await cloud.firewalls?.apply(
       tag(),
-      [{ region, network: null, rules, machines, managers: [], labelled: [] }],
+      [{ region, network: name === 'ec2' ? machines[0].network : null, rules, machines, managers: [], labelled: [] }],
       [],
       signal,
     );
