@@ -156,11 +156,24 @@ function readEntry(options: OpenStackOptions, report: Report): Entry | undefined
   const names = Object.keys(clouds);
   const name = options.cloud ?? (names.length === 1 ? names[0] : undefined);
   if (name === undefined || !Object.hasOwn(clouds, name)) return void reportNoCloud(name, names, found.file, report);
-  const read = v.safeParse(CloudEntry, mergeDeep(clouds[name], secrets[name]));
+  const read = v.safeParse(CloudEntry, inRegion(mergeDeep(clouds[name], secrets[name]), options.region));
   if (read.success) return { cloud: read.output, folder, place: `clouds.${name}.auth in ${found.file}` };
   const [issue] = read.issues;
   const message = `${found.file}: ${name}.${v.getDotPath(issue) ?? ''}: ${issue.message}`;
   return void report('cloud', message, 'Compare the file with the clouds.yaml from Horizon.');
+}
+
+const Regions = v.looseObject({
+  region_name: v.optional(v.string()),
+  regions: v.array(v.union([v.string(), v.object({ name: v.string(), values: v.optional(AuthEntry) })])),
+});
+
+/** Applies an entry's `regions`: the first is the default, and the chosen one may override settings in `values`. */
+function inRegion(entry: unknown, chosen: string | undefined): unknown {
+  if (!v.is(Regions, entry)) return entry;
+  const regions = entry.regions.map((one) => (typeof one === 'string' ? { name: one, values: {} } : one));
+  const name = chosen ?? entry.region_name ?? regions[0]?.name;
+  return mergeDeep(entry, { ...regions.find((one) => one.name === name)?.values, region_name: name });
 }
 
 function cloudsIn(file: string, text: string, report: Report): Record<string, unknown> {
@@ -200,7 +213,16 @@ function keysOf(cloud: CloudEntry, report: Report): LoginKeys {
       'Set identity_api_version: 3.',
     );
   // Some files put login keys next to `auth:`.
-  const all: Record<string, unknown> = { ...cloud, ...cloud.auth, auth_token: cloud.auth['token'] };
+  const given: Record<string, unknown> = { ...cloud, ...cloud.auth, auth_token: cloud.auth['token'] };
+  const domain = (of: string): object =>
+    `${of}_domain_name` in given || `${of}_domain_id` in given
+      ? {}
+      : {
+          [`${of}_domain_name`]: given['domain_name'] ?? given['default_domain_name'],
+          [`${of}_domain_id`]: given['domain_id'] ?? given['default_domain_id'] ?? given['default_domain'],
+        };
+  const oldNames = { project_name: given['tenant_name'], project_id: given['tenant_id'] };
+  const all: Record<string, unknown> = { ...oldNames, ...domain('user'), ...domain('project'), ...given };
   return Object.fromEntries(
     Object.keys(LOGIN_KEYS).flatMap((key) =>
       typeof all[key] === 'string' || typeof all[key] === 'number' ? [[key, String(all[key])]] : [],

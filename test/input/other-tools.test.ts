@@ -76,6 +76,23 @@ describe('clouds.yaml', () => {
     return login?.auth.identity.password.user.password;
   }
 
+  test('regions choose the default region and its settings, and old key names are read', () => {
+    const auth = {
+      auth_url: 'https://two.example',
+      username: 'u',
+      password: 'p',
+      tenant_name: 't',
+      domain_name: 'corp',
+    };
+    const regions = ['RegionTwo', { name: 'Far', values: { auth: { auth_url: 'https://far.example' } } }];
+    using on = project({ 'clouds.yaml': JSON.stringify({ clouds: { c: { auth, regions } } }) });
+    const read = (more) =>
+      readAccess(v.parse(OpenStackOptions, { cloud: 'c', clouds_file: on.at('clouds.yaml'), ...more }));
+    expect(read({})).toMatchObject({ region: 'RegionTwo', login: { authUrl: 'https://two.example/v3' } });
+    expect(read({ region: 'Far' })).toMatchObject({ region: 'Far', login: { authUrl: 'https://far.example/v3' } });
+    expect(read({}).login.auth.scope.project).toEqual({ name: 't', domain: { name: 'corp' } });
+  });
+
   test('OS_PASSWORD completes an entry, unless it belongs to another cloud', () => {
     expect(passwordOf('', { password: 'given' })).toBe('given');
     expect(passwordOf('password: 012345', { password: 'given' })).toBe('012345');
