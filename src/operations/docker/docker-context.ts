@@ -1,6 +1,6 @@
 /** Writes a Docker context without needing docker. `keepContext` updates it when the leader or certificates change. */
 import { createHash } from 'node:crypto';
-import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, realpathSync, rmSync } from 'node:fs';
 import { homedir } from 'node:os';
 import path from 'node:path';
 
@@ -119,8 +119,21 @@ function managerOf({ files, state }: ClusterView): Pick<DockerContext, 'manager'
 export function removeContext(ws: WorkspaceView, { cluster, clusterId }: ClusterTag): boolean {
   const place = placeOf(ws, cluster);
   if (!isOf(place, clusterId)) return false;
+  deselect(ws, place);
   for (const folder of [place.meta, place.tls]) rmSync(folder, { recursive: true, force: true });
   return true;
+}
+
+/** Switches Docker to its default context, because every docker command fails while a removed one is current. */
+function deselect(ws: WorkspaceView, { name, meta }: Place): void {
+  const file = path.resolve(meta, '../../../config.json');
+  if (!existsSync(file)) return;
+  try {
+    const { currentContext, ...others } = JSON.parse(readFileSync(file, 'utf8')) as Record<string, unknown>;
+    if (currentContext === name) replaceFileSync(realpathSync(file), `${JSON.stringify(others, null, '\t')}\n`);
+  } catch {
+    ws.tell('context_stale', `Failed to update ${file}. If ${name} is current, run: docker context use default`);
+  }
 }
 
 /** Updates an existing context, or removes it with the last machine. A failure does not fail the command. */

@@ -29,9 +29,12 @@ test('another folder’s context of the same name is neither led elsewhere nor t
   const state = readFileSync(path.join(on.folder, '.belt/default/state.json'), 'utf8');
   const clusterId = /"id":\s*"([0-9a-f]{32})"/.exec(state)?.[1] ?? '';
   write(clusterId);
+  const config = path.join(on.folder, '.docker/config.json');
+  writeFileSync(config, JSON.stringify({ currentContext: 'belt-default', credsStore: 'pass' }));
   // With the last machine there is nothing that it could lead to.
   expect((await on.belt('rm', '--yes', 'node1')).exit).toBe(0);
   expect(existsSync(file)).toBe(false);
+  expect(JSON.parse(readFileSync(config, 'utf8'))).toEqual({ credsStore: 'pass' });
   write(clusterId);
   expect((await on.belt('cluster', 'rm', 'default', '--yes')).exit).toBe(0);
   expect(existsSync(file)).toBe(false);
