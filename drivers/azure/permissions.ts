@@ -44,6 +44,6 @@ export async function requireWrite(api: AzureApi, group: string, signal: AbortSi
   const { value = [] } = await readPermissions(api, group, signal);
   if (!value.some(({ actions = [], notActions = [] }) => actions.some(covers) && !notActions.some(covers)))
     throw new BeltError('driver_auth', `The Azure role does not allow ${action} in ${group}`, {
-      hint: cmd`belt keep --policy`,
+      hint: cmd`belt controller policy`,
     });
 }

@@ -64,7 +64,7 @@ const CODES: Record<string, readonly [ErrorCode, HintInput | null]> = {
   // Elastic Load Balancing's codes. A target group stays in use for a moment after its listener is deleted.
   AccessDenied: [
     'driver_auth',
-    { commands: [cmd`belt keep --policy`], text: 'Check that the IAM policy allows this action.' },
+    { commands: [cmd`belt controller policy`], text: 'Check that the IAM policy allows this action.' },
   ],
   ResourceInUseException: ['driver_unavailable', null],
   TooManyLoadBalancersException: ['driver_quota', 'Request a higher quota of Network Load Balancers from AWS.'],

@@ -14,15 +14,15 @@ export class Context extends Workspace {
   constructor(
     ports: Ports,
     ui: Ui,
-    flags: GlobalFlags & Pick<Choice, 'allowDataLoss' | 'dryRun' | 'proposed' | 'home' | 'grant'>,
+    flags: GlobalFlags & Pick<Choice, 'allowDataLoss' | 'allowQuorumLoss' | 'dryRun' | 'proposed' | 'home' | 'grant'>,
     command: string,
     typed: readonly string[] = [],
   ) {
-    const { cluster, driver, allowDataLoss, dryRun, proposed, home, grant } = flags;
+    const { cluster, driver, allowDataLoss, allowQuorumLoss, dryRun, proposed, home, grant } = flags;
     super(
       ports,
       terminalListener(ui, flags),
-      { cluster, driver, allowDataLoss, dryRun, proposed, home, grant, typed },
+      { cluster, driver, allowDataLoss, allowQuorumLoss, dryRun, proposed, home, grant, typed },
       command,
     );
     this.ui = ui;

@@ -10,6 +10,7 @@ import { STACK_COMMANDS } from './stack-commands.ts';
 
 const apply = verbsOf(() => import('./commands/apply.ts'));
 const cluster = verbsOf(() => import('./commands/cluster.ts'));
+const controller = verbsOf(() => import('./commands/controller.ts'));
 const share = verbsOf(() => import('./commands/cluster-share.ts'));
 const driver = verbsOf(() => import('./commands/driver.ts'));
 const group = verbsOf(() => import('./commands/group.ts'));
@@ -53,7 +54,13 @@ export const COMMAND_GROUPS: readonly CommandGroup<Command>[] = [
     'init [NAME]  Write a new cluster file (belt.cluster.yml)': () => import('./commands/init.ts'),
     'plan  Show the changes and cost of applying the cluster file': () => import('./commands/plan.ts'),
     'apply  Create or update the cluster to match the cluster file': apply('command'),
-    'keep  Run the controller that replaces failed machines': () => import('./commands/keep.ts'),
+    'controller install  Run the controller on the managers, or update its credentials and hooks':
+      controller('install'),
+    'controller uninstall  Remove the controller and its credentials from the managers': controller('uninstall'),
+    'controller status  Show the active controller and its last check': controller('status'),
+    'controller logs [RANGE…]  Show the log of the active controller, or of other managers': controller('logs'),
+    'controller policy  Print the minimum cloud permissions that the controller requires': controller('policy'),
+    'keep  Run the controller on this computer': () => import('./commands/keep.ts'),
     'group ls  List groups': group('ls'),
     'group show GROUP  Show the status and settings of a group': group('show'),
     'group scale GROUP=NUMBER…  Set group sizes in the cluster file and apply it': apply('scale'),
@@ -130,7 +137,7 @@ export const COMMAND_GROUPS: readonly CommandGroup<Command>[] = [
     'cluster detach [NAME]  Remove belt from a cluster and leave its swarm running': () =>
       import('./commands/cluster-detach.ts'),
     'cluster rm NAME  Remove a cluster and destroy its machines': () => import('./commands/cluster-rm.ts'),
-    'use NAME  Switch to another cluster (alias of cluster use)': cluster('use'),
+    'use NAME  ': cluster('use'),
   }),
   commandGroup('Drivers', {
     'driver ls  List built-in drivers and plugins, with their abilities': driver('ls'),

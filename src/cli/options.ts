@@ -46,6 +46,9 @@ export const DATA_LOSS = {
   'allow-data-loss': flag('Continue even if data is deleted, or a service starts without its data'),
 } as const;
 
+/** Unlike `--force`, this consents to nothing else. Operations read it from their workspace. */
+export const QUORUM_LOSS = { 'allow-quorum-loss': flag('Continue even if the swarm loses quorum') } as const;
+
 /** Overrides the data guard. */
 export const DATA_FORCE = {
   ...DATA_LOSS,

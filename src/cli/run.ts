@@ -79,7 +79,7 @@ interface Line {
 }
 
 /** The commands that use `BELT_TOKEN` in place of a cluster's folder. */
-const TAKES_TOKEN = /^(deploy|stack (deploy|ls|ps|history|rollback|rm)|service (ls|logs|restart)|image (push|ls))$/;
+const TAKES_TOKEN = /^(deploy|stack (deploy|ls|ps|history|rollback|rm)|service (ls|ps|logs|restart)|image (push|ls))$/;
 
 async function runParsed(command: Command, parsed: ParsedLine, { ports, ui, path, argv }: Line): Promise<number> {
   // The help does without, which is half of what there is to load.
@@ -87,6 +87,7 @@ async function runParsed(command: Command, parsed: ParsedLine, { ports, ui, path
   const flags = {
     ...parsed.flags,
     allowDataLoss: Boolean(parsed.args['allow-data-loss']),
+    allowQuorumLoss: Boolean(parsed.args['allow-quorum-loss']),
     dryRun: Boolean(parsed.args['dry-run']),
     proposed: [],
   };

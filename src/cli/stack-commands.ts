@@ -20,6 +20,7 @@ export const STACK_COMMANDS = commandGroup('Applications', {
   'stack init TEMPLATE [DIR]  Start a project from a template, such as hello or traefik': () =>
     import('./commands/stack-init.ts'),
   'service ls  List services': service('ls'),
+  'service ps SERVICE…  List the tasks of services': service('ps'),
   'service logs SERVICE[.SLOT]  Show the logs of a service from all its nodes': service('logs'),
   'service exec SERVICE[.SLOT] -- COMMAND  Run a command in a container of a service': service('exec'),
   'service run SERVICE[.SLOT] -- COMMAND  Run a one-off task with the settings and data of a service': tasks('run'),

@@ -10,7 +10,7 @@ const CREDENTIALS = new RegExp(
     /do[opr]_v1_[0-9a-f]{8,}/,
     /-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]*?(?:-----END [A-Z ]*PRIVATE KEY-----|$)/,
     /(?<=:\/\/[^\s/:@]{1,200}:)[^\s/@]+(?=@)/,
-    // A hint may repeat the arguments of `belt keep --install`.
+    // A hint may repeat the arguments of `belt controller install`.
     /(?<=(?:--env '|'--env=)\w{1,200}=)[^']+|(?<=--env[ =]\w{1,200}=)[^\s']+/,
     /(?<=--hook[ =]'?)https?:\/\/[^\s']+/,
   ]

@@ -30,7 +30,7 @@ export async function guardQuorum(
   force: boolean,
 ): Promise<void> {
   const act = ACTS[action];
-  if (act === null || force || !cluster.exists) return;
+  if (act === null || force || ctx.choice.allowQuorumLoss === true || !cluster.exists) return;
   const known = agentCache(cluster.files).managers;
   // Workers come and go without a question; who manages is remembered since it was formed here or first looked
   // at.
@@ -47,6 +47,6 @@ export async function guardQuorum(
   const verdict = judgeLoss({ act, voters: voters.map(({ name }) => name), reachable, losing: names });
   if (!verdict.allowed)
     throw new BeltError('refused', verdict.reason, {
-      hint: { commands: [cmd`belt swarm status`], text: 'Use --force to continue anyway.' },
+      hint: { commands: [cmd`belt swarm status`], text: 'Use --allow-quorum-loss or --force to continue anyway.' },
     });
 }

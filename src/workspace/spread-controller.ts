@@ -57,7 +57,7 @@ async function copy(
   onDone: (name: string) => void,
 ): Promise<void> {
   if (source === undefined)
-    throw new BeltError('failed', 'No reachable manager has the controller', { hint: cmd`belt keep --install` });
+    throw new BeltError('failed', 'No reachable manager has the controller', { hint: cmd`belt controller install` });
   const archive = Buffer.from(await onManager(access, source, 'pack'), 'base64');
   const outcomes = await onEachManager(access, targets, async (machine) => {
     await onManager(access, machine, 'stage', archive);

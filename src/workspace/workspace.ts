@@ -99,6 +99,8 @@ export interface Choice {
   readonly proposed?: Step[] | undefined;
   /** The operator's consent to break the data rules (planning/volumes/rules.ts). */
   readonly allowDataLoss?: boolean | undefined;
+  /** Consent to stop or destroy managers that the quorum requires. */
+  readonly allowQuorumLoss?: boolean | undefined;
   /** The cluster's lease is held already by the maker of this workspace. */
   readonly leased?: boolean | undefined;
   /** The shared machine records replace this directory's, because it does not list the machines in a cloud. */

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs belt's controller on a manager. Installed as /opt/belt/controller/control by `belt keep --install`.
+# Runs belt's controller on a manager. Installed as /opt/belt/controller/control by `belt controller install`.
 # Machines of the `local` driver have no systemd. Their files are under BELT_ROOT, and a lock marks the running service.
 set -u
 umask 077

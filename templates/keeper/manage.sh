@@ -19,9 +19,6 @@ case $action in
     chmod 0700 "$home.new" ;;
   check) "$home.new/control" check ;;
   verify) "$home/control" running && "$home/control" check ;;
-  log)
-    if [ -z "$R" ]; then journalctl -q --no-pager -o short-iso -n 2000 -u belt-controller
-    else tail -n 2000 "$R/var/log/belt-controller.log"; fi ;;
   discard) rm -rf "$home.new" ;;
   activate)
     "$home.new/control" stop

@@ -103,7 +103,6 @@ const VALUES: [string[], string][] = [
   [['ls', '--filter', 'regoin=sgp1'], 'belt ls --filter region=sgp1'],
   [['ls', '--columns', 'name,ip'], 'belt ls --columns name,publicIpv4'],
   [['ls', '-o', 'JSON'], 'belt ls -o json'],
-  [['logs', '--tail', '20', 'node1'], 'belt logs --lines 20 node1'],
   [['swarm', 'token', 'manger'], 'belt swarm token manager'],
   [['swarm', 'form', '3/1', 'mg0'], "belt create 512mb 'node[4:6]' --region local"],
   [['cluster', 'config', '--cluster', 'nowhere'], 'belt cluster ls'],

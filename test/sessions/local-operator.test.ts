@@ -40,6 +40,12 @@ test('dry runs work while another command holds the cluster', async () => {
     const acts = async (line) => (await json(`${line} --dry-run`)).steps.map((step) => step.do);
     expect(await acts('swarm replace mg1')).toEqual(expect.arrayContaining(['promote', 'leave']));
     expect([await acts('swarm promote node1'), await acts('restart node1')]).toEqual([['promote'], ['reboot']]);
+    expect(await acts('restart node1 --drain --force')).toEqual(expect.arrayContaining(['drain', 'reboot']));
+    expect(await acts('node promote node1')).toEqual(['promote']);
+    for (const verb of ['stop', 'kill', 'rm']) {
+      expect([verb, (await site.quick(`${verb} mg[0:1] --dry-run`)).code]).toEqual([verb, 5]);
+      expect([verb, (await site.quick(`${verb} mg[0:1] --dry-run --allow-quorum-loss`)).code]).toEqual([verb, 0]);
+    }
   } finally {
     lock.release();
   }

@@ -64,12 +64,14 @@ test('the managers send a test, and no output has the URL', TIMEOUT, async () =>
     env,
   );
   expect([declined.code, declined.stderr]).toEqual([5, expect.stringContaining('The webhook URL')]);
-  expect((await site.belt('keep --install --no-heal --every 2s --yes'.split(' '), env)).code).toBe(0);
+  expect((await site.belt('controller install --no-heal --every 2s --yes'.split(' '), env)).code).toBe(0);
   status = 503;
   const failed = await site.quick('notify enable', env);
   expect([failed.code, failed.stderr]).toEqual([1, expect.stringContaining('HTTP status 503')]);
   status = 200;
   await run('notify test');
+  expect(JSON.parse((await site.quick('controller status --json')).stdout)).toMatchObject({ heals: false });
+  expect((await run('controller logs --tail 1')).stdout.trim().split('\n')).toEqual([expect.stringMatching(/\w/)]);
   expect(notices).toContainEqual(expect.objectContaining({ event: 'test', login: `Basic ${btoa('ops:hunter2')}` }));
   expect(declined.stderr + failed.stderr).not.toMatch(/hunter2|s3cret/);
 });
@@ -117,7 +119,8 @@ test('the SSH key is replaced everywhere, and the controller keeps its webhook',
 });
 
 test('a reader follows managers that it has no record of', TIMEOUT, async () => {
-  await run('keep --uninstall');
+  await run('controller uninstall');
+  expect((await site.quick('controller status')).stderr).toContain('next: belt controller install');
   // mg3 takes the first free address, so the new mg1 gets another one.
   await site.done('create 512mb mg3');
   await site.done('create 512mb mg1');

@@ -114,7 +114,7 @@ function plainWords(words: readonly string[], valued: readonly string[]): string
 
 function valuedIn(specs: OptionSpecs): string[] {
   return Object.entries(specs).flatMap(([name, { type, alias }]) =>
-    type === 'boolean' ? [] : [`--${name}`, ...[alias ?? []].flat().map((letter) => `-${letter}`)],
+    type === 'boolean' ? [] : [`--${name}`, ...[alias ?? []].flat().map(dashed)],
   );
 }
 
@@ -141,7 +141,7 @@ function isOthers({ rest }: CommandEntry, before: readonly string[], own: readon
 /** The name of the option that a long or short flag refers to. */
 function nameOf(word: string, specs: OptionSpecs): string | null {
   const isMeant = ([name, { alias }]: [string, OptionSpecs[string]]): boolean =>
-    word === `--${name}` || [alias ?? []].flat().some((letter) => word === `-${letter}`);
+    word === `--${name}` || [alias ?? []].flat().some((other) => word === dashed(other));
   return Object.entries(specs).find(isMeant)?.[0] ?? null;
 }
 
@@ -193,3 +193,5 @@ function positionals(
   if (!isMachine) return [];
   return [...known.machinesOf(cluster), ...(place === 'RANGE' ? known.rangesOf(cluster) : [])];
 }
+
+const dashed = (name: string): string => `${name.length === 1 ? '-' : '--'}${name}`;

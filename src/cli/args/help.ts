@@ -10,7 +10,7 @@ import { GLOBAL_OPTIONS } from './global-options.ts';
 export type HelpRow = readonly [typed: string, does: string];
 
 /** The commands that `belt --help` describes, in the order in which a new user needs them. */
-const COMMON = 'init plan apply deploy keep create ls ssh exec logs docker restart rm doctor'.split(' ');
+const COMMON = 'init plan apply deploy create ls ssh exec logs docker restart rm doctor'.split(' ');
 
 const GROUPS: readonly HelpRow[] = [
   ['stack', 'Deploy, inspect and roll back applications'],
@@ -19,9 +19,10 @@ const GROUPS: readonly HelpRow[] = [
   ['swarm', 'Manage nodes, quorum and upgrades'],
   ['backup', 'Back up and restore the cluster and its data'],
   ['group', 'Manage the machine groups of the cluster file'],
+  ['controller', 'Heal machines and run schedules on the managers'],
   ['cluster', 'Create, configure, share and remove clusters'],
   ['network', 'Manage firewall rules and the WireGuard mesh'],
-  ['volume', 'Inspect node-local data'],
+  ['volume', 'List, move and remove node-local data'],
   ['certs', 'Manage certificates and operator access'],
   ['snapshot', 'Manage disk snapshots'],
 ];
@@ -83,18 +84,17 @@ const section = (title: string, rows: readonly HelpRow[], columns: number | null
 export function mainHelp(groups: readonly CommandGroup[], columns: number | null = null): string {
   const entries = groups.flatMap((group) => group.entries).filter(({ path }) => !path.includes(' '));
   const common = COMMON.map((name): HelpRow => [name, entries.find(({ path }) => path === name)?.summary ?? '']);
-  const others = entries
-    .map(({ path }) => path)
-    .filter((path) => ![...common, ...GROUPS].some(([name]) => name === path));
+  const byTask = groups.map(({ title, entries: own }): HelpRow => {
+    const words = new Set(own.filter(isListed).map(({ path }) => path.split(' ')[0]));
+    return [title, [...words].join(', ')];
+  });
   return [
     'Usage: belt [OPTIONS] COMMAND',
     '',
     'Create and operate Docker Swarm clusters',
     ...section('Common commands', common, columns),
     ...section('Command groups', GROUPS, columns),
-    '',
-    'Other commands:',
-    ...wrapped([...others, 'version'].sort().join(', '), (columns ?? 80) - 2).map((line) => `  ${line}`),
+    ...section('All commands by task', byTask, columns),
     ...section('Global options', optionRows(GLOBAL_OPTIONS), columns),
     '',
     "Select machines with a quoted range, such as 'node[1:10]' or 'mg0,node[1,3]'.",

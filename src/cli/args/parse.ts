@@ -189,12 +189,11 @@ const NEIGHBOURS: Readonly<Record<string, string>> = {
   output: 'json',
   o: 'json',
   verbose: 'debug',
-  tail: 'lines',
 };
 
 /** The words with one flag in the place of another, and of a neighbour's without its value. */
 function withFlag(words: readonly string[], wrong: string, right: string): string[] {
-  const isTheirs = Object.hasOwn(NEIGHBOURS, wrong.replace(/^-+/, '')) && right !== '--lines';
+  const isTheirs = Object.hasOwn(NEIGHBOURS, wrong.replace(/^-+/, ''));
   return words.flatMap((word, at) => {
     if (word === wrong) return right;
     if (word.startsWith(`${wrong}=`)) return isTheirs ? right : right + word.slice(wrong.length);

@@ -9,6 +9,7 @@ import { unknownCommand } from './suggest-command.ts';
 import { isTypographic, toAscii } from './typographic.ts';
 import { DESTRUCTIVE } from '../../hint.ts';
 import { verbatim } from '../../workspace/hints/command-line.ts';
+import { DOCKER_SPELLINGS } from './docker-spellings.ts';
 
 export interface SplitLine<Entry extends CommandEntry> {
   /** Null: no command was named (`belt`, `belt --help`, `belt --version`). */
@@ -58,6 +59,10 @@ function split<Entry extends CommandEntry>(argv: readonly string[], entries: rea
   const single = entries.find((entry) => entry.path === word);
   const group = entries.filter((entry) => entry.path.startsWith(`${word} `));
   const second = nextWord(argv, first + 1);
+  const spelled = second === null ? undefined : DOCKER_SPELLINGS.get(`${word} ${argv[second]}`);
+  const alias = entries.find(({ path }) => path === spelled);
+  if (alias !== undefined && second !== null)
+    return cut(alias, [...before, ...argv.slice(first + 1, second)], argv.slice(second + 1));
   // `snapshot` is a command, and `snapshot ls` another.
   if (single !== undefined && !group.some(({ path }) => second !== null && path === `${word} ${argv[second]}`))
     return cut(single, before, argv.slice(first + 1));

@@ -6,7 +6,17 @@ import { DESTRUCTIVE } from '../../hint.ts';
 import { verbatim } from '../../workspace/hints/command-line.ts';
 
 /** Flags that make a command destructive. They are never suggested for a typo. */
-export const DESTRUCTIVE_FLAGS: ReadonlySet<string> = new Set(['force', 'remove', 'revoke', 'rotate', 'anew', 'reset']);
+export const DESTRUCTIVE_FLAGS: ReadonlySet<string> = new Set([
+  'force',
+  'remove',
+  'revoke',
+  'rotate',
+  'anew',
+  'reset',
+  'dissolve',
+  'allow-data-loss',
+  'allow-quorum-loss',
+]);
 
 /**
  * belt's names for commands of docker, docker-machine, kubectl and the original belt (2016). Null marks a destructive
@@ -79,26 +89,15 @@ const ALIASES: Readonly<Record<string, string | null>> = {
   'swarm add': 'swarm join',
   'swarm join-token': 'swarm token',
   'swarm unlock': 'docker swarm unlock',
-  'swarm rm': null,
   'certs add': 'certs operator',
   'certs create': 'certs operator',
   'certs new': 'certs operator',
   'group list': 'group ls',
-  'stack list': 'stack ls',
-  'stack up': 'stack deploy',
   'stack services': 'service ls',
-  'service list': 'service ls',
-  'image list': 'image ls',
   ...Object.fromEntries(
-    [
-      'service create',
-      'service inspect',
-      'service ps',
-      'service update',
-      'service scale',
-      'image pull',
-      'image inspect',
-    ].map((path) => [path, `docker ${path}`]),
+    ['service create', 'service inspect', 'service update', 'service scale', 'image pull', 'image inspect'].map(
+      (path) => [path, `docker ${path}`],
+    ),
   ),
 };
 
@@ -135,7 +134,7 @@ function nearOf(said: string, after: readonly string[], entries: readonly Comman
   // Skip a repeated program name, or docker-machine, which has the same verbs.
   if (/^(belt|(docker-)?machines?)$/.test(typed) && verb !== undefined && !verb.startsWith('-'))
     return nearOf(verb, others, entries);
-  // Docker's `node promote`.
+  // Other verbs for nodes, such as `node upgrade`.
   if (typed === 'node' && entries.some(({ path }) => path === `swarm ${verb}`))
     return nearOf(`swarm ${verb}`, others, entries);
   const alias = Object.hasOwn(ALIASES, typed) ? ALIASES[typed] : undefined;

@@ -1,27 +1,34 @@
 /** `belt logs RANGE`: what agents, engines or other units have logged, by machine. */
-import { agentLogs, isReader, logLines } from '../../operations/remote/machine-logs.ts';
+import { agentLogs, isReader, type LogRequest, logLines } from '../../operations/remote/machine-logs.ts';
 import { cmd } from '../../hint.ts';
-import { defineCommand } from '../command.ts';
+import { type Command, defineCommand } from '../command.ts';
 import { needNoEnd } from '../until-interrupted.ts';
 import { flag, numberOr, text, textOr } from '../options.ts';
 import { byMachine, runLine } from '../run-on-machines.ts';
+import type { Context } from '../command-context.ts';
 
 const AT_ONCE = 200;
 
+export const LOG_OPTIONS = {
+  follow: { alias: 'f', ...flag('Follow log output') },
+  since: text('Only show recent logs, such as 10m or 2h'),
+  lines: { alias: ['n', 'tail'], ...numberOr(50, 'Number of lines to show from the end') },
+} as const;
+
 export const command = defineCommand({
   positionals: { ranges: 'many' },
-  options: {
-    follow: { alias: 'f', ...flag('Follow log output') },
-    since: text('Only show recent logs, such as 10m or 2h'),
-    lines: { alias: 'n', ...numberOr(50, 'Number of lines to show from the end') },
-    unit: textOr('agent', 'agent, engine or the name of a systemd unit'),
-  },
+  options: { ...LOG_OPTIONS, unit: textOr('agent', 'agent, engine or the name of a systemd unit') },
   examples: ['belt logs mg0', "belt logs -f --unit engine 'node[1:3]'", 'belt logs --since 10m mg0'],
-  async run(ctx, args) {
-    if (args.follow) needNoEnd(ctx, '--follow', cmd`belt logs --json ${args.ranges}`);
-    const names = ctx.names(args.ranges);
-    // A reader has no SSH key; agents tell their own log.
-    if (isReader(ctx)) return agentLogs(ctx, names, args, byMachine(ctx, names, true));
-    return runLine(ctx, names, logLines(ctx, names, args), AT_ONCE, true);
-  },
+  run: showLogs,
 });
+
+export async function showLogs(
+  ctx: Context,
+  args: LogRequest & { readonly ranges: readonly string[] },
+): ReturnType<Command['run']> {
+  if (args.follow) needNoEnd(ctx, '--follow', cmd`belt ${ctx.command.split(' ')} --json ${args.ranges}`);
+  const names = ctx.names(args.ranges);
+  // A reader has no SSH key; agents tell their own log.
+  if (isReader(ctx)) return agentLogs(ctx, names, args, byMachine(ctx, names, true));
+  return runLine(ctx, names, logLines(ctx, names, args), AT_ONCE, true);
+}

@@ -2,10 +2,10 @@
 import { BeltError, cmd } from '../../errors.ts';
 import { powerMachines, resizeMachines } from '../../operations/machines/power-machines.ts';
 import { defineCommand } from '../command.ts';
-import { DRY_RUN, DATA_LOSS, DRAIN_FIRST, flag } from '../options.ts';
+import { DRY_RUN, DATA_LOSS, DRAIN_FIRST, flag, QUORUM_LOSS } from '../options.ts';
 import { reportDone } from '../views/outcomes.ts';
 
-const FORCE = { force: flag('Continue even if the swarm loses quorum') } as const;
+const FORCE = { ...QUORUM_LOSS, force: flag('Same as --allow-quorum-loss') } as const;
 
 /** A verb that has nothing to say but which machines. */
 const plain = (act: 'start' | 'kill', did: string) =>
@@ -46,7 +46,7 @@ export const pause = defineCommand({
 
 export const resize = defineCommand({
   positionals: { ranges: 'many' },
-  options: { ...DRY_RUN, force: flag('Continue even if the swarm loses quorum while the machines restart') },
+  options: { ...DRY_RUN, ...FORCE },
   examples: ["belt resize 'node[1:4]' 16gb"],
   async run(ctx, args) {
     const size = args.ranges.at(-1) ?? '';

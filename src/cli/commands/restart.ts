@@ -3,7 +3,7 @@ import { restartMachines } from '../../operations/upgrade/restart-machines.ts';
 import { defineCommand } from '../command.ts';
 import { reportDone } from '../views/outcomes.ts';
 import { showChanged } from '../views/steps.ts';
-import { DATA_LOSS, DRAIN_FIRST, DRY_RUN, flag } from '../options.ts';
+import { DATA_LOSS, DRAIN_FIRST, DRY_RUN, flag, QUORUM_LOSS } from '../options.ts';
 
 export const command = defineCommand({
   positionals: { ranges: 'many' },
@@ -11,7 +11,8 @@ export const command = defineCommand({
     ...DRY_RUN,
     ...DRAIN_FIRST,
     ...DATA_LOSS,
-    force: flag('Reboot all machines at once, even if the swarm loses quorum'),
+    ...QUORUM_LOSS,
+    force: flag('Allow quorum loss, and without --drain reboot all machines at once'),
   },
   examples: ["belt restart 'node[1:4]'", "belt restart 'mg[0:2]'"],
   async run(ctx, args) {

@@ -3,7 +3,7 @@ import { previewRemove, removeMachines } from '../../operations/machines/remove-
 import { defineCommand } from '../command.ts';
 import { reportDone } from '../views/outcomes.ts';
 import { showPreview } from '../views/steps.ts';
-import { DATA_LOSS, DISSOLVE, DRAIN_FIRST, DRY_RUN, flag, KEEP_AGENT } from '../options.ts';
+import { DATA_LOSS, DISSOLVE, DRAIN_FIRST, DRY_RUN, flag, KEEP_AGENT, QUORUM_LOSS } from '../options.ts';
 
 export const command = defineCommand({
   positionals: { ranges: 'many' },
@@ -13,6 +13,7 @@ export const command = defineCommand({
     ...KEEP_AGENT,
     ...DATA_LOSS,
     ...DISSOLVE,
+    ...QUORUM_LOSS,
     force: flag('Remove even if quorum or data is lost, or a name matches a local file'),
   },
   examples: ["belt rm --yes 'node[1:4]'"],

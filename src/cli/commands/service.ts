@@ -1,4 +1,4 @@
-/** `belt service ls`, `logs` and `exec`. */
+/** `belt service ls`, `ps`, `logs` and `exec`. */
 import { BeltError, cmd } from '../../errors.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
 import { execInService } from '../../operations/services/exec-service.ts';
@@ -19,6 +19,8 @@ import { DEFINITION_LABEL, FAILED_DEFINITION, hasContainer } from '../../plannin
 import { DUE_LABEL, SCHEDULE_LABEL, scheduleStateOf } from '../../planning/docker/jobs.ts';
 import { minuteOf } from '../output/document.ts';
 import { ATTACH } from '../requests/service-options.ts';
+import { listServiceTasks } from '../../operations/stacks/manage-stacks.ts';
+import { showTasks, TASK_LIST } from '../views/tasks.ts';
 
 /** The most log lines in one JSON document. */
 const JSON_LINES_MAX = 100_000;
@@ -51,6 +53,7 @@ export const ls = defineCommand({
         status: isJob(Spec) ? progress : unhealthy === null ? 'healthy' : 'unhealthy',
         image,
         ports,
+        labels: Spec.Labels,
         schedule,
         lastRun:
           last === undefined
@@ -78,11 +81,18 @@ export const ls = defineCommand({
   },
 });
 
+export const ps = defineCommand({
+  positionals: { names: 'many' },
+  options: TASK_LIST,
+  examples: ['belt service ps shop_web', 'belt service ps web db --all'],
+  run: async (ctx, args) => showTasks(ctx, args, await listServiceTasks(ctx, args.names)),
+});
+
 export const logs = defineCommand({
   positionals: { target: 'one' },
   options: {
     follow: { alias: 'f', ...flag('Follow log output, including that of new tasks') },
-    lines: { alias: 'n', ...numberOr(100, 'Number of lines to show from the end of each task') },
+    lines: { alias: ['n', 'tail'], ...numberOr(100, 'Number of lines to show from the end of each task') },
     since: text('Only show recent logs, such as 10m or 2h'),
     timestamps: { alias: 't', ...flag('Show timestamps') },
   },

@@ -1,12 +1,11 @@
 /** `belt stack ls`, `ps`, `history` and `rm`. */
 import { listReleases, listStacks, listStackTasks, removeStack } from '../../operations/stacks/manage-stacks.ts';
-import { shortImage } from '../../planning/stacks/diff.ts';
-import { spanOf } from '../../range/counted.ts';
 import { defineCommand } from '../command.ts';
-import { DRY_RUN, flag } from '../options.ts';
+import { DRY_RUN } from '../options.ts';
 import { minuteOf } from '../output/document.ts';
 import { LIST, showList } from '../views/list.ts';
 import { DATA_LOSS } from '../options.ts';
+import { showTasks, TASK_LIST } from '../views/tasks.ts';
 
 export const ls = defineCommand({
   options: LIST,
@@ -26,29 +25,9 @@ export const ls = defineCommand({
 
 export const ps = defineCommand({
   positionals: { name: 'one' },
-  options: { ...LIST, all: { alias: 'a', ...flag('Also show tasks that were replaced') } },
+  options: TASK_LIST,
   examples: ['belt stack ps shop', 'belt stack ps shop --all'],
-  async run(ctx, args) {
-    const tasks = await listStackTasks(ctx, args.name);
-    // A failure stays visible until its slot runs again.
-    const running = new Set(
-      tasks.filter(({ state }) => state === 'running' || state === 'complete').map(({ name }) => name),
-    );
-    const shown = tasks.filter(
-      ({ name, desiredState, error }) =>
-        args.all || desiredState !== 'shutdown' || (error !== null && !running.has(name)),
-    );
-    await showList(ctx, args, shown, {
-      columns: {
-        NAME: ({ name }) => name,
-        NODE: ({ node }) => node,
-        IMAGE: ({ image }) => shortImage(image),
-        STATE: ({ state, since }) => `${state} ${spanOf(ctx.ports.now() - Date.parse(since))}`,
-        ERROR: ({ error }) => error,
-      },
-      wide: { DESIRED: ({ desiredState }) => desiredState, ID: ({ id }) => id },
-    });
-  },
+  run: async (ctx, args) => showTasks(ctx, args, await listStackTasks(ctx, args.name)),
 });
 
 export const history = defineCommand({

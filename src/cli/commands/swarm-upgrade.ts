@@ -5,7 +5,7 @@ import { upgradeNodes } from '../../operations/upgrade/upgrade-nodes.ts';
 import { checkServices } from '../../operations/services/check-services.ts';
 import { defineCommand } from '../command.ts';
 import { showChanged } from '../views/steps.ts';
-import { DATA_LOSS, changeChoice, flag, ROLLING, text, textOr } from '../options.ts';
+import { DATA_LOSS, changeChoice, flag, ROLLING, text, textOr, QUORUM_LOSS } from '../options.ts';
 
 export const command = defineCommand({
   positionals: { ranges: 'many' },
@@ -20,6 +20,7 @@ export const command = defineCommand({
     'move-volumes': flag('With --image: move volumes and their services to other nodes first'),
     'healthy-for': textOr('5s', 'Time that nodes must stay healthy before the next batch starts'),
     ...DATA_LOSS,
+    ...QUORUM_LOSS,
     force: flag('Continue even if quorum or data is lost'),
   },
   examples: [

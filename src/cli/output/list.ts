@@ -24,7 +24,8 @@ export function arrange<Row>(
   { filter = [], sort, columns: asked }: ListChoice,
 ): { readonly entries: readonly Entry<Row>[]; readonly columns: Columns<Row> } {
   const read = readerOf(entries, columns);
-  const conditions = filter.flatMap((text) => text.split(',')).map((text) => conditionOf(text, read));
+  const hasLabels = entries.some(({ document }) => 'labels' in document);
+  const conditions = filter.flatMap((text) => text.split(',')).map((text) => conditionOf(text, read, hasLabels));
   const wanted = [...Map.groupBy(conditions, ({ exactKey }, index) => exactKey ?? index).values()];
   const kept = entries.filter((entry) => wanted.every((anyOf) => anyOf.some(({ holds }) => holds(entry))));
   const [, key = '', down = ''] = /^(.+?)(-?)$/.exec(sort ?? '') ?? [];
@@ -81,15 +82,31 @@ interface Condition<Row> {
   readonly holds: (entry: Entry<Row>) => boolean;
 }
 
-function conditionOf<Row>(text: string, read: Read<Row>): Condition<Row> {
+function conditionOf<Row>(text: string, read: Read<Row>, hasLabels: boolean): Condition<Row> {
   const [, key = '', not, value = ''] = /^([^=!]+)(!?)=(.*)$/.exec(text) ?? [];
   if (key === '') throw new BeltError('usage', `Invalid --filter '${text}': expected KEY=VALUE`);
-  const pattern = new RegExp(`^${value.split('*').map(literal).join('.*')}$`);
+  if (hasLabels && /^(node\.)?labels?$/i.test(key))
+    return {
+      ...labelCondition(value, not === ''),
+      exactKey: plain(key) === 'labels' && not === '' && !value.includes('*') ? 'labels' : null,
+    };
+  const pattern = patternOf(value);
   const readValue = read(key);
   // Only the first part of a key ignores case: `labels.a` and `labels.A` are different labels.
   const exactKey = not === '' && !value.includes('*') ? key.replace(/^[^.]+/, plain) : null;
   return { exactKey, holds: (entry) => pattern.test(readValue(entry)) === (not === '') };
 }
+
+/** Docker's `label=NAME` and `label=NAME=VALUE`. Several `label` filters must all match; `labels` are alternatives. */
+function labelCondition<Row>(wanted: string, isPresent: boolean): Condition<Row> {
+  const pattern = patternOf(wanted);
+  const matches = (labels: object): boolean =>
+    pattern.test(textOf(labels)) ||
+    Object.entries(labels).some(([name, value]) => pattern.test(name) || pattern.test(`${name}=${textOf(value)}`));
+  return { exactKey: null, holds: ({ document }) => matches(fieldOf(document, 'labels') ?? {}) === isPresent };
+}
+
+const patternOf = (value: string): RegExp => new RegExp(`^${value.split('*').map(literal).join('.*')}$`);
 
 const literal = (text: string): string => text.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&');
 

@@ -15,6 +15,7 @@ import { foldText, widthOf } from './fold.ts';
 import { printable } from './printable.ts';
 import { BeltError } from '../../errors.ts';
 import { redact } from '../../input/secrets.ts';
+import { escapeControls, toJson } from './serialize.ts';
 
 /** Where output goes; in tests two strings. */
 export interface Output {
@@ -94,7 +95,11 @@ export function createUi(options: UiOptions): Ui {
   const events = options.progress === 'json';
   const safe = (text: string): string => redact(text, options.secrets);
   const event = (document: unknown): void =>
-    err(JSON.stringify(document, (_key, value: unknown) => (typeof value === 'string' ? safe(value) : value)));
+    err(
+      escapeControls(
+        JSON.stringify(document, (_key, value: unknown) => (typeof value === 'string' ? safe(value) : value)),
+      ),
+    );
   const folded = (text: string): string => foldText(printable(safe(text)), widthOf(stderr));
   const say = (text: string): void => err(folded(ownLines(text)));
   const paint = (code: number, text: string): string =>
@@ -109,7 +114,7 @@ export function createUi(options: UiOptions): Ui {
     },
     text: (text) => ui.line(foldText(text, widthOf(stdout))),
     report: (document, render) => {
-      if (json) out(JSON.stringify(document, null, 2));
+      if (json) out(toJson(document));
       else render(ui);
     },
     table: (rows, columns, paged = false) => {

@@ -4,14 +4,15 @@ import type { Columns } from '../output/table.ts';
 import type { Command } from '../command.ts';
 import type { Context } from '../command-context.ts';
 import { flag, oneOf, text } from '../options.ts';
+import { toJson, toYaml } from '../output/serialize.ts';
 
 export const LIST = {
   quiet: { alias: 'q', ...flag('Only print names') },
   output: { alias: 'o', ...oneOf(['wide', 'json', 'yaml', 'name'], 'Output format') },
   columns: text('Columns or JSON fields to show, such as name,region'),
-  filter: { ...text('Filter by KEY=VALUE or KEY!=VALUE (* is a wildcard)'), array: true },
+  filter: { ...text('Filter by KEY=VALUE, KEY!=VALUE or label=NAME[=VALUE] (* is a wildcard)'), array: true },
   sort: text('Sort by a column (KEY- for descending order)'),
-  watch: flag('Refresh every two seconds'),
+  watch: { alias: 'w', ...flag('Refresh every two seconds') },
 } as const;
 
 /** The parsed {@link LIST} options. */
@@ -50,11 +51,8 @@ export async function showList<Row extends object>(
       for (const one of names) ui.line(String(one));
     });
   }
-  if (asked.output === 'json') return ctx.ui.raw('stdout', `${JSON.stringify(documents, null, 2)}\n`);
-  if (asked.output === 'yaml') {
-    const { stringify } = await import('yaml'); // read as YAML 1.1 by most, to whom a bare off is false
-    return ctx.ui.raw('stdout', stringify(documents, { compat: 'yaml-1.1' }));
-  }
+  if (asked.output === 'json') return ctx.ui.raw('stdout', `${toJson(documents)}\n`);
+  if (asked.output === 'yaml') return ctx.ui.raw('stdout', await toYaml(documents));
   ctx.ui.report(documents, (ui) =>
     ui.table(
       shown.entries.map(({ row }) => row),

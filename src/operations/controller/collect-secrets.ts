@@ -112,7 +112,7 @@ export async function collectSecrets(ws: Workspace, request: SecretsRequest): Pr
   if (request.store !== undefined) await collectS3(ws, request.store, all, profile !== undefined);
   if (Object.keys(all.env).some((name) => name.endsWith('_SESSION_TOKEN')))
     throw new BeltError('refused', 'The AWS credentials are temporary, so they would expire on the managers', {
-      hint: 'Set ec2.instance_profile, or use the access key of an IAM user with the policy from belt keep --policy.',
+      hint: 'Set ec2.instance_profile, or use the access key of an IAM user with the policy from belt controller policy.',
     });
   for (const given of request.env) all.variable(...parseVariable(given, env));
   const claims = heals ? hookClaims(ws.home) : [];
@@ -142,7 +142,7 @@ async function collectDriver(ws: Workspace, settings: Settings, name: string, al
   if (name === 'generic')
     throw new BeltError('refused', 'The controller on the managers cannot heal machines of the generic driver', {
       hint: {
-        commands: [cmd`belt keep --install --no-heal`],
+        commands: [cmd`belt controller install --no-heal`],
         text: 'The list of hosts in use is stored on this computer. To heal, run belt keep here.',
       },
     });

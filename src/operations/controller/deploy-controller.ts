@@ -83,7 +83,9 @@ export async function readInstalled(ws: Workspace): Promise<Installed | null> {
         why = `: ${error.message}`;
       }
     }
-    throw new BeltError('failed', `No reachable manager has the controller${why}`, { hint: cmd`belt keep --install` });
+    throw new BeltError('failed', `No reachable manager has the controller${why}`, {
+      hint: cmd`belt controller install`,
+    });
   });
 }
 

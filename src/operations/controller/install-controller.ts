@@ -154,7 +154,7 @@ export function uninstallController(here: Workspace): Promise<string[]> {
         'partly',
         `${compressNames(away)} is unreachable and may still have the controller's secrets`,
         {
-          hint: cmd`belt keep --uninstall`,
+          hint: cmd`belt controller uninstall`,
         },
       );
     return reached.map(({ name }) => name);
@@ -169,6 +169,6 @@ export async function tryUpdatingController(ws: Workspace): Promise<string | nul
     return null;
   } catch (error) {
     if (!isBeltError(error) || ws.signal.aborted) throw error;
-    return `Failed to give the controller the new CA: ${error.message}. Run belt keep --install.`;
+    return `Failed to give the controller the new CA: ${error.message}. Run belt controller install.`;
   }
 }

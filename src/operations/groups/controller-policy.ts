@@ -24,5 +24,5 @@ export async function policyInUse(ws: Workspace): Promise<string> {
     return policy.replace('role/belt-*', `role/${profile.replace(/^.*:instance-profile\//, '')}`);
   if (policy !== null) return policy;
   const message = `Driver ${driver} does not use a cloud, so it has no access policy`;
-  throw new BeltError('failed', message, { hint: { commands: [cmd`belt -d ec2 keep --policy`], verbatim: true } });
+  throw new BeltError('failed', message, { hint: { commands: [cmd`belt -d ec2 controller policy`], verbatim: true } });
 }

@@ -75,6 +75,7 @@ export interface ChangeOptions {
   readonly surge?: boolean;
   /** Override the data guard. */
   readonly force?: boolean;
+  readonly allowQuorumLoss?: boolean;
   /** The caller has already applied the data guard to the steps, and printed its warnings. */
   readonly judged?: boolean;
   /** Move the volumes of the nodes that are removed or recreated to other nodes. */
@@ -111,7 +112,15 @@ export function changeNodes(
 function changeNow(
   ws: Workspace,
   prepare: (sight: NodeChangeContext) => Promise<Prepared>,
-  { dryRun, timeoutMs = DRAIN_MS, surge = false, force = false, judged = false, moveVolumes }: ChangeOptions,
+  {
+    dryRun,
+    timeoutMs = DRAIN_MS,
+    surge = false,
+    force = false,
+    judged = false,
+    moveVolumes,
+    allowQuorumLoss = false,
+  }: ChangeOptions,
 ): Promise<Changed> {
   return withSwarmAccess(ws, async (access, open) => {
     const { swarm, signal } = access;
@@ -130,7 +139,7 @@ function changeNow(
     const prepared = await prepare(sight);
     const { steps, question } = prepared;
     // Before hooks run and the journal entry begins, so that a plan that is out of date leaves no trace.
-    const plan = { steps, managers: managersIn(prepared.fleet ?? fleet), force };
+    const plan = { steps, managers: managersIn(prepared.fleet ?? fleet), force: force || allowQuorumLoss };
     checkPlan(plan);
     const evacuation = moveVolumes && view.work ? await planEvacuation(ws, access, steps, moveVolumes) : null;
     const verdict = await guard.judge(judged ? [] : steps, evacuation);

@@ -238,7 +238,7 @@ function restoreWarnings(backup: FullBackup, volumes?: VolumeRestore): string[] 
   const healing =
     'Healing stays off after a restore. Run belt apply to declare the groups again, so that belt keep works.';
   const unattended =
-    'This backup does not restore backup schedules or the controller. Run belt backup schedule and belt keep --install.';
+    'This backup does not restore backup schedules or the controller. Run belt backup schedule and belt controller install.';
   return [
     ...excludedLines(backup, volumes?.copies).map((line) =>
       line.replace(IMAGES_ADVICE, ' Run belt deploy --build in each project to start their services.'),

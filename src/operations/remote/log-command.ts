@@ -13,7 +13,7 @@ export interface LogWish {
 
 const UNITS: Readonly<Record<string, string>> = { agent: 'belt-agent', engine: 'docker' };
 const unitOf = (unit: string): string => UNITS[unit] ?? unit;
-const AGENT_LOG = '"$BELT_ROOT/var/log/belt-agent.log"';
+const logFile = (unit: string): string => `"$BELT_ROOT/var/log/belt-${unit === 'agent' ? unit : 'controller'}.log"`;
 
 /** The command that prints a log from journald, or the agent's file on `local`. It prints a hint if there is none. */
 export function logLine(
@@ -21,7 +21,7 @@ export function logLine(
   { isFolder, sudo }: { readonly isFolder: boolean; readonly sudo: boolean },
 ): string {
   const { unit, machine } = wish;
-  const found = isFolder ? `[ -f ${AGENT_LOG} ]` : `systemctl cat ${quoteWord(unitOf(unit))} >/dev/null 2>&1`;
+  const found = isFolder ? `[ -f ${logFile(unit)} ]` : `systemctl cat ${quoteWord(unitOf(unit))} >/dev/null 2>&1`;
   const [missing, next] =
     unit === 'agent'
       ? ['has no agent yet', `belt bootstrap ${machine}`]
@@ -37,8 +37,8 @@ function journalLine({ unit, lines, follow, sinceSeconds }: LogWish, sudo: boole
 }
 
 /** Its lines begin with their time, in a form that sorts. */
-function fileLine({ lines, follow, sinceSeconds }: LogWish): string {
-  const tail = `tail -n ${sinceSeconds === null ? lines : '+1'}${follow ? ' -f' : ''} ${AGENT_LOG}`;
+function fileLine({ unit, lines, follow, sinceSeconds }: LogWish): string {
+  const tail = `tail -n ${sinceSeconds === null ? lines : '+1'}${follow ? ' -f' : ''} ${logFile(unit)}`;
   if (sinceSeconds === null) return `exec ${tail}`;
   const from = `$(date -u -d '${sinceSeconds} seconds ago' +%Y-%m-%dT%H:%M:%S)`;
   return `${tail} | awk -v from="${from}" '$1 >= from { print; fflush() }'`;

@@ -39,7 +39,8 @@ export function logLines(
       hint: 'Use agent, engine or a systemd unit such as ssh.',
     });
   const sinceSeconds = since === undefined ? null : Math.ceil(parseDuration(since, 'since') / 1000);
-  if (unit !== 'agent') needUnits(Object.values(ws.cluster().state.machines), names, unit);
+  if (unit !== 'agent' && unit !== 'belt-controller')
+    needUnits(Object.values(ws.cluster().state.machines), names, unit);
   return (machine) =>
     plainShell(
       logLine(
@@ -79,7 +80,7 @@ export async function agentLogs(
   if (error !== null) throw error;
 }
 
-/** Machines of `local` are folders, where only the agent has a log. */
+/** Machines of `local` are folders, where only the agent and the controller have a log. */
 function needUnits(machines: readonly MachineRecord[], names: readonly string[], unit: string): void {
   const folder = machines.find(({ name, driver }) => driver === 'local' && names.includes(name));
   if (folder === undefined) return;

@@ -26,6 +26,19 @@ function match(services: readonly LiveService[], name: string): LiveService | un
   throw new BeltError('usage', `Several stacks have a service ${name}: ${names}`, { hint: cmd`belt service ls` });
 }
 
+/** Throws `failed` for an unknown service. */
+export function requireService(services: readonly LiveService[], name: string): LiveService {
+  const service = match(services, name);
+  if (service !== undefined) return service;
+  const near = closest(
+    name,
+    services.flatMap(({ Spec }) => [Spec.Name, shortName(Spec)]),
+  );
+  throw new BeltError('failed', `Service ${name} not found${near === null ? '' : `. Did you mean ${near}?`}`, {
+    hint: cmd`belt service ls`,
+  });
+}
+
 /** The containers of `SERVICE` or `SERVICE.SLOT`, the oldest first. Throws `failed` for an unknown service. */
 export async function findContainers(
   swarm: Swarm,
@@ -33,16 +46,7 @@ export async function findContainers(
 ): Promise<{ readonly service: LiveService; readonly containers: ServiceContainer[] }> {
   const [name = '', slot] = target.split(/\.(.*)/);
   const [services, nodes] = await Promise.all([readLiveServices(swarm, null), readNodeNames(swarm)]);
-  const service = match(services, name);
-  if (service === undefined) {
-    const near = closest(
-      name,
-      services.flatMap(({ Spec }) => [Spec.Name, shortName(Spec)]),
-    );
-    throw new BeltError('failed', `Service ${name} not found${near === null ? '' : `. Did you mean ${near}?`}`, {
-      hint: cmd`belt service ls`,
-    });
-  }
+  const service = requireService(services, name);
   const runs = services.filter(({ Spec }) => DUE_LABEL in Spec.Labels && Spec.Labels[RUN_LABEL] === service.Spec.Name);
   const containers = (await readLiveTasks(swarm, [service, ...runs])).flatMap((task): ServiceContainer[] => {
     const [id, node] = [task.Status.ContainerStatus?.ContainerID ?? '', nodes.names.get(task.NodeID)];

@@ -11,7 +11,7 @@ export async function ensureScheduler(ws: Workspace, file: StackFile, dryRun: bo
     if ((await withSwarm(ws, ws.cluster(), readInstallation)) === null)
       ws.tell(
         'stack_warning',
-        'Scheduled jobs do not run until an operator installs the controller: belt keep --install --no-heal',
+        'Scheduled jobs do not run until an operator installs the controller: belt controller install --no-heal',
       );
   } else if (!dryRun)
     await (await import('../controller/ensure-controller.ts')).ensureController(ws, { purpose: 'run scheduled jobs' });

@@ -20,6 +20,8 @@ import { isHealthy } from '../../planning/docker/health.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
 import { lookFor } from '../../concurrency/poll.ts';
 import { runAll } from '../../concurrency/run-all.ts';
+import type { LiveService } from '../../planning/stacks/live.ts';
+import { requireService } from '../services/find-service.ts';
 
 export interface StackRow {
   readonly name: string;
@@ -70,27 +72,43 @@ export function listStackTasks(ws: WorkspaceView, stack: string): Promise<TaskRo
   return withEngines(ws, async (swarm) => {
     const [services, { names }] = await Promise.all([readLiveServices(swarm, stack), readNodeNames(swarm)]);
     if (services.length === 0 && (await readReleases(swarm, stack)).length === 0) throw notFound(stack);
-    const serviceNames = new Map(services.map(({ ID, Spec }) => [ID, Spec.Name]));
-    const rows = (await readLiveTasks(swarm, services)).map(
-      ({ ID, ServiceID, NodeID, Slot, DesiredState, Spec, Status }): TaskRow => {
-        const [service, node] = [serviceNames.get(ServiceID) ?? ServiceID, names.get(NodeID) ?? (NodeID || null)];
-        const { State: state, Timestamp: since, Err } = Status;
-        return {
-          name: `${service}.${Slot ?? node ?? 0}`,
-          id: ID,
-          service,
-          node,
-          image: Spec.ContainerSpec.Image,
-          desiredState: DesiredState,
-          state,
-          since,
-          error: Err || null,
-        };
-      },
-    );
-    const { compare } = new Intl.Collator('en', { numeric: true });
-    return rows.toSorted((a, b) => compare(a.name, b.name) || Date.parse(b.since) - Date.parse(a.since));
+    return taskRows(swarm, services, names);
   });
+}
+
+/** Throws `failed` for an unknown service. */
+export function listServiceTasks(ws: WorkspaceView, wanted: readonly string[]): Promise<TaskRow[]> {
+  return withEngines(ws, async (swarm) => {
+    const [services, { names }] = await Promise.all([readLiveServices(swarm, null), readNodeNames(swarm)]);
+    return taskRows(swarm, [...new Set(wanted.map((name) => requireService(services, name)))], names);
+  });
+}
+
+async function taskRows(
+  swarm: Swarm,
+  services: readonly LiveService[],
+  names: ReadonlyMap<string, string>,
+): Promise<TaskRow[]> {
+  const serviceNames = new Map(services.map(({ ID, Spec }) => [ID, Spec.Name]));
+  const rows = (await readLiveTasks(swarm, services)).map(
+    ({ ID, ServiceID, NodeID, Slot, DesiredState, Spec, Status }): TaskRow => {
+      const [service, node] = [serviceNames.get(ServiceID) ?? ServiceID, names.get(NodeID) ?? (NodeID || null)];
+      const { State: state, Timestamp: since, Err } = Status;
+      return {
+        name: `${service}.${Slot ?? node ?? 0}`,
+        id: ID,
+        service,
+        node,
+        image: Spec.ContainerSpec.Image,
+        desiredState: DesiredState,
+        state,
+        since,
+        error: Err || null,
+      };
+    },
+  );
+  const { compare } = new Intl.Collator('en', { numeric: true });
+  return rows.toSorted((a, b) => compare(a.name, b.name) || Date.parse(b.since) - Date.parse(a.since));
 }
 
 export function listReleases(ws: WorkspaceView, stack: string): Promise<Release[]> {

@@ -23,7 +23,7 @@ export async function whyNoDelegate(swarm: RecordClient): Promise<string | null>
   const [status, activity] = await Promise.all([readControllerStatus(swarm), activityRecord.read(swarm)]);
   return status?.heals && activity !== null && (activity.now ?? 0) - activity.value.heartbeatAt < HEARTBEAT_MS
     ? null
-    : 'a deploy token changes it only through an active controller (belt keep --install)';
+    : 'a deploy token changes it only through an active controller (belt controller install)';
 }
 
 /** Has the controller run `rollOut()`, and waits for the result. The caller holds the lease. Throws `failed`. */

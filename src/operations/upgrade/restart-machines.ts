@@ -12,7 +12,7 @@ import { restartNodes } from './upgrade-nodes.ts';
 import { inspectMachines } from '../volumes/inspect.ts';
 import { restartWarnings } from '../volumes/restart-holds.ts';
 
-/** Uses a rolling restart for several managers or with `drain`. With `force`, restarts all at once. */
+/** Uses a rolling restart for several managers or with `drain`. With only `force`, restarts all at once. */
 export function restartMachines(
   ws: Workspace,
   names: readonly string[],
@@ -21,7 +21,7 @@ export function restartMachines(
   const cluster = ws.cluster();
   const known = cluster.exists ? agentCache(cluster.files).managers : [];
   const managers = known.filter(({ name }) => names.includes(name));
-  if (!force && (drain || managers.length > 1)) return restartNodes(ws, names, drain, dryRun);
+  if (drain || (!force && managers.length > 1)) return restartNodes(ws, names, drain, dryRun, force);
   return dryRun ? previewRestart(ws, names, force) : powerMachines(ws, 'reboot', names, { force, drain: false });
 }
 

@@ -32,6 +32,8 @@ export interface UpgradeOptions {
   /** How long a node must be healthy before the next one is changed. */
   readonly healthyForMs: number;
   readonly force: boolean;
+  /** Accepts a loss of quorum as `force` does, but no loss of data. */
+  readonly allowQuorumLoss?: boolean;
 }
 
 /** The bootstrap steps that upgrade the agent. */

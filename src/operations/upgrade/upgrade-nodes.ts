@@ -63,7 +63,7 @@ export async function upgradeNodes(
       if (!options.dryRun && request.size !== null) await startInterruptedResizes(ws, sight.open, request.names);
       return prepareUpgrade(ws, request, await awaitRecovery(ws, sight, request.names), round);
     },
-    { ...options, force: request.force },
+    { ...options, force: request.force, allowQuorumLoss: request.allowQuorumLoss === true },
   );
   if (request.agent && changed.done && ws.cluster().state.hasController === true)
     await (await import('../controller/install-controller.ts')).upgradeController(ws, request.names);
@@ -102,9 +102,10 @@ export function restartNodes(
   names: readonly string[],
   drain: boolean,
   dryRun = false,
+  force = false,
 ): Promise<Changed> {
   const request = { ...NOTHING, names, reboot: true, drain, parallel: '100%', healthyForMs: RESTARTED_MS };
-  return upgradeNodes(ws, request, { dryRun });
+  return upgradeNodes(ws, { ...request, allowQuorumLoss: force || ws.choice.allowQuorumLoss === true }, { dryRun });
 }
 
 /** Parses `--parallel` as a number or a percentage of `workers`. Throws `usage`. */
@@ -230,7 +231,7 @@ async function planUpgrade(
   { restarted, missing, here, due, drains, unverified }: Situation,
 ): Promise<{ readonly steps: Step[]; readonly on: readonly string[] }> {
   const { fleet, loans } = sight;
-  const { reboot, force } = request;
+  const { reboot, force, allowQuorumLoss = false } = request;
   const act = actOf(request);
   const isDue = (name: string): boolean =>
     isListed(due, name) || (reboot && here.includes(name) && !restarted.includes(name));
@@ -258,7 +259,7 @@ async function planUpgrade(
     why: whyOf(request),
     parallel: parseParallel(request.parallel, workers),
     drains,
-    force,
+    force: force || allowQuorumLoss,
     standIns: loans.standIns,
     apart: new Map(
       [...due.engines].flatMap(([name, change]) =>

@@ -17,6 +17,7 @@ interface UpgradeArgs {
   readonly parallel: string;
   readonly 'healthy-for': string;
   readonly force: boolean;
+  readonly 'allow-quorum-loss'?: boolean;
 }
 
 /** Returns the upgrade options. Throws `usage` if there is nothing to upgrade or the flags conflict. */
@@ -36,5 +37,18 @@ export function readUpgrade(ws: WorkspaceView, args: UpgradeArgs): UpgradeOption
   const healthyForMs = parseDuration(args['healthy-for'], 'healthy-for');
   // Upgrading the agent does not stop containers.
   const drain = !agent || os || reboot || engine !== null || size !== null;
-  return { names, agent, engine, os, reboot, size, image, drain, parallel, healthyForMs, force };
+  return {
+    names,
+    agent,
+    engine,
+    os,
+    reboot,
+    size,
+    image,
+    drain,
+    parallel,
+    healthyForMs,
+    force,
+    allowQuorumLoss: args['allow-quorum-loss'] === true,
+  };
 }

@@ -16,7 +16,6 @@ const ACTIONS = {
   stage: 'upload the controller',
   check: "verify the controller's access to the cloud",
   verify: "verify the installed controller's access to the cloud",
-  log: "read the controller's log",
   discard: 'remove the uploaded controller',
   activate: 'start the controller',
   remove: 'remove the controller',

@@ -23,25 +23,30 @@ export interface ControllerStatus {
 /** Null if the controller is not installed, or if the records cannot be read, as with a reader's certificate. */
 export async function readControllerStatus(swarm: RecordClient): Promise<ControllerStatus | null> {
   try {
-    const installation = await readInstallation(swarm);
-    const stored = installation && (await activityRecord.read(swarm));
-    if (installation === null || stored === null) return null;
-    const { checkedAt, problem } = stored.value;
-    const { heals, duties } = await readHealth(swarm, installation);
-    const active = isVacant(stored.value, installation, stored.now ?? 0) ? null : stored.value.active;
-    return {
-      active,
-      standby: Object.keys(installation.managers).filter((name) => name !== active),
-      checkedAt: checkedAt === null ? null : new Date(checkedAt).toISOString(),
-      problem,
-      version: installation.version,
-      heals,
-      duties,
-    };
+    return await requestControllerStatus(swarm);
   } catch (error) {
     if (isBeltError(error) && error.code !== 'interrupted') return null;
     throw error;
   }
+}
+
+/** Null if the controller is not installed. */
+export async function requestControllerStatus(swarm: RecordClient): Promise<ControllerStatus | null> {
+  const installation = await readInstallation(swarm);
+  const stored = installation && (await activityRecord.read(swarm));
+  if (installation === null || stored === null) return null;
+  const { checkedAt, problem } = stored.value;
+  const { heals, duties } = await readHealth(swarm, installation);
+  const active = isVacant(stored.value, installation, stored.now ?? 0) ? null : stored.value.active;
+  return {
+    active,
+    standby: Object.keys(installation.managers).filter((name) => name !== active),
+    checkedAt: checkedAt === null ? null : new Date(checkedAt).toISOString(),
+    problem,
+    version: installation.version,
+    heals,
+    duties,
+  };
 }
 
 /** What an operator should act on. */
@@ -51,8 +56,8 @@ export function controllerWarnings(status: ControllerStatus | null): string[] {
   if (active === null)
     return [
       heals
-        ? 'No controller is active, so failed machines are not replaced. If this persists, run belt keep --install.'
-        : 'No controller is active, so schedules do not run. If this persists, run belt keep --install --no-heal.',
+        ? 'No controller is active, so failed machines are not replaced. If this persists, run belt controller install.'
+        : 'No controller is active, so schedules do not run. If this persists, run belt controller install --no-heal.',
     ];
   return [
     ...(problem === null ? [] : [`The controller's last check failed. ${machineSays(active, problem)}`]),

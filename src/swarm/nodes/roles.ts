@@ -12,6 +12,7 @@ import type { Report } from '../../machines/progress.ts';
 import { hasQuorum, isAllOf, quorumError } from '../client/survey.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { handOverImages } from '../images/catalog.ts';
+import { COMMAND_LIMITS } from '../../swarm-agent/store/commands.ts';
 
 export type RoleChange = 'promote' | 'demote';
 
@@ -155,14 +156,20 @@ export function parseLabels(words: readonly string[]): { set: Record<string, str
   const unset: string[] = [];
   for (const word of words) {
     const [, key, value] = /^([a-z0-9][a-z0-9._/-]{0,127})=(.{0,256})$/i.exec(word) ?? [];
-    const [, gone] = /^([a-z0-9][a-z0-9._/-]{0,126})-$/i.exec(word) ?? [];
+    const [, gone] = /^([a-z0-9][a-z0-9._/-]{0,127})-$/i.exec(word) ?? [];
     if (key !== undefined && value !== undefined && !RESERVED.has(key)) set[key] = value;
     else if (gone !== undefined) unset.push(gone);
+    else if (/^[^=]{129}|=.{257}/s.test(word))
+      throw new BeltError('usage', `Label '${word.slice(0, 40)}…' is too long`, {
+        hint: 'A key can have 128 characters, and a value 256.',
+      });
     else
       throw new BeltError('usage', `Invalid label '${word}'`, {
         hint: 'Use key=value to set a label, or key- to remove it.',
       });
   }
+  if (Math.max(Object.keys(set).length, unset.length) > COMMAND_LIMITS.labelsPerNode)
+    throw new BeltError('usage', `A node can have at most ${COMMAND_LIMITS.labelsPerNode} labels`);
   const both = unset.find((key) => Object.hasOwn(set, key));
   if (both !== undefined)
     throw new BeltError('usage', `Cannot set and remove label ${both} in the same command`, {

@@ -1,0 +1,17 @@
+/** Reports the state of the installed controller. */
+import { BeltError, cmd } from '../../errors.ts';
+import { type ControllerStatus, controllerWarnings, requestControllerStatus } from '../../swarm/controller/status.ts';
+import { withSwarm } from '../../workspace/swarm-session.ts';
+import type { WorkspaceView } from '../../workspace/workspace.ts';
+
+/** Throws `failed` if no controller is installed. */
+export async function checkController(
+  ws: WorkspaceView,
+): Promise<{ readonly controller: ControllerStatus; readonly warnings: string[] }> {
+  const controller = await withSwarm(ws, ws.cluster(), requestControllerStatus);
+  if (controller === null)
+    throw new BeltError('failed', `Cluster ${ws.clusterName} has no controller`, {
+      hint: cmd`belt controller install`,
+    });
+  return { controller, warnings: controllerWarnings(controller) };
+}
