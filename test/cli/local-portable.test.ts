@@ -39,7 +39,9 @@ test("the README's first example runs on one address without GNU tools", { timeo
     .trim()
     .split('\n');
   await belt(example[0]);
-  await expect(belt('swarm join mg7 node[1:3]')).rejects.toThrow('next: belt create 512mb mg7');
+  await expect(belt('swarm join mg7 node[1:3]')).rejects.toThrow(
+    "next: belt create 512mb mg7 && belt swarm init mg7 && belt swarm join mg7 'node[1:3]'",
+  );
   for (const line of example.slice(1, -1)) await belt(line);
   const machines = JSON.parse(await belt('ls --json'));
   expect(machines.map(({ publicIpv4 }) => publicIpv4)).toEqual(Array(6).fill('127.0.0.1'));

@@ -27,6 +27,7 @@ import { keepManagersIdle, tellSmallManagers } from '../tasks/drain-managers.ts'
 import { warnAfterJoin } from '../upgrade/engine-warnings.ts';
 import type { Preview } from '../preview.ts';
 import { guardJoiners } from '../adoption/foreign-joiners.ts';
+import { compressNames } from '../../range/compress.ts';
 
 export interface JoinSwarmRequest {
   /** Name of a manager to join by; where it does not answer, the others are asked. */
@@ -138,7 +139,7 @@ async function planFor(
   const { swarm } = access;
   const names = request.names.filter((name) => name !== request.by);
   const [by, ...machines] = await requireMachines(ws, ws.cluster(store), [request.by, ...names]).catch(
-    (error: unknown) => Promise.reject(suggestFirstManager(error, swarm, request.by, names)),
+    (error: unknown) => Promise.reject(suggestFirstManager(error, swarm, request, names)),
   );
   if (by === undefined || request.names.includes(request.by))
     throw new BeltError('usage', `${request.by} cannot join itself`, { hint: cmd`belt swarm join <manager> <range>` });
@@ -162,13 +163,20 @@ async function planFor(
   };
 }
 
-/** Suggests creating the manager if there is no swarm yet, and it is the only machine that is missing. */
-function suggestFirstManager(error: unknown, swarm: Swarm, by: string, names: readonly string[]): unknown {
+/** Suggests all the remaining steps if there is no swarm yet, and the manager is the only machine that is missing. */
+function suggestFirstManager(
+  error: unknown,
+  swarm: Swarm,
+  { by, role }: JoinSwarmRequest,
+  names: readonly string[],
+): unknown {
   const machines = names.map((name) => swarm.machine(name));
   const size = machines.includes(undefined) ? undefined : machines[0]?.size;
   if (!isBeltError(error, 'unknown_machine') || swarm.cache.managers.length > 0 || size === undefined) return error;
+  const joiners = [compressNames(names), ...(role === 'manager' ? ['--manager'] : [])];
+  const steps = cmd`belt create ${size} ${by} && belt swarm init ${by} && belt swarm join ${by} ${joiners}`;
   return new BeltError(error.code, error.message, {
-    hint: { commands: [cmd`belt create ${size} ${by}`, cmd`belt ls`] },
+    hint: { commands: [steps, cmd`belt ls`], verbatim: true },
   });
 }
 
