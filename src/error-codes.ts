@@ -26,7 +26,7 @@ export const ERROR_CODES = {
   state_damaged: permanent(EXIT.failed, 'a state file is corrupt or incomplete', 'belt doctor'),
   state_newer: permanent(EXIT.failed, 'a file was written by a newer version of belt', 'belt version'),
   locked: temporary(EXIT.refused, 'another command is changing the cluster', 'belt status'),
-  refused: permanent(EXIT.refused, 'refused as unsafe; --force overrides', 'belt swarm status'),
+  refused: permanent(EXIT.refused, 'refused as unsafe', 'belt swarm status'),
   protected: permanent(EXIT.refused, 'confirmation required (--yes), or the cluster is protected', 'belt ls'),
   does_not_fit: permanent(EXIT.refused, 'the machines do not fit the topology', 'belt ls'),
   no_quorum: temporary(EXIT.refused, 'no quorum of managers; nothing was changed', 'belt swarm status'),

@@ -4,6 +4,7 @@ export const SECTIONS = {
     Overview: 'README.md',
     Install: 'docs/guides/install.md',
     'Getting started': 'docs/getting-started.md',
+    'Going to production': 'docs/guides/production.md',
   },
   Guides: {
     'Existing servers and swarms': 'docs/guides/adoption.md',

@@ -1,0 +1,49 @@
+/** Every belt command in the documentation exists, and has the flags that it is shown with. */
+import { globSync, readFileSync } from 'node:fs';
+import path from 'node:path';
+import { expect, test } from 'vitest';
+
+import { parseLine } from '../../src/cli/args/parse.ts';
+import { splitLine } from '../../src/cli/args/split.ts';
+import { ALL_COMMANDS } from '../../src/cli/commands.ts';
+
+const ROOT = path.join(import.meta.dirname, '../..');
+const PAGES = globSync(['README.md', 'docs/**/*.md', 'templates/**/README.md'], { cwd: ROOT });
+const BLOCK = /^ *```(\w*)\n([\s\S]*?)^ *```$/gm;
+/** Prose names a command without its arguments, or with placeholders. */
+const ABBREVIATED = /^Missing argument|requires a (value|number)$|^Invalid value '[A-Z]|^Wrong argument order/;
+
+function commandsIn(text) {
+  const scripts = [...text.matchAll(BLOCK)].flatMap(([, language, body]) => (language === 'sh' ? body : []));
+  const examples = scripts
+    .join('')
+    .replaceAll('\\\n', ' ')
+    .matchAll(/(?:^ *|\$\(|\| |&& )belt (.*)/gm);
+  const mentions = text.replace(BLOCK, '').matchAll(/`belt\s([^`]+)`/g);
+  return [...[...examples].map(([, line]) => [line, true]), ...[...mentions].map(([, line]) => [line, false])];
+}
+
+/** The arguments up to the first operator or comment of the shell, or the first optional part of a synopsis. */
+function wordsOf(line) {
+  const words = line.match(/(?:'[^']*'|"[^"]*"|[^\s'");])+|[);]/g);
+  const end = words.findIndex((word) => /^([#|&<>);[…]|\d>|\\\|)/.test(word));
+  return words.slice(0, end < 0 ? undefined : end).map((word) => word.replaceAll(/['"]|\\?\|.*/g, ''));
+}
+
+test('belt parses the commands of every page', async () => {
+  const problems = [];
+  const parsed = new Set();
+  for (const page of PAGES)
+    for (const [line, isComplete] of commandsIn(readFileSync(path.join(ROOT, page), 'utf8'))) {
+      if (/^[A-Z]/.test(line)) continue;
+      try {
+        const { entry, own, rest } = splitLine(wordsOf(line), ALL_COMMANDS);
+        if (entry !== null) await parseLine(entry, (await entry.load()).command, own, rest);
+        parsed.add(entry?.path);
+      } catch ({ message }) {
+        if (isComplete || !ABBREVIATED.test(message)) problems.push(`${page}: belt ${line}: ${message}`);
+      }
+    }
+  expect(problems).toEqual([]);
+  expect(parsed).toContain('backup restore');
+});
