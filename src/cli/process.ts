@@ -41,7 +41,9 @@ export async function main(): Promise<void> {
       return stop.abort(new BeltError('interrupted', 'Interrupted because stdout was closed', { cause: code }));
     const isFull = code === 'ENOSPC' || code === 'EDQUOT';
     complain(`Failed to write to stdout: ${message}`, cmd`df -h .`, isFull ? 'disk' : 'failed');
-    process.exit(EXIT.failed);
+    if (!ownsTask(process.argv.slice(2))) process.exit(EXIT.failed);
+    process.once('exit', () => (process.exitCode = EXIT.failed));
+    stop.abort(new BeltError('interrupted', 'Interrupted', { cause: code }));
   });
   const cwd = currentFolder();
   if (cwd === null) return void (process.exitCode = EXIT.failed);
@@ -94,10 +96,13 @@ function endSoon(signal: AbortSignal): void {
 }
 
 /** Whether a line passes on what machines say, which may never end, and does nothing else. */
-function passesOn(argv: readonly string[]): boolean {
+export function passesOn(argv: readonly string[]): boolean {
   const { entry } = splitLine(argv, ALL_COMMANDS);
-  return entry?.rest !== undefined || entry?.path === 'logs';
+  return (entry?.rest !== undefined && !ownsTask(argv)) || entry?.path === 'logs';
 }
+
+/** Whether the command starts a task that it must remove before it exits. */
+const ownsTask = (argv: readonly string[]): boolean => splitLine(argv, ALL_COMMANDS).entry?.path === 'service run';
 
 /** Where belt was started; null, and said, where that folder has been removed since. */
 function currentFolder(): string | null {

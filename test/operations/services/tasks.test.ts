@@ -1,6 +1,7 @@
 /** The parts of `service logs`, `run` and `forward` that require no engine. */
 import { expect, test } from 'vitest';
 
+import { passesOn } from '../../../src/cli/process.ts';
 import { parsePorts } from '../../../src/operations/services/forward-port.ts';
 import { oneOffSpec } from '../../../src/operations/services/run-task.ts';
 import { logLines } from '../../../src/operations/services/service-logs.ts';
@@ -29,6 +30,10 @@ test("a one-off task receives none of its service's traffic, and is not schedule
     ContainerSpec: { Args: ['ls'], Secrets: ['key'] },
     Networks: [{ Target: 'n' }],
   });
+});
+
+test('a closed pipe ends exec at once, but lets run remove its task first', () => {
+  expect(['exec', 'run'].map((verb) => passesOn(['service', verb, 'web', '--', 'yes']))).toEqual([true, false]);
 });
 
 test('forward takes a port, with or without a local one', () => {
