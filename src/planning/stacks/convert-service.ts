@@ -131,6 +131,10 @@ function roleOf(project: ComposeProject, name: string, service: ComposeService, 
     findings.refusals.push(
       `Service ${name} has ${SCHEDULE_LABEL}, so it runs as one task, and no other service can wait for it to complete.`,
     );
+  if (Number(replicas) === 0)
+    findings.warnings.push(
+      `Service ${name} runs on its schedule although it has 0 replicas. To stop the runs, remove the service from the file.`,
+    );
   return 'scheduled';
 }
 

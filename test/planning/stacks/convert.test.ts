@@ -127,3 +127,8 @@ test.each<[string, number | null, object, object]>([
   ]!;
   expect(actual).toEqual(expected);
 });
+
+test.each([{ scale: 0 }, { deploy: { replicas: 0 } }])('warns that %j does not pause a schedule', (replicas) => {
+  const { warnings } = convert({ labels: { 'belt.schedule': '@daily' }, ...replicas });
+  expect(warnings).toEqual([expect.stringContaining('although it has 0 replicas')]);
+});
