@@ -47,16 +47,16 @@ export async function pushImages(ws: Workspace, names: readonly string[]): Promi
 
 /**
  * Uploads the missing layers of local images (name → its platforms). With `renew`, an image that is stored already counts as pushed
- * now. The caller holds the lease.
+ * now. The caller holds the lease. `listed` is the catalog, if the caller has read it under that lease.
  */
 export async function uploadImages(
   ws: Workspace,
   swarm: Swarm,
   images: ReadonlyMap<string, readonly LocalImage[]>,
-  { renew }: { readonly renew: boolean } = { renew: false },
+  { renew = false, listed }: { readonly renew?: boolean; readonly listed?: readonly StoredImage[] } = {},
 ): Promise<PushedImage[]> {
   if (images.size === 0) return [];
-  const [catalog, stores] = await Promise.all([readCatalog(swarm), imageStores(swarm, ws.signal)]);
+  const [catalog, stores] = await Promise.all([listed ?? readCatalog(swarm), imageStores(swarm, ws.signal)]);
   const statuses = catalog.length === 0 ? [] : await storeStatuses(stores, null, ws.signal);
   const stored = new Map(catalog.filter((one) => holdersOf(statuses, one).length > 0).map((one) => [one.id, one]));
   const pushed: (PushedImage & StoredImage)[] = [];

@@ -26,6 +26,8 @@ import { LONG_JOB_MS, runningJobs } from './long-jobs.ts';
 const POLL_MS = 200;
 /** How often the list of nodes is read again. It is large in a large cluster. */
 const NODES_MS = 10_000;
+/** How long an earlier observation can replace the first poll. */
+const FRESH_MS = 500;
 const DIAGNOSED_MAX = 5;
 
 export interface StackResult {
@@ -43,6 +45,8 @@ interface Wait {
   readonly needs?: ReadonlyMap<string, Need>;
   /** An interrupted deployment has started some of the tasks, and has not judged them. */
   readonly isResumed?: boolean;
+  /** An observation since which the command has changed nothing. It assumes that no node is down. */
+  readonly known?: { readonly before: StackObservation; readonly observedAt: number } | undefined;
 }
 
 /** Observes the stack until `watch` has a verdict or `deadline` (of `performance.now()`) passes. */
@@ -51,7 +55,7 @@ export function awaitStack(
   swarm: Swarm,
   stack: Scope,
   watch: DeploymentWatch,
-  { deadline, title, needs, isResumed }: Wait,
+  { deadline, title, needs, isResumed, known }: Wait,
 ): Promise<StackResult> {
   return ws.during('look', title, null, async (report) => {
     let nodes = { names: new Map<string, string>(), down: new Set<string>(), readAt: -Infinity };
@@ -68,7 +72,10 @@ export function awaitStack(
         if (performance.now() > nodes.readAt + NODES_MS)
           nodes = { ...(await readNodeNames(swarm)), readAt: performance.now() };
         const signal = within(Math.max(2_000, Math.ceil(deadline - performance.now())), ws.signal);
-        const observed = await observeStack({ engine: (request) => swarm.engine(request, signal) }, stack, nodes.down);
+        const isKnown = isFirst && known && nodes.down.size === 0 && performance.now() < known.observedAt + FRESH_MS;
+        const observed = isKnown
+          ? known.before
+          : await observeStack({ engine: (request) => swarm.engine(request, signal) }, stack, nodes.down);
         const verdict = watch.observe(await checkExits(observed, nodes.names), ws.ports.now(), needs);
         if (verdict.state === 'healthy') return { services: observed.services, problems: [] };
         last = { services: observed.services, problems: verdict.problems };

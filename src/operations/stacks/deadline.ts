@@ -1,6 +1,8 @@
 /** The time limit of a deployment. */
 import { BeltError } from '../../errors.ts';
 import { spanOf } from '../../range/counted.ts';
+import type { Peer } from '../../swarm/client/agent-client.ts';
+import { IdleConnections } from '../../swarm/client/idle-connections.ts';
 import { Workspace } from '../../workspace/workspace.ts';
 
 const DEFAULT_MS = 600_000;
@@ -66,7 +68,7 @@ export class Deadline {
   }
 }
 
-/** Runs `act` with a workspace that is aborted at the time limit. Throws `timeout` then. */
+/** Runs `act` with a workspace that is aborted at the time limit and reuses its connections. Throws `timeout` then. */
 export async function withinTimeout<T>(
   ws: Workspace,
   { timeoutMs: given, healthyMs }: { readonly timeoutMs: number | undefined; readonly healthyMs: number },
@@ -80,8 +82,9 @@ export async function withinTimeout<T>(
       `--timeout ${spanOf(timeoutMs)} leaves no time for --healthy-for ${spanOf(healthyMs)} and a rollback`,
     );
   const ports = { ...ws.ports, signal: AbortSignal.any([ws.signal, signal]) };
+  using idle = new IdleConnections<Peer>();
   try {
-    return await act(new Workspace(ports, ws.listener, ws.choice, ws.command, ws.consents), deadline);
+    return await act(new Workspace(ports, ws.listener, { ...ws.choice, idle }, ws.command, ws.consents), deadline);
   } catch (cause) {
     if (!signal.aborted || ws.signal.aborted || (cause instanceof BeltError && cause.code === 'failed')) throw cause;
     throw new BeltError('timeout', `Timed out after ${spanOf(timeoutMs)}`, {

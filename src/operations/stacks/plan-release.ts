@@ -42,6 +42,8 @@ export interface PlannedRelease {
   readonly plan: StackPlan;
   readonly data: ReleaseData;
   readonly before: StackObservation;
+  /** When `before` was requested, by `performance.now()`. */
+  readonly observedAt: number;
   readonly networks: readonly LiveNetwork[];
   readonly releases: readonly Release[];
   /** One for each `deploy` step. */
@@ -60,6 +62,7 @@ export async function planRelease(
   resumed: string | null,
 ): Promise<PlannedRelease> {
   const { stack, file, imageVolumes = new Map() } = request;
+  const observedAt = performance.now();
   const [before, releases, networks] = await Promise.all([
     observeStack(swarm, stack, new Set()),
     readReleases(swarm, stack),
@@ -156,6 +159,7 @@ export async function planRelease(
     plan: { stack, changes, pins, steps },
     data,
     before,
+    observedAt,
     networks,
     releases,
     waves,

@@ -374,6 +374,7 @@ class ReleaseRun {
             deadline: deadline.verdictBy,
             title: 'waiting for services',
             isResumed,
+            known: plan.steps.length === 1 ? this.#planned : undefined,
           }),
           // New labels of a config or secret change no service.
           waves.length === 0 &&

@@ -61,7 +61,9 @@ export async function resolveImages(
   images: readonly StackImage[],
   options: ImageOptions,
 ): Promise<(file: StackFile) => StackFile> {
-  const [catalog, services] = await Promise.all([readCatalog(swarm), readLiveServices(swarm, stack)]);
+  // The source of an image that the project builds does not depend on what is deployed.
+  const isAllBuilt = images.every(({ builtBy }) => builtBy.length > 0);
+  const [catalog, services] = await Promise.all([readCatalog(swarm), isAllBuilt ? [] : readLiveServices(swarm, stack)]);
   const live = new Map(services.map(({ Spec }) => [shortName(Spec), Spec]));
   const resolver = new Resolver(ws, swarm, { images, catalog, live, pull: options.pull });
   const outcomes = await runAll(images, (image) => resolver.sourceOf(image), {
@@ -82,7 +84,8 @@ export async function resolveImages(
       from === 'upload' && !options.dryRun ? [[image.name, image.local] as const] : [],
     ),
   );
-  for (const { name, reference } of await uploadImages(ws, swarm, uploads)) stored.set(name, reference);
+  for (const { name, reference } of await uploadImages(ws, swarm, uploads, { listed: catalog }))
+    stored.set(name, reference);
   return (file) => {
     const resolvedServices = mapValues(file.services, (service, name) => {
       const source = sources.find(({ resolved }) => resolved.has(name));

@@ -2,6 +2,7 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 
 import { BeltError } from '../../../src/errors.ts';
+import { awaitStack } from '../../../src/operations/stacks/await-stack.ts';
 import { Deadline } from '../../../src/operations/stacks/deadline.ts';
 import { exitChecker } from '../../../src/operations/stacks/exited-tasks.ts';
 import { liveService, liveTask } from '../../planning/stacks/live.ts';
@@ -37,4 +38,17 @@ test.each([
   expect(deadline.signal.aborted).toBe(ends);
   vi.advanceTimersByTime(1_000);
   expect(deadline.signal.aborted).toBe(true);
+});
+
+test.each([
+  [0, 'ready', true],
+  [5_000, 'ready', false],
+  [0, 'down', false],
+])('an observation that is %d ms old, with a node that is %s, is reused: %s', async (ageMs, status, isReused) => {
+  const ws = { signal: new AbortController().signal, ports: Date, during: (_kind, _title, _total, act) => act() };
+  const swarm = { engine: async () => [], cluster: async () => ({ nodes: [{ dockerId: 'a', name: 'a', status }] }) };
+  const known = { before: { services: [liveService('web')], tasks: [] }, observedAt: performance.now() - ageMs };
+  const watch = { observe: () => ({ state: 'healthy' }) };
+  const { services } = await awaitStack(ws, swarm, 'shop', watch, { deadline: 0, title: '', known });
+  expect(services).toEqual(isReused ? known.before.services : []);
 });
