@@ -49,7 +49,8 @@ describe('belt backup', { timeout: 300_000 }, () => {
     for (const file of [stored(`state/${first.id}.age`), stored(`catalog/${first.id}.json`)]) {
       const intact = readFileSync(file);
       writeFileSync(file, intact.with(70, intact[70] ^ 1));
-      expect([await restore(), await codeOf(belt.checkBackup(place))]).toEqual(['state_damaged', 'state_damaged']);
+      expect(await restore()).toBe('state_damaged');
+      if (file.endsWith('.json')) expect(await codeOf(belt.checkBackup(place))).toBe('state_damaged');
       writeFileSync(file, intact);
     }
     expect(await codeOf(belt.restoreBackup(place, { create: true }))).toBe('refused');
@@ -64,6 +65,23 @@ describe('belt backup', { timeout: 300_000 }, () => {
     utimesSync(manifest, new Date(), new Date());
     expect(await codeOf(belt.checkBackup(place))).toBe('refused');
     utimesSync(manifest, mtime, mtime);
+  });
+
+  test('damage that verify finds counts for the listing and for retention, until the file is repaired', async () => {
+    const { id } = await belt.createBackup(place);
+    const statuses = async () => (await belt.listBackups(place)).map(({ status }) => status);
+    const file = stored(`state/${id}.age`);
+    const intact = readFileSync(file);
+    writeFileSync(file, intact.with(70, intact[70] ^ 1));
+    for (const readData of [false, true]) {
+      expect(await belt.checkBackup(place, { readData })).toMatchObject({ failure: { code: 'state_damaged' } });
+      expect(await statuses()).toEqual(['damaged', 'complete']);
+    }
+    expect(await codeOf(belt.removeBackups(place, { ids: first.id }))).toBe('refused');
+    writeFileSync(file, intact);
+    expect(await belt.checkBackup(place, { readData: true })).toMatchObject({ failure: null });
+    expect(await statuses()).toEqual(['complete', 'complete']);
+    await site.done(`backup rm ${id} --allow-data-loss --yes`);
   });
 
   test('the last backup is only removed with consent', async () => {

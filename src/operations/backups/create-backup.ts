@@ -15,7 +15,8 @@ import {
 } from '../../planning/backups/manifest.ts';
 import { type DataRecord, homeOf } from '../../planning/volumes/copies.ts';
 import type { VolumeView } from '../../planning/volumes/locate.ts';
-import { damageMarker, readBackupCatalog, writeManifest } from '../../swarm/backups/catalog.ts';
+import { readBackupCatalog, writeManifest } from '../../swarm/backups/catalog.ts';
+import { markDamage } from '../../swarm/backups/damage-markers.ts';
 import { resultsOf, updateBackupState } from '../../swarm/backups/record.ts';
 import { findDamage, SAMPLE_BYTES_MAX, sampleOf, writeEncrypted } from '../../swarm/backups/stored-files.ts';
 import { noSwarm } from '../../swarm/client/survey.ts';
@@ -221,6 +222,6 @@ async function checkSample(
     Math.max(isNewDay ? SAMPLE_BYTES_MAX / 4 : SAMPLE.bytes, draft.addedBytes * SAMPLE.share),
   );
   const damage = await findDamage(store, sample);
-  for (const [place, why] of damage) await store.put(damageMarker(place), Buffer.from(`${why}\n`));
-  return { verifiedBytes: sample.reduce((sum, { bytes }) => sum + bytes, 0), isDamaged: damage.size > 0 };
+  await markDamage(store, damage);
+  return { verifiedBytes: sample.reduce((sum, { bytes }) => sum + bytes, 0), isDamaged: damage.length > 0 };
 }

@@ -78,13 +78,15 @@ export async function readSnapshot(
     });
   } catch (cause) {
     if (!isBeltError(cause, 'remote_command')) throw cause;
-    const [why] = (
-      await findDamage(
-        store,
-        repositoryChecks(place, snapshot, repository.files).filter(({ sha256 }) => read.has(sha256)),
-      )
-    ).values();
-    throw why === undefined ? cause : new BeltError('state_damaged', why, { cause, hint: 'Specify another backup.' });
+    const [damage] = await findDamage(
+      store,
+      repositoryChecks(place, snapshot, repository.files).filter(({ sha256 }) => read.has(sha256)),
+    );
+    if (damage === undefined) throw cause;
+    throw new BeltError('state_damaged', damage.why, {
+      cause,
+      hint: 'Specify another backup. Run belt backup verify --read-data on this one, so that later backups do not build on it.',
+    });
   }
 }
 

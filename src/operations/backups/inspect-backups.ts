@@ -1,5 +1,5 @@
-/** `belt backup ls`, `show` and `verify`. They require no running cluster, and never write to the destination. */
-import { BeltError } from '../../errors.ts';
+/** `belt backup ls`, `show` and `verify`. They require no running cluster. */
+import { BeltError, failureIn } from '../../errors.ts';
 import { isNotFound } from '../../files/file-store.ts';
 import { cmd } from '../../hint.ts';
 import {
@@ -16,6 +16,7 @@ import { formatBytes, listSome } from '../../planning/volumes/messages.ts';
 import { clusterExists } from '../../state/cluster.ts';
 import { checkFolder } from '../../swarm-agent/protocol/sealed-archive.ts';
 import { type BackupCatalog, readBackupCatalog, readInventory } from '../../swarm/backups/catalog.ts';
+import { markDamage, unmarkRepaired } from '../../swarm/backups/damage-markers.ts';
 import { Repository } from '../../swarm/backups/repository.ts';
 import {
   findDamage,
@@ -195,12 +196,11 @@ export interface VerifiedBackup extends BackupDescription {
   readonly totalBytes: number;
 }
 
-/** Checks that every file exists, and the checksums of a sample or of all. Damage is a result. */
+/** Checks that every file exists, and the checksums of a sample or of all. Damage is a result, and gets a marker. */
 export async function verifyEntry(ws: WorkspaceView, choice: BackupChoice, readsAll: boolean): Promise<VerifiedBackup> {
   const chosen = await chooseEntry(ws, choice);
-  const { destination, entry } = chosen;
-  const { state } = entry.manifest;
-  if (state !== null && !entry.damage.has(state.file)) await openState(ws, chosen, choice.force);
+  const { destination, catalog, entry } = chosen;
+  const { id, state } = entry.manifest;
   const files = storedFilesOf(entry.manifest).map((one) => ({ ...one, place: one.file }));
   for (const { repository: place, snapshot } of resticSnapshotsOf(entry.manifest)) {
     const repository = await Repository.open(destination.store.within(place));
@@ -214,18 +214,38 @@ export async function verifyEntry(ws: WorkspaceView, choice: BackupChoice, reads
         sha256: inventory.config,
       });
   }
-  const sample = readsAll ? files : sampleOf(files, SAMPLE_BYTES_MAX);
+  const sample = readsAll
+    ? files
+    : [...new Set([...files.filter(({ file }) => file === state?.file), ...sampleOf(files, SAMPLE_BYTES_MAX)])];
   const bytesIn = (some: readonly StoredFile[]): number => some.reduce((sum, { bytes }) => sum + bytes, 0);
   let readBytes = 0;
   const total = formatBytes(bytesIn(sample));
-  const damage = await ws.during('check', `Verifying backup ${entry.manifest.id}`, null, (report) =>
+  const damage = await ws.during('check', `Verifying backup ${id}`, null, (report) =>
     findDamage(destination.store, sample, (bytes) => {
       readBytes += bytes;
       report({ note: `${formatBytes(readBytes)} of ${total}` });
     }),
   );
+  let isRepaired = false;
+  try {
+    // The listing already reveals missing files, and a concurrent prune removes packs that it has rewritten.
+    await markDamage(
+      destination.store,
+      damage.filter(({ isMissing }) => !isMissing),
+    );
+    isRepaired = readsAll && (await unmarkRepaired(destination.store, catalog.files, files, damage));
+  } catch (error) {
+    ws.tell(
+      'backup_damaged',
+      `Failed to record the result in ${destination.to}, so listings and later backups ignore it: ${failureIn(error).message}`,
+    );
+  }
+  const { entries } = isRepaired ? await readBackupCatalog(destination) : catalog;
+  const listed = entries.find(({ manifest }) => manifest.id === id) ?? entry;
+  const found = new Map([...damage.map(({ place, why }) => [place, why] as const), ...listed.damage]);
+  if (state !== null && !found.has(state.file)) await openState(ws, chosen, choice.force);
   return {
-    ...describeEntry({ ...entry, damage: new Map([...damage, ...entry.damage]) }),
+    ...describeEntry({ ...entry, damage: found }),
     readBytes,
     totalBytes: bytesIn(files),
   };

@@ -25,15 +25,18 @@ export async function* readChecked(
   onRead?: (total: number) => void,
 ): AsyncGenerator<Uint8Array> {
   const read = new Checksum();
-  const damaged = (why: string): BeltError =>
-    new BeltError('state_damaged', `${store.location}/${file} is damaged: ${why}`, { hint: 'Specify another backup.' });
+  const damaged = (why: string, cause?: unknown): BeltError =>
+    new BeltError('state_damaged', `${store.location}/${file} is damaged: ${why}`, {
+      cause,
+      hint: 'Specify another backup.',
+    });
   try {
     for await (const chunk of read.of(store.read(file), onRead)) {
       if (read.bytes > bytes) throw damaged('it is larger than its manifest says');
       yield chunk;
     }
   } catch (error) {
-    throw isNotFound(error) ? damaged('it is missing') : error;
+    throw isNotFound(error) ? damaged('it is missing', error) : error;
   }
   if (read.sha256 !== sha256) throw damaged('its checksum differs from its manifest');
 }
@@ -64,19 +67,25 @@ export function sampleOf<T extends StoredFile>(files: readonly T[], bytesMax: nu
   return sample;
 }
 
-/** Reads the files, and returns what is wrong by place. Rejects if the destination fails. */
+export interface Damage {
+  readonly place: string;
+  readonly why: string;
+  readonly isMissing: boolean;
+}
+
+/** Reads the files, and returns the damaged ones. Rejects if the destination fails. */
 export async function findDamage(
   store: FileStore,
   files: readonly CheckedFile[],
   onBytes?: (bytes: number) => void,
-): Promise<Map<string, string>> {
-  const damage = new Map<string, string>();
+): Promise<Damage[]> {
+  const damage: Damage[] = [];
   const check = async (one: CheckedFile): Promise<void> => {
     try {
       for await (const chunk of readChecked(store, one)) onBytes?.(chunk.length);
     } catch (error) {
       if (!isBeltError(error, 'state_damaged')) throw error;
-      damage.set(one.place, error.message);
+      damage.push({ place: one.place, why: error.message, isMissing: isNotFound(error.cause) });
     }
   };
   await eachOf(files, check, 4);
