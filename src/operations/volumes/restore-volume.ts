@@ -20,6 +20,7 @@ import { knownDestinations, resolveLocation } from './backup-storage.ts';
 import { findBackups, noVolumeBackup, archiveSource, type DataSource } from './restore-copy.ts';
 import { tryUndo, type VolumeAccess, withVolumeAccess } from './volume-access.ts';
 import { syncData } from './sync-data.ts';
+import { cleanPath } from '../../planning/volumes/storage-kinds.ts';
 import { homeOf, describeData, isBindPath } from '../../planning/volumes/copies.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
 import { isNotFound } from '../../files/file-store.ts';
@@ -59,9 +60,10 @@ type DataRequest = Omit<VolumeRestoreRequest, 'backup'>;
 
 /** `belt backup restore --volume`, which also restores bind mounts. Throws as {@link restoreVolume} does. */
 export function restoreSavedData(ws: Workspace, request: DataRequest & BackupChoice): Promise<RestoredVolume> {
-  const { volume, node, id } = request;
+  const { node, id } = request;
+  const volume = cleanPath(request.volume);
   if (!isBindPath(volume)) requireVolumeName(volume);
-  return restoreFrom(ws, request, async (leased, _access, view) => {
+  return restoreFrom(ws, { ...request, volume }, async (leased, _access, view) => {
     const source = await findDataSource(leased, request, volume, node, view);
     if (source !== undefined) return source;
     throw new BeltError(

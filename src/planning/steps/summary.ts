@@ -36,5 +36,5 @@ export function stepResults(steps: readonly Step[]): { readonly on: readonly str
 
 /** `3 of 5 reachable, 3 needed`. */
 export function quorumText(before: Quorum | null): string {
-  return before === null ? 'none yet' : `${before.reachable} of ${before.managers} reachable, ${before.needed} needed`;
+  return before === null ? '-' : `${before.reachable} of ${before.managers} reachable, ${before.needed} needed`;
 }
