@@ -1,16 +1,26 @@
 /** Notifies lost quorum. Every manager does that by itself, because the managers then cannot agree on a sender. */
+import { mkdirSync, readFileSync } from 'node:fs';
+import path from 'node:path';
+import * as v from 'valibot';
+
 import type { BeltError } from '../../errors.ts';
-import { afterSending, dueNotices, type Tracked, trackProblems } from '../../planning/problems/notices.ts';
+import { replaceFileSync } from '../../files/atomic-file.ts';
+import { afterSending, dueNotices, Tracked, trackProblems } from '../../planning/problems/notices.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { type Channel, openChannel } from './channel.ts';
 
 export class QuorumWatch {
   readonly #ws: WorkspaceView;
   readonly #channel: Channel | null;
-  #tracked: readonly Tracked[] = [];
+  /** Holds the problem that was sent, so that a restarted controller still resolves it. */
+  readonly #file: string | null;
+  #tracked: readonly Tracked[];
 
   constructor(ws: WorkspaceView) {
     [this.#ws, this.#channel] = [ws, openChannel(ws)];
+    const cache = ws.ports.env['XDG_CACHE_HOME'];
+    this.#file = cache ? path.join(cache, 'quorum-notice.json') : null;
+    this.#tracked = this.#file === null ? [] : readSent(this.#file);
   }
 
   /** Takes the result of one call to the managers. An undelivered notice is retried after the next call. */
@@ -23,6 +33,26 @@ export class QuorumWatch {
     const problems = failure?.code === 'no_quorum' ? [{ id: 'quorum', message }] : [];
     this.#tracked = trackProblems(this.#tracked, { problems, unknown: failure === null ? [] : ['quorum'] }, moment);
     for (const notice of dueNotices(this.#tracked, moment))
-      if ((await channel.send(notice)) === null) this.#tracked = afterSending(this.#tracked, notice);
+      if ((await channel.send(notice)) === null) {
+        this.#tracked = afterSending(this.#tracked, notice);
+        if (this.#file !== null) saveSent(this.#file, this.#tracked);
+      }
+  }
+}
+
+function readSent(file: string): Tracked[] {
+  try {
+    return v.parse(v.array(Tracked), JSON.parse(readFileSync(file, 'utf8')));
+  } catch {
+    return [];
+  }
+}
+
+function saveSent(file: string, sent: readonly Tracked[]): void {
+  try {
+    mkdirSync(path.dirname(file), { recursive: true });
+    replaceFileSync(file, JSON.stringify(sent));
+  } catch {
+    // A full disk may be why quorum was lost, and must not stop the notices.
   }
 }
