@@ -19,7 +19,8 @@ describe('belt backup', { timeout: 300_000 }, () => {
       () => 'resolved',
       ({ code }) => code,
     );
-  const authority = ({ folder }) => readFileSync(`${folder}/.belt/default/ca.crt`, 'utf8');
+  const keysOf = ({ folder }) =>
+    ['ca.crt', 'ssh_key'].map((name) => readFileSync(`${folder}/.belt/default/${name}`, 'utf8'));
   let first;
 
   beforeAll(async () => {
@@ -85,6 +86,7 @@ describe('belt backup', { timeout: 300_000 }, () => {
   });
 
   test('the last backup is only removed with consent', async () => {
+    await site.done('ssh-key rotate');
     const [second, third] = [await belt.createBackup(place), await belt.createBackup(place)];
     expect(await codeOf(belt.removeBackups(place, { ids: third.id }))).toBe('refused');
     expect(await belt.removeBackups(place, { ids: second.id })).toEqual({
@@ -95,14 +97,14 @@ describe('belt backup', { timeout: 300_000 }, () => {
     expect(readdirSync(stored('state'))).toHaveLength(2);
   });
 
-  test('the exported script restores an old backup under the current CA, and shuts the original out', async () => {
+  test('the exported script restores an old backup with the current keys, and shuts the original out', async () => {
     const script = (await site.done('cluster export --script')).replaceAll(' latest ', ` ${first.id} `);
     await site.done('stop --yes --force mg0');
     const { steps } = await belt.previewBackupRestore(empty, { from, identity, create: true });
     expect(steps.map((step) => step.do)).toContain('restore');
     copyFileSync(identity, `${other.folder}/backup.key`);
     execFileSync('sh', ['-c', `belt() { "${BELT}" "$@"; }\n${script}`], { cwd: other.folder, env: other.env });
-    expect(authority(other)).toBe(authority(site));
+    expect(keysOf(other)).toEqual(keysOf(site));
     expect(await belt.createBackup(empty)).toMatchObject({ status: 'complete' });
     await other.done('rm --yes --force mg0');
     await site.done('start mg0');

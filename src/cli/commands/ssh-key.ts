@@ -11,5 +11,6 @@ export const command = defineCommand({
     const rotated = await rotateSshKey(ctx);
     ctx.ui.report(rotated, (ui) => ui.line(`Replaced the SSH key on ${counted(rotated.machines.length, 'machine')}`));
     ctx.ui.note('Other operators need a new belt cluster export. Disk snapshots still contain the previous key.');
+    ctx.ui.warn('Earlier backups lack the new key. Without a schedule, take a new backup now: belt backup create');
   },
 });

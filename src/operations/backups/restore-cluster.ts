@@ -180,7 +180,7 @@ function targetOf(request: RestoreTarget, { backup }: RestoreInputs): RestoreTar
     : { ...request, managers: formerManagers(backup.agents.nodes).map(({ name }) => name) };
 }
 
-/** The CA comes from the newest backup, so that an older one does not bring back a retired CA. */
+/** The CA and the SSH key come from the newest backup, so that an older one does not bring back retired keys. */
 async function recreateFolder(ws: Workspace, inputs: RestoreInputs, { force }: BackupChoice): Promise<void> {
   if (clusterExists(ws.home, ws.clusterName)) return;
   const { backup, catalog, entry, destination, setup } = inputs;
@@ -188,7 +188,7 @@ async function recreateFolder(ws: Workspace, inputs: RestoreInputs, { force }: B
   const keepOwn = (error: unknown): OpenState => {
     ws.tell(
       'backup_damaged',
-      `${failureIn(error).message}. If the CA was rotated after backup ${entry.manifest.id}, rotate it again.`,
+      `${failureIn(error).message}. If the CA or the SSH key was rotated after backup ${entry.manifest.id}, rotate it again.`,
     );
     return inputs;
   };
@@ -200,7 +200,7 @@ async function recreateFolder(ws: Workspace, inputs: RestoreInputs, { force }: B
       hostKeys: backup.folder.hostKeys,
     };
   await clusterFromBackup(ws, { file: inputs.file, backup: { ...backup, folder } }, undefined, {
-    sshKey: setup.sshKey,
+    sshKey: current.setup.sshKey ?? setup.sshKey,
     backupKey: `${destination.identities.keys.join('\n')}\n`,
   });
 }

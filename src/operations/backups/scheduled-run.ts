@@ -2,6 +2,7 @@
 import { failureIn, isBeltError } from '../../errors.ts';
 import { expiredBackups } from '../../planning/backups/retention.ts';
 import type { KeepPolicy } from '../../planning/backups/specification.ts';
+import { clusterPublicKey } from '../../state/cluster.ts';
 import { sha256Of } from '../../swarm/backups/keys.ts';
 import { type BackupState, readBackupState, updateBackupState } from '../../swarm/backups/record.ts';
 import { readRoots } from '../../workspace/cluster-credentials.ts';
@@ -27,8 +28,9 @@ export async function runDueBackup(ws: Workspace): Promise<string | null> {
   // `belt keep` on an operator's computer leaves the schedule to the managers.
   if (schedule === null || (secret === null && !ws.ports.env['BELT_CONTROLLER'])) return null;
   const { everyMs } = schedule;
-  // After a rotation, the newest backup must not have the retired CA for a whole interval.
-  const authority = sha256Of(readRoots(ws.cluster().files)[0] ?? '').slice(0, 16);
+  // After a rotation, the newest backup must not have a retired key for a whole interval.
+  const { files } = ws.cluster();
+  const authority = sha256Of(`${readRoots(files)[0]} ${clusterPublicKey(files)}`).slice(0, 16);
   const isDue = state.dueAt <= now || state.dueAt > now + everyMs || state.authority !== authority;
   if (!isDue || isRunning(state, now)) return null;
   const finish = async (

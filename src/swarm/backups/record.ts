@@ -32,7 +32,7 @@ const BackupState = v.object({
   failures: v.number(),
   /** When the schedule last freed the space of removed backups. */
   compactedAt: Time,
-  /** A digest of the CA at the last scheduled run. */
+  /** A digest of the CA and the SSH key at the last scheduled run. */
   authority: v.string(),
   last: v.nullable(v.object({ ...Taken.entries, missing: v.array(v.string()), warnings: v.array(v.string()) })),
   lastComplete: v.nullable(Taken),
