@@ -33,6 +33,8 @@ async function flaw(line: string): Promise<string | null> {
     words.splice(words[0] === 'swarm' || words[0] === 'certs' ? 2 : 1, Infinity, '--help');
   // This command requires a Compose project and Docker Compose.
   if (line.startsWith('belt stack config')) words.push('--help');
+  // This command requires a configured webhook.
+  if (line.startsWith('belt notify enable')) words.push('--help');
   // This command serves until it is interrupted.
   if (words[0] === 'dashboard') words.push('--help');
   // A create is as right without machines.

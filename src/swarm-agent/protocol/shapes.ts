@@ -44,6 +44,8 @@ export const Id = v.pipe(v.string(), v.regex(/^[0-9a-f]{32}$/, 'must be an ID (3
 export const NodeRef = MachineName;
 /** `host:port` of an agent. */
 export const Address = v.pipe(v.string(), v.regex(/^[^\s:]+:\d{1,5}$|^\[[0-9a-f:]+\]:\d{1,5}$/i, 'must be host:port'));
+/** The most labels that a node can have. */
+export const LABELS_MAX = 256;
 /** As wide as the state's own limits, because labels that were set with docker are backed up and restored too. */
 export const LabelKey = v.pipe(v.string(), v.regex(/^\P{Cc}{1,256}$/u, 'must be a label key'));
 export const Labels = v.record(LabelKey, v.pipe(v.string(), v.maxLength(1024)));

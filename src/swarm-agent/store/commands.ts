@@ -6,7 +6,7 @@
  * know it and by those who do not. `cluster.level` raises it when the last manager runs the new release. A command that
  * has been released never changes; a new shape is a new command. The envelope is fixed for good.
  */
-import type { Availability, NodeRole } from '../protocol/shapes.ts';
+import { type Availability, LABELS_MAX, type NodeRole } from '../protocol/shapes.ts';
 import { BeltError } from '../../errors.ts';
 import type {
   AuthorityRecord,
@@ -161,7 +161,7 @@ export interface StateCommand {
 export const COMMAND_LIMITS = {
   /** Bytes of one encoded command. */
   bytes: 512 * 1024,
-  labelsPerNode: 256,
+  labelsPerNode: LABELS_MAX,
   /** Characters of a label's key, and of a setting's key. */
   key: 256,
   /** Characters of a label's value. */

@@ -12,7 +12,7 @@ import type { Report } from '../../machines/progress.ts';
 import { hasQuorum, isAllOf, quorumError } from '../client/survey.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { handOverImages } from '../images/catalog.ts';
-import { COMMAND_LIMITS } from '../../swarm-agent/store/commands.ts';
+import { LABELS_MAX } from '../../swarm-agent/protocol/shapes.ts';
 
 export type RoleChange = 'promote' | 'demote';
 
@@ -168,8 +168,8 @@ export function parseLabels(words: readonly string[]): { set: Record<string, str
         hint: 'Use key=value to set a label, or key- to remove it.',
       });
   }
-  if (Math.max(Object.keys(set).length, unset.length) > COMMAND_LIMITS.labelsPerNode)
-    throw new BeltError('usage', `A node can have at most ${COMMAND_LIMITS.labelsPerNode} labels`);
+  if (Math.max(Object.keys(set).length, unset.length) > LABELS_MAX)
+    throw new BeltError('usage', `A node can have at most ${LABELS_MAX} labels`);
   const both = unset.find((key) => Object.hasOwn(set, key));
   if (both !== undefined)
     throw new BeltError('usage', `Cannot set and remove label ${both} in the same command`, {
