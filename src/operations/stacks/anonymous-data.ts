@@ -48,6 +48,17 @@ export async function findAnonymous(
     const id = Status.ContainerStatus?.ContainerID;
     if (ServiceID !== ID || DesiredState !== 'running' || !id) continue;
     const node = nodes.find(({ dockerId, status }) => dockerId === NodeID && status !== 'down')?.name;
+    if (!sample && Status.State === 'running' && !nodes.some(({ dockerId }) => dockerId === NodeID))
+      throw new BeltError(
+        'refused',
+        `Cannot check whether service ${Spec.Name} has data in a volume, because belt does not manage its node (${NodeID})`,
+        {
+          hint: {
+            commands: [cmd`belt swarm adopt --help`],
+            text: 'Adopt the node, label the service belt.data=disposable, or pass --allow-data-loss.',
+          },
+        },
+      );
     if (node === undefined) continue;
     const answer = await get(swarm, node, `/containers/${encodeURIComponent(id)}/json`).catch(failureIn);
     // The container has been removed since the tasks were listed.

@@ -4,7 +4,7 @@ import { formatCommand } from '../../hint.ts';
 import { homeOf } from '../../planning/volumes/copies.ts';
 import { hostsRunning, servicesUsing, type VolumeView } from '../../planning/volumes/locate.ts';
 import { requiresPin } from '../../planning/volumes/pin-label.ts';
-import { type DataProblem, whyNoHome } from '../../planning/volumes/rules.ts';
+import { type DataProblem, whyNoHome, whyUnmanaged } from '../../planning/volumes/rules.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { lastKnownRecords } from '../../swarm/volumes/data-record.ts';
 import { readVolumeView } from '../../swarm/volumes/read-view.ts';
@@ -29,7 +29,8 @@ export function dataProblemsIn(view: VolumeView): ServiceDataProblem[] {
     const problem = users.length === 0 ? null : whyNoHome(volume, view);
     if (problem === null) return [];
     const services = users.map(({ name }) => name);
-    const effect = hostsRunning(users, view).length > 0 ? 'may be running without its data' : 'is waiting for its data';
+    const state = hostsRunning(users, view).length > 0 ? 'may be running without its data' : 'is waiting for its data';
+    const effect = whyUnmanaged(volume, view) === null ? state : 'cannot be backed up';
     const backup = homeOf(entry)?.backup;
     return {
       ...problem,

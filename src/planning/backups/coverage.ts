@@ -6,7 +6,7 @@ import { currentHome, servicesUsing, type VolumeHost, type VolumeView } from '..
 import { formatBytes } from '../volumes/messages.ts';
 import type { DataItem } from '../volumes/model.ts';
 import { hasShrunk } from '../volumes/retention.ts';
-import { isOutdated, outdatedInUse, whyNoHome } from '../volumes/rules.ts';
+import { isOutdated, outdatedInUse, whyNoHome, whyUnmanaged } from '../volumes/rules.ts';
 import { stoppedIn } from '../volumes/stopped.ts';
 import { type CatalogEntry, type DataVersion, dataVersions, type MissingPart, type SavedData } from './manifest.ts';
 import { concerns } from './retention.ts';
@@ -69,7 +69,7 @@ function whyIncomplete(name: string, view: VolumeView): string | null {
   if (user !== undefined) return `the copy in use on ${user.name} is superseded`;
   if (servicesUsing(name, view.work).some(({ labels }) => stoppedIn(labels) !== null))
     return 'its service is stopped for a move or restore';
-  if (entry?.perNode === true) return null;
+  if (entry?.perNode === true) return whyUnmanaged(name, view)?.message ?? null;
   const home = currentHome(name, view);
   return (
     whyNoHome(name, view)?.message ??

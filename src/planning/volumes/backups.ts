@@ -15,7 +15,7 @@ import {
 } from './locate.ts';
 import { type BackupRef, copiesIn, type DataEntry, homeOf, isSetAside } from './copies.ts';
 import { pinLabel } from './pin-label.ts';
-import { isOutdated, outdatedInUse, protectedBackups, whyNoHome } from './rules.ts';
+import { isOutdated, outdatedInUse, protectedBackups, whyNoHome, whyUnmanaged } from './rules.ts';
 import { hasShrunk, keptBy } from './retention.ts';
 
 /** Service labels: a shell command that runs in the container before the copy, and `false` to skip the pause. */
@@ -49,8 +49,9 @@ export function planBackup(
   const { hosts, work, record } = view;
   const used = work.services.flatMap((service) => (service.disposable ? [] : volumesOf(service)));
   const errors = [...new Set(names.length === 0 ? used : names)].flatMap((name) => {
-    const problem = record.get(name)?.perNode === true ? null : whyNoHome(name, view);
-    if (problem?.kind === 'lost')
+    const homeless = record.get(name)?.perNode === true ? null : whyNoHome(name, view);
+    const problem = homeless?.kind === 'lost' ? homeless : whyUnmanaged(name, view);
+    if (problem !== null)
       return new BeltError('failed', problem.message, { hint: { commands: [problem.next], verbatim: true } });
     const user = outdatedInUse(name, view);
     if (user !== undefined)

@@ -111,6 +111,19 @@ export const hostOf = ({ nodeId }: DataCopy, { hosts }: VolumeView): VolumeHost 
 export const dockerNodeOf = ({ dockerId }: DataHost, { work }: VolumeView): DockerNode | undefined =>
   nodesWithId(work.nodes, dockerId ?? '')[0];
 
+const unmanaged = new WeakMap<VolumeView, readonly DockerNode[]>();
+
+/** The Docker nodes that have no agent. A host that is rejoining has another Docker ID, so its name counts too. */
+export function unmanagedNodes(view: VolumeView): readonly DockerNode[] {
+  const cached = unmanaged.get(view);
+  if (cached !== undefined) return cached;
+  const ids = new Set(view.hosts.map(({ dockerId }) => dockerId));
+  const rejoining = new Set(view.hosts.filter((host) => !dockerNodeOf(host, view)?.ready).map(({ name }) => name));
+  const nodes = view.work.nodes.filter(({ id, hostname }) => !ids.has(id) && !rejoining.has(hostname));
+  unmanaged.set(view, nodes);
+  return nodes;
+}
+
 /** The node that has the one current copy. */
 export function currentHome(volume: string, view: VolumeView): VolumeHost | undefined {
   const home = homeOf(view.record.get(volume));

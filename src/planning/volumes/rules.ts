@@ -31,6 +31,7 @@ import {
   hostsRunning,
   isPinned,
   servicesUsing,
+  unmanagedNodes,
   type VolumeHost,
   type VolumeView,
 } from './locate.ts';
@@ -47,8 +48,30 @@ export interface DataProblem {
   readonly next: Command;
 }
 
+/** Why belt cannot see all of the data: a node without an agent, such as one that adoption skipped, uses it. */
+export function whyUnmanaged(volume: string, view: VolumeView): DataProblem | null {
+  const { work, record } = view;
+  const strangers = unmanagedNodes(view);
+  if (strangers.length === 0) return null;
+  const copies = record.get(volume)?.copies ?? [];
+  const users = new Set(servicesUsing(volume, work).map(({ id }) => id));
+  const holders = strangers.filter((node) => {
+    // Docker still lists a node for a while after belt has removed it.
+    if (copies.some((copy) => copy.node === node.hostname)) return false;
+    const tasks = work.tasks.filter((task) => task.node === node.id && users.has(task.service));
+    if (node.ready && tasks.some(({ wanted, state }) => wanted && state !== 'ended')) return true;
+    return copies.length === 0 && !('belt.driver' in node.labels) && (tasks.length > 0 || isPinned(node, volume));
+  });
+  if (holders.length === 0) return null;
+  const where = listSome(holders.map(({ hostname }) => hostname));
+  const message = `The ${describeData(volume)} may have data on ${where}, which belt does not manage.`;
+  return { kind: 'unreachable', volume, message, next: cmd`belt swarm adopt --help` };
+}
+
 /** Why data has no single copy that a service could start on. Null if it has one, or if the data is new. */
 export function whyNoHome(volume: string, view: VolumeView): DataProblem | null {
+  const unmanaged = whyUnmanaged(volume, view);
+  if (unmanaged !== null) return unmanaged;
   const entry = view.record.get(volume);
   const home = homeOf(entry);
   const what = describeData(volume);
@@ -150,7 +173,7 @@ export function whyNotPin(volume: string, node: string, view: VolumeView): DataP
   if (host === undefined || hasData(host, volume) || (home?.state === 'current' && hostOf(home, view) === host))
     return null;
   const holders = view.hosts.filter((one) => hasData(one, volume)).map(({ name }) => name);
-  if (holders.length === 0 && !home?.backup) return null;
+  if (holders.length === 0 && !home?.backup) return whyUnmanaged(volume, view);
   const move = isBindPath(volume) ? cmd`belt volume ls` : cmd`belt volume move ${volume} ${node}`;
   return {
     kind: 'misplaced',

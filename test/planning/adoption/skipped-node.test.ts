@@ -1,0 +1,46 @@
+/** Adoption has skipped beta, which runs the database. */
+import { expect, test } from 'vitest';
+import { coverData } from '../../../src/planning/backups/coverage.ts';
+import { planHomes } from '../../../src/planning/stacks/homes.ts';
+import { planBackup } from '../../../src/planning/volumes/backups.ts';
+import { whyNoHome, whyNotPin } from '../../../src/planning/volumes/rules.ts';
+
+function viewWith(beta, task) {
+  const node = (id) => ({
+    id,
+    hostname: id,
+    ready: true,
+    availability: 'active',
+    labels: {},
+    resources: { memory: 1 },
+  });
+  const mounts = [{ kind: 'volume', source: 'pg' }];
+  return {
+    hosts: [{ name: 'alpha', dockerId: 'alpha', labels: {}, data: { source: 'live', items: [], omitted: 0 } }],
+    work: {
+      nodes: [node('alpha'), { ...node('beta'), ...beta }],
+      services: [{ id: 'db', name: 'shop_db', replicas: 1, constraints: [], labels: {}, mounts }],
+      tasks: [{ service: 'db', node: 'beta', wanted: true, state: 'running', ...task }],
+    },
+    record: new Map(),
+  };
+}
+
+test.each([
+  ['is running', {}, {}],
+  ['is down', { ready: false }, { wanted: false }],
+])('data is neither pinned elsewhere nor reported as saved while its node %s', (_state, beta, task) => {
+  const view = viewWith(beta, task);
+  const uses = [{ service: 'db', names: ['pg'], isSingle: true, constraints: [], reservedBytes: 0 }];
+  const deploy = (...starting) =>
+    planHomes({ stack: 'shop', uses, starting: new Set(starting), carried: new Map() }, view);
+  expect(deploy().labels.size).toBe(0);
+  expect(() => deploy('db')).toThrow('beta, which belt does not manage');
+  expect(whyNotPin('pg', 'alpha', view).message).toContain('beta');
+  expect(coverData(view).missing).toMatchObject([{ name: 'pg' }]);
+  expect(planBackup([], view).errors).toHaveLength(1);
+});
+
+test('a skipped node that never used the data is ignored', () => {
+  expect(whyNoHome('pg', viewWith({}, { node: 'alpha' }))).toBeNull();
+});
