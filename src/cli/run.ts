@@ -105,6 +105,7 @@ async function runParsed(command: Command, parsed: ParsedLine, { ports, ui, path
   const showPlan = async (error: unknown): Promise<void> => {
     if (isBeltError(error) && error.reason === NO_SWARM)
       throw await (await noticeSwarm()).pointToAdoption(selecting, error);
+    if (isBeltError(error, 'no_quorum')) throw (await noticeSwarm()).pointToDetach(selecting, error);
     if (!(error instanceof DryRun)) throw error;
     (await import('./views/steps.ts')).showSteps(selecting, error.steps);
   };

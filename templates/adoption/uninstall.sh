@@ -14,5 +14,5 @@ ip link delete dev belt0 2>/dev/null || :
 nft delete table inet belt 2>/dev/null || :
 keep_limits={{keep_limits}}
 [ -n "$keep_limits" ] || rm -f /etc/sysctl.d/60-belt.conf
-rm -rf /var/lib/belt /var/cache/belt /opt/belt /etc/belt
+rm -rf /var/lib/belt /var/cache/belt /var/cache/belt-restic /opt/belt /etc/belt
 systemctl daemon-reload

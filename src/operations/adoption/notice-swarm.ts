@@ -2,7 +2,8 @@
 import { cmd, BeltError } from '../../errors.ts';
 import { type Command, formatCommand } from '../../hint.ts';
 import { compressNames } from '../../range/compress.ts';
-import { clusterExists } from '../../state/cluster.ts';
+import { readAdoption } from '../../state/adoption.ts';
+import { clusterExists, clusterFiles } from '../../state/cluster.ts';
 import { agentCacheIn } from '../../swarm/client/agent-cache.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 
@@ -63,4 +64,16 @@ export async function guardFirstManagers(ws: WorkspaceView, names: readonly stri
 export async function pointToAdoption(ws: WorkspaceView, error: BeltError): Promise<BeltError> {
   const found = await findUnmanagedSwarm(ws);
   return found === null ? error : new BeltError(error.code, found.message, { hint: found.command, cause: error });
+}
+
+/** Replaces the advice to restore a backup if the agents are gone because a detach was interrupted. */
+export function pointToDetach(ws: WorkspaceView, error: BeltError): BeltError {
+  if (readAdoption(clusterFiles(ws.home, ws.clusterName)).detach === undefined) return error;
+  return new BeltError(error.code, error.message, {
+    cause: error,
+    hint: {
+      commands: [cmd`belt cluster detach ${ws.clusterName}`],
+      text: "An unfinished detach has begun to remove the agents, which does not affect Docker's swarm.",
+    },
+  });
 }
