@@ -146,6 +146,10 @@ export function forgetCluster({ home }: WorkspaceView, name: string): void {
 
 /** A repeat finds the cluster gone, a misspelt line and a wrong folder too, while its machines run on. */
 export function tellMissing(ws: WorkspaceView, name: string): null {
+  if (ws.ports.env['BELT_TOKEN'])
+    throw new BeltError('forbidden', `Cluster ${name} is not in this directory, and a deploy token cannot remove it`, {
+      hint: cmd`belt cluster ls`,
+    });
   const near = closest(name, listClusters(ws.home));
   const other = near === null ? '' : `. Did you mean '${near}'?`;
   ws.tell('no_cluster', `Cluster '${name}' not found in ${ws.home.folder}${other}`);

@@ -19,6 +19,7 @@ import { checkHooks, type Happening, withHooks } from '../../workspace/hooks.ts'
 import { prepareImages } from './build-images.ts';
 import { withinTimeout } from './deadline.ts';
 import { renderFiles } from './render-stack.ts';
+import { requireGranted } from './require-granted.ts';
 import { runSecretCommands } from './secret-commands.ts';
 import { trustedKeys, verifySignature } from './signed-images.ts';
 
@@ -61,6 +62,7 @@ export function deployStack(
       project: { name: stack, secrets },
       request,
     } = project;
+    requireGranted(whole, stack);
     for (const warning of [...checked.warnings, ...(await closedPortWarnings(unleased, checked.file))])
       unleased.tell('stack_warning', warning);
     return hooked(unleased, { deploy: [stack] }, dryRun, async () => {
@@ -115,6 +117,7 @@ export function rollBackStack(
 ): Promise<Deployment> {
   requireEngines(whole);
   checkStackName(stack);
+  requireGranted(whole, stack);
   return withinTimeout(whole, choice, (unleased, deadline) =>
     hooked(unleased, { rollback: [stack] }, choice.dryRun, () =>
       runRelease(unleased, { ...choice, deadline }, async (ws, swarm) => {

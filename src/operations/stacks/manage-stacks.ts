@@ -14,6 +14,7 @@ import { withLeasedSwarm } from '../../workspace/with-lease.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { requireEngines, withEngines } from '../services/require-engines.ts';
 import { rescueAnonymous } from './release-data.ts';
+import { requireGranted } from './require-granted.ts';
 import { STACK_LABEL, filtered } from '../../planning/docker/objects.ts';
 import { readServiceStates } from '../../swarm/services/read-health.ts';
 import { isHealthy } from '../../planning/docker/health.ts';
@@ -69,6 +70,7 @@ export interface TaskRow {
 
 /** The tasks of a stack, the newest first within each slot. Throws `failed` for an unknown stack. */
 export function listStackTasks(ws: WorkspaceView, stack: string): Promise<TaskRow[]> {
+  requireGranted(ws, stack);
   return withEngines(ws, async (swarm) => {
     const [services, { names }] = await Promise.all([readLiveServices(swarm, stack), readNodeNames(swarm)]);
     if (services.length === 0 && (await readReleases(swarm, stack)).length === 0) throw notFound(stack);
@@ -112,6 +114,7 @@ async function taskRows(
 }
 
 export function listReleases(ws: WorkspaceView, stack: string): Promise<Release[]> {
+  requireGranted(ws, stack);
   return withEngines(ws, async (swarm) => {
     const releases = await readReleases(swarm, stack);
     if (releases.length === 0 && (await readLiveServices(swarm, stack)).length === 0) throw notFound(stack);
@@ -125,6 +128,7 @@ const Network = v.object({ Id: v.string(), Name: v.string() });
 
 /** Removes a stack's services, networks, configs, secrets and releases after confirmation. Named volumes stay. */
 export function removeStack(whole: Workspace, stack: string): Promise<{ readonly services: string[] } | null> {
+  requireGranted(whole, stack);
   requireEngines(whole);
   return withLeasedSwarm(whole, async (ws, swarm) => {
     const label = [`${STACK_LABEL}=${stack}`];
