@@ -31,7 +31,7 @@ test.each([null, 'node1 stayed unhealthy'])(
     vi.resetAllMocks();
     rollOut.mockImplementation(() => (failure ? Promise.reject(new BeltError('failed', failure)) : Promise.resolve()));
     const delegate = () => delegateRollout(ws, swarm, 'web1', { deadline: new Deadline(undefined), by: 'verdictBy' });
-    await expect(delegate()).rejects.toThrow('belt keep --install');
+    await expect(delegate()).rejects.toThrow('belt controller install');
 
     await installationRecord.update(swarm, () => ({
       revision: 'a'.repeat(16),
