@@ -74,6 +74,7 @@ export function pointToDetach(ws: WorkspaceView, error: BeltError): BeltError {
     hint: {
       commands: [cmd`belt cluster detach ${ws.clusterName}`],
       text: "An unfinished detach has begun to remove the agents, which does not affect Docker's swarm.",
+      verbatim: true,
     },
   });
 }
