@@ -1,4 +1,4 @@
-/** Which credentials `belt keep --install` copies to the managers. */
+/** Which credentials `belt controller install` copies to the managers. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';

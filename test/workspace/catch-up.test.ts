@@ -12,6 +12,7 @@ function withSilentCloud(signal: AbortSignal): { readonly ws: Workspace; readonl
     new Promise((_resolve, reject) => until.addEventListener('abort', () => reject(until.reason as Error)));
   const ws = {
     signal,
+    ports: { env: {} },
     cluster: () => ({ exists: true, state, tag: { clusterId: 'c' } }),
     drivers: () => Promise.resolve([{ name: 'slow', list }]),
     tell: (code: string) => told.push(code),

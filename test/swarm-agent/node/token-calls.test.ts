@@ -117,7 +117,7 @@ test('learns of the controller without its configuration, and needs the lease to
     managers: { mg0: 'id' },
   }));
   expect(await readControllerStatus(shop)).toMatchObject({ active: null, heals: true });
-  expect(await whyNoDelegate(shop)).toContain('belt keep --install');
+  expect(await whyNoDelegate(shop)).toContain('belt controller install');
   await activityRecord.update(operator, (activity, now) => ({
     ...activity,
     active: 'mg0',
