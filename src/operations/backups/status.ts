@@ -34,7 +34,9 @@ export function backupWarnings(state: BackupState | null, now: number): string[]
   const warnings: string[] = [];
   if (problem !== null) warnings.push(`Scheduled backups are failing: ${problem}`);
   else if (last !== null && last.missing.length > 0)
-    warnings.push(`The last backup is partial: ${last.missing.join('; ')}. Run: belt backup create`);
+    warnings.push(
+      `The last backup is partial: ${last.missing.map((why) => why.replace(/\.$/, '')).join('; ')}. Run: belt backup create`,
+    );
   if (schedule !== null && now - dueAt > LATE_MS && (run?.until ?? 0) < now)
     warnings.push(`The scheduled backup is overdue by ${spanOf(now - dueAt)}. Check that the controller is running.`);
   return [...warnings, ...(last?.warnings ?? [])];

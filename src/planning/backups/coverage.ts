@@ -2,7 +2,7 @@
 import { itemsOf } from '../volumes/at-risk.ts';
 import { type Snapshot, snapshotRules } from '../volumes/backups.ts';
 import { type DataCopy, type DataRecord, describeData, homeOf } from '../volumes/copies.ts';
-import { currentHome, servicesUsing, type VolumeHost, type VolumeView } from '../volumes/locate.ts';
+import { currentHome, servicesUsing, unmanagedNodes, type VolumeHost, type VolumeView } from '../volumes/locate.ts';
 import { formatBytes } from '../volumes/messages.ts';
 import type { DataItem } from '../volumes/model.ts';
 import { hasShrunk } from '../volumes/retention.ts';
@@ -60,7 +60,24 @@ export function coverData(view: VolumeView): DataCoverage {
     const why = whyIncomplete(name, view);
     if (why !== null) missing.push(missingData(name, null, why));
   }
-  return { sets, missing };
+  return { sets, missing: [...missing, ...unmanagedParts(view)] };
+}
+
+/** A task on a node that never had an agent may have anonymous volumes, which no service specification shows. */
+function unmanagedParts(view: VolumeView): MissingPart[] {
+  const { services, tasks } = view.work;
+  const kept = new Set(services.filter(({ disposable }) => !disposable).map(({ id }) => id));
+  const busy = new Set(
+    tasks.filter(({ service, state }) => state === 'running' && kept.has(service)).map(({ node }) => node),
+  );
+  return unmanagedNodes(view)
+    .filter(({ id, ready, labels }) => ready && busy.has(id) && !('belt.driver' in labels))
+    .map(({ hostname: node }) => ({
+      part: 'node',
+      name: null,
+      node,
+      why: `${node} may have data, but belt does not manage it`,
+    }));
 }
 
 function whyIncomplete(name: string, view: VolumeView): string | null {

@@ -37,10 +37,18 @@ test.each([
   expect(deploy().labels.size).toBe(0);
   expect(() => deploy('db')).toThrow('beta, which belt does not manage');
   expect(whyNotPin('pg', 'alpha', view).message).toContain('beta');
-  expect(coverData(view).missing).toMatchObject([{ name: 'pg' }]);
+  expect(coverData(view).missing.filter(({ part }) => part === 'data')).toMatchObject([{ name: 'pg' }]);
   expect(planBackup([], view).errors).toHaveLength(1);
 });
 
 test('a skipped node that never used the data is ignored', () => {
   expect(whyNoHome('pg', viewWith({}, { node: 'alpha' }))).toBeNull();
+});
+
+test('a task without named volumes makes a backup partial, unless it is disposable', () => {
+  const view = viewWith({}, {});
+  view.work.services[0].mounts = [];
+  expect(coverData(view).missing).toMatchObject([{ part: 'node', node: 'beta' }]);
+  view.work.services[0].disposable = true;
+  expect(coverData(view).missing).toEqual([]);
 });
