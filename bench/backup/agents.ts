@@ -1,28 +1,28 @@
-/** The agents' plane beside Docker's: three managers whose node gets another label all the time. */
+/** belt's side of the backup benchmark: three manager agents that continuously update a node's label. */
 import { exportKey } from '../../src/certs/authority.ts';
 import { type Backup, packBackup, unpackBackup } from '../../src/swarm-agent/protocol/backup.ts';
 import { writeText } from '../../src/swarm-agent/identity/files.ts';
 import { Harness, leaderOf, type TestMachine } from '../../test/swarm-agent/node/harness.ts';
 
-/** Between two writes, ms. */
+/** The delay between writes, in ms. */
 const WRITE_MS = 5;
-/** Above every epoch that the managers have had. */
+/** Higher than any epoch that the managers have had. */
 const EPOCH = 1000;
 
 export class AgentsPlane {
   readonly #harness = new Harness();
   readonly #managers: TestMachine[] = [];
-  /** The numbers of the last label that was asked for, and of the last that was acknowledged. */
+  /** The last requested and the last acknowledged value of the label. */
   readonly written = { asked: 0, acknowledged: 0 };
   #writing: Promise<void> = Promise.resolve();
   #stopped = false;
 
-  /** Who may sign a backup, as the operator does. */
+  /** Operator credentials for signing a backup. */
   get signer(): { key: string; cert: string } {
     return this.#harness.credentials('operator', 'bench');
   }
 
-  /** The cluster's root, PEM. */
+  /** The cluster's root certificate, as PEM. */
   get root(): string {
     return this.#harness.ca.certificate;
   }
@@ -43,14 +43,14 @@ export class AgentsPlane {
     }
   }
 
-  /** As `belt swarm backup` takes it: from the leader. */
+  /** Takes a backup from the leader, like `belt swarm backup`. */
   async copy(): Promise<Backup> {
     const from = leaderOf(this.#managers) ?? this.#managers[0];
     if (from === undefined) throw new Error('the agents’ managers have not started');
     return unpackBackup((await this.#harness.client.call(from.endpoint, 'node.backup', {})).backup);
   }
 
-  /** What the label says on a new machine that went on from the backup alone, as `belt swarm restore` brings it back. */
+  /** Restores the backup on a new machine, like `belt swarm restore`, and returns the label's value. */
   async restored(backup: Backup, name: string): Promise<number> {
     const machine = await this.#harness.machine(name);
     try {

@@ -1,6 +1,6 @@
 /**
- * Docker Engines of this host in network namespaces of their own, which form a swarm and run nothing. Starting one
- * takes a second, where a machine with one takes a minute.
+ * Local Docker Engines in separate network namespaces. They form a swarm but run no containers. An engine starts in a
+ * second, whereas a machine with an engine takes a minute.
  */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { chmodSync, existsSync, mkdirSync, openSync, rmSync, writeFileSync } from 'node:fs';
@@ -18,13 +18,13 @@ const sh = (line: string): string => execFileSync('sh', ['-ec', line], { encodin
 export interface EngineOptions {
   readonly name: string;
   readonly address: string;
-  /** Where its data lies. */
+  /** The engine's data directory. */
   readonly folder: string;
-  /** What starts `dockerd`: its path, and what stands before it. */
+  /** The command that starts `dockerd`, including any wrapper. */
   readonly command: readonly string[];
-  /** The socket of the containerd that all share: it has nothing to do. */
+  /** The socket of the shared containerd, which stays idle. */
   readonly containerd: string;
-  /** Whether others reach it. */
+  /** Whether other engines can reach this one. */
   readonly connected: boolean;
 }
 
@@ -74,7 +74,7 @@ export class LocalEngine {
     return askEngine<T>(this.socket, { method, path: where, body, query }, AbortSignal.timeout(CALL_MS));
   }
 
-  /** A folder with commands for scripts that take this engine for the machine's own. */
+  /** Returns a directory of stub commands that let scripts treat this engine as the system's Docker service. */
   commands(): string {
     const bin = path.join(this.#options.folder, 'bin');
     mkdirSync(bin, { recursive: true });
@@ -91,7 +91,7 @@ export class LocalEngine {
   }
 }
 
-/** Resolves with the process. */
+/** Starts containerd and returns its process. */
 export async function startContainerd(folder: string, socket: string): Promise<ChildProcess> {
   const places = ['--root', path.join(folder, 'c'), '--state', path.join(folder, 'cs'), '--address', socket];
   const child = spawn('containerd', ['--log-level', 'error', ...places], { stdio: 'ignore' });

@@ -1,7 +1,7 @@
 /**
- * `npm run bench:backup -- COUNT [DOCKERD…]`: both planes of a swarm of three managers are written to without a pause and
- * backed up COUNT times as `belt swarm backup` does it. Each backup is opened and brought back, both halves: they must
- * hold all that was acknowledged before it began, and nothing that was not asked for. README.md says more.
+ * `npm run bench:backup -- COUNT [DOCKERD…]` writes continuously to belt's state and Docker's Swarm state on three
+ * managers, and takes COUNT backups like `belt swarm backup`. Each backup is decrypted and restored. Both states must
+ * contain every write acknowledged before the backup started, and no write that was not requested. See README.md.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -21,13 +21,13 @@ import { LocalEngine, removeBridge, startContainerd } from './engines.ts';
 const [copies = '20', ...words] = process.argv.slice(2);
 const COUNT = Number(copies);
 const command = words.length === 0 ? ['dockerd'] : words;
-/** Megabytes of configs that are in the swarm before it begins. */
+/** Megabytes of configs to add to the swarm before the run. */
 const FILL = Number(process.env['BELT_FILL'] ?? 0);
 const CONFIG_BYTES = 480_000;
-/** Between two writes, ms: the engines that are started have to get on, too. */
+/** The delay between writes, in ms. It leaves CPU time for the engines that are starting. */
 const WRITE_MS = 20;
 const REST_MS = 1_500;
-/** Copies that are forced into swarms at a time: since Docker 26 each waits for 15 s until it elects itself. */
+/** The number of concurrent restores. Since Docker 26, a restored manager waits 15 s before it elects itself. */
 const AT_ONCE = 6;
 
 const folder = mkdtempSync(path.join(tmpdir(), 'belt-bench-backup-'));
@@ -50,10 +50,10 @@ const frozen: number[] = [];
 let wrong = 0;
 const written = { asked: 0, acknowledged: 0 };
 let stopped = false;
-/** While a copy is made of a swarm that rests: its last write has to be there too. */
+/** Pauses writes, to check that a backup of an idle swarm includes the last write. */
 let rests = false;
 
-/** Counts up in a label of the service. */
+/** Increments a counter in a service label. */
 async function count(): Promise<boolean> {
   const { Version, Spec } = await first.ask<Service>('GET', '/services/web');
   written.asked += 1;
@@ -74,7 +74,10 @@ async function write(): Promise<void> {
   }
 }
 
-/** As `copySwarm` does over SSH. Null: the engine went on before the copy was whole, and the next one is asked. */
+/**
+ * Copies the Swarm state, like `copySwarm` over SSH. Returns null if the engine resumed before the copy was complete.
+ * The caller then tries the next engine.
+ */
 async function copy(engine: LocalEngine): Promise<FolderCopy | null> {
   const env = { PATH: `${engine.commands()}:${process.env['PATH']}`, DOCKER_HOST: `unix://${engine.socket}` };
   const child = spawn('sh', ['-c', renderShell('engine/copy-swarm.sh')], { env, stdio: ['ignore', 'pipe', 'inherit'] });
@@ -84,13 +87,13 @@ async function copy(engine: LocalEngine): Promise<FolderCopy | null> {
   return child.exitCode === 0 ? readFolderCopy(Buffer.concat(parts).toString('latin1')) : null;
 }
 
-/** What the label says in a swarm that went on from the copy alone. */
+/** Restores a swarm from the copy, and returns the label's value and the number of secrets. */
 async function restored(packed: Uint8Array, address: string, at: number): Promise<{ n: number; secrets: number }> {
   const own = `restored${at}`;
   const engine = engineAt(own, address, own, false);
   try {
     await engine.start();
-    // As `putSwarm` does.
+    // The same steps as `putSwarm`.
     rmSync(path.join(folder, own, 'swarm'), { recursive: true });
     mkdirSync(path.join(folder, own, 'swarm'));
     const tar = spawn('tar', ['-xz', '-C', path.join(folder, own, 'swarm')], { stdio: ['pipe', 'inherit', 'inherit'] });
@@ -105,10 +108,10 @@ async function restored(packed: Uint8Array, address: string, at: number): Promis
   }
 }
 
-/** What a plane's label may say: what was acknowledged when its copy began, and what was asked for when it ended. */
+/** The valid label values, from the last one acknowledged before the copy to the last one requested by its end. */
 type Span = readonly [from: number, to: number];
 
-/** A backup as it is written: sealed, with both halves. */
+/** Builds an encrypted backup file with belt's state and Docker's Swarm state. */
 async function sealed(half: Backup, { folder: packed, frozenMs, locked }: FolderCopy): Promise<Uint8Array> {
   const facts = { machine: 'mg1', nodeId: 'n', address: '10.99.8.2', locked, frozenMs, holds: null };
   const backup = { agents: half, docker: { facts, folder: packed }, machines: [] };
@@ -135,7 +138,7 @@ async function form(): Promise<string> {
   for (const engine of engines) await engine.start();
   const { address } = first;
   await first.ask('POST', '/swarm/init', { AdvertiseAddr: address, ListenAddr: `${address}:2377` });
-  // Each engine would make itself a part of it, which takes longer than all else.
+  // Every engine would join the ingress network, which takes longer than all other steps.
   await first.ask('DELETE', '/networks/ingress');
   const { JoinTokens } = await first.ask<{ JoinTokens: { Manager: string } }>('GET', '/swarm');
   const join = { JoinToken: JoinTokens.Manager, RemoteAddrs: [`${address}:2377`] };

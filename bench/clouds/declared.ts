@@ -1,7 +1,9 @@
 /**
- * A declared cluster of 1,000 machines, scaled to 1,200 and exchanged in waves, on each cloud's fake with its real
- * limits, in virtual time: `bin/node bench/clouds/declared.ts [MACHINES] [SCALED TO] [CLOUD…]`. Ends with 1 where a part
- * took much more than limits and waves want, or calls were throttled.
+ * Creates a declared cluster of 1,000 machines, scales it to 1,200 and replaces the machines in waves. Runs in virtual
+ * time on each cloud's fake, with the real rate limits. Exits with 1 if calls were throttled, or if a phase took much
+ * longer than the limits and waves require.
+ *
+ * Usage: `bin/node bench/clouds/declared.ts [MACHINES] [SCALED TO] [CLOUD…]`
  */
 import { CLOUDS } from '../../test/clouds/at-limits.ts';
 import { declareAtLimits, faultsOf } from '../../test/clouds/declared-at-limits.ts';

@@ -1,7 +1,9 @@
 /**
- * Three managers and many workers on `local`, made from a cluster file beside the same by hand (`create`, `form`, `join`):
- * `bin/node bench/declared/main.ts [WORKERS] [ROUNDS]`. Ends with 1 where the file takes more than 1.2 times as long.
- * Both go in turn, for a busy machine makes either slower, and its load is told.
+ * Compares a cluster file with manual commands (`create`, `form`, `join`) for three managers and many workers on
+ * `local`. Exits with 1 if the file takes more than 1.2 times as long. A busy machine slows both methods, so they
+ * alternate and the load is printed.
+ *
+ * Usage: `bin/node bench/declared/main.ts [WORKERS] [ROUNDS]`
  */
 import { writeFileSync } from 'node:fs';
 import { loadavg } from 'node:os';
@@ -12,13 +14,13 @@ import { CrashSite } from '../../test/crash/crash.ts';
 const [workers = 100, rounds = 2] = process.argv.slice(2).map(Number);
 const MOST = 1.2;
 
-/** Seconds that the lines take one after the other; what they have made is removed again. */
+/** Runs the commands in sequence and returns the elapsed seconds. Removes the cluster afterwards. */
 async function seconds(lines: readonly string[], file?: string): Promise<number> {
   const site = new CrashSite();
   try {
     if (file !== undefined) writeFileSync(path.join(site.folder, 'belt.cluster.yml'), file);
     const began = performance.now();
-    // On a busy machine some agents answer late: the same line again does the rest.
+    // Some agents respond late on a busy machine. Rerunning the command completes it.
     for (const line of lines)
       await site.done(line).catch(() => {
         console.log(`typed again: ${line}`);

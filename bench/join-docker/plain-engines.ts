@@ -1,11 +1,10 @@
 /**
- * Docker Engines in plain network namespaces on one bridge: no containers and no machines, 40 MB each. All share one
- * containerd, each with a namespace of its own there.
+ * Docker Engines in plain network namespaces on one bridge. They use 40 MB each and need no containers or machines. All
+ * engines share one containerd, with one containerd namespace each.
  *
- * Each would have processors of its own. Here all share a few, so what each does for itself alone is left out or made
- * cheap: no programs are started to say their versions, and sleeps of 20 µs, by which Go's runtime watches itself, last
- * 5 ms. The manager goes before the others. So with the disk: it is the manager's alone, and what workers write stays in
- * memory.
+ * Real engines have their own CPUs, but these share a few, so per-engine overhead is removed or reduced. No programs
+ * are started for version checks, and the 20 µs sleeps of Go's runtime monitor last 5 ms. The manager has a higher CPU
+ * priority and exclusive use of the disk. Workers write to memory.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -18,26 +17,26 @@ import { HOST, type Namespace, run } from '../../test/lab/namespaces.ts';
 
 const BRIDGE = 'belt-wave';
 const SEARCH = `${process.env['PATH'] ?? ''}:/usr/sbin:/sbin`;
-/** Engines that start at once, and how long one may take, ms. */
+/** The number of engines that start concurrently, and the start timeout in ms. */
 const START = { atOnce: 4, ms: 60_000 } as const;
-/** Priority of what stands for no single worker's machine: the manager, the operator, processes of many agents. */
+/** The nice value of the manager, the operator and processes with many agents, which represent no single worker. */
 export const FIRST_NICE = -20;
-/** Go's runtime: one thread that works, and garbage that is collected when the heap has grown fivefold. */
+/** Limits Go to one running thread, and collects garbage only when the heap has grown fivefold. */
 const GO = 'GOMAXPROCS=1 GOGC=400';
-/** How much later than asked a thread may wake, ns. */
+/** The timer slack, which is how late a thread may wake, in ns. */
 const SLACK_NS = 5_000_000;
-/** How many neighbours all namespaces of a computer remember together, 1,024 where nobody has said more. */
+/** The size limits of the neighbour table, which all namespaces share. The default maximum is 1,024. */
 const NEIGHBOURS = ['gc_thresh2', 'gc_thresh3'].map((name) => `/proc/sys/net/ipv4/neigh/default/${name}`);
 
 export class PlainEngines {
   readonly count: number;
-  /** Where workers keep their files, their agents' too. */
+  /** The in-memory directory for the files of worker engines and their agents. */
   readonly memory = mkdtempSync('/dev/shm/belt-engines-');
   readonly #folder = mkdtempSync('/var/tmp/belt-engines-');
-  /** By number; the containerd that all share is -1. */
+  /** Processes by engine number. The shared containerd is -1. */
   readonly #running = new Map<number, ChildProcess>();
 
-  /** 2 to 1,000 engines: a bridge has no more ends. */
+  /** Supports 2 to 1,000 engines, because a bridge has a limited number of ports. */
   constructor(count: number) {
     this.count = count;
   }
@@ -50,7 +49,7 @@ export class PlainEngines {
     return path.join(this.#folder, `${at}.sock`);
   }
 
-  /** One call of the API of an engine. */
+  /** Calls an engine's API. */
   ask<T>(at: number, method: string, where: string, body?: object, query?: Record<string, string>): Promise<T> {
     return askEngine<T>(this.socket(at), { method, path: where, body, query }, AbortSignal.timeout(300_000));
   }
@@ -61,7 +60,7 @@ export class PlainEngines {
       if (Number(readFileSync(file, 'utf8')) < this.count ** 2) writeFileSync(file, String(this.count ** 2));
     await run(HOST, [`ip link add ${BRIDGE} up type bridge`, ...all.flatMap((at) => this.#wire(at))].join('\n'));
     mkdirSync(this.#programs);
-    // An engine does not start where it finds none, and says no version where it does not run.
+    // An engine requires a runc file to start, and omits the runc version if the file fails to run.
     writeFileSync(path.join(this.#programs, 'runc'), '', { mode: 0o755 });
     const config = path.join(this.#folder, 'containerd.toml');
     writeFileSync(config, 'version = 2\ndisabled_plugins = ["io.containerd.grpc.v1.cri"]\n');
@@ -71,8 +70,8 @@ export class PlainEngines {
   }
 
   /**
-   * Ends all engines and starts others: workers' as new machines have them, the manager's with the swarm that it had.
-   * Docker 20.10 gossips on after it has left a swarm, and a manager looks for who has left for a day.
+   * Restarts all engines. Workers lose their data, and the manager keeps its swarm. Docker 20.10 continues to gossip
+   * after leaving a swarm, and a manager tries to reach departed nodes for a day.
    */
   async renew(): Promise<void> {
     await this.#end([...this.#running.keys()].filter((at) => at >= 0));
@@ -110,7 +109,7 @@ export class PlainEngines {
     return path.join(this.#folder, 'containerd.sock');
   }
 
-  /** All the programs that engines find. */
+  /** The only directory on the engines' PATH. */
   get #programs(): string {
     return path.join(this.#folder, 'programs');
   }
@@ -141,7 +140,7 @@ export class PlainEngines {
       ...[`--data-root=${own}/data`, `--exec-root=${own}/exec`, `--pidfile=${own}/pid`],
       ...['--bridge=none', '--iptables=false', '--ip6tables=false', '--ip-forward=false', '--log-level=fatal'],
     ];
-    // Its name is what Docker's list shows.
+    // Docker lists the node by its hostname.
     const nice = `renice -n ${at === 0 ? FIRST_NICE : 0} -p $$ >/dev/null`;
     const line = `${nice}; hostname e${at}; echo ${SLACK_NS} >/proc/self/timerslack_ns; exec env ${GO} PATH=${this.#programs} ${words.join(' ')}`;
     this.#start(at, 'nsenter', [`--net=${this.#namespace(at)}`, 'unshare', '-m', '-u', 'sh', '-c', line]);

@@ -1,12 +1,12 @@
 /**
- * A hundred engines come into a swarm at once: `node.join`, as `belt swarm join` says it to a hundred machines, beside
- * a client that has all engines join by their API. Each agent is the real one, with its own files and certificate; its
- * engine is a dockerd in a plain network namespace. Docker's swarm has no ingress network, since each engine would make
- * its own end of it on the processors of all. Both ways have the same engines, and begin after the same rest.
+ * Joins a hundred engines to a swarm concurrently. Compares `node.join`, as sent by `belt swarm join`, with a client
+ * that calls the Engine API directly. Each agent is real and has its own files and certificate. Its engine is a dockerd
+ * in a plain network namespace. The swarm has no ingress network, because every engine would set up an endpoint on the
+ * shared CPUs. Both methods use the same engines and start after the same idle period.
  *
  *     bin/node bench/join-docker/waves.ts [--engines 100] [--rounds 20] [--compared 5]
  *
- * Root, and Debian's docker.io and containerd (`.ci/engine start` installs them).
+ * Requires root, and Debian's docker.io and containerd (`.ci/engine start` installs them).
  */
 import { readdirSync } from 'node:fs';
 import { setPriority } from 'node:os';
@@ -24,7 +24,7 @@ const { values } = parseArgs({
   options: {
     engines: { type: 'string', default: '100' },
     rounds: { type: 'string', default: '20' },
-    /** In how many of the rounds a client has all join too. */
+    /** The number of rounds that also measure the direct API client. */
     compared: { type: 'string', default: '5' },
     /** Processes that the workers' agents share. */
     hosts: { type: 'string', default: '4' },
@@ -32,13 +32,13 @@ const { values } = parseArgs({
 });
 const [count, rounds, hosts] = [Number(values.engines), Number(values.rounds), Number(values.hosts)];
 const HERE = '/proc/self/ns/net';
-/** Longest that a round may take, seconds. */
+/** The timeout of a round, in seconds. */
 const LISTED_S = Math.max(120, 1.5 * count);
-/** Machines that are asked to join at once. */
+/** The number of concurrent joins. */
 const WINDOW = 100;
-/** From when nobody is left in the swarm until the next begin to join, ms. */
+/** The idle time between emptying the swarm and the next joins, in ms. */
 const REST_MS = 3_000;
-/** Between words of how far a round is, seconds. */
+/** The interval between progress messages, in seconds. */
 const TELL_S = 10;
 const VERSION = '0.0.0-bench';
 
@@ -62,13 +62,13 @@ async function machineAt(at: number): Promise<Machine> {
   return { name, folder: join(root, name), engine: engines.socket(at), datacenter: 0, endpoint: made.endpoint };
 }
 
-/** Docker's nodes that are not its one manager. */
+/** Lists Docker's worker nodes. */
 async function workers(): Promise<ListedNode[]> {
   const nodes = await engines.ask<ListedNode[]>(0, 'GET', '/nodes');
   return nodes.filter(({ Spec }) => Spec.Role === 'worker');
 }
 
-/** Waits until Docker's manager lists no worker, and what engines do after their start is over. */
+/** Waits until Docker's manager lists no workers and the engines have settled after startup. */
 async function rest(): Promise<void> {
   const isEmpty = async (): Promise<boolean> => (await workers()).length === 0;
   await until(() => isEmpty().catch(() => false), 'Docker’s manager lists no worker', LISTED_S * 1000);
@@ -76,8 +76,8 @@ async function rest(): Promise<void> {
 }
 
 /**
- * Seconds since `began` until Docker's manager has listed every worker as ready: what both ways are measured by. Of
- * hundreds on few processors some are late with a heartbeat, and not ready for a while after that.
+ * Returns the seconds from `began` until Docker has listed every worker as ready at least once. Both methods use this
+ * measure. With hundreds of engines on a few CPUs, some miss a heartbeat and are temporarily not ready.
  */
 async function listed(began: number): Promise<number> {
   const seen = new Set<string>();
@@ -94,7 +94,7 @@ async function listed(began: number): Promise<number> {
   }
 }
 
-/** Seconds until all have joined by belt; null where one failed. Afterwards all have left. */
+/** Joins all workers with belt, then removes them. Returns the join time in seconds, or null if a join failed. */
 async function byBelt(machines: readonly Machine[]): Promise<number | null> {
   const manager = { ...machines[0]!.endpoint };
   const others = machines.slice(1);
@@ -105,7 +105,7 @@ async function byBelt(machines: readonly Machine[]): Promise<number | null> {
   const { signal } = new AbortController();
   const ask = ({ endpoint }: Machine): Promise<unknown> =>
     harness.client.call(endpoint, 'node.join', { managers: [manager.address], token }, { timeoutMs: 120_000 });
-  // As `belt swarm join` asks once more where an agent was too busy.
+  // Retry once if an agent was too busy, like `belt swarm join`.
   const askAgain = (machine: Machine): Promise<unknown> =>
     ask(machine).catch((error: unknown) => (isBeltError(error, 'unreachable') ? ask(machine) : Promise.reject(error)));
   const said = await runAll(others, askAgain, { limit: WINDOW, signal, nameOf: ({ name }) => name });
@@ -117,19 +117,20 @@ async function byBelt(machines: readonly Machine[]): Promise<number | null> {
         ((await processes[0]!.ask({ do: 'log', name: 'mg0' })) as string[]).join('\n'),
     );
   const took = failed.length > 0 ? null : await joined;
-  // Agents leave first: each that stays hears of all that were removed. Their engines are in no swarm when they are back.
+  // Agents leave first, because each remaining agent is notified of every removal. The restarted worker engines are not
+  // in a swarm.
   await Promise.all([
     engines.renew(),
     ...others.map(({ endpoint }) => harness.client.call(endpoint, 'node.leave', {}, { timeoutMs: 60_000 })),
   ]);
   for (const { name } of others)
     await harness.client.cluster([manager], 'nodes.remove', { node: name, leaving: true, force: true });
-  // A node that left is a machine with a revoked certificate, until `certs renew` gives it another.
+  // A node that left has a revoked certificate until `certs renew` issues a new one.
   for (const { name } of others) await harness.enrol(harness.machines.get(name)!, harness.machines.get('mg0')!);
   return failed.length > 0 ? null : took;
 }
 
-/** The same by the engines' own API, all at once. */
+/** Like {@link byBelt}, but joins all workers at once through the Engine API. */
 async function byClient(): Promise<number | null> {
   await rest();
   const { JoinTokens } = await engines.ask<{ JoinTokens: { Worker: string } }>(0, 'GET', '/swarm');

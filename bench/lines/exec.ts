@@ -1,4 +1,4 @@
-/** `exec` on hosts that are one OpenSSH, beside ssh itself, pssh and Ansible. */
+/** Compares `exec` with ssh, pssh and Ansible. One OpenSSH server acts as all hosts. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 
@@ -9,43 +9,43 @@ import { belt, type Cost, measured, row, told } from './measured.ts';
 export interface ExecChoice {
   readonly hosts: number;
   readonly rounds: number;
-  /** Hosts asked at once. */
+  /** The number of hosts contacted concurrently. */
   readonly window: number;
   readonly programs: readonly string[];
 }
 
-/** Hosts that ssh alone is tried on, one after another. */
+/** The number of hosts for plain ssh, which contacts them sequentially. */
 const ALONE = 20;
 
-/** What the hosts have cost until now, ms: an OpenSSH waits for those that it starts. */
+/** Returns the hosts' CPU time so far, in ms. OpenSSH waits for its child processes, so it accumulates their time. */
 function hostsMs(pid: number): number {
   const [, ticks = ''] = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ');
   const [user = 0, system = 0] = ticks.split(' ').slice(13, 15).map(Number);
   return (user + system) * 10;
 }
 
-/** One OpenSSH listens on all of 127/8, in a network namespace of its own. */
+/** Runs the comparison. One OpenSSH server listens on all of 127/8 in a separate network namespace. */
 export async function execBeside({ hosts, rounds, window, programs }: ExecChoice): Promise<void> {
   const line = commandLine('driver: generic\n');
   const at = { cwd: line.folder, env: line.env };
   await measured(belt('cluster', 'new', 'site'), at);
   const key = path.join(line.folder, '.belt/site/ssh_key');
   const authorizedKeys = [readFileSync(`${key}.pub`, 'utf8').trim()];
-  // Not started anew for each connection: the hosts share this computer with those who ask them.
+  // Disable sshd's re-exec for each connection, because the hosts share this computer with the clients.
   await using sshd = await startSshd({ authorizedKeys, addresses: ['0.0.0.0'], words: ['-r'] });
   const addresses = Array.from(
     { length: hosts },
     (_, index) => `127.50.${1 + Math.floor(index / 250)}.${1 + (index % 250)}`,
   );
   const listed = addresses.map((address) => `${sshd.user}@${address}:${sshd.port}`);
-  // One listener has room for 128 that knock at once, and all are slow where they share two cores.
+  // One listener has a backlog of 128 connections, and the hosts are slow when they share two cores.
   const block = `  concurrency: 64\n  timeout: 60\n  hosts: ${JSON.stringify(listed)}\n`;
   writeFileSync(path.join(line.folder, '.belt.yml'), `driver: generic\ngeneric:\n${block}`);
   writeFileSync(path.join(line.folder, 'hosts'), addresses.map((address) => `${address}\n`).join(''));
   const all = `node[1:${hosts}]`;
   const exec = belt('exec', all, '--concurrency', String(window), '--', 'true');
   await measured(belt('create', 'any', all, '--yes'), at);
-  // Host keys are pinned at the first time.
+  // The first connection pins the host keys.
   await measured(exec, at);
   const ssh = `-o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null -o LogLevel=ERROR -o Port=${sshd.port} -o User=${sshd.user} -o IdentityFile=${key}`;
   const pssh = ssh.replaceAll('-o ', '-O ').split(' ');

@@ -1,6 +1,6 @@
 /**
- * `form` and `join` as they are typed: managers that belt makes on `local`, and thousands of workers whose agents share
- * a few processes, each with an address, a port and files of its own, as bootstrap leaves them.
+ * Measures `form` and `join` through the CLI. belt creates the managers on `local`. Thousands of worker agents share a
+ * few processes, and each has its own address, port and files, as after bootstrap.
  */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -17,13 +17,13 @@ import { belt, measured, row, told } from './measured.ts';
 
 export interface LiveChoice {
   readonly workers: number;
-  /** Processes that they share. */
+  /** The number of processes that the worker agents share. */
   readonly hosts: number;
   /** Join the workers with `belt apply` instead of `belt swarm join`. */
   readonly applies: boolean;
 }
 
-/** Not the second byte of any of `local`'s addresses, which begin with 127.1 to 127.254. */
+/** Returns a worker's address outside the range of `local`, which uses 127.1 to 127.254. */
 const addressOf = (number: number): string => `127.255.${1 + Math.floor(number / 250)}.${1 + (number % 250)}`;
 
 function readState(home: string): ClusterState {
@@ -37,7 +37,7 @@ function clusterFile(workers: number): string {
   return JSON.stringify({ cluster: 'default', groups: { managers, nodes } });
 }
 
-/** Writes machines down as an earlier `create` and `bootstrap` of this folder would have. */
+/** Records the machines as if `create` and `bootstrap` had run in this folder. */
 function remember(home: string, machines: readonly Machine[]): void {
   const file = path.join(home, 'state.json');
   const state = readState(home);
@@ -61,7 +61,7 @@ export async function liveLines({ workers, hosts, applies }: LiveChoice): Promis
     row('agents', words, ...told(cost), '');
   };
   try {
-    // belt goes on with a CA that is there.
+    // belt reuses an existing CA.
     const home = path.join(line.folder, '.belt/default');
     mkdirSync(home, { recursive: true, mode: 0o700 });
     writeFileSync(path.join(home, 'ca.key'), exportKey(harness.ca), { mode: 0o600 });

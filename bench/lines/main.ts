@@ -1,6 +1,6 @@
 /**
- * What lines cost with thousands of machines: on `local` and on the clouds' fakes, and `exec` on a thousand hosts of one
- * OpenSSH beside pssh and Ansible. See README.md.
+ * Measures commands with thousands of machines, on `local` and on the cloud fakes. Also compares `exec` with pssh and
+ * Ansible on a thousand hosts served by one OpenSSH server. See README.md.
  */
 import { statSync } from 'node:fs';
 import path from 'node:path';
@@ -17,11 +17,11 @@ const { values } = parseArgs({
     machines: { type: 'string', default: '5000' },
     hosts: { type: 'string', default: '1000' },
     rounds: { type: 'string', default: '3' },
-    /** Hosts asked at once, by all three programs. */
+    /** The number of hosts that each of the three programs contacts concurrently. */
     window: { type: 'string', default: '50' },
     /** Processes that the workers' agents share. */
     shared: { type: 'string', default: '8' },
-    /** Of `exec`'s part. */
+    /** The programs to compare in the `exec` benchmark. */
     programs: { type: 'string', default: 'belt,ssh,pssh,ansible' },
     parts: { type: 'string', default: 'local,agents,apply,digitalocean,ec2,azure,openstack,exec' },
   },
@@ -45,7 +45,7 @@ async function lines(title: string, line: CommandLine, all: readonly (readonly s
   }
 }
 
-/** What is typed at `node[1:N]`, from making them to removing them. */
+/** The commands to run on `node[1:N]`, from creation to removal. */
 const life = (...middle: readonly (readonly string[])[]): string[][] => [
   ['create', '512mb', `node[1:${machines}]`, '--yes'],
   ['ls'],
@@ -59,7 +59,7 @@ async function onLocal(): Promise<void> {
   await lines('local', commandLine('driver: local\n'), life(...asked));
 }
 
-/** What tells belt that a cloud takes as many requests as it likes. */
+/** Settings that effectively disable belt's rate limiting for each cloud. */
 const UNLIMITED = {
   digitalocean: ['calls_per_hour: 1000000', 'calls_per_minute: 100000'],
   ec2: ['limit_scale: 1000'],

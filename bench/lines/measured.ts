@@ -1,23 +1,23 @@
-/** A line of belt as it is typed, with what it cost. */
+/** Runs a belt command and measures its resource usage. */
 import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
-/** The published program: `npm run build` makes it. */
+/** The published program, built by `npm run build`. */
 const PROGRAM = fileURLToPath(new URL('../../dist/belt.cjs', import.meta.url));
-/** Between looks at the process, ms. */
+/** The sampling interval, in ms. */
 const LOOK_MS = 10;
 
 export interface Cost {
   readonly wallMs: number;
-  /** Of the process and of those that it has waited for. */
+  /** CPU time of the process and the children that it has waited for. */
   readonly cpuMs: number;
-  /** Most memory resident, MB. */
+  /** Peak resident memory, in MB. */
   readonly peakMb: number;
   readonly stdout: string;
 }
 
-/** The cost of a program's run; what it starts and waits for counts too. Rejects where it fails. */
+/** Runs a program and measures it, including the children that it waits for. Rejects if the program fails. */
 export async function measured(
   [command = '', ...args]: readonly string[],
   options: { readonly cwd: string; readonly env: Readonly<Record<string, string>> },
@@ -33,11 +33,11 @@ export async function measured(
         .replace(/^.*\) /s, '')
         .split(' ');
       const peak = /VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${child.pid}/status`, 'utf8'));
-      // A tick is 10 ms. One that has ended has no memory any more.
+      // A tick is 10 ms. A process that has exited reports no memory.
       cpuMs = stat.slice(11, 15).reduce((sum, ticks) => sum + Number(ticks), 0) * 10;
       peakMb = Math.max(peakMb, Number(peak?.[1] ?? 0) / 1024);
     } catch {
-      // It has ended in between.
+      // The process has exited since the last sample.
     }
   };
   const timer = setInterval(look, LOOK_MS);
@@ -55,7 +55,7 @@ export const belt = (...words: readonly string[]): string[] => [
   ...words,
 ];
 
-/** A row of the table. */
+/** Prints a table row. */
 export const row = (...cells: readonly string[]): void => void process.stdout.write(`| ${cells.join(' | ')} |\n`);
 
 export const told = ({ wallMs, cpuMs, peakMb }: Cost): string[] => [

@@ -1,4 +1,7 @@
-/** A node joins a mesh of real agents, whose interfaces only remember: how soon all others have it, and what they are sent. */
+/**
+ * Joins a node to a mesh of real agents with in-memory interfaces. Measures how soon the other nodes add the peer, and
+ * how much data they receive.
+ */
 import type { Membership } from '../../src/swarm-agent/protocol/shapes.ts';
 import { changesOf } from '../../src/swarm-agent/protocol/membership-changes.ts';
 import { EngineWorld } from '../../test/fakes/engine-swarm.ts';
@@ -6,16 +9,16 @@ import { Harness, until } from '../../test/swarm-agent/node/harness.ts';
 import { LinkMemory } from '../../test/swarm-agent/mesh/link-memory.ts';
 
 export interface Joined {
-  /** From the line to the node's own address, to the managers' last confirmation, and to the last of all, ms. */
+  /** Time in ms from the join until the node has its address, until all managers have it, and until all nodes do. */
   readonly address: number;
   readonly managers: number;
   readonly all: number;
-  /** What one other node is told when one joins, bytes of JSON: by its session, and when it asks for the mesh. */
+  /** Bytes of JSON that each other node receives for a join, through its session and through its mesh request. */
   readonly session: number;
   readonly mesh: number;
 }
 
-/** With three managers and so many workers in all. */
+/** Measures a join to a mesh of `nodes` nodes, three of which are managers. */
 export async function joinMesh(nodes: number): Promise<Joined> {
   const links = new Map<string, LinkMemory>();
   const linkOf = (name: string): LinkMemory => links.get(name) ?? links.set(name, new LinkMemory(name)).get(name)!;

@@ -3,11 +3,11 @@ import { connect, createServer, type Socket } from 'node:net';
 
 const [role, host = '', port = ''] = process.argv.slice(2);
 const CHUNK = Buffer.alloc(256 * 1024);
-/** How long bytes flow, ms, and how many round trips are timed. */
+/** The duration of the throughput test in ms, and the number of timed round trips. */
 const FLOW_MS = 3000;
 const TRIPS = 2000;
 
-/** The first byte says what is wanted: `s`, a stream without an end; `e`, an echo. */
+/** The first byte selects the mode: `s` for an endless stream, or `e` for an echo. */
 function answer(socket: Socket): void {
   socket.setNoDelay(true);
   socket.on('error', () => socket.destroy());

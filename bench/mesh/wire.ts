@@ -1,6 +1,6 @@
 /**
- * Two hosts in network namespaces, joined by a cable, by belt's mesh over it, and by an overlay network over that, as
- * Docker makes one: VXLAN with packets of 1370 bytes. And what thousands of peers cost.
+ * Two hosts in network namespaces, connected at three layers: a veth pair, belt's mesh, and an overlay network like
+ * Docker's (VXLAN with an MTU of 1370 bytes). Also measures the cost of thousands of peers.
  */
 import { execFile, execFileSync, spawn, type ChildProcess } from 'node:child_process';
 import { generateKeyPairSync } from 'node:crypto';
@@ -21,7 +21,7 @@ const space = (host: string): string => `belt-mesh-${host}`;
 const sh = (line: string): string => execFileSync('sh', ['-ec', line], { encoding: 'utf8' });
 
 export interface Speed {
-  /** Megabytes a second. */
+  /** Megabytes per second. */
   readonly mbs: number;
   /** Median round trip of one byte, µs. */
   readonly us: number;
@@ -38,7 +38,7 @@ export class Wire {
   readonly #programs: ChildProcess[] = [];
   readonly #keys = HOSTS.map(keyPair);
 
-  /** Makes hosts, cable, mesh and overlay. */
+  /** Creates the hosts, the veth pair, the mesh and the overlay. */
   async open(): Promise<void> {
     for (const host of HOSTS) sh(`ip netns add ${space(host)}; ip -n ${space(host)} link set lo up`);
     sh(`ip link add eth0 netns ${space('a')} type veth peer name eth0 netns ${space('b')}`);
@@ -69,7 +69,7 @@ ip -n ${space(host)} link set overlay up`);
     return sh(`ip -n ${space(host)} -o link`).includes(`belt-bm${host}`);
   }
 
-  /** Gives a host's interface these peers, as the agent does. Resolves with how long that took, ms. */
+  /** Sets the peers of a host's interface, as the agent does. Returns the elapsed time in ms. */
   async set(host: (typeof HOSTS)[number], peers: readonly MeshPeer[]): Promise<number> {
     const file = path.join(this.#folder, 'conf');
     writeFileSync(file, wireguardText(this.#keys[HOSTS.indexOf(host)]?.secret ?? '', peers));
@@ -78,13 +78,13 @@ ip -n ${space(host)} link set overlay up`);
     return performance.now() - began;
   }
 
-  /** What the first host's interface takes of memory, MB. */
+  /** Returns the resident memory of the first host's WireGuard process, in MB. */
   residentMb(): number {
     const status = readFileSync(`/proc/${this.#programs[0]?.pid}/status`, 'utf8');
     return Number(/VmRSS:\s+(\d+)/.exec(status)?.[1]) / 1024;
   }
 
-  /** Between the hosts, by an address of the first. */
+  /** Measures throughput and latency between the hosts. `address` belongs to the first host. */
   async speed(address: string): Promise<Speed> {
     const inside = (host: string, role: string): string[] => [
       ...[`--net=/run/netns/${space(host)}`, process.execPath, STREAM, role, address, `${PORT}`],

@@ -1,7 +1,9 @@
 /**
- * One agent as a machine of 512 MB has it: memory at rest and processor time of its start, beside a bare Node that
- * listens on TLS and holds one mutual connection. `bin/node bench/scale/agent.ts ['OPTION… VARIABLE=VALUE…' …]` tries
- * each of these sets of Node's options and variables too.
+ * Measures the idle memory and startup CPU time of one agent, as it runs on a 512 MB machine. The baseline is a bare
+ * Node.js process with a TLS listener and one mutual TLS connection.
+ *
+ * `bin/node bench/scale/agent.ts ['OPTION… VARIABLE=VALUE…' …]` also measures each given set of Node.js options and
+ * environment variables.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -14,10 +16,10 @@ import { Harness, until } from '../../test/swarm-agent/node/harness.ts';
 import { SHIPPED } from '../../test/swarm-agent/shipped.ts';
 
 const ROUNDS = Number(process.env['BELT_BENCH_ROUNDS'] ?? 5);
-/** When an agent that has started has given back what it needs no more, ms. */
+/** The time that an agent needs after startup to release unused memory, in ms. */
 const REST_MS = 15_000;
 
-/** What the bare Node runs: both ends of one mutual TLS connection's work, as an agent has them. */
+/** The baseline program. Like an agent, it acts as both a server and a client for mutual TLS. */
 const BARE = `
 import { readFileSync } from 'node:fs';
 import { connect, createServer } from 'node:tls';
@@ -33,11 +35,11 @@ const server = createServer(tls, (socket) => socket.pipe(socket)).listen(0, '127
 interface Figures {
   readonly cpuMs: number;
   readonly residentMb: number;
-  /** Of it, what no other process shares. */
+  /** The resident memory that is private to the process. */
   readonly ownMb: number;
 }
 
-/** Of all threads since the process began, ended ones among them: one reads Node.js's public roots and goes. */
+/** Reads a process's usage. CPU time includes finished threads, such as the one that loads the root certificates. */
 function figuresOf(pid: number): Figures {
   const [, fields = ''] = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ');
   const [user = 0, system = 0] = fields.split(' ').slice(11, 13).map(Number);
@@ -53,7 +55,7 @@ const harness = new Harness();
 const folder = mkdtempSync(join(tmpdir(), 'belt-agent-'));
 const running = new Set<ChildProcess>();
 
-/** Starts a program `ROUNDS` times, one after another, and looks at each when `isReady`, and once more at rest. */
+/** Starts a program `ROUNDS` times in sequence. Measures each run when `isReady` is true, and again when idle. */
 async function measure(
   name: string,
   args: readonly string[],
@@ -62,10 +64,11 @@ async function measure(
 ): Promise<void> {
   const started: number[] = [];
   const rest: Figures[] = [];
-  // The first fills the compile cache.
+  // The first run fills the compile cache.
   for (let round = -1; round < ROUNDS; round++) {
     await until(async () => !(await isReady()), 'the one before is gone', 60_000);
-    // As systemd starts it: NODE_EXTRA_CA_CERTS of this shell would cost both 15 ms and megabytes that no machine pays.
+    // Use a clean environment, like systemd. An inherited NODE_EXTRA_CA_CERTS would cost both programs 15 ms and
+    // several megabytes, which real machines do not spend.
     const env = { PATH: process.env['PATH'], NODE_COMPILE_CACHE: join(folder, 'cache'), ...variables };
     const child = spawn(process.execPath, args, { stdio: ['ignore', 'ignore', 'inherit'], env });
     running.add(child);
@@ -103,7 +106,7 @@ try {
   let waited = 0;
   await measure('bare Node', [bare, key, cert, roots, manager.endpoint.address], async () => (waited += 1) % 50 === 0);
   const root = join(harness.root, worker.name);
-  // Without a compile cache, as an agent runs from its bootstrap until its machine starts again.
+  // Also measure without a compile cache, which is how an agent runs between bootstrap and the next reboot.
   for (const set of ['', 'NODE_COMPILE_CACHE=', ...process.argv.slice(2)]) {
     const words = set.split(' ').filter((word) => word !== '');
     const options = words.filter((word) => word.startsWith('-'));

@@ -1,14 +1,14 @@
 /**
- * Datacenters on one machine: a network namespace each, which this process's own joins and can cut off; that is none of
- * the machine's either, so nothing here meets other networks. Every machine in a datacenter has an address of its own;
- * what it dials, it dials from the datacenter's, as from behind NAT.
+ * Simulates datacenters on one machine, with one network namespace each. This process's namespace routes between them
+ * and can partition them. It is separate from the host's namespace, so no traffic reaches other networks. Every machine
+ * has its own address, but outgoing connections use the datacenter's address, as behind NAT.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 
 import { HOST, type Namespace, ofProcess, type Step, take } from '../../test/lab/namespaces.ts';
 
-/** All addresses begin so: a block that documentation has left free for benchmarks (RFC 2544). */
+/** The prefix of all addresses, from the block reserved for benchmarks (RFC 2544). */
 const BLOCK = '198.18';
 const SETTINGS = {
   'ipv4/ip_forward': 1,
@@ -18,10 +18,10 @@ const SETTINGS = {
   'ipv4/tcp_tw_reuse': 1,
 } as const;
 
-/** Set in the program that runs apart. */
+/** The environment variable that is set once the program runs in its own namespace. */
 const APART = 'BELT_BENCH_APART';
 
-/** Most datacenters: each has a /18 of the block, 16,382 addresses. */
+/** The maximum number of datacenters. Each has a /18 of the block, with 16,382 addresses. */
 export const DATACENTERS_MAX = 3;
 /** Third byte of the first address of a datacenter. */
 const firstOf = (index: number): number => 64 * (index + 1);
@@ -36,16 +36,16 @@ export class Datacenters {
     this.#holders = holders;
   }
 
-  /** Starts this program anew in a network namespace of its own, unless it is there already. Needs root. */
+  /** Re-executes this program in a new network namespace, unless it already runs in one. Requires root. */
   static apart(): void {
     if (process.env[APART] !== undefined) return;
     const words = ['unshare', '--net', process.execPath, ...process.execArgv, ...process.argv.slice(1)];
     process.execve?.('/usr/bin/unshare', words, { ...process.env, [APART]: '1' } as Record<string, string>);
   }
 
-  /** Only {@link apart}. Rejects with what ip(8) says. */
+  /** Creates the datacenters. Call {@link apart} first. Rejects with the error from ip(8). */
   static async make(count: number): Promise<Datacenters> {
-    // Each ends with this process, whose pipe it reads.
+    // Each holder reads a pipe from this process, so it exits when this process does.
     const holders = Array.from({ length: count }, () =>
       spawn('unshare', ['--net', 'sh', '-c', 'echo ready; exec cat'], { stdio: ['pipe', 'pipe', 'ignore'] }),
     );
@@ -60,7 +60,7 @@ export class Datacenters {
     }
   }
 
-  /** The namespace that datacenter `index` is. */
+  /** Returns the namespace of datacenter `index`. */
   namespace(index: number): Namespace {
     return ofProcess(this.#holders[index]!.pid!);
   }
@@ -70,7 +70,7 @@ export class Datacenters {
     return `${BLOCK}.${firstOf(index) + Math.floor((number + 1) / 256)}.${(number + 1) % 256}`;
   }
 
-  /** Cuts a datacenter off from all others and the operator, or joins it to them again. */
+  /** Disconnects a datacenter from the other datacenters and the operator, or reconnects it. */
   async cut(index: number, isCut: boolean): Promise<void> {
     const link = `link set dc${index} ${isCut ? 'down' : 'up'}`;
     // A link that was down has lost its routes.
@@ -108,7 +108,7 @@ export class Datacenters {
               `addr add ${far}/30 dev router`,
               'link set router up',
               `route add default via ${near}`,
-              // All of the block is here, without an address of its own on an interface.
+              // Treat the whole block as local, without assigning each address to an interface.
               `route add local ${BLOCK}.${firstOf(index)}.0/18 dev lo`,
             ],
           },

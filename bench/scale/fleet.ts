@@ -1,7 +1,7 @@
 /**
- * A cluster of thousands on one machine: the processes that host its agents, and its operator. Managers have a process
- * and a disk each; workers share processes, and their folders are in memory, since a disk of one machine is not that of
- * thousands.
+ * A cluster of thousands of nodes on one machine, with the agent processes and an operator client. Each manager has its
+ * own process and stores its files on disk. Workers share processes and keep their files in memory, because one disk
+ * cannot stand in for thousands.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -19,9 +19,9 @@ import { cpuMs } from '../raft/contender.ts';
 import { Datacenters } from './datacenters.ts';
 import type { Answer, Hosted, Order } from './host.ts';
 
-/** As bootstrap starts an agent. */
+/** The Node.js options with which bootstrap starts an agent. */
 export const NODE = [...SHIPPED.options, '--disable-warning=ExperimentalWarning'];
-/** Hundreds of agents in one process make the garbage of hundreds. */
+/** Heap options for a shared process, in which hundreds of agents produce garbage. */
 const SHARED = ['--max-semi-space-size=32', '--heap-growing-percent=400', '--disable-warning=ExperimentalWarning'];
 
 export interface FleetOptions {
@@ -31,7 +31,7 @@ export interface FleetOptions {
   /** Processes that the workers share. */
   readonly hosts: number;
   readonly version: string;
-  /** Every node hears of all others, as where engines meet over a mesh. */
+  /** Whether every node receives the list of all other nodes, as in a mesh network. */
   readonly mesh: boolean;
 }
 
@@ -40,7 +40,7 @@ export interface Machine extends Hosted {
   readonly datacenter: number;
 }
 
-/** Writes the program that hosts agents into a folder, as one file, as agents are shipped. Returns its path. */
+/** Bundles the agent host program into one file in the folder, like a shipped agent. Returns the file's path. */
 export async function hostProgram(folder: string): Promise<string> {
   const path = join(folder, 'host.mjs');
   writeFileSync(path, await bundled(fileURLToPath(new URL('host.ts', import.meta.url)), '0.0.0-bench'));
@@ -71,7 +71,7 @@ export class Host {
   /** Starts the process and all its agents. */
   async start(version: string): Promise<void> {
     const isShared = this.machines.length > 1;
-    // Joins alone take all there is of the processors: managers do not wait for thousands of machines' work.
+    // Joins saturate the CPUs. Lower the workers' priority so that managers do not wait behind thousands of them.
     const words = isShared ? ['nice', '-n', '10', process.execPath, ...SHARED] : [process.execPath, ...NODE];
     const args = [`--net=${this.#namespace}`, '--', ...words, this.#program];
     const env = { ...process.env, ...(isShared ? {} : SHIPPED.variables) };
@@ -98,12 +98,12 @@ export class Host {
     return value;
   }
 
-  /** Its agents beat in time only where it has as much of the processors as a manager. */
+  /** Gives the process the same CPU priority as a manager. Otherwise its agents send heartbeats late. */
   asManagers(): void {
     if (this.pid !== null) setPriority(this.pid, 0);
   }
 
-  /** At once, as a power cut ends a machine. */
+  /** Kills the process immediately, like a power failure. */
   async kill(): Promise<void> {
     const child = this.#child;
     this.#child = null;
@@ -113,14 +113,14 @@ export class Host {
     await gone;
   }
 
-  /** In order: agents say goodbye, a leader hands over. */
+  /** Stops gracefully. Agents close their sessions, and a leader transfers leadership. */
   async stop(): Promise<void> {
     await this.ask({ do: 'stop' });
     await this.kill();
   }
 }
 
-/** What processes have used since they began: CPU, ms, and bytes written and read, connections and disk together. */
+/** Cumulative usage of processes: CPU time in ms, and bytes written and read for network and disk combined. */
 export interface Used {
   readonly cpuMs: number;
   readonly outBytes: number;
@@ -141,10 +141,10 @@ export class Fleet {
   readonly workers: readonly Host[];
   readonly datacenters: Datacenters;
   readonly harness: Harness;
-  /** Another one when the CA is replaced. */
+  /** Replaced when the CA is rotated. */
   operator: AgentClient;
   readonly #memory: string;
-  /** Which manager is asked. */
+  /** Selects the manager that receives calls. */
   #turn = 0;
 
   private constructor(
@@ -182,7 +182,7 @@ export class Fleet {
     });
   }
 
-  /** Bootstrapped machines with running agents, none of them a node yet. */
+  /** Creates bootstrapped machines with running agents. None has joined a swarm yet. */
   static async make(options: FleetOptions): Promise<Fleet> {
     const datacenters = await Datacenters.make(options.datacenters);
     const memory = mkdtempSync('/dev/shm/belt-scale-');
@@ -196,7 +196,7 @@ export class Fleet {
           address: endpoint.address,
           datacenter: `local:${'abcdefgh'[datacenter]}`,
         });
-      // While the files of the next are made.
+      // Start this host while the next host's files are created.
       started.push(host.start(options.version));
     }
     await Promise.all(started);
@@ -207,7 +207,7 @@ export class Fleet {
     return [...this.managers, ...this.workers].flatMap(({ machines }) => machines);
   }
 
-  /** Asks a manager that runs, by turns where one does not answer. */
+  /** Calls a running manager. After a retryable failure, later calls go to the next manager. */
   async cluster<N extends ClusterCall>(
     name: N,
     params: CallParams<N>,
@@ -224,7 +224,7 @@ export class Fleet {
     }
   }
 
-  /** The manager that leads. Rejects while there is none. */
+  /** Returns the leader. Rejects if there is none. */
   async leader(): Promise<Host> {
     const { leader } = await this.cluster('cluster.status', {});
     const host = this.managers.find(({ name }) => name === leader);

@@ -1,6 +1,6 @@
 /**
- * What no manager can be below: the memory of a bare Node that holds as many mutual TLS connections and does nothing.
- * Run as a program it is that server; its arguments are files with key, certificate and root.
+ * Measures the lower bound for a manager's memory: an idle Node.js server with the same number of mutual TLS
+ * connections. When executed, this file is that server. Its arguments are the key, certificate and root files.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -14,7 +14,7 @@ import type { Harness } from '../../test/swarm-agent/node/harness.ts';
 import { SHIPPED } from '../../test/swarm-agent/shipped.ts';
 
 const PROGRAM = fileURLToPath(import.meta.url);
-/** Handshakes at once. */
+/** The number of concurrent handshakes. */
 const AT_ONCE = 32;
 
 /** Resident memory of a process, MB. */
@@ -22,7 +22,7 @@ export function residentMb(pid: number): number {
   return Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1] ?? 0) / 1024;
 }
 
-/** Resident memory of the bare server with so many connections, MB. */
+/** Returns the resident memory of the bare server with the given number of connections, in MB. */
 export async function floorMb(harness: Harness, connections: number, nodeOptions: readonly string[]): Promise<number> {
   const folder = mkdtempSync(join(tmpdir(), 'belt-floor-'));
   const own = harness.credentials('manager', 'floor');
@@ -35,7 +35,7 @@ export async function floorMb(harness: Harness, connections: number, nodeOptions
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   const sockets: TLSSocket[] = [];
-  // Behind the cluster, whose managers would miss heartbeats.
+  // Run at a lower priority than the cluster, whose managers would otherwise miss heartbeats.
   for (const pid of [server.pid, process.pid]) setPriority(pid!, 10);
   try {
     const [said] = (await once(server.stdout, 'data')) as [Buffer];

@@ -1,7 +1,6 @@
 /**
- * How each cost grows with the number of workers: `growth.ts FILE…`, each what a run with `--json` has printed. The
- * exponent is that of a power fitted to all runs: 0 costs the same at any size, 1 grows with the workers, 2 with their
- * square.
+ * `growth.ts FILE…` reports how each cost grows with the number of workers. Each file is the output of a run with
+ * `--json`. The exponent comes from a power law fitted to all runs: 0 is constant, 1 is linear and 2 is quadratic.
  */
 import { readFileSync } from 'node:fs';
 
@@ -15,7 +14,7 @@ type Cost = keyof typeof COSTS;
 
 /** Above this exponent a cost grows faster than the cluster. */
 const STEEP = 1.1;
-/** Costs below this, seconds or megabytes, are the clock's and the machine's own. */
+/** Costs below this value, in seconds or megabytes, are measurement noise. */
 const LEAST = 0.05;
 
 /** The slope of the line through the logarithms, by least squares. */

@@ -16,24 +16,24 @@ import { Told } from './mesh.ts';
 
 export interface Hosted {
   readonly name: string;
-  /** Its root folder. */
+  /** The agent's root folder. */
   readonly folder: string;
-  /** The socket of its Docker Engine; left out where it has none. */
+  /** The socket of the agent's Docker Engine, if it has one. */
   readonly engine?: string;
 }
 
-/** What the process is told to do; each is answered once, with the same number. */
+/** A request to the process. Each request gets one response with the same id. */
 export type Order =
   | { readonly do: 'start'; readonly machines: readonly Hosted[]; readonly version: string }
   | { readonly do: 'stop' }
   | { readonly do: 'memory' }
   /** Whether all its workers have their standby connections. */
   | { readonly do: 'standby' }
-  /** Bytes of a snapshot of a manager's state. */
+  /** Returns the size of a manager's state snapshot, in bytes. */
   | { readonly do: 'snapshot' }
-  /** Whether all its nodes have so many others on their interfaces. */
+  /** Whether every hosted node has `count` peers on its interface. */
   | { readonly do: 'peers'; readonly count: number }
-  /** Records what the processor does, until null ends it: then the file is written. */
+  /** Starts a CPU profile. A null `file` stops the profile and writes it. */
   | { readonly do: 'profile'; readonly file: string | null }
   /** The last lines of an agent's log. */
   | { readonly do: 'log'; readonly name: string };
@@ -44,9 +44,9 @@ export interface Answer {
   readonly error?: string;
 }
 
-/** Agents that start at once. */
+/** The number of agents that start concurrently. */
 const AT_ONCE = 16;
-/** Lines that are kept of each agent's log. */
+/** The number of log lines to keep per agent. */
 const LINES = 40;
 
 const agents = new Map<string, { readonly agent: Agent; readonly mesh: Told; readonly lines: string[] }>();
@@ -93,7 +93,7 @@ function snapshotBytes({ manager }: Agent): number {
   return manager === null ? 0 : encodeSnapshot(manager.group.state).length;
 }
 
-/** Nodes that have had them all. To count thousands of thousands holds all of a process's nodes up, so that others wait. */
+/** Nodes known to have all peers. Recounting thousands of peers per node would block every agent in the process. */
 const meshed = new Set<Told>();
 
 const havePeers = (count: number): boolean =>

@@ -19,7 +19,7 @@ const { values } = parseArgs({
     phases: { type: 'string', default: [...PHASES.keys()].join() },
     /** A folder for CPU profiles of each phase: of all managers, and of one process of workers. */
     profile: { type: 'string' },
-    /** Every node is told of all others, as members of a mesh are. */
+    /** Send every node the list of all other nodes, as in a mesh network. */
     mesh: { type: 'boolean', default: false },
     json: { type: 'boolean', default: false },
   },
@@ -31,7 +31,7 @@ const chosen = ['join', ...values.phases.split(',').filter((name) => name !== 'j
 interface Row {
   readonly phase: string;
   readonly seconds: number;
-  /** CPU, seconds: the busiest manager, all managers, all workers, and the operator that asks. */
+  /** CPU seconds of the busiest manager, all managers, all workers, and the operator. */
   readonly leaderCpu: number;
   readonly managersCpu: number;
   readonly workersCpu: number;
@@ -47,7 +47,7 @@ const ownCpuMs = (): number => {
   return (user + system) / 1000;
 };
 
-/** Above this share of its time a thread or machine is what limits. */
+/** A thread or machine above this utilization is the bottleneck. */
 const BUSY = 0.8;
 
 function limitOf(row: Omit<Row, 'limit' | 'says'>, waits: string | undefined): string {
@@ -62,7 +62,7 @@ const termOf = async ({ fleet }: Bench): Promise<number> => (await fleet.cluster
 
 const say = (line: string): void => void process.stderr.write(`${line}\n`);
 
-/** What managers said last, where one took another's place. */
+/** Prints the managers' last log lines, after an election or a failure. */
 async function tellLogs(managers: readonly Host[]): Promise<void> {
   for (const host of managers) {
     const lines = (await host.ask({ do: 'log', name: host.name })) as readonly string[];
@@ -99,7 +99,7 @@ async function measure(bench: Bench, name: string): Promise<Row> {
   const elections = (await termOf(bench)) - term;
   if (elections > 0) await tellLogs(managers);
   const after = look([...managers, ...workers]);
-  // A process that was started again has begun anew.
+  // A restarted process counts from zero.
   const used = (host: Host, what: keyof Used): number => {
     const [was, is] = [before.get(host)?.[what] ?? 0, after.get(host)?.[what] ?? 0];
     return is >= was ? is - was : is;
@@ -137,7 +137,7 @@ const options = {
 
 Datacenters.apart();
 const fleet = await Fleet.make(options);
-// Its processes end with this one, its folders in memory do not.
+// The fleet's processes exit with this one, but its in-memory folders must be removed.
 for (const signal of ['SIGINT', 'SIGTERM'])
   process.once(signal, () => void fleet.close().finally(() => process.exit(1)));
 const watch = new Watch(fleet);

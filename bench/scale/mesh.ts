@@ -1,16 +1,16 @@
-/** The end of the mesh of a machine that has no interface: it records what WireGuard would be told. */
+/** A mesh link without a network interface. It records the configuration that WireGuard would receive. */
 import type { MeshLink, MeshSetup } from '../../src/swarm-agent/mesh/link.ts';
 
 export class Told implements MeshLink {
   readonly #name: string;
-  /** How many keys there were before. */
+  /** The number of previous keys. */
   #dropped = 0;
   #setup: MeshSetup | null = null;
 
   constructor(name: string) {
     this.#name = name;
   }
-  /** How many others it was told of. */
+  /** The number of configured peers. */
   get peers(): number {
     return this.#setup?.peers.size ?? 0;
   }

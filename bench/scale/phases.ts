@@ -1,4 +1,4 @@
-/** What is done to the cluster, one after the other, and how long it takes. */
+/** The timed phases of the benchmark, which run in sequence on one cluster. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { createAuthority, exportKey } from '../../src/certs/authority.ts';
@@ -16,16 +16,16 @@ export interface Bench {
   readonly watch: Watch;
   /** Key and certificate of the operator that joins machines. */
   readonly joiner: { readonly key: string; readonly cert: string };
-  /** Joins and writes under way at once. */
+  /** The number of concurrent joins and writes. */
   readonly window: number;
 }
 
-/** What there is to tell beside the time, `99 % of sessions after 3.2 s`. */
+/** Runs a phase and returns a note to print next to its duration, such as `99 % of sessions after 3.2 s`. */
 type Phase = (bench: Bench) => Promise<string>;
 
-/** Longest time for one phase, ms. */
+/** The timeout of a phase, in ms. */
 const PHASE_MS = 180_000;
-/** Nodes whose availability is changed, at most. */
+/** The maximum number of nodes whose availability is changed. */
 const PAUSED_MAX = 1000;
 
 const since = (began: number): string => `${((performance.now() - began) / 1000).toFixed(1)} s`;
@@ -46,7 +46,7 @@ async function until(check: () => Promise<boolean>, what: string, everyMs = 100,
   }
 }
 
-/** Resolves when that share of the workers has its session. */
+/** Waits until the given fraction of the workers have a session. */
 function sessions({ fleet }: Bench, share = 1): Promise<void> {
   const wanted = Math.ceil(share * fleet.options.workers);
   return until(
@@ -55,7 +55,7 @@ function sessions({ fleet }: Bench, share = 1): Promise<void> {
   );
 }
 
-/** Writes now and then for as long as `act` takes; when the first was acknowledged after `from()`. */
+/** Writes periodically while `act` runs. */
 async function whileWriting({ fleet, watch }: Bench, act: () => Promise<unknown>): Promise<void> {
   let done = false;
   const writer = async (): Promise<void> => {
@@ -69,7 +69,7 @@ async function whileWriting({ fleet, watch }: Bench, act: () => Promise<unknown>
   await writing;
 }
 
-/** The conversation of `belt swarm join` with each machine. */
+/** Joins each machine with the same calls as `belt swarm join`. */
 async function joinAll(
   { fleet, joiner: { key, cert }, window }: Bench,
   machines: readonly Machine[],
@@ -86,7 +86,7 @@ async function joinAll(
     Array.from({ length: role === 'worker' ? window : 1 }, async () => {
       for (let joined = 0, client: AgentClient | null = null; ; joined++) {
         const machine = waiting.next().value;
-        // One for all would keep a connection to each machine.
+        // Replace the client regularly. A single client would keep a connection open to every machine.
         if (joined % 16 === 0 || machine === undefined) client?.close();
         if (machine === undefined) return;
         if (joined % 16 === 0)
@@ -110,10 +110,10 @@ async function joinOne(client: AgentClient, { endpoint }: Machine, how: CallPara
   }
 }
 
-/** The block of the mesh's addresses. */
+/** The mesh subnet. */
 const MESH = '100.71.0.0/16';
 
-/** Makes the managers, one after another. */
+/** Initializes the swarm and joins the other managers one at a time. */
 export async function form(bench: Bench): Promise<void> {
   const { harness, managers, options } = bench.fleet;
   const [first, ...others] = managers.flatMap(({ machines }) => machines);
@@ -124,7 +124,7 @@ export async function form(bench: Bench): Promise<void> {
 const join: Phase = async (bench) => {
   const { fleet, window } = bench;
   const machines = fleet.workers.flatMap((host) => host.machines);
-  // One of each host in turn, as names of several datacenters are joined.
+  // Interleave the hosts, as when a join spans several datacenters.
   const mixed = machines.toSorted((a, b) => hashOf(a.name) - hashOf(b.name));
   const [began, mark] = [performance.now(), Math.ceil(machines.length / 10)];
   let joined = 0;
@@ -140,14 +140,14 @@ const join: Phase = async (bench) => {
   return `${window} at once; all sessions after ${stood}, the mesh after ${since(began)}`;
 };
 
-/** Resolves when every node has all others on its interface. */
+/** Waits until every node has all other nodes as peers. */
 async function meshed({ fleet }: Bench): Promise<void> {
   const hosts = [...fleet.managers, ...fleet.workers];
   const count = fleet.machines.length - 1;
   const areFull = (): Promise<unknown[]> => Promise.all(hosts.map((host) => host.ask({ do: 'peers', count })));
   await until(async () => (await areFull()).every(Boolean), 'all have all others', 500);
 }
-/** Processor time so far. */
+/** Formats the CPU time used so far. */
 function costs({ managers, workers }: Fleet): string {
   const seconds = (hosts: readonly Host[]): string => (usedBy(hosts).cpuMs / 1000).toFixed(1);
   const each = managers.map((host) => seconds([host]));
@@ -199,7 +199,7 @@ const leaderKilled: Phase = async (bench) => {
   return `first write after ${written}, 99 % of sessions after ${found}`;
 };
 
-/** Looked for once a second: to tell of thousands of nodes is work for a leader. */
+/** Waits until `count` nodes are down. Polls once a second, because listing thousands of nodes loads the leader. */
 function areDown({ watch }: Bench, count: number): Promise<void> {
   return until(
     async () => (await watch.nodes()).filter(({ status }) => status === 'down').length >= count,
@@ -294,7 +294,7 @@ async function handOver({ fleet }: Bench, to: Host): Promise<void> {
   await until(async () => (await fleet.leader()) === to, `${to.name} leads`);
 }
 
-/** In their order; what waits for time alone says so. */
+/** The phases in execution order. `waits` names the delay in a phase that is limited only by timers. */
 export const PHASES: ReadonlyMap<string, { readonly run: Phase; readonly waits?: string }> = new Map([
   ['join', { run: join }],
   ['rest', { run: rest, waits: 'nothing is done' }],

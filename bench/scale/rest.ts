@@ -1,4 +1,4 @@
-/** What a cluster costs that does nothing. */
+/** Measures the resource usage of an idle cluster. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { beatMsOf } from '../../src/swarm-agent/session/liveness.ts';
@@ -11,10 +11,10 @@ interface Resting {
   readonly watch: Watch;
 }
 
-/** All workers are told of one change sooner, ms. */
+/** An upper bound on the time for a change to reach all workers, in ms. */
 const TOLD_MS = 8000;
 
-/** What the leader spends on each 1,000 workers that do nothing, and on telling each of one that has a new key. */
+/** Measures the leader's cost per 1,000 idle workers, and the cost of sending each worker one node's new key. */
 async function costOfRest(fleet: Fleet): Promise<string> {
   const { mesh, workers } = fleet.options;
   const leader = await fleet.leader();
@@ -36,7 +36,7 @@ async function costOfRest(fleet: Fleet): Promise<string> {
   return `${says}; ${((outBytes - still.outBytes) / workers).toFixed(0)} bytes to each worker for a new key of one`;
 }
 
-/** How late heartbeats come, and what a manager costs. */
+/** Measures heartbeat delay and the leader's resource usage. */
 export async function rest({ fleet, watch }: Resting): Promise<string> {
   const late: number[] = [];
   const beatMs = beatMsOf(fleet.options.workers);
@@ -46,7 +46,7 @@ export async function rest({ fleet, watch }: Resting): Promise<string> {
       if (role === 'worker') late.push(Math.max(0, (silentMs ?? Number.POSITIVE_INFINITY) - beatMs));
   }
   late.sort((a, b) => a - b);
-  // Last: what follows a rush is over.
+  // Measure this last, when the activity from the preceding burst has settled.
   const cost = await watch.rest(() => costOfRest(fleet));
   const leader = residentMb((await fleet.leader()).pid!);
   const floor = await floorMb(fleet.harness, fleet.options.workers, NODE);

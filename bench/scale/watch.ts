@@ -1,7 +1,4 @@
-/**
- * What the operator of the cluster is promised, looked at all the time: no acknowledged write is lost, and no node that
- * lives is called `down`.
- */
+/** Continuously checks two guarantees: no acknowledged write is lost, and no running node is reported as `down`. */
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 
@@ -12,19 +9,19 @@ import type { Fleet } from './fleet.ts';
 
 export type NodeRow = CallResult<'cluster.nodes'>['nodes'][number];
 
-/** Between looks at the nodes, ms. */
+/** The polling interval, in ms. */
 const LOOK_MS = 1000;
-/** How long one try of a call may take, ms. */
+/** The timeout of one call attempt, in ms. */
 const TRY_MS = 3000;
 const LABEL = 'bench.scale';
-/** Nodes called `down` whose logs are shown. */
+/** The maximum number of nodes wrongly reported as `down` whose logs are printed. */
 const EXPLAINED = 5;
 
 export class Watch {
   readonly ledger = new Ledger();
-  /** Nodes that were called `down` and lived. */
+  /** Nodes that were reported as `down` while running. */
   readonly falselyDown = new Set<string>();
-  /** Nodes that are ended or cut off on purpose in this phase. */
+  /** Nodes that this phase deliberately stops or disconnects. */
   readonly #excused = new Set<string>();
   readonly #fleet: Fleet;
   readonly #ending = new AbortController();
@@ -35,23 +32,23 @@ export class Watch {
     this.#fleet = fleet;
   }
 
-  /** These may be `down` until the phase ends. */
+  /** Allows these nodes to be `down` until the phase ends. */
   excuse(names: readonly string[]): void {
     for (const name of names) this.#excused.add(name);
   }
 
-  /** All are back. */
+  /** Requires all nodes to be up again. */
   phaseEnded(): void {
     this.#excused.clear();
   }
 
-  /** Asks nothing meanwhile. */
+  /** Pauses polling while `act` runs. */
   async rest<T>(act: () => Promise<T>): Promise<T> {
     this.#isResting = true;
     return act().finally(() => (this.#isResting = false));
   }
 
-  /** Looks until {@link end}. */
+  /** Polls until {@link end} is called. */
   async run(): Promise<void> {
     const { signal } = this.#ending;
     while (!signal.aborted) {
@@ -80,14 +77,14 @@ export class Watch {
     }
   }
 
-  /** What its agent has said last. */
+  /** Prints the last log lines of the node's agent. */
   async #explain(name: string): Promise<void> {
     const host = this.#fleet.workers.find(({ machines }) => machines.some((one) => one.name === name));
     const lines = (await host?.ask({ do: 'log', name })) as readonly string[] | undefined;
     process.stderr.write((lines ?? []).map((line) => `  ${name}: ${line}\n`).join(''));
   }
 
-  /** Writes a label, repeated under its id until it is acknowledged. */
+  /** Writes a label, and retries with the same request id until the write is acknowledged. */
   async write(node: string, key = LABEL): Promise<void> {
     this.#writes += 1;
     const value = String(this.#writes);
@@ -109,7 +106,7 @@ export class Watch {
     }
   }
 
-  /** Acknowledged writes that are not there, in words. */
+  /** Describes each acknowledged write that is missing. */
   async lost(): Promise<string[]> {
     const nodes = await this.nodes();
     const found = nodes.flatMap(({ name, labels }) =>

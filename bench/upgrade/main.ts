@@ -1,6 +1,6 @@
 /**
- * `npm run bench:upgrade -- [WORKERS]`: a cluster of the former release's agents gets this release's, one after another,
- * while clients write. README.md says what is counted.
+ * `npm run bench:upgrade -- [WORKERS]` upgrades a cluster's agents from the previous release, one at a time, while
+ * clients write. README.md describes the measurements.
  */
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -14,7 +14,7 @@ import { LocalCluster } from '../../test/faults/local-cluster.ts';
 import { releasedAgent } from '../../test/release/released-agent.ts';
 
 const WRITERS = 4;
-/** Tries of one write under its id before its outcome counts as unknown. */
+/** The number of attempts with the same request id before a write's outcome counts as unknown. */
 const TRIES = 20;
 
 const [workers = '10'] = process.argv.slice(2);
@@ -29,7 +29,7 @@ const ledger = new Ledger();
 const codes: Record<string, number> = {};
 let stopped = false;
 
-/** One label after another on a node, each write repeated under its id until somebody knows what became of it. */
+/** Writes labels to a node in a loop. Retries each write with the same request id until its outcome is known. */
 async function write(client: AgentClient, writer: number): Promise<void> {
   const managers = cluster.managers.map(({ endpoint }) => endpoint);
   const node = cluster.workers[writer % cluster.workers.length]?.name ?? 'mg0';
