@@ -25,7 +25,7 @@ export function isHost(text: string): boolean {
   return text.length <= 253 && text.split('.').every((label) => LABEL.test(label)) && /[A-Za-z][^.]*$/.test(text);
 }
 
-/** `db[1:3].example.com`, `10.0.0.[11:13]` → each host; the text itself where it has no range. Throws `range`. */
+/** Expands a range such as `db[1:3].example.com` or `10.0.0.[11:13]`. Other text is a single host. Throws `range`. */
 export function expandHosts(text: string): string[] {
   if (!text.includes('[')) return [text];
   if (countNames(text) > LIMITS.hosts.max) throw new BeltError('range', `${text} ${exceeds('hosts')}`);

@@ -20,11 +20,11 @@ export const PORTS_AT_ONCE = 25;
 export interface PortOrder {
   readonly clusterId: string;
   readonly ground: Ground;
-  /** Ids; null leaves the project's default group. */
+  /** Security group ids. Null selects the project's default group. */
   readonly groups: readonly string[] | null;
 }
 
-/** A port by machine name, or why there is none. */
+/** The port or the error for each machine name. */
 export type Ports = ReadonlyMap<string, Port | BeltError>;
 
 export interface ReadyPorts {

@@ -23,8 +23,8 @@ const SERVICES = {
 export type Service = keyof typeof SERVICES;
 
 /**
- * Nova's microversion: Train's, of 2019. From 2.96 on one failed server can turn every list of the project into a 500.
- * Below 2.64 (Rocky) tags at create or the policies of server groups are missing.
+ * Nova's preferred microversion is that of Train (2019). From 2.96 on, one failed server can cause a 500 for every list
+ * in the project. Versions below 2.64 (Rocky) lack tags on create or server group policies.
  */
 const MICROVERSION = { wanted: 79, least: 64 } as const;
 
@@ -106,7 +106,7 @@ export class OpenStackRegion {
     throw new BeltError('driver', `Unexpected response from ${SERVICES[service].name} for ${path}: ${where}`);
   }
 
-  /** All items of a list, page after page. */
+  /** Fetches all pages of a list. */
   async all<S extends v.GenericSchema<unknown, { readonly id: string }>>(
     service: Service,
     path: string,
@@ -179,7 +179,7 @@ export class OpenStackRegion {
     });
   }
 
-  /** Throws `config` where the catalog does not have the service in this region. */
+  /** Returns the service's URL. Throws `config` if the catalog does not list the service in this region. */
   #endpoint(service: Service, { catalog }: Token): string {
     const { name, types, version } = SERVICES[service];
     const listed = catalog.filter(({ type }) => (types as readonly string[]).includes(type));

@@ -5,7 +5,7 @@ import { regionOfId } from '../../src/machines/regional-id.ts';
 import type { Server } from './answers.ts';
 import type { Cloud, Found } from './cloud.ts';
 
-/** Servers that are changed at once. */
+/** The number of servers changed concurrently. */
 const WINDOW = 32;
 /** The timeout of a change. A clean stop waits a minute for the guest before cutting the power. */
 const SETTLE_MS = 300_000;
@@ -29,7 +29,7 @@ export interface Change {
   readonly gone: (id: string) => Outcome;
 }
 
-/** Carries out a change on machines of one or several regions; outcomes in the order of the ids. */
+/** Applies a change to machines in one or more regions. Outcomes are in the order of the ids. */
 export function changeAll(
   cloud: Cloud,
   ids: readonly string[],
@@ -67,7 +67,7 @@ export function changeAll(
   );
 }
 
-/** Nova accepts a change before it knows whether a host can make it, and leaves the server as it was when none can. */
+/** Nova accepts a change before it knows whether a host can apply it. If none can, the server stays unchanged. */
 function unchangedError({ id, status, fault }: Server, { word, doubt = '' }: Change): BeltError {
   const why =
     fault === undefined

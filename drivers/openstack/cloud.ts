@@ -62,7 +62,7 @@ export class Cloud {
     this.access = readAccess(options);
   }
 
-  /** Throws `config` where the login is not known. */
+  /** Throws `config` if the credentials are missing or invalid. */
   #login(): { session: Session; send: Send } {
     const { login, problems, ca } = this.access;
     if (login === null) {
@@ -111,7 +111,7 @@ export class Cloud {
     );
   }
 
-  /** The servers of these ids, by id. */
+  /** Looks up servers by machine id. */
   async byId(
     ids: readonly string[],
     signal: AbortSignal,

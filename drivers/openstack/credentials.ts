@@ -286,7 +286,7 @@ function readCertificates(file: string, report: Report): string | undefined {
 
 const inFolder = (folder: string, file: string): string => path.resolve(folder, file.replace(/^~(?=\/)/, homedir()));
 
-/** Null where there is no such file. Throws `config` for one that cannot be read. */
+/** Returns null if the file does not exist. Throws `config` if it cannot be read. */
 function readIfExists(file: string): string | null {
   try {
     return readUserText(file);

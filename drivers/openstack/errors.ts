@@ -128,7 +128,7 @@ function quotaKinds(detail: string): string | null {
   return maximum ?? (/quota exceeded/i.test(detail) ? 'the project' : null);
 }
 
-/** The failure of a request that was not answered. */
+/** Builds the error for a request that got no response. */
 export function lostCall(service: string, { code, isUnsent }: NoAnswer): OpenStackFailure {
   if (/CERT|SIGNED|UNABLE_TO|ERR_TLS/.test(code))
     return new OpenStackFailure('driver', `${service} presented an untrusted certificate: ${code}`, {
@@ -142,7 +142,7 @@ export function lostCall(service: string, { code, isUnsent }: NoAnswer): OpenSta
   });
 }
 
-/** The first `message` of a reply, whatever its service wraps it in; null for HTML of a proxy. */
+/** Extracts the first `message` from any service's response format. Returns null for a proxy's HTML page. */
 export function messageIn(body: string): string | null {
   let parsed: unknown;
   try {

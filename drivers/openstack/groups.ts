@@ -35,7 +35,7 @@ export function needGroup(
   return ensure(region, wanted, signal);
 }
 
-/** The id of the group that all machines of the cluster have, with the rules that the options alone decide. */
+/** Ensures the group shared by all machines, with the rules that depend only on the options. Returns its id. */
 export async function ensureBaseGroup(
   region: OpenStackRegion,
   clusterId: string,

@@ -21,7 +21,7 @@ export type Send = (call: HttpCall, signal: AbortSignal) => Promise<HttpAnswer>;
 
 /** The idle timeout of a request. Creating hundreds of ports takes 15 s. */
 const IDLE_TIMEOUT_MS = 60_000;
-/** Largest reply that is read, bytes: a page of 1,000 servers has about 3 MB. */
+/** The maximum response size, in bytes. A page of 1,000 servers is about 3 MB. */
 const BODY_MAX = 64 * 1024 * 1024;
 
 /** `ca` adds trusted PEM certificates to the system's. `sockets` limits concurrent requests per host. */

@@ -35,7 +35,7 @@ export interface Token {
   readonly freshUntilMs: number;
 }
 
-/** A token is renewed when this fraction of its lifetime remains, and at least `LAST_MS` before it expires. */
+/** A token is renewed when this fraction of its lifetime remains, but at most `LAST_MS` before it expires. */
 const RENEW_FRACTION = 0.2;
 const LAST_MS = 120_000;
 

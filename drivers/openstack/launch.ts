@@ -16,7 +16,7 @@ import { copiesOf } from './volumes.ts';
 
 /** Nova's limit on base64-encoded user data, in bytes. */
 const USER_DATA_MAX = 65_535;
-/** Root disk where a flavor has none, GB; larger where the image needs it. */
+/** The root disk size for a flavor without a disk, in GB. It is increased if the image requires more. */
 const VOLUME_GB = 20;
 
 /** What all servers of an order share in a region. */

@@ -17,7 +17,7 @@ import { markOf } from './tags.ts';
 export interface Ground {
   readonly network: string;
   readonly subnet: string | null;
-  /** The network that their floating IPs come from; null where they get none. */
+  /** The network that provides floating IPs, or null if the machines get none. */
   readonly floatingFrom: string | null;
 }
 
@@ -212,7 +212,7 @@ export async function portsOfOthers(
   return [...inside.filter(isMachines), ...through].map(({ id }) => `port ${id}`);
 }
 
-/** Neutron's own ports are those of routers, DHCP and the like. */
+/** Whether the port is for a machine, and not one of Neutron's own ports for routers, DHCP and similar services. */
 export const isMachines = ({ device_owner: owner }: Port): boolean => !/^network:/.test(owner ?? '');
 const isRouterInterface = ({ device_owner: owner }: Port): boolean => owner?.includes('router_interface') === true;
 

@@ -17,7 +17,7 @@ export function flavorsOf(region: OpenStackRegion, signal: AbortSignal): Promise
   return region.all('nova', '/flavors/detail', Flavor, signal);
 }
 
-/** The flavor of this name. Throws `config`. */
+/** Finds a flavor by name or id. Throws `config`. */
 export async function findFlavor(region: OpenStackRegion, name: string, signal: AbortSignal): Promise<Flavor> {
   const flavor = (await flavorsOf(region, signal)).find((one) => one.name === name || one.id === name);
   if (flavor !== undefined) return flavor;

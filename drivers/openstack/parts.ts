@@ -60,7 +60,7 @@ export function createParts(options: OpenStackOptions, ports: OpenStackPorts = {
   };
 }
 
-/** Ids are `region/own id`, as those of machines are. */
+/** Finds the affected resources in one region. Like machine ids, their ids have the form `region/id`. */
 async function findIn(
   region: OpenStackRegion,
   clusterId: string,

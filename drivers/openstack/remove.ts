@@ -5,7 +5,7 @@ import { removeGroups } from './groups.ts';
 import { removeGround } from './network.ts';
 import { removeNovaParts } from './nova-parts.ts';
 
-/** Throws the first failure after all else is done. */
+/** Runs every removal step, then throws the first failure. */
 export function removeCluster(region: OpenStackRegion, clusterId: string, signal: AbortSignal): Promise<void> {
   const steps = [removeGround, removeGroups, removeNovaParts];
   return eachOf(steps, (remove) => remove(region, clusterId, signal), 1);

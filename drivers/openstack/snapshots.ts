@@ -106,7 +106,7 @@ async function listIn(region: OpenStackRegion, cluster: ClusterTag, signal: Abor
   });
 }
 
-/** GB; null until it is known. */
+/** Returns the size in GB, or null until it is known. */
 function sizeOf(image: Image): number | null {
   const copies = copiesOf(image);
   if (copies.length > 0) return copies.reduce((sum, { volume_size: size }) => sum + (size ?? 0), 0);

@@ -17,7 +17,7 @@ const GONE_MS = 300_000;
 const Copy = v.object({
   snapshot_id: Id,
   boot_index: v.nullish(v.number(), null),
-  /** GB. */
+  /** The size in GB. */
   volume_size: v.nullish(v.number(), null),
   /** Whether the volume was set to be deleted with its server. */
   delete_on_termination: v.nullish(v.boolean(), false),
