@@ -1,9 +1,9 @@
-/** The types of the package's library: those that `src/library.ts` shows, and no others. */
+/** Builds the library's type declarations, limited to those reachable from `src/library.ts`. */
 import { spawnSync } from 'node:child_process';
 import { readFileSync, readdirSync, rmSync } from 'node:fs';
 import path from 'node:path';
 
-/** Writes `dist/types`, as far as a program that imports the library reads it. Throws where the compiler fails. */
+/** Writes `dist/types` and removes the declarations that the library does not use. Throws if the compiler fails. */
 export function buildTypes(root: string): void {
   const out = path.join(root, 'dist/types');
   const compiler = path.join(root, 'node_modules/typescript/bin/tsc');

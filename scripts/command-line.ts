@@ -1,14 +1,14 @@
 /**
- * The published command line. esbuild cuts it into parts where code is loaded when it is used; here the parts become
- * functions in two files, because a start costs by the files it opens, and by the bytes it reads. `dist/lib/belt.cjs`
- * has the parts that lines typed all day need, `dist/lib/rest.cjs` all others.
+ * Builds the published CLI. esbuild splits the code into chunks at dynamic imports. This script wraps the chunks as
+ * functions in two files, because startup time grows with the files opened and bytes read. `dist/lib/belt.cjs` has the
+ * chunks for frequent commands, and `dist/lib/rest.cjs` has the others.
  */
 import { writeFile } from 'node:fs/promises';
 import path from 'node:path';
 
 import { build, type BuildOptions, type Metafile, transform } from 'esbuild';
 
-/** What the first file is made for: the help, a Tab, `ls` and what it asks. */
+/** Entry points for the first file: help, shell completion, and `ls` with its dependencies. */
 const EVERY_DAY = [
   /^src\/cli\/(main|process|commands|command-context|views\/list|commands\/(ls|completion))\.ts$/,
   /^src\/(cli\/args\/parse|config\/(settings|variables)|workspace\/(consent|driver-options))\.ts$/,
@@ -16,8 +16,8 @@ const EVERY_DAY = [
 ];
 
 /**
- * What esbuild puts before each part to speak CommonJS, for all parts once. A part's exports are taken as they are, and
- * those of Node.js are copied for the first that asks: with 70 parts, copies were a tenth of a start.
+ * One shared version of the CommonJS helpers that esbuild adds to each chunk. A chunk's exports are used directly, and
+ * Node.js modules are copied only on first import. With 70 chunks, copying took a tenth of the startup time.
  */
 const HELPERS = `const own=new Set,copies=[new Map,new Map];
 const __export=(to,all)=>{for(const name in all)Object.defineProperty(to,name,{get:all[name],enumerable:true})};
@@ -32,7 +32,7 @@ return to};`;
 const HELPER =
   /^var __(?:create|defProp|getOwn\w+|getProtoOf|hasOwnProp|export|copyProps|toESM|toCommonJS) = (?:.*;|[\s\S]*?\n(?:\};|\)\);))$/gm;
 
-/** Gives a part by its name, made when it is first asked for. */
+/** The chunk loader. It evaluates each chunk on first use. */
 const LOAD = `const made={};let parts,hasRest=false;
 const load=(id)=>{if(made[id])return made[id].exports;
 if(!parts[id]&&/^\\.\\/[^/]+\\.js$/.test(id)&&!hasRest){hasRest=true;
@@ -76,11 +76,12 @@ export async function buildCommandLine(
         format: 'cjs',
         supported: { 'dynamic-import': false },
       });
-      // The lines stay, so that the source map holds.
+      // Keep the line breaks so that the source map stays valid.
       const bare = commonJs.replace(HELPER, (helper) => helper.replaceAll(/[^\n]/g, ''));
       const { code, map } = await transform(bare, { ...how, format: 'cjs', sourcemap: 'external', minify: true });
       const name = path.basename(file);
-      // Of a CommonJS package that is loaded by import() esbuild gives the default alone; who asks wants the names in it.
+      // For a dynamically imported CommonJS package, esbuild exports only the default. Importers need the named
+      // exports.
       const { entryPoint, exports = [] } = outputs.get(name) ?? {};
       const isPackage = entryPoint !== undefined && exports.join() === 'default';
       const end = isPackage ? 'module.exports=module.exports.default;' : '';
@@ -91,7 +92,7 @@ export async function buildCommandLine(
     const lines = [before];
     const sections: object[] = [];
     for (const part of parts.filter((one) => early.has(one.name) === isEarly)) {
-      // In brackets V8 compiles a function with its file, and keeps it in the cache of compiled code.
+      // V8 compiles a parenthesized function eagerly and includes it in the compile cache.
       lines.push(`"./${part.name}":(function(module,exports,require,__beltUrl){`);
       sections.push({ offset: { line: lines.join('\n').split('\n').length, column: 0 }, map: part.map });
       lines.push(`${part.code}}),`);

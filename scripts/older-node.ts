@@ -1,4 +1,4 @@
-/** What belt uses of later releases of Node.js, for release 20; the build puts it before all that is published. */
+/** Polyfills for Node.js 20. The build prepends them to all published code. */
 import fs from 'node:fs';
 import path from 'node:path';
 
@@ -20,7 +20,7 @@ Promise.withResolvers ??= <Value>(): PromiseWithResolvers<Value> => {
   return ways;
 };
 
-/** As far as `Include` of OpenSSH's configuration goes: `*` and `?` in an absolute path. */
+/** Supports only what OpenSSH's `Include` directive needs: `*` and `?` in an absolute path. */
 const glob = (pattern: string): string[] =>
   pattern.split('/').reduce<string[]>(
     (folders, part) =>
@@ -39,7 +39,7 @@ const glob = (pattern: string): string[] =>
   );
 fs.globSync ??= glob as typeof fs.globSync;
 
-// To load `node:crypto` for this alone would cost later releases a tenth of their start.
+// On newer versions, loading `node:crypto` only for this check would add a tenth to the startup time.
 if (Number.parseInt(process.versions.node, 10) < 23) {
   const { X509Certificate } = process.getBuiltinModule('node:crypto');
   for (const [date, text] of [

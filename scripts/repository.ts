@@ -1,6 +1,6 @@
 /**
- * Part of packing: a package without `repository` takes it from the clone's own remote, and with it npm's page has links
- * that lead somewhere. Written into package.json, to be committed, since `npm publish` reads it there.
+ * Fills in a missing `repository` from the Git remote during packing, so that links on the npm page work. `npm publish`
+ * reads the value from package.json, so it is written there and should be committed.
  */
 import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -8,7 +8,7 @@ import { isIP } from 'node:net';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-/** The page of a remote that everybody can open; null for a path, a host without a public name, an address. */
+/** Returns the public web page of a Git remote. Returns null for a path, a private host name or an IP address. */
 export function publicPage(remote: string): string | null {
   const [, host = '', place = ''] =
     /^(?:(?:https?|ssh|git):\/\/)?(?:[^@/]+@)?([^:/@]+)(?::\d+\/|[:/])([^:?#]+?)(?:\.git)?\/?$/.exec(remote.trim()) ??
@@ -17,7 +17,7 @@ export function publicPage(remote: string): string | null {
   return isPublic && !/\.(local|localhost|internal|lan|test|example)$/i.test(host) ? `https://${host}/${place}` : null;
 }
 
-/** What the text of a package.json becomes; null where it says already where it is from. */
+/** Adds repository links to the text of a package.json. Returns null if it already has a repository. */
 export function withRepository(text: string, page: string): string | null {
   const { name, version, description, ...rest } = JSON.parse(text) as Record<string, unknown>;
   if (rest['repository'] !== undefined) return null;

@@ -1,7 +1,7 @@
 /**
- * The start of belt as one file: a Node.js with the published package inside, which is unpacked into the user's cache
- * when it is first run. Called by the name `node` it is that Node.js, so that agents and machines on this computer run
- * on it.
+ * The entry point of the standalone binary, which is Node.js with the published package embedded. The first run unpacks
+ * the package into the user's cache. When invoked as `node`, the binary acts as Node.js, so that local agents and
+ * machines can run on it.
  */
 import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, rename, rm, writeFile } from 'node:fs/promises';
@@ -20,13 +20,13 @@ import { needOwnFolder } from '../../src/files/own-folder.ts';
 /** The first characters of the package's checksum. */
 declare const BELT_PACKAGE: string;
 
-/** As `node [FLAG…] FILE [WORD…]`. */
+/** Runs a script, like `node [FLAG…] FILE [ARG…]`. */
 async function runFile(words: readonly string[]): Promise<void> {
   const at = words.findIndex((word) => !word.startsWith('-'));
   for (const flag of words.slice(0, at)) setFlagsFromString(flag);
   const [file = '', ...rest] = words.slice(at);
   process.argv = [process.execPath, path.resolve(file), ...rest];
-  // A program in one file has no loader of its own: this is the one of every other Node.js.
+  // A single-executable application has no module loader of its own, so use the default Node.js loader.
   const load = new Script('(url) => import(url)', {
     importModuleDynamically: constants.USE_MAIN_CONTEXT_DEFAULT_LOADER,
   }).runInThisContext() as (url: string) => Promise<unknown>;
@@ -50,7 +50,7 @@ async function unpack(folder: string): Promise<void> {
     await mkdir(path.dirname(file), { recursive: true });
     if (data !== undefined) await writeFile(file, data);
   }
-  // Two may unpack at once: the first one's folder stays, which holds the same files.
+  // If two processes unpack concurrently, the first one's folder is kept. Both have the same files.
   await rename(aside, folder).catch(() => rm(aside, { recursive: true, force: true }));
 }
 

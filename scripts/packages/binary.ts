@@ -1,4 +1,4 @@
-/** belt as one file for an architecture, by Node.js' single-executable applications. */
+/** Builds the standalone binary for one architecture, as a Node.js single-executable application. */
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { chmodSync, copyFileSync, readFileSync, writeFileSync } from 'node:fs';
@@ -7,10 +7,10 @@ import { fileURLToPath } from 'node:url';
 
 import { build } from 'esbuild';
 
-/** What Node.js looks for in its own file. */
+/** The marker that Node.js checks in its own executable. */
 const FUSE = 'NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2';
 
-/** Writes `file`: the Node.js `runtime` with `archive`, the package as npm packs it, inside. `folder` is for parts. */
+/** Writes `file`, the Node.js `runtime` with the npm tarball `archive` embedded. `folder` holds intermediate files. */
 export async function makeBinary(file: string, runtime: string, archive: string, folder: string): Promise<void> {
   const at = (name: string): string => path.join(folder, name);
   const sha256 = createHash('sha256').update(readFileSync(archive)).digest('hex');

@@ -1,4 +1,4 @@
-/** The Debian package: belt and its own Node.js, nothing to be fetched. */
+/** Builds the Debian package. It includes Node.js, so no download is required. */
 import { spawnSync } from 'node:child_process';
 import { chmodSync, cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -12,7 +12,7 @@ export interface Release {
   readonly arch: string;
   /** The unpacked npm package. */
   readonly unpacked: string;
-  /** The program of Node.js, and the npm package under whose name belt looks for it. */
+  /** The Node.js executable, and the npm package name under which belt looks for it. */
   readonly runtime: string;
   readonly name: string;
 }
@@ -50,7 +50,7 @@ export function layOut(root: string, { unpacked, runtime, name }: Release): void
   chmodSync(start, 0o755);
 }
 
-/** Writes `file` from `root`, by dpkg-deb. */
+/** Builds `file` from the directory `root` with dpkg-deb. */
 export function makeDeb(file: string, root: string, { version, arch }: Release): void {
   mkdirSync(path.join(root, 'DEBIAN'));
   const control = [

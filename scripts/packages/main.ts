@@ -1,7 +1,7 @@
 /**
- * `npm run build:packages`: what a release consists of, in `packages/`: the npm package, and for x64 belt as one file and a
- * Debian package, with checksums and a script that installs the one file; with `--arm64` those for arm64 too, with
- * `--image [BASE]` a container image in Docker's engine.
+ * `npm run build:packages` writes the release artifacts to `packages/`: the npm package, a standalone binary and a
+ * Debian package for x64, checksums, and an install script for the binary. `--arm64` also builds for arm64.
+ * `--image [BASE]` also builds a container image in the Docker Engine.
  */
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
