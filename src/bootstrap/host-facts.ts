@@ -1,36 +1,36 @@
-/** What a host says of itself before anything is installed: the answer to `templates/bootstrap/survey.sh`, read. */
+/** Parses the output of `templates/bootstrap/survey.sh`, which describes a host before anything is installed. */
 
-/** A process that is a Docker Engine of the host. */
+/** A Docker Engine process on the host. */
 export interface RunningDaemon {
-  /** 0 is the system's engine, any other user's is rootless. */
+  /** 0 for the system engine. Any other user's engine is rootless. */
   readonly uid: number;
   /** The names of the flags that it was started with. */
   readonly flags?: readonly string[];
-  /** The program, as `/proc` has it. */
+  /** The executable's path, according to `/proc`. */
   readonly program: string;
 }
 
-/** A service of systemd, in systemd's words. */
+/** The state of a systemd unit, as systemd reports it. */
 export interface Unit {
   /** `loaded`, `masked`, `not-found` … */
   readonly load: string;
   /** `active`, `inactive`, `failed` … */
   readonly active: string;
-  /** `enabled`, `disabled`, `static` …; empty where systemd does not say. */
+  /** `enabled`, `disabled`, `static`, etc. Empty if systemd does not report it. */
   readonly file: string;
 }
 
 export interface EngineFacts {
-  /** Where dockerd is on the PATH, null where it is not. */
+  /** The path of dockerd, or null if it is not on the PATH. */
   readonly program: string | null;
-  /** Where the `docker` command is. */
+  /** The path of the `docker` command. */
   readonly client: string | null;
-  /** `20.10.24`; null where no engine is installed or it does not say. */
+  /** A version such as `20.10.24`. Null if no engine is installed or its version is unknown. */
   readonly version: string | null;
   readonly running: readonly RunningDaemon[];
-  /** /etc/docker/daemon.json; null: there is none. */
+  /** The content of /etc/docker/daemon.json, or null if the file does not exist. */
   readonly config: Readonly<Record<string, unknown>> | 'damaged' | null;
-  /** What /var/run/docker.sock is after its links, null where it is no socket. */
+  /** The resolved path of /var/run/docker.sock, or null if it is not a socket. */
   readonly socket: string | null;
   /** The running engine's storage driver; only surveyed where daemon.json sets `data-root`. */
   readonly storageDriver: string | null;
@@ -39,57 +39,57 @@ export interface EngineFacts {
 export interface HostFacts {
   /** `PRETTY_NAME` of os-release. */
   readonly system: string;
-  /** `ID` and the words of `ID_LIKE`, the host's own first. */
+  /** `ID`, followed by the entries of `ID_LIKE`. */
   readonly family: readonly string[];
-  /** The major number of `VERSION_ID`; null where there is none. */
+  /** The major number of `VERSION_ID`, or null if it is missing. */
   readonly release: number | null;
   readonly isSystemd: boolean;
-  /** The program that is process 1. */
+  /** The program that runs as PID 1. */
   readonly init: string;
   readonly packager: string | null;
-  /** Version of glibc as numbers; null: another C library. */
+  /** The major and minor version of glibc, or null for another C library. */
   readonly glibc: readonly [number, number] | null;
-  /** Whether its programs have 32 bits; its kernel may have 64 all the same. */
+  /** Whether the userland is 32-bit. The kernel may still be 64-bit. */
   readonly is32Bit: boolean;
-  /** How far the host's clock is ahead of this computer's, ms, within a second or two; null where it did not say. */
+  /** How far the host's clock is ahead of this computer's, in ms, accurate to a second or two. Null if unknown. */
   readonly aheadMs: number | null;
-  /** The same for two addresses of one host, and for no two hosts. */
+  /** Uniquely identifies the host, regardless of the address used to reach it. */
   readonly instance: string | null;
   /** /etc/machine-id; hosts that were cloned share it. */
   readonly machineId: string | null;
   readonly engine: EngineFacts;
   readonly units: ReadonlyMap<string, Unit>;
-  /** Packages around engines that are installed at least in part: name → dpkg's word for how far. */
+  /** The dpkg status of each fully or partly installed engine-related package, by name. */
   readonly packages: ReadonlyMap<string, string>;
-  /** Null where the kernel does not say. */
+  /** Null if the kernel does not report it. */
   readonly memoryMb: number | null;
   /** The host's IPv4 addresses. Empty if the kernel does not list them. */
   readonly addresses?: readonly string[];
-  /** What an engine would store its layers on, as `stat -f` calls it; null where one is there already. */
+  /** The file system for a new engine's layers, as named by `stat -f`. Null if an engine is already installed. */
   readonly fileSystem: string | null;
   readonly freeKb: ReadonlyMap<string, { readonly kb: number; readonly mount: string }>;
   readonly freeFiles: ReadonlyMap<string, number>;
   readonly readOnly: readonly string[];
-  /** Mounts from which no program may be run. */
+  /** Mount points with the noexec option. */
   readonly noExec: readonly string[];
-  /** A source of packages whose name was not found, where none was found and reached. */
+  /** A package repository whose name did not resolve. Only set if no repository was reachable. */
   readonly unresolved: string | null;
-  /** The same for one that was found and does not answer, `host:port`. */
+  /** Like `unresolved`, but the `host:port` of a repository that resolved and did not respond. */
   readonly unreached: string | null;
   readonly firewall: 'ufw' | 'firewalld' | null;
   readonly usesProxy: boolean;
-  /** Another program has the port of the mesh, as a WireGuard of the host's own mostly does. */
+  /** Whether another program uses the mesh port, usually an existing WireGuard interface. */
   readonly isMeshPortTaken: boolean;
 }
 
 /** Package managers that the survey looks for. */
 const PACKAGERS = /^(apt-get|dnf|yum|zypper|apk|pacman)$/;
-/** Folders that stand in lines to type: none that a shell reads as more than a path. */
+/** Paths without shell metacharacters, which are safe in suggested commands. */
 const FOLDER = /^\/[A-Za-z0-9_./-]*$/;
 
 interface Readings {
   readonly all: (name: string) => readonly string[];
-  /** The first, cut to a length that can be shown; null for none. */
+  /** Returns the first value, truncated for display, or null. */
   readonly one: (name: string) => string | null;
   readonly words: (name: string) => readonly string[][];
 }
@@ -143,7 +143,7 @@ function systemIn({ all }: Readings): Pick<HostFacts, 'system' | 'family' | 'rel
   };
 }
 
-/** Reads facts by name, each with all its values. Nothing in them is trusted to be there or of a shape. */
+/** Parses the survey's values, grouped by name. Any value may be missing or malformed. */
 export function parseHost(values: ReadonlyMap<string, readonly string[]>, isSystemd: boolean): HostFacts {
   const readings = readingsOf(values);
   const { all, one, words } = readings;
@@ -178,11 +178,11 @@ export function parseHost(values: ReadonlyMap<string, readonly string[]>, isSyst
   };
 }
 
-/** A daemon.json in base64. */
+/** Parses a base64-encoded daemon.json. */
 function parseConfig(base64: string | undefined): EngineFacts['config'] {
   if (base64 === undefined) return null;
   const text = Buffer.from(base64, 'base64').toString('utf8');
-  // An empty file is one that Docker Engine takes.
+  // Docker Engine accepts an empty file.
   if (text.trim() === '') return {};
   try {
     const config = JSON.parse(text) as unknown;
@@ -194,7 +194,7 @@ function parseConfig(base64: string | undefined): EngineFacts['config'] {
   }
 }
 
-/** `Key=value` lines of `systemctl show`, units parted by empty lines. */
+/** Parses the `Key=value` lines of `systemctl show`. Empty lines separate the units. */
 function parseUnits(lines: readonly string[]): Map<string, Unit> {
   const units = new Map<string, Unit>();
   let held = new Map<string, string>();

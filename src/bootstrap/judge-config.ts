@@ -1,4 +1,4 @@
-/** What becomes of a host's /etc/docker/daemon.json. Pure. */
+/** Decides how to update a host's /etc/docker/daemon.json. Pure. */
 import { cmd, type HintInput } from '../errors.ts';
 import type { Command } from '../hint.ts';
 import { isDeepStrictEqual } from 'node:util';
@@ -11,18 +11,18 @@ import { logDefaults } from './log-defaults.ts';
 
 export type ConfigVerdict =
   | { readonly do: 'keep' }
-  /** `how`: what makes the engine take it; `start` where none runs. `keys`: those that change. */
+  /** `keys` are the changed keys. `how` applies them to the engine, and is `start` if no engine is running. */
   | {
       readonly do: 'write';
       readonly text: string;
       readonly keys: readonly string[];
       readonly how: 'reload' | 'restart' | 'start';
     }
-  /** It wants a restart, and it is not said that there may be one. */
+  /** The change requires a restart that the operator has not allowed. */
   | { readonly do: 'wait'; readonly keys: readonly string[] }
   | { readonly do: 'refuse'; readonly why: string; readonly hint: HintInput };
 
-/** Keys that a running engine takes over without a restart (dockerd's manual, "Configuration reload behavior"). */
+/** Keys that a running engine applies without a restart (dockerd's manual, "Configuration reload behavior"). */
 const RELOADED: ReadonlySet<string> = new Set([
   'debug',
   'labels',
@@ -43,10 +43,10 @@ const OTHER_FLAGS: Readonly<Record<string, readonly string[]>> = {
   debug: ['-D'],
 };
 
-/** Where an engine keeps everything that it has, unless its configuration says otherwise. */
+/** The engine's default data directory. */
 export const DATA_ROOT = '/var/lib/docker';
 
-/** The folder of the host's engine. */
+/** Returns the data directory of the host's engine. */
 export function dataRoot({ config, running }: EngineFacts): string {
   if (isSnap({ running })) return '/var/snap/docker/common/var-lib-docker';
   const named = config === null || config === 'damaged' ? undefined : config['data-root'];
@@ -81,7 +81,7 @@ function blocksSwarm({ version }: EngineFacts, config: Readonly<Record<string, u
   return config['firewall-backend'] === 'nftables' && config['iptables'] !== false && !isAllowed;
 }
 
-/** Judges what `engine_config` changes on a host. `mayRestart`: the operator has asked for it. */
+/** Decides how to apply `engine_config` to a host. `mayRestart` is true if the operator requested a restart. */
 export function judgeConfig(host: HostFacts, wish: EngineSpec, asRoot: Command, mayRestart: boolean): ConfigVerdict {
   const { engine } = host;
   if (wish.kind === 'none' || isSnap(engine)) return { do: 'keep' };
@@ -121,7 +121,7 @@ export function judgeConfig(host: HostFacts, wish: EngineSpec, asRoot: Command, 
   return { do: 'write', text: `${JSON.stringify({ ...has, ...wanted }, null, 2)}\n`, keys, how };
 }
 
-/** How the engine comes to know of new values. */
+/** Returns the action that makes the engine apply the changed keys. */
 function wayToTake(
   { running, version }: EngineFacts,
   keys: readonly string[],
@@ -131,6 +131,6 @@ function wayToTake(
   return keys.every((key) => RELOADED.has(key)) && !breaksOnReload(version, config) ? 'reload' : 'restart';
 }
 
-/** A snap has a configuration of its own, which its updates replace. */
+/** A snap has a separate configuration, which snap updates overwrite. */
 const isSnap = ({ running }: Pick<EngineFacts, 'running'>): boolean =>
   running.some(({ program }) => program.startsWith('/snap/'));

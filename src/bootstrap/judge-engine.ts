@@ -1,4 +1,4 @@
-/** What a host's engine needs, judged by what is there already. Pure. */
+/** Decides whether to install, start or keep a host's engine, based on what is already installed. Pure. */
 import { cmd, type HintInput } from '../errors.ts';
 import type { Command } from '../hint.ts';
 import { hostEngineWarnings } from './engine-issues.ts';
@@ -6,21 +6,21 @@ import type { HostFacts } from './host-facts.ts';
 import type { EngineSpec } from './desired-state.ts';
 import { effectiveConfig, imageStoreRemarks } from './judge-config.ts';
 
-/** Packages of an engine, and which of them a host's package manager is asked for by name. */
+/** How to install an engine: the package manager and the packages to request. */
 export interface Recipe {
   readonly by: 'apt' | 'dnf' | 'zypper' | 'script';
   readonly packages: readonly string[];
-  /** The package that has the `docker` command, where that is one of its own; taken where it is on offer. */
+  /** The separate package for the `docker` command, if any. It is installed if available. */
   readonly client: string | null;
-  /** Docker's own repository, `debian`, `ubuntu`, `fedora`, `centos` or `rhel`; null: the host's own packages. */
+  /** Docker's repository (`debian`, `ubuntu`, `fedora`, `centos` or `rhel`), or null for distribution packages. */
   readonly repository: string | null;
 }
 
 export type EngineVerdict =
   | { readonly do: 'keep' }
-  /** It may be that only its client is missing. */
+  /** `only` is set if just the client is missing. */
   | { readonly do: 'install'; readonly recipe: Recipe; readonly only: 'client' | null }
-  /** It is there and does not run, or would not after a reboot. */
+  /** The engine is installed, but is stopped or not enabled at boot. */
   | { readonly do: 'start'; readonly unit: string }
   | { readonly do: 'refuse'; readonly why: string; readonly hint: HintInput };
 
@@ -46,7 +46,7 @@ export function judgeEngine(host: HostFacts, wish: EngineSpec, asRoot: Command):
   return unit !== null && !startsAtBoot(host, unit) ? { do: 'start', unit } : clientOf(host, wish);
 }
 
-/** Where the system's engine does not run. */
+/** Decides what to do if the system engine is not running. */
 function judgeStopped(host: HostFacts, wish: EngineSpec, asRoot: Command): EngineVerdict {
   const { program, running } = host.engine;
   const unit = unitOf(host);
@@ -54,11 +54,11 @@ function judgeStopped(host: HostFacts, wish: EngineSpec, asRoot: Command): Engin
   const [rootless] = running;
   if (rootless !== undefined) {
     const why = `Docker Engine runs rootless (user ${rootless.uid}), but swarm mode requires the system engine`;
-    // Both may run side by side; that the user wants the second is the user's to say.
+    // A rootless engine and the system engine can coexist, but the user must choose to add the system engine.
     const line = unit === null ? installs(host, 'docker.io') : cmd`systemctl enable --now docker`;
     return { do: 'refuse', why, hint: cmd`${asRoot} ${line}` };
   }
-  // What a run that died has begun is ended by the next, which waits where the package manager is still at work.
+  // Finish an interrupted installation. The step waits if the package manager is still running.
   if (isHalf) return install(host, wish, asRoot);
   if (unit !== null) return { do: 'start', unit };
   if (program !== null) {
@@ -68,12 +68,12 @@ function judgeStopped(host: HostFacts, wish: EngineSpec, asRoot: Command): Engin
   return install(host, wish, asRoot);
 }
 
-/** What installs an engine where none is. */
+/** Decides how to install a missing engine. */
 function install(host: HostFacts, wish: EngineSpec, asRoot: Command): EngineVerdict {
   if (wish.installUrl !== '')
     return { do: 'install', recipe: { by: 'script', packages: [], client: null, repository: null }, only: null };
   const own = wish.source === 'docker-ce';
-  // Docker's packages and the distributions' exclude each other: one would have the package manager remove the other.
+  // Docker's packages conflict with the distribution's. Installing one set would remove the other.
   const inTheWay = (
     own ? ['docker.io', 'docker-cli', 'containerd', 'runc'] : ['containerd.io', 'docker-ce-cli']
   ).filter((name) => host.packages.has(name));
@@ -96,7 +96,7 @@ function install(host: HostFacts, wish: EngineSpec, asRoot: Command): EngineVerd
   return { do: 'install', recipe, only: null };
 }
 
-/** Which packages make an engine on this system, or why none do. */
+/** Returns the engine packages for this system, or the reason why there are none. */
 function recipeOf({ family, packager, system }: HostFacts, own: boolean): Recipe | string {
   const is = (...names: string[]): boolean => names.some((name) => family.includes(name));
   const by = packager === 'apt-get' ? 'apt' : packager === 'yum' ? 'dnf' : packager;
@@ -123,13 +123,13 @@ function recipeOf({ family, packager, system }: HostFacts, own: boolean): Recipe
   return family[0] === 'fedora' ? plain('moby-engine') : `${system} has no Docker Engine package`;
 }
 
-/** Whether the engine needs `kernel-modules-extra`: RHEL 10 and its rebuilds. Fedora's numbers are not theirs. */
+/** Whether the engine needs `kernel-modules-extra`, as on RHEL 10 and its rebuilds. Fedora is numbered differently. */
 export function needsExtraModules({ family, release }: HostFacts): boolean {
   const isEnterprise = family.some((name) => ['rhel', 'centos', 'rocky', 'almalinux', 'ol'].includes(name));
   return isEnterprise && family[0] !== 'fedora' && (release ?? 0) >= 10;
 }
 
-/** An engine that runs and whose `docker` command is missing, as on Debian 13 without recommended packages. */
+/** Installs a missing `docker` command for a running engine, as on Debian 13 without recommended packages. */
 function clientOf(host: HostFacts, wish: EngineSpec): EngineVerdict {
   if (host.engine.client !== null || !host.packages.has('docker.io')) return { do: 'keep' };
   const recipe = recipeOf(host, false);
@@ -140,12 +140,12 @@ function clientOf(host: HostFacts, wish: EngineSpec): EngineVerdict {
 
 const UNITS = ['docker.service', 'snap.docker.dockerd.service'] as const;
 
-/** The service that starts the engine, null where there is none. */
+/** Returns the unit that starts the engine, or null. */
 function unitOf({ units }: HostFacts): string | null {
   return UNITS.find((name) => units.get(name)?.load === 'loaded') ?? null;
 }
 
-/** Whether it is up again after a reboot, by itself or by its socket. */
+/** Whether the engine starts after a reboot, directly or through socket activation. */
 function startsAtBoot({ units }: HostFacts, unit: string): boolean {
   const isOn = (name: string): boolean => !['disabled', undefined].includes(units.get(name)?.file);
   return isOn(unit) || (unit === 'docker.service' && isOn('docker.socket'));
@@ -164,7 +164,7 @@ export function versionRemarks(engine: HostFacts['engine'], wish: EngineSpec): s
   return [...hostEngineWarnings(engine.version, config), ...imageStoreRemarks(engine, config)];
 }
 
-/** What is good to know of the engine that is there, each a sentence without the machine's name. */
+/** Returns warnings about the installed engine. They do not include the machine's name. */
 export function engineRemarks({ engine }: HostFacts, wish: EngineSpec): string[] {
   if (wish.kind === 'none') return [];
   const system = engine.running.find(({ uid }) => uid === 0);

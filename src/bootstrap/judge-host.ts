@@ -1,4 +1,4 @@
-/** Whether a host can become a machine as it is, judged before anything is done to it. Pure. */
+/** Preflight checks that decide whether a host can be bootstrapped, before anything is changed. Pure. */
 import { BeltError, cmd, type HintInput } from '../errors.ts';
 import { type Command, formatCommand } from '../hint.ts';
 import { openingLine } from '../net/host-firewall.ts';
@@ -9,7 +9,7 @@ import { judgeConfig } from './judge-config.ts';
 import { engineRemarks, judgeEngine } from './judge-engine.ts';
 import type { DesiredState } from './desired-state.ts';
 
-/** What is in the way, as part of a sentence, and the line that gets it out of it. */
+/** A problem that blocks bootstrap. `why` is a sentence fragment, and `hint` is the command that fixes it. */
 export interface Hindrance {
   readonly why: string;
   readonly hint: HintInput;
@@ -17,22 +17,22 @@ export interface Hindrance {
 
 /** The C library that the agent's Node.js is built for. */
 const GLIBC: readonly [number, number] = [2, 28];
-/** Certificates are valid from five minutes before they are signed; a minute of that is for the way. */
+/** The maximum clock skew. Certificates are backdated by five minutes, of which one is reserved for delivery. */
 const CLOCK_MAX_MS = 240_000;
-/** Clocks that differ by more are told of, ms. */
+/** Clock skew above this value causes a warning, in ms. */
 const CLOCK_TOLD_MS = 30_000;
 
-/** A machine with less is told of: the smallest of the clouds have 512 MB, of which the kernel keeps some. */
+/** Less memory causes a warning. The smallest cloud machines have 512 MB, some of which the kernel reserves. */
 const MEMORY_MIN_MB = 400;
 
-/** Room that a step takes, KB by folder: the archive beside the unpacked program; packages beside what is in them. */
+/** The disk space that each step needs, in KB by directory. Includes both the archives and their unpacked files. */
 const ROOM_KB: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   runtime: { '/opt': 200_000 },
   engine: { '/usr': 350_000, '/var': 250_000 },
   agent: { '/opt': 8_000 },
   certificate: { '/var': 2_000 },
 };
-/** Files that an installation makes, with some room. */
+/** The free inodes that an installation needs, with a margin. */
 const FILES_MIN = 5_000;
 
 /** Throws `unfit_host`, listing everything that blocks the planned steps. */
@@ -48,11 +48,11 @@ export function refuseUnfit(facts: Facts, wanted: DesiredState, planned: Readonl
   );
 }
 
-/** What is in the way of these steps, the most lasting first. */
+/** Lists the problems that block the planned steps, most permanent first. */
 export function hindrancesOf(host: HostFacts, wanted: DesiredState, planned: ReadonlySet<string>): Hindrance[] {
   const { asRoot } = wanted;
   const lasting = systemHindrance(host, asRoot);
-  // A system that belt does not work on has no smaller faults.
+  // Other problems are irrelevant on an unsupported system.
   if (lasting !== null) return [lasting];
   const engine = judgeEngine(host, wanted.engine, asRoot);
   const config = judgeConfig(host, wanted.engine, asRoot, wanted.mayRestart);
@@ -88,7 +88,7 @@ function systemHindrance({ system, isSystemd, init, glibc, is32Bit }: HostFacts,
   return null;
 }
 
-/** No way to packages. Behind a proxy it is the proxy that finds and reaches their sources. */
+/** Reports an unreachable package repository. Skipped behind a proxy, which does the resolving and connecting. */
 function sourceHindrance(
   { unresolved, unreached, usesProxy }: HostFacts,
   { asRoot, engine }: DesiredState,
@@ -116,7 +116,7 @@ function clockHindrance({ aheadMs }: HostFacts, planned: ReadonlySet<string>, as
     : [{ why: clockText(aheadMs), hint: cmd`${asRoot} timedatectl set-ntp true` }];
 }
 
-/** `its clock is 3 h behind this computer's`. */
+/** Formats clock skew, such as `its clock is 3 h behind this computer's`. */
 function clockText(aheadMs: number): string {
   const seconds = Math.round(Math.abs(aheadMs) / 1000);
   const [unit, size] = (
@@ -130,7 +130,7 @@ function clockText(aheadMs: number): string {
   return `its clock is ${Math.round(seconds / size)} ${unit} ${aheadMs < 0 ? 'behind' : 'ahead of'} this computer's`;
 }
 
-/** `needs`: KB by mount. */
+/** Reports mounts with too little free space. `needs` is the required KB by mount. */
 function fullMounts({ freeKb }: HostFacts, needs: ReadonlyMap<string, number>, asRoot: Command): Hindrance[] {
   return [...needs].flatMap(([mount, kb]) => {
     const free = Math.min(...[...freeKb.values()].filter((one) => one.mount === mount).map((one) => one.kb));
@@ -171,7 +171,7 @@ function diskHindrances(
   return found;
 }
 
-/** What is good to know of a host that can be used: each a sentence without the machine's name. */
+/** Returns warnings about a usable host. They do not include the machine's name. */
 export function remarksOf({ host }: Facts, wanted: DesiredState): string[] {
   if (host === null) return [];
   const { aheadMs, firewall, noExec, memoryMb, fileSystem } = host;
@@ -200,7 +200,7 @@ export function remarksOf({ host }: Facts, wanted: DesiredState): string[] {
   ];
 }
 
-/** With the line that opens what other nodes and operators dial. */
+/** Builds the firewall warning, with the command that opens the ports for other nodes and operators. */
 function firewallText(firewall: 'ufw' | 'firewalld', { asRoot, cluster }: DesiredState): string {
   const tcp = [ENGINE_PORT, AGENT_PORT].map((port) => `${port}/tcp`);
   const line =
@@ -216,7 +216,7 @@ function firewallText(firewall: 'ufw' | 'firewalld', { asRoot, cluster }: Desire
   return `${firewall} is active. To open the ports that nodes require, run: ${formatCommand(cmd`${asRoot} sh -c ${line}`)}`;
 }
 
-/** What was found on the host, for a dry run: system, engine or what would install one, the way out, room. */
+/** Summarizes the host for a dry run: operating system, engine or package manager, proxy and free disk space. */
 export function describeHost({ system, engine, freeKb, packages, packager, usesProxy }: HostFacts): string {
   const running = engine.running.find(({ uid }) => uid === 0);
   const origin = ['docker-ce', 'docker.io', 'moby-engine'].find((name) => packages.has(name));

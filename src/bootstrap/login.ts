@@ -6,15 +6,15 @@ import { plainShell } from '../quote.ts';
 import { Conversation, type Remote } from './conversation.ts';
 import { renderShell } from '../files/template.ts';
 
-/** A login: whose, where, and whether it has to become root. */
+/** The machine and user of an SSH login. The driver and user determine whether sudo is required. */
 export type Login = Pick<Machine, 'name' | 'driver' | 'sshUser'>;
 
-/** Whether the login has to become root by sudo. On `local` everything belongs to the operator. */
+/** Whether the login requires sudo. On `local`, the operator owns everything. */
 export function becomesRoot({ driver, sshUser }: Pick<Machine, 'driver' | 'sshUser'>): boolean {
   return driver !== 'local' && sshUser !== 'root';
 }
 
-/** How a line of belt begins that runs what follows as root on the machine: `belt exec mg0 -- sudo`. */
+/** Returns the prefix that runs a command as root on the machine, such as `belt exec mg0 -- sudo`. */
 export function rootCommand(machine: Login): Command {
   return cmd`belt exec ${machine.name} -- ${becomesRoot(machine) ? ['sudo'] : []}`;
 }
@@ -28,12 +28,12 @@ export function asRoot(machine: Pick<Machine, 'driver' | 'sshUser'>, script: str
   return `exec env LC_ALL=C ${become}${plainShell(script)}`;
 }
 
-/** The command of the conversation. */
+/** Returns the command that starts the remote side of the bootstrap session. */
 function listenCommand(machine: Pick<Machine, 'driver' | 'sshUser'>): string {
   return asRoot(machine, renderShell('bootstrap/listen.sh').trim());
 }
 
-/** What runs commands on the machine; a connection of src/ssh is one. */
+/** Runs commands on the machine. Implemented by the connections in src/ssh. */
 export interface Streams {
   stream(command: string): Promise<Remote>;
 }
@@ -64,10 +64,10 @@ interface Patience {
   readonly lines: number;
 }
 const PATIENCE: Patience = { quiet: 4_000, between: 1_000, lines: 20 };
-/** A login that is never quiet and never ready, ms. */
+/** The timeout for a login that keeps printing but never becomes ready, in ms. */
 const LOGIN_MS = 60_000;
 
-/** Waits for the machine's hello. Throws `no_shell` or `no_root`; `unreachable` where the connection broke. */
+/** Waits for the shell's greeting. Throws `no_shell`, `no_root`, or `unreachable` if the connection is lost. */
 async function awaitShell(
   conversation: Conversation,
   login: Login,
@@ -81,7 +81,7 @@ async function awaitShell(
       if (lines >= patience.lines) throw hangs(login, await conversation.lastWords(), patience);
       await conversation.raw(Buffer.from('\n'));
     } else if (said.word === 'hello') {
-      // Its number is told by a program.
+      // An external program prints the user ID, so an empty value means that programs cannot be started.
       if (becomesRoot(login) && said.rest === '')
         throw new BeltError(
           'no_root',
@@ -101,25 +101,25 @@ async function awaitShell(
   }
 }
 
-/** How a command ended and the end of what it wrote. */
+/** A command's exit code and the tail of its output. */
 export interface LastWords {
-  /** Null where that is not known, or a signal ended it. */
+  /** Null if unknown, or if a signal terminated the command. */
   readonly code: number | null;
   readonly stdout: string;
   readonly stderr: string;
 }
 
-/** Longest piece of a machine's own words in a message, characters. */
+/** The maximum length of machine output quoted in a message, in characters. */
 const WORDS_MAX = 300;
 
-/** How clouds' images turn root away; the user to be comes quoted, or after the word. */
+/** Matches the message with which cloud images reject root. The suggested name is quoted or follows "user". */
 const OTHER_USER =
   /log ?in as (?:the )?user ["'“]?([a-z_][a-z0-9_.-]{0,31})["'”]?|log ?in as ["'“]([a-z_][a-z0-9_.-]{0,31})["'”]/i;
 
 const grant = ({ name }: Login, line: string, file: string): string =>
   `Log in as root, or run this as root on ${name}: echo '${line}' > /etc/sudoers.d/${file}`;
 
-/** What sudo refuses, and the line that grants it; null where it has not refused. */
+/** Returns why sudo refused and how to grant access, or null if sudo did not refuse. */
 function sudoRefusal(login: Login, stderr: string): [message: string, hint: string] | null {
   const { name, sshUser } = login;
   if (!becomesRoot(login) || !/^sudo(-rs)?:|sudoers|not allowed to (execute|run)/im.test(stderr)) return null;
@@ -136,7 +136,7 @@ function sudoRefusal(login: Login, stderr: string): [message: string, hint: stri
   ];
 }
 
-/** Why a login that ended gave no shell. Pure. */
+/** Builds the error for a login that exited without starting a shell. Pure. */
 export function loginProblem(login: Login, { code, stdout, stderr }: LastWords): BeltError {
   const { name, sshUser } = login;
   const words = endOf(stderr) || endOf(stdout);
@@ -178,7 +178,7 @@ function hangs({ name, sshUser }: Login, { stdout, stderr }: LastWords, patience
   );
 }
 
-/** The last lines that say something, as one. */
+/** Joins the last non-empty lines into one. */
 function endOf(text: string): string {
   const lines = text
     // biome-ignore lint/suspicious/noControlCharactersInRegex: matches control characters on purpose

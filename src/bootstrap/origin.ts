@@ -8,10 +8,10 @@ import type { HostFacts } from './host-facts.ts';
 import type { DesiredState } from './desired-state.ts';
 import { isCallersOwn } from '../certs/profiles.ts';
 
-/** Another machine of this cluster, another cluster, or an operator, with whose key no agent may run. */
+/** The owner of a foreign identity: another machine, another cluster, or an operator, whose key no agent may use. */
 export type Stranger = { readonly machine: string } | { readonly cluster: string } | { readonly operator: string };
 
-/** The owner of the identity on the host, where that is not its machine; null also where none lies there. */
+/** Returns the owner of a foreign identity on the host. Returns null if the host has its own identity or none. */
 export function strangerOn(facts: Facts, { machine, cluster, standing }: DesiredState): Stranger | null {
   if (facts.certificate === null) return null;
   const x509 = readPem(facts.certificate);
@@ -70,12 +70,12 @@ export function judgeStranger(
   return other;
 }
 
-/** Whether the cluster counts on what lies on the machine: a node is never made to forget who it is. */
+/** Whether the machine is a swarm node. The cluster depends on a node's identity, so it is never reset. */
 function isNode({ standing: { node, rememberedManager } }: DesiredState): boolean {
   return node === 'unknown' ? rememberedManager !== null : node !== null;
 }
 
-/** Two machines are one host: each would be given an agent, and one of them would be left. */
+/** Builds the error for two machines on one host, where the second agent would replace the first. */
 export function sameHost(machine: string, other: string): BeltError {
   return new BeltError(
     'unfit_host',
@@ -84,7 +84,7 @@ export function sameHost(machine: string, other: string): BeltError {
   );
 }
 
-/** What to say of a host that has the system id of another machine: leases and logs are told apart by it. */
+/** Builds the warning for a duplicate machine ID. DHCP leases and logs use this ID to distinguish hosts. */
 export function sharedId({ machine, asRoot }: Pick<DesiredState, 'machine' | 'asRoot'>, other: string): string {
   return (
     `it has the same /etc/machine-id as ${other}, and probably the same SSH host keys. To regenerate them, run ` +

@@ -1,12 +1,12 @@
-/** What a host's /etc/docker/daemon.json is without belt's part. Pure. */
+/** Removes belt's changes from a host's /etc/docker/daemon.json. Pure. */
 import { isDeepStrictEqual } from 'node:util';
 
 type Config = Readonly<Record<string, unknown>>;
 
-/** `keep` where belt changed nothing, or does not know what was there before. */
+/** `keep` means that belt changed nothing, or does not know the original content. */
 export type OwnConfig = { readonly do: 'keep' | 'remove' } | { readonly do: 'write'; readonly text: string };
 
-/** Null for what is no JSON object. */
+/** Returns null unless the text is a JSON object or empty. */
 function parse(text: string): Config | null {
   if (text.trim() === '') return {};
   try {

@@ -3,23 +3,23 @@ import { cmd, type HintInput } from '../errors.ts';
 import type { CertificateFacts } from '../certs/identity.ts';
 import { isCallersOwn } from '../certs/profiles.ts';
 
-/** What our side holds of a machine: its own record, and what the cluster lists. */
+/** What the local state and the cluster have recorded about a machine. */
 export interface Standing {
-  /** SHA-256 (hex) of its agent's public key, as bootstrap saw it; undefined where it never did. */
+  /** The SHA-256 (hex) of the agent's public key, as pinned by bootstrap. Undefined if no key was pinned. */
   readonly pinnedKey: string | undefined;
-  /** The node listed under the machine's name now; null: none is. `unknown`: no quorum of managers can say. */
+  /** The current node with the machine's name, or null. `unknown` if no quorum of managers is available. */
   readonly node: { readonly id: string; readonly role: 'manager' | 'worker' } | null | 'unknown';
-  /** Id of the manager of the machine's name, as remembered; null where none is. Counts where `node` is unknown. */
+  /** The cached ID of the manager with the machine's name, or null. Used if `node` is unknown. */
   readonly rememberedManager: string | null;
-  /** The other machine whose agent has that public key (SHA-256, hex), as bootstrap pinned it; null: none. */
+  /** Returns the other machine for which bootstrap pinned this public key (SHA-256, hex), or null. */
   readonly ownerOf: (key: string) => string | null;
-  /** Whether the certificate of that serial number (lower-case hex) is known as revoked. */
+  /** Whether the certificate with this serial number (lower-case hex) is known to be revoked. */
   readonly isRevoked: (serial: string) => boolean;
-  /** Whether the cluster lists it as one of that node, and as in force. */
+  /** Whether the cluster lists the certificate as valid for this node. */
   readonly isListed: (serial: string, nodeId: string) => boolean;
 }
 
-/** Nothing is known of the machine. */
+/** The value for a machine with no records. */
 export const NO_STANDING: Standing = {
   pinnedKey: undefined,
   node: 'unknown',
@@ -30,16 +30,16 @@ export const NO_STANDING: Standing = {
 };
 
 export type Entitlement =
-  /** This identity, for the key that lies there. */
+  /** Sign this identity for the machine's existing key. */
   | { readonly sign: { readonly role: 'machine' | 'worker' | 'manager'; readonly name: string } }
-  /** The machine's own identity, for a key that it makes now. */
+  /** Sign the machine's own identity for a newly generated key. */
   | { readonly sign: 'new-key' }
   | { readonly refuse: string; readonly hint: HintInput };
 
 /** Role, and machine name or node id. */
 export type SignedIdentity = Exclude<Extract<Entitlement, { sign: unknown }>['sign'], string>;
 
-/** What may be signed for a machine that shows the certificate `held` (signed by the cluster's CA) of the key `key`. */
+/** Decides what to sign for a machine that presents `held`, a certificate for `key` from the cluster's CA. */
 export function entitlementOf(
   machine: string,
   held: Pick<CertificateFacts, 'role' | 'name' | 'serial'>,
@@ -72,7 +72,7 @@ export function rejoin(machine: string): HintInput {
   return { commands, text: 'Remove the node from the swarm, then join it again.' };
 }
 
-/** With a quorum: the node that is listed, in the lower of its roles; a higher one it fetches from the managers. */
+/** With quorum, signs for the listed node in the lower of its two roles. Only the managers grant a higher role. */
 function byList(
   role: NodeRole,
   id: string,
@@ -87,7 +87,7 @@ function byList(
   return { sign: { role: role === 'manager' && node.role === 'manager' ? 'manager' : 'worker', name: id } };
 }
 
-/** Without one: only a key that bootstrap has pinned, and as a manager only who is remembered as that one. */
+/** Without quorum, signs only a key that bootstrap pinned. A manager must also match the cached manager ID. */
 function byRecord(
   role: NodeRole,
   id: string,

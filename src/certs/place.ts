@@ -3,7 +3,7 @@ import type { X509Certificate } from 'node:crypto';
 
 import { child, content, decode, oidOf, sequence, oid, octets, utf8, type Der, type Tree } from './der.ts';
 
-/** What the operator's side holds of a machine, and its node's record repeats. */
+/** A machine's location as recorded by the operator. The node's record has the same fields. */
 export interface CertifiedPlace {
   readonly driver: string | null;
   readonly datacenter: string | null;
@@ -14,7 +14,7 @@ export interface CertifiedPlace {
   readonly privateIpv4: string | null;
 }
 
-/** Of a machine whose certificate says none. */
+/** The location of a machine whose certificate specifies none. */
 export const NOWHERE: CertifiedPlace = {
   driver: null,
   datacenter: null,
@@ -26,10 +26,10 @@ export const NOWHERE: CertifiedPlace = {
 };
 
 const OID = '1.3.6.1.3.2378.1';
-/** The longest that a network's name may be. */
+/** The maximum length of a field, such as a network name. */
 const TEXT_MAX = 512;
 
-/** The extension that says it. */
+/** Encodes the location as a certificate extension. */
 export function placeExtension({
   driver,
   datacenter,
@@ -45,7 +45,7 @@ export function placeExtension({
   );
 }
 
-/** What the certificate says; {@link NOWHERE} where it says nothing that can be read. */
+/** Reads the location from a certificate. Returns {@link NOWHERE} if the extension is missing or invalid. */
 export function placeIn(certificate: X509Certificate): CertifiedPlace {
   try {
     const body = child(decode(certificate.raw), 0);

@@ -1,6 +1,6 @@
 import { createSecureContext } from 'node:tls';
 
-/** The key exchange that no quantum computer opens, then those of which each end knows one. */
+/** The post-quantum key exchange, followed by fallbacks of which every peer supports at least one. */
 const GROUPS = 'X25519MLKEM768:X25519:P-256';
 
 export interface TlsTerms {
@@ -18,7 +18,7 @@ export function tlsTerms(): TlsTerms {
   if (known !== null) return known;
   const all = { minVersion: 'TLSv1.3', ecdhCurve: GROUPS } as const;
   try {
-    // Without a list of roots it would read the 150 that Node.js brings.
+    // Without an explicit CA list, Node.js would load its 150 bundled root certificates.
     createSecureContext({ ...all, ca: [] });
     known = all;
   } catch {

@@ -7,9 +7,9 @@ import * as v from 'valibot';
 
 import { BeltError } from '../errors.ts';
 
-/** What one try costs now: N · r · 128 bytes of memory, and p times the work. */
+/** The scrypt parameters for new keys. Each attempt uses N · r · 128 bytes of memory, and p multiplies the work. */
 const COST = { N: 2 ** 17, r: 8, p: 1 } as const;
-/** No file makes its reader take more memory than this, bytes. */
+/** The maximum memory that a key file's parameters may require, in bytes. */
 const MEMORY_MAX = 512 * 2 ** 20;
 
 const LABEL = 'BELT WRAPPED KEY';
@@ -33,12 +33,12 @@ const Wrapped = v.object({
 
 const NewerWrapped = v.pipe(v.string(), v.parseJson(), v.object({ version: v.pipe(v.number(), v.minValue(2)) }));
 
-/** Whether `text` is a key under a passphrase. */
+/** Whether `text` is a passphrase-encrypted key. */
 export function isWrapped(text: string): boolean {
   return text.includes(`-----BEGIN ${LABEL}-----`);
 }
 
-/** `pem` under the passphrase; another salt each time. */
+/** Encrypts `pem` with the passphrase and a random salt. */
 export function wrapKey(pem: string, passphrase: string): string {
   const [salt, iv] = [randomBytes(16), randomBytes(12)];
   const cipher = createCipheriv('aes-256-gcm', derive(passphrase, { ...COST, salt }), iv);
@@ -59,7 +59,7 @@ export function wrapKey(pem: string, passphrase: string): string {
   return `-----BEGIN ${LABEL}-----\n${lines.join('\n')}\n-----END ${LABEL}-----\n`;
 }
 
-/** The PEM text again, or which of the two is wrong. Throws `state_newer`. */
+/** Decrypts a key to PEM, or reports whether the text or the passphrase is invalid. Throws `state_newer`. */
 export function unwrapKey(text: string, passphrase: string): { pem: string } | { wrong: 'text' | 'passphrase' } {
   const read = parse(text);
   if (read === null) return { wrong: 'text' };

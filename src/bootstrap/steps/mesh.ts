@@ -7,7 +7,7 @@ import { packagesScript } from './engine.ts';
 
 const PROGRAM = '/opt/belt/mesh';
 const UNIT = '/etc/systemd/system/belt-mesh.service';
-/** As distributions call them; `nft` keeps Docker's ports to the mesh. */
+/** Distribution package names. `nft` restricts Docker's ports to the mesh. */
 const PACKAGES = 'wireguard-tools nftables';
 
 /** Installs WireGuard's tools and a boot unit that runs before Docker. The agent sets the address, key and peers. */

@@ -6,10 +6,10 @@ import type { BootstrapStep } from '../step.ts';
 import type { EngineSpec } from '../desired-state.ts';
 
 const PATH = '/etc/systemd/system/docker.service.d/belt-proxy.conf';
-/** What is reached without it: this machine, and everything private. */
+/** Destinations that bypass the proxy: localhost and private networks. */
 const DIRECT = 'localhost,127.0.0.0/8,10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,100.64.0.0/10,169.254.0.0/16';
 
-/** The way out of machines that have none of their own (`machine_proxy`): for packages, the engine and its images. */
+/** Configures `machine_proxy` for packages, the engine and images on machines without direct internet access. */
 export const proxy: BootstrapStep = {
   id: 'proxy',
   check: ({ host, service, files }, { engine }) => {
