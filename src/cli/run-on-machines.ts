@@ -1,4 +1,4 @@
-/** One line of shell on many machines: output by machine, an exit code for all. */
+/** Runs a shell command on many machines, with output per machine and one combined exit code. */
 import type { Outcome } from '../errors.ts';
 import type { MachineRecord } from '../state/state.ts';
 import { failureLines } from '../machines/outcome-error.ts';
@@ -9,16 +9,16 @@ import type { TerminalStreams } from '../ssh/terminal.ts';
 import { resolveErrorIn } from '../workspace/hints/resolve-error.ts';
 import type { Context } from './command-context.ts';
 
-/** Machines that exited with a code of their own and are named. */
+/** The maximum number of machines whose non-zero exit codes are listed. */
 const NAMED = 50;
 
-/** The operator's own, for what runs on a machine as if it ran here. */
+/** Returns this process's standard streams, for attaching to a remote command. */
 export function ownStreams(): TerminalStreams {
   const { stdin, stdout, stderr } = process;
   return { stdin, stdout, stderr };
 }
 
-/** Runs it and prints. Throws `unknown_machine` before anything is done. */
+/** Runs the command and prints its output. Throws `unknown_machine` before anything runs. */
 export async function runLine(
   ctx: Context,
   names: readonly string[],
@@ -40,7 +40,7 @@ export async function runLine(
   return combinedExit(codes);
 }
 
-/** The exit code of what runs on one machine; ssh(1)'s own, with the error said, where that is not reached. */
+/** Returns a remote command's exit code. If the machine is unreachable, prints the error and uses ssh(1)'s code. */
 export async function exitOf(ctx: Context, run: () => Promise<ExitStatus>): Promise<number> {
   try {
     return exitCodeOf(await run());
@@ -51,7 +51,7 @@ export async function exitOf(ctx: Context, run: () => Promise<ExitStatus>): Prom
   }
 }
 
-/** Prints output as it comes, each line after the machine's name where there are several. */
+/** Streams output. With several machines, each line is prefixed with the machine's name. */
 export function byMachine({ ui }: Context, names: readonly string[], isLog = false): OnOutput {
   const [width, tell] = [Math.max(...names.map((name) => name.length)), isLog ? ui.logged : ui.raw];
   return (name, stream, output) => tell(stream, names.length === 1 ? output : `${name.padEnd(width)}  ${output}`);

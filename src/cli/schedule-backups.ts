@@ -1,4 +1,4 @@
-/** `belt swarm backup --every`: what the line says of the schedule, and how that stands. */
+/** `belt swarm backup --every` sets the backup schedule and prints its status. */
 import { readSchedule, type TypedSchedule } from './requests/schedule.ts';
 import { backupLine } from '../operations/nodes/status-lines.ts';
 import { endSchedule, scheduleBackups, type Scheduled } from '../operations/recovery/schedule-backups.ts';

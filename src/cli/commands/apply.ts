@@ -1,4 +1,4 @@
-/** `belt apply`: makes the cluster what its file declares; verbs of groups that change the file first. */
+/** `belt apply` reconciles the cluster with its file. The group commands here edit the file first. */
 import { scaled, withoutGroups } from '../../config/cluster-file.ts';
 import { applyGroups } from '../../operations/groups/apply-groups.ts';
 import type { Edit } from '../../operations/groups/declared.ts';
@@ -28,7 +28,7 @@ interface ApplyArgs {
   readonly 'drain-timeout': string;
 }
 
-/** Shows the plan, asks, and says how it ended. */
+/** Prints the plan, applies it after confirmation, and reports the result. */
 async function applyAndShow(ctx: Context, args: ApplyArgs, edit?: Edit, resumes: readonly string[] = []) {
   const { file, force } = args;
   const timeoutMs = parseDuration(args.timeout, 'timeout');

@@ -1,4 +1,4 @@
-/** `belt cluster export|import`: a whole cluster for a colleague or a CI job, in a file that only they can read. */
+/** `belt cluster export|import` shares a cluster with a colleague or a CI job, in a file encrypted for them. */
 import { writeBackup } from '../../operations/recovery/backup-files.ts';
 import { exportScript, readExport } from '../requests/export.ts';
 import { exportCluster, importCluster, ownRecipient } from '../../operations/cluster/share-cluster.ts';

@@ -1,4 +1,4 @@
-/** `belt context`: the cluster among the contexts of the plain docker client. */
+/** `belt context` adds the cluster as a context of the Docker CLI. */
 import { removeContext, writeContext } from '../../operations/docker/docker-context.ts';
 import { warnOfClient } from '../../operations/upgrade/engine-warnings.ts';
 import { defineCommand } from '../command.ts';

@@ -1,4 +1,4 @@
-/** `belt group …`: the groups as they were declared last, how they stand, and whether they are kept. */
+/** `belt group …` shows the last applied groups and their status, and controls whether belt manages them. */
 import {
   unmanageGroups,
   groupHistory,

@@ -1,4 +1,4 @@
-/** `belt init`: writes a cluster file to begin with, or that of a cluster that is there. */
+/** `belt init` writes an initial cluster file, or one that describes an existing cluster. */
 import { CLUSTER_FILE } from '../../state/home.ts';
 import { writeClusterFile } from '../../operations/groups/write-cluster-file.ts';
 import { defineCommand } from '../command.ts';

@@ -1,4 +1,4 @@
-/** `belt inventory`: the cluster as Ansible asks for it. */
+/** `belt inventory` prints the cluster as an Ansible inventory. */
 import { ansibleInventory, inventoryScript } from '../../operations/remote/ansible-inventory.ts';
 import { defineCommand } from '../command.ts';
 import { flag } from '../options.ts';

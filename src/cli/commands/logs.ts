@@ -1,4 +1,4 @@
-/** `belt logs RANGE`: what agents, engines or other units have logged, by machine. */
+/** `belt logs RANGE` prints the logs of agents, engines or other systemd units, by machine. */
 import { agentLogs, isReader, type LogRequest, logLines } from '../../operations/remote/machine-logs.ts';
 import { cmd } from '../../hint.ts';
 import { type Command, defineCommand } from '../command.ts';
@@ -28,7 +28,7 @@ export async function showLogs(
 ): ReturnType<Command['run']> {
   if (args.follow) needNoEnd(ctx, '--follow', cmd`belt ${ctx.command.split(' ')} --json ${args.ranges}`);
   const names = ctx.names(args.ranges);
-  // A reader has no SSH key; agents tell their own log.
+  // A read-only operator has no SSH key, so the logs come from the agents.
   if (isReader(ctx)) return agentLogs(ctx, names, args, byMachine(ctx, names, true));
   return runLine(ctx, names, logLines(ctx, names, args), AT_ONCE, true);
 }

@@ -1,4 +1,4 @@
-/** `belt network`: which machine reaches which, by which address and rules; `--check` tries it, `apply` makes it so. */
+/** `belt network` shows the addresses and firewall rules between machines. `--check` tests them, `apply` sets them. */
 import { EXIT } from '../../errors.ts';
 import { applyNetwork } from '../../operations/network/apply-network.ts';
 import { migrateNetwork } from '../../operations/network/migrate-network.ts';
@@ -33,7 +33,7 @@ export const command = defineCommand({
   },
 });
 
-/** Rules and endpoints follow the clouds' lists again. */
+/** Updates firewall rules and endpoints to match the clouds' current machine lists. */
 export const apply = defineCommand({
   options: DRY_RUN,
   examples: ['belt network apply'],
@@ -57,7 +57,7 @@ export const apply = defineCommand({
   },
 });
 
-/** The engines of a living swarm go over to the mesh, or back. */
+/** Migrates a running swarm to or from the mesh. */
 export const migrate = defineCommand({
   positionals: { to: 'one' },
   options: { ...ROLLING, ...DATA_FORCE },

@@ -1,4 +1,4 @@
-/** `belt plan`: what the cluster file changes. */
+/** `belt plan` shows the changes that applying the cluster file would make. */
 import { showDeclared } from '../../operations/groups/describe-cluster.ts';
 import { planGroups } from '../../operations/groups/plan-groups.ts';
 import { defineCommand } from '../command.ts';

@@ -1,4 +1,4 @@
-/** `belt start|stop|kill|pause|resize RANGE`: machines switched on and off, frozen, and given another size. */
+/** `belt start|stop|kill|pause|resize RANGE` changes the power state or size of machines. */
 import { BeltError, cmd } from '../../errors.ts';
 import { powerMachines, resizeMachines } from '../../operations/machines/power-machines.ts';
 import { defineCommand } from '../command.ts';
@@ -7,7 +7,7 @@ import { reportDone } from '../views/outcomes.ts';
 
 const FORCE = { ...QUORUM_LOSS, force: flag('Same as --allow-quorum-loss') } as const;
 
-/** A verb that has nothing to say but which machines. */
+/** Defines a power command with no options of its own. */
 const plain = (act: 'start' | 'kill', did: string) =>
   defineCommand({
     positionals: { ranges: 'many' },
@@ -19,10 +19,10 @@ const plain = (act: 'start' | 'kill', did: string) =>
   });
 
 export const start = plain('start', 'started');
-/** A power cut. */
+/** Forces machines off, like a power failure. */
 export const kill = plain('kill', 'killed');
 
-/** A clean shutdown. */
+/** Shuts machines down cleanly. */
 export const stop = defineCommand({
   positionals: { ranges: 'many' },
   options: { ...DRY_RUN, ...DATA_LOSS, ...DRAIN_FIRST, ...FORCE },
@@ -32,7 +32,7 @@ export const stop = defineCommand({
   },
 });
 
-/** Where the driver can. */
+/** Pauses or unpauses machines, if the driver supports it. */
 export const pause = defineCommand({
   positionals: { ranges: 'many' },
   options: { ...DRY_RUN, undo: flag('Unpause the machines'), ...FORCE },

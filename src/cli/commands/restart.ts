@@ -1,4 +1,4 @@
-/** `belt restart RANGE`: a reboot; several managers go one after another, each back before the next. */
+/** `belt restart RANGE` reboots machines. Each manager must be back before the next one reboots. */
 import { restartMachines } from '../../operations/upgrade/restart-machines.ts';
 import { defineCommand } from '../command.ts';
 import { reportDone } from '../views/outcomes.ts';

@@ -1,4 +1,4 @@
-/** `belt ssh-config`: the machines for OpenSSH, and for all that reads its configuration. */
+/** `belt ssh-config` prints host entries for OpenSSH and for tools that read its configuration. */
 import { sshConfig } from '../../operations/remote/ssh-config.ts';
 import { defineCommand } from '../command.ts';
 

@@ -1,4 +1,4 @@
-/** `belt swarm drain|activate RANGE`: nodes give up their work, which runs elsewhere at the end, or get it back. */
+/** `belt swarm drain|activate RANGE` moves tasks to other nodes, or lets nodes receive tasks again. */
 import { activate as giveWork, drain, type Moved, planToDrain } from '../../operations/tasks/drain.ts';
 import { parseDuration } from '../../workspace/duration.ts';
 import { defineCommand } from '../command.ts';

@@ -1,4 +1,4 @@
-/** `belt swarm drill`: whether the newest backup brings the cluster back, tried on this computer. */
+/** `belt swarm drill` tests the latest backup by restoring it on this computer. */
 import { BeltError, cmd } from '../../errors.ts';
 import { drillSwarm, LOSSES } from '../../operations/recovery/drill-swarm.ts';
 import { counted } from '../output/document.ts';

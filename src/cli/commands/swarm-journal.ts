@@ -1,4 +1,4 @@
-/** `belt swarm journal`: the operations on the swarm, the newest last, as a log has them. */
+/** `belt swarm journal` lists the operations on the swarm, oldest first. */
 import { cmd } from '../../errors.ts';
 import { type JournalEntry, readJournal } from '../../operations/nodes/journal.ts';
 import { defineCommand } from '../command.ts';

@@ -1,4 +1,4 @@
-/** `belt swarm lead NODE`: the managers' lead goes to that manager. */
+/** `belt swarm lead NODE` transfers leadership to a manager. */
 import { leadBy } from '../../operations/nodes/lead.ts';
 import { readName } from '../../workspace/ranges.ts';
 import { defineCommand } from '../command.ts';

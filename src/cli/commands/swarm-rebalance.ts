@@ -1,4 +1,4 @@
-/** `belt swarm rebalance [SERVICE…]`: tasks spread over the nodes that came since. */
+/** `belt swarm rebalance [SERVICE…]` spreads tasks over nodes that were added after the tasks started. */
 import { rebalance } from '../../operations/tasks/rebalance.ts';
 import { parseDuration } from '../../workspace/duration.ts';
 import { defineCommand } from '../command.ts';

@@ -1,4 +1,4 @@
-/** `belt swarm remove RANGE`, `belt swarm replace OLD [NEW]`: nodes go without losing what they run or manage. */
+/** `belt swarm remove RANGE` and `belt swarm replace OLD [NEW]` retire nodes without losing tasks or quorum. */
 import { removeNodes, replaceNode } from '../../operations/nodes/remove-nodes.ts';
 import { readName } from '../../workspace/ranges.ts';
 import { defineCommand } from '../command.ts';
@@ -25,7 +25,7 @@ export const command = defineCommand({
   },
 });
 
-/** One node in the place of another, dead or alive. */
+/** Replaces a running or failed node. */
 export const replace = defineCommand({
   positionals: { old: 'one', new: 'optional' },
   options: { ...DRY_RUN, ...DRAINING, ...MOVE_VOLUMES, ...DATA_FORCE },

@@ -1,4 +1,4 @@
-/** `belt swarm promote|demote|availability RANGE`: what nodes are, and whether they are given work. */
+/** `belt swarm promote|demote|availability RANGE` changes the role or availability of nodes. */
 import { EXIT } from '../../errors.ts';
 import {
   changeNodeRoles,
@@ -19,7 +19,7 @@ interface RoleArgs {
   readonly 'dry-run': boolean;
 }
 
-/** One node after another. Throws `refused` before anything is done where a quorum would go. */
+/** Changes roles one node at a time. Throws `refused` before any change if quorum would be lost. */
 async function change(ctx: Context, to: RoleChange, args: RoleArgs): Promise<number> {
   const { ranges, force } = args;
   if (args['dry-run']) return showPreview(ctx, await previewRoles(ctx, to, ctx.names(ranges), force));

@@ -1,4 +1,4 @@
-/** `belt swarm unlock-key --keep|--forget`: whether managers unlock their engines by themselves under autolock. */
+/** `belt swarm unlock-key --keep|--forget` sets whether managers unlock autolocked engines automatically. */
 import { BeltError, cmd } from '../../errors.ts';
 import { keepUnlockKeys } from '../../operations/nodes/unlock-keys.ts';
 import { defineCommand } from '../command.ts';

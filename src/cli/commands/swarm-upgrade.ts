@@ -1,4 +1,4 @@
-/** `belt swarm upgrade RANGE --agent|--engine|…`: nodes are renewed one after another while the swarm lives. */
+/** `belt swarm upgrade RANGE --agent|--engine|…` performs a rolling upgrade of a running swarm's nodes. */
 import { BeltError } from '../../errors.ts';
 import { readUpgrade } from '../../operations/upgrade/upgrade-request.ts';
 import { upgradeNodes } from '../../operations/upgrade/upgrade-nodes.ts';

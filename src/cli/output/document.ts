@@ -1,19 +1,19 @@
-/** What programs and people are shown of a thing. Pure. */
+/** Formatting helpers for JSON and text output. Pure. */
 import { compressNames } from '../../range/compress.ts';
 
 export { counted, spanOf } from '../../range/counted.ts';
 
-/** Of `thing` the fields that programs may rely on, in this order, whatever else it carries. */
+/** Picks the fields of `thing` that scripts may rely on, in the given order. */
 export function fieldsOf<T extends object, K extends keyof T>(thing: T, ...names: readonly K[]): Pick<T, K> {
   return Object.fromEntries(names.map((name) => [name, thing[name]])) as Pick<T, K>;
 }
 
-/** A time as tables show it: `2026-01-02 03:04`, in UTC. */
+/** Formats a UTC time for tables, such as `2026-01-02 03:04`. */
 export function minuteOf(iso: string): string {
   return iso.slice(0, 16).replace('T', ' ');
 }
 
-/** A line for all machines with the same result: a hundred lines that differ in the name hide the one that differs. */
+/** Returns one line per distinct result, so that an outlier is not hidden among a hundred similar lines. */
 export function grouped<Row extends { readonly name: string }>(
   rows: readonly Row[],
   said: (row: Row) => readonly string[],

@@ -1,6 +1,6 @@
-/** Texts in columns for terminals that are narrower than they are. */
+/** Wraps text and columns to the terminal width. */
 
-/** Narrower than this nothing is folded: what is left beside the first column would hold no word. */
+/** Narrower terminals are not wrapped, because no word would fit next to the first column. */
 const COLUMNS_MIN = 30;
 
 /** Wraps lines at `columns` (null: never). Continuations align with the last table column, or are indented by four. */
@@ -29,10 +29,10 @@ function indentOf(line: string, columns: number): number {
   return gap >= 0 && column > lead && column <= columns * 0.6 ? column : lead + 4;
 }
 
-/** A line to type within a sentence, where `belt:` itself is not what comes before it. */
+/** Matches a suggested command within a sentence, unless it directly follows the `belt:` prefix. */
 const LINE = /(?<=(?<!^belt): |; | or )belt [a-z][^;,]*/g;
 
-/** Sentences of at most `columns`, broken between words; a line to type among them stays whole, to be copied. */
+/** Wraps text between words at `columns`. Suggested commands stay on one line so that they can be copied. */
 export function foldText(text: string, columns: number | null): string {
   return fold(
     text.replace(LINE, (line) => line.replaceAll(' ', '\u00a0')),
@@ -40,7 +40,7 @@ export function foldText(text: string, columns: number | null): string {
   ).replaceAll('\u00a0', ' ');
 }
 
-/** The width that a stream's terminal has; null on a pipe, and where the terminal does not know it. */
+/** Returns the terminal width, or null for a pipe or an unknown width. */
 export function widthOf(output: {
   readonly isTTY?: boolean | undefined;
   readonly columns?: number | undefined;

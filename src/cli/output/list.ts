@@ -1,17 +1,17 @@
-/** What is shown of a list: which rows, in which order, with which columns. Pure. */
+/** Filters and sorts the rows of a list, and selects its columns. Pure. */
 import { BeltError } from '../../errors.ts';
 import { cellsOf, type Columns } from './table.ts';
 
 export interface ListChoice {
-  /** `KEY=VALUE` or `KEY!=VALUE`, a `*` for anything. Exact values of one key are alternatives. */
+  /** `KEY=VALUE` or `KEY!=VALUE`, with `*` as a wildcard. Exact values of one key are alternatives. */
   readonly filter?: readonly string[] | undefined;
-  /** A key; with `-` after it the other way round. */
+  /** The sort key. A trailing `-` reverses the order. */
   readonly sort?: string | undefined;
-  /** Keys, with commas between them. */
+  /** Comma-separated keys. */
   readonly columns?: string | undefined;
 }
 
-/** A row: what programs are shown of it, and what tables are. */
+/** A table row and its JSON document. */
 interface Entry<Row> {
   readonly row: Row;
   readonly document: object;
@@ -38,7 +38,7 @@ type Read<Row> = (key: string) => (entry: Entry<Row>) => string;
 
 const plain = (text: string): string => text.toLowerCase().replaceAll(/[ _-]/g, '');
 
-/** What stands under a key; keys are read without case, blanks and dashes. */
+/** Returns a function that reads a key from a row. Keys ignore case, spaces, dashes and underscores. */
 function readerOf<Row>(entries: readonly Entry<Row>[], columns: Columns<Row>): Read<Row> {
   const headings = Object.keys(columns);
   const fields = [...new Set(entries.flatMap(({ document }) => Object.keys(document)))];

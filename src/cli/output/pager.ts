@@ -1,4 +1,4 @@
-/** Long lists by the user's pager. */
+/** Shows long lists in the user's pager. */
 import { spawnSync } from 'node:child_process';
 
 import { printable } from './printable.ts';

@@ -1,27 +1,27 @@
-/** How far things are as JSON lines, for programs that run belt: `--progress json`. */
+/** `--progress json` reports progress as JSON lines, for programs that run belt. */
 import type { Report } from '../../machines/progress.ts';
 import { cutShort, endOf, type TaskStanding } from './task-end.ts';
 
-/** One line: a task that begins, is under way, or is over. */
+/** One event for the start, progress or end of a task. */
 export interface TaskLine {
   readonly event: 'begin' | 'progress' | 'end';
   /** The task's stable name, such as `create`. */
   readonly code: string;
-  /** For people; it may change with any release. */
+  /** A human-readable title, which may change in any release. */
   readonly title: string;
   readonly done: number;
   readonly failed: number;
   /** Null when it is not known. */
   readonly total: number | null;
   readonly note: string;
-  /** Since the task began. */
+  /** The time since the task started. */
   readonly ms: number;
 }
 
-/** Between two lines of one task that goes on, milliseconds. */
+/** The minimum interval between a task's progress events, in ms. */
 const LINE_EVERY_MS = 500;
 
-/** Runs `act` and writes its first line, a line for changes now and then, and its last. Rejects as `act` does. */
+/** Runs `act` and writes a start event, throttled progress events and an end event. Rejects if `act` does. */
 export async function runWithEvents<T>(
   { code, title, total, write }: Pick<TaskLine, 'code' | 'title' | 'total'> & { write: (line: TaskLine) => void },
   act: (report: Report) => Promise<T>,

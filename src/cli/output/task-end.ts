@@ -1,4 +1,4 @@
-/** How a task ended, read out of what it gave: reports on the way say how far it was, and the end is the truth. */
+/** Derives a task's final counts from its result, which takes precedence over earlier progress reports. */
 import { isBeltError, type Outcome } from '../../errors.ts';
 
 export interface TaskStanding {
@@ -8,23 +8,23 @@ export interface TaskStanding {
   note: string;
 }
 
-/** The end of a task that gave `result`: its outcomes counted where it has any, else all but the reported failures. */
+/** Counts the outcomes in `result`. If it has none, everything except the reported failures counts as done. */
 export function endOf(standing: Readonly<TaskStanding>, result: unknown): TaskStanding {
   const outcomes = outcomesIn(result);
   if (outcomes.length > 0) {
     const done = outcomes.filter(({ ok }) => ok).length;
     return { done, failed: outcomes.length - done, total: outcomes.length, note: '' };
   }
-  // Where the number was not known, what was reported counts steps on the way.
+  // Without a known total, the reported count refers to intermediate steps.
   return { ...standing, done: standing.total === null ? 0 : standing.total - standing.failed, note: '' };
 }
 
-/** The end of a task that threw: as far as it was, and why it went no farther. */
+/** Returns the last progress of a task that threw, marked as interrupted or failed. */
 export function cutShort(standing: Readonly<TaskStanding>, error: unknown): TaskStanding {
   return { ...standing, note: isBeltError(error, 'interrupted') ? 'interrupted' : 'failed' };
 }
 
-/** The outcomes that a result is, or that stand in its fields. */
+/** Collects the outcomes from an array result, or from the arrays in a result's fields. */
 function outcomesIn(result: unknown): Outcome<unknown>[] {
   if (typeof result !== 'object' || result === null) return [];
   const lists = Array.isArray(result) ? [result as unknown[]] : Object.values(result).filter(Array.isArray);

@@ -1,14 +1,14 @@
-/** `--watch`: a list again and again, on a cleared screen. */
+/** `--watch` repeatedly clears the screen and prints a list. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { EXIT } from '../../errors.ts';
 import type { Ui } from './ui.ts';
 
-/** The time between two looks, ms. */
+/** The refresh interval, in ms. */
 const PAUSE_MS = 2_000;
 const CLEAR = '\u001b[H\u001b[2J\u001b[3J';
 
-/** Runs `look` until the signal fires. What fails is shown, and may be mended by the next look. */
+/** Runs `look` repeatedly until the signal aborts. Errors are printed, and the next refresh retries. */
 export async function watch(
   look: () => Promise<unknown>,
   ui: Ui,

@@ -6,7 +6,7 @@ import { GroupEntry } from '../../planning/groups/specification.ts';
 import { parseTopology } from '../../planning/topology/parse.ts';
 import { verbatim } from '../../workspace/hints/command-line.ts';
 
-/** By group. Throws `usage` and `topology`. */
+/** Returns the sizes by group name. Throws `usage` and `topology`. */
 export function readSizes(words: readonly string[]): Record<string, string> {
   const sizes = words.map((text) => {
     const [, name, size] = /^([a-z][a-z0-9-]*)=(\d+(?:[/+]\d+)*)$/.exec(text) ?? [];

@@ -6,7 +6,7 @@ import { counted } from '../output/document.ts';
 import type { Columns } from '../output/table.ts';
 import type { Ui } from '../output/ui.ts';
 
-/** Rows of closed paths shown; `--json` has all. */
+/** The maximum number of blocked connections to print. `--json` lists all. */
 const ROWS_SHOWN = 40;
 
 const CLOSED: Columns<ReturnType<typeof closedTogether>[number]> = {

@@ -20,7 +20,7 @@ export interface OutcomeWords<T> {
 
 type Done<T> = Outcome<T> & { readonly ok: true };
 
-/** Prints the outcomes. Throws the error that the failures among them make. */
+/** Prints the outcomes. Throws a combined error if any failed. */
 export function reportOutcomes<T>(ctx: Context, outcomes: readonly Outcome<T>[], words: OutcomeWords<T>): void {
   const documents = outcomes.map((outcome) => ({
     ...outcomeDocument(outcome),

@@ -45,7 +45,7 @@ export function showSteps(ctx: Context, steps: readonly Step[], warnings: readon
   });
 }
 
-/** The plan of a dry run, else a line for each step that was done; as JSON `{ steps, warnings, done }`. */
+/** Prints the plan of a dry run, or one line per completed step. The JSON form is `{ steps, warnings, done }`. */
 export function showChanged(ctx: Context, changed: Changed, services?: ServiceHealth | null): number {
   const { steps, done } = changed;
   if (!done) return showPreview(ctx, changed);
