@@ -1,14 +1,14 @@
-/** What the configuration files in force do with their reader's credentials and machines. */
+/** Finds the values in configuration files that affect the user's credentials or machines. */
 import { effectOf, type OptionEffect, STARTS } from '../machines/option-effects.ts';
 import { isSecretKey, withoutSecrets } from './config-problem.ts';
 import { claimHash, type FileClaim } from './consent.ts';
 import { inForce, type Settings, type Sourced } from './settings.ts';
 import { type DriverBlock, TOP_LEVEL } from './top-level-keys.ts';
 
-/** Most elements of a list that are shown. */
+/** The maximum number of list elements to show. */
 const SHOWN_MAX = 5;
 
-/** The claims in force in `project` (its folder) for the driver, and of the top level, in the order of the keys. */
+/** Returns the active top-level and driver claims in key order. `project` is the project directory. */
 export function claimsOf(settings: Settings, driver: DriverBlock | null, project: string): FileClaim[] {
   const top = Object.entries(TOP_LEVEL).map(
     ([key, schema]) => [key, schema, settings.top[key as keyof typeof TOP_LEVEL]] as const,
@@ -25,7 +25,7 @@ export function claimsOf(settings: Settings, driver: DriverBlock | null, project
 
 type Images = Readonly<Record<string, { readonly image?: string | number | undefined }>>;
 
-/** Images that groups of a cluster file name. */
+/** Returns a claim for each image that a group in the cluster file specifies. */
 export function imageClaims(groups: Images, file: string, project: string): FileClaim[] {
   return Object.entries(groups).flatMap(([name, { image }]) =>
     image === undefined ? [] : [claim(`groups.${name}.image`, STARTS, { value: String(image), source: file }, project)],

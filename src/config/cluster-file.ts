@@ -16,7 +16,7 @@ import { variableName } from './variables.ts';
 import { type DriverBlock, TOP_LEVEL } from './top-level-keys.ts';
 import { BackupEntry } from '../planning/backups/specification.ts';
 
-/** Keys that stand beside those of `.belt.yml`. */
+/** The keys that a cluster file accepts in addition to those of `.belt.yml`. */
 export const CLUSTER_KEYS = {
   cluster: v.pipe(
     v.string(),
@@ -30,29 +30,29 @@ export const CLUSTER_KEYS = {
 } as const;
 
 export interface Declaration {
-  /** Null: the current one. */
+  /** The cluster's name, or null for the current cluster. */
   readonly cluster: string | null;
   readonly groups: Readonly<Record<string, GroupEntry>>;
   readonly limits: Limits;
   readonly loadBalancers: BalancerEntries;
   readonly backup?: BackupEntry | undefined;
-  /** What goes into the configuration of the cluster. */
+  /** The values to store in the cluster's configuration. */
   readonly config: readonly ConfigValue[];
 }
 
-/** The file as settings read it: without what only groups are made of. */
+/** Returns the file as a source of settings, ignoring the keys that are specific to cluster files. */
 export function configOf(file: ConfigFile): ConfigFile {
   return { ...file, foreign: Object.keys(CLUSTER_KEYS) };
 }
 
-/** The cluster that a file names, whatever else is wrong with it; undefined where it names none. */
+/** Returns the cluster name in a file, even if the file is otherwise invalid. Undefined if it specifies none. */
 export function clusterNamedIn(content: string): string | undefined {
   const name = valueAt(toData(readYaml(content).root, keepSpelling), ['cluster']);
   // A file with a syntax error still names its cluster.
   return name === undefined || name === null ? /^cluster: *['"]?([a-z0-9-]+)/m.exec(content)?.[1] : String(name);
 }
 
-/** Throws `config` with every mistake at once, each with line and column. */
+/** Parses a cluster file. Throws `config` with all problems, each with its line and column. */
 export function readClusterFile(file: ConfigFile, blocks: readonly DriverBlock[]): Declaration {
   const whole = { ...file, columns: true };
   const { values, problems } = readConfigFile(whole, { ...TOP_LEVEL, ...CLUSTER_KEYS }, blocks);
@@ -89,7 +89,7 @@ function unknownGroups(file: ConfigFile, balancers: BalancerEntries, entries: De
 
 const isAboutLimit = ({ message }: ConfigProblem): boolean => message.includes('exceeds the limit');
 
-/** Where a group stands, `belt.cluster.yml:6:3`, for what only its cloud finds wrong with it. */
+/** Returns a group's position, such as `belt.cluster.yml:6:3`, for errors that only the cloud can detect. */
 export const placeOfGroup = (file: ConfigFile, group: string): string => placeOfKey(file, ['groups', group]);
 
 function placeOfKey({ name, content }: ConfigFile, path: readonly string[]): string {
@@ -99,13 +99,13 @@ function placeOfKey({ name, content }: ConfigFile, path: readonly string[]): str
   return `${name}:${line}:${col}`;
 }
 
-/** Line and column of a mistake as one number. */
+/** Combines a problem's line and column into a sort key. */
 function offsetOf({ place }: ConfigProblem): number {
   const [column = 0, line = 0] = place.split(':').reverse().map(Number);
   return line * 100_000 + column;
 }
 
-/** The file may lie in a repository; what opens a cloud may not. */
+/** Rejects secrets, because the file may be committed to a repository. */
 function secretProblem({ block, key, place, value }: ConfigValue): ConfigProblem[] {
   if (block === null && key === 'notify' && typeof value === 'object')
     return Object.keys(value ?? {}).flatMap((inner) => secretProblem({ block: key, key: inner, place, value: null }));
@@ -121,14 +121,14 @@ function secretProblem({ block, key, place, value }: ConfigValue): ConfigProblem
 const GROUP_KEYS =
   'role topology count size regions names image spot labels spread move_volumes packages files setup setup_timeout source content mode owner run update heal canary parallel surge healthy_for on_failure after budget breaker machines price group ports health port path proxy_protocol to every keep last daily weekly monthly endpoint instance_role recipients';
 
-/** An unknown key of a group, with the one that may have been meant. */
+/** Adds a suggestion to an unknown-key error. */
 function nearMiss(problem: ConfigProblem): ConfigProblem {
   const [, key] = /^(?:groups|limits|backup|load_balancers)\..*?([^.]+): unknown key$/.exec(problem.message) ?? [];
   const near = key === undefined ? null : closest(key, GROUP_KEYS.split(' '));
   return near === null ? problem : { ...problem, message: `${problem.message}. Did you mean ${near}?` };
 }
 
-/** Groups as a cluster file, every value written out. */
+/** Formats a declaration as a cluster file with all defaults filled in. */
 export function writtenOut(declaration: Omit<Declaration, 'cluster'> & { readonly cluster: string }): string {
   const { cluster, groups, limits, loadBalancers, config } = declaration;
   const document = new Document({ cluster });
@@ -141,7 +141,7 @@ export function writtenOut(declaration: Omit<Declaration, 'cluster'> & { readonl
   return document.toString({ lineWidth: 120 });
 }
 
-/** The file with other sizes of groups in it, all else as it was written. Throws `usage` for a group that it lacks. */
+/** Changes group sizes and preserves the rest of the file. Throws `usage` for an unknown group. */
 export function scaled(content: string, sizes: Readonly<Record<string, string>>): string {
   return Object.entries(sizes).reduce((text, [group, size]) => {
     const [key, value] = /\D/.test(size) ? ['topology', size] : ['count', Number(size)];
@@ -155,7 +155,7 @@ export function scaled(content: string, sizes: Readonly<Record<string, string>>)
 const groupIn = (content: string, group: string): unknown =>
   valueAt(configData({ name: CLUSTER_FILE, content }), ['groups', group]);
 
-/** Managers have a topology, workers a count: the size that was meant, in the other form. */
+/** Builds the error for the wrong kind of size, and suggests a topology for managers or a count for workers. */
 function noSuchSize(entry: unknown, group: string, size: string): BeltError {
   const [key, other] = /\D/.test(size) ? (['topology', 'count'] as const) : (['count', 'topology'] as const);
   const held = valueAt(entry, [other]);
@@ -170,7 +170,7 @@ function noSuchSize(entry: unknown, group: string, size: string): BeltError {
   });
 }
 
-/** The file without those groups; comments elsewhere stay. Throws `usage` for a group that it lacks. */
+/** Removes groups from the file and preserves other comments. Throws `usage` for an unknown group. */
 export function withoutGroups(content: string, names: readonly string[]): string {
   const missing = names.find((name) => groupIn(content, name) === undefined);
   if (missing !== undefined) throw noGroup(missing);
@@ -181,10 +181,10 @@ export function withoutGroups(content: string, names: readonly string[]): string
     .reduce((text, name) => editYaml(text, ['groups', name], undefined), content);
 }
 
-/** What the machines of a group are made of: what a rollback takes back. */
+/** The machine settings of a group that a rollback reverts. */
 export const MADE_OF = ['size', 'image', 'spot', 'regions'] as const;
 
-/** The file with a group's machines made of what they were made of before. Throws `usage` for one that it lacks. */
+/** Reverts a group's machine settings in the file to those of `before`. Throws `usage` for an unknown group. */
 export function rolledBack(
   content: string,
   name: string,
@@ -208,12 +208,12 @@ function noGroup(name: string): BeltError {
 export interface ConfigChange {
   /** `region`, `ec2.disk_gb`. */
   readonly key: string;
-  /** Undefined: it is not set. `(set)` for each secret here and below. */
+  /** Undefined if the key is not set. Secrets appear as `(set)`, here and in `becomes`. */
   readonly was: unknown;
   readonly becomes: unknown;
 }
 
-/** The cluster's configuration with the declared values in it, and what changes by that; comments stay. */
+/** Merges the declared values into the cluster's configuration and lists the changes. Preserves comments. */
 export function declaredConfig(
   content: string,
   values: readonly ConfigValue[],

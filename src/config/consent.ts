@@ -1,4 +1,4 @@
-/** What this user has said about values in configuration files. A yes is for one value of one key in one project. */
+/** Records the user's consent to values in configuration files. Consent covers one value of one key in one project. */
 import { appendFileSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 
@@ -7,7 +7,7 @@ import { userFolder } from '../files/user-folders.ts';
 import { needOwnFolder } from '../files/own-folder.ts';
 import type { OptionEffect } from '../machines/option-effects.ts';
 
-/** A value out of a file that does something to its reader. */
+/** A configuration file value that requires the user's consent or a warning. */
 export interface FileClaim {
   /** `ec2.endpoint`, `ssh_keys`. */
   readonly key: string;
@@ -16,15 +16,15 @@ export interface FileClaim {
   readonly first: OptionEffect['first'];
   /** `sends your credentials to https://cloud.example`. */
   readonly does: string;
-  /** Of {@link claimHash}. */
+  /** The result of {@link claimHash}. */
   readonly hash: string;
 }
 
-/** Names what a yes is for: project, key and value. */
+/** Identifies a consent by project, key and value. */
 export const claimHash = (...what: readonly unknown[]): string =>
   process.getBuiltinModule('node:crypto').createHash('sha256').update(JSON.stringify(what)).digest('hex');
 
-/** Says which cluster it is by its SSH key: the maker of the key is let in by all machines. */
+/** Builds the claim for a cluster, identified by its SSH key. The key's creator can log in to all machines. */
 export function clusterClaim(name: string, publicKey: string): FileClaim {
   return {
     key: 'cluster',
@@ -38,11 +38,11 @@ export function clusterClaim(name: string, publicKey: string): FileClaim {
 /** The first line of the file is JSON. belt 0.2 reads it as a consent that matches nothing. */
 const HEADER = { version: 1 } as const;
 
-/** What this user has said yes to, or was told of: one file for all projects, outside of them. */
+/** The claims that the user has accepted or been warned about. One file, stored outside projects, covers them all. */
 export class Consents {
-  /** Null: the environment names no home, so nothing is remembered. */
+  /** Null if the environment has no home directory. Nothing is persisted in that case. */
   readonly #file: string | null;
-  /** Hashes of what was said in this process. */
+  /** The hashes of the claims recorded by this process. */
   readonly #said = new Set<string>();
 
   constructor(env: Readonly<Record<string, string | undefined>>) {
@@ -50,12 +50,12 @@ export class Consents {
     this.#file = folder && path.join(folder, 'consents');
   }
 
-  /** Whether what is said now is known to the next process. */
+  /** Whether consents persist across processes. */
   get areKept(): boolean {
     return this.#file !== null;
   }
 
-  /** Those of the claims that nothing was said about yet. Throws `refused` where others may write in the folder. */
+  /** Returns the claims that are not recorded yet. Throws `refused` if other users can write to the directory. */
   without(claims: readonly FileClaim[]): FileClaim[] {
     const open = claims.filter(({ hash }) => !this.#said.has(hash));
     if (open.length === 0) return open;
@@ -76,7 +76,7 @@ export class Consents {
     }
   }
 
-  /** Remembers the claims; the key stands beside each hash for people who read the file. */
+  /** Records the claims. Each hash is followed by its key to keep the file readable. */
   add(claims: readonly FileClaim[]): void {
     const fresh = this.without(claims);
     for (const { hash } of fresh) this.#said.add(hash);

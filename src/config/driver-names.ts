@@ -1,4 +1,4 @@
-/** Drivers as people and other tools call them. Pure. */
+/** Suggests drivers for misspelled names and for the names that other tools use. Pure. */
 import { BeltError } from '../errors.ts';
 import { closest } from '../input/closest.ts';
 
@@ -20,14 +20,14 @@ const OTHERS: Readonly<Record<string, string>> = {
   virtualbox: 'local',
 };
 
-/** The driver of `known` that is meant by a name that none has; undefined where that cannot be told. */
+/** Suggests a driver in `known` for an unknown name. Returns undefined if there is no close match. */
 export function driverMeant(name: string, known: readonly string[]): string | undefined {
   const said = name.toLowerCase();
   const other = Object.hasOwn(OTHERS, said) ? OTHERS[said] : undefined;
   return other ?? closest(said, known) ?? undefined;
 }
 
-/** `config` for a name that no driver has. */
+/** Builds the `config` error for an unknown driver. */
 export function unknownDriver(name: string, known: readonly string[]): BeltError {
   const meant = driverMeant(name, known);
   const near = meant === undefined ? '' : `. Did you mean ${meant}?`;

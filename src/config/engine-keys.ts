@@ -1,4 +1,4 @@
-/** What `engine_config` may say: keys of Docker Engine's daemon.json, checked before it sees them. */
+/** The daemon.json keys allowed in `engine_config`. They are validated before Docker Engine reads them. */
 import * as v from 'valibot';
 
 import { hasEffect } from '../machines/option-effects.ts';
@@ -42,7 +42,7 @@ const Keys = v.strictObject(
       : 'must be a mapping of daemon.json keys',
 );
 
-/** Part of a machine's daemon.json: these keys are as given, all others stay as the host has them. */
+/** Overrides for a machine's daemon.json. The host's other keys are preserved. */
 export const EngineConfig = v.pipe(
   Keys,
   hasEffect({

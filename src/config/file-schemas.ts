@@ -1,4 +1,4 @@
-/** The whole of each configuration file as one schema: what the published JSON Schemas are made of. */
+/** The complete schema of each configuration file, used to generate the published JSON Schemas. */
 import * as v from 'valibot';
 
 import { CLUSTER_KEYS } from './cluster-file.ts';
@@ -7,7 +7,7 @@ import { type DriverBlock, TOP_LEVEL } from './top-level-keys.ts';
 
 type Entries = Readonly<Record<string, v.GenericSchema>>;
 
-/** Every key may be left out. */
+/** Makes every key optional. */
 function open(entries: Entries): Record<string, v.GenericSchema> {
   return Object.fromEntries(Object.entries(entries).map(([key, schema]) => [key, v.optional(schema)]));
 }

@@ -1,4 +1,4 @@
-/** The cluster file that `belt init` writes: the choices made, and what else could be chosen as comments. Pure. */
+/** The cluster file that `belt init` writes, with the chosen values and further options as comments. Pure. */
 
 export interface FirstFile {
   readonly cluster: string;
@@ -8,11 +8,11 @@ export interface FirstFile {
   readonly size: string;
   readonly workers: number;
   readonly workerSize: string;
-  /** From where the operator reaches the machines; null: the driver makes no rules, or it is not known. */
+  /** The operator's source address. Null if it is unknown, or if the driver creates no firewall rules. */
   readonly allowFrom: string | null;
 }
 
-/** Regions to begin with, where nothing names any. */
+/** The default regions for each driver. */
 export const FIRST_REGIONS: Readonly<Record<string, string>> = {
   digitalocean: 'nyc3,sfo3,tor1',
   ec2: 'us-east-1a,us-east-1b,us-east-1c',

@@ -1,4 +1,4 @@
-/** Keys of the configuration that say how a cluster's machines meet, and who else is let in. */
+/** Configuration keys for connectivity between a cluster's machines, and for external access. */
 import * as v from 'valibot';
 
 import { parseCidr } from '../net/cidr.ts';
@@ -9,7 +9,7 @@ const Network = v.pipe(
   v.string(),
   v.check((text) => parseCidr(text)?.family === 4, 'must be an IPv4 address or a network such as 203.0.113.0/24'),
 );
-/** How an address of a machine is named for all machines at once. */
+/** A selector that picks one address on each machine. */
 const Chosen = v.pipe(
   v.string(),
   v.regex(
@@ -28,17 +28,17 @@ const Pool = v.pipe(
 const list = <S extends v.GenericSchema>(item: S, most: number) => v.pipe(v.array(item), v.maxLength(most));
 
 export const NETWORK_KEYS = {
-  /** How engines meet: by private addresses, or over a mesh; `auto` chooses by where the machines stand. */
+  /** Whether engines connect over private addresses or a mesh. `auto` decides from the machines' locations. */
   network: v.picklist(['auto', 'private', 'mesh'], 'must be auto, private or mesh'),
   allow_from: v.unwrap(FIREWALL_KEYS.allow_from),
-  /** Who reaches the managers' 2378 from other networks: each member by its address, or every address. */
+  /** The sources in other networks that may reach port 2378 on managers: member addresses only, or any address. */
   members_from: v.picklist(['listed', 'anywhere'], 'must be listed or anywhere'),
-  /** Addresses from which members without one of their own come: a NAT gateway's. */
+  /** The source addresses of members without a public address, such as a NAT gateway's. */
   member_addresses: list(Network, 100),
   open: v.unwrap(FIREWALL_KEYS.open),
   open_from: v.unwrap(FIREWALL_KEYS.open_from),
   open_on: v.unwrap(FIREWALL_KEYS.open_on),
-  /** Sets of networks that meet by private addresses (peering, routing, a VPN of yours), each `A+B`. */
+  /** Sets of networks whose private addresses are connected by peering, routing or a VPN, each as `A+B`. */
   peered_networks: list(
     v.pipe(v.string(), v.regex(/^[^\s+]+(\+[^\s+]+)+$/, 'must be networks such as ec2:vpc-1+ec2:vpc-2')),
     50,
@@ -52,7 +52,7 @@ export const NETWORK_KEYS = {
     ),
     hasEffect({ first: 'tell', does: 'uses your own SSH keys to connect through' }),
   ),
-  /** An HTTP proxy by which machines without a way out of their own fetch packages, the engine and images. */
+  /** An HTTP proxy through which machines without internet access download packages, the engine and images. */
   machine_proxy: v.pipe(
     v.string(),
     v.regex(/^http:\/\/[A-Za-z0-9][A-Za-z0-9.-]*(:\d{1,5})?\/?$/, 'must be http://HOST:PORT'),
@@ -64,11 +64,11 @@ export const NETWORK_KEYS = {
   listen_address: Chosen,
   data_path_address: Chosen,
   data_path_port: v.unwrap(FIREWALL_KEYS.data_path_port),
-  /** Where Docker takes the networks of overlays from. */
+  /** The address pools from which Docker allocates overlay networks. */
   default_address_pool: list(Pool, 8),
 } as const;
 
-/** `A+B` as the set that it stands for. */
+/** Splits each `A+B` into its networks. */
 export function peeringsOf(texts: readonly string[]): string[][] {
   return texts.map((text) => text.split('+'));
 }

@@ -1,4 +1,4 @@
-/** The configuration as it may leave this computer. Pure. */
+/** Produces a configuration without secrets, which can safely leave this computer. Pure. */
 import { stringify } from 'yaml';
 
 import { keepSpelling } from '../input/yaml.ts';
@@ -19,7 +19,7 @@ export const operatorComment = (keys: Block): string =>
 export const operatorKeysIn = (content: string): string[] =>
   content.split('\n').flatMap((line) => (line.startsWith(OPERATOR_COMMENT) ? line.slice(OPERATOR_COMMENT.length) : []));
 
-/** What these files say together, a later one above those before it, as one file without secrets. */
+/** Merges the files into one without secrets. Later files override earlier ones. */
 export function portableConfig(contents: readonly string[]): string {
   const all: Block = {};
   for (const content of contents) {

@@ -1,4 +1,4 @@
-/** Keys of the configuration outside the drivers' blocks, and what a driver says about its block. */
+/** The top-level configuration keys, and the interface that describes a driver's block. */
 import { createHash } from 'node:crypto';
 import * as v from 'valibot';
 
@@ -18,7 +18,7 @@ const Region = v.pipe(
   ),
 );
 
-/** A public key line as `ssh-keygen -l` names it; its comment proves nothing. */
+/** Formats a public key with its fingerprint, like `ssh-keygen -l`. The key's comment alone proves nothing. */
 function keyName(line: string): string {
   const [type = '', blob = '', ...comment] = line.split(' ');
   const digest = createHash('sha256').update(Buffer.from(blob, 'base64')).digest('base64').replace(/=+$/, '');
@@ -40,7 +40,7 @@ export const TOP_LEVEL = {
   image: Name,
   ssh_user: SshUser,
   ssh_key_fingerprint: Name,
-  /** Public key lines that may log in besides the cluster's own. */
+  /** Public keys that may log in, in addition to the cluster's key. */
   ssh_keys: v.pipe(
     v.array(
       v.pipe(v.string(), v.regex(/^(ssh-|ecdsa-|sk-)\S+ [A-Za-z0-9+/=]+( .*)?$/, 'must be an OpenSSH public key')),
@@ -51,7 +51,7 @@ export const TOP_LEVEL = {
       show: (line) => keyName(String(line)),
     }),
   ),
-  /** Machines worked on at once over SSH. */
+  /** The number of machines to work on concurrently over SSH. */
   concurrency: v.pipe(
     v.number(),
     v.integer(),
@@ -64,7 +64,7 @@ export const TOP_LEVEL = {
   engine_version: v.pipe(v.string(), v.regex(/^[A-Za-z0-9.+:~-]{1,64}$/, 'must be a version such as 20.10.24+dfsg1-1')),
   /** Keys of daemon.json for the machines' engines. */
   engine_config: EngineConfig,
-  /** Give hosts of driver generic the names of their machines; left out, they keep their own. */
+  /** Whether the generic driver renames hosts after their machines. By default, hosts keep their names. */
   rename_hosts: v.boolean(),
   /** A script that installs Docker Engine instead of the machine's package manager. */
   engine_install_url: v.pipe(
@@ -73,11 +73,11 @@ export const TOP_LEVEL = {
     v.check(isConfidential, 'must start with https://, because the script runs as root'),
     hasEffect({ first: 'tell', does: 'installs Docker Engine as root with the script' }),
   ),
-  /** A file of the user's for cloud-init on new machines, from the project's folder. */
+  /** A cloud-init file for new machines, relative to the project directory. */
   cloud_init: v.pipe(Name, hasEffect({ first: 'tell', does: 'configures new machines as root with' })),
-  /** Nothing of the cluster is destroyed while this is true. */
+  /** Prevents belt from destroying any part of the cluster. */
   protected: v.boolean(),
-  /** A `create` of more machines than this, or dearer an hour, is asked about; in the currency of the cloud. */
+  /** `create` asks for confirmation above this number of machines, or this hourly price in the cloud's currency. */
   ask_above_machines: v.pipe(v.number(), v.integer(), v.minValue(0), v.maxValue(10_000)),
   ask_above_price: v.pipe(v.number(), v.minValue(0)),
   /** How long each program in `.belt/hooks` may take. */

@@ -1,22 +1,22 @@
-/** The environment's names for keys of the configuration, and those that belt does not read. */
+/** Maps configuration keys to environment variables, and detects unknown variables. */
 import { closest } from '../input/closest.ts';
 import { TOP_LEVEL, type DriverBlock } from './top-level-keys.ts';
 
-/** Keys of the book of 2016 that have another name now. */
+/** Keys that have been renamed since the original belt (2016). */
 const FORMER_KEYS: Readonly<Record<string, string>> = { access_token: 'token' };
 
-/** The name that a key has now, with or without its block. */
+/** Returns the current name of a key, which may include its block. */
 export function currentName(key: string): string {
   const [last = '', ...block] = key.split('.').reverse();
   return [...block.reverse(), FORMER_KEYS[last] ?? last].join('.');
 }
 
-/** The variable that gives a key beside those its users have already: `BELT_REGION`, `BELT_EC2_REGION`. */
+/** Returns belt's variable for a key, such as `BELT_REGION` or `BELT_EC2_REGION`. A cloud's usual ones also apply. */
 export function variableName(key: string, block?: string): string {
   return `BELT_${block === undefined ? '' : `${block}_`}${key}`.toUpperCase().replaceAll('-', '_');
 }
 
-/** Variables of belt's that are no keys of the configuration. */
+/** belt's variables that are not configuration keys. */
 const OTHER_VARIABLES: readonly string[] = [
   'BELT_ADDRESS_ECHO',
   'BELT_BACKUP_ACCESS_KEY_ID',
@@ -42,7 +42,7 @@ const OTHER_VARIABLES: readonly string[] = [
   'BELT_UPDATE_NOTICE',
 ];
 
-/** `BELT_…` variables that mean nothing to belt, each with the one that may have been meant. */
+/** Lists unknown `BELT_…` variables, each with a suggestion if there is a close match. */
 export function unknownVariables(
   env: Readonly<Record<string, string | undefined>>,
   drivers: readonly DriverBlock[],
