@@ -1,4 +1,4 @@
-/** Every certificate of a cluster that belt knows, and how each stands. */
+/** Lists a cluster's known certificates and their status. */
 import { readFileSync } from 'node:fs';
 
 import { readPem } from '../../certs/authority.ts';
@@ -12,7 +12,7 @@ import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 
 type Row = CallResult<'certs.list'>['certificates'][number];
-/** Of the roots of trust too; the serial of a machine's own, which no manager has issued, is not known. */
+/** A certificate, including root CAs. Managers do not issue machine certificates, so their serials are unknown. */
 export type Certificate = Omit<Row, 'role' | 'serial'> & {
   readonly role: Row['role'] | 'ca';
   readonly serial: string | null;
@@ -21,7 +21,7 @@ export type Certificate = Omit<Row, 'role' | 'serial'> & {
 const ROLES = ['ca', 'operator', 'manager', 'worker', 'machine'];
 const IN_FORCE = { revokedAt: null, caDropped: false };
 
-/** The CA's and the operator's own first, then those of nodes and machines by name, the newest of each first. */
+/** Lists the CA and operator certificates, then those of nodes and machines. Sorts by name, then newest first. */
 export async function listCertificates(ws: WorkspaceView): Promise<Certificate[]> {
   const cluster = ws.cluster();
   const all = await withSwarm(ws, cluster, async (swarm): Promise<Certificate[]> => {
@@ -39,14 +39,14 @@ export async function listCertificates(ws: WorkspaceView): Promise<Certificate[]
     );
 }
 
-/** In a word or two, at a time in ms since 1970. */
+/** Returns a certificate's status at `nowMs` (ms since 1970). */
 export function standing({ notAfter, revokedAt, caDropped }: Certificate, nowMs: number): string {
   if (revokedAt !== null) return 'revoked';
   if (caDropped) return 'CA replaced';
   return new Date(notAfter).getTime() < nowMs ? 'expired' : 'valid';
 }
 
-/** What lies here: the roots of trust, and the operator's own. */
+/** Reads the locally stored root certificates and the operator's certificate. */
 function own(files: ClusterFiles): Certificate[] {
   const roots = splitPem(readFileSync(files.caCertificate, 'utf8')).map((pem): Certificate => {
     const x509 = readPem(pem);
@@ -66,7 +66,7 @@ function own(files: ClusterFiles): Certificate[] {
   ];
 }
 
-/** What bootstrap gave machines that are no nodes. */
+/** Lists the certificates that bootstrap issued to machines that are not nodes. */
 function machines(swarm: Swarm, nodes: ReadonlySet<string | null>): Certificate[] {
   return swarm.cache.bootstrapped
     .filter((name) => !nodes.has(name))

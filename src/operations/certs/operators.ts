@@ -1,4 +1,4 @@
-/** Certificates of operators: a fresh one of one's own, one for another operator, the end of one. */
+/** Issues and revokes certificates for the current operator and for other operators. */
 import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
 
@@ -20,14 +20,14 @@ import type { ClusterState } from '../../state/state.ts';
 import { encodeState } from '../../state/state-file.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
 
-/** Another operator, whose certificate, key and root go into a folder. */
+/** Another operator, whose certificate, key and root certificate are written to a directory. */
 export interface Other {
   readonly name: string;
   readonly folder: string;
   readonly role: 'operator' | 'reader';
 }
 
-/** What was typed: whose certificate, for which folder, or whose is to end. */
+/** The command's arguments: the operator, the output directory, and whether to revoke. */
 interface OtherWish {
   readonly named: string | undefined;
   readonly out: string | undefined;
@@ -35,7 +35,7 @@ interface OtherWish {
   readonly role: Other['role'];
 }
 
-/** Null for one's own. Throws `usage` where the words do not fit each other. */
+/** Returns null for the current operator. Throws `usage` for conflicting arguments. */
 export function readOther(ws: WorkspaceView, { named, out, revoke, role }: OtherWish): Other | null {
   if (out !== undefined && (revoke || named === undefined))
     throw new BeltError(
@@ -53,16 +53,19 @@ export function readOther(ws: WorkspaceView, { named, out, revoke, role }: Other
 
 export interface IssuedOperator {
   readonly name: string;
-  /** Where certificate, key and root lie. */
+  /** The directory with the certificate, key and root certificate. */
   readonly folder: string;
   readonly serial: string;
-  /** ISO. */
+  /** The expiry time in ISO 8601 format. */
   readonly notAfter: string;
-  /** Earlier certificates of that operator that still hold; null where that is not known. */
+  /** The operator's earlier certificates that are still valid, or null if unknown. */
   readonly earlier: readonly Earlier[] | null;
 }
 
-/** Issues a certificate for `other`, or a new own one named `as`. Earlier ones stay valid, as they may be in use. */
+/**
+ * Issues a certificate for `other`, or for the current operator under the name `as`. Earlier certificates stay valid,
+ * because they may be in use.
+ */
 export async function issueCertificate(ws: Workspace, other: Other | null, as?: string): Promise<IssuedOperator> {
   if (other !== null) {
     const { folder } = other;
@@ -81,16 +84,16 @@ export async function issueCertificate(ws: Workspace, other: Other | null, as?: 
     issueOperator(files, access.authority, own, ws.ports.now());
     return { name: own, folder: files.folder, certificate: readFileSync(files.operatorCertificate, 'utf8') };
   });
-  // Only now, with the new certificate: the one before may be revoked.
+  // Connect with the new certificate to record it, because the previous one may be revoked.
   return { name, folder, ...(await recorded(ws, name, certificate)) };
 }
 
-/** What an operator needs, by the names that the files have in a cluster's folder. */
+/** The files that an operator needs, keyed by their names in a cluster folder. */
 export interface Handover extends Omit<IssuedOperator, 'folder'> {
   readonly files: Readonly<Record<string, string>>;
 }
 
-/** Makes a certificate for another operator, with what is known of the cluster. */
+/** Issues a certificate for another operator, and bundles it with the local cluster state. */
 export async function makeForOther(ws: Workspace, other: Pick<Other, 'name' | 'role'>): Promise<Handover> {
   const made = await withSwarmAccess(ws, (access) => Promise.resolve(give(ws, access, other)));
   return { ...made, ...(await recorded(ws, made.name, made.files['operator.crt'])) };
@@ -118,7 +121,7 @@ export async function revokeOperator(ws: WorkspaceView, which: string): Promise<
   return withSwarm(ws, ws.cluster(), async (swarm) => {
     const operators = await listOperators(swarm);
     const isName = operators.some(({ name }) => name === which);
-    // A slip of the finger must not look like a revoked certificate.
+    // A typo must not look like a successful revocation.
     if (!isName && !operators.some(({ serial }) => serial === which))
       throw new BeltError('failed', `No operator certificate has the name or serial number ${which}`, {
         hint: cmd`belt certs ls`,
@@ -136,7 +139,7 @@ export async function revokeOperator(ws: WorkspaceView, which: string): Promise<
   });
 }
 
-/** Readers are told from operators by this in the cluster's list, which agents of 0.2 keep too. */
+/** The name prefix that distinguishes readers from operators in the certificate list, also with 0.2 agents. */
 const READER = 'reader.';
 
 function checkName(name: string, role: Other['role']): void {
@@ -150,7 +153,7 @@ function checkName(name: string, role: Other['role']): void {
     });
 }
 
-/** What machines boot with has the private key of their first contact, and what the user's own file says. */
+/** Removes user data, which contains the private key for the first connection and the user's cloud-init file. */
 function withoutUserData(state: Readonly<ClusterState>): ClusterState {
   const orders = Object.entries(state.orders).map(([id, order]) => [id, { ...order, contact: undefined }] as const);
   return { ...state, orders: Object.fromEntries(orders) };
@@ -166,7 +169,7 @@ function give(ws: WorkspaceView, access: SwarmAccess, { name: called, role }: Pi
     { cluster: access.cluster.id, role, name },
     { nowMs: ws.ports.now() },
   );
-  // With what is known of machines and managers the folder is a cluster's own, and belt takes it as it is.
+  // With the machine and manager records, belt can use the directory as a cluster folder without changes.
   const { state, folder } = ws.cluster().files;
   const known = [state, path.join(folder, 'agents.json')].filter(existsSync);
   const textOf = (file: string): string =>

@@ -11,7 +11,7 @@ export type Here = Pick<Ports, 'cwd' | 'env'>;
 
 const PLAIN = /^[a-z0-9][\w.-]*$/i;
 
-/** Nothing where it cannot be read: a Tab is no place for errors. */
+/** Returns empty lists for unreadable state, because completion must not print errors. */
 export function knownNames({ cwd, env }: Here) {
   const orNone = (read: () => readonly string[]): readonly string[] => {
     try {

@@ -1,8 +1,8 @@
-/** What has machines that are there follow a changed configuration; new ones have it by themselves. Pure. */
+/** Finds the command that applies a configuration change to existing machines. New ones get it automatically. Pure. */
 import { compressNames } from '../../range/compress.ts';
 import { beltLine } from '../../workspace/hints/command-line.ts';
 
-/** Keys that rules in front of machines depend on. */
+/** Keys that affect firewall rules. */
 const RULES: ReadonlySet<string> = new Set([
   'allow_from',
   'open',
@@ -15,10 +15,10 @@ const RULES: ReadonlySet<string> = new Set([
   'nfs',
   'generic.network',
 ]);
-/** Keys that a bootstrap takes to a machine. */
+/** Keys that bootstrap applies to a machine. */
 const CARRIED: ReadonlySet<string> = new Set(['engine_config', 'machine_proxy', 'certificate_lifetime', 'raft']);
 
-/** What a swarm keeps until a line of its own changes it. */
+/** Keys that require a dedicated command to change a running swarm. */
 const OF_A_SWARM: Readonly<Record<string, string>> = {
   engine: 'belt swarm upgrade --help',
   network: 'belt network migrate --help',
@@ -27,10 +27,10 @@ const OF_A_SWARM: Readonly<Record<string, string>> = {
 /** The command to run after `key` (`ec2.open`) has changed, or null. `nodes` counts the machines with an agent. */
 export function lineToFollow(key: string, machines: number, nodes: readonly string[]): string | null {
   if (key.split('.')[0] === 'notify') return nodes.length === 0 ? null : 'belt notify enable';
-  // In a driver's block `network` is where machines stand, not how engines meet.
+  // In a driver's block, `network` is the machines' network, not the connection mode between engines.
   const word = key.endsWith('.network') ? key : (key.split('.').at(-1) ?? '');
   const bootstrap = nodes.length === 0 ? null : beltLine(['bootstrap', compressNames(nodes)]);
-  // Rules let members of a common network in by their private addresses, by which agents dial that know of it.
+  // The rules allow private addresses within a shared network, and agents only use them once they know that network.
   if (['peered_networks', 'generic.network', 'nfs'].includes(word) && bootstrap !== null)
     return `belt network apply && ${bootstrap}`;
   if (RULES.has(word)) return machines === 0 ? null : 'belt network apply';

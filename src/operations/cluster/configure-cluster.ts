@@ -1,4 +1,4 @@
-/** Clusters made, and configured. */
+/** Creates and configures clusters. */
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 
@@ -36,7 +36,7 @@ export async function makeCluster(
   const { home } = ws;
   const files = clusterFiles(home, name);
   const blocks = await ws.blocks();
-  // Read and refuse first: a cluster with a configuration that is wrong is not made.
+  // Validate first, so that no cluster is created with an invalid configuration.
   const before = readOrNone(files.config);
   const config = editConfig(before, words, blocks, '', path.relative(ws.ports.cwd, files.config));
   refuseUnfit(words, blocks, '');
@@ -61,18 +61,18 @@ export async function makeCluster(
 }
 
 export interface Configured {
-  /** It was so already. */
+  /** Whether the configuration already had these values. */
   readonly already: boolean;
-  /** Lines that have machines that are there follow. */
+  /** Commands that apply the change to existing machines. */
   readonly next: readonly string[];
 }
 
-/** Sets keys (`KEY=` removes one); the cluster `default` is made where it is missing. Throws `usage`, `config`. */
+/** Sets keys (`KEY=` removes one). Creates the `default` cluster if it is missing. Throws `usage`, `config`. */
 export async function configureCluster(ws: Workspace, assignments: readonly string[]): Promise<Configured> {
   refuseSpoken(assignments);
   const blocks = await ws.blocks();
   const given = await resolveMe(ws, assignments);
-  // A configuration that is wrong is what this command mends.
+  // Tolerate an invalid configuration, because this command is used to fix it.
   const settings = await ws.settings().catch(() => null);
   const driver = settings?.driver ?? '';
   const typed = editConfig('', given, blocks, driver);
@@ -96,7 +96,7 @@ export async function configureCluster(ws: Workspace, assignments: readonly stri
   return { already, next: already ? [] : linesToFollow(ws, words) };
 }
 
-/** Throws `config` for a `region` or `image` that the driver, as the words leave it, could not read in any command. */
+/** Throws `config` for a `region` or `image` that the resulting driver would reject in every command. */
 function refuseUnfit(words: readonly string[], blocks: readonly DriverBlock[], driver: string): void {
   const named = words.findLast((word) => word.startsWith('driver='))?.slice('driver='.length) ?? driver;
   const block = blocks.find(({ name }) => name === named);
@@ -108,7 +108,7 @@ function refuseUnfit(words: readonly string[], blocks: readonly DriverBlock[], d
   if (problems.length > 0) throw configError(problems);
 }
 
-/** Warns of keys that were just set while another value stays in force. */
+/** Warns about keys that were just set but are overridden by another source. */
 async function tellOverruled(ws: Workspace, words: readonly string[]): Promise<void> {
   // The settings of `ws` are those from before the change.
   const settings = await new Workspace(ws.ports, SILENT, ws.choice, ws.command).settings().catch(() => null);
@@ -122,7 +122,7 @@ async function tellOverruled(ws: Workspace, words: readonly string[]): Promise<v
   }
 }
 
-/** Throws `usage` with the right line for `region sgp1`, `region = sgp1` and `region: sgp1`. */
+/** Throws `usage` with a corrected command for `region sgp1`, `region = sgp1` and `region: sgp1`. */
 function refuseSpoken(assignments: readonly string[]): void {
   const isWritten = assignments.every((word) => /^[^=]+=/.test(word));
   const spoken = isWritten ? null : /^([a-z][\w.]*?)(?: ?[:=] ?| )([\w.:,/-]+)$/.exec(assignments.join(' '));
@@ -159,7 +159,7 @@ function linesToFollow(ws: WorkspaceView, words: readonly string[]): string[] {
   return [...new Set(next)];
 }
 
-/** Makes `name` the current cluster; false where it is that already. Throws `unknown_cluster`. */
+/** Selects `name` as the current cluster. Returns false if it already is. Throws `unknown_cluster`. */
 export function useCluster({ home }: WorkspaceView, name: string): boolean {
   viewCluster(home, name);
   const current = readCurrent(home);
@@ -176,7 +176,7 @@ export interface SettingRow {
   readonly source: string;
 }
 
-/** The configuration in force; with `trust` the user says yes to all that its files do. Throws `config`. */
+/** Returns the effective configuration. `trust` records consent to every effect of its files. Throws `config`. */
 export async function configurationOf(
   ws: WorkspaceView,
   trust: boolean,

@@ -1,4 +1,4 @@
-/** The clusters of a folder, each in one line. */
+/** Summarizes each cluster in a project. */
 import { existsSync } from 'node:fs';
 
 import { runAll } from '../../concurrency/run-all.ts';
@@ -10,7 +10,7 @@ import { type ClusterSummary, summarizeCluster } from './cluster-summary.ts';
 
 const CLUSTERS_AT_ONCE = 8;
 
-/** At once, so that managers that do not answer hold up their own cluster alone. Tells of one that cannot be read. */
+/** Queries clusters concurrently, so unreachable managers delay only their own. Warns about unreadable clusters. */
 export async function describeClusters(ws: WorkspaceView): Promise<ClusterSummary[]> {
   const current = readCurrent(ws.home);
   const names = existsSync(ws.home.folder) ? namesIn(ws.home) : [];

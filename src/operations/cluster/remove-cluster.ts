@@ -1,4 +1,4 @@
-/** The end of a cluster: machines, what hangs on them, then all that is known of it, keys and CA included. */
+/** Removes a cluster: its machines, their cloud resources, and then its local state, including keys and CA. */
 import { readdirSync, rmSync } from 'node:fs';
 import path from 'node:path';
 
@@ -34,15 +34,15 @@ import { endDryRun, stepOn } from '../../workspace/propose.ts';
 import { type DissolveChoice, guardForeignSwarm } from './foreign-swarm.ts';
 
 export interface RemoveClusterChoice extends DissolveChoice {
-  /** Even if a cloud does not answer, or may still make what was asked for. */
+  /** Continue even if a cloud is unreachable, or may still be creating machines. */
   readonly force: boolean;
-  /** What becomes of snapshots; they stop the removal where nothing is said. */
+  /** What happens to snapshots. If unspecified, existing snapshots block the removal. */
   readonly snapshots?: 'keep' | 'remove' | undefined;
   /** What happens to the local backups and their key. Default: keep. */
   readonly backups?: 'keep' | 'remove' | undefined;
 }
 
-/** What is there, looked at before the question. */
+/** The resources found before the confirmation prompt. */
 interface Found {
   readonly cluster: ClusterView;
   readonly machines: readonly Machine[];
@@ -68,7 +68,7 @@ async function remove(ws: Workspace, choice: RemoveClusterChoice): Promise<strin
   const found = await look(ws, choice);
   const { machines } = found;
   const count = machines.length === 1 ? 'its machine' : `its ${machines.length} machines`;
-  // No quorum to guard: no node is left that needs it, and the question says that all of it goes.
+  // No quorum check is needed, because no node remains and the prompt says that everything is removed.
   const names = machines.map((machine) => machine.name);
   await guardForeignSwarm(ws, names, choice);
   const { backups = 'keep' } = choice;
@@ -132,7 +132,7 @@ async function describeLostData(ws: WorkspaceView, machines: readonly Machine[])
   return risks.length === 0 ? '' : `Data will be lost: ${listSome(risks, 0, '; ')}. `;
 }
 
-/** The state goes last: without it a repeat would find no cluster, and leave keys behind and the cluster current. */
+/** Deletes the state file last. Otherwise a rerun would find no cluster, and leave its keys and selection behind. */
 export function forgetCluster({ home }: WorkspaceView, name: string): void {
   const { cluster: current, active } = readCurrent(home);
   const { [name]: _gone, ...rest } = active;
@@ -144,7 +144,10 @@ export function forgetCluster({ home }: WorkspaceView, name: string): void {
   rmSync(folder, { recursive: true, force: true });
 }
 
-/** A repeat finds the cluster gone, a misspelt line and a wrong folder too, while its machines run on. */
+/**
+ * Warns that the cluster is missing. This is normal on a rerun, but after a typo or in the wrong directory its machines
+ * are still running.
+ */
 export function tellMissing(ws: WorkspaceView, name: string): null {
   if (ws.ports.env['BELT_TOKEN'])
     throw new BeltError('forbidden', `Cluster ${name} is not in this directory, and a deploy token cannot remove it`, {
@@ -189,7 +192,7 @@ async function destroyAll(
   { cluster, machines, drivers, kept, balancers }: Found,
   { force, snapshots }: RemoveClusterChoice,
 ): Promise<void> {
-  // Forgotten machines would cost money for ever: what came since the question is not covered by its answer.
+  // The confirmation does not cover machines created since the prompt, and orphaned ones would be billed forever.
   const fleet = await currentFleet(ws, ws.cluster(store));
   if (!force) refuseUnseen(ws, store.state, fleet);
   const since = reachable(fleet).filter(({ id }) => !machines.some((one) => one.id === id));
@@ -225,7 +228,7 @@ async function destroyAll(
   await settleSnapshots(ws, cluster, kept, snapshots === 'remove');
 }
 
-/** Once the cluster is forgotten, belt can neither list nor remove them. */
+/** Builds the error for remaining snapshots, which belt cannot list or remove once the cluster is gone. */
 function snapshotsLeft(cluster: string, kept: readonly Snapshot[]): BeltError {
   return new BeltError(
     'refused',
@@ -239,7 +242,7 @@ function snapshotsLeft(cluster: string, kept: readonly Snapshot[]): BeltError {
   );
 }
 
-/** Removes the snapshots, or names those that stay by the ids that the clouds know. Throws where one cannot go. */
+/** Removes the snapshots, or prints the cloud ids of those that are kept. Throws if a removal fails. */
 async function settleSnapshots(
   ws: WorkspaceView,
   cluster: ClusterView,
@@ -295,12 +298,12 @@ async function partsError(
   }
 }
 
-/** All machines of the clouds that answer, doubles among them. */
+/** Returns all machines in reachable clouds, including duplicates. */
 function reachable({ machines, doubles, down }: MachineFleet): Machine[] {
   return [...machines.filter((machine) => !isDown(down, machine)), ...doubles];
 }
 
-/** Machines on no list may be gone, or stand where this account does not look; forgotten they would cost for ever. */
+/** Refuses to orphan unlisted machines. They may be deleted, or be billed forever where this account cannot see. */
 function refuseMissing({ missing }: MachineFleet): void {
   if (missing.length === 0) return;
   const drivers = [...new Set(missing.map(({ driver }) => driver))].join(', ');

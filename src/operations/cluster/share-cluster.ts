@@ -25,38 +25,38 @@ import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { readKeyFile, readNamed } from '../recovery/backup-files.ts';
 import { makeForOther } from '../certs/operators.ts';
 
-/** Files of a cluster's folder that may travel. */
+/** The files of a cluster folder that an export may contain. */
 const MEMBERS: ReadonlySet<string> = new Set([
   ...['state.json', 'config.yml', 'agents.json', 'ca.crt', 'operator.crt', 'operator.key'],
   ...['ca.key', 'ssh_key', 'ssh_key.pub', 'backup.key'],
 ]);
 /** The version is a PAX comment, which tar ignores. belt 0.2 refuses an archive with a member that it does not know. */
 const FORMAT = { key: 'comment', prefix: 'belt-export ', version: 1 } as const;
-/** Longest file that is read, bytes: a cluster of 10,000 machines has a tenth of it. */
+/** The maximum size of an export, in bytes. A cluster of 10,000 machines needs a tenth of this. */
 const FILE_MAX = 256 << 20;
 
 export interface ExportWish {
   /** The operator that the file's certificate is for. */
   readonly operator: string;
-  /** Public keys of age. */
+  /** The recipients' age public keys. */
   readonly recipients: readonly string[];
-  /** Also what no revocation takes back: the keys of the CA, SSH and backups, and secrets of the configuration. */
+  /** Also include what cannot be revoked: the CA, SSH and backup keys, and the secrets in the configuration. */
   readonly withKeys: boolean;
 }
 
 export interface Exported {
-  /** The file. */
+  /** The encrypted archive. */
   readonly sealed: Uint8Array;
   readonly operator: string;
   readonly serial: string;
-  /** ISO. */
+  /** The certificate's expiry time in ISO 8601 format. */
   readonly notAfter: string;
   readonly machines: number;
-  /** Secrets of the configuration that are not in it. */
+  /** The configuration keys whose secrets were omitted. */
   readonly leftOut: readonly string[];
 }
 
-/** Makes a certificate for the operator, and seals it with what the folder knows. Throws `unknown_cluster`. */
+/** Issues a certificate for the operator, and encrypts it together with the local state. Throws `unknown_cluster`. */
 export async function exportCluster(ws: Workspace, wish: ExportWish): Promise<Exported> {
   const { files, state } = ws.cluster();
   const { text, leftOut } = await configText(await ws.settings(), wish.withKeys);
@@ -82,7 +82,7 @@ export async function exportCluster(ws: Workspace, wish: ExportWish): Promise<Ex
   return { sealed: await seal(archive, wish.recipients), operator: name, serial, notAfter, machines, leftOut };
 }
 
-/** What the project's and the cluster's files say, as one: the other folder has no `.belt.yml`, or another. */
+/** Merges the project and cluster configuration, because the recipient's `.belt.yml` may be missing or different. */
 export async function configText(
   { driver, top, blocks }: Settings,
   withSecrets: boolean,
@@ -126,7 +126,7 @@ export async function importCluster(ws: Workspace, named: string, identity?: str
   const key = identity === undefined || identity === '-' ? identity : path.resolve(ws.ports.cwd, identity);
   const args = [file, ...(key === undefined ? [] : ['--identity', key])];
   const taken = new BeltError('usage', `Cluster '${name}' already exists in this directory. Nothing was changed.`, {
-    // Without a .belt of its own a folder within the project is a part of it.
+    // A subdirectory without its own .belt would belong to this project.
     hint: cmd`mkdir -p another/.belt && cd another && belt cluster import ${args}`,
   });
   const imported = { cluster: name, folder, machines: Object.keys(state.machines).length };
@@ -144,7 +144,7 @@ export async function importCluster(ws: Workspace, named: string, identity?: str
   try {
     for (const [member, text] of members) replaceFileSync(path.join(aside, member), text);
     writeCurrent(ws.home, { ...readCurrent(ws.home), cluster: name });
-    // Whole or not at all, and last: a repeat would find it taken.
+    // Rename atomically as the last step, because a rerun would find the name taken.
     renameSync(aside, folder);
   } catch (error) {
     rmSync(aside, { recursive: true, force: true });
@@ -153,7 +153,7 @@ export async function importCluster(ws: Workspace, named: string, identity?: str
   return imported;
 }
 
-/** The public key that others export to; it is made where there is none yet. Throws `failed` without a home. */
+/** Returns the public key for receiving exports, creating it if needed. Throws `failed` without a home directory. */
 export async function ownRecipient(ws: WorkspaceView): Promise<string> {
   const [recipient = ''] = await recipientsOf(await ownIdentities(await identityFile(ws)));
   return recipient;

@@ -1,4 +1,4 @@
-/** A newer release of belt is told of on a terminal, by what npm found in the background: no line waits for it. */
+/** Notifies terminal users of a newer belt release. npm checks in the background, so no command waits. */
 import { spawn } from 'node:child_process';
 import { closeSync, mkdirSync, openSync, readFileSync, statSync } from 'node:fs';
 import path from 'node:path';
@@ -6,10 +6,10 @@ import path from 'node:path';
 import { cacheFolder } from '../../files/user-folders.ts';
 import { needOwnFolder } from '../../files/own-folder.ts';
 
-/** Time between two looks, ms. */
+/** The interval between checks, in ms. */
 const LOOK_MS = 86_400_000;
 
-/** Whether release `found` came after `own`. What is not three numbers is no release. */
+/** Whether release `found` is newer than `own`. False unless both versions consist of three numbers. */
 export function isLater(found: string, own: string): boolean {
   const [a, b] = [found, own].map((text) => /^(\d{1,5})\.(\d{1,5})\.(\d{1,5})$/.exec(text)?.slice(1).map(Number));
   const at = a?.findIndex((part, place) => part !== b?.[place]) ?? -1;
@@ -31,14 +31,14 @@ export function updateNotice(own: string, env: NodeJS.ProcessEnv, now: number): 
       ? `belt ${found} is available (you have ${own}). Set BELT_UPDATE_NOTICE=no to disable this notice.`
       : null;
   } catch {
-    // A cache that cannot be used is no reason to say anything after a line that went well.
+    // An unusable cache should not cause a warning after a successful command.
     return null;
   }
 }
 
 function look(folder: string, file: string): void {
   const out = openSync(file, 'w', 0o600);
-  // npm reads the settings of the folder it stands in: none of a project's count here.
+  // npm reads settings from its working directory. Use the cache so that no project's settings apply.
   const npm = spawn('npm', ['view', 'swarmbelt', 'version'], {
     cwd: folder,
     detached: true,

@@ -1,4 +1,4 @@
-/** Runs docker on machines: adds missing arguments, sends a local Compose file, and tells agents of swarm changes. */
+/** Runs docker on machines. Adds missing arguments, sends a local Compose file, and syncs swarm changes to agents. */
 import { Readable } from 'node:stream';
 
 import { runAll } from '../../concurrency/run-all.ts';
@@ -26,7 +26,7 @@ import { dockerOverApi, dockerOverApiOnMany, hasSshKey } from './over-api.ts';
 const AT_ONCE = 50;
 const isDone = ({ code }: ExitStatus): boolean => code === 0;
 
-/** On one machine, with the operator's own terminal and streams. Throws what keeps it from being run. */
+/** Runs docker on one machine, attached to the operator's terminal and streams. Throws if it cannot be started. */
 export async function dockerOnOne(
   ws: Workspace,
   asked: readonly string[],
@@ -67,7 +67,7 @@ export async function dockerOnOne(
   return status;
 }
 
-/** On several, each with the operator's stdin; an outcome for each. */
+/** Runs docker on several machines, each with the operator's stdin. Returns one outcome per machine. */
 export async function dockerOnMany(
   ws: Workspace,
   asked: readonly string[],
@@ -118,7 +118,7 @@ function warnOfRemoteVariables(ws: Workspace, words: readonly string[]): void {
     );
 }
 
-/** The line as the machine's shell gets it; `isTokenSent`: the token comes on stdin. */
+/** Builds the remote shell command. If `isTokenSent`, the command reads the join token from stdin. */
 function lineFor(
   ws: Workspace,
   words: readonly string[],

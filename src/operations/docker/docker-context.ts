@@ -17,10 +17,10 @@ import type { ClusterView, WorkspaceView } from '../../workspace/workspace.ts';
 
 export interface DockerContext {
   readonly name: string;
-  /** The manager whose engine it leads to. */
+  /** The manager whose engine the context connects to. */
   readonly manager: string;
   readonly host: string;
-  /** False: a machine of `local` shares this host and has none, so docker finds none. */
+  /** False for a `local` machine, which shares this host and has no engine for docker to connect to. */
   readonly hasEngine: boolean;
 }
 
@@ -30,7 +30,7 @@ interface Place {
   readonly tls: string;
 }
 
-/** Where docker has the files of a cluster's context. */
+/** Returns the paths where docker stores a cluster's context. */
 function placeOf(ws: WorkspaceView, cluster: string): Place {
   const { DOCKER_CONFIG: config, HOME: home } = ws.ports.env;
   const folder = path.join(config || path.join(home || homedir(), '.docker'), 'contexts');
@@ -39,7 +39,7 @@ function placeOf(ws: WorkspaceView, cluster: string): Place {
   return { name, meta: path.join(folder, 'meta', id), tls: path.join(folder, 'tls', id) };
 }
 
-/** Whether the context there is of this cluster: clusters of two folders may have one name. */
+/** Whether the existing context belongs to this cluster. Clusters in different directories may share a name. */
 function isOf({ meta }: Place, clusterId: string): boolean {
   try {
     const { Metadata } = JSON.parse(readFileSync(path.join(meta, 'meta.json'), 'utf8')) as {
@@ -76,13 +76,13 @@ export async function writeContext(ws: WorkspaceView): Promise<DockerContext> {
     [path.join(tls, 'docker', 'ca.pem'), readFileSync(files.caCertificate, 'utf8')],
     [path.join(tls, 'docker', 'cert.pem'), readFileSync(files.operatorCertificate, 'utf8')],
     [path.join(tls, 'docker', 'key.pem'), readFileSync(files.operatorKey, 'utf8')],
-    // Last: a context that docker lists is whole.
+    // Write the metadata last, so that docker never lists an incomplete context.
     [path.join(meta, 'meta.json'), JSON.stringify(metadataOf(cluster, name, chosen))],
   ]);
   return { name, ...chosen, hasEngine: machine?.driver !== 'local' };
 }
 
-/** As docker reads it; the cluster's id is ours. */
+/** Builds Docker's context metadata. The cluster ID is belt's addition. */
 const metadataOf = (
   { name: cluster, tag }: ClusterView,
   name: string,
@@ -93,7 +93,7 @@ const metadataOf = (
   Endpoints: { docker: { Host: host, SkipTLSVerify: false } },
 });
 
-/** Writes, in their order, the files that hold another text. Throws `refused` where others may write there. */
+/** Writes the changed files in order. Throws `refused` if other users can write to a directory. */
 function writeFiles(pairs: readonly (readonly [file: string, text: string])[]): void {
   for (const [file, text] of pairs) {
     if (existsSync(file) && readFileSync(file, 'utf8') === text) continue;
@@ -103,7 +103,7 @@ function writeFiles(pairs: readonly (readonly [file: string, text: string])[]): 
   }
 }
 
-/** The leader as last heard, else the first manager whose machine is on. */
+/** Returns the last known leader, or else the first manager that is not powered off. */
 function managerOf({ files, state }: ClusterView): Pick<DockerContext, 'manager' | 'host'> | null {
   const { leader, managers } = agentCache(files);
   const names = [...(leader === null ? [] : [leader]), ...managers.map(({ name }) => name)];
@@ -115,7 +115,7 @@ function managerOf({ files, state }: ClusterView): Pick<DockerContext, 'manager'
   return null;
 }
 
-/** Takes the cluster's context away; false where there was none. */
+/** Removes the cluster's context. Returns false if there was none. */
 export function removeContext(ws: WorkspaceView, { cluster, clusterId }: ClusterTag): boolean {
   const place = placeOf(ws, cluster);
   if (!isOf(place, clusterId)) return false;

@@ -1,4 +1,4 @@
-/** The machines that a docker line goes to, each with an engine. */
+/** Selects the machines for a docker command, and ensures that each has an engine. */
 import { BeltError, cmd } from '../../errors.ts';
 import { readCurrent } from '../../state/home.ts';
 import type { MachineRecord } from '../../state/state.ts';
@@ -11,7 +11,7 @@ import { activeMachine } from '../machines/active-machine.ts';
 import { needEngines } from './docker-swarm.ts';
 import { hasSshKey } from './over-api.ts';
 
-/** Whether a docker line without `--host` has a machine to go to. */
+/** Whether a default machine is set for docker commands without `--host`. */
 export function hasActive(ws: WorkspaceView): boolean {
   return Boolean(ws.ports.env['BELT_HOST'] || readCurrent(ws.home).active[ws.clusterName]);
 }
@@ -25,7 +25,7 @@ export async function dockerMachines(
   const cluster = ws.cluster();
   const all = Object.values(cluster.state.machines);
   const isChosen = host !== undefined || hasActive(ws);
-  // Whichever of them were chosen, none would have an engine.
+  // If all machines are local, none has an engine, so there is no point in choosing one.
   const isVain = !isChosen && all.length > 0 && all.every(({ driver }) => driver === 'local');
   const active = async (): Promise<string> =>
     ws.ports.env['BELT_HOST'] ||

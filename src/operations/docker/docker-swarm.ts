@@ -1,4 +1,4 @@
-/** What a line of docker typed by hand leans on: an engine, a token, and agents that follow what it did. */
+/** Supports manual docker commands by installing an engine, supplying a join token and updating the agents. */
 import { runAll } from '../../concurrency/run-all.ts';
 import { BeltError, cmd } from '../../errors.ts';
 import type { MachineRecord } from '../../state/state.ts';
@@ -14,7 +14,7 @@ import { agentCache, withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 
-/** Machines that have no docker command get agent and engine first, with progress. */
+/** Installs the agent and the engine on machines that have no docker command, and shows progress. */
 export async function needEngines(ws: Workspace, machines: readonly MachineRecord[]): Promise<void> {
   const cluster = ws.cluster();
   const access = new RemoteAccess(ws, cluster);
@@ -67,11 +67,11 @@ export async function missingToken(
       hint: cmd`belt --host ${manager.name} docker swarm init`,
     });
   ws.tell('line_completed', `belt: added the worker join token of ${manager.name}`);
-  // The login's profile may have printed before.
+  // The login profile may have printed lines before the token.
   return said.stdout.trim().split('\n').at(-1) ?? '';
 }
 
-/** After a swarm was made or joined by hand: the agents follow, and adopt what role Docker has given. */
+/** Updates the agents after a manual swarm init or join. They adopt the roles that Docker assigned. */
 export async function followDocker(
   ws: Workspace,
   verb: SwarmLine['verb'] | undefined,

@@ -1,4 +1,4 @@
-/** How the plain docker client of this computer reaches a machine's engine. */
+/** Connects the local Docker CLI to a machine's engine. */
 import { cmd } from '../../errors.ts';
 import { joinHostPort } from '../../net/addresses.ts';
 import { ENGINE_PORT } from '../../net/ports.ts';
@@ -13,7 +13,7 @@ import { activeMachine } from '../machines/active-machine.ts';
 import { needOwnEngine } from './docker-machines.ts';
 import { warnOfClient } from '../upgrade/engine-warnings.ts';
 
-/** Variables of the docker client; null: it must not be set. */
+/** Environment variables for the Docker CLI. Null means that the variable must be unset. */
 export interface EngineVariables extends Readonly<Record<string, string | null>> {
   readonly DOCKER_TLS_VERIFY: string | null;
   readonly DOCKER_HOST: string | null;
@@ -37,7 +37,7 @@ export async function reachEngine(
   const machine = await requireMachine(ws, text, 'docker connects to only one', { hint: cmd`belt env <name>` });
   const { name } = machine;
   needOwnEngine(machine);
-  // An engine is looked at while another line, such as an upgrade, changes the cluster.
+  // Lock only to bootstrap, so that an engine stays accessible during another command, such as an upgrade.
   if (!agentCache(cluster.files).bootstrapped.includes(name))
     await withSwarmAccess(ws, (access) =>
       ws.during('bootstrap', 'bootstrapping', 1, (report) => needBootstrapped(access, [machine], report)),

@@ -28,7 +28,7 @@ export function composeFiles(words: readonly string[]): string[] {
 
 export interface DockerInput {
   readonly words: readonly string[];
-  /** In place of the operator's own stdin; null: that. */
+  /** A replacement for the operator's stdin, or null to use that stdin. */
   readonly stdin: Readable | null;
 }
 
@@ -43,7 +43,7 @@ export function withComposeFile(words: readonly string[], cwd: string): DockerIn
   return { words: [...words.slice(0, at), '-c', '-', ...rest], stdin: Readable.from([readWhole(file, cwd)]) };
 }
 
-/** Read before it is sent: docker would deploy the half that came. */
+/** Reads the whole file before sending it, because docker would deploy a partial file. */
 function readWhole(file: string, cwd: string): Buffer {
   try {
     return readFileSync(path.resolve(cwd, file));
@@ -55,11 +55,11 @@ function readWhole(file: string, cwd: string): Buffer {
   }
 }
 
-/** Lines whose words name files of a container, but for the values of a few flags. */
+/** Commands whose arguments name files inside a container, except for the values of a few flags. */
 const IN_CONTAINER = /^((container|service) )?(create|exec|run|update) /;
 const FILE_FLAG = /^--(env|label)-file\b/;
 
-/** The first word, or value of a flag, that is a file here. */
+/** Returns the first argument or flag value that is a local file. */
 export function fileHere(words: readonly string[], cwd: string): string | null {
   const ours = IN_CONTAINER.test(words.join(' '))
     ? words.filter((word, at) => FILE_FLAG.test(word) || FILE_FLAG.test(words[at - 1] ?? ''))
@@ -67,7 +67,7 @@ export function fileHere(words: readonly string[], cwd: string): string | null {
   return ours.map((word) => word.replace(/^--?[a-z-]+=/, '')).find((word) => isFile(word, cwd)) ?? null;
 }
 
-/** What to say of a line that failed and named a file of this computer, which docker looked for on the machine. */
+/** Returns a hint for a failed command that named a local file, which docker looked for on the machine. */
 export function fileMissed(words: readonly string[], machine: string, cwd: string): string | null {
   const file = fileHere(words, cwd);
   const line = ['docker', ...words].map(quoted).join(' ');

@@ -1,4 +1,4 @@
-/** Findings of `belt doctor`, and those about machines and records that do not fit together. Pure. */
+/** Defines the findings of `belt doctor`, and detects mismatches between machines and their records. Pure. */
 import type { Machine } from '../../machines/machine.ts';
 import type { MachineFleet } from '../../provision/fleet.ts';
 import type { CloudPart } from '../../provision/parts.ts';
@@ -7,7 +7,7 @@ import type { Discord } from '../../swarm/nodes/node-mismatches.ts';
 import type { NodesExamined } from './node-findings.ts';
 import type { BalancerKey } from '../../planning/load-balancers/model.ts';
 
-/** A finding as it is shown and as scripts may use it. */
+/** A finding as printed and as exposed to scripts. */
 export interface FindingDocument {
   readonly finding:
     | 'unknown machine'
@@ -27,7 +27,7 @@ export interface FindingDocument {
 
 export type Finding = { readonly document: FindingDocument } & (
   | { readonly about: 'cloud' | 'node'; readonly mend?: Discord['mend'] }
-  /** A `member` is a stranger that may be a node: another folder has made it, and it is never destroyed for that. */
+  /** A `member` is an unknown machine that may be a node created from another directory, so it is never destroyed. */
   | { readonly about: 'stranger' | 'member' | 'double' | 'record'; readonly machine: Machine }
   | { readonly about: 'part'; readonly part: CloudPart }
   | { readonly about: 'balancer'; readonly balancer: BalancerKey }
@@ -35,7 +35,7 @@ export type Finding = { readonly document: FindingDocument } & (
 
 type Nodes = NodesExamined['nodes'];
 
-/** Machines that are doubled, on no record, or gone. */
+/** Finds duplicate, unrecorded and missing machines. */
 export function machineFindings(fleet: MachineFleet, nodes: Nodes): Finding[] {
   const doubled = new Set(fleet.doubles.map(({ id }) => id));
   return [
@@ -48,7 +48,7 @@ export function machineFindings(fleet: MachineFleet, nodes: Nodes): Finding[] {
           document: document(machine, 'unknown machine', wayOut(machine, nodes)),
         }),
       ),
-    // After the strangers: of two that are adopted under one name the node stays.
+    // Duplicates follow the unknown machines, so that the node wins if two are adopted under one name.
     ...fleet.doubles.map((machine) => doubleFinding(machine, fleet, nodes)),
     ...fleet.missing.map(
       (machine): Finding => ({
@@ -68,14 +68,14 @@ const document = (
 
 function doubleFinding(machine: Machine, { machines, doubles }: MachineFleet, nodes: Nodes): Finding {
   const called = [...machines, ...doubles].filter(({ name }) => name === machine.name);
-  // A node whose address has moved since may run on any of them.
+  // A node whose address has changed may run on any of these machines.
   const isSettled = nodes?.has(machine.name) === false || called.some((one) => isNode(one, nodes));
   const isSpare = isSettled && !isNode(machine, nodes);
   const next = isSpare ? 'belt doctor --remove' : `belt doctor --adopt ${machine.id}${whyAdopt(isSettled, nodes)}`;
   return { about: isSpare ? 'double' : 'member', machine, document: document(machine, 'doubled name', next) };
 }
 
-/** Whether the node of that name runs on this machine, and not on another that is called so. */
+/** Whether the node with this name runs on this machine, rather than on a duplicate. */
 function isNode({ name, publicIpv4, privateIpv4 }: Machine, nodes: Nodes): boolean {
   const address = nodes?.get(name);
   return address !== undefined && [publicIpv4, privateIpv4].includes(address);

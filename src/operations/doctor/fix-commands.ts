@@ -1,4 +1,4 @@
-/** The lines that mend what `belt doctor` has found, each once. Pure. */
+/** Lists the distinct commands that fix the findings of `belt doctor`. Pure. */
 import { compressNames } from '../../range/compress.ts';
 import { nameProblem } from '../../range/names.ts';
 import { quoted } from '../../hint.ts';
@@ -6,9 +6,9 @@ import type { FindingDocument } from './findings.ts';
 
 export const calledIn = ({ name, region }: FindingDocument): string => name ?? region ?? '';
 
-/** Each way out once, with all that it is for. */
+/** Returns each fix command once, with the names that it applies to. */
 export function waysOut(findings: readonly FindingDocument[]): [way: string, of: string][] {
-  // A way that names its machine is one way for all of them.
+  // Commands that differ only in the machine name are merged into one with a range.
   const general = ({ next, name }: FindingDocument): string =>
     next.endsWith(` ${name}`) ? `${next.slice(0, -String(name).length)}RANGE` : next;
   return [...Map.groupBy(findings, general)].map(([way, of]) => {

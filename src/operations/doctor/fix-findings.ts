@@ -1,4 +1,4 @@
-/** What `belt doctor` found, mended: taken in, forgotten, or destroyed after a yes. */
+/** Fixes the findings of `belt doctor` by adopting or forgetting resources, or destroying them after confirmation. */
 import { counted } from '../../range/counted.ts';
 import type { MachineType } from '../../machines/machine.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
@@ -12,13 +12,13 @@ import { propose, stepOn } from '../../workspace/propose.ts';
 import type { Step } from '../../planning/steps/step.ts';
 
 export interface Mended {
-  /** Findings that something was done about. */
+  /** The number of findings that were acted on. */
   readonly done: number;
-  /** Findings that the other way, `--adopt` or `--remove`, would mend. */
+  /** The number of findings that require the other flag, `--adopt` or `--remove`. */
   readonly left: number;
 }
 
-/** Throws `protected` where what destroys is not confirmed, and the error of what could not be mended. */
+/** Throws `protected` if a destructive fix is not confirmed, or the error of a fix that failed. */
 export async function mendFindings(
   ws: Workspace,
   findings: readonly Finding[],
@@ -73,7 +73,7 @@ async function mend(ws: Workspace, found: readonly Finding[], remove: boolean): 
   });
 }
 
-/** Some clouds list a machine's type without its memory: what is taken in is given that of its type. */
+/** Fills in the memory of adopted machines from their type, because some clouds omit it from listings. */
 async function withMemory(ws: WorkspaceView, findings: readonly Finding[], remove: boolean): Promise<Finding[]> {
   const isBare = (finding: Finding): boolean =>
     'machine' in finding && finding.machine.memoryMb === null && remedy(finding, remove) === 'record';
@@ -94,7 +94,7 @@ async function withMemory(ws: WorkspaceView, findings: readonly Finding[], remov
  * Rethrows the refusal if a node still exists or is needed for quorum.
  */
 export async function fixNodes(ws: Workspace, names: readonly string[]): Promise<number> {
-  // A node is judged by the machines there are: records of those that are gone went a moment ago.
+  // Examine again, because node findings depend on the machine records, and stale ones were just removed.
   const { findings } = await examine(ws, ws.cluster());
   const isAsked = ({ document: { name } }: Finding): boolean => names.length === 0 || names.includes(name ?? '');
   const due = findings

@@ -1,4 +1,4 @@
-/** What of a swarm does not fit its machines: read from the agents, from Docker, and from machines on no list. */
+/** Finds mismatches between a swarm and its machines by querying the agents, Docker and unlisted machines. */
 import { runAll } from '../../concurrency/run-all.ts';
 import { failureIn } from '../../errors.ts';
 import { hostOf } from '../../net/addresses.ts';
@@ -12,12 +12,12 @@ import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 import type { ClusterView, WorkspaceView } from '../../workspace/workspace.ts';
 import { warnOfEngines } from '../upgrade/engine-warnings.ts';
 
-/** Machines asked at once, and how long one may take, ms. */
+/** The number of machines queried concurrently, and the timeout for each in ms. */
 const ASK = { atOnce: 50, ms: 1_500 } as const;
 
 export interface NodesExamined {
   readonly discords: readonly Discord[];
-  /** The address of each node, by name; null: not known. */
+  /** The address of each node by name, or null if unknown. */
   readonly nodes: ReadonlyMap<string, string> | null;
 }
 
@@ -50,7 +50,7 @@ export async function examineNodes(
       signal: ws.signal,
       nameOf: (name) => name,
     });
-    // One that was taken out while it was off goes on as what it was.
+    // A node that was removed while powered off still reports its former role.
     const lost = answers.flatMap((one) => (one.ok && one.value.role !== 'machine' ? [one.name] : []));
     const silent = await whySilent(swarm, rows, running, ws.signal);
     const discords = compareLists({ machines, nodes: rows, docker: work?.nodes ?? null, lost, silent });
@@ -65,7 +65,7 @@ export async function examineNodes(
   }
 }
 
-/** What there is to do about nodes that are down though their machines run, by name: a wrong clock, a dead agent. */
+/** Returns advice by name for nodes that are down on running machines, such as from clock skew or a dead agent. */
 async function whySilent(
   swarm: Pick<Swarm, 'node'>,
   rows: readonly NodeRow[],

@@ -1,4 +1,4 @@
-/** The machine that docker lines go to. */
+/** The default machine for docker commands. */
 import { BeltError, cmd, type HintInput } from '../../errors.ts';
 import { readCurrent, writeCurrent } from '../../state/home.ts';
 import { requireMachine } from '../../workspace/machines.ts';
@@ -16,7 +16,7 @@ export function activeMachine(ws: WorkspaceView, hint: HintInput = cmd`belt acti
   return active;
 }
 
-/** Chooses a machine for the lines to come. Throws `usage` for a range of several, `unknown_machine`. */
+/** Selects the default machine for later commands. Throws `usage` for several machines, or `unknown_machine`. */
 export async function chooseMachine(ws: WorkspaceView, text: string): Promise<string> {
   const cluster = ws.cluster();
   const { name } = await requireMachine(ws, text, 'only one can be selected', { hint: cmd`belt active <name>` });

@@ -1,10 +1,10 @@
-/** Machines that were switched on are up when their agents answer: before that the next line would call them off. */
+/** Waits for the agents of started machines. Until they respond, the next command would report the machines as off. */
 import { lookFor } from '../../concurrency/poll.ts';
 import { compressNames } from '../../range/compress.ts';
 import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 
-/** How long a machine may take until its agent answers, and how often it is looked for, ms. */
+/** The timeout and polling interval for an agent after boot, in ms. */
 const BOOT = { forMs: 60_000, everyMs: 250 } as const;
 
 /** Waits for any answer from these nodes' agents. A timeout is only a warning, because the machines are running. */

@@ -1,4 +1,4 @@
-/** Machines counted by status, and a wait until enough of them have one. */
+/** Counts machines by status, and waits until enough of them reach a status. */
 import { realPace } from '../../concurrency/clock.ts';
 import { pollDelayMs } from '../../concurrency/poll.ts';
 import { BeltError } from '../../errors.ts';
@@ -10,10 +10,10 @@ import { needCluster } from '../../workspace/need-cluster.ts';
 import { unknownMachines } from '../../workspace/unknown-machines.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 
-/** In the order in which they are shown. */
+/** The statuses in display order. */
 export const STATUSES = ['new', 'active', 'off', 'error', 'unknown'] as const satisfies readonly MachineStatus[];
 
-/** At least so many machines with the status, and none that is still new. */
+/** The condition to wait for: at least `count` machines have the status, and none is still new. */
 export interface Wanted {
   readonly status: MachineStatus;
   readonly count: number;
@@ -26,7 +26,7 @@ function waitMeant(text: string): string | undefined {
   return count === undefined || status === null || status === 'new' ? undefined : `${status}=${count}`;
 }
 
-/** `active=3`. Throws `usage`. */
+/** Parses a condition such as `active=3`. Throws `usage`. */
 export function parseWait(text: string): Wanted {
   const [, status, count] = /^([a-z]+)=(\d+)$/.exec(text) ?? [];
   const known = STATUSES.find((one) => one === status);
@@ -38,7 +38,7 @@ export function parseWait(text: string): Wanted {
   return { status: known, count: Number(count) };
 }
 
-/** The machines of these names as the clouds list them; of all where `names` is null. Throws `unknown_machine`. */
+/** Lists the named machines from the clouds, or all if `names` is null. Throws `unknown_machine`. */
 export async function lookAtMachines(ws: WorkspaceView, names: readonly string[] | null): Promise<Machine[]> {
   const cluster = ws.cluster();
   const { machines } = await currentFleet(ws, cluster);
@@ -48,18 +48,18 @@ export async function lookAtMachines(ws: WorkspaceView, names: readonly string[]
 
 export interface Awaited {
   readonly machines: readonly Machine[];
-  /** Whether it is so; false where the time was over first. */
+  /** Whether the condition was met. False after a timeout. */
   readonly arrived: boolean;
 }
 
-/** Looks until it is as wanted. Throws `unknown_cluster`, and what no waiting mends, such as a missing token. */
+/** Polls until the condition is met. Throws `unknown_cluster`, and permanent errors such as a missing token. */
 export async function awaitMachines(
   ws: WorkspaceView,
   names: readonly string[] | null,
   wanted: Wanted,
   timeoutMs: number,
 ): Promise<Awaited> {
-  // What is waited for will never be made: an operator who waits here stands in another folder than they think.
+  // Without a cluster the machines will never appear. The operator is probably in the wrong directory.
   needCluster(ws);
   const deadline = performance.now() + timeoutMs;
   const late = new BeltError('timeout', `Timed out waiting for ${wanted.status}=${wanted.count}`);

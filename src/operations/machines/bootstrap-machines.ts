@@ -1,4 +1,4 @@
-/** Agent and certificates on machines, and certificates anew. */
+/** Installs the agent and certificates on machines, and renews certificates. */
 import path from 'node:path';
 
 import { takeRuntime } from '../../bootstrap/runtime-program.ts';
@@ -16,18 +16,18 @@ import { propose, stepOn } from '../../workspace/propose.ts';
 
 interface BootstrapChoice {
   readonly dryRun: boolean;
-  /** Whether to give up the identity of another machine or cluster that lies there. */
+  /** Whether to erase an existing identity that belongs to another machine or cluster. */
   readonly anew: boolean;
   readonly restartEngine: boolean;
   /** Whether to forget the pinned host keys first. */
   readonly acceptNewHostKey: boolean;
-  /** The runtime for agents as npm packs it, a file; it is kept for the lines that follow. */
+  /** The path of an npm tarball with the agents' runtime. It is cached for later commands. */
   readonly runtime?: string | undefined;
 }
 
 type Bootstrapped = Awaited<ReturnType<typeof bootstrapAll>>;
 
-/** An outcome as programs are shown it. */
+/** Converts an outcome to its JSON form. */
 export function bootstrapDocument(outcome: Bootstrapped[number], dryRun: boolean) {
   const { name, ok } = outcome;
   const done = ok ? outcome.value : { found: null, planned: [], notes: [], certificateExpires: null };
@@ -36,7 +36,7 @@ export function bootstrapDocument(outcome: Bootstrapped[number], dryRun: boolean
   return { name, ok, changed, found, steps, notes, certificateExpires, error: ok ? null : outcome.error.toJSON() };
 }
 
-/** An outcome for each machine. Throws `unknown_machine` before anything is done. */
+/** Returns one outcome per machine. Throws `unknown_machine` before any change. */
 export async function bootstrapMachines(
   ws: Workspace,
   names: readonly string[],
@@ -54,7 +54,7 @@ async function bootstrap(
   { acceptNewHostKey, runtime, ...choice }: BootstrapChoice,
 ): Promise<Bootstrapped> {
   if (runtime !== undefined) await takeRuntime(path.resolve(ws.ports.cwd, runtime));
-  // An agent keeps other ports of the engines closed where there is a mesh.
+  // With a mesh, the agent blocks all other engine ports.
   await needConfiguredPort(ws);
   return withSwarmAccess(
     ws,
@@ -72,7 +72,7 @@ async function bootstrap(
   );
 }
 
-/** Renews over SSH; when each new certificate runs out. Throws `unknown_machine` before anything is done. */
+/** Renews certificates over SSH and returns their expiry times. Throws `unknown_machine` before any change. */
 export async function renewMachines(
   ws: Workspace,
   names: readonly string[],

@@ -1,11 +1,13 @@
-/** A create that is larger or dearer than the configuration lets pass is asked about. */
+/** Asks for confirmation if a create exceeds the configured machine count or price. */
 import { compressNames } from '../../range/compress.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import type { Asked } from './create-request.ts';
 import { unknownPrice } from './create-cost.ts';
 import { previewCreate } from './create-preview.ts';
 
-/** Prompts above `ask_above_machines` or `ask_above_price` (or if the price is unknown). Throws `protected` on a no. */
+/**
+ * Prompts above `ask_above_machines` or `ask_above_price`, or if the price is unknown. Throws `protected` if declined.
+ */
 export async function agreeToCreate(ws: Workspace, asked: Asked): Promise<void> {
   const { ask_above_machines: most, ask_above_price: dearest } = asked.settings.top;
   if (most === undefined && dearest === undefined) return;

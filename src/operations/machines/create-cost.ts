@@ -1,4 +1,4 @@
-/** What machines to come cost: money an hour, calls and time at the cloud's limits. */
+/** Estimates the hourly price of new machines, and the API calls and time to create them under rate limits. */
 import { DRIVERS, isBilled } from '../../../drivers/registry.ts';
 import type { Estimate } from '../../concurrency/rate-limit.ts';
 import type { OrderedMachine } from '../../machines/machine.ts';
@@ -8,7 +8,7 @@ import type { WorkspaceView } from '../../workspace/workspace.ts';
 /** Shorter estimates are not shown, ms. */
 const WORTH_SAYING_MS = 5_000;
 
-/** What the machines cost at the limits of `driver`, whose `options` are in force; null where it has no limits. */
+/** Estimates calls and time under the rate limits of `driver` with its `options`. Null if it has no limits. */
 export async function estimateOf(
   driver: string,
   options: Record<string, unknown>,
@@ -18,19 +18,19 @@ export async function estimateOf(
   return estimate === undefined || machines.length === 0 ? null : estimate(options as never, machines);
 }
 
-/** `at least 2 min 5 s at the cloud's limits`; null where that is no time. */
+/** Formats an estimate, such as `at least 2m5s because of the cloud's rate limits`. Null if it is negligible. */
 export function leastTime(estimate: Estimate | null): string | null {
   if (estimate === null || estimate.leastMs < WORTH_SAYING_MS) return null;
   const seconds = Math.ceil(estimate.leastMs / 1000);
   return `at least ${seconds < 60 ? '' : `${Math.floor(seconds / 60)}m`}${seconds % 60}s because of the cloud's rate limits`;
 }
 
-/** How a missing price is written: machines that no cloud bills for have none. */
+/** Returns the text for a missing price. It is empty for machines that no cloud bills for. */
 export function unknownPrice(driver: string): string {
   return isBilled(driver) ? 'unknown' : '';
 }
 
-/** What a machine of a size costs an hour in a region, as the cloud tells it now; null where it does not. */
+/** Returns the current hourly price of a size in a region, or null if the cloud does not report one. */
 export type PriceOf = (size: ResolvedSize, region: string) => number | null;
 
 /** Returns the sizes' prices, with one call per region for spot prices. A failed lookup leaves the price unknown. */

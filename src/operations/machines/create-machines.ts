@@ -1,4 +1,4 @@
-/** Machines in bulk: what is there is left alone, the rest is rented, waited for and, where wanted, removed again. */
+/** Creates machines in bulk. Skips existing ones, waits for new ones, and optionally rolls back on failure. */
 import { randomBytes } from 'node:crypto';
 
 import { BeltError, type Outcome, cmd } from '../../errors.ts';
@@ -24,28 +24,28 @@ import { estimateOf, leastTime } from './create-cost.ts';
 import { checkUserData, cloudInitFile } from './user-data.ts';
 
 export interface CreateChoice {
-  /** Whether to wait until the machines are active; at most as long as the request says. */
+  /** Whether to wait until the machines are active, up to the request's timeout. */
   readonly wait: boolean;
-  /** Whether to remove what this run made when some machines cannot be made. */
+  /** Whether to remove the machines that this run created if any machine cannot be created. */
   readonly rollback: boolean;
 }
 
 export interface CreateResult {
-  /** Those of the names that are there now, new and old, in the order asked. */
+  /** The requested machines that now exist, whether new or not, in request order. */
   readonly machines: readonly Machine[];
-  /** Why some are not made, or not active yet; null when all is as asked. */
+  /** Why some machines were not created or are not active yet. Null on success. */
   readonly failure: BeltError | null;
-  /** Those that could not be made, each with its own reason. */
+  /** The machines that could not be created, each with its error. */
   readonly refused: readonly { readonly name: string; readonly error: BeltError }[];
 }
 
 const newId = (): string => randomBytes(16).toString('hex');
 
-/** What a create would do. The state learns what is there; throws `driver_*` where a cloud is silent. */
+/** Plans a create, and records existing machines in the state. Throws `driver_*` if a cloud is unreachable. */
 export async function planMachines(ws: Workspace, asked: Asked): Promise<CreatePlan> {
   await checkUserData(ws, asked);
   checkHooks(ws, { create: asked.names });
-  // A question makes no cluster: nothing of it can be there.
+  // A dry run must not create the cluster, and a cluster that does not exist has no machines.
   if (!ws.cluster().exists)
     return planCreate(asked.ask, { machines: new Map(), orders: [], newId: newId(), nowMs: ws.ports.now() });
   return ws.change(async (open) => look(ws, asked, await depsOf(ws, asked, open)));
@@ -152,7 +152,7 @@ function tellKnown(ws: WorkspaceView, plan: CreatePlan, asked: Asked['ask']): vo
   }
 }
 
-/** What was made with another account runs on there, and is recorded no more once its name is given again. */
+/** Warns that reusing a name drops the record of a machine that may still be running in another account. */
 function tellLost(ws: WorkspaceView, { orders }: CreatePlan, { store }: CreateDeps): void {
   const { machines } = store.state;
   const lost = orders.flatMap((order) => order.machines).filter(({ name }) => machines[name] !== undefined);
@@ -178,7 +178,7 @@ async function carryOut(
   });
 }
 
-/** Waits and keeps what is seen. */
+/** Waits until the machines are active, and records each observed state. */
 async function waitActive(
   ws: WorkspaceView,
   { driver, tag, store }: CreateDeps,
@@ -208,7 +208,7 @@ async function waitActive(
   );
 }
 
-/** Machines that are late are a timeout; machines that failed make the run partly or wholly failed. */
+/** Returns a timeout error if machines are only late, or a partial or complete failure if any failed. */
 function lateness(waited: readonly Outcome<Machine>[]): BeltError | null {
   const error = outcomeError(waited, 'active in time');
   const isLate = waited.every((outcome) => outcome.ok || outcome.error.code === 'timeout');
@@ -219,7 +219,7 @@ function lateness(waited: readonly Outcome<Machine>[]): BeltError | null {
     : error;
 }
 
-/** What failed of the new machines is a part where others of the line were there. */
+/** Downgrades a failure to a partial one if some of the requested machines already existed. */
 function asPart(failure: BeltError, hadOthers: boolean): BeltError {
   return hadOthers && failure.code === 'failed'
     ? new BeltError('partly', failure.message, { hint: failure.hint })

@@ -9,30 +9,30 @@ import type { Asked } from './create-request.ts';
 import { estimateOf, type PriceOf, pricesOf } from './create-cost.ts';
 import { planMachines } from './create-machines.ts';
 
-/** Machines of one order in one place. */
+/** The machines of one order in one location. */
 export interface ComingMachines {
   readonly order: string;
-  /** The order is one that a run before this has left. */
+  /** Whether the order resumes an earlier run. */
   readonly resumed: boolean;
   readonly driver: string;
   readonly type: string;
-  /** `region/zone` where they have one. */
+  /** The region, or `region/zone` if the machines have a zone. */
   readonly region: string;
   readonly names: readonly string[];
-  /** Of all of them; null where it is not known. */
+  /** The total for these machines, or null if unknown. */
   readonly pricePerHour: number | null;
 }
 
 export interface CreatePreview {
   readonly create: readonly ComingMachines[];
   readonly existing: readonly string[];
-  /** Null where the driver has no limits. */
+  /** Null if the driver has no rate limits. */
   readonly estimate: Estimate | null;
   readonly pricePerHour: number | null;
   readonly network: ComingNetwork;
 }
 
-/** Asks clouds, and changes nothing but what the state knows of them. Warns of limits and of refused paths. */
+/** Queries the clouds and only updates the local records. Warns about quotas and unsupported network paths. */
 export async function previewCreate(ws: Workspace, asked: Asked): Promise<CreatePreview> {
   const { driver, options, size, ask } = asked;
   const plan = await planMachines(ws, asked);

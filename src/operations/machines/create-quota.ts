@@ -1,4 +1,4 @@
-/** What an account may not have any more of, told before a create rents. */
+/** Warns about account quotas before machines are created. */
 import { within } from '../../concurrency/clock.ts';
 import { isBeltError } from '../../errors.ts';
 import type { CreatePlan } from '../../provision/create-plan.ts';
@@ -8,10 +8,10 @@ import { smallestManager } from '../../swarm/nodes/scale.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { Asked } from './create-request.ts';
 
-/** How long a cloud may take to say, ms: the cloud itself refuses what is too much. */
+/** The timeout of the quota lookup, in ms. It can be short because the cloud enforces quotas anyway. */
 const ASK_MS = 5_000;
 
-/** Tells where none of the cluster's machines is large enough to manage so many. `known`: those that are there. */
+/** Warns if no machine is large enough to manage a cluster of this size. `known` lists the existing machines. */
 export async function warnOfScale(
   ws: WorkspaceView,
   { driver, vcpus, names }: Asked,
@@ -26,7 +26,7 @@ export async function warnOfScale(
   if (warning !== null) ws.tell('manager_small', warning);
 }
 
-/** Tells of each limit that the plan goes beyond. A cloud that does not say what it is holds up nothing. */
+/** Warns about each quota that the plan exceeds. A failed lookup does not block the create. */
 export async function warnOfLimits(
   ws: WorkspaceView,
   { driver, vcpus, ask: { spot } }: Asked,

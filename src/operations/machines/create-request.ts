@@ -36,7 +36,7 @@ export interface Asked {
   readonly settings: Settings;
   readonly options: Readonly<Record<string, unknown>>;
   readonly size: ResolvedSize;
-  /** Of each machine; null where the type is none that is known. */
+  /** The vCPUs per machine, or null for an unknown type. */
   readonly vcpus: number | null;
   readonly ask: CreateAsk;
   /** The requested amount of memory, MB. Null when the size is a type name. */
@@ -47,9 +47,9 @@ export interface Asked {
   readonly withdrawn?: string | undefined;
 }
 
-/** Throws `usage` or `config` with every mistake, `driver_*` where the cloud does not answer or has nothing like it. */
+/** Throws `usage` or `config` with all problems, or `driver_*` if the cloud is unreachable or has no match. */
 export async function readAsk(ctx: WorkspaceView, words: Words, { allowWithdrawn = false } = {}): Promise<Asked> {
-  // It changes what the other words say.
+  // Check this first, because it changes the meaning of the other arguments.
   needOneWordOfRegions(ctx.choice.typed ?? []);
   const mistakes = new Mistakes();
   const names = mistakes.of(() => readRanges(ctx, words.ranges)) ?? [];
@@ -125,13 +125,13 @@ async function cloudProblems(
   regions: readonly string[],
 ): Promise<Problem[]> {
   if (image?.includes('@') !== true) return driver.validate(ctx.signal, image ?? undefined, regions);
-  // A snapshot is looked for later, among the cluster's own; the driver's image is not used then.
+  // A snapshot is looked up later among the cluster's snapshots. The driver's image is not used in that case.
   return (await driver.validate(ctx.signal)).filter(({ key }) => key !== 'image');
 }
 
 /** Throws `usage` if no driver is named and all machines use a non-default one, which new ones might not reach. */
 function needChosenDriver(ctx: WorkspaceView, { driver, top }: Settings, names: readonly string[]): void {
-  // One that is declared may not be made yet.
+  // A declared cluster may not exist yet.
   if (top.driver !== undefined || !clusterExists(ctx.home, ctx.clusterName)) return;
   const { machines } = ctx.cluster().state;
   const [own = driver, ...others] = new Set(Object.values(machines).map((machine) => machine.driver));
@@ -146,7 +146,7 @@ function needChosenDriver(ctx: WorkspaceView, { driver, top }: Settings, names: 
   );
 }
 
-/** What is wrong before a question is asked: a driver whose time is up before it begins says that much and no more. */
+/** Returns the problems that need no API call. With an aborted signal, a driver runs only its local checks. */
 async function offlineProblems(driver: Driver): Promise<readonly Problem[]> {
   try {
     return await driver.validate(AbortSignal.abort());
@@ -155,7 +155,7 @@ async function offlineProblems(driver: Driver): Promise<readonly Problem[]> {
   }
 }
 
-/** `sgp1,nyc3/a` → its parts; a zone that stands in a region's place is given its region. Throws `usage`. */
+/** Splits a list such as `sgp1,nyc3/a`, and prefixes a bare zone with its region. Throws `usage`. */
 function readRegions(ctx: WorkspaceView, driver: string, text: string): string[] {
   const parts = text.split(',').map((part) => part.trim());
   const wrong = parts.find((part) => !/^[A-Za-z0-9][A-Za-z0-9_.-]*(\/[A-Za-z0-9-]+)?$/.test(part));
@@ -186,7 +186,7 @@ async function refuseUnknownRegions(
 ): Promise<void> {
   const asked = [...new Set(machines.map(({ region }) => region))];
   const home = String(options['region'] ?? '');
-  // Of the configured one the driver has just heard.
+  // The driver has just validated the configured region.
   const doubtful = asked.filter((region) => region !== home);
   const known =
     regionsOffering(types) ??

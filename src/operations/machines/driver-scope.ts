@@ -1,4 +1,4 @@
-/** Whether a driver that has lost machines looks in the right place. */
+/** Detects whether machines are missing because a driver searches the wrong account, region or directory. */
 import { existsSync } from 'node:fs';
 
 import type { Machine } from '../../machines/machine.ts';

@@ -1,4 +1,4 @@
-/** What sizes mean on a driver, and cost. */
+/** Lists the machine types and prices that sizes resolve to on a driver. */
 import { topInForce } from '../../config/settings.ts';
 import { BeltError, cmd } from '../../errors.ts';
 import { type ResolvedSize, resolveSize, stockWarning } from '../../provision/sizes.ts';
@@ -8,7 +8,7 @@ import { pricesOf } from './create-cost.ts';
 const COMMON = ['512mb', '1gb', '2gb', '4gb', '8gb', '16gb', '32gb', '64gb', '128gb'];
 
 export interface SizeRow extends ResolvedSize {
-  /** As it was asked for. */
+  /** The size as requested. */
   readonly size: string;
   readonly driver: string;
 }
@@ -50,7 +50,7 @@ export async function listSizes(
   });
 }
 
-/** Of the usual sizes those are left out that the cloud is too small for. */
+/** Skips a common size if the cloud has no type that is large enough. */
 function orNone<T>(read: () => T): T[] {
   try {
     return [read()];

@@ -1,4 +1,4 @@
-/** Where machines are reached. */
+/** Looks up the addresses of machines. */
 import { BeltError, cmd } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { operatorAddress } from '../../planning/network/reach.ts';
@@ -7,11 +7,11 @@ import { requireMachines } from '../../workspace/machines.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 
 export interface Addressed extends Pick<Machine, 'name' | 'publicIpv4' | 'privateIpv4'> {
-  /** The one that was asked for; null where the cloud has given none yet. */
+  /** The requested address, or null if the cloud has not assigned one yet. */
   readonly address: string | null;
 }
 
-/** As the clouds list them now; as remembered where they cannot be asked. Throws `unknown_machine`. */
+/** Returns current addresses, or the recorded ones if a cloud is unreachable. Throws `unknown_machine`. */
 export async function machineAddresses(
   ws: Workspace,
   names: readonly string[],
@@ -28,7 +28,7 @@ export async function machineAddresses(
   });
 }
 
-/** What is wrong with addresses that were asked for; null where all are there. */
+/** Returns the error for machines without the requested address, or null if all have one. */
 export function addressesLeft(rows: readonly Addressed[], isPrivate: boolean): BeltError | null {
   const [first, ...more] = rows.filter(({ address }) => address === null);
   if (first === undefined) return null;

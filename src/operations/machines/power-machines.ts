@@ -1,4 +1,4 @@
-/** Power and size of machines that exist: guarded, done with the lock in hand, looked at afterwards. */
+/** Changes the power state or size of machines. Runs safety checks, holds the lock, and then refreshes the records. */
 import { asRoot } from '../../bootstrap/login.ts';
 import { BeltError, type Outcome, cmd, failureIn, type HintInput } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
@@ -22,7 +22,7 @@ import { followData } from '../volumes/sync-data.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
 import { awaitDown } from '../tasks/await-down.ts';
 
-/** What each action is called while it lasts, and as what the guard knows it; null where no quorum can be lost. */
+/** Each action's progress title and its name for the quorum guard, which is null if it cannot cause quorum loss. */
 const ACTIONS: Readonly<Record<PowerAction, readonly [doing: string, guarded: GuardedAction | null]>> = {
   start: ['starting', null],
   stop: ['stopping', 'stop'],
@@ -41,7 +41,7 @@ const STEPS = {
   unpause: 'resume',
 } as const;
 
-/** Hosts that are told over SSH together. */
+/** The number of hosts rebooted concurrently over SSH. */
 const HOSTS_AT_ONCE = 50;
 
 /**
@@ -82,20 +82,20 @@ async function switchPower(
   const cluster = ws.cluster();
   const names = known.map(({ name }) => name);
   const [doing, guarded] = ACTIONS[action];
-  // Before the lock is taken: a host that belt did not make has no switch but its own system.
+  // Hosts that belt did not create have no power API, so reboot them over SSH before taking the lock.
   const hosts = action === 'reboot' ? await restartHosts(ws, known) : [];
   const before = new Map(known.map(({ name, publicIpv4 }) => [name, publicIpv4]));
   const act = async (open: LockedCluster): Promise<Outcome[]> => {
     const { store } = open;
     const isHost = (name: string): boolean => hosts.some((host) => host.name === name);
     const machines = (await requireMachines(ws, ws.cluster(store), names)).filter(({ name }) => !isHost(name));
-    // With the lock: of two belts that each take a manager the second must see what the first has done.
+    // Check under the lock. If two commands each stop a manager, the second must see the effect of the first.
     if (guarded !== null) await guardQuorum(ws, cluster, names, guarded, force);
     const done = await ws.during(action, doing, machines.length, () =>
       onMachines(machines, ws, (driver, ids) => driver.power(ids, action, ws.signal)),
     );
     await lookAgain(ws, open, machines);
-    // Whether they run has been said anew.
+    // An explicit power action overrides a pending restart from an interrupted resize.
     await store.change((state) => settleResize(state, names));
     return done;
   };
@@ -109,7 +109,7 @@ async function switchPower(
   return names.flatMap((name) => [...hosts, ...done].find((outcome) => outcome.name === name) ?? []);
 }
 
-/** Over SSH; an outcome for each host that belt did not make. */
+/** Reboots the hosts that belt did not create over SSH, and returns an outcome for each. */
 async function restartHosts(ws: Workspace, machines: readonly Machine[]): Promise<Outcome[]> {
   const kept = await forgettingDrivers(ws, machines);
   const names = machines.filter(({ driver }) => kept.has(driver)).map(({ name }) => name);
@@ -126,7 +126,9 @@ async function restartHosts(ws: Workspace, machines: readonly Machine[]): Promis
   });
 }
 
-/** Gives machines another size, as `create` takes it. Throws as {@link powerMachines}; `config` for no such size. */
+/**
+ * Resizes machines to a size that `create` accepts. Throws like {@link powerMachines}, or `config` for an unknown size.
+ */
 export async function resizeMachines(
   ws: Workspace,
   size: string,
@@ -146,7 +148,7 @@ export async function resizeMachines(
     await guardQuorum(ws, cluster, names, 'resize', force);
     return ws.during('resize', 'resizing machines', names.length, () => changeSizes(ws, open, machines, types));
   };
-  // Some clouds give a machine that was off for it another public address.
+  // Some clouds assign a new public address to a machine that was stopped for the resize.
   const before = new Map(machines.map(({ name, publicIpv4 }) => [name, publicIpv4]));
   await guardQuorum(ws, cluster, names, 'resize', force);
   propose(ws, stepOn('resize', names, `change the size to ${[...types.values()].join(', ')}`));

@@ -1,4 +1,4 @@
-/** Machines are destroyed, or forgotten where belt did not make them, and are nodes no more. */
+/** Destroys machines, or forgets those that belt did not create, and removes their nodes from the swarm. */
 import { BeltError, type Outcome } from '../../errors.ts';
 import { clusterExists } from '../../state/cluster.ts';
 import { readCurrent, writeCurrent } from '../../state/home.ts';
@@ -142,13 +142,13 @@ async function agreeToRemove(ws: Workspace, names: readonly string[], choice: Ta
   return present;
 }
 
-/** Names of those that are destroyed, and not only forgotten. */
+/** Returns the names of the machines that are destroyed rather than only forgotten. */
 async function destroyable(ws: WorkspaceView, machines: readonly MachineRecord[]): Promise<string[]> {
   const kept = await forgettingDrivers(ws, machines);
   return machines.filter(({ driver }) => !kept.has(driver)).map(({ name }) => name);
 }
 
-/** What a misspelt line finds gone runs on under its own name. Throws `unknown_machine` for `all`. */
+/** Warns about likely typos, because the intended machine would keep running. Throws `unknown_machine` for `all`. */
 function tellOfNear(ws: Workspace, cluster: ClusterView, names: readonly string[], present: readonly string[]): void {
   const known = Object.keys(cluster.state.machines);
   const there = new Set(present);
@@ -179,7 +179,8 @@ async function remove(ws: Workspace, names: readonly string[], choice: TakeAwayC
   const outcomes = new Map<string, Outcome>();
   const hadEngines = mayHoldData(ws.cluster(), names);
   const takeAway = async (on: readonly string[]): Promise<void> => {
-    // Once more for all of them, before the first goes: others may have taken managers away since the question.
+    // Recheck quorum for all machines before the first removal. Other operators may have removed managers since the
+    // prompt.
     const guarded = outcomes.size === 0 && !choice.force ? names : [];
     for (const one of await destroy(ws, on, guarded)) outcomes.set(one.name, one);
   };
@@ -188,7 +189,7 @@ async function remove(ws: Workspace, names: readonly string[], choice: TakeAwayC
     drain: async ({ on }) => void (await drain(ws, on)),
     clear: ({ on }) => withSwarmAccess(ws, (access, open) => clearHosts(ws, access, open, on)),
     destroy: async ({ on }) => {
-      // Data may have been written while the question was open, or by a task that the drain stopped.
+      // Data may have been written during the prompt, or by a task that the drain stopped.
       const going = new Set(choice.force ? [] : on);
       await guardData(
         ws,
@@ -199,7 +200,7 @@ async function remove(ws: Workspace, names: readonly string[], choice: TakeAwayC
       await takeAway(on);
     },
     forget: async ({ on }) => {
-      // Hosts are still recorded as machines; of destroyed ones only the nodes are left.
+      // Hosts still have machine records. Destroyed machines only have their nodes left.
       const hosts = on.filter((name) => !outcomes.has(name));
       if (hosts.length > 0) await takeAway(hosts);
       await forgetNodes(
@@ -217,7 +218,7 @@ async function remove(ws: Workspace, names: readonly string[], choice: TakeAwayC
   return [...outcomes.values()];
 }
 
-/** What this folder remembers of agents, and of the active machine. */
+/** Removes the machines from the local agent cache and from the active machine selection. */
 function forgetHere(ws: WorkspaceView, gone: readonly string[]): void {
   agentCache(ws.cluster().files).forgetDestroyed(gone);
   const current = readCurrent(ws.home);
@@ -225,7 +226,7 @@ function forgetHere(ws: WorkspaceView, gone: readonly string[]): void {
   if (active !== undefined && gone.includes(active)) writeCurrent(ws.home, { ...current, active: rest });
 }
 
-/** Destroys machines, or takes hosts off the record, with the cluster locked. Throws `refused` by a quorum at risk. */
+/** Destroys machines or forgets hosts under the cluster lock. Throws `refused` if quorum is at risk. */
 function destroy(ws: Workspace, names: readonly string[], guarded: readonly string[]): Promise<Outcome[]> {
   return ws.change(async ({ store }) => {
     const cluster = ws.cluster(store);

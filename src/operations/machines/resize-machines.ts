@@ -1,4 +1,4 @@
-/** Machines get another size. Some clouds switch them off for it, and a run may die before they are on again. */
+/** Resizes machines. Some clouds stop them for a resize, and a run may be interrupted before it restarts them. */
 import type { Outcome } from '../../errors.ts';
 import type { ClusterState } from '../../state/state.ts';
 import type { Machine } from '../../machines/machine.ts';
@@ -28,7 +28,7 @@ export async function changeSizes(
   return done.map((outcome) => asleep.find(({ name }) => outcome.ok && name === outcome.name) ?? outcome);
 }
 
-/** Switches on what a change of sizes that died has left off. Gives the outcomes of those that stay off. */
+/** Starts machines that an interrupted resize left stopped. Returns the outcomes of those that fail to start. */
 export async function wakeLeft(ws: WorkspaceView, open: Open, machines: readonly Machine[]): Promise<Outcome[]> {
   const { store } = open;
   const left = machines.filter(({ name }) => store.state.resizing.includes(name));
@@ -47,12 +47,15 @@ export async function wakeLeft(ws: WorkspaceView, open: Open, machines: readonly
   return asleep;
 }
 
-/** Whether these are to run again is not open any more. */
+/** Clears the pending restart of these machines. */
 export function settleResize(state: ClusterState, names: readonly string[]): void {
   state.resizing = state.resizing.filter((name) => !names.includes(name));
 }
 
-/** Addresses change over a power cycle on some clouds; what cannot be listed now is listed by the next command. */
+/**
+ * Refreshes the records, because some clouds change addresses on a power cycle. If a listing fails, the next command
+ * catches up.
+ */
 export async function lookAgain(ws: WorkspaceView, { store, tag }: Open, machines: readonly Machine[]): Promise<void> {
   const names = new Set(machines.map(({ name }) => name));
   const drivers = await ws.drivers(machines.map(({ driver }) => driver));

@@ -1,4 +1,4 @@
-/** A cluster of the same name that a cloud has and this folder does not know: most likely the same, made elsewhere. */
+/** Detects an unknown cluster with the same name in the cloud. It is probably this cluster, created elsewhere. */
 import { isBilled } from '../../../drivers/registry.ts';
 import { BeltError, cmd } from '../../errors.ts';
 import { clusterExists, viewCluster } from '../../state/cluster.ts';
@@ -17,7 +17,7 @@ export async function refuseNamesake(ws: WorkspaceView, driver: Driver): Promise
   if (name === DEFAULT_CLUSTER && !isBilled(driver.name)) return;
   const there = await listed(driver, { cluster: name, clusterId: null }, ws.signal);
   if (there.length === 0) return;
-  // A folder that has lost its records is still the cluster's own.
+  // A matching cluster ID means that this folder owns the machines and has only lost its records.
   if (state !== null && (await listed(driver, { cluster: name, clusterId: state.cluster.id }, ws.signal)).length > 0)
     return;
   const names = compressNames(there.map((machine) => machine.name));
@@ -29,7 +29,7 @@ export async function refuseNamesake(ws: WorkspaceView, driver: Driver): Promise
   );
 }
 
-/** A region that does not answer hides no machine of the others. */
+/** Lists machines, and returns partial results if a region is unreachable. */
 async function listed(
   driver: Driver,
   cluster: ClusterTag | ClusterName,

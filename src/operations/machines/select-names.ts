@@ -1,4 +1,4 @@
-/** Selectors, which stand wherever a range does: `@role=worker`, `@label:disk=ssd`, `@region=sgp1@driver=ec2`. */
+/** Selectors, which are accepted wherever a range is: `@role=worker`, `@label:disk=ssd`, `@region=sgp1@driver=ec2`. */
 import { BeltError, cmd } from '../../errors.ts';
 import type { MachineRecord } from '../../state/state.ts';
 import { closest } from '../../input/closest.ts';
@@ -9,14 +9,14 @@ import { recordOthersIfPossible } from '../../workspace/record-others.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 
-/** What of a machine a selector asks for, by what belt has recorded. */
+/** Selector keys that are read from belt's machine records. */
 const RECORDED = {
   region: ({ region }: MachineRecord) => region,
   datacenter: ({ datacenter }: MachineRecord) => datacenter,
   driver: ({ driver }: MachineRecord) => driver,
   size: ({ size }: MachineRecord) => size,
 } as const;
-/** And by what the cluster's managers say of the node; `machine` is the role of one that is no node. */
+/** Selector keys that are read from the managers. A machine that is not a node has the role `machine`. */
 const ASKED = {
   role: (node: NodeRow | undefined) => node?.role ?? 'machine',
   status: (node: NodeRow | undefined) => node?.status ?? '',
@@ -29,7 +29,7 @@ interface Term {
   readonly value: string;
 }
 
-/** The terms of `@KEY=VALUE…`; null for anything else. Throws `range` for a key that no machine has. */
+/** Parses `@KEY=VALUE…`, or returns null for other text. Throws `range` for an unknown key. */
 export function readSelector(text: string): readonly Term[] | null {
   if (!/^(@[a-z]+[=:][^@,]+)+$/.test(text)) return null;
   return [...text.matchAll(/@([a-z]+)[=:]([^@,]+)/g)].map(([, key = '', value = '']) => {
@@ -44,13 +44,13 @@ export function readSelector(text: string): readonly Term[] | null {
 
 const own = <T extends object>(things: T, key: string): key is Extract<keyof T, string> => Object.hasOwn(things, key);
 
-/** What a machine has for a key; null for labels, of which it has many. */
+/** Returns a machine's value for a key. Returns null for labels, which have several values. */
 function readValue(key: string, machine: MachineRecord, node: NodeRow | undefined): string | null {
   if (own(RECORDED, key)) return RECORDED[key](machine);
   return own(ASKED, key) ? ASKED[key](node) : null;
 }
 
-/** Whether all terms hold. Pure. */
+/** Whether the machine matches all terms. Pure. */
 export function isSelected(terms: readonly Term[], machine: MachineRecord, node: NodeRow | undefined): boolean {
   return terms.every(({ key, value }) => {
     if (key !== 'label') return readValue(key, machine, node) === value;
@@ -74,7 +74,7 @@ async function selectNames(ws: Workspace, word: string, look: () => Promise<unkn
   return names.join(',');
 }
 
-/** The arguments of a command with {@link selectNames} done to each word; `rest` is another program's. */
+/** Applies {@link selectNames} to each argument except `rest`, which belongs to another program. */
 export async function withSelected<Args extends object>(ws: Workspace, args: Args): Promise<Args> {
   let looked: Promise<unknown> | null = null;
   const look = (): Promise<unknown> => (looked ??= recordOthersIfPossible(ws));

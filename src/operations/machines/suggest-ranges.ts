@@ -1,8 +1,8 @@
-/** What a `create` was probably meant to say where it says something else. Pure. */
+/** Detects likely mistakes in the arguments of `create` and suggests corrections. Pure. */
 import { BeltError } from '../../errors.ts';
 import { verbatim } from '../../workspace/hints/command-line.ts';
 
-/** Up to here a bare number is a count of machines, or of GB; beyond it one of MB. */
+/** A bare number up to this value is read as a machine count or as GB. A larger one is read as MB. */
 const COUNT_MAX = 64;
 
 const SIZE = /^\d+(mb|gb|tb)$/i;
@@ -75,7 +75,7 @@ export function needOneWordOfRegions(typed: readonly string[], offered: readonly
   );
 }
 
-/** Names such as `node1-5` or `node1-node5`, each with the range that may have been meant. */
+/** Finds names such as `node1-5` or `node1-node5`, and suggests a range for each. */
 export function likelyRanges(names: readonly string[]): { readonly name: string; readonly range: string }[] {
   return names.flatMap((name) => {
     const [, prefix, from, again = '', to] = /^([a-z]+)(\d+)-([a-z]*)(\d+)$/.exec(name) ?? [];

@@ -1,4 +1,4 @@
-/** Snapshots of machines taken, and removed. */
+/** Creates and removes machine snapshots. */
 import type { Outcome } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { done } from '../../machines/outcome.ts';
@@ -43,7 +43,7 @@ export async function snapshotMachines(
   });
 }
 
-/** `node[1:3]@before`; one that is absent is "already gone". Throws `protected` without a yes. */
+/** Removes snapshots such as `node[1:3]@before`. A missing one is "already gone". Throws `protected` if declined. */
 export async function removeSnapshots(ws: WorkspaceView, texts: readonly string[]): Promise<Outcome[]> {
   const names = snapshotNames(texts);
   const cluster = ws.cluster();

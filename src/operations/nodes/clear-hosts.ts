@@ -1,11 +1,11 @@
-/** Hosts that belt did not make are left as they were before it. */
+/** Returns hosts that belt did not create to their previous state. */
 import { takeBeltAway as clearAll } from '../../swarm/nodes/clear-host.ts';
 import type { SwarmAccess } from '../../swarm/client/operations.ts';
 import { forgettingDrivers, requireMachines } from '../../workspace/machines.ts';
 import { agentCache, withSwarmAccess } from '../../workspace/swarm-session.ts';
 import type { LockedCluster, Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 
-/** Those of `names` that have an agent, and that belt did not make. */
+/** Returns the hosts among `names` that have an agent and were not created by belt. */
 export async function hostsToClear(ws: WorkspaceView, names: readonly string[]): Promise<string[]> {
   const { files, state } = ws.cluster();
   const met = agentCache(files).bootstrapped.filter((name) => names.includes(name));
@@ -14,7 +14,7 @@ export async function hostsToClear(ws: WorkspaceView, names: readonly string[]):
   return machines.filter(({ driver }) => kept.has(driver)).map(({ name }) => name);
 }
 
-/** {@link clearHosts} for {@link hostsToClear}, by an operation that has the cluster not locked. */
+/** Runs {@link clearHosts} on {@link hostsToClear}, for an operation that does not hold the cluster lock. */
 export async function leaveHostsAsBefore(ws: Workspace, names: readonly string[]): Promise<void> {
   const hosts = await hostsToClear(ws, names);
   if (hosts.length > 0) await withSwarmAccess(ws, (access, open) => clearHosts(ws, access, open, hosts));

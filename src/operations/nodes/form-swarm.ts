@@ -1,4 +1,4 @@
-/** The managers of a topology, by the datacenters their machines stand in. */
+/** Forms a swarm with the managers of a topology, chosen by their machines' datacenters. */
 import { needsOverlayMtu } from '../../planning/network/plan.ts';
 import { BeltError, isBeltError, type Outcome, cmd } from '../../errors.ts';
 import type { StateStore } from '../../state/store.ts';
@@ -30,18 +30,18 @@ import { guardFirstManagers } from '../adoption/notice-swarm.ts';
 
 export interface FormRequest {
   readonly topology: Topology;
-  /** Names of machines; what the topology has no place for is left alone. */
+  /** The candidate machines. Those that the topology does not need are left unchanged. */
   readonly names: readonly string[];
-  /** Whether managers run no containers; absent: by the size of the cluster. */
+  /** Whether to keep tasks off the managers. The default depends on the cluster's size. */
   readonly drain?: boolean | undefined;
-  /** What is left of a swarm whose managers were all removed is given up. */
+  /** Discard the remains of a swarm whose managers were all removed. */
   readonly anew?: boolean | undefined;
 }
 
 interface Planned extends Preview {
   readonly network: ClusterPlan;
   readonly plan: FormPlan;
-  /** Machines that are to forget a lost swarm; null: there is none. */
+  /** The machines that must leave a lost swarm, or null if there is no lost swarm. */
   readonly leaving: readonly string[] | null;
 }
 
@@ -68,7 +68,7 @@ function form(ws: Workspace, request: FormRequest, round?: readonly Step[]): Pro
         hint: { rerun: true },
       });
     if (leaving !== null) await askAnew(ws);
-    // Where no machine holds a part of it, no step ends it: its managers are only remembered.
+    // If no machine is left in the old swarm, no step discards it, but its managers are still cached.
     if (leaving?.length === 0) await giveUp(ws, swarm, leaving);
     if (!plan.begun && hasEngines(access, plan.managers))
       for (const text of kindTexts(network, plan.managers)) ws.tell('network_kind', text);
@@ -100,7 +100,7 @@ function form(ws: Workspace, request: FormRequest, round?: readonly Step[]): Pro
   return withSwarmAccess(ws, act, request.names);
 }
 
-/** The swarm of machines that were never in one. */
+/** The survey of machines that have never been in a swarm. */
 const NONE: Survey = { voters: [], reachable: [], left: [], leader: null, epoch: 0, wrong: [], agreed: false };
 
 async function planFor(
@@ -112,7 +112,8 @@ async function planFor(
   const leaving = await planAnew(ws, access.swarm, request.anew ?? false);
   const machines = await requireMachines(ws, ws.cluster(store), request.names);
   const survey = leaving === null ? await access.swarm.survey() : NONE;
-  // One that was off when its swarm ended still believes in it: beside it there would be two.
+  // A manager that was off when its swarm was dissolved still considers itself a member. Continuing would result in two
+  // swarms.
   if (survey.voters.length > 0 && !hasQuorum(survey)) throw quorumError(survey, access.swarm);
   const plan = planOf(request.topology, machines, survey);
   await guardFirstManagers(
@@ -121,7 +122,7 @@ async function planFor(
   );
   tellPlacement(ws, plan);
   const { managers, begun } = plan;
-  // The cluster's other machines are the workers to be; when it grows later, join sees to it.
+  // Count the cluster's other machines as future workers. If it grows later, join drains the managers.
   const workers =
     begun || !hasEngines(access, managers) ? 0 : Object.keys(store.state.machines).length - managers.length;
   const drains = drainsManagers(request.drain, 0, workers);
@@ -145,7 +146,7 @@ function tellPlacement(ws: WorkspaceView, plan: FormPlan): void {
   ws.tell('placement', `${describePlacement(placement)}: ${places}`);
 }
 
-/** As {@link planForm}; where the machines do not fit, the line that forms what does comes next. */
+/** Like {@link planForm}, but if the machines do not fit, suggests a command with a topology that does. */
 function planOf(topology: Topology, machines: readonly Machine[], survey: Survey): FormPlan {
   try {
     return planForm(topology, machines, survey);
@@ -159,7 +160,7 @@ function planOf(topology: Topology, machines: readonly Machine[], survey: Survey
   }
 }
 
-/** What follows from how the engines will meet. */
+/** Returns advice for the kind of network that the engines will use. */
 function kindTexts({ plan: { kind, mtu }, why }: ClusterPlan, managers: readonly Machine[]): string[] {
   const option = `Create your overlay networks with --opt com.docker.network.driver.mtu=${mtu.overlay}, or large packets will be fragmented`;
   if (kind === 'mesh') return [`Engines will connect over a WireGuard mesh: ${why}`, option];

@@ -1,4 +1,4 @@
-/** A swarm with one manager, to which others join. */
+/** Creates a swarm with one manager, which other machines can join. */
 import { BeltError, cmd } from '../../errors.ts';
 import { initSwarm as init } from '../../swarm/nodes/form.ts';
 import { needBootstrapped } from '../../swarm/client/operations.ts';
@@ -44,7 +44,7 @@ async function makeFirst(ws: Workspace, name: string, anew: boolean): Promise<{ 
           `The cluster already has a swarm, managed by ${voters.map((one) => one.name).join(', ')}`,
           { hint: cmd`belt swarm join --manager ${voters[0]?.name ?? { placeholder: 'manager' }} ${name}` },
         );
-      // The leader of now: only the first manager can have an init to finish.
+      // Only a swarm with just its first manager can have an unfinished init.
       if (voters.length > 1) return { already: true };
       await openPaths(ws, store, { managers: [machine.name] });
       return ws.during('form', 'initializing the swarm', null, async (report) => {

@@ -1,4 +1,4 @@
-/** Machines become nodes, many at once; what lacks an agent gets one first. */
+/** Joins machines to the swarm in bulk. Machines without an agent are bootstrapped first. */
 import { BeltError, type Outcome, cmd, NO_SWARM, isBeltError } from '../../errors.ts';
 import type { StateStore } from '../../state/store.ts';
 import type { Machine } from '../../machines/machine.ts';
@@ -30,19 +30,19 @@ import { guardJoiners } from '../adoption/foreign-joiners.ts';
 import { compressNames } from '../../range/compress.ts';
 
 export interface JoinSwarmRequest {
-  /** Name of a manager to join by; where it does not answer, the others are asked. */
+  /** The manager to join through. If it is unreachable, the other managers are tried. */
   readonly by: string;
   readonly names: readonly string[];
   readonly role: NodeRole;
-  /** Whether managers run no containers; absent: from the hundredth worker on. */
+  /** Whether to keep tasks off the managers. By default, they are drained above 100 workers. */
   readonly drain?: boolean | undefined;
-  /** Name of a node that is dead or gone, whose address in the mesh the one machine takes over. */
+  /** A failed or removed node whose mesh address the single joining machine takes over. */
   readonly as?: string | undefined;
-  /** Why they join, for the journal; their role where left out. */
+  /** The reason to record in the journal. Defaults to the role. */
   readonly why?: string | undefined;
 }
 
-/** Throws `usage` where a range stands for the manager, with one manager of it or the line the other way round. */
+/** Throws `usage` if the manager argument is a range. Suggests one of its managers, or swapping the arguments. */
 export function needManager(ws: WorkspaceView, by: string, ranges: readonly string[]): void {
   if (!/[[,]/.test(by)) return;
   const known = agentCacheIn(ws.cluster().files.folder).managers.map(({ name }) => name);
@@ -62,7 +62,7 @@ interface Planned extends Preview {
   readonly network: ClusterPlan;
   readonly survey: Survey;
   readonly machines: readonly Machine[];
-  /** `host:port` of the managers to join by. */
+  /** The `host:port` of each manager to join through. */
   readonly managers: readonly string[];
 }
 
@@ -71,7 +71,7 @@ export function previewJoin(ws: Workspace, request: JoinSwarmRequest): Promise<P
   return withSwarmAccess(ws, (access, { store }) => planFor(ws, access, store, request));
 }
 
-/** Joins the machines; an outcome for each, in their order. Throws as {@link previewJoin} does. */
+/** Joins the machines and returns their outcomes in order. Throws like {@link previewJoin}. */
 export function joinSwarm(ws: Workspace, request: JoinSwarmRequest): Promise<Outcome<Joined>[]> {
   const act = () => withLease(ws, (leased) => join(leased, request));
   return withHooks(ws, joining(ws, request.names), act, (outcomes) => outcomeError(outcomes, 'joined'));
@@ -97,7 +97,7 @@ function join(ws: Workspace, request: JoinSwarmRequest): Promise<Outcome<Joined>
   return withSwarmAccess(ws, act, request.names);
 }
 
-/** The steps between machines and managers; what comes of each machine is added to `joined`. */
+/** Returns the actions for the join steps. Each machine's outcome is appended to `joined`. */
 function joinActions(
   access: SwarmAccess,
   { machines, managers }: Planned,
@@ -112,7 +112,7 @@ function joinActions(
     return machines.filter(({ name }) => wanted.has(name));
   };
   return {
-    // The address moves once its node is out: a machine that comes back with the old key reaches no node.
+    // Remove the node before moving its address, so that a machine returning with the old key cannot reach any node.
     forget: async ({ on: [of = ''] }) => {
       const { nodes } = await swarm.cluster('cluster.nodes', {});
       if (nodes.some(({ name }) => name === of)) await swarm.cluster('nodes.remove', { node: of, force: true });
@@ -180,7 +180,7 @@ function suggestFirstManager(
   });
 }
 
-/** Throws where the machine that is joined by does not manage: `failed` without a swarm, `refused` beside one. */
+/** Throws if `by` is not a manager: `failed` if there is no swarm, and `refused` otherwise. */
 function requireManager(ws: WorkspaceView, { voters }: Survey, by: string, names: readonly string[]): void {
   const typed = ws.choice.typed ?? [];
   if (voters.length === 0)
@@ -190,7 +190,7 @@ function requireManager(ws: WorkspaceView, { voters }: Survey, by: string, names
     });
   if (voters.some(({ name }) => name === by)) return;
   const managers = voters.map(({ name }) => name).sort();
-  // Who was named second may be the manager.
+  // The arguments may be swapped, with the manager second.
   const manager = managers.find((name) => names.includes(name));
   const flags = typed.filter((word) => /^--(manager|dry-run)$/.test(word));
   const command =
@@ -203,7 +203,7 @@ function requireManager(ws: WorkspaceView, { voters }: Survey, by: string, names
   });
 }
 
-/** Throws where the address of node `of` cannot go to the machines that are named. */
+/** Throws if the named machine cannot take over the address of node `of`. */
 async function requireHeritage(swarm: Swarm, names: readonly string[], of: string): Promise<void> {
   const [name, ...others] = names;
   if (name === undefined || others.length > 0)
@@ -220,7 +220,7 @@ async function requireHeritage(swarm: Swarm, names: readonly string[], of: strin
     );
 }
 
-/** Addresses of managers: the named one first, unless only others answer. */
+/** Returns the managers' addresses. The named manager is first, unless it is unreachable. */
 function dialOrder(by: Machine, { voters, reachable }: Survey): string[] {
   const others = voters
     .filter(({ name }) => name !== by.name && reachable.includes(name))

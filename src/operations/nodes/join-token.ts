@@ -1,11 +1,11 @@
-/** The tokens by which machines join. */
+/** Shows and rotates join tokens. */
 import { BeltError, cmd } from '../../errors.ts';
 import { closest } from '../../input/closest.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
 
-/** That of a role, a new one where it is to be replaced. Throws `usage` for another role. */
+/** Returns a role's join token, or a new one with `rotate`. Throws `usage` for an invalid role. */
 export async function joinToken(ws: WorkspaceView, of: string, rotate: boolean) {
   const role = (['worker', 'manager'] as const).find((one) => one === of);
   if (role === undefined)

@@ -1,4 +1,4 @@
-/** What was done to the swarm, as its journal has it. */
+/** Reads the journal of operations on the swarm. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { isBeltError } from '../../errors.ts';
@@ -9,9 +9,9 @@ import type { WorkspaceView } from '../../workspace/workspace.ts';
 
 export type { JournalEntry };
 
-/** Between two looks while it is followed, ms. */
+/** The polling interval when following the journal, in ms. */
 const LOOK_MS = 1_000;
-/** Entries that a look reads: more do not begin between two. */
+/** The number of entries read per poll. No more than this start between two polls. */
 const RECENT = 100;
 const ENTRIES_MAX = 1_000;
 
@@ -32,7 +32,7 @@ export function readJournal(
     while (onChange !== null) {
       await sleep(LOOK_MS, undefined, { signal: ws.signal });
       const recent = await last(RECENT).catch((error: unknown) => {
-        // What is followed may be what restarts the managers.
+        // The operation being followed may restart the managers.
         if (!isBeltError(error) || !error.retryable) throw error;
         swarm.forgetSurvey();
         return [];

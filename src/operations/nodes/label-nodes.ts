@@ -1,4 +1,4 @@
-/** Labels of nodes, set and removed. */
+/** Sets and removes node labels. */
 import { runAll } from '../../concurrency/run-all.ts';
 import { BeltError, type Outcome, cmd } from '../../errors.ts';
 import { withJournalEntry } from '../../swarm/records/journal.ts';
@@ -19,14 +19,17 @@ interface Labels {
   readonly unset: readonly string[];
 }
 
-/** `node1 disk ssd`, `node1 disk:ssd` → `node1 disk=ssd`, `node1 disk` → `node1 disk=`; else a label to begin with. */
+/**
+ * Suggests `node1 disk=ssd` for `node1 disk ssd` or `node1 disk:ssd`, and `node1 disk=` for `node1 disk`. Otherwise
+ * appends an example label.
+ */
 function withLabel(words: readonly string[]): string[] {
   const [, range = '', key, value = ''] = /^(.+?) ([a-z][\w.-]*)(?:[ :]([\w.-]+))?$/i.exec(words.join(' ')) ?? [];
   const isMachine = key === undefined || /\d$/.test(key);
   return isMachine ? [...words, 'disk=ssd'] : [...range.split(' '), `${key}=${value}`];
 }
 
-/** Ranges and labels as they are typed, mixed. Throws `usage` where either is missing. */
+/** Separates ranges from labels, which may be in any order. Throws `usage` if either is missing. */
 export function readLabels(words: readonly string[]): Labels & { readonly ranges: readonly string[] } {
   // No range has an equals sign or ends in a dash.
   const isLabel = (word: string): boolean => /=|-$/.test(word);

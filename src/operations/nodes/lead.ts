@@ -1,4 +1,4 @@
-/** Who leads the managers. */
+/** Transfers leadership between managers. */
 import { BeltError } from '../../errors.ts';
 import { withJournalEntry } from '../../swarm/records/journal.ts';
 import { readFleet } from '../../swarm/nodes/read-fleet.ts';
@@ -8,13 +8,13 @@ import { endDryRun, stepOn } from '../../workspace/propose.ts';
 
 export interface Led {
   readonly name: string;
-  /** False: it led already. */
+  /** False if the manager was already the leader. */
   readonly changed: boolean;
-  /** The manager that leads Docker's own quorum; null where there are no engines. */
+  /** Docker's own Swarm leader, or null if there are no engines. */
   readonly dockerLeader: string | null;
 }
 
-/** Gives the lead of the agents to that manager. Rejects with `refused` where it is none. */
+/** Makes the manager the agents' leader. Rejects with `refused` if the node is not a manager. */
 export function leadBy(ws: Workspace, name: string): Promise<Led> {
   return withLeasedSwarm(ws, async (_leased, swarm) => {
     const { voters } = await swarm.survey();

@@ -1,4 +1,4 @@
-/** Nodes become plain machines again. */
+/** Removes nodes from the swarm and keeps their machines. */
 import { BeltError, type Outcome, cmd } from '../../errors.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
 import type { Actions } from '../../planning/steps/step.ts';
@@ -22,7 +22,7 @@ import { withdrawIfPossible } from '../load-balancers/maintenance.ts';
 import { holdServices } from '../volumes/restart-holds.ts';
 import { guardForeignSwarm } from '../cluster/foreign-swarm.ts';
 
-/** Throws `unknown_machine` where a name is neither a machine nor a node. */
+/** Throws `unknown_machine` if a name is neither a machine nor a node. */
 export function previewLeave(ws: Workspace, names: readonly string[], choice: TakeAwayChoice): Promise<Preview> {
   return withSwarmAccess(readOnly(ws), async ({ swarm }, { store }) => {
     await requireKnown(swarm, Object.keys(store.state.machines), names);
@@ -60,7 +60,7 @@ function leave(ws: Workspace, names: readonly string[], choice: TakeAwayChoice):
   const { force } = choice;
   return withSwarmAccess(ws, async (access, open) => {
     const { swarm } = access;
-    // Once more: others may have taken managers out while the question was open.
+    // Check again, because other operators may have removed managers during the prompt.
     await guardLoss(swarm, 'leave', names, force);
     const work = leaveWork(access, names, await swarm.census(), { force });
     const actions: Actions = {
@@ -69,7 +69,7 @@ function leave(ws: Workspace, names: readonly string[], choice: TakeAwayChoice):
         await withdrawIfPossible(ws, on);
         await ws.during('leave', 'leaving the swarm', on.length, (report) => work.leave(on, report));
       },
-      // A host that is a node still keeps what it has.
+      // Do not uninstall from a host that failed to leave the swarm.
       clear: ({ on }) => {
         const left = new Set(work.end().flatMap(({ ok, name }) => (ok ? [name] : [])));
         const hosts = on.filter((name) => left.has(name));
@@ -82,7 +82,7 @@ function leave(ws: Workspace, names: readonly string[], choice: TakeAwayChoice):
   });
 }
 
-/** Throws for names of neither machines nor nodes whose machines are gone. */
+/** Throws for a name that is neither a machine nor a node. A node whose machine is gone is accepted. */
 async function requireKnown(swarm: Swarm, machines: readonly string[], names: readonly string[]): Promise<void> {
   const nodes = await swarm.cluster('cluster.nodes', {}).then(
     ({ nodes: rows }) => rows.map(({ name }) => name),

@@ -1,4 +1,4 @@
-/** Roles and availability of nodes that are there. */
+/** Changes the role and availability of existing nodes. */
 import { BeltError, type Outcome } from '../../errors.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import { closest } from '../../input/closest.ts';
@@ -25,7 +25,7 @@ const NODES_AT_ONCE = 20;
 
 type Availability = 'active' | 'pause' | 'drain';
 
-/** As it is typed. Throws `usage`. */
+/** Parses an availability argument. Throws `usage`. */
 export function readAvailability(text: string): Availability {
   const known = ['active', 'pause', 'drain'] as const;
   const wanted = known.find((value) => value === text);
@@ -117,7 +117,7 @@ async function judgeRoleChange(
   };
 }
 
-/** Says whether nodes are given work; true in an outcome: that is new. Throws `unknown_machine`. */
+/** Sets whether nodes receive tasks. An outcome is true if the node changed. Throws `unknown_machine`. */
 export function changeAvailability(
   ws: Workspace,
   availability: Availability,

@@ -1,4 +1,4 @@
-/** `belt swarm remove` and `belt swarm replace`: nodes go, others take their place. */
+/** `belt swarm remove` and `belt swarm replace` remove nodes and replace them with others. */
 import * as v from 'valibot';
 
 import { withoutPins } from '../../planning/volumes/pin-label.ts';
@@ -29,16 +29,16 @@ import {
 
 export interface RemoveWish {
   readonly names: readonly string[];
-  /** Workers that manage in place of managers that go; `auto`: belt chooses; null: none. */
+  /** Workers to promote in place of removed managers. `auto` lets belt choose, and null promotes none. */
   readonly promote: readonly string[] | 'auto' | null;
   readonly destroy: boolean;
-  /** Even if data is lost that is nowhere else. */
+  /** Continue even if the only copy of some data is lost. */
   readonly force?: boolean;
-  /** Whether belt's agent stays on hosts that belt did not make. */
+  /** Whether the agent stays installed on hosts that belt did not create. */
   readonly keep?: boolean;
 }
 
-/** Takes nodes out of the swarm without losing what they run. */
+/** Drains nodes and removes them from the swarm. */
 export async function removeNodes(ws: Workspace, wish: RemoveWish, options: ChangeOptions): Promise<Changed> {
   const changed = await changeNodes(ws, (sight) => prepareRemoval(ws, wish, sight), {
     ...options,
@@ -63,7 +63,7 @@ async function prepareRemoval(
   const line = { action, subject: names };
   const kept = await interruptedRun(access.swarm, line, ws.ports.now());
   if (unknown.length > 0 && kept === null && !(await isDone(access.swarm, line, ws.ports.now()))) throw noSuch(unknown);
-  // Those that an interrupted run has promoted manage by now.
+  // Skip this check on a rerun, because the interrupted run may have promoted these workers already.
   if (kept === null && typeof promote === 'object') requireWorkers(fleet, promote ?? []);
   const isSettled = sight.succeeded.some((name) => names.includes(name));
   const managers = Number(kept?.['managers'] ?? fleet.managers.length - Number(isSettled));
@@ -98,7 +98,7 @@ function managersAfter({ fleet }: NodeChangeContext, steps: readonly Step[]): nu
   return fleet.managers.filter(({ name }) => !gone.includes(name)).length + named('promote').length;
 }
 
-/** Tells how many managers are left, where the steps change that to another number than `before`. */
+/** Warns if the steps leave a different number of managers than `before`. */
 function otherCount(sight: NodeChangeContext, steps: readonly Step[], before: number): string[] {
   const left = managersAfter(sight, steps);
   if ([0, before, sight.fleet.managers.length].includes(left)) return [];
@@ -106,7 +106,7 @@ function otherCount(sight: NodeChangeContext, steps: readonly Step[], before: nu
   return [`${left} ${left === 1 ? 'manager' : 'managers'} will remain${even}. Use --promote auto to keep ${before}.`];
 }
 
-/** Tells of managers whose place is taken, unless the steps end with fewer managers than there are. */
+/** Warns about managers that already have a replacement, unless the steps reduce the number of managers. */
 function oneTooMany(sight: NodeChangeContext, steps: readonly Step[]): string[] {
   const range = compressNames(sight.succeeded);
   if (range === '' || managersAfter(sight, steps) < sight.fleet.managers.length) return [];
@@ -116,11 +116,11 @@ function oneTooMany(sight: NodeChangeContext, steps: readonly Step[]): string[] 
 
 export interface ReplaceWish {
   readonly old: string;
-  /** Null: a worker of the swarm, for a manager. The same name: the machine comes back with nothing that it knew. */
+  /** The replacement. Null chooses a worker to replace a manager. The old name rejoins the machine with empty state. */
   readonly next: string | null;
 }
 
-/** Puts one node in the place of another, with its role, labels and availability. */
+/** Replaces a node with another, which inherits its role, labels and availability. */
 export async function replaceNode(ws: Workspace, wish: ReplaceWish, options: ChangeOptions): Promise<Changed> {
   if (wish.next !== null) await awaitMachinesUp(ws, [wish.next]);
   const recreated =
@@ -180,10 +180,10 @@ async function prepareReplacement(ws: WorkspaceView, wish: ReplaceWish, sight: N
   };
 }
 
-/** How long a machine may take to let belt in before it is told to forget the swarm, ms. */
+/** The SSH connection timeout for the check before a machine's swarm state is discarded, in ms. */
 const REACH_MS = 15_000;
 
-/** Throws where the machine does not answer over SSH: taken out of the swarm, it could not come back. */
+/** Throws if the machine is unreachable over SSH, because it could not rejoin after removal. */
 async function needReach(ws: WorkspaceView, { access, open, rows }: NodeChangeContext, name: string): Promise<void> {
   const [machine] = await requireMachines(ws, ws.cluster(open.store), [name]);
   const verb = rows.some((row) => row.name === name && row.role === 'manager') ? 'replace' : 'remove';
@@ -195,7 +195,7 @@ async function needReach(ws: WorkspaceView, { access, open, rows }: NodeChangeCo
   if (machine !== undefined) await (await access.connections.connect(machine, access.signal, REACH_MS)).close();
 }
 
-/** The machine of a node that has left comes back with an engine that starts, whatever was damaged. */
+/** Sets aside a removed node's Swarm state and bootstraps it, so that its engine starts despite any corruption. */
 async function beginAnew(
   ws: WorkspaceView,
   { access, open }: NodeChangeContext,
@@ -211,7 +211,7 @@ const HeritageShape = v.object({
   availability: v.picklist(['active', 'pause', 'drain']),
 });
 
-/** As the old node was before any run that died had drained it, or had it join anew without labels. */
+/** Returns the old node's settings from before an interrupted run drained it or rejoined it without labels. */
 function heritageOf(
   { rows, loans }: NodeChangeContext,
   { old, next }: ReplaceWish,

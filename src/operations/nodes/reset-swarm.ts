@@ -1,4 +1,4 @@
-/** The day after the last manager was removed: what is left of the swarm is told of, or given up for another. */
+/** Handles a swarm whose last manager was removed. Reports its remains, or discards them to form a new swarm. */
 import { cmd } from '../../errors.ts';
 import { compressNames } from '../../range/compress.ts';
 import { giveUpSwarm, leftOfSwarm, lostFor } from '../../swarm/nodes/reset.ts';
@@ -23,7 +23,7 @@ export function askAnew(ws: WorkspaceView): Promise<void> {
   return ws.ask({ code: 'leave', message, default: false });
 }
 
-/** Has the machines forget the swarm, and tells of those that did not answer. */
+/** Discards the swarm state on the machines, and warns about unreachable ones. */
 export async function giveUp(ws: WorkspaceView, swarm: Swarm, machines: readonly string[]): Promise<void> {
   const silent = await giveUpSwarm(swarm, machines);
   if (silent.length > 0)

@@ -1,9 +1,9 @@
-/** How a swarm stands, in lines of text. Pure. */
+/** Formats the swarm's status as text. Pure. */
 import { counted, spanOf } from '../../range/counted.ts';
 import type { BackupStatus } from '../../swarm-agent/protocol/backup-status.ts';
 import type { SwarmReport } from './swarm-report.ts';
 
-/** `9.5 MB`, `120 MB`, `12 GB`; null where it is not known. */
+/** Formats a size such as `9.5 MB`, `120 MB` or `12 GB`. Returns null if it is unknown. */
 export function bytesText(bytes: number | null | undefined): string | null {
   if (bytes == null) return null;
   const mb = bytes / 1024 / 1024;

@@ -1,4 +1,4 @@
-/** How the swarm is, with what its managers' own agents say is wrong. */
+/** Reports the swarm's status, including the problems that the managers' agents report. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { BeltError, failureIn, isBeltError, cmd } from '../../errors.ts';
@@ -24,7 +24,7 @@ import { mayHaveDataProblems, readDataProblems, type ServiceDataProblem } from '
 
 type Storage = NonNullable<CallResult<'node.health'>['storage']>;
 
-/** Most problems of one agent that are told. */
+/** The maximum number of problems to report per agent. */
 const PROBLEMS_MAX = 5;
 /** Journal entries that are searched for an unfinished operation. `belt doctor` reads more. */
 const JOURNAL_READ = 200;
@@ -34,7 +34,7 @@ export interface SwarmReport {
   readonly warnings: readonly string[];
   /** The services that cannot use their data. Each is also a warning. */
   readonly data: readonly ServiceDataProblem[];
-  /** Room on each manager's disk, by name; those that do not tell are left out. */
+  /** The disk space of each manager that reports it, by name. */
   readonly storage: Readonly<Record<string, Storage>>;
   /** Null if no node has an engine. */
   readonly services: ServiceHealth | null;
@@ -46,7 +46,7 @@ export interface SwarmReport {
   readonly controller: ControllerStatus | null;
 }
 
-/** Throws `no_quorum` where the managers have none. `withEngines`: also check the nodes' engine versions. */
+/** Throws `no_quorum` if the managers have lost quorum. `withEngines` also checks the nodes' engine versions. */
 export async function reportSwarm(ws: WorkspaceView, withEngines = true): Promise<SwarmReport> {
   const cluster = ws.cluster();
   const { status, answers, bugs, services, unfinished, volumeBackups, backups, controller, data } = await withSwarm(
@@ -101,7 +101,10 @@ export async function reportSwarm(ws: WorkspaceView, withEngines = true): Promis
   };
 }
 
-/** Nodes that were off for long believe each other no more: all of them are renewed by one line. Null: none was. */
+/**
+ * Returns an error with one command that renews all expired certificates, or null if none has expired. Nodes that were
+ * off for that long no longer trust each other.
+ */
 function outOfDate(ws: WorkspaceView, answers: readonly Answer[]): BeltError | null {
   const now = new Date(ws.ports.now()).toISOString();
   const old = answers.flatMap(({ machine, health }) =>
@@ -114,7 +117,7 @@ function outOfDate(ws: WorkspaceView, answers: readonly Answer[]): BeltError | n
   });
 }
 
-/** A quorum that is lost because managers that answer take no part any more: what they say is why. */
+/** If quorum is lost because reachable managers have stopped Raft, adds their reported problems to the error. */
 function withoutStopped(answers: readonly Answer[], error: unknown): unknown {
   const stopped = answers.filter(({ health }) => health?.raft?.state === 'stopped');
   if (!isBeltError(error, 'no_quorum') || stopped.length === 0) return error;
@@ -124,7 +127,7 @@ function withoutStopped(answers: readonly Answer[], error: unknown): unknown {
   });
 }
 
-/** Where managers back the cluster up by themselves, and have not lately. */
+/** Warns if the managers' scheduled backups are overdue or failing. */
 export function staleBackups({ backup }: SwarmReport['status'], now: number): string[] {
   if (backup == null) return [];
   const { last, everyMs, problem } = backup;
@@ -135,17 +138,17 @@ export function staleBackups({ backup }: SwarmReport['status'], now: number): st
   return problem === null ? [] : [`Scheduled backups are failing${why}`];
 }
 
-/** A manager that Raft cannot reach may answer here, and tell why. */
+/** Lists the agents' problems. A manager that Raft cannot reach may still respond here and report why. */
 export function problemsOf(answers: readonly Answer[]): string[] {
   return answers.flatMap(({ machine, health }) =>
     (health?.problems ?? []).slice(0, PROBLEMS_MAX).map((problem) => machineSays(machine, problem)),
   );
 }
 
-/** Between two looks of {@link watchSwarm}, ms. */
+/** The polling interval of {@link watchSwarm}, in ms. */
 const LOOK_MS = 1_000;
 
-/** Tells each change from `seen` on, until it is called off; a lost quorum is one. */
+/** Reports each change since `seen`, including quorum loss, until aborted. */
 export async function watchSwarm(
   ws: WorkspaceView,
   seen: SwarmReport,
@@ -159,7 +162,7 @@ export async function watchSwarm(
   }
 }
 
-/** What matters of a status, without the figures that change all the time. */
+/** Summarizes a status without the figures that change constantly. */
 function summarizeSwarm({ status, services }: SwarmReport): string {
   const { leader, managers, workers, quorum, reachable } = status;
   const voters = managers.filter(({ voter }) => voter).length;

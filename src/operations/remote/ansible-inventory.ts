@@ -11,7 +11,7 @@ export interface AnsibleInventory {
   readonly [group: string]: object;
 }
 
-/** Ansible's names of groups have letters, digits and underscores. */
+/** Ansible group names may only contain letters, digits and underscores. */
 const groupName = (...words: readonly string[]): string => words.join('_').replaceAll(/[^A-Za-z0-9_]/g, '_');
 
 /** Marks text that Jinja would evaluate, so that Ansible passes it on as typed. */
@@ -23,7 +23,7 @@ export function withoutTemplates(value: unknown): unknown {
   return Object.fromEntries(entries.map(([key, inner]) => [key, withoutTemplates(inner)]));
 }
 
-/** Groups by role, region, driver and label; each host logs in by the cluster's own OpenSSH configuration. Pure. */
+/** Groups hosts by role, region, driver and label. Each host uses the cluster's OpenSSH configuration. Pure. */
 function inventoryOf(
   machines: readonly MachineRecord[],
   nodes: readonly NodeRow[],
@@ -42,7 +42,7 @@ function inventoryOf(
     for (const [key, value] of Object.entries(labels)) put(groupName('label', key, value), name);
     hostvars[name] = withoutTemplates({
       ansible_host: hostAlias(cluster, name),
-      // Port, user and keys of the file would be overridden by Ansible's defaults otherwise.
+      // Otherwise Ansible's defaults would override the port, user and keys in the file.
       ansible_ssh_common_args: `-F '${file.replaceAll("'", `'\\''`)}'`,
       belt: { cluster, role, region, driver, datacenter, size, labels },
     }) as object;
@@ -51,7 +51,7 @@ function inventoryOf(
   return { _meta: { hostvars }, ...Object.fromEntries(listed) };
 }
 
-/** The inventory of all machines; roles and labels where the cluster has a swarm. Rejects where it does not answer. */
+/** Lists all machines, with roles and labels if the cluster has a swarm. Rejects if the swarm is unreachable. */
 export async function ansibleInventory(ws: Workspace): Promise<AnsibleInventory> {
   const { machines, file } = await sshConfig(ws, null);
   const cluster = ws.cluster();
@@ -60,7 +60,7 @@ export async function ansibleInventory(ws: Workspace): Promise<AnsibleInventory>
   return inventoryOf(machines, nodes, { cluster: cluster.name, sshConfig: file });
 }
 
-/** A program that prints the inventory, to be kept beside playbooks. */
+/** Returns a script that prints the inventory, to be stored next to playbooks. */
 export function inventoryScript(ws: WorkspaceView): string {
   const line = `exec belt --cluster ${quoteWord(ws.clusterName)} inventory "$@"`;
   return `#!/bin/sh\ncd ${quoteWord(ws.ports.cwd)} && ${line}\n`;

@@ -1,4 +1,4 @@
-/** One file to many machines, or from one: whole on the other side, or not there. */
+/** Copies a file atomically to many machines, or from one machine. */
 import { randomBytes } from 'node:crypto';
 import { accessSync, constants, createReadStream, createWriteStream, renameSync, rmSync, statSync } from 'node:fs';
 import path from 'node:path';
@@ -14,20 +14,20 @@ import { requireMachines } from '../../workspace/machines.ts';
 import { RemoteAccess } from '../../workspace/access/remote-access.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 
-/** Machines written to at once; more only share the same uplink. */
+/** The number of concurrent uploads. More would only share the same uplink. */
 const AT_ONCE = 20;
 
 export interface Copy {
   readonly names: readonly string[];
-  /** `up`: from here to the machines; `down`: from the one machine to here. */
+  /** `up` uploads to the machines, and `down` downloads from a single machine. */
   readonly direction: 'up' | 'down';
-  /** The file on the machines; a path that ends in `/` is a folder. */
+  /** The remote path. A trailing `/` denotes a directory. */
   readonly remote: string;
-  /** The file here, or a folder where it comes from a machine. */
+  /** The local file. For a download, it may also be a directory. */
   readonly local: string;
 }
 
-/** Copies; an outcome for each machine. Throws `unknown_machine`, and `usage` where there is no plain file here. */
+/** Returns one outcome per machine. Throws `unknown_machine`, or `usage` if the local path is not a regular file. */
 export async function copyFiles(ws: Workspace, { names, direction, remote, local }: Copy): Promise<Outcome[]> {
   const mode = direction === 'up' ? localMode(local, path.relative(ws.ports.cwd, local) || '.') : 0;
   const cluster = ws.cluster();
@@ -63,7 +63,7 @@ function withinMachine(file: string): string {
   return `.${path.posix.normalize(`/${file}`)}`;
 }
 
-/** Throws `usage` for a device or a pipe: a file that is renamed to its name takes its place. */
+/** Throws `usage` for a device or a pipe, which the final rename would replace. */
 function needPlace(file: string, machine: string, remote: string): void {
   if (statSync(file, { throwIfNoEntry: false })?.isFile() === false)
     throw new BeltError('usage', `${file} is not a regular file`, {
@@ -99,10 +99,10 @@ function takingLine(remote: string, size: number, mode: number): string {
     ...(remote.startsWith('./') ? [`mkdir -p -- ${quoteWord(path.posix.dirname(remote))}`] : []),
     `[ ! -d ${target} ] || ${refuse('is a directory; end the path with /')}`,
     `[ ! -e ${target} ] || [ -f ${target} ] || ${refuse('is not a regular file')}`,
-    // A copy that is given up here is sent SIGTERM, and one whose words have no reader any more SIGPIPE.
+    // An aborted copy receives SIGTERM, and one whose output is no longer read receives SIGPIPE.
     `trap ${quoteWord(`rm -f -- ${beside}`)} EXIT`,
     "trap 'exit 1' HUP TERM PIPE",
-    // Under `set -C` the shell writes into nothing that is there already.
+    // `set -C` prevents the shell from overwriting an existing file.
     'set -C',
     `cat > ${beside} || exit 1`,
     `[ "$(wc -c < ${beside})" -eq ${size} ] || ${refuse('the transfer was incomplete')}`,
@@ -118,7 +118,7 @@ async function upload(
   signal: AbortSignal,
 ): Promise<void> {
   const { size } = statSync(local);
-  // A file that grows meanwhile is sent as it was; nothing at all is read as one byte that is not there.
+  // Stop at the original size if the file grows. The range cannot be empty, so request one byte of an empty file.
   const stdin = createReadStream(local, { end: Math.max(size, 1) - 1 });
   stdin.unshift(LEAD_IN);
   const line = plainShell(pastLeadIn(takingLine(remote, size, mode)));
@@ -129,11 +129,11 @@ async function upload(
     });
 }
 
-/** As the upload: whole or not at all, and with no more permissions here than there. */
+/** Downloads atomically, like an upload. The local file gets no more permissions than the remote one. */
 async function download(connection: SshConnection, remote: string, local: string, signal: AbortSignal): Promise<void> {
   const mode = await remoteMode(connection, remote, signal);
   const beside = besideName(local);
-  // The login's profile may print, now or at its shell's end, and that is no part of the file.
+  // The login profile may print at startup or exit, and that output must not end up in the file.
   const mark = randomBytes(12).toString('hex');
   const stream = await connection.stream(`echo ${mark}; exec ${loginCommand(['cat', '--', remote])}`, { signal });
   stream.stdin.end();
@@ -141,7 +141,7 @@ async function download(connection: SshConnection, remote: string, local: string
   stream.stderr.on('data', (chunk: Buffer) => (complaint = (complaint + chunk.toString()).slice(0, 1000)));
   try {
     const file = createWriteStream(beside, { flags: 'wx', mode });
-    // A full disk or a missing folder here: unless it is closed the command over there waits for a reader for good.
+    // On a full disk or a missing directory, close the stream, or the remote command would block forever.
     file.once('error', () => stream.close());
     await pipeline(stream.stdout, (bytes) => after(Buffer.from(`${mark}\n`), bytes), file);
     const { code } = await stream.exit;
@@ -172,12 +172,12 @@ async function* after(mark: Buffer, bytes: AsyncIterable<Buffer>): AsyncGenerato
   }
 }
 
-/** A name beside the file, on either side, that cannot be guessed: other users may write to the folder. */
+/** Returns an unpredictable temporary name next to a local or remote file, because other users may write there. */
 function besideName(file: string): string {
   return `${file}.belt-cp-${randomBytes(12).toString('hex')}`;
 }
 
-/** The file's mode over there; the strictest where the machine cannot tell. */
+/** Returns the remote file's mode, or owner-only access if it cannot be read. */
 async function remoteMode(connection: SshConnection, remote: string, signal: AbortSignal): Promise<number> {
   const { code, stdout } = await connection.exec(`exec ${loginCommand(['stat', '-L', '-c', '%a', '--', remote])}`, {
     signal,

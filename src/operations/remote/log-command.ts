@@ -1,4 +1,4 @@
-/** The line of shell that shows a log on a machine. Pure. */
+/** Builds the shell command that prints a log on a machine. Pure. */
 import { quoteWord } from '../../quote.ts';
 
 export interface LogWish {
@@ -7,7 +7,7 @@ export interface LogWish {
   readonly unit: string;
   readonly lines: number;
   readonly follow: boolean;
-  /** Seconds back from now, in place of `lines`; null: none. */
+  /** Show the logs of this many past seconds. If null, `lines` applies instead. */
   readonly sinceSeconds: number | null;
 }
 
@@ -36,7 +36,7 @@ function journalLine({ unit, lines, follow, sinceSeconds }: LogWish, sudo: boole
   return `exec ${sudo ? 'sudo -n ' : ''}${line}`;
 }
 
-/** Its lines begin with their time, in a form that sorts. */
+/** Builds the command for a log file, whose lines start with a sortable timestamp. */
 function fileLine({ unit, lines, follow, sinceSeconds }: LogWish): string {
   const tail = `tail -n ${sinceSeconds === null ? lines : '+1'}${follow ? ' -f' : ''} ${logFile(unit)}`;
   if (sinceSeconds === null) return `exec ${tail}`;

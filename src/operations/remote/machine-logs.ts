@@ -1,4 +1,4 @@
-/** What is read of the machines' logs, judged before a machine is asked. */
+/** Reads machine logs. Requests are validated before any machine is contacted. */
 import { existsSync } from 'node:fs';
 
 import { becomesRoot } from '../../bootstrap/login.ts';
@@ -18,16 +18,16 @@ const LINES_MAX = 100_000;
 const AGENTS_AT_ONCE = 50;
 
 export interface LogRequest {
-  /** `agent`, `engine`, or a unit of systemd. */
+  /** `agent`, `engine`, or a systemd unit. */
   readonly unit: string;
-  /** How many of the last lines; none where `since` is given. */
+  /** The number of lines to show from the end. Ignored if `since` is set. */
   readonly lines: number;
   readonly follow: boolean;
-  /** As `10m`. */
+  /** A duration such as `10m`. */
   readonly since?: string | undefined;
 }
 
-/** The line of shell that reads a machine's log. Throws `usage`, and `failed` where a machine has no such unit. */
+/** Builds the shell command that reads each machine's log. Throws `usage`, or `failed` if a machine lacks the unit. */
 export function logLines(
   ws: WorkspaceView,
   names: readonly string[],
@@ -50,13 +50,13 @@ export function logLines(
     );
 }
 
-/** Whether this folder holds a certificate that another operator gave, and no SSH key. */
+/** Whether this folder has a certificate issued by another operator, but no SSH key. */
 export function isReader(ws: WorkspaceView): boolean {
   const { files } = ws.cluster();
   return existsSync(files.operatorCertificate) && !existsSync(files.sshKey);
 }
 
-/** The last lines of agents' logs, by the agents. Throws `usage` for what only SSH shows. */
+/** Fetches the last log lines directly from the agents. Throws `usage` for options that require SSH. */
 export async function agentLogs(
   ws: WorkspaceView,
   names: readonly string[],

@@ -1,4 +1,4 @@
-/** A login shell, or a command, on one machine: the operator's own terminal, streams and signals. */
+/** Runs a login shell or a command on one machine, attached to the operator's terminal, streams and signals. */
 import path from 'node:path';
 
 import { BeltError, cmd } from '../../errors.ts';
@@ -10,7 +10,7 @@ import { verbatim } from '../../workspace/hints/command-line.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 
 export interface RemoteShell {
-  /** Runs it. Throws what keeps the machine from being reached. */
+  /** Runs the shell or command. Throws if the machine cannot be reached. */
   run(): Promise<ExitStatus>;
 }
 
@@ -41,10 +41,10 @@ export async function shellOn(
       await using connection = await access.connect(machine, ws.signal);
       await access.pinNewKeys();
       const line = words.length === 0 ? null : words.join(' ');
-      // A host's own prompt may have another name than belt, or none.
+      // The host's prompt may show a different name than belt uses, or none.
       if (line === null)
         ws.tell('shell_opens', `${name}: ${machine.publicIpv4 ?? machine.privateIpv4}, ${machine.datacenter}`);
-      // As ssh(1): a terminal over there never ends by itself where a file or a pipe is typed into it.
+      // Like ssh(1), allocate no terminal if stdin is a file or a pipe, because the session would never end.
       const pty = (tty || line === null) && streams.stdin.isTTY === true;
       return await runOnTerminal(connection, line, streams, { pty, term: ws.ports.env['TERM'], signal: ws.signal });
     },

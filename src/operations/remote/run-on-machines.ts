@@ -1,4 +1,4 @@
-/** One line of shell on many machines: output as it comes, an outcome for each. */
+/** Runs a shell command on many machines, streams the output, and returns one outcome per machine. */
 import { Readable } from 'node:stream';
 
 import { runAll } from '../../concurrency/run-all.ts';
@@ -17,12 +17,12 @@ import type { Workspace } from '../../workspace/workspace.ts';
 /** Total output kept, in characters. JSON escaping can grow it sixfold, and a string holds at most 2^29. */
 const KEPT_MAX = 64 << 20;
 
-/** Told each line of output, with its end, or bytes as they came; what it gives is waited for before there is more. */
+/** Receives each output line with its newline, or raw bytes. A returned promise is awaited before the next call. */
 export type OnOutput = (name: string, stream: 'stdout' | 'stderr', output: string | Uint8Array) => Promise<void> | void;
 
 export interface Ran {
   readonly status: ExitStatus;
-  /** Empty where the output was told line by line. */
+  /** Empty if the output was streamed. */
   readonly stdout: string;
   readonly stderr: string;
 }
@@ -87,7 +87,7 @@ function tooMuch({ name }: MachineRecord, status: ExitStatus): BeltError {
   return new BeltError('remote_command', message, { machine: name, hint: 'Omit --json to stream all output.' });
 }
 
-/** Runs a line, nothing or `input` on its stdin, and tells what it prints: line by line, or `asItIs`. */
+/** Runs a command with optional `input` on stdin. Streams its output by line, or as raw bytes with `asItIs`. */
 export async function streamLine(
   connection: SshConnection,
   name: string,
@@ -115,7 +115,7 @@ export async function streamLine(
   return { status, stdout: '', stderr: '' };
 }
 
-/** An outcome as programs are shown it. */
+/** Converts an outcome to its JSON form. */
 export function ranDocument(outcome: Outcome<Ran>) {
   const { name } = outcome;
   if (!outcome.ok) return { name, exitCode: null, stdout: null, stderr: null, error: outcome.error.toJSON() };

@@ -14,13 +14,13 @@ import { requireMachines } from '../../workspace/machines.ts';
 import type { ClusterView, Workspace } from '../../workspace/workspace.ts';
 import { needCluster } from '../../workspace/need-cluster.ts';
 
-/** What a machine is called in the fragment: names of two clusters may be the same. */
+/** Returns a machine's host alias. It includes the cluster, because two clusters may use the same machine name. */
 export const hostAlias = (cluster: string, machine: string): string => `${machine}.${cluster}`;
 
-/** A path as OpenSSH reads it: backslashes count where they could stand before a quote. */
+/** Quotes a path for OpenSSH, where a backslash is only special before a quote or another backslash. */
 const quoted = (text: string): string => `"${text.replaceAll('%', '%%').replaceAll(/\\(?=[\\"'])|"/g, '\\$&')}"`;
 
-/** Puts the text into the folder, or into the user's cache where the disk takes nothing; where it is then. */
+/** Writes the file to the folder, or to the user's cache if the folder is not writable. Returns its path. */
 function keep(folder: string, clusterId: string, name: string, text: string): string {
   const file = path.join(folder, name);
   try {
@@ -40,9 +40,9 @@ interface HostBlock {
   readonly cluster: string;
   readonly keyFile: string;
   readonly knownHosts: string;
-  /** Whether a host key is pinned; where none is, the first one is believed, as belt does. */
+  /** Whether a host key is pinned. If not, OpenSSH trusts the first key that it sees, as belt does. */
   readonly isPinned: boolean;
-  /** `[USER@]HOST[:PORT]` or an alias of this fragment; null: none. */
+  /** The jump host, as `[USER@]HOST[:PORT]` or an alias in this configuration. Null for a direct connection. */
   readonly jump: string | null;
 }
 
@@ -73,12 +73,15 @@ function knownLines({ name: cluster, state }: ClusterView): string {
 
 export interface SshConfig {
   readonly text: string;
-  /** The same text as a file of the cluster's folder, for programs that take one. */
+  /** The path of a copy in the cluster's folder, for programs that require a file. */
   readonly file: string;
   readonly machines: readonly MachineRecord[];
 }
 
-/** The fragment for these machines, all where null. Throws `unknown_machine`, and `failed` where OpenSSH takes none. */
+/**
+ * Generates the configuration for the named machines, or for all if `names` is null. Throws `unknown_machine`, or
+ * `failed` if OpenSSH cannot use the folder's path.
+ */
 export async function sshConfig(ws: Workspace, names: readonly string[] | null): Promise<SshConfig> {
   await recordOthersIfPossible(ws);
   const { machines: known, hostKeys } = ws.cluster().state;
