@@ -69,30 +69,30 @@ export interface CreateRequest {
   /** A size such as `2gb`, or a cloud's own type. */
   readonly size: string;
   readonly names: Names;
-  /** `sgp1,nyc3/a`: machines are dealt out in turn. */
+  /** Regions such as `sgp1,nyc3/a`. Machines are assigned round-robin. */
   readonly region?: string;
-  /** Spread by a layout such as `5/3` instead of in turn. */
+  /** Distributes machines by a topology such as `5/3` instead of round-robin. */
   readonly topology?: string;
   readonly image?: string;
   readonly spot?: boolean;
-  /** How long to wait until the machines are active: `90s`, `10m` (the default); `false`: not at all. */
+  /** How long to wait until the machines are active, such as `90s` or `10m` (the default). `false` does not wait. */
   readonly wait?: string | false;
-  /** Whether what this call made is removed again when some cannot be made. */
+  /** Whether to remove the machines that this call created if any machine cannot be created. */
   readonly rollback?: boolean;
 }
 
 export interface CreateResult {
-  /** Those of the names that are there now, new and old, in the order asked. */
+  /** The requested machines that now exist, whether new or not, in request order. */
   readonly machines: readonly Machine[];
-  /** Why some are not made, or not active yet; null when all is as asked. */
+  /** Why some machines were not created or are not active yet. Null on success. */
   readonly failure: BeltError | null;
 }
 
 export interface Joined {
   readonly role: 'manager' | 'worker';
-  /** It was a node already. */
+  /** Whether the machine was already a node. */
   readonly already: boolean;
-  /** Members that it cannot reach, which it may need later. */
+  /** Warnings about members that the node cannot reach but may need later. */
   readonly warnings: readonly string[];
 }
 
@@ -109,12 +109,15 @@ export function createMachines(place: Workplace, request: CreateRequest): Promis
   });
 }
 
-/** The machines of the cluster as the clouds list them now. */
+/** Lists the cluster's machines, as currently reported by the clouds. */
 export function listMachines(place: Workplace): Promise<readonly Machine[]> {
   return on(place, async (workspace) => (await currentFleet(workspace, workspace.cluster())).machines);
 }
 
-/** Makes managers of machines, in a layout such as `5/3`. An outcome for each; rejects where nothing was begun. */
+/**
+ * Forms a swarm of managers in a topology such as `5/3`. Returns one outcome per machine. Rejects if the operation
+ * cannot start.
+ */
 export function formSwarm(
   place: Workplace,
   request: { readonly topology: string; readonly names: Names; readonly drain?: boolean },
@@ -125,7 +128,7 @@ export function formSwarm(
   );
 }
 
-/** Joins machines by the manager `by`. An outcome for each; rejects where nothing was begun. */
+/** Joins machines through the manager `by`. Returns one outcome per machine. Rejects if the operation cannot start. */
 export function joinSwarm(
   place: Workplace,
   request: { readonly by: string; readonly names: Names; readonly role?: 'manager' | 'worker' },
@@ -134,7 +137,7 @@ export function joinSwarm(
   return on(place, (workspace) => join(workspace, { by, names: expandRanges(listOf(names)), role }));
 }
 
-/** Destroys machines, once the listener has said yes. An outcome for each; `protected` where it says no. */
+/** Destroys machines after the listener confirms. Returns one outcome per machine. Throws `protected` if declined. */
 export function removeMachines(
   place: Workplace,
   names: Names,

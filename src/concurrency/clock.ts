@@ -2,21 +2,21 @@
 import { BeltError } from '../errors.ts';
 
 export interface Clock {
-  /** Wall time, ms since 1970: what certificates are judged by. */
+  /** Wall-clock time in ms since 1970. Used to validate certificates. */
   now(): number;
-  /** Monotonic, ms: what waits and ages are measured by. */
+  /** Monotonic time in ms. Used to measure waits and ages. */
   monotonic(): number;
-  /** Calls `act` once after `ms`; the function returned calls it off. A timer keeps no process alive. */
+  /** Calls `act` once after `ms`, and returns a cancel function. The timer does not keep the process alive. */
   after(ms: number, act: () => void): () => void;
 }
 
-/** Uniform in [0, 1). Only for jitter: keys, ids and tokens are drawn by node:crypto. */
+/** Uniform in [0, 1). Only for jitter. Keys, ids and tokens come from node:crypto. */
 export type Random = () => number;
 
-/** The longest a Node timer can wait, ms; longer waits fire early, so a longer wait looks again. */
+/** The maximum delay of a Node.js timer, in ms. Longer waits fire early, so callers must recheck the time. */
 const TIMER_MS_MAX = 2_147_483_647;
 
-/** Monotonic, ms, for what runs at every start: `performance` has Node.js load a thirtieth of all that a list needs. */
+/** Monotonic time in ms, for startup code. Loading `performance` would add a thirtieth to a list command's cost. */
 export const monotonicMs = (): number => Number(process.hrtime.bigint()) / 1e6;
 
 /** `toISOString` for the years 1000 to 9999. Workers use it because V8's version loads 1 MB of time zone data. */
@@ -40,7 +40,7 @@ export const systemClock: Clock = {
 
 /** Aborts with `signal` or after `ms` of real time. For external calls, which a simulated clock cannot end. */
 export function within(ms: number, signal: AbortSignal): AbortSignal {
-  // Node.js 20 forgets a signal of `AbortSignal.timeout` that only another one waits for: the end would never come.
+  // Node.js 20 garbage-collects an `AbortSignal.timeout` that only another signal references, so it never fires.
   const late = new AbortController();
   setTimeout(() => late.abort(new DOMException(`timed out after ${ms} ms`, 'TimeoutError')), ms).unref();
   return AbortSignal.any([signal, late.signal]);
@@ -60,10 +60,10 @@ export function pause(clock: Clock, ms: number, signal: AbortSignal): Promise<vo
   });
 }
 
-/** Time and sleep as arguments, so that limits of hours can be tested in a moment. */
+/** An injectable clock and sleep, so that tests can simulate hours instantly. */
 export interface Pace {
   now(): number;
-  /** Ends after `ms` or, with the signal's reason, when it fires. */
+  /** Resolves after `ms`, or rejects with the signal's reason if it aborts. */
   sleep(ms: number, signal: AbortSignal): Promise<void>;
 }
 
@@ -86,14 +86,14 @@ export const realPace: Pace = {
     }),
 };
 
-/** The error of what was waiting when `signal` fired. */
+/** Returns the error for a wait that `signal` aborted. */
 export function interruption(signal: AbortSignal): BeltError {
   return signal.reason instanceof BeltError
     ? signal.reason
     : new BeltError('interrupted', 'Interrupted', { cause: signal.reason });
 }
 
-/** What `work` comes to, or `why` ({@link interruption}) when `signal` fires before: for work that heeds no signal. */
+/** Makes `work` abortable. Rejects with `why` ({@link interruption} by default) if `signal` aborts first. */
 export async function untilAborted<T>(
   work: Promise<T>,
   signal: AbortSignal,

@@ -3,7 +3,7 @@ import type { Writable } from 'node:stream';
 
 import type { Clock } from './clock.ts';
 
-/** Does `act` for each item in order, `most` in one turn, and the next turn `restMs` later. */
+/** Calls `act` for each item in order, in batches of `most` that are `restMs` apart. */
 export function inTurns<T>(
   clock: Clock,
   items: readonly T[],
@@ -29,7 +29,7 @@ export function fewATurn(
   most: number,
   next: (act: () => void) => void = (act) => void setImmediate(act),
 ): (act: () => number, whose?: string) => void {
-  /** By who asked, who waits longest first. */
+  /** Queued tasks by owner. The owner that has waited longest is first. */
   const waiting = new Map<string, (() => number)[]>();
   let left = most;
   let isNextDue = false;
@@ -42,7 +42,7 @@ export function fewATurn(
       waiting.delete(whose);
       const act = acts.shift();
       if (act === undefined) continue;
-      // Behind the others, and met again in this loop.
+      // Requeue the owner last. This loop will visit it again.
       if (acts.length > 0) waiting.set(whose, acts);
       left -= act();
     }
@@ -58,7 +58,7 @@ export function fewATurn(
   };
 }
 
-/** What is written to the socket in the rest of this turn leaves as one: a write costs more than making its bytes. */
+/** Batches the socket's writes for the rest of this tick, because a write costs more than encoding its data. */
 export function gatherTurn(socket: Writable): void {
   if (socket.writableCorked > 0) return;
   socket.cork();

@@ -1,6 +1,6 @@
 import type { Clock } from './clock.ts';
 
-/** Those that wait for one thing to happen, each for a limited time. */
+/** Lets callers wait for an event, each with a timeout. */
 export class Waiters {
   readonly #clock: Clock;
   readonly #waiting = new Set<() => void>();
@@ -9,7 +9,7 @@ export class Waiters {
     this.#clock = clock;
   }
 
-  /** Resolves when it happens next, at the latest after `ms`. */
+  /** Resolves on the next event, or after `ms`. */
   wait(ms: number): Promise<void> {
     return new Promise((resolve) => {
       const end = (): void => {
@@ -22,7 +22,7 @@ export class Waiters {
     });
   }
 
-  /** It has happened: all go on. */
+  /** Wakes all waiters. */
   wake(): void {
     for (const end of this.#waiting) end();
   }

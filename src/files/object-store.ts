@@ -1,4 +1,4 @@
-/** Files in a store that speaks S3: each request is signed on its own. */
+/** A client for S3-compatible object stores. Each request is signed separately. */
 import { createHash, createHmac, type Hash, type Hmac } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 
@@ -9,30 +9,30 @@ import { type HttpReply, NoAnswer, openHttp, sendHttp, withHttpRetries } from '.
 export interface StoreKey {
   readonly id: string;
   readonly secret: string;
-  /** Of a key that lives for hours, as machines get them. */
+  /** The session token of temporary credentials, such as those of an instance role. */
   readonly token?: string | undefined;
 }
 
 export interface StorePlace {
   readonly bucket: string;
-  /** `https://minio.example:9000`; null: Amazon's of the region. */
+  /** A URL such as `https://minio.example:9000`, or null for the region's Amazon S3 endpoint. */
   readonly endpoint: string | null;
   readonly region: string;
 }
 
-/** How long failed requests are repeated, ms. A store that has never answered more likely has a wrong address. */
+/** How long to retry failed requests, in ms. If a store has never responded, its address is probably wrong. */
 const STORE_RETRY_MS = { known: 600_000, unknown: 4_000 } as const;
 /** Error codes that S3 sends with status 200 or 4xx, although a retry may succeed. */
 const TRANSIENT = /<Code>(RequestTimeout|InternalError|SlowDown|ServiceUnavailable|OperationAborted|IncompleteBody)</;
-/** Bytes of an answer that is read: a backup of 300 MB with room. */
+/** The maximum response size in bytes. It fits a 300 MB backup with a margin. */
 export const BACKUP_BYTES_MAX = 450 * 1024 * 1024;
-/** Pages of a list that are read, of a thousand names each. */
+/** The maximum number of list pages, with a thousand names each. */
 const PAGES_MAX = 2_000;
 
 export interface StoreOptions {
-  /** How long failed requests are repeated, ms. */
+  /** How long to retry failed requests, in ms. */
   readonly retryMs?: number;
-  /** Called before a request is repeated. */
+  /** Called before each retry. */
   readonly onRetry?: (why: string) => void;
   readonly pace?: Pace;
 }
@@ -67,7 +67,7 @@ const bytesOf = (data: Source): Uint8Array =>
       ? new Uint8Array(data.buffer, data.byteOffset, data.byteLength)
       : new Uint8Array(data);
 
-/** SHA-256 as the signer takes it, keyed where it is given a secret. */
+/** Adapts SHA-256 to the signer's interface. Computes an HMAC if given a secret. */
 class Digest {
   readonly #secret: Source | undefined;
   #hash: Hash | Hmac;
@@ -156,7 +156,7 @@ export class ObjectStore {
     throw new BeltError('failed', `The list of s3://${this.#place.bucket}/${prefix} does not end`);
   }
 
-  /** Sends a signed request, and repeats it while the store fails. */
+  /** Sends a signed request and retries transient failures. */
   async send(request: StoreRequest): Promise<StoreReply> {
     const shown = `s3://${this.#place.bucket}/${request.name}`;
     try {
@@ -258,7 +258,7 @@ export class ObjectStore {
   }
 }
 
-/** The body of `answer`. Throws once more than `max` bytes came, whatever length it claims, and ends the connection. */
+/** Reads a response body. Throws and closes the connection after `max` bytes, regardless of the declared length. */
 export async function readBounded(
   { body }: { readonly body: AsyncIterable<Uint8Array> | null },
   max: number,
@@ -314,7 +314,7 @@ function refusal(what: string, reply: HttpReply): BeltError {
   });
 }
 
-/** `s3://BUCKET/PREFIX` in its parts. Throws `usage`. */
+/** Parses `s3://BUCKET/PREFIX`. Throws `usage`. */
 export function parseStoreUrl(text: string): { readonly bucket: string; readonly prefix: string } {
   const [, bucket, prefix = ''] = /^s3:\/\/([a-z0-9][a-z0-9.-]{1,61}[a-z0-9])(?:\/([\w./-]*))?$/.exec(text) ?? [];
   if (bucket === undefined)
@@ -324,10 +324,10 @@ export function parseStoreUrl(text: string): { readonly bucket: string; readonly
   return { bucket, prefix: prefix.replace(/^\/+|\/+$/g, '') };
 }
 
-/** Where Amazon tells a machine what it may do. */
+/** The EC2 instance metadata service. */
 const INSTANCE = 'http://169.254.169.254/latest/';
 
-/** The key of the machine's own role (EC2), for some hours. Rejects with `failed` where it has none. */
+/** Fetches credentials for the EC2 instance role, valid for a few hours. Rejects with `failed` if there is no role. */
 export async function instanceKey(signal: AbortSignal): Promise<StoreKey> {
   const ask = async (path: string, init: RequestInit = {}): Promise<string> => {
     const answer = await fetch(`${INSTANCE}${path}`, { ...init, signal: within(2_000, signal) });

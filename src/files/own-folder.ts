@@ -5,22 +5,22 @@ import path from 'node:path';
 import { BeltError, cmd } from '../errors.ts';
 import type { Command } from '../hint.ts';
 
-/** Links that are followed on the way to a folder, as the kernel's own limit. */
+/** The maximum number of symlinks to follow in a path, matching the kernel's limit. */
 const LINKS_MAX = 40;
 
-/** Who belt runs as. */
+/** The user that belt runs as. */
 export interface User {
   readonly uid: number;
-  /** Who typed `sudo`: with root's rights his own files are no stranger's. */
+  /** The user who ran `sudo`, whose files are also trusted. */
   readonly sudoUid: number | null;
-  /** Groups without a member besides this user and root. */
+  /** Whether a group has no members other than this user and root. */
   readonly isOwnGroup: (gid: number) => boolean;
 }
 
-/** What of a file's or folder's facts counts here. */
+/** The file attributes that these checks use. */
 export type FolderFacts = Pick<Stats, 'uid' | 'gid' | 'mode'>;
 
-/** The user of this process; null where the system has no owners of files. */
+/** Returns the user of this process, or null on a system without file ownership. */
 export function thisUser(env: Readonly<Record<string, string | undefined>> = process.env): User | null {
   const uid = process.geteuid?.();
   if (uid === undefined) return null;
@@ -50,17 +50,17 @@ export function ownGroup(gid: number, uid: number, passwd: readonly string[], gr
   return listed.length > 0 && [...members, ...primary].every((name) => ours.has(name));
 }
 
-/** Whether what lies there belongs to this user or to root. */
+/** Whether the file belongs to this user or to root. */
 export function isOwn({ uid }: FolderFacts, user: User): boolean {
   return uid === user.uid || uid === 0 || uid === user.sudoUid;
 }
 
-/** Why others may put files here, null where they may not. `isLast`: the folder itself, else one on the way to it. */
+/** Returns why other users can write here, or null. `isLast` is true for the target and false for its ancestors. */
 export function openToOthers(folder: string, facts: FolderFacts, user: User, isLast: boolean): string | null {
   if (!isOwn(facts, user)) return `${folder} is owned by another user (${facts.uid})`;
   const group = (facts.mode & 0o020) !== 0 && !user.isOwnGroup(facts.gid);
   const world = (facts.mode & 0o002) !== 0;
-  // In a sticky folder others add names, and cannot take ours.
+  // In a sticky directory, other users can add entries but cannot replace ours.
   if ((!group && !world) || (!isLast && (facts.mode & 0o1000) !== 0)) return null;
   return world ? `${folder} is world-writable` : `${folder} is writable by a group with other users`;
 }
@@ -73,15 +73,15 @@ export function needOwnFolder(folder: string, so = "other users could read or re
     throw new BeltError('refused', `${open.why}: ${so}`, { hint: { commands: [open.fix], verbatim: true } });
 }
 
-/** As {@link needOwnFolder}: the reason, null where the folder is ours alone. */
+/** Like {@link needOwnFolder}, but returns the reason, or null if the directory is safe. */
 export function whyNotOwn(folder: string, user: User): string | null {
   return findOpening(folder, user)?.why ?? null;
 }
 
-/** What is not ours can only be left. */
+/** The fix for a directory that another user owns is to work elsewhere. */
 const LEAVE = cmd`mkdir -p ~/belt && cd ~/belt`;
 
-/** The first place on the way to `folder` where others may write, and the line that closes or leaves it. */
+/** Finds the first path component of `folder` that other users can write to, and a command that fixes or avoids it. */
 function findOpening(folder: string, user: User): { readonly why: string; readonly fix: Command } | null {
   let rest = path.resolve(folder).split(path.sep).filter(Boolean);
   let at: string = path.sep;

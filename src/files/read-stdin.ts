@@ -1,7 +1,7 @@
-/** A secret that is piped in. */
+/** Reads a secret from stdin. */
 import { BeltError } from '../errors.ts';
 
-/** All of stdin as text. Throws `usage` for a terminal, and for more than `bytesMax`. */
+/** Reads all of stdin as text. Throws `usage` if stdin is a terminal or exceeds `bytesMax`. */
 export async function readStdin(bytesMax: number): Promise<string> {
   if (process.stdin.isTTY)
     throw new BeltError('usage', 'Refusing to read a secret from the terminal, which would echo it', {

@@ -2,12 +2,12 @@ import module from 'node:module';
 import { homedir } from 'node:os';
 import path from 'node:path';
 
-/** Where belt keeps what it can make again: the user's cache. */
+/** Returns the user's cache directory for files that belt can recreate. */
 export function cacheFolder(): string {
   return path.join(process.env['XDG_CACHE_HOME'] || path.join(homedir(), '.cache'), 'belt');
 }
 
-/** Belt's part of the user's folder for configuration or state; null where the environment names no home. */
+/** Returns belt's configuration or state directory for the user, or null if the environment has no home directory. */
 export function userFolder(what: 'config' | 'state', env: Readonly<Record<string, string | undefined>>): string | null {
   const usual = what === 'config' ? '.config' : '.local/state';
   const folder = env[`XDG_${what.toUpperCase()}_HOME`] || (env['HOME'] ? path.join(env['HOME'], usual) : '');

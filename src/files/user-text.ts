@@ -1,4 +1,4 @@
-/** Files that people write, in the encodings and line ends in which editors and shells save them. */
+/** Reads and writes user-edited files, with the encodings and line endings that editors and shells produce. */
 import { chmodSync, closeSync, existsSync, openSync, readSync, realpathSync, statSync } from 'node:fs';
 
 import { BeltError, cmd } from '../errors.ts';
@@ -56,7 +56,7 @@ function encodeLike(old: Buffer, text: string): Buffer {
   return encoding === 'utf-16be' ? bytes.swap16() : bytes;
 }
 
-/** Writes a file of the user's own: where a link of that name leads, and as readable to others as it was. */
+/** Writes a user-edited file. Follows symlinks and preserves the file's permissions. */
 export function writeUserText(file: string, text: string): void {
   const isThere = existsSync(file);
   const real = isThere ? realpathSync(file) : file;

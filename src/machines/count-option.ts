@@ -1,4 +1,4 @@
-/** A whole number between two others, as an option of a driver. */
+/** The schema of a driver option that is an integer from `min` to `max`. */
 import * as v from 'valibot';
 
 export const count = (min: number, max: number) => {

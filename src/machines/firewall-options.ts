@@ -1,4 +1,4 @@
-/** Options of a cloud's firewall, who is let in: every driver takes them, and the top level of the configuration. */
+/** Cloud firewall options. Every driver's block and the top level of the configuration accept them. */
 import * as v from 'valibot';
 
 import { parseCidr } from '../net/cidr.ts';
@@ -11,7 +11,7 @@ const Block = v.pipe(
     'must be an IPv4 address, a network such as 203.0.113.0/24, or anywhere',
   ),
 );
-/** The whole world as a block would open Docker's API to it too. */
+/** Rejects a range that covers all addresses, because it would also expose Docker's API. */
 const Operators = v.pipe(
   Block,
   v.check(
@@ -25,7 +25,7 @@ const Ports = v.pipe(
   v.regex(/^\d{1,5}(:\d{1,5})?(\/(tcp|udp))?$/, 'must be ports such as 80, 443/tcp or 5000:5010/udp'),
 );
 
-/** Keys that say who is let in; each may stand at the top level of the configuration or in a driver's block. */
+/** The access control keys. Each can be set at the top level of the configuration or in a driver's block. */
 export const FIREWALL_KEYS = {
   /** Who may reach ports 22, 2376 and 2378. `anywhere` opens only 22 and 2378, which both require a key. */
   allow_from: v.optional(
@@ -36,7 +36,7 @@ export const FIREWALL_KEYS = {
   open_from: v.optional(v.pipe(v.array(Block), v.minLength(1, 'must list at least one address'), v.maxLength(50)), [
     'anywhere',
   ]),
-  /** The nodes that have them open, by a label; all where it is left out. */
+  /** A label that selects the nodes on which the service ports are open. Defaults to all nodes. */
   open_on: v.optional(
     v.pipe(v.string(), v.regex(/^[a-z0-9][a-z0-9._/-]{0,127}=[^\s'"]{1,256}$/i, 'must be a label such as tier=web')),
   ),

@@ -1,6 +1,6 @@
-/** The words for machines that every room shares: what a machine is, its state, its type, and whose it is. */
+/** Types that all modules share for machines, their status, their size and their cluster. */
 
-/** `new` is being made or booting; `unknown` is a state the cloud names and belt does not. */
+/** `new` means being created or booting. `unknown` is a cloud state with no equivalent in belt. */
 export type MachineStatus = 'new' | 'active' | 'off' | 'error' | 'unknown';
 
 /** A machine as its cloud reports it. Unreported fields are null. Scripts depend on the field names. */
@@ -12,14 +12,14 @@ export interface Machine {
   readonly status: MachineStatus;
   readonly publicIpv4: string | null;
   readonly privateIpv4: string | null;
-  /** The IPv6 address by which a host is reached that has no IPv4 address outside. */
+  /** The IPv6 address of a host that has no external IPv4 address. */
   readonly hostName?: string | undefined;
   /**
    * Its private network, or null: `ec2:vpc-…`, `digitalocean:<vpc id>`, `azure:<vnet id>`, `docker:<cluster>/<region>`,
    * `local` or `generic:<name>`. Members reach each other by private address.
    */
   readonly network: string | null;
-  /** Whether the public address is one of its interfaces' own; false behind 1:1 NAT, null where that is not known. */
+  /** Whether the public address is assigned to a network interface. False behind 1:1 NAT, and null if unknown. */
   readonly publicOnInterface: boolean | null;
   readonly sshPort: number;
   readonly sshUser: string;
@@ -35,14 +35,14 @@ export interface Machine {
   /** ISO 8601, UTC. */
   readonly createdAt: string | null;
   readonly tags: Readonly<Record<string, string>>;
-  /** OpenSSH line of the SSH host key that it must show, where the user has told it. */
+  /** The expected SSH host key in OpenSSH format, if the user specified one. */
   readonly hostKey?: string | undefined;
 }
 
-/** What tells a machine from all others, of the same name too: `ec2 i-0abc`. */
+/** Returns a key that is unique even among machines with the same name, such as `ec2 i-0abc`. */
 export const machineKey = ({ driver, id }: Pick<Machine, 'driver' | 'id'>): string => `${driver} ${id}`;
 
-/** A type (size) on offer. */
+/** An available machine type (size). */
 export interface MachineType {
   readonly name: string;
   readonly memoryMb: number;
@@ -51,7 +51,7 @@ export interface MachineType {
   readonly pricePerHour: number | null;
   /** Prices per hour by region, where they differ. */
   readonly regionPrices?: Readonly<Record<string, number>> | undefined;
-  /** Regions that offer it; null where it is on offer everywhere or the table is the offline one. */
+  /** The regions that offer this type. Null if all regions do, or if the type comes from the offline table. */
   readonly regions: readonly string[] | null;
   /** The regions in which it is sold out now. Missing if the cloud does not report its stock. */
   readonly soldOutIn?: readonly string[] | undefined;
@@ -67,21 +67,21 @@ export interface MachineType {
 export interface ClusterTag {
   /** The cluster's name. */
   readonly cluster: string;
-  /** The cluster's id (128 bits, hex): two clusters of one name in one account are told apart by it. */
+  /** The cluster's id (128 bits, hex). It distinguishes clusters with the same name in one account. */
   readonly clusterId: string;
 }
 
-/** All clusters of that name, whichever id and maker they have. */
+/** Selects all clusters with this name, regardless of id or creator. */
 export interface ClusterName {
   readonly cluster: string;
   readonly clusterId: null;
 }
 
-/** Where one ordered machine shall stand. `zone` null: the driver chooses. */
+/** The name and location of a requested machine. If `zone` is null, the driver chooses one. */
 export interface OrderedMachine {
   readonly name: string;
   readonly region: string;
   readonly zone: string | null;
-  /** The private address of a machine that it takes the place of, where the cloud can give one again. */
+  /** The private address of the machine being replaced, for clouds that can reuse an address. */
   readonly privateIpv4?: string | undefined;
 }

@@ -2,20 +2,20 @@
 import * as v from 'valibot';
 
 export interface OptionEffect {
-  /** `ask`: a value out of a file is not used without a yes. `tell`: it is told of once, before it is used. */
+  /** `ask` requires confirmation before a value from a file is used. `tell` warns once before it is used. */
   readonly first: 'ask' | 'tell';
-  /** What the value does, as the beginning of a sentence that ends with it: `sends your credentials to`. */
+  /** The effect, as a phrase that is followed by the value, such as `sends your credentials to`. */
   readonly does: string;
-  /** The value as people read it; left out: its text. */
+  /** Formats the value for display. Defaults to its text. */
   readonly show?: (value: unknown) => string;
 }
 
-/** Says on a schema what its value does; the last action of a `v.pipe`. */
+/** Attaches an effect to a schema. Must be the last action of a `v.pipe`. */
 export function hasEffect<T>(effect: OptionEffect): v.MetadataAction<T, { readonly effect: OptionEffect }> {
   return v.metadata({ effect });
 }
 
-/** What a value of the schema does, through `v.optional` too; null where it does no harm. */
+/** Returns a schema's effect, unwrapping `v.optional`. Returns null for a harmless key. */
 export function effectOf(schema: v.GenericSchema): OptionEffect | null {
   let inner = schema;
   while ('wrapped' in inner) inner = inner.wrapped as v.GenericSchema;
@@ -30,24 +30,24 @@ export const Destination = v.pipe(
   hasEffect({ first: 'ask', does: 'sends your credentials to' }),
 );
 
-/** A file of certificates (PEM) that vouch for a {@link Destination}. */
+/** A file of CA certificates (PEM) that are trusted for a {@link Destination}. */
 export const CertificatesFile = v.pipe(
   v.string(),
   v.minLength(1),
   hasEffect({ first: 'ask', does: 'sends your credentials to any server with a certificate from' }),
 );
 
-/** Whether what is sent to the URL cannot be read on the way: https, or an address of this machine. */
+/** Whether traffic to the URL is protected from eavesdropping, because it uses HTTPS or a loopback address. */
 export function isConfidential(text: string): boolean {
-  // A parser drops line ends and turns backslashes and foreign letters into others: what is read is what is meant.
+  // URL parsers drop newlines and rewrite backslashes and non-ASCII letters, which could disguise the real URL.
   if (!/^[\x21-\x7e]+$/.test(text) || text.includes('\\') || !URL.canParse(text)) return false;
   const { protocol, hostname, username, password } = new URL(text);
   if (username !== '' || password !== '') return false;
   return protocol === 'https:' || (protocol === 'http:' && /^(localhost|127(\.\d{1,3}){3}|\[::1\])$/.test(hostname));
 }
 
-/** On the key that names an image: who made one has been root on every machine of it. */
+/** The effect of an image key. An image's creator effectively has root access to every machine that uses it. */
 export const STARTS: OptionEffect = { first: 'tell', does: 'creates machines from the image' };
 
-/** On the key that says whose account machines are made in: whose account it is can read their disks. */
+/** The effect of a key that selects the cloud account. The account's owner can read the machines' disks. */
 export const ofAccount = hasEffect<string>({ first: 'tell', does: 'creates machines in the account' });

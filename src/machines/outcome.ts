@@ -1,4 +1,4 @@
-/** Outcomes of single machines, as drivers give them. Pure. */
+/** Constructors for the per-machine outcomes that drivers return. Pure. */
 import type { BeltError, Outcome } from '../errors.ts';
 
 export const done = (name: string, note?: string): Outcome => ({ name, ok: true, value: undefined, note });

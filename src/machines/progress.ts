@@ -1,12 +1,12 @@
-/** How far an operation on machines is, as it reports it itself. */
+/** Progress reports from an operation on machines. */
 
 /** Absent fields keep their last value. */
 export interface Progress {
-  /** Machines that are done, and those that failed. */
+  /** The numbers of completed and failed machines. */
   readonly done?: number;
   readonly failed?: number;
   readonly total?: number;
-  /** What is going on now, such as `waiting 12 s for the cloud's rate limit`. */
+  /** The current activity, such as `waiting 12 s for the cloud's rate limit`. */
   readonly note?: string;
 }
 export type Report = (progress: Progress) => void;

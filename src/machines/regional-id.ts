@@ -1,5 +1,5 @@
-/** Ids of clouds that number their parts anew in each region: `eu-west-1/i-0123`. Pure. */
+/** Region-qualified ids such as `eu-west-1/i-0123`, for clouds whose ids are only unique within a region. Pure. */
 
 export const regionOfId = (id: string): string => id.split('/')[0] ?? '';
-/** The id as its region knows it. */
+/** Returns the id without its region prefix. */
 export const withinRegion = (id: string): string => id.split('/')[1] ?? id;

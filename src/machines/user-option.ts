@@ -1,4 +1,4 @@
-/** Who logs in to a machine, as an option of drivers and of all of them. */
+/** The SSH user option, for a driver's block and the top level of the configuration. */
 import * as v from 'valibot';
 
 export const USER_NAME = /^[A-Za-z_][A-Za-z0-9_.-]{0,31}$/;

@@ -43,7 +43,7 @@ function parseIpv6(text: string): IpAddress | null {
   return { family: 6, value: words.reduce((sum, word) => sum * 65_536n + BigInt(word), 0n) };
 }
 
-/** The 16-bit words of a half; an IPv4 address may stand at the end of the last one. */
+/** Parses the 16-bit words on one side of `::`. The last side may end with an IPv4 address. */
 function wordsOf(parts: readonly string[], last: boolean): number[] | null {
   const words: number[] = [];
   for (const [at, part] of parts.entries()) {
@@ -74,7 +74,7 @@ function longestZeros(words: readonly number[]): [start: number, length: number]
   return best;
 }
 
-/** `host` and `port` of `host:port`; an IPv6 host stands in brackets. Null where the port is missing or wrong. */
+/** Splits `host:port` into `host` and `port`. IPv6 requires brackets. Returns null for a missing or invalid port. */
 export function splitHostPort(text: string): { readonly host: string; readonly port: number } | null {
   const match = /^(?:\[([^[\]]+)\]|([^:[\]]+)):(\d{1,5})$/.exec(text);
   const host = match?.[1] ?? match?.[2];
@@ -82,14 +82,14 @@ export function splitHostPort(text: string): { readonly host: string; readonly p
   return host === undefined || port > 65_535 ? null : { host, port };
 }
 
-/** As {@link splitHostPort}; throws `usage` for what is no `host:port`. */
+/** Like {@link splitHostPort}, but throws `usage` for an invalid `host:port`. */
 export function needHostPort(text: string): { readonly host: string; readonly port: number } {
   const parts = splitHostPort(text);
   if (parts === null) throw new BeltError('usage', `Invalid address '${text}': expected host:port`);
   return parts;
 }
 
-/** `host:port`, an IPv6 host in brackets. */
+/** Formats `host:port`, with brackets around an IPv6 host. */
 export function joinHostPort(host: string, port: number): string {
   return `${host.includes(':') ? `[${host}]` : host}:${port}`;
 }

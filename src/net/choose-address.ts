@@ -1,4 +1,4 @@
-/** Which of a machine's addresses is meant by `private`, `public`, an interface, or a network that it lies in. */
+/** Selects a machine's address by `private`, `public`, an interface name, or a network that contains the address. */
 import { contains, parseCidr } from './cidr.ts';
 
 /** An address of an interface. */
@@ -7,7 +7,7 @@ export interface InterfaceAddress {
   readonly address: string;
 }
 
-/** The address; null where the machine has none of the kind. */
+/** Returns the matching address, or null if the machine has none. */
 export function chooseAddress(
   chosen: string,
   known: { readonly privateIpv4: string | null; readonly publicIpv4: string | null },

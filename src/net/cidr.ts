@@ -1,4 +1,4 @@
-/** Blocks of addresses in CIDR notation: what lies in which, what overlaps, what is free. */
+/** CIDR blocks: parsing, containment, overlap and finding free blocks. */
 import { BeltError } from '../errors.ts';
 import { bitsOf, formatAddress, type IpAddress, parseAddress } from './addresses.ts';
 
@@ -9,7 +9,7 @@ export interface Cidr {
   readonly prefix: number;
 }
 
-/** Reads `10.0.0.0/8`, or an address as a block of one. The base is brought to its boundary; null for no block. */
+/** Parses a block such as `10.0.0.0/8`, or a single address. Clears the host bits. Returns null if invalid. */
 export function parseCidr(text: string): Cidr | null {
   const [host = '', length, ...rest] = text.split('/');
   const address = parseAddress(host);
@@ -19,7 +19,7 @@ export function parseCidr(text: string): Cidr | null {
   return prefix > bits ? null : cidr(address, prefix);
 }
 
-/** As {@link parseCidr}; throws `config` for what is no block. */
+/** Like {@link parseCidr}, but throws `config` for an invalid block. */
 export function needCidr(text: string): Cidr {
   const block = parseCidr(text);
   if (block === null)
@@ -27,7 +27,7 @@ export function needCidr(text: string): Cidr {
   return block;
 }
 
-/** The block of `prefix` bits that an address lies in. */
+/** Returns the block with this `prefix` length that contains the address. */
 export function cidr({ family, value }: IpAddress, prefix: number): Cidr {
   const size = 1n << BigInt(bitsOf(family) - prefix);
   return { family, base: value - (value % size), prefix };
@@ -42,7 +42,7 @@ export function sizeOf({ family, prefix }: Cidr): bigint {
   return 1n << BigInt(bitsOf(family) - prefix);
 }
 
-/** Whether all of `inner` lies in `outer`; an address alone is a block of one. */
+/** Whether `outer` contains all of `inner`, which may be a single address. */
 export function contains(outer: Cidr, inner: Cidr): boolean {
   return (
     outer.family === inner.family &&
@@ -51,12 +51,12 @@ export function contains(outer: Cidr, inner: Cidr): boolean {
   );
 }
 
-/** Whether two blocks share an address: of two blocks that do, one contains the other. */
+/** Whether two blocks overlap. CIDR blocks can only overlap if one contains the other. */
 export function overlaps(a: Cidr, b: Cidr): boolean {
   return contains(a, b) || contains(b, a);
 }
 
-/** The blocks of `prefix` bits in `pool` that share nothing with `taken`, lowest first. */
+/** Yields the blocks of length `prefix` in `pool` that do not overlap `taken`, lowest first. */
 export function* freeBlocks(pool: Cidr, prefix: number, taken: readonly Cidr[]): Generator<Cidr> {
   const step = 1n << BigInt(bitsOf(pool.family) - prefix);
   const end = pool.base + sizeOf(pool);
@@ -64,22 +64,22 @@ export function* freeBlocks(pool: Cidr, prefix: number, taken: readonly Cidr[]):
     const candidate: Cidr = { family: pool.family, base, prefix };
     const met = taken.find((other) => overlaps(candidate, other));
     if (met === undefined) yield candidate;
-    // A block larger than the step is passed over at once: a pool of 2^24 would be walked otherwise.
+    // Skip a larger taken block in one step, to avoid iterating over a pool of 2^24 addresses.
     const past = met !== undefined && met.prefix < prefix ? met.base + sizeOf(met) : base + step;
     base = past;
   }
 }
 
-/** A block's one spelling, as clouds tell it: `203.0.113.7/24` → `203.0.113.0/24`. What is no block stays as it is. */
+/** Normalizes a block as clouds report it: `203.0.113.7/24` → `203.0.113.0/24`. Other text is unchanged. */
 export function canonicalCidr(text: string): string {
   const block = parseCidr(text);
   return block === null ? text : formatCidr(block);
 }
 
-/** Addresses that no other network reaches: those of RFC 1918, and of carriers' NAT (RFC 6598). */
+/** Ranges that are not publicly routable: private networks (RFC 1918) and carrier-grade NAT (RFC 6598). */
 const PRIVATE = ['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', '100.64.0.0/10'].map(needCidr);
 
-/** Whether an address is of such a block; false for what is no address. */
+/** Whether an address is in a private range. False for an invalid address. */
 export function isPrivate(address: string): boolean {
   const block = parseCidr(address);
   return block !== null && PRIVATE.some((one) => contains(one, block));

@@ -1,9 +1,9 @@
-/** Lines that let ports in through a host's own firewall, as they are typed there. Pure. */
+/** Builds shell commands that open ports in a host's firewall. Pure. */
 
-/** Programs that manage it and are told by their own words; `null`: rules of iptables or nftables. */
+/** The host's firewall manager, or `null` for plain iptables or nftables rules. */
 export type HostFirewall = 'ufw' | 'firewalld' | null;
 
-/** `ports`: each as `51820/udp` or `esp`. `within`: an interface by which everything may come. */
+/** Each of `ports` has the form `51820/udp` or `esp`. `within` is an interface on which all traffic is allowed. */
 export function openingLine(firewall: HostFirewall, ports: readonly string[], within?: string): string {
   const parts: string[] = [];
   const isPort = (text: string): boolean => text.includes('/');

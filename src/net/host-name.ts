@@ -1,4 +1,4 @@
-/** As long as a host's name can be (HOST_NAME_MAX of Linux). */
+/** The maximum length of a host name (HOST_NAME_MAX on Linux). */
 const LONGEST = 64;
 
 /** Reduces an engine's host name to one word, because warnings print it and a worker could report a whole sentence. */

@@ -1,12 +1,12 @@
-/** The block of addresses of a cluster's mesh, and the addresses in it. Pure. */
+/** Chooses a cluster's mesh subnet and numbers its addresses. Pure. */
 import { parseAddress, formatAddress } from './addresses.ts';
 import { formatCidr, needCidr, overlaps, parseCidr } from './cidr.ts';
 
-/** For use between a customer and a provider (RFC 6598): hardly any private network has it. */
+/** The carrier-grade NAT range (RFC 6598), which private networks rarely use. */
 const SHARED = needCidr('100.64.0.0/10');
-/** Second part of 100.100.0.0/16, where some clouds and VPNs have services of their own. */
+/** The second octet of 100.100.0.0/16, which some clouds and VPNs use for their own services. */
 const OTHERS = 100;
-/** Blocks of 65,536 addresses in either. */
+/** The number of /16 blocks (65,536 addresses) in each range. */
 const BLOCKS = { shared: 64, private: 256 } as const;
 
 /**
@@ -27,21 +27,21 @@ export function chooseMeshSubnet(clusterId: string, taken: readonly string[]): s
   return null;
 }
 
-/** FNV-1a, 32 bits: spreads ids evenly, and needs nothing. */
+/** 32-bit FNV-1a, which distributes ids evenly and has no dependencies. */
 function hash(text: string): number {
   let value = 0x811c9dc5;
   for (const char of text) value = Math.imul(value ^ (char.codePointAt(0) ?? 0), 0x01000193) >>> 0;
   return value;
 }
 
-/** The address of that number, from 1; null past the last one. */
+/** Returns the address with this number, counting from 1, or null if the number is out of range. */
 export function meshAddressAt(subnet: string, number: number): string | null {
   const block = parseCidr(subnet);
   if (block === null || number < 1 || BigInt(number) >= (1n << BigInt(32 - block.prefix)) - 1n) return null;
   return formatAddress({ family: 4, value: block.base + BigInt(number) });
 }
 
-/** The number of an address in the block; null where it is none of it. */
+/** Returns an address's number in the subnet, or null if it is not a host address there. */
 export function meshNumberOf(subnet: string, address: string): number | null {
   const block = parseCidr(subnet);
   const parsed = parseAddress(address);

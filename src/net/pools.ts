@@ -1,12 +1,12 @@
-/** From where Docker takes the addresses of overlay networks, so that they meet no others. Pure. */
+/** Chooses an address pool for Docker's overlay networks that does not overlap other networks. Pure. */
 import { type Cidr, cidr, formatCidr, freeBlocks, needCidr, overlaps, parseCidr } from './cidr.ts';
 import { parseAddress } from './addresses.ts';
 
-/** Docker's own choice for overlay networks. */
+/** Docker's default pool for overlay networks. */
 const DEFAULT = needCidr('10.0.0.0/8');
 /** Largest first: a /12 has room for 4,096 networks of 254 addresses. */
 const PREFIXES = [12, 14, 16] as const;
-/** Clouds give their private networks a /16 mostly; more than an address is known only on the machine. */
+/** The assumed prefix around a known address. Cloud networks are usually a /16, and only the machine knows its own. */
 const NEIGHBOURS = 16;
 
 /** Chooses an address pool that avoids these routes. Null if Docker's default works, undefined if none is free. */

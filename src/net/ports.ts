@@ -1,6 +1,6 @@
-/** The ports of a cluster, each said once. All are TCP unless they say otherwise. */
+/** The ports that a cluster uses. All are TCP unless noted. */
 
-/** SSH of a machine, where its driver names no other. */
+/** The SSH port, unless the driver specifies another. */
 export const SSH_PORT = 22;
 export const NFS_PORT = 2049;
 /** Docker's API for operators, behind the agent. */
@@ -15,12 +15,12 @@ export const REGISTRY_PORT = 2374;
 export const VOLUME_PORT = 2373;
 /** Docker's gossip between engines, TCP and UDP. */
 export const GOSSIP_PORT = 7946;
-/** Docker's overlay networks (VXLAN), UDP; `data_path_port` moves it. */
+/** Docker's overlay networks (VXLAN), UDP. `data_path_port` overrides it. */
 export const DATA_PATH_PORT = 4789;
 /** WireGuard, UDP. */
 export const MESH_PORT = 51_820;
 
-/** What a rule or flow may be about; ESP carries encrypted overlay networks and has no ports. */
+/** The protocol of a rule or flow. ESP carries encrypted overlay networks and has no ports. */
 export type Protocol = 'tcp' | 'udp' | 'esp' | 'icmp';
 
 /** The default port of `belt metrics --listen`, and of the exporter inside the monitoring stack's network. */

@@ -1,7 +1,7 @@
-/** The kernel's routing table as text. */
+/** Parses the kernel's routing table. */
 import { formatCidr } from './cidr.ts';
 
-/** Blocks that `/proc/net/route` has routes to, the default route and loopback left out. */
+/** Returns the destinations in `/proc/net/route`, except the default route and loopback. */
 export function readRoutes(table: string): string[] {
   const blocks = table
     .split('\n')
@@ -17,7 +17,7 @@ export function readRoutes(table: string): string[] {
   return [...new Set(blocks)];
 }
 
-/** The table has addresses as the machine's own words, which are little-endian on what belt runs on. */
+/** The table uses host byte order, which is little-endian on all supported architectures. */
 function littleEndian(hex: string): bigint {
   return BigInt(`0x${hex.match(/../g)?.toReversed().join('') ?? '0'}`);
 }
