@@ -1,4 +1,4 @@
-/** Replacing the CA, as the leader drives it: by the state alone (`certs/rotation.ts`), so that any leader goes on. */
+/** CA rotation on the leader. Steps depend only on the state (`certs/rotation.ts`), so any leader can resume. */
 import { randomUUID } from 'node:crypto';
 
 import { nextRotationStep, type RotationNode } from '../../certs/rotation.ts';
@@ -20,7 +20,7 @@ export interface AuthorityRotationOptions {
   readonly group: RaftGroup;
   readonly sealer: Sealer;
   readonly wake: () => void;
-  /** It is the turn of other nodes to renew, which the state does not tell. */
+  /** Called when another batch of nodes is due to renew, which the replicated state does not show. */
   readonly turned: () => void;
   /** Per node: whether it answers, the Raft index it has confirmed, and its session's certificate serial, if any. */
   readonly following: () => (id: string) => {
@@ -34,9 +34,9 @@ type Rotation = CallResult<'ca.status'>;
 
 export class AuthorityRotation {
   readonly #options: AuthorityRotationOptions;
-  /** Nodes whose turn it is to renew, during a rotation. */
+  /** The nodes that are currently due to renew during a rotation. */
   #batch: ReadonlySet<string> = new Set();
-  /** When each was asked first, monotonic ms. */
+  /** When each node was first asked to renew, in monotonic ms. */
   readonly #asked = new Map<string, number>();
 
   constructor(options: AuthorityRotationOptions) {
@@ -50,7 +50,7 @@ export class AuthorityRotation {
     const authority = this.#authority();
     const root = certificate.trim();
     const known = authority.roots.map((one) => one.trim());
-    // A root that is only trusted is no root that signs: a swarm may have been founded with one more than its own.
+    // A trusted root is not necessarily the signing root: a swarm may have been created with an extra one.
     if (known[0] === root || (authority.phase !== 'steady' && known.includes(root))) return this.#told();
     if (authority.phase !== 'steady')
       throw new BeltError('refused', 'Another CA rotation is in progress', {
@@ -79,7 +79,7 @@ export class AuthorityRotation {
     return this.#told();
   }
 
-  /** The leader's next step; true where it took one. */
+  /** Runs the next step of the rotation. Returns true if the phase advanced. */
   async further(): Promise<boolean> {
     const { group, clock, sealer, turned } = this.#options;
     const { authority, settings } = group.state.tables;
@@ -99,7 +99,7 @@ export class AuthorityRotation {
         });
       const key = sealer.seal(AUTHORITY_PURPOSE, sealer.open(NEXT_KEY, next.value as AuthorityRecord['key']));
       const endorsement = endorse(fresh, sealer.open(AUTHORITY_PURPOSE, authority.key));
-      // From here on the new root is first, and signs; the tokens name it, so the old ones are worth nothing.
+      // The new root now comes first and signs. Join tokens identify the root, so the old tokens become invalid.
       const tokens = [newToken(sealer, 'worker'), newToken(sealer, 'manager')];
       await this.#advance(
         authority,
@@ -122,7 +122,7 @@ export class AuthorityRotation {
     return true;
   }
 
-  /** The generation a node shall have its certificate from: the new one only when its turn has come. */
+  /** Returns the CA generation for a node's certificate. During reissue, only the current batch gets the new one. */
   generationFor(id: string): number {
     const { generation, phase } = this.#authority();
     return phase === 'reissuing' && !this.#batch.has(id) ? generation - 1 : generation;
@@ -193,7 +193,7 @@ export class AuthorityRotation {
 
 /** How long a node may take to renew when it is its turn, ms. */
 const LATE_MS = 60_000;
-/** Where the next CA key waits, sealed, until it signs. */
+/** The setting that stores the next CA key, encrypted, until that key starts signing. */
 const NEXT_KEY = 'ca/next-key';
-/** The old root's word for the new one. */
+/** The setting that stores the old root's endorsement of the new root. */
 const ENDORSEMENT_KEY = 'ca/endorsement';

@@ -31,9 +31,9 @@ export interface BackupKeeperOptions {
   readonly log: Log;
   readonly engine: Engine;
   readonly sealer: Sealer;
-  /** Whether a manager answers. */
+  /** Whether a manager is reachable. */
   readonly reachable: (id: string) => boolean;
-  /** Has a manager begin a backup, or say how far it is; this one too. */
+  /** Asks a manager, possibly this one, to start a backup or report its progress. */
   readonly ask: (manager: ManagerAddress, order: CallParams<'member.backup'>) => Promise<CallResult<'member.backup'>>;
 }
 
@@ -50,7 +50,7 @@ const PACE = {
   nodes: 5_000,
 } as const;
 
-/** Backups that do not count of which the names are kept, until a good one has them removed. */
+/** How many names of incomplete backups are kept, so that the next successful backup can delete them. */
 const STRAY_MAX = 20;
 
 interface Job {
@@ -67,7 +67,7 @@ export class BackupKeeper {
   #job: Job | null = null;
   #nextAt = 0;
   #failures = 0;
-  /** The turning point that was seen last, and since when, monotonic ms. */
+  /** The last {@link turningPoint} observed, and when it was first observed, in monotonic ms. */
   #seen = { after: '', since: 0 };
   /** The manager that failed last. */
   #failed: string | null = null;
@@ -76,7 +76,7 @@ export class BackupKeeper {
     this.#options = options;
   }
 
-  /** Sets the schedule, or ends it. Only a backup of its own shows that its places and its key are right. */
+  /** Sets or removes the schedule. A backup is due at once, since only that verifies the destinations and key. */
   async schedule({ schedule, key }: CheckedParams<'backups.schedule'>, { request, first }: Write) {
     const { group, sealer } = this.#options;
     const sealed = key === null ? null : sealer.seal(STORE_KEY, JSON.stringify(key));
@@ -103,7 +103,7 @@ export class BackupKeeper {
     return { schedule };
   }
 
-  /** Does what is next; never more than one thing, and always false: nothing waits for it. */
+  /** Runs at most one step. Always returns false, because no other work depends on the result. */
   async work(): Promise<boolean> {
     const { group, clock } = this.#options;
     const { tables } = group.state;
@@ -124,7 +124,7 @@ export class BackupKeeper {
     return false;
   }
 
-  /** The name is written down first: another leader has what is left of this try removed. */
+  /** Prepares a backup. Its name is recorded first, so that another leader can clean up after this attempt. */
   async #begin(schedule: KeptSchedule, after: string): Promise<Job | null> {
     const { group, clock } = this.#options;
     const by = await this.#choose(schedule.places.flatMap(({ nodes }) => nodes));
@@ -144,7 +144,7 @@ export class BackupKeeper {
     const { group, clock, ask } = this.#options;
     try {
       const { state, bytes, says } = await ask(job.by, job.order);
-      // Of a schedule that is no more.
+      // The job belongs to a schedule that has been replaced or removed.
       if (this.#job !== job) return;
       job.heardAt = clock.monotonic();
       if (state === 'working') return;

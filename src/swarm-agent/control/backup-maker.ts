@@ -49,9 +49,9 @@ export interface BackupMakerOptions {
 type Told = CallResult<'member.backup'>;
 type Order = CheckedParams<'member.backup'>;
 
-/** How long this manager may take to know what the leader knows, ms. */
+/** How long this manager may take to catch up with the leader, in ms. */
 const CATCH_UP_MS = 20_000;
-/** How long the engine may take to say who it is, ms. */
+/** The timeout for Docker Engine queries, in ms. */
 const INFO_MS = 10_000;
 
 export class BackupMaker {
@@ -62,7 +62,7 @@ export class BackupMaker {
     this.#options = options;
   }
 
-  /** Begins a backup, or tells of the one that was begun under that name. Throws `refused` while another is made. */
+  /** Starts a backup, or reports the progress of the one with that name. Throws `refused` while another is running. */
   make(order: Order): Told {
     const last = this.#last;
     if (last?.name === order.name) return last.told;
@@ -132,7 +132,7 @@ export class BackupMaker {
     return excludedFrom(reports, services);
   }
 
-  /** Null where this machine's engine manages no swarm. */
+  /** Copies Docker's Swarm state. Null if this machine has no Docker Engine. */
   async #docker(): Promise<{ readonly facts: DockerFacts; readonly folder: Uint8Array } | null> {
     const { engine, identity, attachment } = this.#options;
     if (engine.kind !== 'docker') return null;
@@ -164,16 +164,16 @@ export class BackupMaker {
   }
 }
 
-/** A place as the maker uses it. */
+/** A backup destination. */
 interface Folder {
   put(name: string, body: Uint8Array): Promise<void>;
   get(name: string): Promise<Uint8Array>;
   remove(name: string): Promise<void>;
-  /** Names of the older ones that go, where the schedule lets go of `names`. */
+  /** Returns the older backups to delete, given the `names` that the schedule no longer retains. */
   surplus(names: readonly string[]): readonly string[];
 }
 
-/** Only what comes back as it went counts, and only then may older ones go. What does not count does not stay. */
+/** Writes a backup and verifies it by reading it back, which must precede pruning. Deletes the backup on failure. */
 async function putWhole(folder: Folder, name: string, sealed: Uint8Array, to: string): Promise<void> {
   try {
     await folder.put(name, sealed);
@@ -190,7 +190,10 @@ async function putWhole(folder: Folder, name: string, sealed: Uint8Array, to: st
 const same = (one: Uint8Array, other: Uint8Array): boolean =>
   createHash('sha256').update(one).digest('hex') === createHash('sha256').update(other).digest('hex');
 
-/** Why older ones stay, else null. The new one is good all the same: another would only add to what stays. */
+/**
+ * Deletes older backups, and returns an error message or null. A failure does not fail the new backup, because a retry
+ * would only leave more files behind.
+ */
 async function clear(folder: Folder, drop: readonly string[], stray: readonly string[]): Promise<string | null> {
   try {
     for (const one of stray) await folder.remove(one);
@@ -204,7 +207,7 @@ async function clear(folder: Folder, drop: readonly string[], stray: readonly st
 type Owner = Pick<AgentIdentity, 'config' | 'files'>;
 const folderOf = ({ files, config }: Owner): string => path.join(files.paths.state, 'backups', config.clusterId);
 
-/** On this machine's disk: as many are kept here as in a store. */
+/** The destination on this machine's disk. It retains as many backups as an object store does. */
 function ownFolder(owner: Owner, keep: number): Folder {
   const folder = folderOf(owner);
   const file = (name: string): string => path.join(folder, `${name}.age`);
@@ -233,7 +236,7 @@ function ownBackups(owner: Owner): { name: string; bytes: number }[] {
     .map((file) => ({ name: file.slice(0, -'.age'.length), bytes: statSync(path.join(folder, file)).size }));
 }
 
-/** What `node.backups` answers. Throws `failed` for one that is not here. */
+/** Handles `node.backups`. Throws `failed` if the backup is not on this machine. */
 export function readOwnBackup(
   owner: Owner,
   { name, offset }: CheckedParams<'node.backups'>,

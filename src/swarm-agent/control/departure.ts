@@ -1,4 +1,4 @@
-/** A manager on its way out of Raft: whether the others can agree on it, and the wait until they have. */
+/** Checks that the other managers can commit a manager's removal from Raft, and waits until they have. */
 import { BeltError, cmd } from '../../errors.ts';
 import { pause, type Clock } from '../../concurrency/clock.ts';
 import type { NodeRecord } from '../store/records.ts';
@@ -8,11 +8,11 @@ export interface DepartureOptions {
   readonly clock: Clock;
   readonly signal: AbortSignal;
   readonly sight: () => Sight;
-  /** The reconciler, which takes members out, has something to do. */
+  /** Wakes the reconciler, which removes Raft members. */
   readonly wake: () => void;
 }
 
-/** How long a leader that was just elected may take to hear the others, and how often it is looked, ms. */
+/** How long a newly elected leader may take to hear from the other managers, and the poll interval, in ms. */
 const HEAR = { forMs: 2_000, everyMs: 50 } as const;
 
 export class Departure {
@@ -37,7 +37,7 @@ export class Departure {
   #lackWithout(node: NodeRecord): BeltError | null {
     const sight = this.#options.sight();
     const { nodes } = sight.state.tables;
-    // Who is on the way out already counts as gone: two demotions in a row are judged together.
+    // A manager that is already leaving counts as removed, so consecutive demotions are checked together.
     const voters = managerRows(sight).filter(
       ({ id, voter }) => voter && (id === node.id || nodes.get(id)?.role === 'manager'),
     );
@@ -58,7 +58,7 @@ export class Departure {
     );
   }
 
-  /** Resolves when the node is in Raft no more; rejects with `timeout`. */
+  /** Resolves when the node is no longer a Raft member. Rejects with `timeout`. */
   async done(id: string, deadline: number): Promise<void> {
     const { clock, signal, sight, wake } = this.#options;
     while (sight().raft.membership.members.some((member) => member.id === id)) {

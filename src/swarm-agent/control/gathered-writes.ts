@@ -5,14 +5,14 @@ import { isBeltError } from '../../errors.ts';
 import type { RaftGroup } from '../member/group.ts';
 import type { Change } from '../store/commands.ts';
 
-/** Least time between the end of a write and the next, ms. */
+/** The minimum delay between the end of one write and the next, in ms. */
 const REST_MS = 100;
-/** Changes that are written together, at most; what comes beyond is written by itself. */
+/** The maximum batch size. Further changes are written individually. */
 const TOGETHER = 256;
 
 interface Gathered {
   readonly changes: Change[];
-  /** False where one of the changes was refused, which no other shall pay for. */
+  /** False if one change was rejected. Each is then written individually, so that the others do not fail. */
   readonly written: Promise<boolean>;
 }
 
@@ -28,7 +28,7 @@ export class GatheredWrites {
     this.#clock = clock;
   }
 
-  /** Resolves when the change is in the state. Rejects as a write by itself would. */
+  /** Resolves when the change is applied. Rejects as an individual write would. */
   async write(change: Change): Promise<void> {
     this.#next ??= this.#gather();
     const gathered = this.#next;

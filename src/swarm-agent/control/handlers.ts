@@ -1,4 +1,4 @@
-/** What answers each call that takes a manager: the leader does, by whichever manager it came. */
+/** Handlers for the calls that require a manager. The leader answers, whichever manager received the call. */
 import type { Clock } from '../../concurrency/clock.ts';
 import { BeltError } from '../../errors.ts';
 import type { CALLS, CallName } from '../protocol/calls.ts';
@@ -14,7 +14,7 @@ import type { Enrolment } from './enrolment.ts';
 import type { MeshController } from './mesh-controller.ts';
 import type { LeaderContext, OnLeader } from './route.ts';
 
-/** The calls of the cluster plane, and the join; `forward` is only a way to them. */
+/** The cluster plane's calls and `join`. Excludes `forward`, which only carries other calls. */
 export type LeaderCall =
   | Exclude<{ [N in CallName]: (typeof CALLS)[N]['plane'] extends 'cluster' ? N : never }[CallName], 'forward'>
   | 'join';
@@ -30,13 +30,13 @@ export interface ClusterHandlersOptions {
   readonly unlocker: EngineUnlocker;
   readonly mesh: MeshController;
   readonly backups: BackupKeeper;
-  /** The engines have something to do. */
+  /** Wakes the reconciliation of Docker Engines. */
   readonly wakeEngines: () => void;
-  /** Opens a session, or says who leads. */
+  /** Opens a session, or returns the leader's address. */
   readonly session: Handler<'member.session'>;
 }
 
-/** The table: a call that has no row here is an error of the compiler. */
+/** Returns the handler table. A missing handler is a compile error. */
 export function clusterHandlers({
   onLeader,
   calls,
@@ -94,7 +94,7 @@ export function clusterHandlers({
       return engines.report(caller.name, report, context).finally(wakeEngines);
     }),
     'mesh.report': onLeader((report, { caller }) => mesh.report(caller.name, report).finally(wakeEngines)),
-    // The leader keeps the sessions: another manager names it instead of passing the call on.
+    // Only the leader holds sessions. Another manager returns the leader's address instead of forwarding the call.
     'member.session': session,
   };
 }

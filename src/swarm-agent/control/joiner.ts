@@ -1,4 +1,4 @@
-/** Whether a joiner is the machine that an operator has enrolled, and what is written down of it. */
+/** Verifies that a joining machine is one that an operator enrolled, and records its identity. */
 import { X509Certificate } from 'node:crypto';
 
 import { keyOfCsr } from '../../certs/csr.ts';
@@ -14,11 +14,11 @@ import type { Tables } from '../store/tables.ts';
 export interface Joiner {
   /** SubjectPublicKeyInfo, DER. */
   readonly key: Buffer;
-  /** Its digest: by that the machine is remembered. */
+  /** The key's digest, which identifies the machine in the state. */
   readonly digest: string;
-  /** The certificate that the operator gave it. */
+  /** The machine certificate that the operator issued. */
   readonly machine: X509Certificate;
-  /** What that says of where the machine stands. */
+  /** The machine's location according to that certificate. */
   readonly place: CertifiedPlace;
 }
 
@@ -52,7 +52,7 @@ export function vouchedJoiner({ csr, machine, name, address }: JoinRequest, view
   return { key, digest, machine: x509, place: placeIn(x509) };
 }
 
-/** What is remembered of the machine behind a node: its certificate, to be listed and revoked, and whose key it is. */
+/** Returns the changes that record a node's machine certificate, for listing and revocation, and the key's owner. */
 export function machineWritten(machine: X509Certificate, node: string, digest = keyDigest(machine)): Change[] {
   const { serial, name, fingerprint, notAfter, notBefore: issuedAt } = factsOf(machine);
   return [

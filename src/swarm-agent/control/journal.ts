@@ -1,4 +1,4 @@
-/** The journal of operations as it is told: what the state keeps of each is JSON of this release's making. Pure. */
+/** Reads and writes the operation journal. The state stores each entry's details as JSON defined here. Pure. */
 import * as v from 'valibot';
 
 import { type Backup, JOURNAL_KEPT } from '../protocol/backup.ts';
@@ -12,9 +12,9 @@ const Detail = v.object({
   why: text,
   says: text,
   keeps: text,
-  /** What the subject was called, where it is a node's id: the node may have left since. */
+  /** The node's name if the subject is a node ID, because the node may have left since. */
   name: text,
-  /** Of an entry that came from a backup: when it began and ended, ms since 1970. The log's times are the restore's. */
+  /** The original start and end of a restored entry, in ms since 1970. The log only has the time of the restore. */
   times: v.optional(v.tuple([v.number(), v.nullable(v.number())])),
 });
 type Detail = v.InferOutput<typeof Detail>;
@@ -23,18 +23,18 @@ export function detailText(detail: Partial<Detail>): string {
   return JSON.stringify(detail);
 }
 
-/** What cannot be read is taken for nothing told. */
+/** Parses stored details. Invalid details are treated as empty. */
 export function readDetail(stored: string): Detail {
   try {
     const read = v.safeParse(Detail, JSON.parse(stored));
     if (read.success) return read.output;
   } catch {
-    // Told below.
+    // Falls through to the empty details.
   }
   return { actor: null, why: '', says: '', keeps: '', name: '' };
 }
 
-/** Ends the operations of that action and subject that a run which died has left open. */
+/** Returns the changes that close the entries which an interrupted run left open for this action and subject. */
 export function leftOpen({ tables }: ReplicatedState, action: string, subject: string): Change[] {
   const open = [...tables.operations.values()].filter(
     (one) => one.state === 'intended' && one.kind === action && one.subject === subject,
@@ -47,7 +47,7 @@ export function leftOpen({ tables }: ReplicatedState, action: string, subject: s
   }));
 }
 
-/** The newest operations first, those that are under way among them. */
+/** Lists operations, newest first, including those in progress. */
 export function journalEntries({ tables }: ReplicatedState, limit: number): JournalEntry[] {
   const all = [...tables.operations.values()].map((stored) => {
     const detail = readDetail(stored.detail);

@@ -1,11 +1,11 @@
-/** How the cluster comes to understand the commands of a newer release: once every manager does. */
+/** Enables a newer release's Raft commands once every manager supports them. */
 import { BeltError, cmd } from '../../errors.ts';
 import type { RaftGroup } from '../member/group.ts';
 import { nearOf } from '../protocol/endpoint.ts';
 import type { ManagerConnections } from '../rpc/manager-connections.ts';
 import type { NodeRecord } from '../store/records.ts';
 
-/** How long a manager may take to say which level it understands, ms. */
+/** How long a manager may take to report the level that it supports, in ms. */
 const ASK_MS = 3_000;
 
 /**
@@ -33,7 +33,7 @@ export async function raiseLevel(
   throw notAll(waits);
 }
 
-/** A manager that does not know the level; null: it cannot be asked. */
+/** A manager that has not confirmed the required level. `level` is null if the manager is unreachable. */
 interface Behind {
   readonly node: NodeRecord;
   readonly level: number | null;

@@ -1,4 +1,4 @@
-/** What each node shall know of the cluster, as this manager's state has it. */
+/** Builds each node's membership information from this manager's state. */
 import { createHash } from 'node:crypto';
 
 import type { RaftGroup } from '../member/group.ts';
@@ -13,29 +13,29 @@ interface Common {
   readonly key: string;
   readonly membership: CommonMembership;
   readonly digest: string;
-  /** The digest for nodes of a role and generation: the same text each time, which is quickly compared. */
+  /** Cached digests by role and CA generation. Reusing the same string makes comparisons fast. */
   readonly digests: Readonly<Record<NodeRole, string[]>>;
-  /** Revocations after a revision, as they were asked for: most nodes were told the same last. */
+  /** Cached revocations by starting revision. Most nodes are at the same revision. */
   readonly revoked: Map<number, Membership['revoked']>;
 }
 
-/** Answers about revocations that are kept for the next node. */
+/** The maximum number of cached revocation lists. */
 const KEPT = 8;
 
 export interface MembershipsOptions {
   readonly clock: Clock;
   readonly group: RaftGroup;
-  /** As of now, of each node: the generation of the root that it shall have its certificate from. */
+  /** Returns a lookup of the CA generation that should currently sign each node's certificate. */
   readonly generations: () => (node: NodeRecord) => number;
 }
 
-/** What nodes shall know as of now: looked up once for thousands of them. */
+/** The current memberships. The shared part is computed once for thousands of nodes. */
 export interface Telling {
-  /** Null for what is no node. `after`: with what was revoked after that revision; without it the session tells. */
+  /** Null for an unknown node. Includes the revocations since revision `after`. Without it, the session sends those. */
   of(id: string, after?: number): Membership | null;
-  /** A short text that changes when that does, but for {@link mesh}. */
+  /** Returns a digest that changes with the node's membership, ignoring {@link mesh}. */
   digestOf(id: string): string | null;
-  /** The revision of the mesh's members; null where there is none. */
+  /** The revision of the mesh's members. Null without a mesh. */
   readonly mesh: number | null;
 }
 
@@ -81,7 +81,7 @@ export class Memberships {
     return news;
   }
 
-  /** Made once for each change of the state or of Raft's membership. */
+  /** Returns the shared part, which is cached until the state or Raft's membership changes. */
   #commonNow(): Common {
     const { group } = this.#options;
     const raft = group.status();
@@ -90,7 +90,7 @@ export class Memberships {
     if (this.#common?.key === key) return this.#common;
     const membership = commonMembership(group.state, raft, group.epoch);
     const mesh = meshOf(group.state.tables);
-    // While engines go over to the mesh or back, each waits for the others.
+    // During a migration to or from the mesh, each engine waits for the others.
     const turning = mesh?.phase === 'used' ? mesh.phaseSince : mesh?.revision;
     const digest = createHash('sha256')
       .update(digestOf({ ...membership, mesh: turning }))

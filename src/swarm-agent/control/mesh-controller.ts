@@ -24,23 +24,23 @@ import type { Write } from './cluster-calls.ts';
 import { GatheredWrites } from './gathered-writes.ts';
 import { raiseLevel } from './level.ts';
 
-/** Reports of one node: a few for each change of the members. */
+/** The rate limit for one node's reports. Each member change causes a few. */
 const REPORT_RATE: Rate = { burst: 60, perSecond: 8 };
-/** New keys of one node, each of which all others hear of. */
+/** The rate limit for one node's key changes, each of which is sent to all other nodes. */
 const KEY_RATE: Rate = { burst: 5, perSecond: 1 / 60 };
-/** Members that one answer tells of, 60 KB. */
+/** The number of members per response (60 KB). */
 const NEWS = 1000;
-/** How often it is looked whether nodes have followed; how long before a caller gives up it hears who has not. ms. */
+/** In ms: the poll interval for confirmations, and how long before the caller's deadline lagging nodes are reported. */
 const LOOK_MS = 100;
 const ANSWER_MS = 500;
 
-/** Changes that are kept for the next worker: most were told the same last. */
+/** The maximum number of cached deltas. Most workers are at the same revision. */
 const KEPT = 16;
 
 export interface MeshControllerOptions {
   readonly group: RaftGroup;
   readonly clock: Clock;
-  /** Whether a node's agent answers. */
+  /** Whether a node's agent is reachable. */
   readonly ready: (id: string) => boolean;
   readonly peers: Pick<ManagerConnections, 'call'>;
 }
@@ -57,16 +57,16 @@ export class MeshController {
   readonly #reports = new RateLimiters(REPORT_RATE);
   readonly #keys = new RateLimiters(KEY_RATE);
   readonly #writes: GatheredWrites;
-  /** Up to which revision each node has the others on its interface. */
+  /** The revision that each node has applied to its interface. */
   readonly #applied = new Map<string, number>();
-  /** All addresses as of a revision, those that changed last at the end: many nodes are told of them by parts. */
+  /** All addresses as of a revision, the most recently changed last. Cached because many nodes page through them. */
   #ordered: { readonly revision: number; readonly records: readonly MeshAddressRecord[] } = {
     revision: 0,
     records: [],
   };
-  /** By what they are between. */
+  /** Cached deltas by epoch and revision range. */
   readonly #changes = new Map<string, News>();
-  /** Members as all are told of them, with what was known of the node then. */
+  /** Cached packed members, each with the node record that it was built from. */
   readonly #packed = new WeakMap<MeshAddressRecord, PackedMembers & { readonly of: NodeRecord | undefined }>();
 
   constructor(options: MeshControllerOptions) {
@@ -98,7 +98,7 @@ export class MeshController {
     return { ...common, address, after, upTo: told, ...members };
   }
 
-  /** The node's address, once it is written down whose key that is. */
+  /** Records the node's key if it is new, and returns the node's address record. */
   async #keyed(id: string, key: string): Promise<MeshAddressRecord> {
     if (this.#recordOf(id)?.key !== key) {
       this.#limit(this.#keys, id, 'Too many mesh key changes');
@@ -140,7 +140,7 @@ export class MeshController {
     return { changed: true };
   }
 
-  /** Ends when nodes have followed; engines do when each is moved. */
+  /** Sets the mesh phase and waits until nodes have applied it. Each engine is moved separately. */
   async turn({ phase, subnet }: CheckedParams<'mesh.phase'>, write: Write): Promise<{ changed: boolean }> {
     const { group, peers } = this.#options;
     await group.read();
@@ -156,7 +156,7 @@ export class MeshController {
     return { changed };
   }
 
-  /** Resolves when the nodes in reach have the mesh as it is now. */
+  /** Resolves when the reachable nodes have applied the current mesh. */
   async #followed(deadline: number): Promise<void> {
     const { clock } = this.#options;
     for (;;) {
@@ -209,7 +209,7 @@ export class MeshController {
     return change && { epoch: this.#options.group.epoch, after, upTo, members: [], networks: change.networks };
   }
 
-  /** Many nodes ask for the same: it is written once. */
+  /** Returns a delta. It is encoded once and cached, because many nodes request the same one. */
   #told(after: number, upTo: number, changed: () => readonly MeshAddressRecord[]): News;
   #told(after: number, upTo: number, changed: () => readonly MeshAddressRecord[] | null): News | null;
   #told(after: number, upTo: number, changed: () => readonly MeshAddressRecord[] | null): News | null {
@@ -218,7 +218,7 @@ export class MeshController {
     if (known !== undefined) return known;
     const found = changed();
     if (found === null) return null;
-    // After 0 those that have no key any more are no news.
+    // A list from revision 0 omits members that no longer have a key.
     const records = found.filter(({ key }) => after > 0 || key !== null);
     const news = { upTo, records, networks: byNetwork(records.map((one) => this.#packedOf(one))) };
     if (this.#changes.size >= KEPT) this.#changes.clear();
@@ -226,7 +226,7 @@ export class MeshController {
     return news;
   }
 
-  /** Members that changed after a revision; of many the first, and up to where they are. */
+  /** Returns the first page of members that changed after a revision, and the revision that the page reaches. */
   #newsAfter(after: number, upTo: number): News {
     const all = this.#options.group.state.tables.meshAddresses;
     if (after >= this.#ordered.revision) {
@@ -234,10 +234,10 @@ export class MeshController {
       if (news.length <= NEWS) return this.#told(after, upTo, () => news);
       this.#ordered = { revision: upTo, records: [...all.values()].sort((a, b) => a.revision - b.revision) };
     }
-    // What has changed since is told after that.
+    // Changes that are newer than the cached list follow in a later page.
     const { revision: ordered, records } = this.#ordered;
     const from = countUpTo(records, after);
-    // What one change did belongs together.
+    // A page never splits the records of one revision.
     const last = records[from + NEWS - 1]?.revision ?? ordered;
     const end = countUpTo(records, last);
     return this.#told(after, end === records.length ? ordered : last, () => records.slice(from, end));
@@ -259,7 +259,7 @@ export class MeshController {
   }
 }
 
-/** How many of the records, which are in the order of their revisions, changed no later than that. */
+/** Counts the records that changed at or before `revision`. `records` must be sorted by revision. */
 function countUpTo(records: readonly MeshAddressRecord[], revision: number): number {
   let [from, to] = [0, records.length];
   while (from < to) {

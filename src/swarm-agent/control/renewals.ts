@@ -6,13 +6,13 @@ import { remember } from '../store/remember.ts';
 import type { Tables } from '../store/tables.ts';
 
 const RENEWALS = {
-  /** Between two signatures for one node, ms; a tenth of the lifetime where that is shorter. */
+  /** The minimum interval between signatures for one node, in ms. Capped at a tenth of the certificate lifetime. */
   pauseMs: 60_000,
-  /** The share of its life after which a certificate may be renewed; agents come at half of it. */
+  /** The fraction of its lifetime after which a certificate may be renewed. Agents renew at half. */
   due: 0.4,
-  /** Certificates of one node in force at once, unless another is due. */
+  /** The maximum number of valid certificates per node, unless a renewal is due. */
   inForce: 8,
-  /** Those of them that this manager has signed and the state does not have yet. */
+  /** How many of those this manager may have signed without recording them in the state yet. */
   unrecorded: 4,
 } as const;
 
@@ -28,15 +28,15 @@ export interface Signed extends Pick<IssuedCertificate, 'certificate' | 'serial'
 }
 
 export class Renewals {
-  /** By node, oldest first: those still in force. */
+  /** Unexpired certificates by node, oldest first. */
   readonly #signed = new Map<string, readonly Signed[]>();
 
   /** The certificate to resend, or null to sign one. Throws a retryable `refused` at the limit. `root` is PEM. */
   judge(node: NodeRecord, key: Buffer, tables: Tables, root: string, now: number): string | null {
-    // A demotion revokes a manager's certificates: they are not given again when the node is promoted.
+    // A demotion revokes a manager's certificates, so they must not be resent after a later promotion.
     const signed = this.#inForce(node.id, now).filter(({ serial }) => !tables.revocations.has(serial));
     const last = signed.at(-1);
-    // Another role, or another CA, is the operator's doing, and no flood.
+    // An operator causes a change of role or CA, so that renewal is not rate-limited.
     if (last !== undefined && (last.role !== node.role || last.root !== root)) return null;
     if (last !== undefined) {
       const lifeMs = last.notAfter - last.at;
@@ -51,7 +51,7 @@ export class Renewals {
     return null;
   }
 
-  /** Remembers what was signed for a node of `tables`. */
+  /** Remembers a certificate that was signed for a node. */
   add(node: string, certificate: Signed, { nodes }: Tables): void {
     remember(this.#signed, node, [...this.#inForce(node, certificate.at), certificate], nodes);
   }
@@ -61,7 +61,7 @@ export class Renewals {
   }
 }
 
-/** Whether the state's last certificate of the node is of another role, of an older CA, or old. */
+/** Whether the node's last recorded certificate has another role, is from an older CA, or is old enough to renew. */
 function isDue({ role, certificate }: NodeRecord, { certificates, authority }: Tables, now: number): boolean {
   const record = certificates.get(certificate?.serial ?? '');
   if (record === undefined || record.issuedAt === null || record.role !== role) return true;

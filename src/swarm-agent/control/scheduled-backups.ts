@@ -1,4 +1,4 @@
-/** Backups that managers make by themselves: the leader keeps the schedule, and whichever manager it asks makes one. */
+/** Scheduled backups. The leader runs the schedule and asks one manager to create each backup. */
 import type { ManagerConnections } from '../rpc/manager-connections.ts';
 import { BackupKeeper, type BackupKeeperOptions } from './backup-keeper.ts';
 import { BackupMaker, type BackupMakerOptions } from './backup-maker.ts';
@@ -10,7 +10,7 @@ export interface ScheduledBackupsOptions
   readonly peers: ManagerConnections;
 }
 
-/** How long a manager may take to answer how far it is, ms. */
+/** How long a manager may take to report its progress, in ms. */
 const ANSWER_MS = 10_000;
 
 export class ScheduledBackups {
@@ -29,7 +29,7 @@ export class ScheduledBackups {
           ? this.maker.make({ ...order, drop: [...order.drop], stray: [...(order.stray ?? [])] })
           : peers.call(manager, 'member.backup', order, { timeoutMs: ANSWER_MS }),
     });
-    // What takes minutes holds up neither Raft nor the engines.
+    // A backup can take minutes, so a separate reconciler keeps it from blocking Raft or engine changes.
     this.#reconciler = new Reconciler({ clock, group, log, steps: false, also: [() => this.keeper.work()] });
   }
 

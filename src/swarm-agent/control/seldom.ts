@@ -1,6 +1,6 @@
 import type { Clock } from '../../concurrency/clock.ts';
 
-/** Of a leader's time, the part that such work may take: one in so many. */
+/** Idle scans may use at most 1/SHARE of a leader's time. */
 const SHARE = 10;
 
 /** Throttles a scan of all nodes. After an idle scan, returns false until its cost is a small share of the time. */

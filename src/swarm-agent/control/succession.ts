@@ -8,7 +8,7 @@ import type { ManagerAddress } from '../protocol/shapes.ts';
 import type { Sessions } from '../session/sessions.ts';
 import { managerAddresses } from './view.ts';
 
-/** How long the next leader's name is waited for, ms: after an election, and where this manager has handed over. */
+/** How long to wait until the next leader is known, in ms: after an election, and after a leadership transfer. */
 const NAMED_MS = { elected: 3000, handedOver: 500 } as const;
 const LOOK_MS = 10;
 /** Extra election timeout per node, ms: an election moves every worker. 2 s for 5,000, whose handshakes take 20 s. */
@@ -30,7 +30,7 @@ export class Succession {
     this.#options = options;
   }
 
-  /** Raft may have another leader: does what follows, and says whether this manager leads. */
+  /** Handles a possible leader change. Returns whether this manager is the leader. */
   look(): boolean {
     const { clock, group, sessions } = this.#options;
     const { role } = group.status();
@@ -42,14 +42,14 @@ export class Succession {
     group.spare(nodes * ELECTION_MS_PER_NODE);
     if (leading || sessions.count === 0) return leading;
     const next = this.#next();
-    // A member that has failed hears of no leader any more.
+    // A failed member never learns who the next leader is.
     const leftMs = role === 'failed' ? 0 : this.#ledAt + NAMED_MS.elected - clock.monotonic();
     if (next === null && leftMs > 0) clock.after(leftMs, () => this.look());
     else void sessions.dismiss(next);
     return false;
   }
 
-  /** This manager stops: it hands over first, so that its workers hear who leads from now on. */
+  /** Transfers leadership before this manager stops, so that its workers can be redirected to the new leader. */
   async leave(): Promise<void> {
     const { clock, group, sessions } = this.#options;
     const end = clock.monotonic() + NAMED_MS.handedOver;
@@ -59,7 +59,7 @@ export class Succession {
     await sessions.dismiss(this.#next());
   }
 
-  /** Who leads in place of this manager, as far as is known. */
+  /** Returns the leader that succeeded this manager, if known. */
   #next(): ManagerAddress | null {
     const { group } = this.#options;
     const status = group.status();

@@ -11,7 +11,7 @@ export async function toWrite<T>(group: Pick<RaftGroup, 'status' | 'read'>, deci
       const change = decide();
       if (change !== null) return change;
     } catch {
-      // By a state that may be an old one.
+      // The error may be based on stale state, so decide again below.
     }
   }
   await group.read();

@@ -1,4 +1,4 @@
-/** Which certificates an operator means by a word: a serial number, an operator, a machine or a node. Pure. */
+/** Resolves a serial number, or an operator, machine or node name, to certificates. Pure. */
 import { BeltError, cmd } from '../../errors.ts';
 import type { CertificateRecord } from '../store/records.ts';
 import type { ReplicatedState } from '../store/state.ts';
@@ -6,7 +6,7 @@ import type { ReplicatedState } from '../store/state.ts';
 /** Lower-case hex of 126 bits, without leading zeros. */
 const SERIAL = /^[0-9a-f]{24,32}$/;
 
-/** A certificate that was signed without a quorum, and written down nowhere, can be revoked too. */
+/** Whether `which` is an unrecorded serial. A certificate that was signed without quorum must be revocable too. */
 export function isUnknownSerial(state: ReplicatedState, which: string): boolean {
   return SERIAL.test(which) && !state.tables.certificates.has(which) && state.node(which) === undefined;
 }
@@ -20,7 +20,7 @@ export function certificatesCalled(state: ReplicatedState, which: string): Certi
   const operator = /^operator:(.+)$/.exec(which)?.[1];
   if (operator !== undefined) return all.filter(({ role, name }) => role === 'operator' && name === operator);
   const node = state.node(which);
-  // A node's machine certificate goes by the machine's name.
+  // A node's machine certificate is recorded under the machine's name.
   const names = node === undefined ? [which] : [node.id, node.name];
   const found = all.filter(({ role, name }) => role !== 'operator' && names.includes(name ?? ''));
   if (found.length === 0)

@@ -1,4 +1,4 @@
-/** What an operator is told while no manager sees Docker's list. Pure. */
+/** Recovery advice for when no manager can read Docker's node list. Pure. */
 import type { EngineReport } from '../protocol/engine-report.ts';
 
 /** `managers` are the reachable ones, where recovery starts. `isNew`: it may clear by itself, unlike an expiry. */
@@ -14,7 +14,7 @@ export function unseen(
     return isNew
       ? said
       : `${said}; if most Swarm managers are permanently lost, run: belt swarm rebuild --from ${managing.name} --force`;
-  // The manager that wrote last knows all that was acknowledged.
+  // The manager that wrote last has every acknowledged write.
   const wrote = ({ id }: { readonly id: string }): number => reports.get(id)?.expired ?? 0;
   const last = managers.filter((one) => wrote(one) > 0).toSorted((a, b) => wrote(b) - wrote(a))[0];
   if (last === undefined) return said;

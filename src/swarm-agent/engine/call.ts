@@ -8,14 +8,14 @@ interface EngineCall {
   readonly query?: Readonly<Record<string, string>> | undefined;
 }
 
-/** What a call is refused with. */
+/** An error response from the Engine API. */
 export interface EngineRefusal extends Error {
   readonly statusCode: number;
-  /** The engine's own words, where they were what its API promises. */
+  /** The response body. Null if it is not valid JSON. */
   readonly json: { readonly message?: string } | null;
 }
 
-/** Gives what the engine answers, as its API has it. Rejects with {@link EngineRefusal}, or with the socket's error. */
+/** Returns the parsed response. Rejects with {@link EngineRefusal}, or with the socket's error. */
 export async function askEngine<T>(
   socketPath: string,
   { method, path, body, query }: EngineCall,

@@ -1,21 +1,21 @@
-/** Changes of Docker's nodes, as its leader takes them. */
+/** Applies node updates to Docker's Swarm in batches. */
 import { within, type Clock } from '../../concurrency/clock.ts';
 import type { Engine } from './engine.ts';
 import type { EngineAction } from './reconcile.ts';
 
-/** At once; Docker's leader takes writes one after another anyway. */
+/** The number of concurrent updates. Docker's leader serializes writes anyway. */
 const AT_ONCE = 8;
-/** Longest time for one, ms. */
+/** The timeout for one update, in ms. */
 const CHANGE_MS = 10_000;
 
 export interface ChangeNodesOptions {
   readonly clock: Clock;
   readonly signal: AbortSignal;
-  /** Told what the leader took for one commit, ms. */
+  /** Receives the time that Docker's leader took for one commit, in ms. */
   readonly committed: (tookMs: number) => void;
 }
 
-/** Makes the changes among `actions`, in their order. Rejects as the engine does. */
+/** Applies the node updates in `actions`, in order. Rejects with the engine's error. */
 export async function changeDockerNodes(
   engine: Pick<Engine, 'updateNode'>,
   actions: readonly EngineAction[],
@@ -28,7 +28,7 @@ export async function changeDockerNodes(
     await Promise.all(
       together.map(({ dockerId, change }) => engine.updateNode(dockerId, change, within(CHANGE_MS, signal))),
     );
-    // Each waited for those before it.
+    // The commits ran one after another, so report their average.
     committed((clock.monotonic() - began) / together.length);
   }
 }

@@ -11,11 +11,11 @@ import type { Engine, EngineNode } from './engine.ts';
 import type { EngineList } from './list.ts';
 import { whyNoProof, type ProvenSwarm } from './node-proof.ts';
 
-/** How long the roots that Docker's managers gave count as those in force, and a question may take, ms. */
+/** How long Docker's root certificates are cached, and the timeout for fetching them, in ms. */
 const ROOTS_MS = { fresh: 10_000, ask: 5_000 } as const;
-/** Between two changes of one node's id, ms: an engine that leaves and joins again has another. */
+/** The minimum interval between changes of one node's Swarm ID, in ms. An engine gets a new ID when it rejoins. */
 const CHANGE_MS = 5_000;
-/** Between two lines of the log about one node, ms. */
+/** The minimum interval between log messages about one node, in ms. */
 const SAY_MS = 60_000;
 
 export interface EngineClaimsOptions {
@@ -30,21 +30,21 @@ export class EngineClaims {
   readonly #options: EngineClaimsOptions;
   readonly #secret = randomBytes(32);
   #swarm: { readonly at: number; readonly found: Promise<ProvenSwarm | null> } | null = null;
-  /** When the id of each node was changed last, monotonic ms. */
+  /** When each node's Swarm ID last changed, in monotonic ms. */
   readonly #changed = new Map<string, number>();
-  /** When the log was last told of a claim of each node, monotonic ms. */
+  /** When each node's last rejected claim was logged, in monotonic ms. */
   readonly #said = new Map<string, number>();
 
   constructor(options: EngineClaimsOptions) {
     this.#options = options;
   }
 
-  /** What the node's agent has to sign: of this leader, and for this node alone. */
+  /** Returns the nonce that the node's agent must sign. It is unique to this leader and this node. */
   nonceOf(node: string): string {
     return createHmac('sha256', this.#secret).update(node).digest('hex');
   }
 
-  /** Whether the engine of `node` is that Docker node. `from`: the address the node's agent was seen at. */
+  /** Whether the engine of `node` has the Swarm node ID in `report`. `from` is the agent's source address. */
   async believes(node: NodeRecord, report: EngineReport, from: string | null): Promise<boolean> {
     const { group, list, clock, log } = this.#options;
     const { dockerId } = report;
@@ -98,7 +98,7 @@ export class EngineClaims {
   }
 }
 
-/** The address of this machine itself, which tells no machine from another. */
+/** Loopback, unspecified and empty addresses, which identify no machine. */
 const OWN = /^(127\.|::1$|0\.0\.0\.0$|$)/;
 
 /** Whether the agent's address belongs to this node alone, in both Docker and belt. Behind NAT it does not. Pure. */

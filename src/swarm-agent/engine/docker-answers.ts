@@ -1,4 +1,4 @@
-/** What Docker's API answers, and what it is in the words of `engine.ts`. Pure. */
+/** Docker API response types, and their conversion to the types in `engine.ts`. Pure. */
 import { asHostName } from '../../net/host-name.ts';
 import type { EngineInfo, EngineNode } from './engine.ts';
 
@@ -38,12 +38,12 @@ export interface ApiSwarm {
   readonly Spec?: { readonly EncryptionConfig?: { readonly AutoLockManagers?: boolean } };
 }
 
-/** Whether the engine does not take up its swarm since its certificate ran out: it says so in two ways. */
+/** Whether the engine cannot resume its swarm because its certificate expired. Docker words this error in two ways. */
 export function hasExpired({ Swarm }: ApiInfo): boolean {
   return Swarm?.LocalNodeState === 'error' && /certificates? ha(s|ve) expired/.test(Swarm.Error ?? '');
 }
 
-/** The engine as `GET /info` gives it, in belt's words. */
+/** Converts the response of `GET /info`. */
 export function toEngineInfo(info: ApiInfo): Omit<EngineInfo, 'expired'> {
   const swarm = info.Swarm;
   const states = ['inactive', 'pending', 'active', 'locked'] as const;
@@ -51,21 +51,21 @@ export function toEngineInfo(info: ApiInfo): Omit<EngineInfo, 'expired'> {
     version: info.ServerVersion,
     swarm: states.find((state) => state === swarm?.LocalNodeState) ?? 'error',
     nodeId: swarm?.NodeID === undefined || swarm.NodeID === '' ? null : swarm.NodeID,
-    // Without a quorum the engine answers with an empty one.
+    // Without quorum, the engine returns an empty ID.
     swarmId: swarm?.Cluster?.ID || null,
     isManager: swarm?.ControlAvailable ?? false,
     address: swarm?.NodeAddr || null,
   };
 }
 
-/** A node as Docker's API gives it (GET /nodes), in belt's words. */
+/** Converts a node from `GET /nodes`. */
 export function toEngineNode(node: ApiNode): EngineNode {
   const states = ['ready', 'down', 'disconnected'] as const;
   const manager = node.ManagerStatus;
   return {
     id: node.ID,
     hostname: asHostName(node.Description.Hostname ?? ''),
-    // A manager's own status address is 0.0.0.0 on itself; what it advertises is right.
+    // A manager reports its own status address as 0.0.0.0, so use its advertised address.
     address: manager?.Addr === undefined ? (node.Status.Addr ?? '') : manager.Addr.replace(/:\d+$/, ''),
     role: node.Spec.Role,
     availability: node.Spec.Availability,

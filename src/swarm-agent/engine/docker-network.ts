@@ -1,8 +1,8 @@
-/** How a swarm's use of the network is said in Docker's API. Pure. */
+/** Converts a swarm's network settings to Docker API fields. Pure. */
 import { SWARM_PORT } from '../../net/ports.ts';
 import type { Engine, EngineNetwork } from './engine.ts';
 
-/** Addresses as Docker's API takes them for `init` and `join`. */
+/** Returns the address fields for `init` and `join`. */
 export function addressesOf({ advertise, network = {} }: Pick<Parameters<Engine['join']>[0], 'advertise' | 'network'>) {
   return {
     ListenAddr: `${network.listen ?? '0.0.0.0'}:${SWARM_PORT}`,
@@ -11,7 +11,7 @@ export function addressesOf({ advertise, network = {} }: Pick<Parameters<Engine[
   };
 }
 
-/** What only the first manager says, for the whole swarm; all pools have the first one's size of networks. */
+/** Returns the swarm-wide fields that only the first manager sets. All pools use the first pool's subnet size. */
 export function poolsOf({ dataPathPort, pools = [] }: EngineNetwork = {}) {
   const [first] = pools;
   return {

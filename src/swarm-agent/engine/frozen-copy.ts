@@ -1,14 +1,14 @@
-/** A copy of the engine's swarm directory as it is at one moment, made by the agent of the same machine. */
+/** Takes a point-in-time copy of the local engine's Swarm directory. */
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 
 import { BeltError } from '../../errors.ts';
 import { type FolderCopy, readFolderCopy } from '../protocol/sealed-archive.ts';
 
-/** The script, which the bundle carries. */
+/** The copy script, embedded in the bundle. */
 declare const BELT_COPY_SWARM: string | undefined;
 
-/** How long a copy may take, ms, and its bytes in letters. */
+/** The timeout for a copy in ms, and the maximum size of its base64 output in bytes. */
 const COPY = { ms: 120_000, bytes: 400 * 1024 * 1024 } as const;
 
 function script(): string {
@@ -16,7 +16,7 @@ function script(): string {
   return readFileSync(new URL('../../../templates/engine/copy-swarm.sh', import.meta.url), 'utf8');
 }
 
-/** `aside`: a folder that the agent may write to. Rejects with `engine`, in the script's words. */
+/** Copies the directory. `aside` is a writable scratch directory. Rejects with `engine` and the script's message. */
 export function copyFrozen(aside: string): Promise<FolderCopy> {
   const env = { ...process.env, BELT_ASIDE: aside };
   const options = { env, encoding: 'latin1', timeout: COPY.ms, maxBuffer: COPY.bytes } as const;
@@ -30,13 +30,13 @@ export function copyFrozen(aside: string): Promise<FolderCopy> {
   });
 }
 
-/** The daemon goes on where an agent that died had frozen it: what thaws it by itself may have died with the agent. */
+/** Resumes a daemon that a crashed agent left frozen. The process that would resume it may have died with the agent. */
 export function thawEngine(): void {
   try {
     const pid = Number(readFileSync('/run/docker.pid', 'utf8'));
     const state = readFileSync(`/proc/${pid}/stat`, 'latin1').split(') ').at(-1)?.[0];
     if (pid > 1 && state === 'T') process.kill(pid, 'SIGCONT');
   } catch {
-    // There is no daemon, or it is not ours to wake.
+    // The daemon is not running, or this process may not signal it.
   }
 }

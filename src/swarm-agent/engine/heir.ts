@@ -1,4 +1,4 @@
-/** The lead goes to a manager whose engine can do the leader's work, where that of the leader cannot. */
+/** Transfers leadership to a manager with a suitable engine when the leader's engine cannot manage the swarm. */
 import type { RaftGroup } from '../member/group.ts';
 import type { Log } from '../ports.ts';
 import type { EngineReport } from '../protocol/engine-report.ts';
@@ -6,14 +6,14 @@ import type { NodeRecord } from '../store/records.ts';
 
 export interface HeirOptions {
   readonly group: RaftGroup;
-  /** What each node last said of its engine. */
+  /** Each node's latest engine report. */
   readonly reports: ReadonlyMap<string, EngineReport>;
-  /** Whether a node's agent answers. */
+  /** Whether a node's agent is reachable. */
   readonly ready: (id: string) => boolean;
   readonly log: Log;
 }
 
-/** Hands over to a voter in reach whose engine is fit by its last report; false where there is none. */
+/** Transfers leadership to a reachable voter whose latest report satisfies `isFit`. Returns false if there is none. */
 export async function handOver(
   { group, reports, ready, log }: HeirOptions,
   isFit: (report: EngineReport, node: NodeRecord) => boolean,

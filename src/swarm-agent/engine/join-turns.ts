@@ -1,37 +1,37 @@
-/** Engines that wait until Docker's leader can take them: each is told when its turn comes, and need not ask again. */
+/** Queues engines until Docker's leader can accept their joins. Each is answered at its turn, so it need not poll. */
 import type { Clock } from '../../concurrency/clock.ts';
 import type { RaftGroup } from '../member/group.ts';
 import { JoinWindow } from './join-window.ts';
 
-/** How long a report waits for its turn, ms: less than its node waits for the answer (5 s), agents of 0.2.0 as well. */
+/** How long a report waits in the queue, in ms. Less than the node's call timeout, which is 5 s in 0.2.0 too. */
 const WAIT_MS = 3_000;
 
-/** How a node's report has come. */
+/** The origin of a node's report. */
 export interface Bringing {
-  /** The address that the node's agent was seen at. */
+  /** The source address of the node's agent. */
   readonly from: string | null;
-  /** The manager that passed it on: its connection carries others' calls too, and is not kept waiting. */
+  /** The manager that forwarded the report. Its connection also carries other calls, so the report does not wait. */
   readonly passedOnBy?: string;
 }
 
 export interface JoinTurnsOptions {
   readonly clock: Clock;
   readonly group: Pick<RaftGroup, 'state'>;
-  /** Whether the others reach a node at the address that its engine will advertise. */
+  /** Whether other nodes can reach a node at the address that its engine will advertise. */
   readonly mayJoin: (id: string) => boolean;
 }
 
 export class JoinTurns {
   readonly #options: JoinTurnsOptions;
   readonly #window = new JoinWindow();
-  /** By node, who came first first. */
+  /** The waiters by node, in arrival order. */
   readonly #waiting = new Map<string, (isIn: boolean) => void>();
 
   constructor(options: JoinTurnsOptions) {
     this.#options = options;
   }
 
-  /** Whether the engine of that node, which stands in no swarm, may join or form it now, or when its turn comes. */
+  /** Whether the node's engine, which is in no swarm, may create or join the swarm. Waits for its turn if `waits`. */
   async mayJoin(node: string, waits = true): Promise<boolean> {
     const { group, mayJoin } = this.#options;
     if (!mayJoin(node)) return false;
@@ -41,22 +41,22 @@ export class JoinTurns {
     );
   }
 
-  /** The engine of that node is in a swarm. */
+  /** Records that the node's engine is in a swarm. */
   joined(node: string): void {
     this.#window.ended(node);
     this.#admit();
   }
 
-  /** Docker's leader took so long to commit a change. */
+  /** Records how long Docker's leader took to commit a change. */
   committed(tookMs: number): void {
     this.#window.committed(tookMs);
     this.#admit();
   }
 
-  /** False where there was no room within `ms`. */
+  /** Waits for a free slot. Returns false if none opens within `ms`. */
   #next(node: string, ms: number): Promise<boolean> {
     this.#waiting.get(node)?.(false);
-    // One that was told to join and asks again has failed: others go first, and it asks again in a while.
+    // An admitted node that asks again has failed to join. Other nodes go first, and this one retries later.
     const hasFailed = this.#window.ended(node);
     const turn = new Promise<boolean>((resolve) => {
       if (hasFailed) return resolve(false);

@@ -1,27 +1,27 @@
 /** Limits concurrent Swarm joins to what the leader can commit, one at a time, before Docker times out. Pure. */
 
-/** What a join may take, ms (Docker gives up after 20 s), and how many commits the leader makes for it at most. */
+/** The time budget of a join in ms (Docker times out after 20 s), and the maximum number of commits per join. */
 const JOIN = { ms: 10_000, commits: 4 } as const;
-/** Engines at once before any commit was seen, and at least. */
+/** The number of concurrent joins before any commit has been measured, and the minimum. */
 const JOINS = { first: 16, least: 4 } as const;
-/** Commits that tell how long one takes: the quickest of them, for the others waited for those of joins. */
+/** How many commit times are sampled. The fastest is used, because the others were queued behind joins. */
 const RECENT = 8;
-/** What has not joined after so long does not count any more, ms: as long as a node gives its engine. */
+/** The time after which an unfinished join loses its slot, in ms. It equals the node's timeout for its engine. */
 const LOST_MS = 60_000;
 
-/** Engines that may join at once where the leader takes so long for a commit, ms. */
+/** Returns how many engines may join concurrently if one commit takes `commitMs`. */
 export function windowFor(commitMs: number): number {
   return Math.max(JOINS.least, Math.floor(JOIN.ms / (JOIN.commits * commitMs)));
 }
 
 export class JoinWindow {
-  /** Since when each node's engine joins, monotonic ms. */
+  /** When each node's engine started to join, in monotonic ms. */
   readonly #joining = new Map<string, number>();
-  /** What the last commits took, ms. */
+  /** The durations of recent commits, in ms. */
   #recent: readonly number[] = [];
   #size: number = JOINS.first;
 
-  /** Whether the engine of that node may join now, which stands in no swarm. */
+  /** Reserves a slot for a node whose engine is in no swarm. Returns false if no slot is free. */
   admits(node: string, now: number): boolean {
     for (const [id, since] of this.#joining) if (now - since > LOST_MS) this.#joining.delete(id);
     if (this.#joining.size >= this.#size) return false;
@@ -29,12 +29,12 @@ export class JoinWindow {
     return true;
   }
 
-  /** The engine of that node joins no more: it is in a swarm, or has failed. False where it did not join. */
+  /** Releases a node's slot after its join succeeded or failed. Returns false if the node had no slot. */
   ended(node: string): boolean {
     return this.#joining.delete(node);
   }
 
-  /** Docker's leader took so long to commit a change. */
+  /** Records how long Docker's leader took to commit a change. */
   committed(tookMs: number): void {
     this.#recent = [...this.#recent, tookMs].slice(-RECENT);
     this.#size = windowFor(Math.min(...this.#recent));

@@ -7,10 +7,10 @@ import { SWARM_PORT } from '../../net/ports.ts';
 import type { RunProgram } from './run-program.ts';
 
 const CHAIN = 'BELT-MANAGERS';
-/** As iptables-save writes it. */
+/** The rule in the form that iptables-save prints. */
 const HOOK = `OUTPUT -p tcp -m tcp --dport ${SWARM_PORT} -j ${CHAIN}`;
 
-/** Leads there what this machine itself sends to any manager. What an earlier call has left is replaced. */
+/** Redirects this machine's outgoing Swarm manager connections to `manager`. Replaces any earlier redirect. */
 export async function leadTo(manager: string, run: RunProgram): Promise<void> {
   await leadNowhere(run);
   const rule = `-A ${CHAIN} ! -d ${manager}/32 -p tcp -j DNAT --to-destination ${manager}:${SWARM_PORT}`;
@@ -18,7 +18,7 @@ export async function leadTo(manager: string, run: RunProgram): Promise<void> {
   await run('iptables-restore', ['--wait', '5', '--noflush'], lines.join('\n'));
 }
 
-/** Connections that are open stay where they were led. */
+/** Removes the redirect. Established connections keep their destination. */
 export async function leadNowhere(run: RunProgram): Promise<void> {
   const there = await run('iptables-save', ['-t', 'nat'], '');
   if (!there.includes(`:${CHAIN} `)) return;

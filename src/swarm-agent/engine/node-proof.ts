@@ -4,7 +4,7 @@ import { createPrivateKey, sign, verify, X509Certificate } from 'node:crypto';
 import { splitPem } from '../../certs/identity.ts';
 import type { EngineProof } from '../protocol/engine-report.ts';
 
-/** What is proved: that the belt node's engine is that node of Docker's swarm, to a leader that gave the nonce. */
+/** The claim that a belt node's engine has this Swarm node ID, addressed to the leader that issued the nonce. */
 export interface NodeClaim {
   readonly cluster: string;
   readonly node: string;
@@ -12,7 +12,7 @@ export interface NodeClaim {
   readonly nonce: string;
 }
 
-/** The bytes that are signed: for belt, for this cluster, node and question alone. */
+/** Returns the text to sign, which is bound to belt, the cluster, the node and the nonce. */
 export function proofText({ cluster, node, dockerId, nonce }: NodeClaim): string {
   return `belt: this engine is mine\n${JSON.stringify([cluster, node, dockerId, nonce])}`;
 }
@@ -36,15 +36,15 @@ function withoutHeaders(pem: string): string {
 
 export interface ProvenSwarm {
   readonly swarmId: string;
-  /** The root certificates that Docker's managers give (PEM); two while its CA is being rotated. */
+  /** Docker's root certificates (PEM). There are two during a rotation of Docker's CA. */
   readonly trustRoot: string;
 }
 
-/** How far the clocks of two machines may be apart, ms: swarmkit dates its certificates back by as much. */
+/** The tolerated clock skew between machines, in ms. swarmkit backdates its certificates by the same amount. */
 const CLOCK_MS = 3_600_000;
 const ROLES = ['swarm-manager', 'swarm-worker'];
 
-/** Why the proof is none; null where it holds. */
+/** Returns why the proof is invalid, or null if it is valid. */
 export function whyNoProof(
   { certificate, signature }: EngineProof,
   claim: NodeClaim,

@@ -6,19 +6,19 @@ import type { RaftGroup } from '../member/group.ts';
 import { subnetInUse } from '../store/mesh.ts';
 import type { Engine } from './engine.ts';
 
-/** What VXLAN takes of the mesh's packets, bytes. */
+/** The VXLAN overhead per packet, in bytes. */
 const VXLAN = 50;
-/** How often a new ingress is asked for while the former one goes, half a second apart. */
+/** The number of attempts to create the ingress network while the old one is being removed, half a second apart. */
 const TRIES = 12;
 const halfSecond = (): Promise<unknown> => new Promise((resolve) => setTimeout(resolve, 500));
-/** Between tries where Docker refuses, ms. */
+/** The retry delay after a Docker error, in ms. */
 const AGAIN_MS = 10_000;
-/** Written when ingress has been looked at: who takes it out or makes it anew by hand has the last word. */
+/** Set once the ingress network has been checked, so that belt never overrides a later manual removal or recreation. */
 const SETTING = 'engine.ingress';
 
 const OPTION = 'com.docker.network.driver.mtu';
 const BRIDGE = 'docker_gwbridge';
-/** As Docker makes it. */
+/** Docker's default options for the bridge. */
 const BRIDGE_OPTIONS = {
   'com.docker.network.bridge.name': BRIDGE,
   'com.docker.network.bridge.enable_icc': 'false',
@@ -30,12 +30,12 @@ interface Network {
   readonly Containers?: object | null;
   readonly IPAM?: object;
 }
-/** One call of Docker's API; null where it answers that there is none. */
+/** Calls the Docker API. Returns null if the resource is not found. */
 export type NetworkCall = (method: 'GET' | 'POST' | 'DELETE', path: string, body?: object) => Promise<unknown>;
 
 export const overlayMtu = (mesh: number): number => mesh - VXLAN;
 
-/** The bridge by which containers of a swarm leave their machine. One that containers use stays as it is. */
+/** Sets the MTU of the bridge that carries containers' outbound traffic. Skips a bridge that is in use. */
 export async function sizeBridge(call: NetworkCall, mtu: number): Promise<void> {
   const there = (await call('GET', `/networks/${BRIDGE}`)) as Network | null;
   if (there?.Options?.[OPTION] === String(mtu) || Object.keys(there?.Containers ?? {}).length > 0) return;
@@ -44,7 +44,7 @@ export async function sizeBridge(call: NetworkCall, mtu: number): Promise<void> 
   await call('POST', '/networks/create', { Name: BRIDGE, Driver: 'bridge', CheckDuplicate: true, Options });
 }
 
-/** The network of published ports, by a manager's engine. It stays as it is where services publish ports already. */
+/** Sets the MTU of the ingress network through a manager's engine. Does nothing if services already publish ports. */
 export async function sizeIngress(call: NetworkCall, mtu: number, pause = halfSecond): Promise<void> {
   const there = (await call('GET', '/networks/ingress')) as Network | null;
   if (there?.Options?.[OPTION] === String(mtu)) return;
@@ -53,7 +53,7 @@ export async function sizeIngress(call: NetworkCall, mtu: number, pause = halfSe
   if (there !== null) await call('DELETE', '/networks/ingress');
   const Options = { [OPTION]: String(mtu) };
   const wanted = { Name: 'ingress', Driver: 'overlay', Ingress: true, Options, IPAM: there?.IPAM };
-  // Docker answers before the former one is gone, and refuses another until then.
+  // Docker responds before the old network is removed, and rejects a new one until then.
   for (let tries = 1; ; tries += 1) {
     try {
       return void (await call('POST', '/networks/create', wanted));
@@ -68,11 +68,11 @@ export interface IngressOptions {
   readonly group: RaftGroup;
   readonly engine: Engine;
   readonly clock: Clock;
-  /** This machine's end of the mesh, bytes; null where it has none. */
+  /** The MTU of this machine's mesh interface, in bytes. Null if there is none. */
   readonly attachment: { readonly meshMtu: number | null };
 }
 
-/** Has ingress fit the mesh, once for each swarm: work of the leader, true where something was done. */
+/** Returns a leader task that fits the ingress MTU to the mesh, once per swarm. The task returns true if it acted. */
 export function ingressWork({
   group,
   engine,

@@ -1,11 +1,11 @@
-/** The key that the engine of this machine has for its own swarm. */
+/** Signs with the local engine's Swarm node key. */
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 
 import type { EngineProof } from '../protocol/engine-report.ts';
 import { signWithEngineKey } from './node-proof.ts';
 
-/** The engine's proof, by the key and certificate in its data; null where they do not open. */
+/** Creates a proof from the key and certificate in the engine's data root. Null if the key is unreadable or locked. */
 export async function proveByFiles(dataRoot: string, text: string): Promise<EngineProof | null> {
   const read = (file: string): Promise<string> =>
     readFile(path.join(dataRoot, 'swarm', 'certificates', file), 'latin1').catch(() => '');

@@ -6,14 +6,14 @@ export type Watched = CheckedParams<'node.watch'>;
 type Seen = CallResult<'node.watched'>['seen'];
 
 const CHAINS = { arrived: 'BELT-ARRIVED', admitted: 'BELT-ADMITTED' } as const;
-/** The condition turns connection tracking on where nothing else has: without it these tables see nothing. */
+/** The conntrack match enables connection tracking if nothing else has. Without that, NAT chains see no packets. */
 const HOOKS = {
   arrived: 'PREROUTING -m conntrack --ctstate NEW -j BELT-ARRIVED',
   admitted: 'INPUT -m conntrack --ctstate NEW -j BELT-ADMITTED',
 } as const;
 const KINDS = ['arrived', 'admitted'] as const;
 
-/** What `iptables-restore --noflush` reads to begin; chains that a run before this left are emptied. */
+/** Returns the `iptables-restore --noflush` input that starts counting. It flushes chains left by an earlier run. */
 function countingRules({ from, ports }: Watched): string {
   const rules = KINDS.flatMap((kind) =>
     from.flatMap((address) =>
@@ -45,7 +45,7 @@ export function readCounts(saved: string): Seen {
   return [...seen.values()];
 }
 
-/** One count at a time: a new one ends the one before. */
+/** Runs one count at a time. Starting a new count ends the previous one. */
 export class PacketCount {
   readonly #run: RunProgram;
 
@@ -53,7 +53,7 @@ export class PacketCount {
     this.#run = run;
   }
 
-  /** Null when it counts, else why it cannot. */
+  /** Starts counting. Returns null on success, or the reason for the failure. */
   async begin(watched: Watched): Promise<string | null> {
     try {
       await this.end();
@@ -64,7 +64,7 @@ export class PacketCount {
     }
   }
 
-  /** What was counted; the rules are taken out. */
+  /** Removes the rules and returns the counts. */
   async end(): Promise<Seen> {
     const saved = await this.#run('iptables-save', ['-c', '-t', 'nat'], '');
     const hooks = KINDS.flatMap((kind) =>

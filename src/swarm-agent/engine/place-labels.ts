@@ -7,7 +7,7 @@ const PLACE = {
   size: 'belt.size',
 } as const;
 
-/** The labels that say where a node stands, for `--constraint node.labels.belt.datacenter==…`. */
+/** Returns the labels that describe a node's location, for `--constraint node.labels.belt.datacenter==…`. */
 export function placeLabels(node: Readonly<Record<keyof typeof PLACE, string | null>>): Record<string, string> {
   const labels: Record<string, string> = {};
   for (const [field, label] of Object.entries(PLACE) as [keyof typeof PLACE, string][]) {

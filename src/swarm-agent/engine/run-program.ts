@@ -1,10 +1,10 @@
-/** The machine's own programs, as the agent runs them. */
+/** Runs system programs for the agent. */
 import { execFile } from 'node:child_process';
 
-/** Runs a program with this on its stdin; resolves with its output. Rejects where it fails. */
+/** Runs a program with the given stdin and returns its stdout. Rejects if the program fails. */
 export type RunProgram = (program: string, args: readonly string[], stdin: string) => Promise<string>;
 
-/** Longest run of a program, ms, and its longest output, bytes. */
+/** A program's timeout in ms, and its maximum output in bytes. */
 const PROGRAM = { timeout: 10_000, maxBuffer: 16 * 1024 * 1024 } as const;
 
 export const runProgram: RunProgram = (program, args, stdin) =>

@@ -4,14 +4,14 @@ import path from 'node:path';
 
 import type { Clock } from '../../concurrency/clock.ts';
 
-/** One look. Bytes. */
+/** One measurement. Sizes are in bytes. */
 export interface StorageLook {
-  /** Left for us on the fullest of the disks that hold Docker's data, containerd's images and the agent's state. */
+  /** The available space on the fullest disk that holds Docker's data, containerd's images or the agent's state. */
   readonly free: number;
   readonly size: number;
-  /** Docker's swarm directory; null where there is none. */
+  /** The size of Docker's Swarm directory. Null if there is none. */
   readonly swarm: number | null;
-  /** What it has grown in the last day, or since the agent was started. */
+  /** That directory's growth in the last day, or since the agent started. */
   readonly grown: number;
   /** Snapshots that Docker's managers took in the last hour: each follows ten thousand changes. */
   readonly snapshots: number;
@@ -24,9 +24,9 @@ interface Sample {
   readonly snapshot: string;
 }
 
-/** Milliseconds between looks, and how long growth and snapshots are counted. */
+/** The measurement interval, and the windows for counting growth and snapshots, in ms. */
 const PACE = { look: 60_000, day: 86_400_000, hour: 3_600_000 } as const;
-/** Samples are kept for a day, one in a while. */
+/** Enough for one day of periodic samples. */
 const SAMPLES_MAX = 1_500;
 const FILES_MAX = 10_000;
 const MB = 1024 * 1024;
@@ -43,7 +43,7 @@ async function diskOf(folder: string): Promise<Disk> {
   return { free: bavail * bsize, size: blocks * bsize };
 }
 
-/** Of the disks of these folders, one that is low, else the one with the least space. Only `state` must exist. */
+/** Returns the fullest disk of these directories: a low one, else the one with least space. Only `state` must exist. */
 async function fullestDisk(state: string, others: readonly string[]): Promise<Disk> {
   let fullest = await diskOf(state);
   for (const folder of others) {
@@ -53,7 +53,7 @@ async function fullestDisk(state: string, others: readonly string[]): Promise<Di
   return fullest;
 }
 
-/** What hurts soon, a sentence each with the way out. Pure. */
+/** Returns a warning and a remedy for each imminent storage problem. Pure. */
 export function storageWarnings({ free, size, swarm, grown, snapshots }: StorageLook): string[] {
   const mb = (bytes: number): string =>
     bytes >= 10 * 1024 * MB ? `${Math.round(bytes / MB / 1024)} GB` : `${Math.round(bytes / MB)} MB`;
@@ -95,7 +95,7 @@ export class StorageWatch {
     this.#state = state;
   }
 
-  /** The last look, null before the first. Asks for the next where that is old, and waits for none. */
+  /** Returns the last measurement, or null before the first. Refreshes a stale measurement in the background. */
   last(): StorageLook | null {
     if (this.#clock.monotonic() >= this.#dueAt) {
       this.#dueAt = this.#clock.monotonic() + PACE.look;
@@ -104,7 +104,7 @@ export class StorageWatch {
     return this.#last;
   }
 
-  /** Rejects where the disk cannot be asked. */
+  /** Takes a measurement. Rejects if the disk cannot be queried. */
   async look(): Promise<StorageLook> {
     const root = this.#dataRoot();
     const disk = await fullestDisk(this.#state, root === '' ? [] : [root, CONTAINERD_ROOT]);
@@ -125,7 +125,7 @@ export class StorageWatch {
   }
 }
 
-/** Bytes of all files below a folder, and the name of Docker's newest snapshot there; null where there is none. */
+/** Returns a directory's total size in bytes and the name of Docker's newest snapshot in it. Null if it is missing. */
 async function sizeOf(folder: string): Promise<{ readonly bytes: number; readonly snapshot: string } | null> {
   const entries = await readdir(folder, { recursive: true, withFileTypes: true }).catch(() => null);
   if (entries === null) return null;

@@ -13,12 +13,12 @@ import type { Engine } from './engine.ts';
 
 const SETTING = 'engine.unlock-keys';
 const PURPOSE = 'engine/unlock-keys';
-/** An engine that was off while the key changed is locked with the one before. */
+/** Older keys are kept, because an engine that was offline during a key change is locked with the previous key. */
 const KEYS_MAX = 4;
-/** Between two looks, and how long the engine may take for an answer, ms. */
+/** The poll interval, and the timeouts for engine calls, in ms. */
 const PACE = { lookMs: 3_000, callMs: 5_000, unlockMs: 60_000 } as const;
 
-/** Whether the cluster keeps the keys. */
+/** Whether the cluster stores Docker's unlock keys. */
 export function keepsKeys({ settings }: Pick<ReplicatedState['tables'], 'settings'>): boolean {
   return settings.has(SETTING);
 }
@@ -48,7 +48,7 @@ export class EngineUnlocker {
     await this.#busy;
   }
 
-  /** The leader writes down that the keys are kept, with the one in force; or forgets them all. */
+  /** Enables key storage and stores the current key, or deletes all stored keys. Runs on the leader. */
   async keep(isKept: boolean, request: string): Promise<{ readonly changed: boolean; readonly locks: boolean }> {
     const { group, engine } = this.#options;
     if (engine.kind !== 'docker')
@@ -70,7 +70,7 @@ export class EngineUnlocker {
     return { type: 'setting.set', key: SETTING, value };
   }
 
-  /** The newest first; none where they are not kept. */
+  /** Returns the stored keys, newest first. Empty if key storage is disabled. */
   #keys(): string[] {
     const { group, sealer } = this.#options;
     const kept = group.state.tables.settings.get(SETTING)?.value;
@@ -106,7 +106,7 @@ export class EngineUnlocker {
     }
   }
 
-  /** Writes down a key that users have changed since, or that came with autolock. */
+  /** Stores the current key if a user has rotated it or enabled autolock. */
   async #follow(): Promise<void> {
     const { engine, group } = this.#options;
     const key = await engine.unlockKey(this.#within(PACE.callMs));

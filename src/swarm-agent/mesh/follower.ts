@@ -17,11 +17,11 @@ export interface MeshFollowerOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
-  /** Brings the report to the leader. Rejects while there is none. */
+  /** Sends the report to the leader. Rejects if there is no leader. */
   readonly report: (report: MeshReport) => Promise<MeshNews>;
-  /** Whether this node's engine waits to be let into Docker's swarm. */
+  /** Whether this node's engine is waiting to join Docker's swarm. */
   readonly engineWaits: () => boolean;
-  /** Engines begin to go over to the mesh, or back, or have ended it: this node's may soon be told to. */
+  /** Called when a migration to or from the mesh starts or ends, since this node's engine may soon have to move. */
   readonly turned: () => void;
 }
 
@@ -30,27 +30,27 @@ export interface MeshFollowerOptions {
  * retry delay. `spread`: the maximum over which workers spread their requests, at 1 ms per node.
  */
 const PACE = { look: 250, keep: 5_000, failed: 2_000, spread: 5_000 } as const;
-/** Time between two looks at the interface's peers, ms for each node: so they cost the same in a mesh of any size. */
+/** The interval between checks of the interface's peers, in ms per node, so the cost is the same for any mesh size. */
 const PEERS_MS = 60;
-/** Parts that are asked for in one turn, of a thousand members each: the largest mesh has 66. */
+/** The maximum number of pages per fetch, at 1,000 members each. The largest mesh has 66 pages. */
 const PARTS_MAX = 100;
 
 export class MeshFollower {
   readonly #options: MeshFollowerOptions;
   readonly #stop = new AbortController();
-  /** Ends the wait for the node's turn, and not the pause before it: a leader that floods gains nothing. */
+  /** Ends the random delay but not the fixed pause before it, so a leader cannot speed up the loop by flooding. */
   #rest = new AbortController();
   readonly #running: Promise<void>;
   readonly #peers = new MeshPeers();
-  /** Up to which revision the interface has them, and the leader knows that it has. */
+  /** The peer revision applied to the interface, and the revision confirmed to the leader. */
   #applied = 0;
   #confirmed = 0;
   #renewals: (() => void)[] = [];
   #place: Pick<MeshNews, 'address' | 'subnet'> | null = null;
-  /** Where the node stood when its peers were worked out. */
+  /** The node's network location when its peers were computed. */
   #standpoint = '';
   #keepAt = 0;
-  /** When the interface's peers were last looked at. */
+  /** When the interface's peers were last checked. */
   #peersAt = 0;
   #phase: MeshNews['phase'] = 'used';
   #problem: string | null = null;
@@ -60,22 +60,22 @@ export class MeshFollower {
     this.#running = this.#run();
   }
 
-  /** What keeps the interface from being as it should; null when nothing does. */
+  /** Returns the error that prevents configuring the interface, or null. */
   problem(): string | null {
     return this.#problem;
   }
 
-  /** Whether the engine, when it joins, is reached by this machine's address in the mesh. */
+  /** Whether the engine should advertise this machine's mesh address when it joins. */
   get isUsed(): boolean {
     return this.#phase === 'used' || this.#phase === 'entering';
   }
 
-  /** Whether engines are going over to the mesh, or back. */
+  /** Whether engines are migrating to or from the mesh. */
   get isTurning(): boolean {
     return this.#phase === 'entering' || this.#phase === 'leaving';
   }
 
-  /** Takes what the leader says of the members unasked. Where something before it is missing the node will ask. */
+  /** Accepts a member change pushed by the leader. If an earlier change is missing, the node fetches both later. */
   hear(change: MeshChange): void {
     const own = this.#place?.address;
     if (own === undefined || this.#standpoint !== this.#where()) return;
@@ -108,7 +108,7 @@ export class MeshFollower {
     }
   }
 
-  /** Others wait for managers, and for a node that is new. */
+  /** Returns a random delay in ms. Managers and new nodes have none, because other nodes wait for them. */
   #spread(): number {
     const { identity, random } = this.#options;
     const nodes = identity.node?.membership.nodes ?? 0;
@@ -116,7 +116,7 @@ export class MeshFollower {
     return identity.role === 'manager' || isNew ? 0 : random() * Math.min(nodes, PACE.spread);
   }
 
-  /** What the node has not confirmed is about itself. */
+  /** Whether the node has yet to confirm a change to its own record. */
   get #owes(): boolean {
     return this.#peers.itselfAt > this.#confirmed;
   }
@@ -129,7 +129,8 @@ export class MeshFollower {
     if (this.#applied !== this.#peers.upTo) await this.#apply();
     const { epoch, upTo } = this.#peers;
     const isNews = membership.epoch !== epoch || membership.mesh > upTo || this.#standpoint !== this.#where();
-    // Joiners wait until managers have confirmed them; a worker confirms what is about itself, or where all turn.
+    // Joining nodes wait for the managers' confirmations. A worker only confirms changes to its own record, except
+    // during a migration.
     const confirms = identity.role === 'manager' || this.#owes || this.#phase !== 'used';
     if (isNews || (this.#confirmed < upTo && confirms)) return this.#ask();
     if (clock.monotonic() < this.#keepAt) return;
@@ -137,11 +138,11 @@ export class MeshFollower {
     const withPeers = clock.monotonic() - this.#peersAt >= membership.nodes * PEERS_MS;
     if (withPeers) this.#peersAt = clock.monotonic();
     if (await link.keep(withPeers)) log('mesh: restored the interface and its rules after an external change');
-    // A new leader has heard no confirmations, and lets an engine in only by its node's and those of all managers.
+    // A new leader has no confirmations, and admits an engine only after its node and all managers have confirmed.
     if (identity.role === 'manager' || this.isTurning || engineWaits()) await this.#ask();
   }
 
-  /** Has another key on the interface when it resolves, which the leader knows; others follow. */
+  /** Rotates the key. Resolves when the interface and the leader have the new key. Other nodes receive it later. */
   renewKey(): Promise<void> {
     return new Promise((resolve) => this.#renewals.push(resolve));
   }
@@ -157,11 +158,12 @@ export class MeshFollower {
   async #ask(): Promise<void> {
     const { identity, link, turned } = this.#options;
     const standpoint = this.#where();
-    // Peers are dialed otherwise from elsewhere: all are told again.
+    // Peer endpoints depend on this node's location, so fetch all peers again after a move.
     const applied = standpoint === this.#standpoint ? this.#applied : 0;
     const { epoch } = this.#peers;
     const news = await this.#news(await link.key(), applied).catch(async (error: unknown) => {
-      // Another node has said our public key before us, as after a restore, when none is known: another one is ours.
+      // Another node claimed our public key first, which is possible after a restore, when no keys are recorded. Switch
+      // to a new key.
       if (isBeltError(error, 'refused') && !error.retryable) await link.dropKey();
       throw error;
     });
@@ -174,12 +176,12 @@ export class MeshFollower {
     this.#standpoint = standpoint;
     this.#confirmed = news.epoch === epoch ? applied : 0;
     if (this.#confirmed === news.upTo && !isTurn && link.address() === address) return;
-    // Until the interface is so: the next turn tries again.
+    // Stays 0 until the interface is configured, so the next iteration retries after a failure.
     this.#applied = 0;
     await this.#apply();
   }
 
-  /** Brings the interface to what the node was told. */
+  /** Applies the received address and peers to the interface. */
   async #apply(): Promise<void> {
     const { link } = this.#options;
     const { upTo } = this.#peers;
@@ -211,7 +213,7 @@ export class MeshFollower {
     return all;
   }
 
-  /** What decides by which addresses peers are dialed. */
+  /** Serializes the settings that determine which peer addresses this node connects to. */
   #where(): string {
     const { networks, publicIpv4 } = this.#options.identity.config;
     return JSON.stringify([networks, publicIpv4]);

@@ -1,40 +1,40 @@
-/** What belt needs of a machine's end of the mesh. `wireguard.ts` is the real one; tests record instead. */
+/** The operations on a machine's mesh interface. `wireguard.ts` implements them, and tests use a recording fake. */
 
-/** Another member as the interface has it. */
+/** A WireGuard peer. */
 export interface MeshPeer {
   readonly address: string;
   /** WireGuard's public key, base64. */
   readonly key: string;
-  /** `host:port`; null: it comes to us. */
+  /** `host:port`. Null if the peer must initiate the connection. */
   readonly endpoint: string | null;
-  /** Packets that keep a translation open go out in between. */
+  /** Whether to send keepalives that hold a NAT mapping open. */
   readonly keepsAlive: boolean;
 }
 
-/** An interface with everything that belongs to it. */
+/** The complete configuration of the interface. */
 export interface MeshSetup {
   readonly address: string;
-  /** The block of the mesh's addresses, `100.71.0.0/16`. */
+  /** The mesh subnet, such as `100.71.0.0/16`. */
   readonly subnet: string;
   readonly peers: Iterable<MeshPeer> & { readonly size: number };
-  /** Docker's ports are open on the other interfaces too: some engines are still reached there, or again. */
+  /** Whether Docker's ports are also open on other interfaces, which some engines use during a migration. */
   readonly isOpen: boolean;
 }
 
-/** All methods but `address` and `mtu` reject with `BeltError('failed')`, in the words of the program that failed. */
+/** All methods except `address` and `mtu` reject with `BeltError('failed')` and the failed program's message. */
 export interface MeshLink {
-  /** The public key of this machine's own, which is born here and made when there is none. */
+  /** Returns this machine's public key. Generates the key pair locally if none exists. */
   key(): Promise<string>;
-  /** Has {@link key} make another the next time; the interface stays as it is until it is set. */
+  /** Discards the key, so that {@link key} generates a new one. The interface is unchanged until the next `set`. */
   dropKey(): Promise<void>;
-  /** The node address that was set last, kept over restarts; null before the first. */
+  /** Returns the last configured node address, which persists across restarts. Null if none was set. */
   address(): string | null;
-  /** Largest packets of the interface, bytes; null before the first address. */
+  /** Returns the interface's MTU in bytes. Null until an address is set. */
   mtu(): number | null;
-  /** Makes the interface so, and what brings it up at boot. */
+  /** Configures the interface, and saves the configuration that brings it up at boot. */
   set(setup: MeshSetup): Promise<void>;
   /** Restores a missing address, firewall rules and, if asked, peers (costly). Returns whether any was missing. */
   keep(peers: boolean): Promise<boolean>;
-  /** The machine is no node any more: no address, no peers, and another key the next time. */
+  /** Removes the address, peers and key when the machine is no longer a node. */
   clear(): Promise<void>;
 }

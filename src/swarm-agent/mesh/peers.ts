@@ -1,4 +1,4 @@
-/** Where a node dials the other members of the mesh. Pure. */
+/** Tracks the other mesh members and chooses their endpoints. Pure. */
 import { isAmong } from '../../net/network-names.ts';
 import { MESH_PORT } from '../../net/ports.ts';
 import {
@@ -13,35 +13,35 @@ import {
 import type { MeshChange } from '../protocol/mesh-report.ts';
 import type { MeshPeer } from './link.ts';
 
-/** What decides how a node reaches others: the networks that it meets privately, and its own public address. */
+/** What determines how a node reaches others: its privately connected networks, and its own public address. */
 export interface Standpoint {
   readonly networks: readonly string[];
   readonly publicIpv4: string | null;
 }
 
-/** Members as the leader has packed them, of a network that the node meets privately or of another. */
+/** A packed list of members from the leader. `isNear` is whether the node can reach their network privately. */
 interface Told {
   readonly members: Buffer;
   readonly isNear: boolean;
 }
 
-/** One of them, by where it begins. */
+/** One member, identified by its offset in a packed list. */
 interface Place extends Told {
   readonly at: number;
 }
 
-/** Lists that are kept apart; beyond, each member is left once. */
+/** The maximum number of separate lists. Beyond that, the lists are compacted to one entry per member. */
 const TOLD_MAX = 128;
 
-/** What a node was told of the other members, and up to which revision of which epoch's managers. */
+/** A node's view of the other members, with the epoch and revision of that view. */
 export class MeshPeers implements Iterable<MeshPeer> {
   epoch = 0;
   upTo = 0;
-  /** Up to which revision the node has last heard of itself. */
+  /** The revision of the last update that included this node's own record. */
   itselfAt = 0;
   #own = 0;
   #isBehindNat = false;
-  /** In their order: thousands that join are sorted out when the interface needs them, and not for each of them. */
+  /** Updates in arrival order. They are merged when the interface needs them, not on each of thousands of joins. */
   #told: Told[] = [];
 
   get size(): number {
@@ -52,7 +52,7 @@ export class MeshPeers implements Iterable<MeshPeer> {
     for (const place of this.#members().values()) yield peerOf(place, !place.isNear && this.#isBehindNat);
   }
 
-  /** Takes what the leader has answered to the node at `own`. */
+  /** Applies a response from the leader. `own` is this node's mesh address. */
   take(
     { epoch, after, upTo, members, networks = byNetwork(members.map(packMember)) }: MeshChange,
     own: string,
@@ -72,14 +72,14 @@ export class MeshPeers implements Iterable<MeshPeer> {
     if (this.#told.length > TOLD_MAX) this.#shorten();
   }
 
-  /** Takes what the leader says unasked, unless it is no news, or something before it is missing: then false. */
+  /** Applies a change pushed by the leader. Returns false if the change is stale or an earlier one is missing. */
   hear(change: MeshChange, own: string, from: Standpoint): boolean {
     const isNext = change.epoch === this.epoch && change.after <= this.upTo && change.upTo > this.upTo;
     if (isNext) this.take(change, own, from);
     return isNext;
   }
 
-  /** The others by their addresses, each where it was told last. */
+  /** Maps each other member's address to its latest entry. */
   #members(): Map<number, Place> {
     const members = new Map<number, Place>();
     for (const { members: told, isNear } of this.#told)
@@ -111,7 +111,7 @@ function peerOf({ members, at, isNear }: Place, keepsAlive: boolean): MeshPeer {
   return { address, key, endpoint: host === null ? null : `${host}:${MESH_PORT}`, keepsAlive };
 }
 
-/** Seconds between packets that keep a translation open: half of what the shortest-lived routers allow. */
+/** The NAT keepalive interval in seconds: half of the shortest router timeouts. */
 const KEEPALIVE_S = 25;
 
 /** The interface's configuration as `wg syncconf` reads it. */

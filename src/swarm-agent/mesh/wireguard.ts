@@ -11,19 +11,19 @@ import { readText, writeText } from '../identity/files.ts';
 import type { MeshLink, MeshSetup } from './link.ts';
 import { wireguardText } from './peers.ts';
 
-/** Made by bootstrap (templates/mesh). */
+/** Installed by bootstrap (templates/mesh). */
 const PROGRAM = '/opt/belt/mesh';
-/** Longest run of the program, ms: a `wg` whose interface died in user space waits for ever. */
+/** The program's timeout in ms. `wg` hangs forever if its userspace interface has died. */
 const RUN_MS = 20_000;
-/** Largest packets of the mesh, bytes, and what WireGuard takes of the path's. */
+/** The maximum mesh MTU, WireGuard's overhead and the default path MTU, in bytes. */
 const MTU = { most: 1420, overhead: 80, path: 1500 } as const;
-/** What comes before the 32 bytes of a private key of X25519 in PKCS #8 (RFC 8410). */
+/** The PKCS #8 prefix of a 32-byte X25519 private key (RFC 8410). */
 const PKCS8 = Buffer.from('302e020100300506032b656e04220420', 'hex');
 
 const rawOf = (key: KeyObject, part: 'x' | 'd'): string =>
   Buffer.from(key.export({ format: 'jwk' })[part] ?? '', 'base64url').toString('base64');
 
-/** The end of the mesh whose files are in `folder`. `dataPathPort`: of overlay networks. */
+/** Returns the mesh interface whose files are in `folder`. `dataPathPort` is the overlay network port. */
 export function wireguard(folder: string, dataPathPort: number): MeshLink {
   const file = (name: string): string => join(folder, name);
   const privateKey = (): string => {

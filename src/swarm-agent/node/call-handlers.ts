@@ -31,7 +31,7 @@ export function effective(agent: AgentHandle, caller: CallerIdentity): CallerIde
   return !known && isNode ? { ...caller, role: 'worker' } : { ...caller, known };
 }
 
-/** The handler of each call: the agent's own, else the manager's while it is one. */
+/** Returns the handler lookup. The agent's own handlers come first, then the manager's if the agent is a manager. */
 export function callHandlers(agent: AgentHandle, data: DataService, metrics: MetricsService): HandlerOf {
   const byManager: HandlerOf = (name) => {
     const handlers: Partial<Handlers> = manages(agent).handlers;
@@ -53,7 +53,7 @@ export function callHandlers(agent: AgentHandle, data: DataService, metrics: Met
       : handlerOf(name)(params, context);
 }
 
-/** The first caller is judged here again: who passes the call on may not have heard that it was demoted. */
+/** Authorizes the original caller again, because the forwarding manager may not know of that caller's demotion. */
 function forwarded(
   agent: AgentHandle,
   byManager: HandlerOf,

@@ -16,22 +16,22 @@ import type { Holdings } from '../transport/peer-link.ts';
 import { PeerLinks } from '../transport/peer-links.ts';
 import type { Identify, PeerIdentity } from '../transport/tls-identity.ts';
 
-/** How long connections made with an older certificate are used, until a new one stands, ms. */
+/** How long a connection with an older certificate stays in use while a new one is established, in ms. */
 const RENEW_MS = 5_000;
-/** A connection that is refused within that time was none, ms: the log hears of the refusal alone. */
+/** A connection that is rejected within this time (ms) is logged only as rejected, not as established. */
 const HELD_MS = 1_000;
 
 interface Surroundings {
-  /** Told the epoch of a peer's group that is another than ours. */
+  /** Called with a peer's epoch if it differs from ours. */
   readonly onEpoch: (epoch: number) => void;
-  /** The cluster's nodes as this manager knows them; undefined until it does. */
+  /** The cluster's nodes in this manager's state. Undefined until the state is available. */
   readonly nodes: () => ReadonlyMap<string, NodeRecord> | undefined;
   readonly holdings: Holdings;
 }
 
 type Peer = Pick<Parameters<typeof memberAddress>[2], 'id' | 'address'>;
 
-/** What a node hears that has no word in Raft. */
+/** The rejection message for a node that is not a Raft peer. */
 export const noPeer = (node: string): string => `node ${node} is not a known manager of this cluster`;
 
 export class GroupLinks {
@@ -42,7 +42,7 @@ export class GroupLinks {
   readonly #around: Surroundings;
   readonly #dialed = new Map<TLSSocket, PeerIdentity>();
   readonly #accepted = new Map<TLSSocket, PeerIdentity & { readonly certificate: X509Certificate }>();
-  /** The last line about each peer, and what calls off the next. */
+  /** The last log message about each peer, and the function that cancels the pending one. */
   readonly #said = new Map<string, string>();
   readonly #unsaid = new Map<string, () => void>();
   #links: PeerLinks | null = null;
@@ -98,7 +98,7 @@ export class GroupLinks {
     for (const [socket, peer] of [...this.#dialed, ...this.#accepted]) if (isRevoked(revoked, peer)) socket.destroy();
   }
 
-  /** Turns away who is a peer no more: a demoted manager keeps its connections, and could lead the others by them. */
+  /** Disconnects former peers. A demoted manager could otherwise lead the others over its existing connections. */
   review(isPeer: (id: string) => boolean): void {
     for (const [socket, { name }] of this.#accepted) if (!isPeer(name)) this.turnAway(socket, noPeer(name));
   }
@@ -112,15 +112,15 @@ export class GroupLinks {
     else this.#links.refuse(socket, why);
   }
 
-  /** Connects anew with the certificate that is in force now. */
+  /** Reconnects with the current certificate. */
   renewed(): void {
-    // Of a root that was replaced, perhaps because a thief has its key: TLS's own verdict is as old as the handshake.
+    // Drops connections under a replaced root, whose key may be stolen. TLS only verifies during the handshake.
     const roots = this.#options.credentials().ca;
     for (const [socket, { certificate }] of this.#accepted) if (!signedByOne(certificate, roots)) socket.destroy();
     this.#links?.renew(RENEW_MS);
   }
 
-  /** Whether its own connection to this manager stands: then it lives, and a firewall refuses ours. */
+  /** Whether the peer has an inbound connection. If so, the peer is alive and a firewall refuses our connection. */
   #isHeard({ id }: Peer): boolean {
     return [...this.#accepted.values()].some(({ name }) => name === id);
   }
@@ -136,7 +136,7 @@ export class GroupLinks {
 
   #tell({ id, address }: Peer, error: BeltError | null): void {
     const say = (line: string): void => {
-      // A manager that is off is dialed every second: once said is enough.
+      // An offline manager is dialed every second, so suppress repeated messages.
       if (this.#said.get(id) !== line) this.#options.log(line);
       this.#said.set(id, line);
     };
@@ -152,7 +152,7 @@ export class GroupLinks {
   async #dial({ id, address }: Peer): Promise<TLSSocket> {
     const { networks, managers, credentials, identify: judge } = this.#options;
     let expires = 0;
-    // A client's socket gives its peer's certificate only once (Node 24), and that is when it is judged.
+    // A client socket returns its peer's certificate only once (Node 24), so read the expiry during verification.
     const identify: Identify = (certificate) => {
       expires = certificate.validToDate.getTime();
       return judge(certificate);
@@ -176,5 +176,5 @@ export class GroupLinks {
   }
 }
 
-/** Whether the other machine answered that nothing listens there. */
+/** Whether the connection was refused because nothing listens on the port. */
 const isRefused = ({ cause }: BeltError): boolean => (cause as NodeJS.ErrnoException | null)?.code === 'ECONNREFUSED';

@@ -1,4 +1,4 @@
-/** How a machine becomes a node, comes back to its cluster, and leaves it, when its operator says so. */
+/** Handles an operator's requests to join, rejoin and leave the cluster. */
 import type { AgentHandle } from '../recovery/agent-handle.ts';
 import { caDigest, parseToken } from '../../certs/join-token.ts';
 import { BeltError, isBeltError, cmd } from '../../errors.ts';
@@ -10,7 +10,7 @@ import type { CallResult, CheckedParams } from '../protocol/calls.ts';
 import type { JoinReply } from '../protocol/shapes.ts';
 import type { CallContext } from '../rpc/dispatch.ts';
 
-/** Becomes a node of the cluster of these managers, in the role of the token. */
+/** Joins the cluster through these managers, in the role that the token specifies. */
 export async function join(
   agent: AgentHandle,
   { managers, token: text, listed }: CheckedParams<'node.join'>,
@@ -26,7 +26,7 @@ export async function join(
       if (identity.role !== 'machine') return;
       const joined = await ask(agent, managers, text, deadline).catch((error: unknown) => {
         if (!isBeltError(error, 'certificate')) throw error;
-        // The node of an earlier try, whose answer was lost, may have been removed since: this is another one.
+        // An earlier attempt whose response was lost may have created a node that is now removed. Join as a new node.
         ports.files.remove(ports.files.paths.join);
         return ask(agent, managers, text, deadline);
       });
@@ -101,13 +101,13 @@ export async function answerRejoin(
       machine: identity.config.machine,
       hint: cmd`belt swarm join`,
     });
-  // Only those named: any other may be gone, or stale, and know the cluster as it was.
+  // Asks only the specified managers. Any other may be gone or have stale state.
   const membership = await peers.any(agent.hint(managers), 'member.membership', {}, { timeoutMs: 5000 });
   const own = agent.manager?.group;
   const isNewer = membership.epoch > (identity.node?.membership.epoch ?? 0);
   agent.learn(membership);
   if (identity.role === 'worker' && engine !== undefined) await agent.attachment.leadTo(engine);
-  // A session to a stale manager is none.
+  // A session with a stale manager must be replaced.
   if (isNewer || agent.session?.current() === null) agent.session?.reconnect();
   if (identity.role === 'manager' && own !== undefined && membership.epoch > own.epoch)
     await agent.enterAnew(membership.epoch);
@@ -115,7 +115,7 @@ export async function answerRejoin(
   return { id: identity.certificate.name, role: identity.role === 'manager' ? 'manager' : 'worker' };
 }
 
-/** Forgets the membership; a bare machine again, which takes that certificate where one is given. */
+/** Deletes the membership, leaving a plain machine. Installs `certificate` if specified. */
 export async function leave(agent: AgentHandle, certificate?: string): Promise<{ changed: boolean }> {
   const { identity, ports } = agent;
   const changed = identity.role !== 'machine';

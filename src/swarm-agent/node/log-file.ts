@@ -1,7 +1,7 @@
-/** The agent's output where it is a plain file (driver `local`; journald has limits of its own): it ends at a size. */
+/** Limits the size of the agent's log if it is a regular file (driver `local`). journald has its own limits. */
 import { copyFileSync, fstatSync, ftruncateSync, readlinkSync, writeSync } from 'node:fs';
 
-/** Bytes of the file, and of the one before it (`.1`). */
+/** The maximum size of the log file, and of its rotated copy (`.1`), in bytes. */
 const LOG_BYTES_MAX = 8 * 1024 * 1024;
 
 /** Logs to `fd` (append mode), rotating to `FILE.1` at `most` bytes. Null if `fd` is not a regular file. */
@@ -23,7 +23,7 @@ export function boundedFile(fd: number, most = LOG_BYTES_MAX, file?: string): ((
     try {
       write(Buffer.from(`${line}\n`));
     } catch {
-      // A full disk costs lines of the log, not the agent.
+      // A full disk loses log lines, but must not crash the agent.
     }
   };
 }

@@ -19,13 +19,13 @@ const Known = v.object({ log: v.string(), committed: Index });
 type Known = v.InferOutput<typeof Known>;
 const MemoryFile = v.object({ epoch: Index, ...Known.entries, others: v.array(v.tuple([v.string(), Known])) });
 
-/** Managers that are remembered; those that were heard of last stay. */
+/** The maximum number of managers remembered. The least recently seen are evicted. */
 const MOST = 64;
 /** How long changes are gathered before they are written, ms. */
 const WRITE_MS = 2_000;
 
 export class LogMemory {
-  /** Names this manager's own log: one that is begun anew has another name. */
+  /** The ID of this manager's own log. A recreated log has a new ID. */
   readonly log: string;
   /** The last entry that was committed here when the file was written. */
   readonly committed: number;
@@ -36,7 +36,7 @@ export class LogMemory {
   #isWriteDue = false;
   #written = '';
 
-  /** Reads what is remembered in `folder`; what is of another epoch, or cannot be read, counts for nothing. */
+  /** Loads the file in `folder`. Ignores a file that is unreadable or from another epoch. */
   constructor(folder: string, epoch: number, clock: Clock) {
     this.#path = join(folder, 'memory.json');
     this.#epoch = epoch;
@@ -59,7 +59,7 @@ export class LogMemory {
     return null;
   }
 
-  /** Writes it down soon; `committed` is asked then. */
+  /** Schedules a write. `committed` is called at the time of the write. */
   writeSoon(committed: () => number): void {
     if (this.#isWriteDue) return;
     this.#isWriteDue = true;
@@ -82,7 +82,7 @@ export class LogMemory {
       writeText(this.#path, text, { synced: false });
       this.#written = text;
     } catch {
-      // A full disk shows where it counts: in the log.
+      // A full disk is reported when a write to the Raft log fails.
     }
   }
 }

@@ -1,4 +1,4 @@
-/** How an agent becomes a manager, and how it learns that it is one no more. Loaded when it first is to be one. */
+/** Starts the manager role and detects demotion. This module is loaded when the agent first becomes a manager. */
 import { pause } from '../../concurrency/clock.ts';
 import { asBeltError, isBeltError } from '../../errors.ts';
 import { Manager } from '../control/manager.ts';
@@ -16,21 +16,21 @@ import { troubleOf } from './trouble.ts';
  */
 const PACE = { enterMs: 75, lostMs: 1500, rejoinMs: 300, recallMs: 2000 } as const;
 
-/** One time of an agent as a manager. */
+/** One period in which the agent is a manager. */
 export class ManagerRole {
   readonly #agent: AgentHandle;
   readonly #stop: AbortSignal;
   readonly #onTrouble: (why: string) => void;
   #leaderSeen = 0;
 
-  /** `stop`: the agent ends. `onTrouble` hears what keeps the role from being played. */
+  /** `stop` signals the agent's shutdown. `onTrouble` receives the reason why the agent cannot act as a manager. */
   constructor(agent: AgentHandle, stop: AbortSignal, onTrouble: (why: string) => void) {
     this.#agent = agent;
     this.#stop = stop;
     this.#onTrouble = onTrouble;
   }
 
-  /** Fetches what a manager needs and starts its Raft member. Rejects with why it cannot be one now. */
+  /** Fetches the encryption key if it is missing, and starts the Raft member. Rejects if the manager cannot start. */
   async start(listener: AgentListener | null): Promise<Manager> {
     const { identity, peers, attachment, ports } = this.#agent;
     const { clock, log, files, engine, lifetimeMs } = ports;
@@ -53,7 +53,7 @@ export class ManagerRole {
     });
   }
 
-  /** Looks after the role for as long as the agent is that manager. */
+  /** Starts the background checks, which run for as long as `manager` is active. */
   watch(manager: Manager): void {
     this.#leaderSeen = this.#agent.ports.clock.monotonic();
     void this.#watchRole(manager);
@@ -70,7 +70,7 @@ export class ManagerRole {
       address: identity.config.address,
       networks: identity.config.networks,
       folder: files.paths.raft,
-      // The founder alone has the CA's key in a file.
+      // Only the first manager has the CA key in a file.
       founding: files.caKey() !== null,
       managers: () => identity.managers,
       limits: identity.config.raft ?? {},
@@ -83,7 +83,7 @@ export class ManagerRole {
         const why = troubleOf(error, identity.config.machine);
         this.#onTrouble(why);
         log(`raft: ${why}`);
-        // Workers with a session here are sent to look for who leads now.
+        // Disconnects this manager's workers, so that they search for the new leader.
         agent.manager?.changed();
       },
     });
@@ -115,7 +115,7 @@ export class ManagerRole {
     while (await this.#plays(manager, PACE.recallMs)) await recall(peers, identity.config.clusterId, manager);
   }
 
-  /** Whether the agent is that manager still, after so many ms. */
+  /** Waits `ms`, then returns whether `manager` is still active. */
   async #plays(manager: Manager, ms: number): Promise<boolean> {
     await pause(this.#agent.ports.clock, ms, this.#stop);
     return this.#agent.manager === manager && !this.#stop.aborted;
@@ -142,7 +142,7 @@ export class ManagerRole {
   async #stillManager(manager: Manager): Promise<void> {
     const now = this.#agent.ports.clock.monotonic();
     if (manager.group.status().leader !== null) this.#leaderSeen = now;
-    // Only a new connection shows that the CA was replaced meanwhile: Raft's are turned down since.
+    // Only a new connection reveals a missed CA rotation, after which this manager's Raft connections are rejected.
     if (now - this.#leaderSeen >= PACE.lostMs) this.#agent.peers.renew();
     else if (manager.membershipOf(manager.group.id)?.role !== 'worker') return;
     this.#leaderSeen = now;

@@ -1,4 +1,4 @@
-/** What an agent answers about its machine's network. */
+/** Handles the calls about the machine's network. */
 import { readFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 
@@ -19,9 +19,9 @@ type NetworkCall =
   | 'node.watched'
   | 'node.endpoints';
 
-/** Longest count, ms: the command that began it may have died. */
+/** The maximum duration of a packet count in ms, in case the command that started the count has died. */
 const WATCH_MS = 60_000;
-/** How long the engine may take to say who it is, ms. */
+/** The timeout for the engine's info request, in ms. */
 const ENGINE_MS = 2_000;
 
 export function networkHandlers(agent: AgentHandle): Handlers<NetworkCall> {
@@ -40,7 +40,7 @@ export function networkHandlers(agent: AgentHandle): Handlers<NetworkCall> {
     },
     'node.try': ({ tries }) => attemptAll(tries),
     'node.watch': async (params) => {
-      // Without an engine of its own the machine may share its host's tables.
+      // A machine without its own engine may share its host's firewall tables.
       if (engine.kind === 'none') return { why: 'Docker Engine is not installed on the machine' };
       expiry?.();
       const why = await count.begin(params);
@@ -57,7 +57,7 @@ export function networkHandlers(agent: AgentHandle): Handlers<NetworkCall> {
   };
 }
 
-/** Interfaces with IPv4 addresses, and where the machine sends what is for other networks. */
+/** Returns the machine's IPv4 interfaces and its routes. */
 function machineNetwork(): Pick<CallResult<'node.network'>, 'interfaces' | 'routes'> {
   const interfaces = Object.entries(networkInterfaces()).flatMap(([name, addresses = []]) =>
     addresses

@@ -5,27 +5,27 @@ import { runInNewContext } from 'node:vm';
 
 import type { Clock } from '../../concurrency/clock.ts';
 
-/** When a worker gives back what it has needed to start, 1 to 2 MB, ms after that. */
+/** The delay in ms after which a worker frees the 1 to 2 MB that it used during startup. */
 const STARTED_MS = 10_000;
-/** How often the agent looks, ms, and how many quiet looks in a row come before a collection. */
+/** The sampling interval in ms, and the number of consecutive idle samples before a collection. */
 const LOOK_MS = 10_000;
 const QUIET_LOOKS = 2;
-/** Share of the time in which a quiet agent does something. */
+/** The event loop utilization below which the agent counts as idle. */
 const QUIET = 0.25;
-/** Bytes by which the heap has grown that are worth a collection. */
+/** The heap growth that justifies a collection, in bytes. */
 const WORTH_BYTES = 24 * 1_048_576;
 
 export interface Look {
-  /** Bytes that the heap holds. */
+  /** The total heap size. */
   readonly heldBytes: number;
-  /** Share of the time since the last look in which the agent did something, 0 to 1. */
+  /** The event loop utilization since the last sample, from 0 to 1. */
   readonly busy: number;
 }
 
 /** Returns a test for when to collect: the process is idle, and the heap has grown since the last collection. */
 export function spareMemory(): (look: Look) => boolean {
   let quiet = 0;
-  /** The least that the heap has held since the last collection. */
+  /** The smallest heap size since the last collection. */
   let leastBytes = 0;
   return ({ heldBytes, busy }) => {
     leastBytes = Math.min(leastBytes, heldBytes);
@@ -37,7 +37,7 @@ export function spareMemory(): (look: Look) => boolean {
   };
 }
 
-/** What the process of a manager needs, once. */
+/** Tunes the process for the manager role. Call once. */
 export function managing(clock: Clock): void {
   compile(true);
   giveBackMemory(clock);
@@ -50,12 +50,12 @@ export function compile(does: boolean): void {
   for (const compiler of ['opt', 'maglev', 'sparkplug']) setFlagsFromString(`--${does ? '' : 'no-'}${compiler}`);
 }
 
-/** What a worker needs that has started: it does little from now on. */
+/** Schedules a full collection for a worker, which is mostly idle after startup. */
 export function rest(clock: Clock): void {
   clock.after(STARTED_MS, () => collect('last-resort'));
 }
 
-/** Looks from now on, and gives back what a rush has left. */
+/** Starts sampling the heap, and frees the memory that a burst leaves behind. */
 export function giveBackMemory(clock: Clock): void {
   const isTime = spareMemory();
   let before: EventLoopUtilization = performance.eventLoopUtilization();
@@ -71,7 +71,7 @@ export function giveBackMemory(clock: Clock): void {
 
 /** A regular GC takes 20 to 30 ms and frees pages gradually. Freeing all at once stalls a leader into an election. */
 function collect(flavor: 'regular' | 'last-resort' = 'regular'): void {
-  // V8 shows its collector to contexts made while the flag is on; only this one is.
+  // V8 exposes `gc` only to contexts that are created while the flag is set, which is just this one.
   setFlagsFromString('--expose-gc');
   const gc = runInNewContext('gc') as (how: { type: 'major'; flavor: string }) => void;
   setFlagsFromString('--no-expose-gc');

@@ -1,7 +1,7 @@
-/** What an agent says of itself where it cannot play its role: `belt swarm status` repeats it as its words. */
+/** Describes why an agent cannot perform its role. `belt swarm status` prints the text. */
 import { asBeltError } from '../../errors.ts';
 
-/** Why `machine` cannot manage, with the line to type where files are damaged, its own or the others'. */
+/** Returns why `machine` cannot act as a manager, with a recovery command if its or the others' files are damaged. */
 export function troubleOf(error: unknown, machine: string): string {
   const { code, message, reason } = asBeltError(error);
   if (reason === 'others_went_back')

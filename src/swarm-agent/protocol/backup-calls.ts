@@ -1,48 +1,48 @@
-/** The calls about backups that managers make by themselves: a part of the table in `calls.ts`. */
+/** The scheduled backup calls. Part of the table in `calls.ts`. */
 import * as v from 'valibot';
 
 import { changedReply, type CallSpec } from './call-spec.ts';
 import { Count, MachineName, ShortText } from './shapes.ts';
 
-/** A time, as it names the file: `2026-12-20T01-02-03-004Z`. */
+/** A timestamp that serves as the file name: `2026-12-20T01-02-03-004Z`. */
 const BackupName = v.pipe(v.string(), v.regex(/^\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d-\d{3}Z$/));
 
-/** Where backups go. */
+/** A backup destination. */
 const BackupPlace = v.object({
   /** `s3://BUCKET/PREFIX`, or `node:` with a range: on the disks of these managers. */
   to: v.pipe(v.string(), v.regex(/^(s3:\/\/|node:)/), v.maxLength(1024)),
-  /** Names of the managers; empty where it is a store. */
+  /** The managers' names. Empty for an object store. */
   nodes: v.pipe(v.array(MachineName), v.maxLength(99)),
-  /** Of the store; null: Amazon's. */
+  /** The object store's endpoint. Null means Amazon S3. */
   endpoint: v.nullable(v.pipe(v.string(), v.url(), v.maxLength(512))),
   region: ShortText,
 });
 export type BackupPlace = v.InferOutput<typeof BackupPlace>;
 
-/** Least and longest time between two backups, ms. */
+/** The minimum and maximum backup interval, in ms. */
 export const EVERY_MS = { least: 60_000, most: 31 * 86_400_000 } as const;
 
 export const BackupSchedule = v.object({
   everyMs: v.pipe(Count, v.minValue(EVERY_MS.least), v.maxValue(EVERY_MS.most)),
-  /** Good ones that are kept in each place. */
+  /** How many successful backups each destination retains. */
   keep: v.pipe(Count, v.minValue(1), v.maxValue(1000)),
   places: v.pipe(v.array(BackupPlace), v.minLength(1), v.maxLength(8)),
-  /** Public keys of age. */
+  /** The age public keys to encrypt for. */
   recipients: v.pipe(
     v.array(v.pipe(v.string(), v.regex(/^age1[0-9a-z]+$/), v.maxLength(2048))),
     v.minLength(1),
     v.maxLength(16),
   ),
-  /** What an operator knows of the cluster, packed and sealed for the recipients, base64. */
+  /** The operator's part of the backup, packed and encrypted for the recipients, in base64. */
   left: v.pipe(v.string(), v.maxLength(45_000)),
 });
 export type BackupSchedule = v.InferOutput<typeof BackupSchedule>;
 
-/** Bytes of a backup that one answer carries. */
+/** The maximum number of backup bytes per response. */
 export const PART_BYTES = 2 * 1024 * 1024;
 
 export const BACKUP_CALLS = {
-  /** `key`: of the store, sealed by the managers; left out, each manager's machine has a role of its own. */
+  /** `key` is the object store's access key, which managers store encrypted. Default: each manager's instance role. */
   'backups.schedule': {
     plane: 'cluster',
     roles: ['operator'],
@@ -84,7 +84,7 @@ export const BACKUP_CALLS = {
     }),
     does: 'create a scheduled backup, or report its progress',
   },
-  /** Without a name the list alone. */
+  /** Without `name`, only returns the list. */
   'node.backups': {
     plane: 'node',
     roles: ['operator'],

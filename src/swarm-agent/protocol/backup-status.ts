@@ -1,4 +1,4 @@
-/** How the schedule of backups stands, as every caller hears it that may see the cluster. */
+/** The status of the backup schedule, visible to every caller that may view the cluster. */
 import * as v from 'valibot';
 
 const Count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
@@ -6,18 +6,18 @@ const Word = v.pipe(v.string(), v.maxLength(256));
 
 export const BackupStatus = v.object({
   everyMs: Count,
-  /** Good ones that are kept. */
+  /** How many successful backups to retain. */
   keep: Count,
   /** `s3://BUCKET/PREFIX`, `node:mg[0:2]`. */
   places: v.array(Word),
-  /** The last good one, `at` in ISO 8601, `by` the manager that made it; null: there is none yet. */
+  /** The last successful backup, or null. `at` is in ISO 8601, and `by` is the manager that created the backup. */
   last: v.nullable(v.object({ name: Word, at: Word, bytes: Count, by: Word })),
   kept: Count,
-  /** Those of them that were made before the CA, a token or the managers changed. */
+  /** How many retained backups predate a change of the CA, a token or the managers. */
   outdated: Count,
-  /** Why the last try came to nothing; null: it did not. */
+  /** Why the last attempt failed. Null if it succeeded. */
   problem: v.nullable(v.pipe(v.string(), v.maxLength(4096))),
-  /** None was made yet since the schedule was set. */
+  /** True until the first backup after the schedule was set. */
   first: v.optional(v.boolean(), false),
 });
 export type BackupStatus = v.InferOutput<typeof BackupStatus>;

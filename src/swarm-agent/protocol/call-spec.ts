@@ -1,7 +1,7 @@
-/** What a row of the table of calls (`calls.ts`) says. */
+/** The type of a row in the call table (`calls.ts`). */
 import * as v from 'valibot';
 
-/** Who calls: the role in the client's certificate, `none` where there is no certificate. */
+/** The role in the client's certificate, or `none` without a certificate. */
 export type Caller = 'operator' | 'reader' | 'deployer' | 'manager' | 'worker' | 'machine' | 'none';
 export const CALLERS: readonly Caller[] = ['operator', 'reader', 'deployer', 'manager', 'worker', 'machine', 'none'];
 export type Plane = 'node' | 'cluster' | 'join';
@@ -15,7 +15,7 @@ export interface CallSpec {
   readonly write: boolean;
   readonly params: Schema;
   readonly result: Schema;
-  /** It carries the CA's own signature, so that a manager may make it that the callee has never heard of. */
+  /** The call carries the CA's signature, so it is accepted from a manager that the callee does not know. */
   readonly vouched?: boolean;
   /** One line for docs/internals/authorization.md. */
   readonly does: string;

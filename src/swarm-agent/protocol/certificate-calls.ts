@@ -31,7 +31,7 @@ export const CERTIFICATE_CALLS = {
     result: v.object({ serials: v.array(ShortText) }),
     does: 'revoke certificates',
   },
-  /** Starts (or goes on with) the rotation to a CA made by the CLI; the key goes to managers only. */
+  /** Starts or resumes the rotation to a CA that the CLI created. Only managers receive the key. */
   'ca.rotate': {
     plane: 'cluster',
     roles: ['operator'],

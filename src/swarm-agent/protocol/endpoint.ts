@@ -1,20 +1,20 @@
-/** By which of its addresses a manager is dialed. */
+/** Chooses the address at which to connect to a manager. */
 import { joinHostPort, needHostPort } from '../../net/addresses.ts';
 import { isAmong } from '../../net/network-names.ts';
 import type { MovedManager } from './network-calls.ts';
 import type { ManagerAddress } from './shapes.ts';
 
-/** A member's private address and the network in which it counts; null where it has none. */
+/** A member's private address, and the network in which that address is valid. */
 export type Near = NonNullable<ManagerAddress['near']>;
 
-/** What is known of a node's place; `address` is where it is reached from anywhere, `host:port`. */
+/** A node's network location. `address` is the `host:port` that is reachable from any network. */
 interface Place {
   readonly address: string;
   readonly network: string | null;
   readonly privateIpv4: string | null;
 }
 
-/** The private way to a node, by the port that it has for all callers. */
+/** Returns a node's private endpoint, on the same port as its general address. Null if it has none. */
 export function nearOf({ address, network, privateIpv4 }: Place): Near | null {
   return network === null || privateIpv4 === null
     ? null

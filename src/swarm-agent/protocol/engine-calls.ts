@@ -4,7 +4,7 @@ import * as v from 'valibot';
 import type { CallSpec } from './call-spec.ts';
 
 export const ENGINE_CALLS = {
-  /** `locks`: whether autolock is on now. The keys themselves are not told. */
+  /** `locks` is whether autolock is enabled. The keys themselves are never returned. */
   'engine.keep-keys': {
     plane: 'cluster',
     roles: ['operator'],

@@ -1,9 +1,9 @@
-/** What a node's agent reports of its engine, and what the leader answers. */
+/** An agent's report about its engine, and the leader's response. */
 import * as v from 'valibot';
 
 const text = v.pipe(v.string(), v.maxLength(256));
 
-/** The engine's certificate (PEM, with those between it and the root) and its signature of {@link proofText}. */
+/** The engine's certificate with any intermediates (PEM), and its signature of {@link proofText}. */
 export const EngineProof = v.object({
   certificate: v.pipe(v.string(), v.maxLength(16_384)),
   /** Base64. */
@@ -11,22 +11,22 @@ export const EngineProof = v.object({
 });
 export type EngineProof = v.InferOutput<typeof EngineProof>;
 
-/** How an engine stands, told by its own agent. */
+/** An engine's status, as reported by its agent. */
 export const EngineReport = v.object({
   version: v.nullable(text),
-  /** `absent`: it does not answer. */
+  /** `absent` means that the engine is unreachable. */
   swarm: v.picklist(['absent', 'inactive', 'pending', 'active', 'locked', 'error']),
   dockerId: v.nullable(text),
   isManager: v.boolean(),
-  /** Of a manager's engine only: the swarm it is in. */
+  /** The swarm's ID, join tokens and autolock setting. Only a manager's engine reports these. */
   tokens: v.nullable(
     v.object({ swarmId: text, worker: text, manager: text, autolock: v.optional(v.boolean(), false) }),
   ),
-  /** Of an engine whose certificate ran out, so that it takes up its swarm no more: when it wrote to it last, ms. */
+  /** If an expired certificate keeps the engine from resuming its swarm, the time of its last Swarm write, in ms. */
   expired: v.optional(v.nullable(v.pipe(v.number(), v.integer(), v.minValue(0)))),
-  /** The engine was in its swarm without this agent's doing. */
+  /** The engine joined its swarm independently of this agent. */
   byHand: v.optional(v.boolean()),
-  /** That the engine is `dockerId`, signed for the nonce of the last answer. */
+  /** Proof that the engine is `dockerId`, signed with the nonce from the last response. */
   proof: v.optional(v.nullable(EngineProof), null),
 });
 export type EngineReport = v.InferOutput<typeof EngineReport>;
@@ -34,14 +34,14 @@ export type EngineReport = v.InferOutput<typeof EngineReport>;
 /** To be signed by the engine with the next report. */
 const nonce = v.optional(text);
 
-/** What it shall do now; afterwards it reports again. */
+/** The agent's next action, after which it reports again. */
 export const Assignment = v.variant('act', [
-  /** `settled`: nothing is to come either, so it need not report again soon. */
+  /** `settled` means that no action is pending either, so the agent need not report again soon. */
   v.object({ act: v.literal('none'), settled: v.boolean(), nonce }),
-  /** Form the swarm, as its first manager, with these pools where its own configuration names none. */
+  /** Create the swarm as its first manager. `pools` applies unless the node's own configuration specifies pools. */
   v.object({ act: v.literal('init'), pools: v.optional(v.array(text), []) }),
   v.object({ act: v.literal('join'), token: text, managers: v.array(text), nonce }),
-  /** Leave a swarm that went on without it. */
+  /** Leave a swarm that has continued without this engine. */
   v.object({ act: v.literal('leave') }),
 ]);
 export type Assignment = v.InferOutput<typeof Assignment>;

@@ -1,28 +1,30 @@
-/** The journal of operations and notes for those to come, in the cluster plane: a part of the table in `calls.ts`. */
+/**
+ * The cluster plane's calls for the operation journal and the CLI's stored records. Part of the table in `calls.ts`.
+ */
 import * as v from 'valibot';
 
 import { changedReply, type CallSpec } from './call-spec.ts';
 import { Count, Id, ShortText, Time } from './shapes.ts';
 
-/** A sentence, or what an operation keeps for the run that goes on with it (JSON of the caller's own). */
+/** A message, or caller-defined JSON that an operation stores for the run that resumes it. */
 const Told = v.pipe(v.string(), v.maxLength(4096));
 
-/** What an operator's belt keeps for the next run, of any operator: a setting under a name of its own. */
+/** The name of a note: a setting that the CLI stores for later runs by any operator. */
 const NoteName = v.pipe(v.string(), v.regex(/^[a-z][a-z0-9-]{0,40}$/, 'must be a lower-case name'));
-/** Characters of a note. */
+/** The maximum length of a note, in characters. */
 export const NOTE_MAX = 60_000;
 const NoteText = v.pipe(v.string(), v.maxLength(NOTE_MAX));
 
 export const JournalEntry = v.object({
   id: ShortText,
   action: ShortText,
-  /** A node's name, or what the action says. */
+  /** A node's name, or another subject that the action defines. */
   subject: v.pipe(v.string(), v.maxLength(1024)),
   state: v.picklist(['intended', 'done', 'failed']),
-  /** Who began it, as the certificate says: `operator alice`; null where that was not written down. */
+  /** Who started the operation according to the certificate, such as `operator alice`. Null if not recorded. */
   by: v.optional(v.nullable(ShortText), null),
   why: v.optional(Told, ''),
-  /** What came of it. */
+  /** The operation's result. */
   says: v.optional(Told, ''),
   keeps: v.optional(Told, ''),
   intendedAt: Time,
@@ -55,7 +57,7 @@ export const JOURNAL_CALLS = {
     result: changedReply,
     does: 'record the start of an operation',
   },
-  /** After the act. One that has ended is left as it is. */
+  /** Closes an entry after its operation. An entry that is already closed stays unchanged. */
   'journal.end': {
     plane: 'cluster',
     roles: ['operator', 'deployer'],
@@ -64,7 +66,7 @@ export const JOURNAL_CALLS = {
     result: changedReply,
     does: 'record the result of an operation',
   },
-  /** `text`: null where there is none. `now`: the leader's time, ms since 1970, for the times that a note holds. */
+  /** `text` is null for a missing note. `now` is the leader's time in ms since 1970, for timestamps in notes. */
   'notes.read': {
     plane: 'cluster',
     roles: ['operator', 'deployer'],

@@ -33,10 +33,10 @@ export const MEMBER_CALLS = {
       address: Address,
       agentVersion: ShortText,
       engine: v.picklist(['docker', 'none']),
-      /** What the worker was told last of revocations, and by managers of which epoch. */
+      /** The epoch and revision of the last revocations that the worker received. */
       epoch: Epoch,
       revokedUpTo: Count,
-      /** It takes the fields of its membership that have changed; agents of 0.2 are told all of them every time. */
+      /** Whether the worker accepts membership deltas. Agents of 0.2 receive all fields every time. */
       takesChanges: v.optional(v.boolean(), false),
     }),
     result: v.object({ leader: v.nullable(ManagerAddress) }),
@@ -78,13 +78,13 @@ export const MEMBER_CALLS = {
     params: v.object({
       epoch: Epoch,
       managers: v.pipe(v.array(Address), v.minLength(1), v.maxLength(64)),
-      /** The CA's signature over both (identity/ca-word.ts), for those that have never heard of the caller. */
+      /** The CA's signature over both fields (identity/ca-word.ts), for recipients that do not know the caller. */
       word: v.optional(ShortText),
     }),
     result: changedReply,
     does: 'rejoin the managers of a newer epoch',
   },
-  /** What a node's engine is, and what the leader wants it to do: form the swarm, join it, leave it. */
+  /** Reports a node's engine status. The leader responds with an action: create, join or leave the swarm. */
   'engine.report': {
     plane: 'cluster',
     roles: ['manager', 'worker'],
@@ -93,7 +93,7 @@ export const MEMBER_CALLS = {
     result: Assignment,
     does: "report the state of the caller's Docker Engine and get its assignment",
   },
-  /** The caller's key of the mesh, answered with its address and the members that it has not heard of. */
+  /** Reports the caller's mesh key. Returns the caller's address and the member changes that it lacks. */
   'mesh.report': {
     plane: 'cluster',
     roles: ['manager', 'worker'],
@@ -115,7 +115,7 @@ export const MEMBER_CALLS = {
         role: v.picklist(['operator', 'reader', 'deployer', 'manager', 'worker', 'none']),
         name: ShortText,
       }),
-      /** The address at which the manager that passes it on saw the caller. */
+      /** The caller's source address, as seen by the forwarding manager. */
       from: v.optional(v.nullable(ShortText), null),
     }),
     result: v.unknown(),

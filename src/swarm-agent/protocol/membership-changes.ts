@@ -5,7 +5,7 @@ import { Membership } from './shapes.ts';
 
 const Changes = v.partial(Membership);
 
-/** The fields of `next` that a node has to be told that was told `before`. */
+/** Returns the fields of `next` to send to a node that already has `before`. */
 export function changesOf(before: Membership, next: Membership): Partial<Membership> {
   const isSame = (key: string, one: unknown, other: unknown): boolean =>
     one === other || (key === 'managers' && JSON.stringify(one) === JSON.stringify(other));
@@ -21,7 +21,7 @@ export function withChanges(before: Membership, changes: Readonly<Record<string,
   const { upTo } = before.revoked;
   const outcome = v.safeParse(Changes, changes);
   if (!outcome.success) return null;
-  // What was JSON says nothing of a field, or what it is.
+  // A field parsed from JSON is either absent or has a value. It is never `undefined`.
   const told = outcome.output as Partial<Membership>;
   return { ...before, revoked: { after: upTo, upTo, entries: [] }, ...told };
 }

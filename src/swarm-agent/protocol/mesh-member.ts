@@ -1,4 +1,4 @@
-/** A member of the mesh as the others hear of it, alone and among thousands. */
+/** The wire formats of a mesh member: JSON, and a packed form for thousands of members. */
 import * as v from 'valibot';
 
 import { isIpv4 } from '../../net/addresses.ts';
@@ -8,7 +8,7 @@ import { ShortText } from './shapes.ts';
 export const Key = v.pipe(v.string(), v.regex(/^[A-Za-z0-9+/]{42}[AEIMQUYcgkosw048]=$/));
 export const Ipv4 = v.pipe(v.string(), v.ipv4());
 
-/** Another member, with where it is reached; a `key` of null: no member has that address any more. */
+/** A member and its addresses. A null `key` means that the mesh address is no longer in use. */
 export const MeshMember = v.object({
   address: Ipv4,
   key: v.nullable(Key),
@@ -18,15 +18,15 @@ export const MeshMember = v.object({
 });
 export type MeshMember = v.InferOutput<typeof MeshMember>;
 
-/** Longest text, for as many members as one answer may hold. */
+/** The maximum length of a packed list, which fits the most members that one response may hold. */
 const TEXT_MAX = 8 * 1024 * 1024;
 
-/** Where a packed member has what, bytes; the addresses are zeros where there is none. */
+/** The byte offsets of a packed member's fields. A missing address is all zeros. */
 const AT = { address: 0, key: 4, privateIpv4: 36, publicIpv4: 40, isThere: 44 } as const;
-/** Bytes of a packed member: in base64 they end with a character, so that the texts of many are one. */
+/** The size of a packed member in bytes. Its base64 has no padding, so encoded members can be concatenated. */
 export const MEMBER_BYTES = 45;
 
-/** Whatever the characters are, they are addresses and keys: only their number can be wrong. */
+/** Any content decodes to addresses and keys, so only the length can be invalid. */
 const isPacked = (text: string): boolean => text.length % ((MEMBER_BYTES / 3) * 4) === 0;
 
 /** Members of one network, or of none, packed in base64 at a tenth of the cost of JSON. */
@@ -38,7 +38,7 @@ export type PackedMembers = v.InferOutput<typeof PackedMembers>;
 export const PackedByNetwork = v.array(PackedMembers);
 export type PackedByNetwork = v.InferOutput<typeof PackedByNetwork>;
 
-/** One member. What is no IPv4 address is left out of it. */
+/** Packs one member. Omits addresses that are not valid IPv4. */
 export function packMember(member: MeshMember): PackedMembers {
   const bytes = Buffer.alloc(MEMBER_BYTES);
   bytes.write(member.key ?? '', AT.key, AT.privateIpv4 - AT.key, 'base64');
@@ -48,7 +48,7 @@ export function packMember(member: MeshMember): PackedMembers {
   return { network: member.network, packed: bytes.toString('base64') };
 }
 
-/** Members that were packed one by one, in a text for each network. */
+/** Concatenates individually packed members into one string per network. */
 export function byNetwork(members: Iterable<PackedMembers>): PackedByNetwork {
   const texts = new Map<string | null, string[]>();
   for (const { network, packed } of members) {
@@ -59,19 +59,19 @@ export function byNetwork(members: Iterable<PackedMembers>): PackedByNetwork {
   return Array.from(texts, ([network, all]) => ({ network, packed: all.join('') }));
 }
 
-/** The bytes of whole members. They have their memory for themselves, since nodes keep them for long. */
+/** Decodes packed members into an unpooled buffer, because nodes keep the buffer for a long time. */
 export function unpacked({ packed }: PackedMembers): Buffer {
   const bytes = Buffer.allocUnsafeSlow((packed.length / 4) * 3);
   return bytes.fill(0, bytes.write(packed, 'base64'));
 }
 
-/** The address of the member that begins there, as a number. */
+/** Returns the address of the member at offset `at`, as a number. */
 export const addressAt = (bytes: Buffer, at: number): number => bytes.readUInt32BE(at + AT.address);
 
-/** Whether no member has that address any more. */
+/** Whether the address of the entry at offset `at` is no longer in use. */
 export const isGoneAt = (bytes: Buffer, at: number): boolean => bytes[at + AT.isThere] === 0;
 
-/** The member that begins there, which is not gone. */
+/** Decodes the member at offset `at`, which must not be a removed member. */
 export function memberAt(
   bytes: Buffer,
   at: number,

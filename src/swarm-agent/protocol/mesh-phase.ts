@@ -4,7 +4,7 @@ import * as v from 'valibot';
 export const MESH_PHASES = ['used', 'entering', 'leaving', 'left'] as const;
 export type MeshPhase = (typeof MESH_PHASES)[number];
 
-/** How the engines meet; `phase`: whether they are on their way from one to the other. */
+/** How the engines connect to each other. `phase` shows whether a migration is in progress. */
 export const NetworkStatus = v.object({
   kind: v.picklist(['private', 'mesh']),
   subnet: v.nullable(v.pipe(v.string(), v.maxLength(256))),

@@ -1,4 +1,4 @@
-/** What a node's agent reports of its end of the mesh, and what the leader answers. */
+/** An agent's report about its mesh interface, and the leader's response. */
 import * as v from 'valibot';
 
 import { Ipv4, Key, MeshMember, PackedByNetwork } from './mesh-member.ts';
@@ -7,17 +7,17 @@ import { Count, Epoch, ShortText } from './shapes.ts';
 
 export const MeshReport = v.object({
   key: Key,
-  /** Up to which revision its interface has the other members, and by managers of which epoch it was told. */
+  /** The epoch and revision of the members that the agent has applied to its interface. */
   epoch: Epoch,
   applied: Count,
-  /** Up to which it has been told, where that is more: it asks for the rest of many. */
+  /** The revision received so far, if later than `applied`. It requests the next page. */
   heard: v.optional(Count),
-  /** It takes members packed. */
+  /** Whether the agent accepts packed members. */
   packed: v.optional(v.boolean(), false),
 });
 export type MeshReport = v.InferOutput<typeof MeshReport>;
 
-/** Most members in one answer: a change may concern all addresses, and managers of 0.2.0 tell of all at once. */
+/** The maximum members per response. One change can affect all addresses, and managers of 0.2.0 do not paginate. */
 const MEMBERS_MAX = 65_536;
 
 /** The members that changed between two revisions of an epoch. From revision 0, all members. */
@@ -26,14 +26,14 @@ export const MeshChange = v.object({
   after: Count,
   upTo: Count,
   members: v.pipe(v.array(MeshMember), v.maxLength(MEMBERS_MAX)),
-  /** In place of these, for agents that take them so. */
+  /** Replaces `members` for agents that accept packed members. */
   networks: v.optional(PackedByNetwork),
 });
 export type MeshChange = v.InferOutput<typeof MeshChange>;
 
-/** The answer to a report; of many members the rest is asked for again. */
+/** The response to a report. The agent requests any further pages of members separately. */
 export const MeshNews = v.object({
-  /** The caller's own address, and the block that it is of. */
+  /** The caller's own mesh address, and its subnet. */
   address: Ipv4,
   subnet: ShortText,
   ...MeshChange.entries,

@@ -5,11 +5,11 @@ import { changedReply, nothing, type CallSpec } from './call-spec.ts';
 import { MESH_PHASES } from './mesh-phase.ts';
 import { Address, Count, Id, MachineName, type ManagerAddress, NodeRef, ShortText } from './shapes.ts';
 
-/** Addresses that one `node.reach` tries, all at once. */
+/** The maximum number of addresses that one `node.reach` probes, all concurrently. */
 export const REACH_MAX = 64;
-/** Attempts of one `node.try`. */
+/** The maximum number of probes in one `node.try`. */
 export const TRIES_MAX = 2048;
-/** Machines that one `node.watch` looks for. */
+/** The maximum number of source machines in one `node.watch`. */
 export const WATCHED_MAX = 512;
 
 const Ipv4 = v.pipe(v.string(), v.ipv4());
@@ -18,12 +18,12 @@ const Port = v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(65_535));
 const Size = v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(9_000));
 const Transport = v.picklist(['tcp', 'udp']);
 
-/** What becomes of an attempt; `silent` is all that UDP tells where it is let in and not answered. */
+/** The result of a probe. A UDP datagram that is accepted but not answered is also `silent`. */
 export const AttemptOutcome = v.picklist(['open', 'refused', 'unreachable', 'no_route', 'stuck', 'silent']);
 export type AttemptOutcome = v.InferOutput<typeof AttemptOutcome>;
 
 export const NETWORK_CALLS = {
-  /** Refused counts as reached: what was sent came through, and no program needs to listen yet. */
+  /** A refused connection counts as reachable: the packet arrived, and no program needs to listen yet. */
   'node.reach': {
     plane: 'node',
     roles: ['operator'],
@@ -32,7 +32,7 @@ export const NETWORK_CALLS = {
     result: v.object({ unreached: v.array(v.object({ address: Address, why: ShortText })) }),
     does: 'list the addresses that the machine cannot reach over TCP',
   },
-  /** `caller`: the address that the operator is seen at. */
+  /** `caller` is the operator's source address, as seen by the agent. */
   'node.network': {
     plane: 'node',
     roles: ['operator'],
@@ -42,7 +42,7 @@ export const NETWORK_CALLS = {
       caller: v.nullable(ShortText),
       interfaces: v.array(v.object({ name: ShortText, address: ShortText, prefix: Count, mtu: v.nullable(Count) })),
       routes: v.array(ShortText),
-      /** By which the other engines reach this one; null where it is in no swarm. */
+      /** The engine's advertised address. Null if the engine is in no swarm. */
       engine: v.optional(v.nullable(ShortText), null),
     }),
     does: "get the machine's interfaces, routes and Docker Engine address",
@@ -78,7 +78,7 @@ export const NETWORK_CALLS = {
     result: v.object({ outcomes: v.array(AttemptOutcome), sends: v.optional(v.array(v.nullable(Count)), []) }),
     does: 'probe addresses over TCP, TLS and UDP, with small and full-size packets',
   },
-  /** Counts until `node.watched` asks, a minute at most. `why`: what keeps it from counting. */
+  /** Counts packets until `node.watched` is called, for at most a minute. `why` is the reason if counting fails. */
   'node.watch': {
     plane: 'node',
     roles: ['operator'],
@@ -90,7 +90,7 @@ export const NETWORK_CALLS = {
     result: v.object({ why: v.nullable(ShortText) }),
     does: 'start counting packets from these addresses to these ports',
   },
-  /** `arrived`: reached the machine; `admitted`: was let through by its own firewall. */
+  /** `arrived` counts packets that reached the machine, and `admitted` those that passed its host firewall. */
   'node.watched': {
     plane: 'node',
     roles: ['operator'],
@@ -101,7 +101,7 @@ export const NETWORK_CALLS = {
     }),
     does: 'get the packet counts since `node.watch`',
   },
-  /** Holds for a manager until the cluster names another address for it. */
+  /** A manager's override applies until the cluster reports a different address for that manager. */
   'node.endpoints': {
     plane: 'node',
     roles: ['operator'],
@@ -115,7 +115,7 @@ export const NETWORK_CALLS = {
     result: changedReply,
     does: 'update the addresses of the agent and its managers',
   },
-  /** `subnet`: of the mesh's addresses, where there never was one. */
+  /** `subnet` is the mesh subnet for a cluster that has never had a mesh. */
   'mesh.phase': {
     plane: 'cluster',
     roles: ['operator'],
@@ -124,7 +124,7 @@ export const NETWORK_CALLS = {
     result: changedReply,
     does: 'migrate Docker Engines to or from the mesh',
   },
-  /** Answers when a manager's engine manages no more; the node follows by itself, as another node of Docker's. */
+  /** Returns once the engine is no longer a Swarm manager. The node then rejoins by itself, with a new Swarm ID. */
   'nodes.move': {
     plane: 'cluster',
     roles: ['operator'],
@@ -142,7 +142,7 @@ export const NETWORK_CALLS = {
       address: Address,
       publicIpv4: v.nullable(Ipv4),
       privateIpv4: v.nullable(Ipv4),
-      /** In which the private address counts; left out: as it was. */
+      /** The network of the private address. Unchanged if omitted. */
       network: v.exactOptional(v.nullable(v.pipe(v.string(), v.maxLength(512)))),
     }),
     result: changedReply,
@@ -167,5 +167,5 @@ export const NETWORK_CALLS = {
   },
 } as const satisfies Record<string, CallSpec>;
 
-/** A manager's address as an operator has told it, in the place of one that the cluster still names. */
+/** A manager with an operator's address override. `was` is the address that the cluster still has. */
 export type MovedManager = ManagerAddress & { readonly was?: string | undefined };

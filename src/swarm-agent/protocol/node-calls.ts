@@ -1,4 +1,4 @@
-/** What the agent that is asked answers itself, quorum or not: a part of the table in `calls.ts`. */
+/** The calls that an agent answers itself, with or without quorum. Part of the table in `calls.ts`. */
 import * as v from 'valibot';
 
 import { Packed, RestoreParams } from './backup.ts';
@@ -69,7 +69,7 @@ export const NODE_CALLS = {
     result: changedReply,
     does: 'reload the key, certificate and configuration',
   },
-  /** For a bare machine, which no manager tells; a node hears it with its membership. */
+  /** For plain machines, which get no updates from managers. A node receives revocations with its membership. */
   'node.revoked': {
     plane: 'node',
     roles: ['operator'],
@@ -106,7 +106,7 @@ export const NODE_CALLS = {
       /** The cluster's node of this name, or null. An agent with another ID and no manager leaves first. */
       listed: v.optional(v.nullable(Id)),
     }),
-    /** Ends when the node is a member: a worker with a session, a manager as a voter. */
+    /** Returned once the node is a member: a worker has a session, and a manager is a voter. */
     result: v.object({ id: Id, role: NodeRole, already: v.boolean() }),
     does: 'join the cluster through these managers, in the role of the token',
   },
@@ -117,7 +117,7 @@ export const NODE_CALLS = {
     write: false,
     params: v.object({
       managers: v.pipe(v.array(Address), v.minLength(1), v.maxLength(64)),
-      /** Where Docker's one manager is that is left: a worker's engine is led there. */
+      /** The address of the only remaining Swarm manager, to which a worker's engine is redirected. */
       engine: v.optional(v.pipe(v.string(), v.ipv4())),
     }),
     result: v.object({ id: Id, role: NodeRole }),
@@ -128,7 +128,7 @@ export const NODE_CALLS = {
     plane: 'node',
     roles: ['operator'],
     write: false,
-    /** The machine's certificate from now on; without it the one that bootstrap gave, revoked though it may be. */
+    /** The machine's new certificate. Default: the certificate from bootstrap, even if that one is revoked. */
     params: v.object({ certificate: v.optional(v.pipe(v.string(), v.maxLength(16_384))) }),
     result: changedReply,
     does: 'delete the cluster membership',
@@ -145,7 +145,7 @@ export const NODE_CALLS = {
     result: v.object({ changed: v.boolean(), raft: RaftView }),
     does: 'become the only manager and keep the state',
   },
-  /** Also without a quorum: what this manager knows then, which may be a little less than what was acknowledged. */
+  /** Works without quorum too, but this manager's state may then lack the latest acknowledged writes. */
   'node.backup': {
     plane: 'node',
     roles: ['operator'],
@@ -154,7 +154,7 @@ export const NODE_CALLS = {
     result: v.object({ backup: v.string() }),
     does: "export this manager's cluster state, without secrets",
   },
-  /** Refuses what `node.restore` would refuse, and changes nothing: asked before anything is made for a restore. */
+  /** Runs the checks of `node.restore` and changes nothing. Called before a restore creates anything. */
   'node.restorable': {
     plane: 'node',
     roles: ['operator'],

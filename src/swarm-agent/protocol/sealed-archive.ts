@@ -9,18 +9,18 @@ import { noteSpent } from '../../files/spent-buffers.ts';
 const Name = v.pipe(v.string(), v.maxLength(256));
 const Amount = v.pipe(v.number(), v.integer(), v.minValue(0));
 
-/** Docker's half: which manager's directory it is. Its address is what the other managers and the workers know. */
+/** The manager that Docker's Swarm state was copied from. The other nodes know that manager by its address. */
 export const DockerFacts = v.object({
   machine: Name,
   /** The manager's id in Docker's swarm. */
   nodeId: Name,
   /** The address that it advertised, without a port. */
   address: v.pipe(v.string(), v.ip()),
-  /** Docker's autolock was on: nothing can be made of the directory without the key. */
+  /** Whether Docker's autolock was enabled. If so, the directory is unusable without the unlock key. */
   locked: v.boolean(),
   /** How long its engine was frozen, ms. */
   frozenMs: Amount,
-  /** What the swarm had, as its managers listed it; null where they could not. */
+  /** The swarm's object counts. Null if the managers could not list the objects. */
   holds: v.nullable(v.object({ services: Amount, networks: Amount, configs: Amount, secrets: Amount })),
 });
 export type DockerFacts = v.InferOutput<typeof DockerFacts>;
@@ -49,13 +49,13 @@ export const MEMBER = {
   setup: 'setup.json',
 } as const;
 
-/** Who signs a backup, PEM. */
+/** The key and certificate that sign a backup, in PEM. */
 export interface BackupSigner {
   readonly key: string;
   readonly cert: string;
 }
 
-/** Over all members but the signature, by name, so that none can be exchanged or added. */
+/** Hashes the names and contents of all members except the signature, so that none can be swapped or added. */
 export function digestOfMembers(members: ReadonlyMap<string, Uint8Array>): Buffer {
   const hash = createHash('sha256');
   for (const [name, member] of [...members].toSorted(([a], [b]) => (a < b ? -1 : 1)))
@@ -63,7 +63,7 @@ export function digestOfMembers(members: ReadonlyMap<string, Uint8Array>): Buffe
   return hash.digest();
 }
 
-/** The archive, not sealed yet. */
+/** Returns the signed, unencrypted archive. */
 export async function packMembers(
   members: ReadonlyMap<string, Uint8Array>,
   { key, cert }: BackupSigner,
@@ -80,7 +80,7 @@ export async function packMembers(
   );
 }
 
-/** Makes `plain` readable for the holders of these keys alone. */
+/** Encrypts `plain` for these recipients. */
 export async function seal(plain: Uint8Array, recipients: readonly string[]): Promise<Uint8Array> {
   const { Encrypter } = await import('./archive-libraries.ts');
   const encrypter = new Encrypter();
@@ -94,10 +94,10 @@ export const damagedBackup = (file: string, why: string, cause?: unknown): BeltE
     hint: { commands: [cmd`belt swarm backup verify latest`], text: 'Specify another backup.' },
   });
 
-/** Bytes that a swarm directory may unpack to. */
+/** The maximum unpacked size of a Swarm directory, in bytes. */
 const FOLDER_BYTES_MAX = 2 * 1024 ** 3;
 
-/** What Docker cannot do without. */
+/** The files that Docker requires. */
 const NEEDED = [/^(\.\/)?certificates\/swarm-node\.key$/, /^(\.\/)?raft\/wal[^/]*\/.+/] as const;
 
 const TAR_BLOCK = 512;
@@ -131,7 +131,7 @@ async function namesIn(packed: Uint8Array): Promise<string[]> {
   return names;
 }
 
-/** Reads a packed swarm directory through. Throws `state_damaged` where a part is missing or it ends too early. */
+/** Validates a packed Swarm directory. Throws `state_damaged` if it is truncated or lacks a required file. */
 export async function checkFolder(folder: Uint8Array, file: string): Promise<void> {
   let names: string[];
   try {
@@ -147,11 +147,11 @@ export interface FolderCopy {
   /** As .tar.gz. */
   readonly folder: Buffer;
   readonly frozenMs: number;
-  /** Docker's autolock seals it. */
+  /** Whether Docker's autolock encrypts the directory. */
   readonly locked: boolean;
 }
 
-/** What `templates/engine/copy-swarm.sh` prints, after what a login's profile may; null where that is no copy. */
+/** Parses the output of `templates/engine/copy-swarm.sh`, skipping any login profile output. Null if it has no copy. */
 export function readFolderCopy(stdout: string): FolderCopy | null {
   const begin = /^frozen (\d+) (open|locked)\n/m.exec(stdout);
   if (begin === null) return null;

@@ -13,32 +13,32 @@ import type { StatedFacts, ManagerAddress, Membership } from '../protocol/shapes
 import type { ManagerConnections } from '../rpc/manager-connections.ts';
 import type { WorkerSession } from '../session/worker.ts';
 
-/** What the agent takes from outside. */
+/** The agent's external dependencies. */
 export interface AgentPorts {
   readonly files: AgentFiles;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
-  /** Takes lines that every stranger can cause who reaches a port. Default: `log`. */
+  /** Logs messages that any unauthenticated client can trigger. Default: `log`. */
   readonly logRefusal?: Log;
   /** The last lines of the log. */
   readonly logTail: (lines: number) => string[];
   readonly engine: Engine;
-  /** Where operators reach the engine: 2376 but in tests. */
+  /** The port at which operators reach the engine: 2376, except in tests. */
   readonly enginePort?: number;
   /** The port of the local registry, for tests. With `enginePort` and without this, there is no registry. */
   readonly registryPort?: number;
-  /** The machine's end of the mesh; left out where it can have none. */
+  /** The machine's mesh interface. Omitted if the machine cannot have one. */
   readonly mesh?: MeshLink | undefined;
   readonly startGroup: StartGroup;
   readonly reformGroup: ReformGroup;
   readonly version: string;
-  /** What the operating system says of the machine. */
+  /** Returns the machine information from the operating system. */
   readonly machineFacts: () => Pick<
     StatedFacts,
     'hostname' | 'os' | 'kernel' | 'arch' | 'cpus' | 'memoryMb' | 'pid' | 'nodeVersion'
   >;
-  /** How long certificates of nodes live, ms: 30 days but in tests. */
+  /** The lifetime of node certificates in ms: 30 days, except in tests. */
   readonly lifetimeMs: number;
 }
 
@@ -53,26 +53,26 @@ export interface AgentHandle {
   /** Null in any other role. */
   readonly manager: Manager | null;
   readonly session: WorkerSession | null;
-  /** What keeps a role from being played; null: nothing. */
+  /** Why the agent cannot perform its role, or null. */
   readonly trouble: string | null;
-  /** Managers to turn to, those the operator named last first, this one left out. */
+  /** Returns the other managers to contact, starting with those that the operator last specified. */
   managers(): ManagerAddress[];
-  /** Addresses of managers to turn to first from now on. What they are as managers. */
+  /** Sets the addresses to contact first, and returns the managers at those addresses. */
   hint(addresses: readonly string[]): ManagerAddress[];
-  /** News of the cluster. */
+  /** Applies a membership update. */
   learn(membership: Membership): void;
-  /** Runs what changes the role one after another. */
+  /** Serializes role changes. */
   exclusively<T>(act: () => Promise<T>): Promise<T>;
-  /** Plays the role the certificate gives; a role already played goes on. */
+  /** Starts the role that the certificate specifies. A role that is already running continues. */
   takeRole(): Promise<void>;
-  /** {@link takeRole} for those who hold the turn already. `leader`: the manager that a worker turns to first. */
+  /** {@link takeRole} for callers inside {@link exclusively}. `leader` is the manager that a worker contacts first. */
   playRole(options?: { readonly leader?: string | undefined }): Promise<void>;
-  /** Stops playing the current role, and plays none. */
+  /** Stops the current role without starting another. */
   endRole(): Promise<void>;
-  /** Starts as an empty member of that epoch, all Raft state set aside, unless it is one already. */
+  /** Sets all Raft state aside and restarts as an empty member of `epoch`, unless already a member of that epoch. */
   enterAnew(epoch: number): Promise<void>;
   /** Waits until this node is a voter or has its session. Rejects with `timeout`; `deadline` in monotonic ms. */
   settled(deadline: number): Promise<void>;
-  /** {@link settled}, and the engine where it belongs too. */
+  /** Like {@link settled}, but also waits for the engine to take its role in the swarm. */
   settledWithEngine(deadline: number): Promise<void>;
 }

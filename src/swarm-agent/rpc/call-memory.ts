@@ -23,7 +23,7 @@ export const callMemories = (): CallMemories => ({
   strangers: { requests: new FrameMemory(16 * MIB), answers: new AnswerMemory(16 * MIB) },
 });
 
-/** Unread bytes that cost no connection its life: news for all workers of a large cluster leave at once. */
+/** A connection with at most this many unread bytes is never closed, since updates for all workers are sent at once. */
 const UNREAD_FREE = 64 * 1024;
 
 class AnswerMemory {
@@ -31,12 +31,12 @@ class AnswerMemory {
   readonly #unread = new Map<Duplex, number>();
   #taken = 0;
 
-  /** `most`: bytes that wait to be read. */
+  /** `most` is the limit on unread bytes across all connections. */
   constructor(most: number) {
     this.#most = most;
   }
 
-  /** Sends the bytes. Where too many wait in all, the connections that hold most are cut. */
+  /** Sends the bytes. Over the limit, closes the connections with the most unread bytes. */
   write(socket: Duplex, bytes: Buffer): void {
     this.#count(socket, bytes.length);
     writeTogether(socket, bytes, () => this.#count(socket, -bytes.length));
@@ -48,7 +48,7 @@ class AnswerMemory {
     }
   }
 
-  /** The connection has closed. */
+  /** Releases the bytes of a closed connection. */
   release(socket: Duplex): void {
     this.#taken -= this.#unread.get(socket) ?? 0;
     this.#unread.delete(socket);
@@ -56,7 +56,7 @@ class AnswerMemory {
 
   #count(socket: Duplex, bytes: number): void {
     const before = this.#unread.get(socket);
-    // Released already: what was written to it is told of once more.
+    // Write callbacks still fire after the socket has been released.
     if (before === undefined && bytes < 0) return;
     this.#taken += bytes;
     const held = (before ?? 0) + bytes;

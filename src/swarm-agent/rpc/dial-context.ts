@@ -3,18 +3,18 @@ import { createSecureContext, type SecureContext } from 'node:tls';
 
 import { tlsTerms } from '../../certs/tls-terms.ts';
 
-/** PEM texts. */
+/** The client's credentials and trusted roots, in PEM. */
 export interface Shown {
-  /** Null: nothing is shown. */
+  /** Null presents no client certificate. */
   readonly identity: { readonly key: string; readonly cert: string } | null;
-  /** None: TLS trusts no certificate, and its verdict counts for nothing. */
+  /** If empty, TLS trusts no certificate and its verification result is meaningless. */
   readonly roots: readonly string[];
 }
 
 export class DialContext {
   #made: { readonly of: string; readonly context: SecureContext } | null = null;
 
-  /** The last one, where the same is shown and trusted. */
+  /** Returns a context. Reuses the previous one if the credentials and roots are unchanged. */
   of({ identity, roots }: Shown): SecureContext {
     const of = [identity?.key, identity?.cert, ...roots].join('\n');
     if (this.#made?.of === of) return this.#made.context;

@@ -1,4 +1,4 @@
-/** The way from a request to what answers it: the caller is authorized, the parameters checked, the call handled. */
+/** Dispatches a request: authorizes the caller, validates the parameters and runs the handler. */
 import type { BeltError } from '../../errors.ts';
 import { CALLS, type CallName, type CallResult, type CheckedParams } from '../protocol/calls.ts';
 import { checked } from '../protocol/wire.ts';
@@ -6,24 +6,24 @@ import { authorize, type CallerIdentity } from './authorize.ts';
 
 /** A session's own channel, after its call was answered. */
 export interface Stream {
-  /** False when the connection is gone, or holds more than it may: then it is cut. */
+  /** Returns false if the connection is closed, or exceeds its buffer limit, which closes it. */
   send(event: unknown): boolean;
   onNote(handler: (body: unknown) => void): void;
   onClose(handler: () => void): void;
-  /** Ends the connection and says why. */
+  /** Sends the error and closes the connection. */
   end(why: BeltError): void;
 }
 
 export interface CallContext {
   readonly call: CallName;
   readonly caller: CallerIdentity;
-  /** Of the certificate on its connection; null where it has shown none here. */
+  /** The serial of the caller's certificate. Null if the caller presented none to this agent. */
   readonly serial: string | null;
-  /** The address that the caller was seen at; null where it is not known. */
+  /** The caller's source address. Null if unknown. */
   readonly from: string | null;
-  /** The manager that passed the call on; undefined where the caller asked here. */
+  /** The manager that forwarded the call. Undefined for a direct call. */
   readonly passedOnBy?: string;
-  /** The request id of a write, null where the caller gave none. */
+  /** The request ID of a write. Null if the caller specified none. */
   readonly request: string | null;
   /** When a retried request was first sent, by this agent's clock (ms since 1970). Null for a first attempt. */
   readonly first: number | null;
@@ -32,11 +32,11 @@ export interface CallContext {
   readonly stream: Stream;
 }
 
-/** What answers one call. */
+/** The handler of one call. */
 export type Handler<N extends CallName> = (params: CheckedParams<N>, context: CallContext) => Promise<CallResult<N>>;
-/** What answers each of some calls. */
+/** Handlers by call name. */
 export type Handlers<Names extends CallName = CallName> = { readonly [N in Names]: Handler<N> };
-/** The handler there is for a call now. Throws `BeltError` with why there is none. */
+/** Returns the current handler of a call. Throws a `BeltError` with the reason if there is none. */
 export type HandlerOf = <N extends CallName>(name: N) => Handler<N>;
 
 /** Runs the handler. Rejects with `bad_request` (unknown call, bad parameters) or `forbidden` (caller, protocol). */

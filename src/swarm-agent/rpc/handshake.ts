@@ -1,4 +1,4 @@
-/** The wait for a connection that is being made. */
+/** Waits for an outgoing TLS connection to be established. */
 import type { TLSSocket } from 'node:tls';
 
 import { BeltError, cmd } from '../../errors.ts';
@@ -6,16 +6,16 @@ import { BeltError, cmd } from '../../errors.ts';
 export interface HandshakeOptions {
   /** `host:port`. */
   readonly address: string;
-  /** How the other end is called in messages. */
+  /** The peer's name for messages. */
   readonly machine: string;
-  /** Whole connect and handshake, ms; where `handshakeMs` is given, the connect alone. */
+  /** The timeout for the TCP connection and handshake together, in ms. With `handshakeMs`, only for the connection. */
   readonly timeoutMs: number;
-  /** From the connect on, ms: the other end lives, and may have thousands to shake hands with. */
+  /** A separate handshake timeout in ms, because a connected peer is alive but may have thousands of handshakes. */
   readonly handshakeMs?: number | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Resolves when the other end has shaken hands. Rejects with `unreachable`, or `interrupted` by `signal`. */
+/** Resolves when the handshake completes. Rejects with `unreachable`, or with `interrupted` if `signal` aborts. */
 export function handshaken(
   socket: TLSSocket,
   { machine, address, timeoutMs, handshakeMs, signal }: HandshakeOptions,

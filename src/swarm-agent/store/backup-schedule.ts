@@ -1,4 +1,4 @@
-/** When the managers back the cluster up by themselves, decided from the state alone. Pure. */
+/** Decides when scheduled backups are due, from the replicated state alone. Pure. */
 import { createHash } from 'node:crypto';
 
 import type { BackupSchedule } from '../protocol/backup-calls.ts';
@@ -8,24 +8,24 @@ import { LOCKED_BY } from './engine-settings.ts';
 import type { SealedText } from './records.ts';
 import type { Tables } from './tables.ts';
 
-/** What the sealed key of a store is for. */
+/** The purpose label for encrypting the object store's access key. */
 export const STORE_KEY = 'backup/store';
 const SETTING = { schedule: 'backup.schedule', made: 'backup.made' } as const;
 
 export interface KeptSchedule extends BackupSchedule {
-  /** JSON of the store's key, sealed. */
+  /** The object store's access key as encrypted JSON. */
   readonly key: SealedText | null;
 }
 
-/** A good one: written, and read back. */
+/** A backup that was written and verified by reading it back. */
 export interface MadeBackup {
   readonly name: string;
   /** Wall time, ms since 1970. */
   readonly at: number;
   readonly bytes: number;
-  /** Name of the manager that made it. */
+  /** The name of the manager that created the backup. */
   readonly by: string;
-  /** What it was made after: {@link turningPoint}. */
+  /** The {@link turningPoint} at the time of the backup. */
   readonly after: string;
 }
 
@@ -35,9 +35,9 @@ export interface MadeBackups {
   /** The newest first. */
   readonly good: readonly [] | readonly [MadeBackup, ...OlderBackup[]];
   readonly problem: string | null;
-  /** No backup was made yet by the schedule as it is now. */
+  /** True until the current schedule has produced a backup. */
   readonly first?: boolean;
-  /** Names that were begun and do not count: a store may have them. */
+  /** The names of incomplete backups, which may still exist in an object store. */
   readonly stray?: readonly string[];
 }
 
@@ -62,7 +62,7 @@ export function madeBackups({ settings }: Settings): MadeBackups {
   return { ...made, good: [...(made.good as [MadeBackup]), ...older.map(([name, after]) => ({ name, after }))] };
 }
 
-/** All but the newest stand as pairs: a setting takes 64 KB, and a schedule may keep a thousand. */
+/** Stores all backups but the newest as pairs, because a setting holds 64 KB and a schedule may retain a thousand. */
 export function keepMade({ good, ...made }: MadeBackups): Change {
   const older = good.slice(1).map(({ name, after }) => [name, after]);
   return { type: 'setting.set', key: SETTING.made, value: JSON.stringify({ ...made, good: good.slice(0, 1), older }) };
@@ -77,14 +77,14 @@ export function turningPoint({ authority, tokens, settings, nodes }: Tables): st
   return createHash('sha256').update(JSON.stringify(facts)).digest('hex').slice(0, 16);
 }
 
-/** Whether a backup is to be made `now` (ms since 1970). */
+/** Whether a backup is due at `now` (ms since 1970). */
 export function isDue(
   { everyMs }: Pick<BackupSchedule, 'everyMs'>,
   { good: [last], first }: MadeBackups,
   after: string,
   now: number,
 ): boolean {
-  // A clock that was put back must not put the next one off.
+  // A clock that was set back must not delay the next backup.
   return (
     last === undefined || first === true || last.after !== after || now - last.at >= everyMs || last.at > now + everyMs
   );
@@ -96,7 +96,7 @@ export function nextName({ good: [last] }: Pick<MadeBackups, 'good'>, now: numbe
   return new Date(Math.max(now, before + 1)).toISOString().replaceAll(/[:.]/g, '-');
 }
 
-/** Names of older backups that go when there is one more good one. */
+/** Returns the names of the backups to delete after the next successful one. */
 export function surplus({ keep }: Pick<BackupSchedule, 'keep'>, { good }: MadeBackups): string[] {
   return good.slice(keep - 1).map(({ name }) => name);
 }

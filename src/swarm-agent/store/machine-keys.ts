@@ -2,19 +2,19 @@
 import type { Change } from './commands.ts';
 import type { Tables } from './tables.ts';
 
-/** Settings of the state: by node id what it joined with, by key digest (SHA-256, hex) when its node was removed. */
+/** Setting prefixes: join credentials by node ID, and the node's removal time by key digest (SHA-256, hex). */
 const JOINED = 'machine.joined.';
 const REMOVED = 'machine.removed.';
-/** A machine certificate has run out by then, ms. */
+/** How long a removed key is remembered, in ms. Its machine certificate has expired by then. */
 const REMEMBERED_MS = 60 * 86_400_000;
 
 interface JoinedWith {
   readonly key: string;
-  /** Of its machine certificate. */
+  /** The serial of the machine certificate. */
   readonly serial: string;
 }
 
-/** The node has joined with that key and machine certificate. */
+/** Returns the changes that record the key and machine certificate with which a node joined. */
 export function joinedWith(node: string, { key, serial }: JoinedWith): Change[] {
   return [
     { type: 'setting.set', key: JOINED + node, value: JSON.stringify({ key, serial }) },
@@ -22,23 +22,23 @@ export function joinedWith(node: string, { key, serial }: JoinedWith): Change[] 
   ];
 }
 
-/** What the node has joined with, where that was written down. */
+/** Returns the node's join credentials, if recorded. */
 export function machineOf({ settings }: Pick<Tables, 'settings'>, node: string): JoinedWith | undefined {
   const joined = settings.get(JOINED + node);
   return joined === undefined ? undefined : (JSON.parse(joined.value) as JoinedWith);
 }
 
-/** An operator has written down a certificate for the machine with that key: it may join again. */
+/** Returns the change that lets a key join again, once an operator has recorded a certificate for its machine. */
 export function admitKey(key: string): Change {
   return { type: 'setting.remove', key: REMOVED + key };
 }
 
-/** Whether the node with that key was removed, and no operator has let the machine in again. */
+/** Whether the node with that key was removed, and no operator has readmitted the machine. */
 export function wasRemoved({ settings }: Pick<Tables, 'settings'>, key: string): boolean {
   return settings.has(REMOVED + key);
 }
 
-/** Remembers the key of a node that goes; the serial of its machine certificate, to be revoked with it, or null. */
+/** Marks a departing node's key as removed. Returns the serial of the machine certificate to revoke, or null. */
 export function forgetMachine(
   tables: Tables,
   { index, at }: { index: number; at: number },

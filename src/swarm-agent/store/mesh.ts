@@ -8,12 +8,12 @@ import type { Tables } from './tables.ts';
 
 const PHASE = 'mesh.phase';
 
-/** The mesh, with a revision that rises whenever nodes have to hear of it; null where there never was one. */
+/** Returns the mesh, or null if there never was one. Its revision increases whenever nodes require an update. */
 export function meshOf({ mesh, settings }: Pick<Tables, 'mesh' | 'settings'>): {
   readonly subnet: string;
   readonly revision: number;
   readonly phase: MeshPhase;
-  /** The revision since which that is so. */
+  /** The revision at which the phase was set. */
   readonly phaseSince: number;
 } | null {
   if (mesh === null) return null;
@@ -23,13 +23,13 @@ export function meshOf({ mesh, settings }: Pick<Tables, 'mesh' | 'settings'>): {
   return { subnet: mesh.subnet, revision: Math.max(mesh.revision, phaseSince), phase, phaseSince };
 }
 
-/** The block of the mesh that the engines use, or go over to; null where they meet by private addresses. */
+/** Returns the subnet of the mesh that engines use or are migrating to. Null if they use private addresses. */
 export function subnetInUse(tables: Pick<Tables, 'mesh' | 'settings'>): string | null {
   const mesh = meshOf(tables);
   return mesh === null || mesh.phase === 'left' ? null : mesh.subnet;
 }
 
-/** Never taken out again: nodes hear of it by its revision. */
+/** Sets the phase. The setting is never removed, because nodes detect a change by its revision. */
 export const inPhase = (phase: MeshPhase): Change => ({ type: 'setting.set', key: PHASE, value: phase });
 
 type Of<T extends Change['type']> = Extract<Change, { type: T }>;
@@ -62,25 +62,25 @@ export function keepMeshAddress(tables: Tables, { index }: Moment, { name, addre
   putAddress(tables, { address, name, node: null, key: null, revision: index });
 }
 
-/** The node has no key any more; its address is kept for the next one of its name. */
+/** Removes the node's key, and reserves its address for the next node with the same name. */
 export function vacateMeshAddress(tables: Tables, index: number, node: string): void {
   const record = tables.meshAddresses.get(tables.meshAddressOf.get(node) ?? '');
   if (record === undefined) return;
   putAddress(tables, { ...record, node: null, key: null, revision: index });
 }
 
-/** Whether these facts change where a node is reached. */
+/** Whether these facts change a node's endpoint. */
 export function isMoved(facts: NodeFacts): boolean {
   return 'publicIpv4' in facts || 'privateIpv4' in facts || 'network' in facts;
 }
 
-/** The other members have to hear of that node again: it is reached elsewhere. */
+/** Raises the revision of a node's record, so that the other members receive its new endpoint. */
 export function tellMeshOf(tables: Tables, index: number, node: string): void {
   const record = tables.meshAddresses.get(tables.meshAddressOf.get(node) ?? '');
   if (record !== undefined) putAddress(tables, { ...record, revision: index });
 }
 
-/** The address that was kept last for a name: the same on every manager, whatever the order of its tables. */
+/** Returns the address last reserved for a name. The result is the same on every manager, regardless of table order. */
 function keptFor(tables: Tables, name: string): string | undefined {
   let found: MeshAddressRecord | undefined;
   for (const one of tables.meshAddressesKept.values())

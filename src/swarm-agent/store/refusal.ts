@@ -1,4 +1,4 @@
-/** What a change needs beside the tables: where it stands in the log, and the way to say no. */
+/** Types for applying a change: its position in the log, and the error that rejects it. */
 import type { RefusalCode } from './records.ts';
 
 /** A change the state does not allow; caught by `ClusterState.apply` and turned into a result. */
@@ -11,7 +11,7 @@ export class Refusal extends Error {
   }
 }
 
-/** Where in the log, and when, a change happens. */
+/** The log index and time of a change. */
 export interface Moment {
   readonly index: number;
   readonly at: number;

@@ -12,26 +12,26 @@ import { watchRecords } from './record-flood.ts';
 import type { PeerRole } from './tls-identity.ts';
 
 export interface AdmissionLimits {
-  /** The longest time until the hello is whole, and then for the handshake, ms: bytes that drip do not prolong it. */
+  /** The timeout for the ClientHello, and again for the handshake, in ms. Trickling bytes does not extend it. */
   readonly handshakeMs: number;
-  /** Between the two it waits for its turn, which is no slowness of its own: for so long at most, ms. */
+  /** The maximum time in the queue between those two stages, in ms. The client is not to blame for that wait. */
   readonly turnMs: number;
   /** Concurrent handshakes; the oldest is dropped. One address gets half, so that a burst behind NAT can finish. */
   readonly handshakes: number;
   readonly handshakesPerAddress: number;
   /** Answered handshakes, which hold 90 KB each. Above the limit, the busiest address loses its oldest. */
   readonly answered: number;
-  /** Most connections whose handshake is done. */
+  /** The maximum number of established connections. */
   readonly connections: number;
-  /** The share of them that only managers and operators may take. */
+  /** How many of those are reserved for managers and operators. */
   readonly reserved: number;
-  /** Most connections without a certificate of the cluster; beyond, the oldest of the address that has most ends. */
+  /** The limit on connections without a cluster certificate. Above it, the busiest address loses its oldest. */
   readonly strangers: number;
-  /** Most connections of one certificate's holder, by role; beyond, its oldest ends. */
+  /** The connection limit per certificate holder, by role. Above it, the holder's oldest connection is closed. */
   readonly perCaller: Readonly<Record<PeerRole, number>>;
 }
 
-/** Room for a cluster of 10,000 and its operators. */
+/** Sized for a cluster of 10,000 nodes and its operators. */
 export const ADMISSION: AdmissionLimits = {
   handshakeMs: 10_000,
   turnMs: 60_000,
@@ -46,7 +46,7 @@ export const ADMISSION: AdmissionLimits = {
 
 const SLOW = 'The TLS handshake timed out';
 
-/** Sockets in the order in which they came, and how many each key has. */
+/** Sockets in arrival order, counted by key. */
 class Group {
   readonly #held = new Map<Socket, string>();
   readonly #counts = new Map<string, Set<Socket>>();
@@ -70,7 +70,7 @@ class Group {
     else same.add(socket);
   }
 
-  /** True when it was there. */
+  /** Returns true if the socket was in the group. */
   delete(socket: Socket): boolean {
     const key = this.#held.get(socket);
     if (key === undefined) return false;
@@ -85,7 +85,7 @@ class Group {
     return this.#counts.get(key)?.values().next().value;
   }
 
-  /** The oldest of the key that has most. */
+  /** Returns the oldest socket of the key that has the most sockets. */
   oldestOfLargest(): Socket | undefined {
     let largest: Set<Socket> | undefined;
     for (const set of this.#counts.values()) if (largest === undefined || set.size > largest.size) largest = set;
@@ -95,12 +95,12 @@ class Group {
 
 export class Admission {
   readonly #limits: AdmissionLimits;
-  /** Ends a connection without a word, for the log. */
+  /** Logs a connection that is closed without a response. */
   readonly #onCut: (address: string, error: BeltError) => void;
   readonly #handshakes = new Group();
-  /** Those of them whose turn has come. */
+  /** The handshakes that have left the queue. */
   readonly #answered = new Group();
-  /** Their deadlines. */
+  /** The timers of pending handshakes. */
   readonly #pending = new Map<Socket, NodeJS.Timeout>();
   readonly #strangers = new Group();
   readonly #callers = new Group();
@@ -111,7 +111,7 @@ export class Admission {
     this.#onCut = onCut;
   }
 
-  /** Sockets that a server may hold at once: what is admitted and what is still at its handshake. */
+  /** The server's socket limit: established connections plus pending handshakes. */
   get socketsMax(): number {
     return this.#limits.connections + this.#limits.handshakes;
   }
@@ -132,12 +132,12 @@ export class Admission {
     this.#cutSurplus(surplus);
   }
 
-  /** The caller's hello is whole: from now on it waits for its turn. */
+  /** Marks a connection as queued once its ClientHello is complete. */
   queue(socket: Socket): void {
     this.#prolong(socket, this.#limits.turnMs, 'Timed out in the TLS handshake queue');
   }
 
-  /** Its turn has come. */
+  /** Starts the handshake of a queued connection. */
   begin(socket: Socket): void {
     this.#prolong(socket, this.#limits.handshakeMs, SLOW);
     this.#answered.add(socket, blockOf(socket.remoteAddress ?? '?'));
@@ -160,31 +160,31 @@ export class Admission {
     return setTimeout(cut, ms).unref();
   }
 
-  /** The TLS layer says that a handshake failed. Where this table has ended it, that was told already. */
+  /** Handles a handshake error from the TLS layer. A connection that this table closed has already been logged. */
   failed(socket: Socket, error: BeltError): void {
     if (this.isPending(socket)) this.#onCut(socket.remoteAddress ?? '?', error);
-    // The TLS layer tells of a failed handshake and leaves the socket open.
+    // The TLS layer reports a failed handshake but leaves the socket open.
     socket.destroy();
   }
 
-  /** Ends a connection without a word, and tells the log why. */
+  /** Closes a connection without a response, and logs the reason. */
   cut(socket: Socket, why: BeltError, address = socket.remoteAddress): void {
     this.#onCut(blockOf(address ?? '?'), why);
     this.#leaveHandshake(socket);
     socket.destroy();
   }
 
-  /** Its handshake is done. */
+  /** Marks the socket's handshake as complete. */
   greeted(socket: Socket): void {
     this.#leaveHandshake(socket);
   }
 
-  /** Whether its handshake is neither done nor ended. */
+  /** Whether the socket's handshake is still pending. */
   isPending(socket: Socket): boolean {
     return this.#pending.has(socket);
   }
 
-  /** Whether this TLS connection counts for a certificate's holder. */
+  /** Whether this TLS connection was admitted for a certificate holder. */
   isAdmitted(socket: Socket): boolean {
     return this.#callers.has(socket);
   }
@@ -219,7 +219,7 @@ export class Admission {
     if (this.#callers.delete(oldest) && !trusted) this.#untrusted -= 1;
   }
 
-  /** Counts a connection without a certificate of the cluster: a joiner, or one that is told why it is refused. */
+  /** Counts a connection without a cluster certificate: a joining machine, or a caller that is sent a rejection. */
   admitStranger(socket: Socket): void {
     const address = blockOf(socket.remoteAddress ?? '?');
     this.#strangers.add(socket, address);
@@ -240,7 +240,7 @@ export class Admission {
   }
 }
 
-/** How long a caller that is told why it is refused may take to close its half, ms. */
+/** How long a rejected caller may take to close its side of the connection, in ms. */
 const REFUSAL_GRACE_MS = 1_000;
 
 /** Sends `bytes` and closes. Destroys the socket after a grace period, so a refused caller cannot hold a slot. */

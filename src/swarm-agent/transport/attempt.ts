@@ -1,4 +1,4 @@
-/** Attempts at an address by TCP, TLS and UDP: what answers, refuses, or says nothing. */
+/** Probes addresses over TCP, TLS and UDP, and reports whether each responds, refuses or times out. */
 import { createSocket } from 'node:dgram';
 import { connect } from 'node:net';
 import { connect as connectTls } from 'node:tls';
@@ -10,21 +10,21 @@ import { learnedSizes, mtuFrom } from './packet-size.ts';
 
 export type Try = CheckedParams<'node.try'>['tries'][number];
 
-/** Milliseconds: until silence counts, for TCP with two lost packets in it, and for the refusal of a datagram. */
+/** Probe timeouts in ms. `tcp` allows for two lost packets, and `udp` is the wait for a datagram's rejection. */
 export const TRY_MS = { tcp: 4_000, udp: 700 } as const;
-/** Attempts under way at once: each holds a socket. */
+/** The maximum number of concurrent probes. Each holds a socket. */
 const AT_ONCE = 256;
 
-/** Bytes of IPv4 and UDP around a payload. */
+/** The size of the IPv4 and UDP headers, in bytes. */
 const HEADERS = 28;
 
 interface Attempted {
   readonly outcome: AttemptOutcome;
-  /** Largest packet that leaves this machine whole on its way there, bytes; null where that does not matter. */
+  /** The largest packet that leaves this machine unfragmented on this route, in bytes. Null if not relevant. */
   readonly sends: number | null;
 }
 
-/** What came of each attempt, in their order. */
+/** Runs the probes and returns their results in input order. */
 export async function attemptAll(
   tries: readonly Try[],
   pace: Readonly<Record<keyof typeof TRY_MS, number>> = TRY_MS,
@@ -41,7 +41,7 @@ export async function attemptAll(
   return { outcomes: done.map(({ outcome }) => outcome), sends: done.map(({ sends }) => sends) };
 }
 
-/** Those of the addresses that do not answer by TCP; a refusal came through, and is an answer. */
+/** Returns the addresses that are unreachable over TCP. A refused connection counts as reachable. */
 export async function unreached(addresses: readonly string[]): Promise<CallResult<'node.reach'>['unreached']> {
   const { outcomes } = await attemptAll(addresses.map((address) => ({ kind: 'tcp', address, sizes: [] })));
   return addresses.flatMap((address, at) => {
@@ -82,13 +82,13 @@ function byStream(address: string, kind: 'tcp' | 'tls', timeoutMs: number): Prom
       socket.destroy();
       resolve(outcome);
     };
-    // Connected, and the handshake's full-size packets do not come through.
+    // `stuck` means that TCP connected, but the handshake's full-size packets are dropped.
     const timer = setTimeout(() => end(isConnected ? 'stuck' : 'silent'), timeoutMs);
     socket.on('error', (error: NodeJS.ErrnoException) => end(outcomeOf(error)));
     socket.once('connect', () => {
       isConnected = true;
       if (kind === 'tcp') return end('open');
-      // Whose certificate it is does not matter here: nothing is sent but the handshake.
+      // The certificate needs no verification, because nothing but the handshake is sent.
       const secure = connectTls({ socket, ca: [], rejectUnauthorized: false, ALPNProtocols: ['belt-join/1'] });
       // The other side logs a refusal unless it receives the last message of the handshake.
       secure.once('secureConnect', () => secure.end(() => end('open')));
@@ -97,7 +97,7 @@ function byStream(address: string, kind: 'tcp' | 'tls', timeoutMs: number): Prom
   });
 }
 
-/** Sends one datagram from a port of its own, so that each counts as a connection where it arrives. */
+/** Sends one datagram from a new source port, so that the receiver counts each datagram as a connection. */
 function byDatagram(
   address: string,
   size: number,
@@ -119,7 +119,7 @@ function byDatagram(
     const fail = (error: NodeJS.ErrnoException): void =>
       end(error.code === 'EMSGSIZE' ? 'too_large' : outcomeOf(error));
     socket.on('error', fail);
-    // Connected, the socket hears by ICMP of refusals, and of routers that the datagram is too large for.
+    // A connected socket receives ICMP errors for closed ports and for datagrams that exceed a router's MTU.
     socket.connect(port, host, () => {
       from = socket.address().address;
       socket.send(Buffer.alloc(size), (error) => {

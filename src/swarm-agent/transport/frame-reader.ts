@@ -3,15 +3,15 @@ import type { Duplex } from 'node:stream';
 import { BeltError } from '../../errors.ts';
 import { FrameDecoder, type Frame } from '../protocol/frames.ts';
 
-/** For a frame from its first byte on: ms, and beyond them the slowest way that is waited for, bytes a ms. */
+/** A frame's timeout from its first byte: a base in ms, plus the transfer time at the slowest accepted rate. */
 const FRAME_PACE = { ms: 10_000, bytesPerMs: 64 } as const;
 
-/** Memory for frames of many connections that are not whole yet. */
+/** A memory budget for partial frames, shared by many connections. */
 export class FrameMemory {
   readonly #most: number;
   #taken = 0;
 
-  /** `most`: bytes. */
+  /** `most` is the budget in bytes. */
   constructor(most: number) {
     this.#most = most;
   }
@@ -20,7 +20,7 @@ export class FrameMemory {
     return this.#taken;
   }
 
-  /** Throws `BeltError('refused')`, retryable, where there is not so much left. */
+  /** Reserves bytes. Throws a retryable `BeltError('refused')` if they exceed the remaining budget. */
   take(bytes: number): void {
     if (this.#taken + bytes > this.#most)
       throw new BeltError('refused', 'Too many large messages at once', { retryable: true, retryAfterMs: 1_000 });
@@ -33,16 +33,16 @@ export class FrameMemory {
 }
 
 export interface FrameReaderOptions {
-  /** Most bytes of a payload. */
+  /** The maximum payload size in bytes. */
   readonly limit: number;
   readonly memory: FrameMemory;
-  /** In order, within the turn in which the last byte came. */
+  /** Called for each frame in order, in the event loop turn in which its last byte arrived. */
   readonly onFrame: (frame: Frame) => void;
-  /** After the frames of one piece of the stream. */
+  /** Called after all frames of one chunk. */
   readonly onPause?: () => void;
-  /** What came is no frame, too long or too slow, or `onFrame` has thrown. Nothing more is read. */
+  /** Called if a frame is invalid, too large or too slow, or if `onFrame` throws. No more frames are read. */
   readonly onFailure: (error: unknown) => void;
-  /** Calls `act` once after `ms`; the function returned calls it off. Default: the system's timers. */
+  /** Calls `act` once after `ms`, and returns a function that cancels the call. Default: the system's timers. */
   readonly after?: (ms: number, act: () => void) => () => void;
 }
 
@@ -75,12 +75,12 @@ export function readFrames(socket: Duplex, options: FrameReaderOptions): void {
   };
   const fail = (error: unknown): void => {
     socket.off('data', read);
-    // What is still to come is thrown away: a caller that is told why reads on only when it has written.
+    // Discards further input, because the caller only reads the error after it has finished writing.
     socket.resume();
     end();
     onFailure(error);
   };
-  /** A frame has its time from its first byte on; bytes that drip do not prolong it. */
+  /** Times each frame from its first byte. Trickling bytes does not extend the timeout. */
   const watch = (): void => {
     const isMiddle = decoder.isMiddle;
     if (late !== null && (!isMiddle || late.frame !== whole)) {

@@ -8,14 +8,14 @@ import { readSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { type SecureContext, TLSSocket } from 'node:tls';
 
-/** What `tls.Server` itself uses of a socket, and Node.js's types leave out. */
+/** The socket internals that `tls.Server` uses and Node.js's types omit. */
 interface Secured extends TLSSocket {
   readonly _handle: {
     readonly fd: number;
     readStart(): void;
     readStop(): void;
     receive(bytes: Buffer): void;
-    /** What is wrong with the caller's certificate; it is told by its code, where the types say an error. */
+    /** The client certificate's verification error. `code` is typed as an Error to match `authorizationError`. */
     verifyError(): { readonly code: Error } | null;
   } | null;
   _releaseControl(): void;
@@ -23,20 +23,20 @@ interface Secured extends TLSSocket {
 
 export interface MeteredTlsOptions {
   readonly context: SecureContext;
-  /** ALPN names, the best first; none where the protocol has no name. */
+  /** ALPN names in order of preference. Omit if the protocol has no ALPN name. */
   readonly protocols?: readonly string[] | undefined;
-  /** The handshake is done; `authorized` says whether a root of the context has signed the caller's certificate. */
+  /** Called after the handshake. `authorized` is whether one of the context's roots signed the client certificate. */
   readonly onSecure: (secured: TLSSocket) => void;
   /** The handshake has failed. */
   readonly onFailure: (error: Error) => void;
-  /** The caller has changed its key too often since the handshake; the connection is still open. */
+  /** Called if the client sends too many key updates after the handshake. The connection is still open. */
   readonly onKeyFlood: () => void;
 }
 
-/** Read at once: what follows a handshake in the same packet is no part of it. TLS copies it. */
+/** The shared read buffer, which TLS copies. It is small, since data after a handshake must not count as part of it. */
 const piece = Buffer.allocUnsafeSlow(1024);
 
-/** Most changes of keys (RFC 8446, 4.6.3) in a connection's life. Clients that make any do so after gigabytes. */
+/** The limit on key updates (RFC 8446, 4.6.3) per connection. Real clients only send one after gigabytes, if ever. */
 const KEY_UPDATES_MAX = 16;
 
 export class MeteredTls {
@@ -51,13 +51,13 @@ export class MeteredTls {
       secureContext: context,
       requestCert: true,
       rejectUnauthorized: false,
-      // A list of names would do the same, and each connection hold on to 64 KB for it, which Node.js shares out.
+      // A list of names would work too, but each connection would then retain one of Node.js's 64 KB buffer pools.
       ...(protocols && { ALPNCallback: (hello) => protocols.find((one) => hello.protocols.includes(one)) }),
     }) as Secured;
     this.#socket = socket;
     this.#secured = secured;
     let isSecure = false;
-    // Stays: an error that nothing listens to would end the process.
+    // This listener is never removed, because an unhandled error would crash the process.
     const fail = (error: Error): void => void (isSecure || onFailure(error));
     secured
       .on('error', fail)
@@ -65,7 +65,7 @@ export class MeteredTls {
     secured.once('secure', () => {
       isSecure = true;
       this.#judge();
-      // A change of keys takes 25 µs for 27 bytes and gives no data: only its line for a key log tells of it.
+      // A key update costs 25 µs for 27 bytes and yields no data. Only the `keylog` event reveals it.
       let updates = 0;
       secured.on('keylog', () => void (updates++ === KEY_UPDATES_MAX && onKeyFlood()));
       onSecure(secured);
@@ -74,12 +74,12 @@ export class MeteredTls {
     process.nextTick(() => secured._handle?.readStop());
   }
 
-  /** Whether {@link read} is still the only way for the caller's bytes. */
+  /** Whether the client's bytes still reach TLS only through {@link read}. */
   get isMetered(): boolean {
     return this.#isMetered && !this.#socket.destroyed && !this.#secured.destroyed;
   }
 
-  /** Gives TLS up to 1,024 bytes that have come, and says how many. */
+  /** Passes up to 1,024 received bytes to TLS, and returns their number. */
   read(): number {
     const handle = this.#secured._handle;
     if (handle === null || !this.isMetered) return 0;
@@ -90,13 +90,13 @@ export class MeteredTls {
       if ((error as NodeJS.ErrnoException).code !== 'EAGAIN') this.#secured.destroy(error as Error);
       return 0;
     }
-    // Nothing but the end is left, which Node.js tells as ever.
+    // End of stream. Let Node.js report it as usual.
     if (length === 0) this.open();
     else handle.receive(piece.subarray(0, length));
     return length;
   }
 
-  /** From now on TLS reads whatever comes. */
+  /** Ends metering, so that TLS reads all incoming data. */
   open(): void {
     this.#isMetered = false;
     this.#secured._handle?.readStart();
@@ -107,7 +107,7 @@ export class MeteredTls {
     const fault = secured._handle?.verifyError();
     secured.authorized = fault === null && secured.getPeerX509Certificate() !== undefined;
     if (fault) secured.authorizationError = fault.code;
-    // Errors of TLS are told to the socket's listeners only after this.
+    // TLS errors reach the socket's listeners only after this call.
     secured._releaseControl();
   }
 }

@@ -1,9 +1,9 @@
-/** How large packets may be, as this machine's own kernel knows it. */
+/** Reads interface and path MTUs from the local kernel. */
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 
-/** Of an interface, bytes; null where there is none of that name. */
+/** Returns an interface's MTU in bytes, or null if the interface does not exist. */
 export function interfaceMtu(name: string): number | null {
   try {
     return Number(readFileSync(`/sys/class/net/${name.split(':')[0]}/mtu`, 'utf8'));
@@ -12,14 +12,14 @@ export function interfaceMtu(name: string): number | null {
   }
 }
 
-/** Of the interface that has the address. */
+/** Returns the MTU of the interface that has this address. */
 export function mtuFrom(address: string): number | null {
   const [name] =
     Object.entries(networkInterfaces()).find(([, its = []]) => its.some((one) => one.address === address)) ?? [];
   return name === undefined ? null : interfaceMtu(name);
 }
 
-/** Longest run of `ip`, ms, and its longest output, bytes. */
+/** The timeout of `ip` in ms, and its maximum output in bytes. */
 const IP = { timeout: 5_000, maxBuffer: 4 * 1024 * 1024, env: { PATH: '/usr/sbin:/sbin:/usr/bin:/bin', LC_ALL: 'C' } };
 
 /** The kernel's cached path MTUs by destination. Empty if `ip` is missing or the kernel is older than 5.3. */
@@ -29,7 +29,7 @@ export function learnedSizes(): Promise<Map<string, number>> {
   });
 }
 
-/** Reads the output of `ip route show cache`: a line with the destination, then one with what was learned. */
+/** Parses `ip route show cache`, which prints a line with the destination and then a line with the cached MTU. */
 export function readLearned(text: string): Map<string, number> {
   const found = text.matchAll(/^([\d.]+)\s[^\n]*\n\s+cache [^\n]*\bmtu (?:lock )?(\d+)/gm);
   return new Map([...found].map(([, to = '', mtu]) => [to, Number(mtu)]));

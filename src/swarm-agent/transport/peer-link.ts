@@ -1,4 +1,4 @@
-/** The connection of one manager to one other, on which it only sends: dialed again and again until it is closed. */
+/** One manager's send-only connection to another. It reconnects until it is closed. */
 import type { Duplex } from 'node:stream';
 import { BeltError, asBeltError } from '../../errors.ts';
 import type { LogIndex, MemberId, Message } from '../raft/types.ts';
@@ -20,21 +20,21 @@ export interface Peer {
   readonly address: string;
 }
 
-/** What a manager says of its own log. */
+/** A manager's report about its own log. */
 export interface Holding {
-  /** Names the log: one that was begun anew is another. */
+  /** The log's ID. A recreated log has a new ID. */
   readonly log: string;
   readonly last: LogIndex;
-  /** So much is committed and on its disk: the log never ends before. */
+  /** The last entry that is committed and on disk. The log never shrinks below this index. */
   readonly committed: LogIndex;
 }
 
-/** What managers tell each other of their logs, and remember. */
+/** The log positions that managers exchange and remember. */
 export interface Holdings {
   own(): Holding;
-  /** A manager says what it holds; answers with the last entry that it had where its log went back, else null. */
+  /** Records a manager's log position. If its log was rolled back, returns the last entry it had, else null. */
   hear(from: MemberId, holding: Holding): LogIndex | null;
-  /** Another manager remembers that our log reached that far. */
+  /** Called when another manager remembers that our log reached entry `once`. */
   forgotten(once: LogIndex): void;
 }
 
@@ -42,28 +42,28 @@ export interface PeerLinksOptions {
   readonly self: MemberId;
   /** The cluster and epoch. Members of another group are refused, so that a stale manager cannot disturb its peers. */
   readonly group: string;
-  /** Connects to a manager and checks that it is the one meant. */
+  /** Connects to a manager and verifies its identity. */
   readonly dial: (peer: Peer) => Promise<Duplex>;
   /** Messages that arrived together, in order. */
   readonly onMessages: (messages: Message[]) => void;
-  /** A connection came or went, for the log. `error` null: it is open. */
+  /** Reports a connection change for logging. `error` is null if the connection has opened. */
   readonly onLink?: (peer: Peer, error: BeltError | null) => void;
-  /** A manager at either end of a connection is of this group and not of ours. */
+  /** Called with a peer's group if it differs from ours, on an inbound or outbound connection. */
   readonly onOtherGroup?: (group: string) => void;
   /** Locates a manager that is not a peer. A member with an old log must be able to answer a leader it lacks. */
   readonly managerCalled?: (id: MemberId) => Peer | undefined;
   readonly holdings?: Holdings;
   /** Uniform in [0, 1): spreads the reconnects. */
   readonly random: () => number;
-  /** Most bytes of entries and snapshots that wait for one manager; beyond it the oldest go. Default 16 MiB. */
+  /** The byte limit on entries and snapshots queued per manager. The oldest are dropped. Default: 16 MiB. */
   readonly queueBytesMax?: number;
   /** The ping interval, ms (default 1,000). The link reconnects after four unanswered pings. */
   readonly pingMs?: number;
 }
 
-/** Pause before dialing again, ms: doubled from the first to the last, and half of it random. */
+/** The reconnect backoff in ms. It doubles from `first` up to `last`, and half of it is jitter. */
 const BACKOFF = { first: 20, last: 1_000 } as const;
-/** Bytes handed to a socket ahead of what it has sent: enough to fill the way, little enough to overtake. */
+/** The limit on a socket's unsent bytes: enough to fill the link, but few enough for urgent messages to overtake. */
 export const SOCKET_BYTES_MAX = 256 * 1024;
 /** Unanswered pings until a connection counts as dead. TCP would retry for minutes, long after a partition heals. */
 export const UNANSWERED_MAX = 4;
@@ -103,12 +103,12 @@ export class PeerLink {
       return;
     }
     const urgent = messages.filter((message) => !isBulk(message));
-    // Beyond this the way is blocked altogether, and a message that waits would only be stale.
+    // Beyond this size the link is blocked, and a buffered message would be stale on arrival.
     if (urgent.length > 0 && socket.writableLength < 2 * SOCKET_BYTES_MAX) socket.write(encodeMessages(urgent));
     for (const message of messages) if (isBulk(message)) this.#enqueue(encodeMessages([message]));
   }
 
-  /** Closes once what was given to the connection is sent; the next ping cuts one that takes longer. */
+  /** Closes after the buffered data is sent. The next ping destroys a connection that takes longer. */
   end(): void {
     this.#socket?.end();
     this.#socket = null;
@@ -140,7 +140,7 @@ export class PeerLink {
 
   #connect(): void {
     this.#timer = null;
-    // In a turn of its own: the first peers are set while the member is being made that `dial` asks where they are.
+    // Deferred, because the first peers are set during construction of the member that `dial` asks for addresses.
     const dialed = Promise.resolve(this.peer).then(this.#options.dial);
     dialed.then(
       (socket) => (this.#closed ? void socket.destroy() : this.#opened(socket)),
@@ -187,7 +187,7 @@ export class PeerLink {
     socket.once('close', () => {
       clearInterval(pings);
       this.#socket = null;
-      // A connection that held was a success; one that is refused at once is not, however often it is opened.
+      // Only a lasting connection resets the backoff. One that opens and is rejected at once does not.
       if (performance.now() - this.#openedAt > BACKOFF.last) this.#failures = 0;
       this.#lost(why);
     });

@@ -6,15 +6,15 @@ import type { Readable } from 'node:stream';
 
 import { monotonicMs } from '../../concurrency/clock.ts';
 
-/** More than a caller whose messages are counted gets through: it is sent away at about 500 at once, or 25 a second. */
+/** Higher than the message rate limit, which disconnects a caller at a burst of about 500, or 25 per second. */
 const FLOOD = { records: 1_024, withinMs: 5_000 } as const;
 
-/** Calls `onFlood` where records come too fast. A record costs an addition; the clock is read once in a thousand. */
+/** Calls `onFlood` if records arrive too fast. Costs one addition per record, and one clock read per thousand. */
 export function watchRecords(socket: Readable, onFlood: () => void): void {
   const { push } = socket;
   let records = 0;
   let since = monotonicMs();
-  // Not `data`, which a paused socket does not tell.
+  // Wraps `push`, because a paused socket emits no `data` events.
   socket.push = (record) => {
     if (++records % FLOOD.records === 0) {
       const now = monotonicMs();

@@ -3,17 +3,17 @@ import type { Clock } from '../../concurrency/clock.ts';
 import type { BeltError } from '../../errors.ts';
 import { blockOf } from './admission.ts';
 
-/** How long refusals are counted until they are told, ms. */
+/** How long refusals are counted before the counts are logged, in ms. */
 const COUNT_MS = 60_000;
-/** Pairs of address and reason that are told apart in that time. */
+/** How many distinct pairs of address and reason are logged in that time. */
 const PAIRS_MAX = 16;
-/** Characters of a reason: a part of it may be the caller's word. */
+/** The maximum length of a reason in characters, because it may contain the caller's input. */
 const REASON_MAX = 200;
 
 export class Refusals {
   readonly #clock: Clock;
   readonly #log: (line: string) => void;
-  /** How often each was refused since it was told. */
+  /** How often each message has recurred since it was logged. */
   #counts = new Map<string, number>();
   #others = 0;
 
@@ -22,7 +22,7 @@ export class Refusals {
     this.#log = log;
   }
 
-  /** `where`: the port or protocol, for the line. */
+  /** Records a refusal. `where` is a message prefix that names the port or protocol. */
   add(address: string, { message }: BeltError, where = ''): void {
     if (this.#counts.size === 0) this.#clock.after(COUNT_MS, () => this.#tell());
     const line = `${where}refused ${blockOf(address)}: ${message.slice(0, REASON_MAX)}`;

@@ -4,9 +4,9 @@
  */
 import { type AddressInfo, createServer, type ListenOptions, type Server } from 'node:net';
 
-/** Where many are expected. */
+/** The number of sockets when many connections are expected. */
 const SOCKETS = 16;
-/** Callers that the system lets wait at each; Linux holds 4,096 at most. Beyond, a caller's SYN is dropped. */
+/** The listen backlog of each socket. Linux allows at most 4,096, and drops further SYNs. */
 const BACKLOG = 4_096;
 /** Whether the system lets sockets share a port. */
 const IS_SHARED = process.platform === 'linux';
@@ -32,7 +32,7 @@ export class SharedPort {
     this.#servers = [first];
   }
 
-  /** Listens with one socket. Rejects with the system's error where the port is taken. */
+  /** Listens with one socket. Rejects with the system's error if the port is in use. */
   static async open({ host, port }: PortPlace, make: () => Server): Promise<SharedPort> {
     // Bind exclusively first to detect another agent. Drop callers meanwhile, or they would delay the close.
     const alone = createServer((socket) => socket.destroy());
@@ -40,7 +40,7 @@ export class SharedPort {
     return new SharedPort(await listening(make(), { host, port, reusePort: IS_SHARED }), host, make);
   }
 
-  /** Has more sockets listen, where Node.js can (from 23.1 on). */
+  /** Adds listening sockets if Node.js supports that (23.1 and later). */
   expectMany(): Promise<void> {
     this.#many ??= this.#openMore();
     return this.#many;

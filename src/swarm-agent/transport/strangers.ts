@@ -14,9 +14,9 @@ import { MeteredTls } from './metered-tls.ts';
  * fit in a socket's buffer, so Node.js never pauses and resumes the socket by itself.
  */
 const BYTES = { handshake: 6 * 1024, after: 2 * FRAME_LIMITS.join } as const;
-/** Time after which no further stranger is read in the same turn, ms. */
+/** The time budget for reading unauthenticated callers in one event loop turn, in ms. */
 const TURN_MS = 5;
-/** Nothing tells that bytes have come: the next look is after this share of the time since the last ones. */
+/** No event signals new data, so sockets are polled. The delay is this fraction of the time since the last data. */
 const LOOK_AFTER = 0.25;
 
 const TOO_LONG = 'The TLS handshake is too large';
@@ -25,7 +25,7 @@ const KEY_FLOOD = 'The peer sent too many TLS key updates';
 interface Answering {
   readonly context: SecureContext;
   readonly protocols?: readonly string[] | undefined;
-  /** Takes the connection when its handshake is done. */
+  /** Receives the connection after its handshake. */
   readonly accept: (socket: TLSSocket, admission: Admission) => void;
 }
 
@@ -37,7 +37,7 @@ export class Strangers {
     this.#admission = admission;
   }
 
-  /** Shakes hands with a caller whose hello `socket` has buffered. Deadlines are those of admission and `accept`. */
+  /** Runs the handshake for the ClientHello that `socket` has buffered. Admission and `accept` set the timeouts. */
   answer(socket: Socket, { context, protocols, accept }: Answering): void {
     const admission = this.#admission;
     const address = blockOf(socket.remoteAddress ?? '?');
@@ -66,7 +66,7 @@ export class Strangers {
       }
       if (!tls.isMetered) return monotonicMs() - began;
       if (left > 0) lookAfter(LOOK_AFTER * (began - heardAt));
-      // After the handshake the rest stays unread: to close now would lose the refusal that is on its way.
+      // After the handshake, excess data just stays unread. Closing now would lose the rejection that is being sent.
       else if (admission.isPending(socket)) admission.failed(socket, new BeltError('refused', TOO_LONG));
       return monotonicMs() - began;
     };

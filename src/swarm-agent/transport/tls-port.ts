@@ -17,44 +17,44 @@ export interface TlsPortOptions {
   readonly port: number;
   readonly credentials: Credentials;
   readonly limits: AdmissionLimits;
-  /** ALPN names; none where the protocol has no name. */
+  /** ALPN names. Omit if the protocol has no ALPN name. */
   readonly protocols?: readonly string[];
-  /** The one of them that waits only for others that name it: a stranger may, too. */
+  /** The ALPN name that has a priority queue of its own. Unauthenticated callers can request it too. */
   readonly first?: string;
-  /** Who names this one beside its protocol waits for all others: thousands that come at once have time. */
+  /** An extra ALPN name that selects the low-priority queue, for callers that arrive in thousands and can wait. */
   readonly last?: string;
   /** Whether a caller that has sent its last byte is still answered. */
   readonly allowHalfOpen?: boolean;
-  /** Takes a connection whose handshake is done: it is still to be admitted. */
+  /** Receives a connection after its handshake. The connection has yet to be admitted. */
   readonly accept: (socket: TLSSocket, admission: Admission) => void;
-  /** A connection that was cut, for the log. */
+  /** Logs a dropped connection. */
   readonly refused: (address: string, error: BeltError) => void;
 }
 
 export interface TlsPort {
   readonly port: number;
-  /** New key, certificate or roots for the connections from now on; those open stay. */
+  /** Sets the key, certificate and roots for new connections. Open connections are unaffected. */
   setCredentials(credentials: Credentials): void;
-  /** Thousands may come at once from now on. */
+  /** Prepares for thousands of simultaneous connections. */
   expectMany(): Promise<void>;
-  /** Stops accepting and cuts what is open. */
+  /** Stops accepting and destroys all open connections. */
   close(): Promise<void>;
 }
 
 /** Handshakes (over 1 ms each) per turn. More would delay a new leader's heartbeats and cause an election. */
 const HELLOS_A_TURN = 4;
-/** Open connections from which on more may come than one socket accepts in time: a flood would hide all others. */
+/** Above this many connections, more sockets listen. With a single socket, a flood would starve other callers. */
 const MANY = 64;
-/** Turns that go by without a handshake where callers wait, so that others are accepted: most come first. */
+/** Event loop turns without handshakes between batches, so that most waiting connections are accepted first. */
 const ACCEPTED_BETWEEN = 1;
 /** Closes idle connections whose client has vanished, such as a `docker exec -it` from a laptop that went to sleep. */
 const KEEPALIVE = { keepAlive: true, keepAliveInitialDelay: 60_000 } as const;
-/** In the turn after those in which others are accepted. */
+/** Runs `act` after the turns that are reserved for accepting connections. */
 function afterAccepts(act: () => void, left = ACCEPTED_BETWEEN): void {
   setImmediate(() => (left === 0 ? act() : afterAccepts(act, left - 1)));
 }
 
-/** Whose turn it is, by what a hello names: three queues, of which each has its part of every turn. */
+/** Selects one of three queues by the ALPN names in a ClientHello. Each queue has its own share of every turn. */
 function turnsFor(first?: string, last?: string): (hello: Buffer) => ReturnType<typeof fewATurn> {
   const [early, common, late] = [0, 1, 2].map(() => fewATurn(HELLOS_A_TURN, afterAccepts));
   return (hello) => {
@@ -71,10 +71,10 @@ export async function openTlsPort(options: TlsPortOptions): Promise<TlsPort> {
   const admission = new Admission(limits, refused);
   const strangers = new Strangers(admission);
   let context = secure(options.credentials);
-  /** For the next connection: few come to a worker, and a TLS context takes milliseconds. */
+  /** New credentials, applied at the next connection. A worker gets few, and a TLS context takes milliseconds. */
   let changed: Credentials | null = null;
   const greet = (socket: Socket): void => {
-    // Noted before the handshake: one that never makes it would hold up `close`.
+    // Tracked before the handshake, or a socket that never completes one would block `close`.
     open.add(socket);
     if (open.size > MANY) void port.expectMany();
     socket.once('close', () => open.delete(socket));
@@ -84,7 +84,7 @@ export async function openTlsPort(options: TlsPortOptions): Promise<TlsPort> {
       socket,
       (hello, begin) => {
         admission.queue(socket);
-        // Hellos cost a caller nothing: behind a flood of them only its own neighbours wait.
+        // A ClientHello is free to send, so queue by address block. A flood then only delays its own block.
         turnOf(hello)(begin, blockOf(socket.remoteAddress ?? '?'));
       },
       (error) => {
@@ -126,9 +126,9 @@ function secure({ key, cert, ca }: Credentials): SecureContext {
 /** A TLS record's header size and handshake type (RFC 8446, 5.1), and the hello limit. A hello has up to about 3 KB. */
 const RECORD = { headerBytes: 5, handshake: 22, helloMax: 4_096 } as const;
 
-/** Bytes of the hello that a record's header announces; 0 where it announces none. */
+/** Returns the ClientHello length from a record header, or 0 if the header announces no acceptable hello. */
 function helloLength(header: Buffer): number {
-  // A read gives less than it was asked for where no more will come.
+  // A read returns fewer bytes than requested at the end of the stream.
   const length = header.length < RECORD.headerBytes ? 0 : header.readUInt16BE(3);
   return header[0] === RECORD.handshake && length <= RECORD.helloMax ? length : 0;
 }
@@ -145,12 +145,12 @@ function awaitHello(
   let header: Buffer | null = null;
   let hello: Buffer | null = null;
   const look = (): void => {
-    // TLS is given all that has come by the caller's turn, and a hello may go on in further records.
+    // TLS receives everything that arrives while the caller is queued, and a hello can span several records.
     if (socket.bytesRead > RECORD.headerBytes + RECORD.helloMax) {
       settle(new BeltError('refused', 'The TLS ClientHello is too large'));
       return;
     }
-    // While it waits for its turn: a socket tells of its end only when it is read.
+    // Keep reading while queued, because a socket only emits `end` when it is read.
     if (hello !== null) return void (socket.readableLength === 0 && socket.read(0));
     header ??= socket.read(RECORD.headerBytes) as Buffer | null;
     if (header === null) return;

@@ -1,4 +1,4 @@
-/** Small messages of one turn leave as one: a write to a socket costs more than what it takes to make its bytes. */
+/** Batches the small messages of one event loop turn, because a socket write costs more than encoding a message. */
 import type { Duplex } from 'node:stream';
 
 import { gatherTurn } from '../../concurrency/turns.ts';
