@@ -96,7 +96,7 @@ async function startInterruptedResizes(
   if (left.length > 0) throwFailure(await wakeLeft(ws, open, left));
 }
 
-/** Restarts machines of nodes: one first, managers one by one, the other workers together. */
+/** Restarts the nodes' machines: one canary first, then the managers one by one, then the other workers together. */
 export function restartNodes(
   ws: Workspace,
   names: readonly string[],

@@ -9,7 +9,7 @@ export interface FleetMember {
   readonly datacenter: string;
   /** Its agent is reachable and, if it has an engine, so is Docker. */
   readonly alive: boolean;
-  /** Of a worker: the services whose tasks Swarm would evict if it were promoted. */
+  /** For a worker, the services whose tasks Swarm would evict if the worker were promoted. */
   readonly evicts?: readonly string[] | undefined;
 }
 

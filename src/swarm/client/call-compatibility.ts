@@ -1,8 +1,8 @@
-/** Whether a call that managers refuse is wrong by this release's own table, too, or they are of another release. */
+/** Distinguishes an invalid call from one that managers reject because they run another release. */
 import { BeltError, isBeltError } from '../../errors.ts';
 import type { ClusterCall } from './agent-client.ts';
 
-/** Throws `usage` where a `bad_request` is true of the parameters here as well. The table is loaded for this alone. */
+/** Throws `usage` for a `bad_request` if this release rejects the parameters too. Loads the call table only then. */
 export async function needFitting(refusal: unknown, call: ClusterCall, params: unknown): Promise<void> {
   if (!isBeltError(refusal, 'bad_request')) return;
   const { CALLS } = await import('../../swarm-agent/protocol/calls.ts');

@@ -1,6 +1,6 @@
 /**
- * One call of Docker's API on a manager, through its agent's port 2376: what `docker` does with the operator's
- * certificate, for what belt itself wants to know of services and tasks.
+ * Calls the Docker API on a manager through its agent's port 2376, with the operator's certificate as `docker` does.
+ * belt uses this for its own queries about services and tasks.
  */
 import { once } from 'node:events';
 import { request as httpRequest } from 'node:http';
@@ -18,7 +18,7 @@ import { machineSays } from './agent-errors.ts';
 
 export interface EngineRequest {
   readonly method: 'GET' | 'POST' | 'DELETE';
-  /** With its query: `/services?status=true`. */
+  /** Includes the query, such as `/services?status=true`. */
   readonly path: string;
   readonly body?: object;
   /** A registry login, encoded as Docker's client does. */
@@ -32,7 +32,7 @@ export interface EngineCaller extends Pick<AgentClientOptions, 'identify' | 'isR
   readonly signal: AbortSignal;
 }
 
-/** Connecting, and the whole call, ms. */
+/** The timeouts for connecting and for the whole call, in ms. */
 const PACE = { connect: 5_000, call: 30_000 } as const;
 /** Tasks of thousands of nodes are some tens of megabytes. */
 const BYTES_MAX = 256 * 1024 * 1024;
@@ -40,8 +40,8 @@ const BYTES_MAX = 256 * 1024 * 1024;
 const context = new DialContext();
 
 /**
- * The answer of the engine behind `agent` (`address` is that of port 2376). Rejects with `unreachable`, `certificate`,
- * `timeout`, or `engine` with Docker's own words; `retryable` there: another manager may answer.
+ * Returns the response of the engine behind `agent`, whose `address` has port 2376. Rejects with `unreachable`,
+ * `certificate`, `timeout`, or `engine` with Docker's message. That error is `retryable` if another manager may answer.
  */
 export async function callEngine(agent: AgentEndpoint, request: EngineRequest, caller: EngineCaller): Promise<unknown> {
   const signal = within(PACE.call, caller.signal);
@@ -148,7 +148,7 @@ function converse(
   });
 }
 
-/** The reason of an update that is based on an older version than there is. */
+/** The error reason for an update that is based on an outdated object version. */
 export const OUTDATED = 'out of sequence';
 /** The object does not exist. Registries give the same answer for one that the caller may not see. */
 export const NOT_FOUND = 'not found';
@@ -176,7 +176,7 @@ function read(text: string, status: number, machine: string, exact: boolean): un
   throw new BeltError('engine', `Docker on ${machine} reported: ${typeof message === 'string' ? message : status}`, {
     machine,
     reason: REASONS.find(([, pattern]) => pattern.test(String(message)))?.[0],
-    // Not a manager of Docker's, or one without a leader at the moment.
+    // The engine is not a Swarm manager, or currently has no leader.
     retryable: status >= 500,
   });
 }

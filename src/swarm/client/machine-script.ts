@@ -1,4 +1,4 @@
-/** Scripts that are run as root on a machine, over SSH, with an end that is enforced. */
+/** Runs scripts as root on a machine over SSH, with a timeout. */
 import { asRoot } from '../../bootstrap/login.ts';
 import { within } from '../../concurrency/clock.ts';
 import { BeltError, type HintInput } from '../../errors.ts';
@@ -7,14 +7,14 @@ import type { SwarmAccess } from './operations.ts';
 
 export interface ScriptWish {
   readonly script: string;
-  /** Longest time, ms. */
+  /** The timeout in ms. */
   readonly ms: number;
   /** The action, for the error message: `upgrade Docker Engine`. */
   readonly action: string;
   readonly hint: HintInput;
 }
 
-/** What the script prints. Throws `remote_command` with the end of what it says of its failure. */
+/** Returns the script's stdout. Throws `remote_command` with the last lines of stderr. */
 export async function runScript(
   { connections, signal: stop }: Pick<SwarmAccess, 'connections' | 'signal'>,
   machine: Machine,
@@ -31,5 +31,5 @@ export async function runScript(
   });
 }
 
-/** Restarts a machine a moment after the script has ended: for hosts whose switch belt does not have. */
+/** Reboots a machine just after the script exits. For hosts whose power belt cannot control. */
 export const REBOOT = '(sleep 1; systemctl reboot || reboot) </dev/null >/dev/null 2>&1 &';

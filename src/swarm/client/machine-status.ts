@@ -1,4 +1,4 @@
-/** Who the machines are by our own record and by the cluster's list, before anything is signed for them. */
+/** Looks up machines in the local cache and the cluster's lists, before certificates are signed for them. */
 import type { Standing } from '../../bootstrap/standing.ts';
 import { failureIn } from '../../errors.ts';
 import type { CallResult } from '../../swarm-agent/protocol/calls.ts';
@@ -30,7 +30,7 @@ export async function askStandings(swarm: Swarm, looked: boolean): Promise<(mach
   });
 }
 
-/** Null where no quorum says. */
+/** Returns null if no quorum is available. */
 async function listsOf(swarm: Swarm): Promise<Lists | null> {
   try {
     if (!(await swarm.formed())) return null;

@@ -1,4 +1,4 @@
-/** Agents' addresses as one machine dials them: what an operator dials is not what a neighbour may. */
+/** Maps agent addresses for connections between machines, which may not be allowed to use an operator's addresses. */
 import { joinHostPort, splitHostPort } from '../../net/addresses.ts';
 import { type Peerings, placeOf } from '../../planning/network/place.ts';
 import { operatorAddress, reach } from '../../planning/network/reach.ts';

@@ -1,4 +1,4 @@
-/** Certificates that the operator's CA has signed are told to the cluster, where it can be asked. */
+/** Records locally signed certificates in the cluster, if the cluster is reachable. */
 import { isBeltError } from '../../errors.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import type { Swarm } from './swarm.ts';
@@ -6,7 +6,7 @@ import type { Swarm } from './swarm.ts';
 export interface Asking {
   readonly swarm: Swarm;
   readonly signal: AbortSignal;
-  /** Calls at once. */
+  /** The maximum number of concurrent calls. */
   readonly limit: number;
 }
 

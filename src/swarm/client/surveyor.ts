@@ -13,12 +13,12 @@ import { isCallersOwn } from '../../certs/profiles.ts';
 export interface SurveyorOptions {
   readonly cache: AgentCache;
   readonly machines: ReadonlyMap<string, Machine>;
-  /** Asked first where no manager is known. */
+  /** The machine to query first if no manager is known. */
   readonly active: string | null;
-  /** Machines that belt has been on: asked after it where the book of agents is lost. */
+  /** The machines that belt has connected to. They are queried next if the agent cache is lost. */
   readonly met: readonly string[];
   readonly signal: AbortSignal;
-  /** Told of managers that are passed over for their certificates. */
+  /** Receives warnings about managers that are skipped because of their certificates. */
   readonly warn: (message: string) => void;
   /** Reach a manager where the other managers list it, if it does not answer at its recorded address. */
   readonly followsManagers?: boolean | undefined;
@@ -26,11 +26,11 @@ export interface SurveyorOptions {
   readonly idle?: AgentClientOptions['idle'];
 }
 
-/** How long a manager may take to say how it is where others do, ms. */
+/** The timeout for a manager's health response when others have answered, in ms. */
 const HEALTH_MS = 1000;
 /** The timeout when too few have answered, ms. A busy manager reported as lost could prompt a needless rebuild. */
 const BUSY_MS = 3000;
-/** Machines asked who manages the cluster, where no manager is known, and how many at once. */
+/** How many machines are asked for the managers if none is known, and how many concurrently. */
 const SEARCH = { machines: 200, atOnce: 20 } as const;
 
 export class Surveyor {
@@ -41,9 +41,9 @@ export class Surveyor {
   #census: Promise<Survey> | null = null;
   #revocations: Promise<boolean> | null = null;
   readonly #warned = new Set<string>();
-  /** Whether the engines meet over a mesh, by the manager that says so. */
+  /** Whether the engines use a mesh, by reporting manager. */
   readonly #meshes = new Map<string, boolean>();
-  /** Managers that have begun and written nothing yet: there is no swarm before they do. */
+  /** Managers that have started but written nothing yet. The swarm does not exist until they do. */
   readonly #blank = new Set<string>();
 
   /** The addresses of the nodes that were found to differ from their records, by name. */
@@ -57,13 +57,13 @@ export class Surveyor {
     this.#endpoint = endpoint;
   }
 
-  /** Enough to work with. Asked once and kept, as one command is one moment. */
+  /** Surveys enough managers to proceed. The result is cached, so that one command works from one snapshot. */
   survey(): Promise<Survey> {
     this.#survey ??= this.#census ?? this.#ask('enough');
     return this.#survey;
   }
 
-  /** When each has answered or had its time. */
+  /** Surveys all managers, and waits until each has answered or timed out. */
   census(): Promise<Survey> {
     this.#census ??= this.#ask('all');
     return this.#census;
@@ -76,14 +76,14 @@ export class Surveyor {
     return this.census();
   }
 
-  /** The next one is asked for anew. */
+  /** Discards the cached survey and census. */
   forget(): void {
     this.#survey = null;
     this.#census = null;
     this.#client.dropOthersThanManagers();
   }
 
-  /** Hears anew what is revoked, where the managers have their quorum. */
+  /** Refreshes the revocation list if the managers have quorum. */
   async learnRevoked(): Promise<void> {
     this.#options.idle?.clear();
     this.#revocations = null;
@@ -91,7 +91,7 @@ export class Surveyor {
     if (hasQuorum(survey)) await this.#learnRevoked(survey);
   }
 
-  /** The managers of a survey that answered, the leader first: each must be that node, and a manager. */
+  /** Returns the reachable managers, the leader first. Each endpoint requires that node's manager certificate. */
   managersOf({ reachable, leader, voters }: Survey): AgentEndpoint[] {
     const ids = new Map(voters.map(({ name, id }) => [name, id]));
     return [...reachable]
@@ -99,7 +99,7 @@ export class Surveyor {
       .map((name) => ({ ...this.#endpoint(name), nodeId: ids.get(name), role: 'manager' as const }));
   }
 
-  /** True where certificates are revoked that were not known to be. Asked once a command; what fails is no news. */
+  /** Fetches revocations once per command. Returns true if any are new, and false otherwise or on failure. */
   #learnRevoked(survey: Survey): Promise<boolean> {
     const { cache, idle } = this.#options;
     this.#revocations ??= this.#client
@@ -124,7 +124,7 @@ export class Surveyor {
     return this.#client.call(this.#endpoint(name), call, {}, { signal: this.#options.signal, timeoutMs });
   }
 
-  /** The health of machines, null for those that do not answer; many at once. */
+  /** Queries the machines' health concurrently. `health` is null for an unreachable machine. */
   async healths(names: readonly string[], timeoutMs: number = HEALTH_MS): Promise<Answer[]> {
     const { signal } = this.#options;
     const outcomes = await runAll(names, (name) => this.#node(name, 'node.health', timeoutMs), {
@@ -139,7 +139,7 @@ export class Surveyor {
     );
   }
 
-  /** What a machine says of itself, but for what its certificate says: that is what counts. */
+  /** Overrides a machine's self-reported identity with the one in its certificate, which is authoritative. */
   #vouched(machine: string, health: Health): Health {
     const identity = this.#client.identityOf(this.#endpoint(machine));
     const role = identity === null || isCallersOwn(identity.role) ? 'machine' : identity.role;
@@ -158,7 +158,7 @@ export class Surveyor {
     const asked = await this.#askKnown(known, until);
     const isAnybodyThere = asked.reachable.length + asked.wrong.length > 0 || known.length === 0;
     const survey = isAnybodyThere ? asked : ((await this.#successors(known, until)) ?? asked);
-    // A certificate that is wrong is no manager that is down: it is heard of, and the others go on without it.
+    // An invalid certificate does not mean that the manager is down. Report it, and continue with the other managers.
     if (survey.reachable.length === 0 && survey.wrong[0] !== undefined) throw survey.wrong[0];
     for (const error of survey.wrong) this.#warnOnce(error.message);
     if (this.#options.idle?.knowsRevocations === true) this.#revocations ??= Promise.resolve(false);
@@ -264,7 +264,7 @@ export class Surveyor {
     }
   }
 
-  /** The remembered managers, else those that machines name. */
+  /** Returns the cached managers, or else those that machines report. */
   #knownManagers(): Promise<readonly KnownManager[]> {
     const { managers } = this.#options.cache;
     return managers.length > 0 ? Promise.resolve(managers) : this.#namedBy(SEARCH.machines);
@@ -280,11 +280,11 @@ export class Surveyor {
     this.#warnOnce(
       `None of the previously known managers is still a manager. Using ${names}, which report that they now manage the swarm.`,
     );
-    // No manager that was believed before has named them: no secret goes there.
+    // No previously trusted manager has listed these managers, so they must receive no secrets.
     return { ...survey, agreed: false };
   }
 
-  /** The managers that the active machine or any other names, of so many at most. */
+  /** Returns the managers that the active machine or other machines report. Queries at most `most` machines. */
   async #namedBy(most: number): Promise<readonly KnownManager[]> {
     const { machines, active, met } = this.#options;
     const { bootstrapped } = this.#options.cache;
@@ -299,11 +299,11 @@ export class Surveyor {
         signal: this.#options.signal,
         nameOf: (name) => name,
       });
-      // Each names the managers it knows; who these are is shown by their certificates, and by what most of them say.
+      // Each machine lists the managers that it knows. Their certificates and their majority confirm who they are.
       const named = new Map(
         outcomes.flatMap((outcome) => {
           if (!outcome.ok) return [];
-          // One whose first write is still to come knows itself by its id alone.
+          // A manager that has not written anything yet knows only its own ID, not its name.
           const own = this.#client.identityOf(this.#endpoint(outcome.name))?.name;
           return outcome.value.managers.map(
             (manager) => [manager.id, manager.id === own ? { ...manager, name: outcome.name } : manager] as const,
@@ -316,6 +316,6 @@ export class Surveyor {
   }
 }
 
-/** No health; where certificates are why, the machine is up all the same. */
+/** Returns an answer without health. A certificate error is kept, because it shows that the machine is up. */
 const silence = (machine: string, error: unknown): Answer =>
   isBeltError(error, 'certificate') ? { machine, health: null, wrong: error } : { machine, health: null };

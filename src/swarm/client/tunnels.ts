@@ -1,4 +1,4 @@
-/** Ways to agents whose own port does not answer this computer: a port here that leads there, over SSH for one. */
+/** Tunnels to agents that this computer cannot reach directly: local ports that are forwarded, for example over SSH. */
 
 export interface Detour {
   /** `host:port`. */
@@ -9,12 +9,12 @@ export interface Detour {
 export class Detours {
   readonly #ways = new Map<string, Detour>();
 
-  /** Where calls to the machine's agent go instead, `host:port`. */
+  /** Returns the `host:port` of the tunnel to the machine's agent, if there is one. */
   addressTo(machine: string): string | undefined {
     return this.#ways.get(machine)?.address;
   }
 
-  /** From now on calls go to the machine's agent by `way`, until {@link close} or what is returned. */
+  /** Routes calls to the machine's agent through `way`, until {@link close} or the returned function is called. */
   open(machine: string, way: Detour): () => void {
     this.#ways.get(machine)?.close();
     this.#ways.set(machine, way);

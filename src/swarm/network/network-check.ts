@@ -1,4 +1,4 @@
-/** Tries planned paths from the machines themselves, and counts at the other end what arrives. */
+/** Probes the planned routes from the machines themselves, and counts the packets that reach each destination. */
 import type { Outcome as Settled } from '../../errors.ts';
 import { asSent, type Counted, diagnoseProbe, type Probe, type Verdict } from '../../planning/network/probes.ts';
 import { runAll } from '../../concurrency/run-all.ts';
@@ -12,17 +12,17 @@ export interface Tried {
 
 export interface CheckReport {
   readonly tried: readonly Tried[];
-  /** Machines whose agent did not answer, with why. */
+  /** Machines whose agent is unreachable, with the reason. */
   readonly silent: readonly { readonly name: string; readonly why: string }[];
-  /** Machines that cannot count what arrives, with why. */
+  /** Machines that cannot count incoming packets, with the reason. */
   readonly uncounted: readonly { readonly name: string; readonly why: string }[];
 }
 
-/** Agents asked at once, and how long one may try, ms: hundreds of attempts of 4 s, 256 at once. */
+/** How many agents are called concurrently, and each one's timeout in ms for hundreds of 4 s probes, 256 at a time. */
 const LIMIT = 100;
 const TRY_MS = 25_000;
 
-/** What seems closed to datagrams is tried once more: one that is lost on the way looks like one that is dropped. */
+/** Runs the probes. Retries failed UDP probes once, because a lost datagram looks the same as a blocked one. */
 export async function checkNetwork(
   swarm: Pick<Swarm, 'node'>,
   trials: readonly Probe[],
@@ -100,7 +100,7 @@ async function tryOnce(
 
 export const protocolOf = ({ kind }: Pick<Probe, 'kind'>): 'tcp' | 'udp' => (kind === 'udp' ? 'udp' : 'tcp');
 
-/** Collects the counts of those that count; null for what was not counted. */
+/** Collects the packet counts. The returned lookup gives null for a probe that was not counted. */
 async function countsOf(
   swarm: Pick<Swarm, 'node'>,
   watched: readonly Settled<string | null>[],

@@ -1,4 +1,4 @@
-/** Addresses that belt chooses for a swarm, the mesh's and the overlay networks', so that they meet no others. */
+/** Chooses subnets for the mesh and for overlay networks that overlap no existing network. */
 import * as v from 'valibot';
 
 import { BeltError, isBeltError, cmd } from '../../errors.ts';
@@ -11,14 +11,14 @@ import type { CallResult } from '../../swarm-agent/protocol/calls.ts';
 import type { Swarm } from '../client/swarm.ts';
 import type { SwarmAccess } from '../client/operations.ts';
 
-/** How long an agent may take to tell its routes, ms; one that does not is known by its address. */
+/** The timeout for reading an agent's routes, in ms. Only the address of an unreachable agent is considered. */
 const ASK_MS = 5_000;
 
-/** What the first manager makes the swarm with. */
+/** The subnets with which the first manager creates the swarm. */
 export interface Blocks {
-  /** For overlay networks; empty where Docker's own choice, or the configuration's, serves. */
+  /** The address pools for overlay networks. Empty if Docker's default or the configured pools are suitable. */
   readonly pools: string[];
-  /** For the mesh; undefined where the engines meet without one. */
+  /** The mesh subnet. Undefined without a mesh. */
   readonly mesh: string | undefined;
 }
 
@@ -44,13 +44,13 @@ export async function chooseBlocks({
   return { pools: pool === null ? [] : [pool], mesh };
 }
 
-/** As {@link chooseBlocks}, for a swarm that is there: the block of a mesh for it. */
+/** Like {@link chooseBlocks}, but chooses a mesh subnet for an existing swarm. */
 export async function chooseMesh(access: Pick<SwarmAccess, 'swarm' | 'cluster' | 'signal' | 'limit'>): Promise<string> {
   const { swarm, cluster } = access;
   const said = await askRoutes(access);
   const { used, pools } = await readSwarmBlocks(swarm, undefined, null);
   const taken = [...said.flatMap((one) => (one.ok ? one.value : [])), ...used.map(({ block }) => block)];
-  // Docker's own pool is all of 10.0.0.0/8, of which it gives out the lowest networks first.
+  // Docker's default pool is all of 10.0.0.0/8, from which it allocates the lowest subnets first.
   const mesh = chooseMeshSubnet(cluster.id, [...taken, ...pools]) ?? chooseMeshSubnet(cluster.id, taken);
   if (mesh !== null) return mesh;
   throw new BeltError('config', "No free subnet for the mesh: the machines' routes overlap every candidate", {
@@ -58,13 +58,13 @@ export async function chooseMesh(access: Pick<SwarmAccess, 'swarm' | 'cluster' |
   });
 }
 
-/** What each machine that has an agent has routes to; one that does not answer is left out by its outcome. */
+/** Reads the routes of every machine with an agent. An unreachable machine has a failed outcome. */
 function askRoutes({ swarm, signal, limit }: Pick<SwarmAccess, 'swarm' | 'signal' | 'limit'>) {
   const options = { limit, signal, nameOf: (name: string) => name };
   return runAll(swarm.cache.bootstrapped, (name) => takenOn(swarm, name, OWN.mesh), options);
 }
 
-/** A pool is written with the size of its networks: `10.210.0.0/16 26`. */
+/** Strips the subnet size from a pool such as `10.210.0.0/16 26`. */
 const blockOfPool = (pool: string): string => pool.split(' ')[0] ?? '';
 
 function refuseMet(pools: readonly string[], machine: string, routes: readonly string[]): void {
@@ -78,18 +78,20 @@ function refuseMet(pools: readonly string[], machine: string, routes: readonly s
   }
 }
 
-/** A block of addresses that the swarm has given out, and to what. */
+/** A subnet that the swarm has allocated, and its user. */
 export interface UsedBlock {
   readonly block: string;
   readonly by: string;
 }
 
-/** Addresses inside the swarm: a machine that has routes of its own to them would have containers miss either side. */
+/**
+ * The swarm's internal subnets. With an overlapping host route, containers could only reach one of the two networks.
+ */
 export interface SwarmBlocks {
   readonly used: readonly UsedBlock[];
-  /** Where Docker takes those of later overlay networks from. */
+  /** The pools from which Docker allocates future overlay networks. */
   readonly pools: readonly string[];
-  /** Routes that a manager has too: the swarm lives with them, and a joiner is no worse. */
+  /** Routes that a manager has too. The swarm already tolerates these, so a joining machine may have them. */
   readonly usual: readonly string[];
 }
 
@@ -159,7 +161,7 @@ export async function checkRoutes(
   });
 }
 
-/** Throws `refused` where what the machine sends to a manager would stay on a bridge of its own. */
+/** Throws `refused` if a local Docker bridge would capture the machine's traffic to a manager. */
 function refuseHidden(name: string, said: CallResult<'node.network'>, managers: readonly string[]): void {
   for (const bridge of said.interfaces.filter((one) => BRIDGE.test(one.name))) {
     const manager = managers.map(hostOf).find((host) => meet(host, blockOf(bridge)));
@@ -183,14 +185,14 @@ function meet(a: string, b: string): boolean {
   return one !== null && other !== null && overlaps(one, other);
 }
 
-/** Docker's bridges. One that a host's administrator has made, as `br-lan`, leads outside. */
+/** Docker's bridges. An administrator's bridge, such as `br-lan`, leads to an external network. */
 const BRIDGE = /^(docker0|docker_gwbridge|br-[0-9a-f]{12})$/;
 /** Interfaces that lead to nothing outside their machine. */
 const OWN = { mesh: /^belt0$/, docker: new RegExp(`${BRIDGE.source}|^(belt0$|veth)`) } as const;
-/** Its rules in the host's firewall let nothing from there in by another interface. */
+/** Tailscale's range. Its host firewall rules drop traffic from this range on every other interface. */
 const TAILSCALES = '100.64.0.0/10';
 
-/** Blocks that a machine has routes to or addresses in, but for what its `own` interfaces lead to. */
+/** Returns the subnets in which a machine has routes or addresses, except those of the interfaces that match `own`. */
 async function takenOn(swarm: Pick<Swarm, 'node'>, name: string, own: RegExp): Promise<string[]> {
   return takenIn(await networkOf(swarm, name), own);
 }

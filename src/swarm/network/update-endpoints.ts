@@ -13,16 +13,16 @@ import type { Report } from '../../machines/progress.ts';
 import type { SwarmAccess } from '../client/operations.ts';
 import { hasQuorum } from '../client/survey.ts';
 
-/** How long the managers may take to find each other at new addresses, ms, and how often they are looked for. */
+/** How long the managers may take to reconnect at their new addresses, and the poll interval, in ms. */
 const QUORUM = { forMs: 30_000, everyMs: 500 } as const;
-/** How long a machine may take to let us in over SSH, ms: it runs, or it is passed over. */
+/** The SSH login timeout in ms. A machine that is not already running is skipped. */
 const SSH_MS = 5_000;
-/** How often an agent is looked for that does not listen yet, ms. */
+/** The poll interval for an agent that is not listening yet, in ms. */
 const AGENT_LOOK_MS = 500;
 /** Nodes whose addresses the leader compares at once. */
 const PLACES_AT_ONCE = 32;
 
-/** Outcomes in the machines' order. `bootMs`: how long a machine may take to let us in over SSH. */
+/** Sends the current addresses to each agent. Returns outcomes in input order. `bootMs` is the SSH login timeout. */
 export function tellEndpoints(
   access: SwarmAccess,
   machines: readonly Machine[],
@@ -78,7 +78,7 @@ async function tellBySsh(
   if (!changed && !swarm.cache.managers.some(({ name }) => name === machine.name)) endDetour();
 }
 
-/** Throws `no_quorum` where the managers do not find each other in time. */
+/** Waits for a leader. Throws `no_quorum` if the managers do not reconnect in time. */
 async function awaitLeader({ swarm, signal }: SwarmAccess): Promise<void> {
   const findLeader = async (): Promise<string | null> => {
     swarm.forgetSurvey();
@@ -91,7 +91,7 @@ async function awaitLeader({ swarm, signal }: SwarmAccess): Promise<void> {
     });
 }
 
-/** Waits for the managers' quorum, then has the places of nodes written down. The names of those that moved. */
+/** Waits for quorum, then records the nodes' addresses. Returns the names of the nodes whose addresses changed. */
 export async function writeDownPlaces(access: SwarmAccess, machines: readonly Machine[]): Promise<string[]> {
   const { swarm } = access;
   await awaitLeader(access);
@@ -102,7 +102,7 @@ export async function writeDownPlaces(access: SwarmAccess, machines: readonly Ma
     const address = agentAddress(machine);
     const { changed } = await swarm.cluster('nodes.place', { node, address, publicIpv4, privateIpv4, network });
     if (!changed && address === known.get(node)) return [];
-    // Its certificate names the addresses that docker's client checks.
+    // The node's certificate lists its addresses, which the docker client verifies.
     await swarm.node(node, 'node.renew', {}).catch(() => undefined);
     return [node];
   };

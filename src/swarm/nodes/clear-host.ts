@@ -1,4 +1,4 @@
-/** A host that belt did not make is as it was before: nothing of belt is left on it, and what it runs goes on. */
+/** Uninstalls belt completely from a host that belt did not create. The host's own workloads keep running. */
 import { asRoot } from '../../bootstrap/login.ts';
 import { withoutOurs } from '../../bootstrap/own-config.ts';
 import { runAll } from '../../concurrency/run-all.ts';
@@ -8,17 +8,17 @@ import { LEAD_IN, pastLeadIn } from '../../quote.ts';
 import { renderShell } from '../../files/template.ts';
 import type { SwarmAccess } from '../client/operations.ts';
 
-/** How long a host may take to let us in, and for all of it, ms. */
+/** The timeouts for leaving the swarm, for the SSH login and for the uninstall scripts, in ms. */
 const PACE = { forget: 15_000, reach: 10_000, clear: 120_000 } as const;
 
-/** Outcomes in the hosts' order. A host that is a node still forgets the swarm first. */
+/** Uninstalls belt and returns outcomes in input order. A host that is still a node leaves the swarm first. */
 export function takeBeltAway(access: SwarmAccess, hosts: readonly Machine[]): Promise<Outcome[]> {
   const { limit, signal } = access;
   return runAll(hosts, (host) => clearHost(access, host), { limit, signal, nameOf: ({ name }) => name });
 }
 
 async function clearHost({ connections, signal, swarm }: SwarmAccess, host: Machine): Promise<void> {
-  // An agent that does not answer cannot take its engine out of the swarm: the script does.
+  // If the agent is unreachable, the script removes the engine from the swarm instead.
   await swarm.forget(host.name, { timeoutMs: PACE.forget }).catch(() => undefined);
   await using connection = await connections.connect(host, signal, PACE.reach);
   const run = (script: string, stdin = ''): Promise<{ code: number | null; stdout: string; stderr: string }> =>
@@ -28,7 +28,7 @@ async function clearHost({ connections, signal, swarm }: SwarmAccess, host: Mach
       timeoutMs: PACE.clear,
     });
   const { stdout } = await run(renderShell('bootstrap/own-config.sh'));
-  // The login's profile may have printed before.
+  // The login profile may have printed other lines first.
   const [now = '', before = '', ours = ''] = stdout
     .split('\n')
     .slice(-4)

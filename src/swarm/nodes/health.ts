@@ -1,4 +1,4 @@
-/** Whether nodes are what they were before something was done to them: in both planes, and for a while. */
+/** Checks that nodes are healthy after a change, in both belt's state and Docker's Swarm state, and stay healthy. */
 import { interruption, type Pace, realPace } from '../../concurrency/clock.ts';
 import { BeltError, isBeltError, cmd } from '../../errors.ts';
 import { compressNames } from '../../range/compress.ts';
@@ -15,7 +15,7 @@ type Ignored = ReadonlyMap<string, ReadonlySet<string>>;
 
 const WORDS = { active: 'active', pause: 'paused', drain: 'drained' } as const;
 
-/** What is wrong with a node, in a few words; null where nothing is. Pure. `work`: null where it has no engine. */
+/** Describes a node's problem briefly, or returns null if it is healthy. `work` is null without an engine. Pure. */
 export function ailment(
   name: string,
   rows: readonly NodeRow[],
@@ -46,7 +46,7 @@ export function ailment(
   return `has no running task of global service ${lacking.name}${cause}`;
 }
 
-/** A global service has a task on each node that takes one. */
+/** Whether a global service has no running task on a node that is eligible for one. */
 export function lacksTask(service: Service, id: string, { nodes, tasks }: Workload): boolean {
   const node = nodes.find((one) => one.id === id);
   if (service.mode !== 'global' || node === undefined || whyUnschedulable(service, node, []) !== null) return false;
@@ -54,7 +54,7 @@ export function lacksTask(service: Service, id: string, { nodes, tasks }: Worklo
 }
 
 export interface HealthOptions {
-  /** How long nothing may be wrong before they count as healthy, and how long all of it may take, ms. */
+  /** How long the nodes must stay healthy, and the overall timeout, in ms. */
   readonly healthyForMs: number;
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
@@ -64,7 +64,7 @@ export interface HealthOptions {
 
 const LOOK_MS = 500;
 
-/** Ends when nothing has been wrong with any of the nodes for a while. Rejects with `timeout` and what is wrong. */
+/** Waits until all the nodes have been healthy for `healthyForMs`. Rejects with `timeout` and the current problem. */
 export async function awaitHealthy(
   swarm: Pick<Swarm, 'cluster' | 'engine' | 'forgetSurvey'>,
   names: readonly string[],
@@ -89,7 +89,7 @@ export async function awaitHealthy(
   }
 }
 
-/** `mg1 is not a manager yet`; null where all are well. Not known while managers elect a leader. */
+/** Returns a problem such as `mg1 is not a manager yet`, or null. During an election, returns the call's error. */
 async function look(
   swarm: Pick<Swarm, 'cluster' | 'engine' | 'forgetSurvey'>,
   names: readonly string[],

@@ -1,4 +1,4 @@
-/** Where the machines there are, the agents' nodes and Docker's nodes do not agree, each with its way out. Pure. */
+/** Finds mismatches between the machines, belt's nodes and Docker's nodes, each with a suggested fix. Pure. */
 import type { DockerNode } from '../../planning/tasks/workload.ts';
 import type { NodeRow } from '../client/nodes.ts';
 
@@ -12,22 +12,22 @@ export interface Discord {
     | 'silent node'
     | 'silent swarm';
   readonly name: string;
-  /** A node's id, or Docker's. */
+  /** belt's or Docker's node ID. */
   readonly id: string | null;
   readonly next: string;
-  /** What mends it and costs nothing: the node is taken out, or Docker's entry for an engine that is gone. */
+  /** The safe automatic fix: remove the node, or remove Docker's entry for an engine that is gone. */
   readonly mend?: 'forget' | 'drop';
 }
 
 export interface Lists {
-  /** Names of the machines that the clouds and the user's own lists have. */
+  /** The names of the machines that the clouds or the user list. */
   readonly machines: ReadonlySet<string>;
   readonly nodes: readonly NodeRow[];
-  /** Null where no node has an engine. */
+  /** Null if no node has an engine. */
   readonly docker: readonly DockerNode[] | null;
-  /** Machines whose agents say that they are nodes, and that the swarm does not list. */
+  /** Machines whose agents report that they are nodes, but that the swarm does not list. */
   readonly lost: readonly string[];
-  /** Why machines that run are no nodes that live, as far as can be seen from here, with what to do, by name. */
+  /** The likely cause and fix for each running machine whose node is unreachable, by name. */
   readonly silent: ReadonlyMap<string, string>;
 }
 
@@ -72,7 +72,7 @@ function discordOf(
     const next = role === 'manager' ? `belt swarm remove ${name} --promote auto` : `belt swarm remove ${name}`;
     return [{ finding: 'node without machine', name, id, next, mend: 'forget' }];
   }
-  // What is on its way, or down, says nothing of what it will be.
+  // The final state of a node that is changing its role or is down cannot be judged.
   if (docker === null || engine === 'none' || becoming !== null || status !== 'ready') return [];
   const other = docker.get(dockerId ?? '');
   if (other?.ready !== true)

@@ -1,4 +1,4 @@
-/** The swarm as planners see it: both planes in one list. */
+/** Combines belt's state and Docker's Swarm state into the planners' view of the nodes. */
 import { type Pace, realPace } from '../../concurrency/clock.ts';
 import type { Fleet, FleetMember } from '../../planning/steps/fleet.ts';
 import { evictedByRole } from '../../planning/tasks/eviction.ts';
@@ -16,11 +16,11 @@ const REGISTER_MS = 35_000;
 export interface FleetView {
   readonly fleet: Fleet;
   readonly rows: readonly NodeRow[];
-  /** Null where no node has an engine in Docker's swarm. */
+  /** Null if no node has an engine in Docker's swarm. */
   readonly work: Workload | null;
 }
 
-/** A node is alive where its agent answers and Docker reaches its engine: a node must be there in both planes. */
+/** Reads the fleet. A node is alive only if both its agent and its Docker node are reachable. */
 export async function readFleet(
   swarm: Pick<Swarm, 'cluster' | 'engine' | 'census'>,
   pace: Pace = realPace,
@@ -39,7 +39,7 @@ export async function readFleet(
     evicts: evicted?.get(row.dockerId ?? '')?.map(({ name }) => name),
   });
   const voters = new Set(survey.voters.map(({ name }) => name));
-  // A manager without an engine could not take the place of one in Docker's own quorum.
+  // A node without an engine cannot replace a manager in Docker's quorum.
   const wantsEngine = rows.some(({ name, engine }) => voters.has(name) && engine === 'docker');
   return {
     rows,

@@ -1,10 +1,10 @@
-/** A swarm whose managers were all removed: it is told of, and another takes its place when that is asked for. */
+/** Detects a swarm whose managers were all removed, and resets it on request so that a new swarm can be created. */
 import { BeltError, isBeltError, cmd } from '../../errors.ts';
 import { compressNames } from '../../range/compress.ts';
 import { isLost } from '../client/survey.ts';
 import type { Swarm } from '../client/swarm.ts';
 
-/** Whether the swarm that this command asks for is lost. */
+/** Whether the swarm that this command targets is lost. */
 export async function lostFor(swarm: Swarm): Promise<boolean> {
   return isLost(await swarm.census(), swarm.isThere);
 }

@@ -1,4 +1,4 @@
-/** Operations on a swarm as steps that can be printed, made from what was seen before anything is done. Pure. */
+/** Builds printable plans for swarm operations from the state observed before any change. Pure. */
 import type { ManagersBefore } from '../../planning/steps/check.ts';
 import { StepList, type Step } from '../../planning/steps/step.ts';
 import { lossOrder, quorumOf } from '../../planning/topology/quorum.ts';
@@ -20,13 +20,13 @@ export function managersOf({ voters, reachable, leader }: Seen): ManagersBefore 
 }
 
 export interface FormWish {
-  /** Machines that hold what is left of a swarm whose managers are all gone. */
+  /** Machines with leftover state from a swarm whose managers are all gone. */
   readonly leaving: readonly string[];
-  /** Managers give up their containers when all are there. */
+  /** Whether to drain the managers once all have joined. */
   readonly drains: boolean;
 }
 
-/** `belt swarm form`: an agent everywhere, the first manager, then the others. */
+/** `belt swarm form`: bootstraps all machines, creates the first manager, then joins the others. */
 export function formSteps({ managers, first, begun }: FormPlan, seen: Seen, { leaving, drains }: FormWish): Step[] {
   const voting = new Set(namesOf(seen.voters));
   const others = namesOf(managers).filter((name) => name !== first.name);
@@ -45,14 +45,14 @@ export function formSteps({ managers, first, begun }: FormPlan, seen: Seen, { le
 
 export interface JoinWish {
   readonly names: readonly string[];
-  /** Those of them that are bootstrapped first. */
+  /** The machines that must be bootstrapped first. */
   readonly bare: readonly string[];
   readonly role: 'manager' | 'worker';
-  /** Managers that give up their containers first. */
+  /** The managers to drain first. */
   readonly drains: readonly string[];
-  /** The node that is dead or gone, whose address in the mesh the one machine takes over. */
+  /** A dead or removed node whose mesh address the single joining machine takes over. */
   readonly heirOf?: string | undefined;
-  /** Why they join, for the journal. */
+  /** The reason for the join, for the journal. */
   readonly why?: string | undefined;
 }
 
@@ -66,11 +66,11 @@ export function joinSteps({ names, bare, role, drains, heirOf, why }: JoinWish, 
     .add('join', names, why ?? `as ${role}s`, { as: role, gains: role === 'manager' ? names : [] }).steps;
 }
 
-/** What is done before and after nodes or machines are taken away. */
+/** The extra steps before and after nodes or machines are removed. */
 export interface Around {
-  /** Nodes whose work moves first. */
+  /** The nodes to drain first. */
   readonly drained: readonly string[];
-  /** Hosts that belt did not make, and leaves without an agent. */
+  /** Hosts that belt did not create, from which the agent is uninstalled. */
   readonly cleared: readonly string[];
 }
 
@@ -97,21 +97,21 @@ export function leaveSteps(names: readonly string[], seen: Seen, { drained, clea
   return list.add('clear', cleared, CLEARED).steps;
 }
 
-/** Workers, managers that do not answer, the others, the leader. */
+/** Order: workers, unreachable managers, other managers, then the leader. */
 function leaveOrder(names: readonly string[], { voters, reachable, leader }: Seen): string[] {
   const ordered = lossOrder({ voters: namesOf(voters), reachable, losing: names });
   return [...ordered.filter((name) => name !== leader), ...ordered.filter((name) => name === leader)];
 }
 
-/** Who becomes a manager in place of the lost ones. */
+/** The replacements for lost managers. */
 export interface Heirs {
-  /** Machines that are there. */
+  /** Existing machines. */
   readonly heirs: readonly string[];
-  /** Machines that are made for it, when the survivor has gone on: that may take minutes, or fail. */
+  /** Machines to create. That happens after the survivor has recovered, because it can take minutes or fail. */
   readonly made: readonly string[];
 }
 
-/** `belt swarm rebuild`; empty where nothing is amiss. */
+/** `belt swarm rebuild`. Empty if there is nothing to repair. */
 export function rebuildSteps(plan: RebuildPlan, { heirs, made }: Heirs, seen: Seen): Step[] {
   const { survivor, rejoin, gone } = plan;
   if (!plan.reform && [rejoin, gone, heirs, made].every(({ length }) => length === 0)) return [];
@@ -139,17 +139,17 @@ export function rebuildSteps(plan: RebuildPlan, { heirs, made }: Heirs, seen: Se
     .add('join', made, instead, { as: 'manager', gains: made }).steps;
 }
 
-/** What `belt rm` takes away, by name. */
+/** The names that `belt rm` removes. */
 export interface Removed {
   /** Machines that are destroyed. */
   readonly destroyed: readonly string[];
-  /** Hosts that belt did not make. */
+  /** Hosts that belt did not create. */
   readonly kept: readonly string[];
-  /** Those of both that are nodes of a swarm. */
+  /** The swarm nodes among both lists. */
   readonly nodes: readonly string[];
 }
 
-/** `belt rm`: machines are destroyed, or only forgotten where belt did not make them; then the swarm forgets nodes. */
+/** `belt rm`: destroys machines, or only forgets those that belt did not create. Then removes their nodes. */
 export function removeSteps({ destroyed, kept, nodes }: Removed, seen: Seen, { drained, cleared }: Around): Step[] {
   const gone = nodes.filter((name) => destroyed.includes(name));
   return begin(seen)
@@ -169,11 +169,11 @@ export function rotateSteps(nodes: readonly string[], seen: Seen): Step[] {
 }
 
 export interface RestoreWish {
-  /** Nodes that the backup knows, or the managers that a run before this one has restored, by name with their ids. */
+  /** Node IDs by name, from the backup or from the managers that an earlier run restored. */
   readonly known: ReadonlyMap<string, string>;
-  /** Docker's half comes back too. */
+  /** Whether Docker's Swarm state is restored too. */
   readonly services: boolean;
-  /** Machines that are made first. */
+  /** The machines to create first. */
   readonly made: readonly string[];
   /** Workers whose machines are new. */
   readonly bare: readonly string[];
