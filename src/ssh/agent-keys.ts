@@ -1,4 +1,4 @@
-/** The user's own keys for a login, an ssh-agent's and those in files, in the order in which ssh offers them. */
+/** The user's SSH keys from ssh-agent and from files, in the order in which ssh offers them. */
 import { readFileSync } from 'node:fs';
 import ssh2, { type IdentityCallback, type ParsedKey, type SignCallback, type SigningRequestOptions } from 'ssh2';
 
@@ -7,20 +7,20 @@ import { hostKeyOf, parseHostKey } from './host-key.ts';
 
 /** Which keys a login may use. */
 export interface KeySources {
-  /** The socket of an ssh-agent; null: none is asked. */
+  /** The ssh-agent socket. Null disables the agent. */
   readonly agent: string | null;
-  /** Private keys, or public ones whose private half the agent holds. */
+  /** Private key files, or public key files whose private key is in the agent. */
   readonly identityFiles: readonly string[];
-  /** Of the agent's keys only those that the files name. */
+  /** Only use the agent's keys that match `identityFiles`. */
   readonly identitiesOnly: boolean;
 }
 
-/** A way to prove who logs in, as ssh2 takes it. */
+/** An authentication method in ssh2's format. */
 export type LoginMethod =
   | { readonly type: 'agent'; readonly username: string; readonly agent: AgentKeys }
   | { readonly type: 'publickey'; readonly username: string; readonly key: ParsedKey };
 
-/** The agent's keys first, those of the files among them before all others; then the files' own, then `ownKey`. */
+/** Returns the methods in order: agent keys that match a file, other agent keys, key files, then `ownKey`. */
 export function loginMethods(user: string, sources: KeySources, ownKey: SshPrivateKey | null): LoginMethod[] {
   const files = sources.identityFiles.flatMap((file) => readIfThere(file, (text) => loadPrivateKey(text, file)));
   const named = sources.identityFiles.flatMap((file) => [
@@ -45,7 +45,7 @@ export function loginMethods(user: string, sources: KeySources, ownKey: SshPriva
   ];
 }
 
-/** Nothing where the file is missing or not what `read` wants: a key that is encrypted may be with the agent. */
+/** Returns an empty list if the file is missing or `read` throws. An encrypted key may still be in the agent. */
 function readIfThere<T>(file: string, read: (text: string) => T): T[] {
   try {
     return [read(readFileSync(file, 'utf8'))];
@@ -72,7 +72,7 @@ export function publicHalf(text: string): string {
   return hostKeyOf(next()).openssh;
 }
 
-/** An ssh-agent's keys, the named ones first. One that does not answer has none: files are tried all the same. */
+/** An ssh-agent's keys, the named ones first. An unreachable agent yields no keys, so key files are still tried. */
 class AgentKeys extends ssh2.BaseAgent<ParsedKey> {
   readonly #agent: ssh2.BaseAgent;
   readonly #named: readonly string[];

@@ -15,7 +15,7 @@ import { type OpenSshLogin, OpenSshWay } from './openssh-way.ts';
 import { type ExecResult, runCommand } from './channel.ts';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-/** A login on the way. */
+/** One SSH login on the route to a machine. */
 export interface Hop extends KeySources {
   readonly host: string;
   readonly port: number;
@@ -32,9 +32,9 @@ export interface Hop extends KeySources {
   readonly onHostKey?: (key: HostKey) => void;
 }
 
-/** TCP, key exchange and login of one hop, ms. */
+/** The timeout for one hop's TCP connection, key exchange and login, in ms. */
 const HOP_MS = 15_000;
-/** How long a login with nothing open is kept for what comes next, ms. */
+/** How long an idle login stays open for reuse, in ms. */
 const IDLE_MS = 300;
 /** How long a new route waits for the login, ms. */
 const AHEAD_MS = 5_000;
@@ -53,7 +53,7 @@ export class Bastion {
     if (hops.some(({ openssh }) => openssh?.isRequired)) this.#openssh = OpenSshWay.ifInstalled(hops);
   }
 
-  /** A connection to an address beyond. Throws `unreachable`, `ssh_auth`, `host_key_changed`. */
+  /** Opens a connection through the bastion. Throws `unreachable`, `ssh_auth`, `host_key_changed`. */
   readonly forward = async (host: string, port: number): Promise<Duplex> => {
     if (this.#openssh !== null) return this.#openssh.forward(host, port);
     this.#open += 1;
@@ -70,7 +70,7 @@ export class Bastion {
     }
   };
 
-  /** A port of this computer that leads to `host:port`, the same for the same; closed by {@link close}. */
+  /** Returns a local address that forwards to `host:port`. Each destination keeps one port until {@link close}. */
   async route(address: string): Promise<string> {
     const { host, port } = needHostPort(address);
     const known = this.#bridges.get(address) ?? openBridge(() => this.forward(host, port));
@@ -79,7 +79,7 @@ export class Bastion {
     return (await known).address;
   }
 
-  /** A caller allows an agent too little time to include a login. If this one fails, the connection reports why. */
+  /** Logs in early, because agent call timeouts are too short for a login. The later connection reports failures. */
   async #logInAhead(): Promise<void> {
     if (this.#openssh !== null) return;
     this.#open += 1;
@@ -87,7 +87,7 @@ export class Bastion {
     this.#ended();
   }
 
-  /** Closes the ports; the login ends by itself when nothing goes through it. */
+  /** Closes the local ports. The login closes automatically once it is idle. */
   close(): void {
     for (const bridge of this.#bridges.values()) void bridge.then((open) => open.close());
     this.#bridges.clear();

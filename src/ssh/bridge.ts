@@ -1,4 +1,4 @@
-/** A port of this computer that leads over SSH to an address beyond it: for what speaks TCP and not SSH. */
+/** Forwards a local port over SSH to a remote address, for plain TCP clients. */
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
@@ -6,12 +6,12 @@ import type { Duplex } from 'node:stream';
 import { joinHostPort } from '../net/addresses.ts';
 
 export interface Bridge extends AsyncDisposable {
-  /** `127.0.0.1:PORT`. What comes there must prove itself: every user of this computer reaches it. */
+  /** `127.0.0.1:PORT`. Every local user can connect, so the destination must authenticate its clients. */
   readonly address: string;
   close(): Promise<void>;
 }
 
-/** Opens a port; each connection to it gets a way of its own from `open`, and ends where that fails. */
+/** Listens on a local port. Each connection is piped to its own stream from `open`, and is closed if `open` fails. */
 export async function openBridge(open: () => Promise<Duplex>): Promise<Bridge> {
   const sockets = new Set<Duplex>();
   const server = createServer({ noDelay: true }, (socket) => void pass(socket, open, sockets));

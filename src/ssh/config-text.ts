@@ -1,4 +1,4 @@
-/** What the text of an OpenSSH configuration says about one host, by the rules of ssh_config(5). Pure. */
+/** Evaluates an OpenSSH configuration for one host, by the rules of ssh_config(5). Pure. */
 import { createHash } from 'node:crypto';
 import { isIP } from 'node:net';
 
@@ -8,18 +8,18 @@ export interface ConfigFile {
   readonly folder: string;
 }
 
-/** Who asks for which host, and what the text may lead to. */
+/** The host to look up, and the local environment that the configuration can refer to. */
 export interface HostQuestion {
-  /** As it was typed. */
+  /** The host as the user typed it. */
   readonly host: string;
-  /** What was typed beside it, by keyword in lower case; it comes before all that the text says. */
+  /** Options specified with the host, by lowercase keyword. They take precedence over the configuration. */
   readonly given: Readonly<Record<string, string>>;
   readonly localUser: string;
   readonly localHost: string;
   readonly uid: number;
   readonly home: string;
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** The texts of the files that a word of `Include` names. */
+  /** Returns the contents of the files that match an `Include` pattern. */
   readonly include: (pattern: string, folder: string) => readonly string[];
   /** Whether a command of `Match exec` succeeds. */
   readonly succeeds: (command: string) => boolean;
@@ -31,12 +31,12 @@ export interface HostQuestion {
   readonly resolves: (name: string) => boolean;
 }
 
-/** Of these the first one counts, whichever it is. */
+/** Mutually exclusive keywords: the first one that appears wins. */
 const WAYS = ['proxyjump', 'proxycommand'];
-/** Keywords whose values add up. */
+/** Keywords whose values accumulate. */
 const LISTS = ['identityfile', 'certificatefile'];
 
-/** The words of each keyword that counts for the host. */
+/** The effective values of each keyword for one host. */
 export class HostConfig {
   readonly #asked: HostQuestion;
   readonly #found: Map<string, string[]>;
@@ -57,7 +57,7 @@ export class HostConfig {
     if (this.#wantsFinal || isCanonicalized) for (const file of files) this.#read(file);
   }
 
-  /** `key`: in lower case. */
+  /** Returns the values of a lowercase keyword. */
   all(key: string): readonly string[] {
     return this.#found.get(key) ?? [];
   }
@@ -82,7 +82,7 @@ export class HostConfig {
     return 'user' in this.#asked.given ? user : this.#substitute(user, /%.|\$\{(\w+)\}/g, '');
   }
 
-  /** A word with what `~/`, `%h` and its like, and `${NAME}` stand for. */
+  /** Expands `~/`, tokens such as `%h`, and `${NAME}`. */
   expand(word: string): string {
     return this.#substitute(word, /^~(?=\/|$)|%.|\$\{(\w+)\}/g, this.user);
   }
@@ -123,7 +123,7 @@ export class HostConfig {
     return names.find((one) => this.#asked.resolves(`${one}.`)) ?? name;
   }
 
-  /** A block ends with its file, and what includes it goes on as it was. */
+  /** Reads one file. A `Host` or `Match` block ends with its file, and does not affect the including file. */
   #read({ text, folder }: ConfigFile): void {
     let counts = true;
     for (const line of text.split('\n')) {
@@ -185,7 +185,7 @@ export class HostConfig {
   }
 }
 
-/** The words of a line up to its comment, without their quotes. */
+/** Splits a line into unquoted arguments, up to any comment. */
 function wordsOf(text: string): string[] {
   const words: string[] = text.match(/(?:"(?:\\.|[^"\\])*"|'[^']*'|\\.|\S)+/g) ?? [];
   const comment = words.findIndex((word) => word.startsWith('#'));
@@ -197,18 +197,18 @@ function wordsOf(text: string): string[] {
     );
 }
 
-/** Whether one of the patterns names it, and none of those that begin with `!`. */
+/** Whether the name matches at least one pattern and no negated (`!`) pattern. */
 export function fitsPatterns(patterns: readonly string[], name: string, isNamed = fitsPattern): boolean {
   const naming = patterns.filter((pattern) => isNamed(pattern.replace(/^!/, ''), name));
   return naming.length > 0 && !naming.some((pattern) => pattern.startsWith('!'));
 }
 
-/** A pattern with `*` and `?`, in any case. */
+/** Matches a pattern with `*` and `?`, ignoring case. */
 export function fitsPattern(pattern: string, name: string): boolean {
   return fitsExactly(pattern.toLowerCase(), name.toLowerCase());
 }
 
-/** A pattern with `*` and `?`, case-sensitive. */
+/** Matches a pattern with `*` and `?`, case-sensitively. */
 function fitsExactly(pattern: string, name: string): boolean {
   const source = pattern
     .replaceAll(/[.+^${}()|[\]\\]/g, '\\$&')

@@ -1,10 +1,10 @@
-/** Connections that a machine opens for us, to addresses that it reaches. */
+/** TCP forwarding through an SSH connection. */
 import type { Duplex } from 'node:stream';
 import type { Client as Ssh2Client } from 'ssh2';
 
 import type { BeltError } from '../errors.ts';
 
-/** Opens one to `host:port`; rejects with what `refusal` makes of the server's reason. */
+/** Opens a forwarded connection to `host:port`. Rejects with the server's error, converted by `refusal`. */
 export function forwardThrough(
   client: Ssh2Client,
   host: string,
@@ -18,11 +18,11 @@ export function forwardThrough(
   });
 }
 
-/** A channel closes once all that came is read: what is not wanted any more is read and forgotten. */
+/** Discards unread data when the stream is destroyed, because a channel closes only after all data is read. */
 function readWhenDestroyed(stream: Duplex): Duplex {
   const destroy = stream.destroy.bind(stream);
   stream.destroy = (error) => {
-    // What it was piped into pauses it when that ends.
+    // The stream is paused when its pipe destination ends.
     stream.on('pause', () => stream.resume());
     return destroy(error).resume();
   };

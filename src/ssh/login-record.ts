@@ -1,10 +1,10 @@
-/** What a server says on the way to a login, kept until the login stands, so that a failure can be told apart. */
+/** Records what a server sends until the login succeeds, so that a failure can be diagnosed. */
 import type { Duplex } from 'node:stream';
 import type { AuthenticationType, AuthHandlerMiddleware, Client, ParsedKey } from 'ssh2';
 import type { SeenServer } from './connect-error.ts';
 import { type Offers, OPENING_MAX, readOpening } from './opening.ts';
 
-/** Longest banner that is kept, characters. */
+/** The maximum length of the recorded banner, in characters. */
 const BANNER_MAX = 2_000;
 
 export class LoginRecord {
@@ -24,10 +24,11 @@ export class LoginRecord {
     this.#ours = ours;
   }
 
-  /** Begins with a socket that is connected and a client that has not begun. */
+  /** Starts recording. Call after the socket has connected and before the client starts. */
   listenTo(socket: Duplex, client: Client): void {
     this.#isConnected = true;
-    // A listener makes the socket flow: not before the client has its own, which comes with its ciphers' first use.
+    // A data listener puts the socket in flowing mode, so wait for the client's own listener. The client adds that one
+    // when it first uses its ciphers.
     const begin = (event: string | symbol): void => {
       if (event !== 'data') return;
       socket.off('newListener', begin);
@@ -39,7 +40,7 @@ export class LoginRecord {
     });
   }
 
-  /** The login stands: nothing of it is kept. */
+  /** Stops recording and discards the recorded bytes after a successful login. */
   done(socket: Duplex): void {
     socket.off('data', this.#hear);
     this.#opening = Buffer.alloc(0);
@@ -55,13 +56,13 @@ export class LoginRecord {
       }
       this.#methods = methods ?? null;
       this.#partial = partial === true;
-      // Not in the types: no other way is left to try.
+      // `false` means that no methods are left to try. ssh2's types omit this value.
       next(false as unknown as AuthenticationType);
     };
     return handler;
   }
 
-  /** Undefined while nothing was connected. */
+  /** Returns what the server sent, or undefined if no connection was established. */
   seen(): SeenServer | undefined {
     if (!this.#isConnected) return undefined;
     return {

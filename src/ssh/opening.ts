@@ -1,6 +1,6 @@
 /** Parses an SSH server's banner, version and algorithms (RFC 4253, 4.2 and 7.1) to explain a failure. Pure. */
 
-/** Algorithms by what they are for, in the sender's order of preference. */
+/** Algorithms by purpose, in the sender's order of preference. */
 export interface Offers {
   readonly kex: readonly string[];
   readonly hostKey: readonly string[];
@@ -9,15 +9,15 @@ export interface Offers {
 }
 
 export interface Opening {
-  /** Lines before the version, such as why the server turns this computer away. */
+  /** Lines before the version, such as the server's reason for rejecting this client. */
   readonly lines: readonly string[];
-  /** `SSH-2.0-…`; null where none came. */
+  /** `SSH-2.0-…`. Null if the server sent no version. */
   readonly version: string | null;
-  /** Null where no offer came, or not whole. */
+  /** Null if the algorithm offer is missing or incomplete. */
   readonly offers: Offers | null;
 }
 
-/** Bytes of an opening that are kept: a version and the longest offers in use are 4 KB. */
+/** The maximum number of bytes recorded. A version and the longest offers in use take 4 KB. */
 export const OPENING_MAX = 16_384;
 
 const KEXINIT = 20;
@@ -55,20 +55,20 @@ function readOffers(packet: Buffer): Offers | null {
   return { kex, hostKey, cipher, mac };
 }
 
-/** In a sentence what each kind of algorithm is for. */
+/** The name of each kind of algorithm in messages. */
 const PURPOSES = { kex: 'key exchange', hostKey: 'host key', cipher: 'cipher', mac: 'MAC' } as const;
 
-/** Ciphers that check messages themselves: with one of them no `mac` is agreed on. */
+/** Authenticated ciphers, for which no MAC is negotiated. */
 const CHECKED = /gcm@openssh\.com$|^chacha20-poly1305/;
 
 export interface Mismatch {
-  /** `key exchange`, `host key`, `cipher` or `message check`. */
+  /** `key exchange`, `host key`, `cipher` or `MAC`. */
   readonly purpose: string;
   readonly theirs: readonly string[];
   readonly ours: readonly string[];
 }
 
-/** The first kind of algorithm for which the two have none in common; null where all can be agreed on. */
+/** Returns the first kind for which client and server share no algorithm, or null if negotiation can succeed. */
 export function mismatch(theirs: Offers, ours: Offers): Mismatch | null {
   const chosen = ours.cipher.find((name) => theirs.cipher.includes(name));
   for (const kind of ['kex', 'hostKey', 'cipher', 'mac'] as const) {

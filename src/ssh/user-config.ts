@@ -1,4 +1,4 @@
-/** The user's own OpenSSH files, as far as a login needs them: `ssh_config` and `known_hosts`. */
+/** Reads login settings from the user's OpenSSH files: `ssh_config` and `known_hosts`. */
 import { createHmac } from 'node:crypto';
 import { existsSync, globSync, readFileSync } from 'node:fs';
 import path from 'node:path';
@@ -12,33 +12,33 @@ export interface UserLogin {
   readonly host: string;
   readonly port: number;
   readonly user: string;
-  /** The host's keys that the user knows, as OpenSSH lines. */
+  /** The host's keys from `known_hosts`, as OpenSSH lines. */
   readonly hostKeys: readonly string[];
   /** Keys that `known_hosts` marks `@revoked`. */
   readonly revokedKeys?: readonly string[];
   /** Set where the login may involve certificates, which only OpenSSH itself can use. */
   readonly openssh?: OpenSshLogin;
-  /** The socket of an ssh-agent; null: none. */
+  /** The ssh-agent socket, or null. */
   readonly agent: string | null;
   /** Absolute paths of private keys. */
   readonly identityFiles: readonly string[];
-  /** Only these keys, none that the agent holds besides. */
+  /** Only use these keys, even if the agent holds others. */
   readonly identitiesOnly: boolean;
-  /** Hosts to go through, the nearest first, each `[USER@]HOST[:PORT]`. */
+  /** Jump hosts, the nearest first, each `[USER@]HOST[:PORT]`. */
   readonly jumps: readonly string[];
-  /** A program of the user's that leads there, in place of a connection; null: none. */
+  /** The `ProxyCommand` that replaces a direct connection, or null. */
   readonly command: string | null;
 }
 
-/** How a jump was written before there was `ProxyJump`. */
+/** The `ProxyCommand` form of a jump host, which predates `ProxyJump`. */
 const JUMP_BY_SSH = /^(?:\S*\/)?ssh (?:-q )?(?:-W "?\[?%h\]?:%p"? ([^-\s]\S*)|([^-\s]\S*) -W "?\[?%h\]?:%p"?)$/;
 
-/** Files that `Include` may lead to, in all. */
+/** The maximum total number of included files. */
 const INCLUDES_MAX = 100;
 
 type Env = Readonly<Record<string, string | undefined>>;
 
-/** Text of a file; empty where it cannot be read. */
+/** Reads a file. Returns an empty string if the file is unreadable. */
 function textOf(file: string): string {
   try {
     return readFileSync(file, 'utf8');
@@ -56,7 +56,7 @@ function readTarget(text: string): { host: string; given: Record<string, string>
   return { host, given: { ...(user === undefined ? {} : { user }), ...(port === undefined ? {} : { port }) } };
 }
 
-/** What the user's and the system's configuration say about a target; null for a text that is none. */
+/** Evaluates the user and system configuration for a target. Null if the target is invalid. */
 function configOf(target: string, home: string, env: Env, systemFolder: string): HostConfig | null {
   const asked = readTarget(target);
   if (asked === null) return null;
@@ -77,7 +77,7 @@ function configOf(target: string, home: string, env: Env, systemFolder: string):
   );
 }
 
-/** How the user of the folder `home` logs in to `target`; what the target itself says comes first. */
+/** Resolves the login to `target` for the home directory `home`. A user or port in `target` takes precedence. */
 export function loginOf(target: string, home: string, env: Env, systemFolder = '/etc/ssh'): UserLogin | null {
   const config = configOf(target, home, env, systemFolder);
   if (config === null) return null;
@@ -112,13 +112,16 @@ export function hostResolver(home: string, env: Env, systemFolder = '/etc/ssh') 
   };
 }
 
-/** The files that `key` names, else the usual ones. */
+/** Returns the files that `key` specifies, or the defaults. */
 const filesOf = (config: HostConfig, key: string, usual: readonly string[]): string[] =>
   (config.one(key) === undefined ? usual : config.all(key))
     .filter((word) => word !== 'none')
     .map((word) => path.resolve(config.expand(word)));
 
-/** belt takes no key unseen: who has ssh remember none can still put one into the usual file. */
+/**
+ * Lists the `known_hosts` files. belt accepts no unknown key, so it reads the default files even if the user has
+ * disabled them for ssh. That user can still add a key there.
+ */
 function knownHostsFiles(config: HostConfig, systemFolder: string): string[] {
   const usual = ['~/.ssh/known_hosts', '~/.ssh/known_hosts2'];
   const remembersNone = /^(\/dev\/null|none)$/.test(config.all('userknownhostsfile').join(' '));
@@ -130,7 +133,7 @@ function knownHostsFiles(config: HostConfig, systemFolder: string): string[] {
 
 type Credentials = Pick<UserLogin, 'hostKeys' | 'revokedKeys' | 'agent' | 'identityFiles' | 'openssh'>;
 
-/** How the host and the user prove who they are. */
+/** Returns the settings that authenticate the host and the user. */
 function credentialsOf(config: HostConfig, env: Env, systemFolder: string): Credentials {
   const knownHosts = knownHostsFiles(config, systemFolder);
   const alias = config.one('hostkeyalias')?.toLowerCase();
@@ -154,14 +157,14 @@ function credentialsOf(config: HostConfig, env: Env, systemFolder: string): Cred
   };
 }
 
-/** `IdentityAgent` names a socket, a variable that does, or `none`. */
+/** `IdentityAgent` is a socket path, an environment variable that holds one, or `none`. */
 function agentOf(config: HostConfig, env: Env): string | null {
   const word = config.one('identityagent') ?? 'SSH_AUTH_SOCK';
   if (/^(SSH_AUTH_SOCK|\$\w+)$/.test(word)) return env[word.replace('$', '')] || null;
   return word === 'none' ? null : config.expand(word);
 }
 
-/** What a line of `known_hosts` may begin with. */
+/** The optional marker at the start of a `known_hosts` line. */
 type Marker = '@revoked' | '@cert-authority';
 
 /** Returns a host's keys from `known_hosts` text, hashed names included. `marker` selects lines that start with it. */
@@ -182,7 +185,7 @@ function isNamed(entry: string, name: string): boolean {
   return createHmac('sha1', Buffer.from(salt, 'base64')).update(name).digest('base64') === hash;
 }
 
-/** The host's keys in these files. As with ssh a host that is known by its name alone is known by any port. */
+/** Reads the host's keys from these files. As in ssh, an entry without a port applies to any port. */
 export function readKnownKeys(files: readonly string[], host: string, port: number, marker?: Marker): string[] {
   const keys = files.flatMap((file) => knownKeys(textOf(file), host, port, marker));
   const isComplete = port === 22 || (keys.length > 0 && marker !== '@revoked');
