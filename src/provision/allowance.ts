@@ -1,24 +1,24 @@
-/** What an account may have on a cloud, so that a create beyond it is told of before anything is rented. Pure. */
+/** Cloud account quotas, so that a request that exceeds one is reported before anything is created. Pure. */
 import type { OrderedMachine } from '../machines/machine.ts';
 
 /** One limit of an account. */
 export interface Allowance {
-  /** What is counted. */
+  /** The resource that the limit counts. */
   readonly of: 'machines' | 'vCPUs';
-  /** Null: of all regions together. */
+  /** Null if the limit applies to all regions together. */
   readonly region: string | null;
   readonly most: number;
   readonly used: number;
 }
 
-/** Asks a cloud for the limits that hold in these regions. `spot`: for interruptible machines. */
+/** Fetches the account limits for these regions. `spot` selects the limits for interruptible machines. */
 export type Allowances = (
   regions: readonly string[],
   signal: AbortSignal,
   spot: boolean,
 ) => Promise<readonly Allowance[]>;
 
-/** A sentence for each limit that the machines go beyond. `vcpus`: of each machine; null where it is not known. */
+/** Returns a message for each limit that the machines would exceed. `vcpus` is per machine, or null if unknown. */
 export function beyond(
   allowances: readonly Allowance[],
   machines: readonly OrderedMachine[],

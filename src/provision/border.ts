@@ -8,7 +8,7 @@ import { type CreateOrder, type Created, type Driver, ListedInPart } from './dri
 /** Blocks without machines: this host, link-local with the clouds' metadata services, multicast and reserved. */
 const NOBODYS = ['0.0.0.0/8', '169.254.0.0/16', '224.0.0.0/3'].map(needCidr);
 
-/** The driver with what it tells checked. */
+/** Wraps a driver to validate the machines that it returns. */
 export function checkedDriver(driver: Driver): Driver {
   const { asListed } = driver;
   return {
@@ -35,7 +35,7 @@ export function checkedDriver(driver: Driver): Driver {
   };
 }
 
-/** What was made under a name that no machine can have is left to `belt doctor`. */
+/** Skips machines that were created with an invalid name, and leaves those to `belt doctor`. */
 async function* checkedCreate(driver: Driver, order: CreateOrder, signal: AbortSignal): AsyncIterable<Created> {
   for await (const one of driver.create(order, signal)) {
     if ('failed' in one) yield one;
@@ -43,7 +43,7 @@ async function* checkedCreate(driver: Driver, order: CreateOrder, signal: AbortS
   }
 }
 
-/** An address that no machine can have counts as none: it would be dialed, and stand in certificates. */
+/** Replaces invalid addresses with null. Otherwise belt would connect to them and put them in certificates. */
 function checkedMachine(machine: Machine): Machine {
   const { publicIpv4, privateIpv4 } = machine;
   const isRight = isMachineAddress(publicIpv4) && isMachineAddress(privateIpv4);

@@ -7,68 +7,71 @@ import type { MachineStatus } from '../machines/machine.ts';
 import { done, failed } from '../machines/outcome.ts';
 import type { PowerAction } from './driver.ts';
 
-/** How a cloud is looked at, and how long it is waited for. `T`: what it tells of a machine. */
+/** How to poll a cloud, and how long to wait. `T` is the cloud's representation of a machine. */
 export interface CloudView<T> {
   /** What the cloud calls a machine, for messages: `droplet`. */
   readonly noun: string;
-  /** The machines of these ids, by id; `silent` gives why one cannot be seen now: its region is down. */
+  /** Fetches machines by ID. `silent` returns the error for a machine whose region is unreachable. */
   look(ids: readonly string[]): Promise<{
     readonly found: ReadonlyMap<string, T>;
     readonly silent?: (id: string) => BeltError | undefined;
   }>;
   readonly pace: Pace;
-  /** Calls under way at once. */
+  /** The maximum number of concurrent calls. */
   readonly window: number;
-  /** Longest pause between two looks, ms. */
+  /** The maximum poll interval, in ms. */
   readonly pollMs: number;
   /** How long a change may take, ms. */
   readonly settleMs: number;
-  /** For so long a machine that was there may be on no list, ms. */
+  /** How long an existing machine may be missing from the cloud's lists, in ms. */
   readonly lagMs?: number;
 }
 
 type Found<T> = ReadonlyMap<string, T>;
 
-/** How a cloud is asked for something. */
+/** The API calls that request a change. */
 export interface CloudRequest<T> {
   /** One call, for all of `ids`. */
   readonly act: (ids: readonly string[], found: Found<T>) => Promise<unknown>;
-  /** The ids of each call; a call for each machine where left out. */
+  /** Splits the IDs into calls. Default: one call per machine. */
   readonly calls?: ((ids: readonly string[], found: Found<T>) => readonly (readonly string[])[]) | undefined;
 }
 
 export interface MachineChange<T> extends CloudRequest<T> {
-  /** What the machines shall be, for messages: `off`. */
+  /** The target state for messages, such as `off`. */
   readonly word: string;
-  /** A note for a machine that is so already; null where something is to be done. */
+  /** Returns a note if the machine is already in the target state, or null if a change is required. */
   readonly already: (machine: T) => string | null;
-  /** Whether it is so, undefined for a machine that is gone. Left out: a call that is accepted is the end of it. */
+  /**
+   * Whether the target state is reached. `machine` is undefined if it no longer exists. Without this function, an
+   * accepted call completes the change.
+   */
   readonly isReached?: (machine: T | undefined) => boolean;
-  /** The cloud is at work on it: what it looks like counts later. */
+  /** Whether the cloud is still working on the machine, so its state is not final. */
   readonly isBusy?: (machine: T) => boolean;
   /** The failure that the cloud reports for the accepted call; null while there is none. */
   readonly failure?: (machine: T) => BeltError | null;
-  /** Whether one that is idle and not there yet is acted on once more. */
+  /** Whether to repeat the request for an idle machine that has not reached the target state. */
   readonly goesOn?: (machine: T, refusal: BeltError | undefined) => boolean;
-  /** Why one that is idle and stays as it was has failed; left out where a cloud does not tell that it is idle. */
+  /** Returns the error for a machine that stays idle and unchanged. Omit if the cloud does not report idleness. */
   readonly leftAs?: (machine: T) => BeltError;
-  /** What a machine that is not there means; a failure where left out. */
+  /** Returns the outcome for a missing machine. Default: a failure. */
   readonly gone?: (id: string) => Outcome;
-  /** A harder way, for those that are not there after so long. */
+  /** A forceful request for machines that have not reached the target state after `afterMs`. */
   readonly harder?: (CloudRequest<T> & { readonly afterMs: number }) | undefined;
 }
 
-/** Looks at an idle machine that is not as asked until that counts as its end. */
+/** How many polls must find a machine idle and not in the target state before the change counts as failed. */
 const IDLE_LOOKS = 2;
 
 export interface Changes<T> {
   /** In the order of the ids. */
   readonly outcomes: Outcome[];
-  /** The machines as they were. */
+  /** The machines before the change. */
   readonly before: Found<T>;
 }
 
-/** Carries out a change. Rejects only where nothing can be seen, and when it is called off. */
+/** Applies a change. Rejects only if the machines cannot be listed at all, or on cancellation. */
 export async function changeMachines<T>(
   cloud: CloudView<T>,
   ids: readonly string[],
@@ -94,7 +97,7 @@ export async function changeMachines<T>(
   if (change.isReached === undefined)
     for (const id of acting) outcomes.set(id, refused.has(id) ? failed(id, refused.get(id) as BeltError) : done(id));
   else {
-    // A restarted machine looks as it shall before and after: only the cloud's word tells.
+    // A machine is in the target state both before and after a restart, so only the API response shows a failure.
     for (const [id, error] of refused) {
       const one = found.get(id) as T;
       if (change.isReached(one) && change.goesOn?.(one, error) !== true) outcomes.set(id, failed(id, error));
@@ -110,7 +113,7 @@ const unknownTo =
   (id: string): Outcome =>
     failed(id, new BeltError('driver', `No such ${noun}: ${id}`));
 
-/** What a list does not have may have been made a moment ago: only a second one counts. */
+/** Fetches the machines, and retries once if any is missing, because a new machine may not be listed yet. */
 async function firstLook<T>(
   cloud: CloudView<T>,
   ids: readonly string[],
@@ -123,10 +126,10 @@ async function firstLook<T>(
   return cloud.look(ids);
 }
 
-/** Refusals that may be the matter of one machine. */
+/** Error codes that a single machine in a batch can cause. */
 const OF_ONE: readonly string[] = ['driver', 'driver_capacity', 'driver_quota'];
 
-/** What was refused, by id. */
+/** Sends the requests and returns their errors by machine ID. */
 async function ask<T>(
   { window }: CloudView<T>,
   ids: readonly string[],
@@ -140,7 +143,7 @@ async function ask<T>(
       await act(those, found);
     } catch (thrown) {
       const error = failureIn(thrown);
-      // One machine that may not be changed refuses the call for all of them.
+      // One machine that cannot be changed fails the whole batch.
       if (those.length > 1 && OF_ONE.includes(error.code)) alone.push(...those);
       else for (const id of those) refused.set(id, error);
     }
@@ -200,12 +203,12 @@ async function settle<T>(
   }
 }
 
-/** Whether a machine that is seen is idle, not there yet, and to be acted on once more. */
+/** Whether to repeat the request for a listed, idle machine that has not reached the target state. */
 function isLeft<T>(machine: T | undefined, change: MachineChange<T>, refusal: BeltError | undefined): boolean {
   return machine !== undefined && change.isBusy?.(machine) !== true && change.goesOn?.(machine, refusal) === true;
 }
 
-/** How it ended for a machine; null while that is open. `idle`: how often each was seen idle. */
+/** Returns a machine's outcome, or null while it is pending. `idle` counts the polls that found each machine idle. */
 function judge<T>(
   { noun, lagMs = 0 }: CloudView<T>,
   id: string,
@@ -233,7 +236,7 @@ function judge<T>(
   return why === undefined ? null : failed(id, why);
 }
 
-/** What a power action wants of machines whose status `statusOf` reads. */
+/** Returns the target state of a power action. `statusOf` reads a machine's status. */
 export function powerGoal<T>(
   action: PowerAction,
   statusOf: (machine: T) => MachineStatus,
@@ -247,7 +250,7 @@ export function powerGoal<T>(
   };
 }
 
-/** For a cloud that has no pause; `why`: `EC2 cannot pause an instance`. */
+/** Returns failures for a cloud that cannot pause. `why` is the message, such as `EC2 cannot pause an instance`. */
 export function cannotPause(ids: readonly string[], why: string): Outcome[] {
   return ids.map((id) => failed(id, new BeltError('driver', why, { hint: 'Use belt stop instead.' })));
 }

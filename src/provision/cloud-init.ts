@@ -1,18 +1,18 @@
-/** The user's own cloud-init beside what belt needs of a new machine. */
+/** Merges the user's cloud-init configuration with the settings that belt requires on a new machine. */
 import { Document, isMap, isScalar, isSeq, type YAMLMap, YAMLSeq } from 'yaml';
 
 import { BeltError, cmd } from '../errors.ts';
 import { keyOf, readYaml } from '../input/yaml.ts';
 
-/** First line of what cloud-init takes for its configuration. */
+/** The first line of a cloud-init configuration. */
 const HEAD = '#cloud-config';
-/** Keys by which belt knows the machine it speaks to. */
+/** The settings that belt relies on to authenticate a new machine. */
 const KEPT = ['ssh_keys', 'ssh_deletekeys'] as const;
 
-/** Lists that belt and the user both have. */
+/** Lists in which belt's items and the user's are concatenated. */
 const JOINED = ['bootcmd', 'ssh_authorized_keys'];
 
-// Values stay as they are written: cloud-init reads YAML 1.1, to which yes, 0644 and '12:30' are something else.
+// Preserves values as written. cloud-init reads YAML 1.1, which interprets yes, 0644 and '12:30' differently.
 const read = (text: string) => readYaml(text, 'failsafe');
 
 /** Returns a document in which `changed` keys can be replaced without affecting an alias. */

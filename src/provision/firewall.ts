@@ -8,7 +8,7 @@ import { baseRules, DEFAULT_RULES, type Rule, type RuleSet } from '../planning/n
 import type { ClusterTag } from '../machines/machine.ts';
 import type { Problem } from './driver.ts';
 
-/** Who is let in by a driver's options. Throws `config`. */
+/** Returns the access settings from a driver's options. Throws `config`. */
 export function letInBy(options: FirewallOptions): AccessSettings {
   return {
     allowFrom: options.allow_from ?? [],
@@ -18,27 +18,27 @@ export function letInBy(options: FirewallOptions): AccessSettings {
   };
 }
 
-/** The rules in front of every machine of the options. Throws `config`. */
+/** Returns the rules that the options define for every machine. Throws `config`. */
 function rulesOfOptions(options: FirewallOptions): Rule[] {
   return baseRules({ ...DEFAULT_RULES, ...letInBy(options), dataPathPort: options.data_path_port });
 }
 
-/** The rules that a group of all machines shall have. */
+/** The desired rules of the group that contains all machines. */
 export interface WantedRules {
   readonly rules: readonly Rule[];
-  /** The id of the group that stands for all members. */
+  /** The ID of the group that represents all members. */
   readonly members: string;
-  /** Rules for networks are left alone: the operators' are not known. */
+  /** Keep the existing rules for CIDR blocks, because the operators' addresses are unknown. */
   readonly keepNetworks: boolean;
 }
 
-/** What the group of all machines, whose id is `members`, needs by the configuration alone. */
+/** Returns the rules that the configuration alone requires for the group of all machines, whose ID is `members`. */
 export function baseRulesOf(options: FirewallOptions, members = ''): WantedRules {
   const rules = rulesOfOptions(options).filter(({ set }) => set === 'base');
   return { rules, members, keepNetworks: options.allow_from === undefined };
 }
 
-/** What is wrong with the firewall's options, for a driver's `validate`. */
+/** Returns the problems in the firewall options, for a driver's `validate`. */
 export function firewallProblems(options: FirewallOptions, limits: RuleLimits): Problem[] {
   if (options.allow_from === undefined)
     return [
@@ -59,12 +59,12 @@ export function firewallProblems(options: FirewallOptions, limits: RuleLimits): 
 /** Machines of one private network and the rules that they need. */
 export interface PlannedPlace {
   readonly region: string;
-  /** As the driver names it. */
+  /** The driver's name for the network. */
   readonly network: string | null;
   readonly rules: readonly Rule[];
   readonly machines: readonly PlannedMachine[];
   readonly managers: readonly PlannedMachine[];
-  /** The nodes that have service ports open where not all have. */
+  /** The nodes with open service ports, if those ports are limited to a label. */
   readonly labelled: readonly PlannedMachine[];
 }
 export interface PlannedMachine {
@@ -72,7 +72,7 @@ export interface PlannedMachine {
   readonly privateIpv4: string | null;
 }
 
-/** A set of rules in a place, with the machines that it stands in front of: no rules where there are none. */
+/** Returns a rule set of a network and the machines that it applies to. A set without machines has no rules. */
 export function setIn(
   { rules, machines, managers, labelled }: PlannedPlace,
   set: RuleSet,
@@ -81,12 +81,12 @@ export function setIn(
   return { rules: behind.length === 0 ? [] : rules.filter((rule) => rule.set === set), machines: behind };
 }
 
-/** What was done to the rules of one place, each as `tcp 22 203.0.113.7/32`. */
+/** The rule changes in one network. Each rule has the form `tcp 22 203.0.113.7/32`. */
 export interface RuleChange {
   readonly region: string;
   readonly added: readonly string[];
   readonly removed: readonly string[];
-  /** Rules of others, which stay. */
+  /** Rules that belt did not create, which are kept. */
   readonly foreign: readonly string[];
 }
 

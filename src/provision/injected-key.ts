@@ -2,18 +2,18 @@
 import { generateSshKeyPair } from '../ssh/key-pair.ts';
 import { renderFile } from '../files/template.ts';
 
-/** What an order's machines get and show. */
+/** The temporary host key for the machines of one create request. */
 export interface Contact {
-  /** The public line of the key they will show. */
+  /** The public key that the machines will present, as an OpenSSH line. */
   readonly hostKey: string;
-  /** Cloud-init user data with its private half. */
+  /** Cloud-init user data that contains the private key. */
   readonly userData: string;
 }
 
-/** A fresh throw-away key and the user data that carries it, with the public keys that may log in. */
+/** Generates a temporary host key, and user data that installs that key and authorizes the public keys in `logins`. */
 export function makeContact(logins: readonly string[]): Contact {
   const { privateKey, publicKey } = generateSshKeyPair('throw-away');
-  // JSON's strings are YAML's: line breaks become \n.
+  // A JSON string is valid YAML, with line breaks escaped as \n.
   const variables = {
     private_key: JSON.stringify(privateKey),
     public_key: JSON.stringify(publicKey),

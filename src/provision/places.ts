@@ -1,4 +1,4 @@
-/** Where a driver looks for machines, and whether a place that is asked for is one of them. Pure. */
+/** Determines which regions a driver searches for machines, and validates requested regions. Pure. */
 import { cmd } from '../errors.ts';
 import { closest } from '../input/closest.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -16,7 +16,7 @@ export function searchingRecorded(
 ): Record<string, unknown> {
   const { regions } = options;
   const machines = Object.values(state.machines).filter((machine) => machine.driver === driver);
-  // No cloud has a list of hosts that exist already: what is recorded is theirs.
+  // No cloud lists existing hosts, so the recorded machines serve as the list.
   if (driver === 'generic') return { ...options, recorded: machines };
   const ordered = Object.values(state.orders).flatMap((order) => (order.driver === driver ? order.machines : []));
   const recorded = [...machines, ...ordered].map(({ region }) => region);
@@ -24,7 +24,7 @@ export function searchingRecorded(
   return { ...options, regions: [...new Set([...(regions as string[]), ...recorded])] };
 }
 
-/** What is wrong with regions that the driver's options keep it from searching. */
+/** Returns a problem if the driver's options exclude any of the machines' regions from the search. */
 export function unsearched(
   driver: string,
   options: Readonly<Record<string, unknown>>,
@@ -47,13 +47,13 @@ export function unsearched(
 /** Asks a cloud for its regions, by the names that belt uses. */
 export type RegionList = (signal: AbortSignal) => Promise<readonly string[]>;
 
-/** The regions that the types name; null where they name none, which says nothing. */
+/** Returns the regions that offer these types. Null if no type lists any, which means that the regions are unknown. */
 export function regionsOffering(types: readonly MachineType[]): string[] | null {
   const named = types.flatMap(({ regions }) => regions ?? []);
   return named.length === 0 ? null : [...new Set(named)].sort();
 }
 
-/** The first of `asked` that is not among `known`, and the known one that may have been meant. */
+/** Returns the first region of `asked` that is not in `known`, with the closest known region as a suggestion. */
 export function unknownRegion(
   asked: readonly string[],
   known: readonly string[],

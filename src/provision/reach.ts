@@ -9,10 +9,10 @@ import { otherProxy, proxyFor } from '../http/proxy.ts';
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-/** A connection is given this long, milliseconds; looking up the name is part of it. */
+/** The connection timeout in ms, including the DNS lookup. */
 const CONNECT_MS = 4_000;
 
-/** Throws `driver_unavailable` where `url`, or the proxy before it, takes no connection within four seconds. */
+/** Throws `driver_unavailable` if `url`, or its proxy, does not accept a connection within four seconds. */
 export async function needAnswer(cloud: string, url: string, env: Environment, signal: AbortSignal): Promise<void> {
   const proxy = proxyFor(url, env);
   const { hostname, port, protocol } = proxy ?? new URL(url);

@@ -3,37 +3,37 @@ import { fanOut } from '../concurrency/fan-out.ts';
 import { RULE_SETS, type Rule, type RuleSet } from '../planning/network/rules.ts';
 import { type PlannedPlace, type RuleChange, setIn } from './firewall.ts';
 
-/** What was done to a group so far. */
+/** A security group whose new rules have been added, and whose old rules have yet to be removed. */
 export interface OpenedGroup {
   readonly id: string;
   /** As in {@link RuleChange}. */
   readonly added: readonly string[];
   readonly removed: readonly string[];
   readonly foreign: readonly string[];
-  /** Takes out what is in `removed`. */
+  /** Removes the rules in `removed`. */
   close(): Promise<void>;
 }
 
-/** What has security groups: a machine, or its port. */
+/** A resource that has security groups: a machine or its port. */
 export interface GroupHolder {
-  /** The machine's id, as {@link PlannedMachine} has it. */
+  /** The machine's ID, as in {@link PlannedMachine}. */
   readonly machine: string;
   readonly groups: readonly string[];
   change(groups: readonly string[]): Promise<void>;
 }
 
-/** The cloud, in one place. */
+/** A cloud's security group operations in one network. */
 export interface GroupPlace {
-  /** Adds the rules that are missing to the group of this set. Makes it for the first rule; null where neither is. */
+  /** Adds missing rules to the set's group, creating the group if required. Null if there is no group and no rule. */
   open(set: RuleSet, rules: readonly Rule[]): Promise<OpenedGroup | null>;
-  /** What the cluster has there. */
+  /** Lists the cluster's machines or ports in the network. */
   holders(): Promise<readonly GroupHolder[]>;
 }
 
-/** Changed at the same time, in each place. */
+/** How many machines are updated concurrently in each network. */
 const CONCURRENCY = 8;
 
-/** Makes the groups' rules, and the groups of machines, those that are planned. */
+/** Updates the groups' rules and the machines' group memberships to match the plan. */
 export async function applyByGroups(place: PlannedPlace, cloud: GroupPlace): Promise<RuleChange> {
   const wanted = new Map<string, ReadonlySet<string>>();
   const opened: OpenedGroup[] = [];
@@ -44,7 +44,7 @@ export async function applyByGroups(place: PlannedPlace, cloud: GroupPlace): Pro
     opened.push(group);
     wanted.set(group.id, new Set(rules.length > 0 ? machines.map(({ id }) => id) : []));
   }
-  // What moves from one group to another is open in both for a moment, and never in none.
+  // A rule that moves between groups is briefly in both, so its port never closes.
   const planned = new Set(place.machines.map(({ id }) => id));
   const holders = (await cloud.holders()).filter(({ machine }) => planned.has(machine));
   const regroup = async (holder: GroupHolder): Promise<never[]> => {
@@ -62,7 +62,7 @@ export async function applyByGroups(place: PlannedPlace, cloud: GroupPlace): Pro
   };
 }
 
-/** The groups that a machine shall have; null where it has them. What is not in `wanted` is others', and stays. */
+/** Returns a machine's desired groups, or null if unchanged. Groups outside `wanted` are not belt's and are kept. */
 export function groupsOf(
   { machine, groups }: Pick<GroupHolder, 'machine' | 'groups'>,
   wanted: ReadonlyMap<string, ReadonlySet<string>>,
