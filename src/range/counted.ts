@@ -1,11 +1,11 @@
-/** Amounts as they are read. Pure. */
+/** Formats counts and durations for display. Pure. */
 
 /** `1 node`, `3 nodes`. */
 export function counted(count: number, one: string): string {
   return `${count} ${one}${count === 1 ? '' : 's'}`;
 }
 
-/** `45 s`, `12 min`, `5 h`, `3 days`. */
+/** `45s`, `12m`, `5h`, `3 days`. */
 export function spanOf(ms: number): string {
   const seconds = Math.max(0, Math.round(ms / 1000));
   if (seconds < 90) return `${seconds}s`;

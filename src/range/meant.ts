@@ -1,7 +1,7 @@
-/** What a malformed range was probably meant to say. Pure. */
+/** Suggests corrections for a malformed range. Pure. */
 import { expandRange } from './expand.ts';
 
-/** Slips of hands, habits of other tools and marks of print, each with what belongs there; in this order. */
+/** Replacements for typos, other tools' syntax and typographic characters. They are applied in order. */
 const SLIPS: readonly (readonly [RegExp, string])[] = [
   [/[\u2010-\u2015\u2212]/g, '-'],
   [/[^ -~]|["'`]/g, ''],
@@ -33,7 +33,7 @@ function inBrackets(text: string): string {
     );
 }
 
-/** Ranges that belt reads, the likeliest first; none where `text` is an address or nothing can be made of it. */
+/** Returns valid ranges to suggest, the most likely first. Empty if `text` is an address or cannot be corrected. */
 export function meantRanges(text: string): string[] {
   const plain = SLIPS.reduce(
     (said, [wrong, right]) => said.replace(wrong, right),

@@ -1,6 +1,6 @@
-/** Selectors, which stand wherever a range does. Pure. */
+/** Selectors, which are accepted wherever a range is. Pure. */
 
-/** Whether a word of a line holds one, such as `mg0,@role=worker`. */
+/** Whether an argument contains a selector, such as `mg0,@role=worker`. */
 export function isSelector(word: unknown): word is string {
   return typeof word === 'string' && /(^|,)@[a-z]+[=:]/.test(word);
 }

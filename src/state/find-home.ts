@@ -1,15 +1,17 @@
-/** Where a project is, and which clusters it has: all that a Tab needs of it, without what checks and writes files. */
+/**
+ * Finds a project and its clusters. Shell completion uses this module without loading the validation and write code.
+ */
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import path from 'node:path';
 
 import { BeltError, cmd } from '../errors.ts';
 
-/** The cluster that is made where nothing is there yet. */
+/** The name of the cluster that is created if none exists yet. */
 export const DEFAULT_CLUSTER = 'default';
 
 export const CLUSTER_NAME = /^[a-z0-9]([a-z0-9-]{0,38}[a-z0-9])?$/;
 const PROJECT_FILES = ['.belt.yml', '.belt.yaml'] as const;
-/** The file of a declared cluster, which makes a folder a project too. */
+/** The file that declares a cluster. It also marks its directory as a project. */
 export const CLUSTER_FILE = 'belt.cluster.yml';
 const CLUSTER_FILES = [CLUSTER_FILE, 'belt.cluster.yaml'] as const;
 

@@ -37,7 +37,7 @@ function split(word: string): [key: string, value: string] {
 
 function howTo(key: string): HintInput {
   const [first = '', second] = key.split('.');
-  // Whose key it is without its block is known to the configuration alone.
+  // Without a block prefix, only the configuration can determine which driver the key belongs to.
   const variable = second === undefined ? '' : ` You can also set $${variableName(second, first)}.`;
   const text = `Use ${key}=- to read it from stdin, or ${key}=@FILE for a file with mode 0600.${variable}`;
   return { commands: [cmd`belt cluster update ${key}=-`], text };
@@ -49,7 +49,7 @@ async function readStdin(key: string, ports: Ports): Promise<string> {
   return ports.readStdin(SECRET_BYTES_MAX);
 }
 
-/** Throws `usage` where another user could have read or written it. */
+/** Reads a private file. Throws `usage` if another user could have read or written it. */
 function readOwn(file: string): string {
   let descriptor: number | null = null;
   try {

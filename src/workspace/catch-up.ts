@@ -1,4 +1,4 @@
-/** What a folder may not know of its cluster yet: machines that others have made since, and who manages. */
+/** Updates a directory's local state with the machines that other operators have created, and with the managers. */
 import { isUnwritable } from '../files/atomic-file.ts';
 import type { ClusterState } from '../state/state.ts';
 import { recordOthers } from './record-others.ts';
@@ -10,20 +10,20 @@ function isBlank({ hostKeys, orders }: Readonly<ClusterState>): boolean {
   return Object.keys(hostKeys).length === 0 && Object.keys(orders).length === 0;
 }
 
-/** Has a folder that may know too little {@link catchUp}, before anything is judged by what it knows. */
+/** Runs {@link catchUp} if the local state may be incomplete, before any decision is based on that state. */
 export async function meetCluster(ws: Workspace): Promise<void> {
   const { exists, files, state } = ws.cluster();
   if (!exists || !isBlank(state) || agentCache(files).managers.length > 0) return;
   await catchUp(ws).catch((error: unknown) => {
-    // What goes on to write will say so.
+    // A command that has to write reports the unwritable directory itself.
     if (!isUnwritable(error)) throw error;
   });
 }
 
-/** As {@link recordOthers}, and finds out who manages where that is not known. */
+/** Runs {@link recordOthers}, and discovers the managers if none is known. */
 export async function catchUp(ws: Workspace): Promise<void> {
   await recordOthers(ws);
-  // A folder that has met none of the machines asks them who manages.
+  // A directory that has contacted no machine yet asks the machines for the managers.
   const cluster = ws.cluster();
   const names = Object.keys(cluster.state.machines);
   if (names.length > 0 && agentCache(cluster.files).managers.length === 0)

@@ -22,7 +22,7 @@ export async function needConsent(ctx: Consenting, settings: Settings, driver: D
   );
 }
 
-/** Asks about those of the claims that have no yes yet. Throws as {@link needConsent} does. */
+/** Prompts for the claims that are not approved yet. Throws as {@link needConsent} does. */
 export async function needYes(
   ctx: Pick<Consenting, 'consents' | 'ask'>,
   claims: readonly FileClaim[],
@@ -34,7 +34,7 @@ export async function needYes(
   ctx.consents.add(open);
 }
 
-/** Tells, once for each value, what files let happen to machines: of the driver of that name, and of the top level. */
+/** Reports, once per value, the file settings that affect machines: top-level ones and those of `driver`. */
 export async function tellEffects(ctx: Consenting, driver: string | null): Promise<void> {
   const block = (await ctx.blocks()).find(({ name }) => name === driver) ?? null;
   tellOnce(
@@ -43,7 +43,7 @@ export async function tellEffects(ctx: Consenting, driver: string | null): Promi
   );
 }
 
-/** Tells, once for each, of the images that groups of that cluster file name. */
+/** Reports, once each, the images that the groups of a cluster file specify. */
 export function tellImages(ctx: Consenting, groups: Parameters<typeof imageClaims>[0], file: string): void {
   tellOnce(ctx, imageClaims(groups, file, ctx.home.folder));
 }
@@ -54,7 +54,7 @@ function tellOnce(ctx: Consenting, claims: readonly FileClaim[]): void {
   ctx.consents.add(open);
 }
 
-/** Takes what was typed as `KEY=VALUE` for a yes to it. `typed` is the configuration of those words alone. */
+/** Approves the values that the user passed as `KEY=VALUE`. `typed` is a configuration with only those values. */
 export async function consentToTyped(ctx: Consenting, typed: string): Promise<void> {
   const blocks = await ctx.blocks();
   const sources = { flags: {}, env: {}, clusterFile: { name: 'typed', content: typed }, projectFile: null };

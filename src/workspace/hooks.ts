@@ -21,27 +21,27 @@ import type { WorkspaceView } from './workspace.ts';
 import type { Step } from '../planning/steps/step.ts';
 import { checkInterpreter, refuseDanglingLink } from './hook-file.ts';
 
-/** What has hooks, in the order in which it happens to a machine. */
+/** The machine events that have hooks, in lifecycle order. */
 const MACHINE_HOOKS = ['create', 'bootstrap', 'join', 'leave', 'rm'] as const;
 /** These get a stack's name instead of machines. */
 const STACK_HOOKS = ['deploy', 'rollback'] as const;
 const HOOKED = [...MACHINE_HOOKS, ...STACK_HOOKS];
 type Hooked = (typeof HOOKED)[number];
-/** The names of the machines that something is about to happen to. */
+/** The names of the affected machines, by upcoming event. */
 export type Happening = Readonly<Partial<Record<Hooked, readonly string[]>>>;
 
-/** What happens to machines that become nodes: those without an agent get one first. */
+/** Returns the events for machines that join. Those without an agent are bootstrapped first. */
 export function joining(ws: WorkspaceView, names: readonly string[]): Happening {
   const cluster = ws.cluster();
   const bootstrapped = new Set(cluster.exists ? agentCacheIn(cluster.files.folder).bootstrapped : []);
   return { bootstrap: names.filter((name) => !bootstrapped.has(name)), join: names };
 }
 
-/** How long one may take where `hook_timeout` says nothing. */
+/** The default of `hook_timeout`. */
 const LIMIT = '5m';
-/** From the polite signal to the other one, and from a hook's end to that of what it has left behind, ms. */
+/** The grace period between SIGTERM and SIGKILL, and for leftover processes' output after a hook exits, in ms. */
 const GRACE_MS = 2_000;
-/** Longest program that is read to be asked about, and longest list of names in a variable, bytes. */
+/** The maximum size of a hook file, which is read for approval, and of the range in `BELT_RANGE`, in bytes. */
 const PROGRAM_MAX = 16 << 20;
 const RANGE_MAX = 100_000;
 
@@ -52,7 +52,7 @@ interface Hook {
   readonly claim: FileClaim;
 }
 
-/** The hooks that are there, as what wants a yes. Throws as {@link readHook} does. */
+/** Returns the existing hooks as claims that require approval. Throws as {@link readHook} does. */
 export function hookClaims(home: Home): FileClaim[] {
   return HOOKED.flatMap((what) => [readHook(home, `pre-${what}`), readHook(home, `post-${what}`)]).flatMap(
     (hook) => hook?.claim ?? [],
@@ -66,7 +66,7 @@ export function hasHooks({ folder }: Home): boolean {
   );
 }
 
-/** Null where there is none. Throws `refused` where others may change it, `config` where it cannot be run. */
+/** Returns a hook, or null if missing. Throws `refused` if other users can modify it, and `config` if it cannot run. */
 function readHook({ folder }: Home, name: string): Hook | null {
   const file = path.join(folder, 'hooks', name);
   for (const one of [path.dirname(file), file]) refuseDanglingLink(one);
@@ -126,7 +126,7 @@ export async function withHooks<T>(
 }
 
 function comingIn(ws: WorkspaceView, happening: Happening): Hooked[] {
-  // What belt does for a hook has none of its own, or it would never end.
+  // A belt command inside a hook runs no hooks, which prevents endless recursion.
   return ws.ports.env['BELT_HOOK'] ? [] : HOOKED.filter((what) => (happening[what] ?? []).length > 0);
 }
 
@@ -152,7 +152,7 @@ export function hookedSteps(steps: readonly Step[]): Happening {
   };
 }
 
-/** The hooks before and after what comes, each with a yes to what is in it. */
+/** Loads the pre- and post-hooks of the upcoming events, and requires approval of their content. */
 async function readyHooks(ws: WorkspaceView, coming: readonly Hooked[]): Promise<Map<string, Hook>> {
   const hooks = readHooks(ws, coming);
   if (hooks.length === 0) return new Map();
@@ -163,7 +163,7 @@ async function readyHooks(ws: WorkspaceView, coming: readonly Hooked[]): Promise
   return new Map(hooks.map((hook) => [hook.name, hook]));
 }
 
-/** A name with a slip of the finger would be passed over for ever. */
+/** Warns about misspelled hook names, which would otherwise be ignored silently. */
 function warnOfOthers(ws: WorkspaceView): void {
   const folder = path.join(ws.home.folder, 'hooks');
   if (!isFolder(folder)) return;
@@ -179,7 +179,7 @@ function warnOfOthers(ws: WorkspaceView): void {
     );
 }
 
-/** Resolves with what is wrong with how a program ended, null where nothing is. */
+/** Waits for a process to exit. Returns a description of its failure, or null on success. */
 function endOf(child: ChildProcess): Promise<string | null> {
   return new Promise((resolve) => {
     child.once('error', ({ message }) => resolve(`failed to start: ${message}`));
@@ -187,20 +187,20 @@ function endOf(child: ChildProcess): Promise<string | null> {
   });
 }
 
-/** Ends a program and those that it has started, which have a while for it. */
+/** Terminates a process group, with a grace period before SIGKILL. */
 function endGroup({ pid }: ChildProcess): void {
   const kill = (signal: NodeJS.Signals): void => {
     try {
       if (pid !== undefined) process.kill(-pid, signal);
     } catch {
-      // It has ended by itself.
+      // The process group has already exited.
     }
   };
   kill('SIGTERM');
   setTimeout(kill, GRACE_MS, 'SIGKILL').unref();
 }
 
-/** Throws `failed` where it does not end well, and in time. */
+/** Runs a hook. Throws `failed` if the hook fails or times out. */
 async function runHook(
   ws: WorkspaceView,
   { name, file }: Hook,
@@ -210,7 +210,7 @@ async function runHook(
 ): Promise<void> {
   const env = { ...ws.ports.env, BELT_CLUSTER: ws.clusterName, BELT_RESULT: result, ...namesFor(name, machines) };
   const late = AbortSignal.timeout(durationMs(limit));
-  // What ends after Ctrl-C still has its last word.
+  // A post-hook still runs after Ctrl-C.
   const stop = ws.signal.aborted ? late : AbortSignal.any([late, ws.signal]);
   const child = spawn(file, { cwd: path.dirname(ws.home.folder), env, detached: true, stdio: 'pipe' });
   const ended = endOf(child);
@@ -223,7 +223,7 @@ async function runHook(
   stop.addEventListener('abort', end, { once: true });
   const wrong = await ended;
   stop.removeEventListener('abort', end);
-  // What it has left running may keep its output open.
+  // The hook's background processes may keep its output open.
   await Promise.race([closed, new Promise((resolve) => setTimeout(resolve, GRACE_MS).unref())]);
   for (const output of [child.stdout, child.stderr]) output.destroy();
   if (result === undefined) ws.signal.throwIfAborted();

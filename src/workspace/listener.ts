@@ -3,7 +3,7 @@
 import type { Report } from '../machines/progress.ts';
 import type { Step } from '../planning/steps/step.ts';
 
-/** What is told, by a code that stays, with how much it matters. */
+/** The stable event codes and their severity. */
 export const EVENTS = {
   unknown_variable: 'warning',
   foreign_cluster: 'warning',
@@ -95,11 +95,11 @@ export type EventCode = keyof typeof EVENTS;
 export interface WorkspaceEvent {
   readonly code: EventCode;
   readonly level: (typeof EVENTS)[EventCode];
-  /** A sentence for people; it may change with any release. */
+  /** A human-readable message, which may change in any release. */
   readonly message: string;
 }
 
-/** What an operation may be at, by a code that stays. */
+/** The stable codes of an operation's long-running tasks. */
 export type TaskCode =
   | 'look'
   | 'create'
@@ -132,10 +132,10 @@ export type TaskCode =
   | 'drain'
   | 'change';
 
-/** Something that takes time: `total` is the number of machines, null when it is not known. */
+/** A long-running task. `total` is the number of machines, or null if unknown. */
 export interface LongTask {
   readonly code: TaskCode;
-  /** A few words for people; they may change with any release. */
+  /** A short human-readable title, which may change in any release. */
   readonly title: string;
   readonly total: number | null;
 }
@@ -154,25 +154,25 @@ export interface Question {
     | 'rebuild'
     | 'restore';
   readonly message: string;
-  /** The answer where there is no terminal. */
+  /** The answer if there is no terminal. */
   readonly default: boolean;
-  /** The command that says yes to this question beforehand; `--yes` does not. */
+  /** The command that approves this prompt in advance. If set, `--yes` does not approve the prompt. */
   readonly instead?: string;
 }
 
 export interface Listener {
   tell(event: WorkspaceEvent): void;
-  /** Whether to go on; may throw `protected` with a reason of its own. */
+  /** Returns whether to continue. May throw `protected` with its own reason. */
   ask(question: Question): Promise<boolean>;
-  /** Runs `act`, which reports how far it is; resolves and rejects as `act` does. */
+  /** Runs `act`, which reports its progress. Resolves and rejects as `act` does. */
   during<T>(task: LongTask, act: (report: Report) => Promise<T>): Promise<T>;
-  /** Hears of each step of a plan as it begins: the same that a dry run shows. */
+  /** Called when each step of a plan starts. The steps are the same as in a dry run. */
   step?(step: Step): void;
   /** Called when a step of a plan with several steps has finished. */
   stepDone?(step: Step): void;
 }
 
-/** Hears nothing, and gives every question its default answer. */
+/** Ignores all events, and answers every prompt with its default. */
 export const SILENT: Listener = {
   tell: () => undefined,
   ask: ({ default: answer }) => Promise.resolve(answer),

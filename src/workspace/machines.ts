@@ -1,4 +1,4 @@
-/** The machines that names stand for: as remembered, and as the clouds list them now. */
+/** Resolves names to machines, from the local state and the clouds' current lists. */
 import { BeltError, type BeltErrorDetails } from '../errors.ts';
 import type { MachineRecord } from '../state/state.ts';
 import { machineKey } from '../machines/machine.ts';
@@ -38,7 +38,7 @@ export async function machinesCalled(
   names: readonly string[],
 ): Promise<readonly MachineRecord[]> {
   const known = names.flatMap((name) => cluster.state.machines[name] ?? []);
-  // Hosts of the user's own list have no twins, and looking at them takes as long as the slowest is silent.
+  // Hosts that the user lists have no duplicates, and checking them would wait for the slowest one.
   if (known.length === names.length && known.every(({ driver }) => driver === 'generic')) return known;
   const { machines, doubles } = await currentFleet(ctx, cluster);
   const asked = new Set(names);
@@ -64,7 +64,7 @@ async function afterBoot(
   });
 }
 
-/** Hosts that the user lists are as the list has them now; other machines as remembered. */
+/** Refreshes `generic` hosts from the user's current list. Other machines stay as recorded. */
 async function asListed(ctx: WorkspaceView, machines: readonly MachineRecord[]): Promise<readonly MachineRecord[]> {
   if (!machines.some(({ driver }) => driver === 'generic')) return machines;
   const [generic] = await ctx.drivers(['generic']);
@@ -74,7 +74,7 @@ async function asListed(ctx: WorkspaceView, machines: readonly MachineRecord[]):
   });
 }
 
-/** The drivers' lists now, laid over the state. Says which driver, or which region of one, does not answer. */
+/** Merges the drivers' current lists into the recorded machines. Warns about each unreachable driver or region. */
 export async function currentFleet(ctx: WorkspaceView, cluster: ClusterView, signal = ctx.signal) {
   if (!cluster.exists) return mergeFleet(cluster.state, []);
   const drivers = await clusterDrivers(ctx, cluster);
@@ -94,7 +94,7 @@ export async function clusterDrivers(ctx: WorkspaceView, cluster: ClusterView) {
   return ctx.drivers(names);
 }
 
-/** Of the machines' drivers those that only forget what is removed: they did not make it. */
+/** Returns the machines' drivers that only forget a removed machine, because they did not create it. */
 export async function forgettingDrivers(
   ctx: WorkspaceView,
   machines: readonly { readonly driver: string }[],

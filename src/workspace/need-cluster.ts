@@ -1,8 +1,8 @@
-/** For operations on a cluster that is there. */
+/** A precondition for operations that require an existing cluster. */
 import { noCluster } from './no-cluster.ts';
 import type { ClusterView, WorkspaceView } from './workspace.ts';
 
-/** The cluster as it is. Throws `unknown_cluster` where it was never made. */
+/** Returns the current cluster. Throws `unknown_cluster` if it was never created. */
 export function needCluster(ws: WorkspaceView): ClusterView {
   const cluster = ws.cluster();
   if (!cluster.exists) throw noCluster(cluster);

@@ -1,4 +1,4 @@
-/** The cluster `default` where it is not made: an operator who expects machines stands in the wrong folder. */
+/** The error for a cluster that was never created. An operator who expects machines is in the wrong directory. */
 import { existsSync } from 'node:fs';
 
 import { BeltError, cmd } from '../errors.ts';

@@ -1,12 +1,12 @@
-/** A cluster opened for changes, after one who has it for a moment. */
+/** Opens a cluster for changes, waiting briefly if another command holds its lock. */
 import { whileFailing } from '../concurrency/poll.ts';
 import { type OpenCluster, openCluster } from '../state/cluster.ts';
 import type { Home } from '../state/home.ts';
 
-/** How long a line waits for another that has the cluster for a moment, as `belt env` does, and between looks, ms. */
+/** How long to wait for a short-lived lock holder such as `belt env`, and the poll interval, in ms. */
 const LOCKED = { forMs: 2_000, everyMs: 50 } as const;
 
-/** As {@link openCluster}, whose `locked` is thrown when the patience is over. */
+/** Like {@link openCluster}, but throws `locked` only after the wait times out. */
 export function openPatiently(
   home: Home,
   name: string,
@@ -16,7 +16,7 @@ export function openPatiently(
   return patiently(() => openCluster(home, name, command, now()), signal);
 }
 
-/** Does again what rejects with `locked`, until the patience is over. */
+/** Retries `act` while it rejects with `locked`, until the wait times out. */
 export function patiently<T>(act: () => T | Promise<T>, signal: AbortSignal): Promise<T> {
   return whileFailing('locked', act, LOCKED, signal);
 }

@@ -1,4 +1,4 @@
-/** A configuration file as messages call it. */
+/** Reads a configuration file, and determines its name for messages. */
 import path from 'node:path';
 
 import { BeltError } from '../errors.ts';
@@ -9,7 +9,7 @@ import { keepHeapSmall } from './small-heap.ts';
 /** Above this many characters, the parser's garbage would double the memory in use. */
 const LARGE_FILE = 100_000;
 
-/** Null where there is none. Throws `config` where it cannot be read. */
+/** Returns null if the file does not exist. Throws `config` if it cannot be read. */
 export function readConfig(file: string, cwd: string): ConfigFile | null {
   try {
     const shown = path.relative(cwd, file);

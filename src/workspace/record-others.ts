@@ -29,12 +29,12 @@ export async function findAgain({
   const { files, state } = ws.cluster();
   const machines = Object.values(state.machines);
   if (fleet === null || machines.every(({ name, id }) => before[name]?.id === id)) return null;
-  // What is gone is asked no more who manages.
+  // Machines that no longer exist must not be queried for the managers.
   agentCacheIn(files.folder).forget(fleet.missing.map(({ name }) => name));
   return machines.map(({ name }) => name);
 }
 
-/** How long lines that only look wait for a cloud, ms: a silent one is asked for minutes where machines are made. */
+/** How long read-only commands wait for a cloud, in ms. Commands that create machines retry for minutes. */
 const LOOK_MS = 5_000;
 
 /**
@@ -60,7 +60,7 @@ export async function recordOthersIfPossible(ws: Workspace, ms = LOOK_MS): Promi
   }
 }
 
-/** Machines that are on no record here, and those that have finished booting or changed address since. */
+/** Returns unrecorded machines, and recorded ones that have finished booting or changed address. */
 function newsOf({ machines, strangers }: MachineFleet, state: Readonly<ClusterState>): Machine[] {
   const moved = machines.filter((machine) => {
     const known = state.machines[machine.name];
@@ -82,7 +82,7 @@ export async function recordOthers(ws: Workspace): Promise<void> {
     const { doubles, down } = fleet;
     const { machines, orders } = store.state;
     const isOwn = (order: string | undefined): boolean => order !== undefined && orders[order] !== undefined;
-    // While a cloud is silent no other one says what became of its machines.
+    // While a cloud is unreachable, another cloud's list must not replace the records of its machines.
     const isHidden = (name: string): boolean => machines[name] !== undefined && isDown(down, machines[name]);
     const found = newsOf(fleet, store.state).filter(
       (one) =>

@@ -1,6 +1,6 @@
 import { setFlagsFromString } from 'node:v8';
 
-/** Machines worked on at once from which on memory counts for more than a twentieth of the time. */
+/** The number of machines in one operation at which saving memory is worth 5% more run time. */
 export const MANY_MACHINES = 1000;
 
 /** Without this, long lists let V8's young generation grow to 96 MB, and the old one to four times its live size. */

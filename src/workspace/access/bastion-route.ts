@@ -1,4 +1,4 @@
-/** How this command line reaches machines that stand behind a bastion (`ssh_proxy`). */
+/** Routes a command's connections to machines behind a bastion (`ssh_proxy`). */
 import { BeltError, cmd } from '../../errors.ts';
 import { operatorAddress } from '../../planning/network/reach.ts';
 import type { ClusterFiles } from '../../state/cluster.ts';
@@ -14,13 +14,13 @@ type Standing = Consenting &
 
 export interface BastionWay {
   readonly bastion: Bastion;
-  /** Whether the machine is reached through it: one with a public address of its own is not. */
+  /** Whether the machine is reached through the bastion. One with a public address is not, unless it is `generic`. */
   readonly leadsTo: (machine: Pick<Machine, 'name' | 'driver' | 'publicIpv4'>) => boolean;
 }
 
 const ways = new WeakMap<Standing, Promise<BastionWay | null>>();
 
-/** The way of this command, made once; null where `ssh_proxy` is not set. Throws `config`. */
+/** Returns the bastion route, created once per command. Null if `ssh_proxy` is not set. Throws `config`. */
 export function bastionWay(ctx: Standing): Promise<BastionWay | null> {
   const way = ways.get(ctx) ?? makeWay(ctx);
   ways.set(ctx, way);
@@ -31,7 +31,7 @@ async function makeWay(ctx: Standing): Promise<BastionWay | null> {
   const proxy = (await ctx.settings()).top.ssh_proxy?.value;
   // The controller on a manager is already behind the bastion.
   if (proxy === undefined || ctx.ports.env['BELT_CONTROLLER']) return null;
-  // Most clusters have none, and what speaks SSH takes a tenth of a second to load.
+  // Imported lazily, because most clusters have no bastion and the SSH client takes 0.1 s to load.
   const [{ Bastion }, { tellEffects }] = await Promise.all([import('../../ssh/bastion.ts'), import('../consent.ts')]);
   await tellEffects(ctx, null);
   const cluster = ctx.cluster();
@@ -50,7 +50,7 @@ async function makeWay(ctx: Standing): Promise<BastionWay | null> {
     host,
     port: machine.sshPort,
     user: machine.sshUser,
-    // Read anew: the same command may have it make a key of its own while it leads to others.
+    // Read each time, because the same command may replace the bastion's host key while connecting through it.
     get hostKeys() {
       return ctx.cluster().state.hostKeys[machine.name]?.keys ?? [];
     },
@@ -65,7 +65,7 @@ async function makeWay(ctx: Standing): Promise<BastionWay | null> {
   };
 }
 
-/** How the host of a machine is dialed that may have no address for this computer; null: directly. */
+/** Returns the dialer for a machine that may have no public address, or null for a direct connection. */
 export async function dialThrough(ctx: Standing, name: string, driver: string): Promise<Dial | null> {
   const way = await bastionWay(ctx);
   return way?.leadsTo({ name, driver, publicIpv4: null }) === true ? way.bastion.forward : null;

@@ -1,4 +1,4 @@
-/** How the plain docker client reaches a machine's engine: with files of the operator's, or through a bastion. */
+/** Gives the docker client access to a machine's engine, with the operator's certificate files or through a bastion. */
 import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { mkdirSync, readFileSync } from 'node:fs';
@@ -34,17 +34,17 @@ export function dockerFolder({ files }: ClusterView): string {
   return folder;
 }
 
-/** How long an unused way stays open, ms, and how long it may take to open. */
+/** A tunnel's idle timeout, and the timeout for opening it, in ms. */
 const SERVE = { idleMs: 30 * 60_000, openMs: 20_000 } as const;
 
-/** Of one machine alone: two long names that begin the same must not lead to one engine. */
+/** Returns a socket name unique to the machine. Long names get a hash, so that a shared prefix causes no collision. */
 export function socketName(clusterId: string, machine: string): string {
   const plain = `${clusterId.slice(0, 8)}-${machine}`;
   const digest = createHash('sha256').update(machine).digest('hex').slice(0, 16);
   return plain.length <= 40 ? plain : `${plain.slice(0, 23)}-${digest}`;
 }
 
-/** Where the engine of a machine behind a bastion is reached; a path of a socket has 107 characters at most. */
+/** Returns the local socket for an engine behind a bastion. Socket paths are limited to 107 characters. */
 export function engineSocket({ ports }: Workspace, { state }: ClusterView, name: string): string {
   const folder = path.join(ports.env['XDG_RUNTIME_DIR'] || tmpdir(), `belt-${process.getuid?.() ?? 0}`);
   mkdirSync(folder, { recursive: true, mode: 0o700 });
@@ -52,7 +52,7 @@ export function engineSocket({ ports }: Workspace, { state }: ClusterView, name:
   return path.join(folder, socketName(state.cluster.id, name));
 }
 
-/** Holds the way open until it is not used any more. */
+/** Serves the tunnel until it is idle. */
 export async function serveEngine(
   ctx: WorkspaceView,
   { files, state }: ClusterView,
@@ -65,7 +65,7 @@ export async function serveEngine(
     open: () => bastion.forward(host, ENGINE_PORT),
     machine: machine.name,
     credentials: readCredentials(files, state.cluster.id),
-    // Read anew each time: the way may stay open for days.
+    // Read each time, because the tunnel may stay open for days.
     isRevoked: (serial) => agentCacheIn(files.folder).isRevoked(serial),
     path: socket,
     idleMs: SERVE.idleMs,
@@ -73,7 +73,7 @@ export async function serveEngine(
   });
 }
 
-/** Has a process of its own hold the way open, unless one does. Throws `unreachable`. */
+/** Starts a background process that serves the tunnel, unless one is running. Throws `unreachable`. */
 export async function startServing(
   { ports, signal, clusterName }: Workspace,
   name: string,

@@ -11,24 +11,24 @@ import { judgeAgent } from '../../swarm/client/verify-agent.ts';
 import { tlsTerms } from '../../certs/tls-terms.ts';
 
 export interface EngineSocketOptions {
-  /** Opens a way to port 2376 of the machine. */
+  /** Opens a connection to port 2376 of the machine. */
   readonly open: () => Promise<Duplex>;
-  /** The machine's name, which its certificate has. */
+  /** The machine's name, as in its certificate. */
   readonly machine: string;
   readonly credentials: OperatorCredentials;
   /** Whether the certificate of that serial number (lower-case hex) is revoked. */
   readonly isRevoked: (serial: string) => boolean;
-  /** Where the socket lies: in a folder that no other user enters. */
+  /** The socket path, in a directory that other users cannot access. */
   readonly path: string;
-  /** It closes when it was idle for so long, ms. */
+  /** The idle time after which the server closes, in ms. */
   readonly idleMs: number;
   readonly signal: AbortSignal;
 }
 
-/** How often it is looked whether the socket is still there, ms. */
+/** The interval for checking that the socket file still exists, in ms. */
 const LOOK_MS = 2_000;
 
-/** Serves until it was idle for long, the signal fires, or the socket is removed. */
+/** Serves until the idle timeout expires, the signal aborts or the socket file is removed. */
 export async function serveEngineSocket(options: EngineSocketOptions): Promise<void> {
   const { path, idleMs, signal } = options;
   const clients = new Set<Socket>();
@@ -67,7 +67,7 @@ async function pass(client: Socket, { open, machine, credentials, isRevoked }: E
     engine.once('close', () => client.destroy());
     client.once('close', () => engine.destroy());
     await once(engine, 'secureConnect');
-    // The bastion is not trusted: it may lead to a node that was removed and is called the same.
+    // The bastion is untrusted, and could forward to a removed node with the same name.
     judgeAgent(engine, { machine, address: 'its engine' }, clusterId, { identify: factsOf, isRevoked });
     client.pipe(engine).pipe(client);
   } catch {

@@ -1,4 +1,4 @@
-/** The way to a host of the user's own, as OpenSSH would go it. */
+/** Resolves the jump hosts to one of the user's hosts, as OpenSSH would. */
 import { homedir } from 'node:os';
 
 import { BeltError, cmd } from '../../errors.ts';
@@ -6,14 +6,14 @@ import { joinHostPort } from '../../net/addresses.ts';
 import type { Hop } from '../../ssh/bastion.ts';
 import { loginOf } from '../../ssh/user-config.ts';
 
-/** Whose configuration and keys they are. */
+/** The environment that locates the user's SSH configuration and keys. */
 export interface OwnSsh {
   readonly ports: { readonly env: Readonly<Record<string, string | undefined>> };
 }
 
 type OwnHop = Hop & { readonly jumps: readonly string[] };
 
-/** One host on the way. Throws `config` for one that belt cannot go over. */
+/** Resolves one hop. Throws `config` if it is invalid or uses an unsupported ProxyCommand. */
 function hopOf({ ports: { env } }: OwnSsh, text: string): OwnHop {
   const login = loginOf(text, env['HOME'] || homedir(), env);
   if (login === null)
@@ -35,10 +35,10 @@ function hopOf({ ports: { env } }: OwnSsh, text: string): OwnHop {
   return { ...hop, ownKey: null };
 }
 
-/** The hops to a host of the user's, by the user's own OpenSSH configuration. Throws `config`. */
+/** Returns the hops to `target` according to the user's OpenSSH configuration. Throws `config`. */
 export function hopsTo(own: OwnSsh, target: string): Hop[] {
   const hop = (text: string): OwnHop => hopOf(own, text);
-  // The first host is reached as ssh reaches it by itself, maybe through others; `Host *` may lead it to itself.
+  // As in ssh, the first hop may have jump hosts of its own. `Host *` can make a host its own jump host.
   const wayTo = (last: OwnHop, behind: readonly string[]): Hop[] => {
     const seen = [...behind, joinHostPort(last.host, last.port)];
     const [first, ...others] = last.jumps.map(hop).filter(({ host, port }) => !seen.includes(joinHostPort(host, port)));

@@ -1,11 +1,11 @@
-/** The cluster's SSH key, apart from its other credentials: who only asks managers loads nothing that speaks SSH. */
+/** Reads the cluster's SSH key. A separate module, so that commands that only call managers load no SSH code. */
 import { existsSync, readFileSync } from 'node:fs';
 
 import { BeltError } from '../../errors.ts';
 import { type ClusterFiles, noSshKey } from '../../state/cluster.ts';
 import { loadPrivateKey, type SshPrivateKey } from '../../ssh/client.ts';
 
-/** The key that machines let in. Throws `state_damaged`. */
+/** Reads the private key that machines accept. Throws `state_damaged`. */
 export function readSshKey({ sshKey }: Pick<ClusterFiles, 'sshKey'>): SshPrivateKey {
   if (!existsSync(sshKey)) throw noSshKey(sshKey);
   try {
