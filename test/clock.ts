@@ -1,4 +1,4 @@
-/** Time in tests: that of agents stands still until a test moves it, that of drivers jumps to the end of each sleep. */
+/** Fake time for tests. An agent's clock only moves when a test advances it, and a driver's skips over each sleep. */
 import { setImmediate as turn } from 'node:timers/promises';
 
 import type { Clock, Pace } from '../src/concurrency/clock.ts';
@@ -9,11 +9,11 @@ interface Timer {
   readonly act: () => void;
 }
 
-/** Turns of the event loop in which what follows from a timer comes to its own next wait. */
+/** Event loop turns that let the work started by a timer reach its next wait. */
 const TURNS = 4;
 
 export class HandClock implements Clock {
-  /** Since the beginning, ms. */
+  /** The elapsed time in ms. */
   time = 0;
   readonly #startMs: number;
   #timers: Timer[] = [];
@@ -36,7 +36,7 @@ export class HandClock implements Clock {
     return () => void (this.#timers = this.#timers.filter((other) => other !== timer));
   }
 
-  /** Moves to the next timer that is due by `until` and lets it act; false: there is none. */
+  /** Advances to the next timer that is due by `until`, and runs it. Returns false if there is none. */
   step(until = Number.POSITIVE_INFINITY): boolean {
     const next = this.#timers.reduce<Timer | null>(
       (first, timer) => (first === null || timer.at < first.at ? timer : first),
@@ -49,7 +49,7 @@ export class HandClock implements Clock {
     return true;
   }
 
-  /** Lets `ms` pass, a timer at a time, with all that follows from each. */
+  /** Advances by `ms`, one timer at a time, and lets the work started by each timer run. */
   async pass(ms: number): Promise<void> {
     const end = this.time + ms;
     do for (let turns = 0; turns < TURNS; turns += 1) await turn();
@@ -57,7 +57,7 @@ export class HandClock implements Clock {
     this.time = end;
   }
 
-  /** Lets time pass until the promise is settled, or nothing is left that could settle it. */
+  /** Advances until the promise settles or no timers are left. */
   async passUntil<T>(result: Promise<T>): Promise<T> {
     let isOver = false;
     void result.finally(() => (isOver = true)).catch(() => undefined);
@@ -67,9 +67,9 @@ export class HandClock implements Clock {
   }
 }
 
-/** Hours of limits in a moment. */
+/** Sleeps return at once, so hours of rate limiting take no real time. */
 export class HandPace implements Pace {
-  /** Since the beginning, ms. */
+  /** The elapsed time in ms. */
   at = 0;
   readonly now = (): number => this.at;
   readonly sleep = (ms: number, signal?: AbortSignal): Promise<void> => {

@@ -1,4 +1,4 @@
-/** The files that belt lays on machines, as programs read them. */
+/** Tests the files that belt installs on machines with the programs that read them. */
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,4 +1,4 @@
-/** What a machine says of itself, read. */
+/** Parsing the facts that a machine reports. */
 import { describe, expect, test } from 'vitest';
 
 import { parseFacts } from '../../src/bootstrap/facts.ts';
@@ -15,7 +15,7 @@ describe('facts', () => {
     'key there',
     'running 12',
   ];
-  test('are read', () => {
+  test('are parsed', () => {
     expect(parseFacts('node1', lines)).toEqual({
       root: '',
       arch: 'x86_64',
@@ -36,7 +36,7 @@ describe('facts', () => {
     });
   });
   test.each(['', 'garbage', '-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----\n'])(
-    'a certificate that a power cut cut short is none: %j',
+    'treat a certificate truncated by a power failure as missing: %j',
     (pem) => {
       expect(
         parseFacts('node1', [...lines, `certificate ${Buffer.from(pem).toString('base64')}`]).certificate,

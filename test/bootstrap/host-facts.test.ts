@@ -1,4 +1,4 @@
-/** What the survey of a host says, by its own words in a real `sh`. */
+/** Runs the host survey script in a real `sh`. */
 import { spawnSync } from 'node:child_process';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
@@ -9,10 +9,10 @@ import { expect, test } from 'vitest';
 
 import { renderShell } from '../../src/files/template.ts';
 
-test.skipIf(!existsSync('/usr/bin/apt-config'))('the proxy of apt is known however it is written', () => {
+test.skipIf(!existsSync('/usr/bin/apt-config'))('detects an apt proxy in either configuration syntax', () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'belt-survey-'));
   const conf = path.join(folder, 'apt.conf');
-  // No name is found here, so that only a proxy leads to packages.
+  // No host name resolves here, so packages are only reachable through a proxy.
   writeFileSync(path.join(folder, 'getent'), '#!/bin/sh\nexit 2\n', { mode: 0o755 });
   const saysOf = (text: string): string => {
     writeFileSync(conf, text);
@@ -27,7 +27,7 @@ test.skipIf(!existsSync('/usr/bin/apt-config'))('the proxy of apt is known howev
   expect(said).toEqual(['', '', expect.stringMatching(/^fact unresolved /)]);
 });
 
-test.skipIf(existsSync('/sys/class/net/belt0'))('who has the port of the mesh is seen', async () => {
+test.skipIf(existsSync('/sys/class/net/belt0'))('detects that the mesh port is in use', async () => {
   const socket = createSocket('udp4').bind(51_820, '127.0.0.1');
   await once(socket, 'listening');
   const script = `say() { echo "$*"; }\n${renderShell('bootstrap/survey.sh')}\nsurvey_network`;

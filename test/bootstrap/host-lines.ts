@@ -1,7 +1,7 @@
-/** What hosts say of themselves (templates/bootstrap/survey.sh), as lines to start from. */
+/** Sample output of the host survey (templates/bootstrap/survey.sh) for tests to modify. */
 import { parseFacts, type Facts } from '../../src/bootstrap/facts.ts';
 
-/** A Debian 12 as clouds give it: no engine, room, the right time. */
+/** A stock Debian 12 cloud image: no engine, enough disk space and a correct clock. */
 export const DEBIAN = [
   'root ',
   'arch x86_64',
@@ -23,7 +23,7 @@ export const DEBIAN = [
   'package containerd config-files 1.6.20~ds1-1',
 ] as const;
 
-/** What Debian's docker.io adds, running. */
+/** The extra lines when Debian's docker.io is running. */
 export const DOCKER_IO = [
   'engine /usr/sbin/dockerd',
   'client /usr/bin/docker',
@@ -45,7 +45,7 @@ export function unit(name: string, load: string, active: string, file: string): 
   ];
 }
 
-/** The facts of a host that differs from Debian's plain one: lines of the same words take the place of its. */
+/** Returns the facts of a modified Debian host. Each of `lines` replaces the base line with the same key. */
 export function hostFacts(lines: readonly string[] = [], base: readonly string[] = DEBIAN): Facts {
   const begins = (line: string): string =>
     line

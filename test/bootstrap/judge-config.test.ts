@@ -1,4 +1,4 @@
-/** What becomes of a host's daemon.json, and what is done to an engine for it. */
+/** How a host's daemon.json is updated, and whether the engine is reloaded or restarted. */
 import { describe, expect, test } from 'vitest';
 
 import { formatHint } from '../../src/hint.ts';
@@ -94,7 +94,7 @@ describe('daemon.json', () => {
   ])('%s', (_what, lines, config, verdict) => {
     expect(judge(lines, config)).toBe(verdict);
   });
-  test('a restart that was asked for', () => {
+  test('restarts the engine when a restart is allowed', () => {
     expect(judge(DOCKER_IO, { mtu: 1400 }, true)).toBe('restart {"mtu":1400}');
   });
 });

@@ -1,4 +1,4 @@
-/** Hosts as people have them, by what they say of themselves: what is done, or why nothing is. */
+/** Evaluates the facts of realistic hosts: what bootstrap does, or why it refuses. */
 import { describe, expect, test } from 'vitest';
 
 import { formatHint } from '../../src/hint.ts';
@@ -11,7 +11,7 @@ const DOCKER: EngineSpec = { kind: 'docker', version: '', installUrl: '' };
 const CE: EngineSpec = { ...DOCKER, source: 'docker-ce' };
 const ON = 'belt exec mg0 --';
 
-/** The verdict on a host's engine in a line. */
+/** Formats the verdict on a host's engine as one line. */
 function engine(lines: readonly string[], wish: EngineSpec = DOCKER): string {
   const { host } = hostFacts(lines);
   if (host === null) throw new Error('the lines are of a host');
@@ -36,7 +36,7 @@ const SNAP = [
   ...unit('snap.docker.dockerd.service', 'loaded', 'active', 'enabled'),
 ];
 
-describe('engines of any origin', () => {
+describe('engines from any source', () => {
   test.each<[string, readonly string[], string]>([
     ['none', [], 'install docker.io by apt'],
     ['docker.io', DOCKER_IO, 'keep'],
@@ -175,13 +175,13 @@ describe('engines of any origin', () => {
 const WANTED = { machine: 'mg0', asRoot: ON.split(' '), engine: DOCKER, cluster: {} } as DesiredState;
 const ALL = new Set(['runtime', 'engine', 'agent', 'certificate']);
 
-describe('hosts that cannot be used as they are', () => {
+describe('host preflight checks', () => {
   const hindrances = (lines: readonly string[], planned = ALL): string[] => {
     const { host } = hostFacts(lines);
     if (host === null) throw new Error('the lines are of a host');
     return hindrancesOf(host, WANTED, planned).map(({ why, hint }) => `${why} → ${formatHint(hint)}`);
   };
-  test('a plain one can', () => expect(hindrances([])).toEqual([]));
+  test('accept a stock host', () => expect(hindrances([])).toEqual([]));
   test.each<[string, readonly string[], string[]]>([
     [
       'Alpine',
@@ -244,14 +244,14 @@ describe('hosts that cannot be used as they are', () => {
   ])('%s', (_what, lines, found) => {
     expect(hindrances(lines)).toEqual(found);
   });
-  test('a WireGuard of the host’s own is in the way of the mesh only', () => {
+  test('report an existing WireGuard port only if the mesh is planned', () => {
     const [why] = hindrances(['mesh-port taken'], new Set(['mesh']));
     expect([why, hindrances(['mesh-port taken'])]).toEqual([
       `the mesh requires port 51820/udp, which is in use (possibly by another WireGuard interface) → ${ON} ss -lunp`,
       [],
     ]);
   });
-  test('what is not planned needs nothing', () => {
+  test('skip the requirements of steps that are not planned', () => {
     expect(hindrances(['free /opt 0 /', 'unresolved deb.debian.org', 'ahead 99999999'], new Set(['start']))).toEqual(
       [],
     );
@@ -287,7 +287,7 @@ test.each<[string, readonly string[], RegExp[]]>([
   ['the smallest of clouds', ['memory 470000'], []],
   ['a container of another engine', ['file-system overlayfs'], [/overlayfs/]],
   ['containers that cannot start', ['no-exec /var'], [/noexec.*data-root/]],
-])('what is told of %s', (_what, lines, remarks) => {
+])('warnings for %s', (_what, lines, remarks) => {
   const told = remarksOf(hostFacts(lines), WANTED);
   expect(told).toHaveLength(remarks.length);
   for (const [at, remark] of remarks.entries()) expect(told[at]).toMatch(remark);
@@ -314,7 +314,7 @@ test.each([
   expect(remarksOf(facts, wanted).join().includes('/var/lib/containerd')).toBe(isReported);
 });
 
-test('a host that says nonsense is still read', () => {
+test('tolerates malformed host facts', () => {
   const { host } = hostFacts(
     ['unit Id', 'route x y', 'clock z', 'libc', 'package', 'free', 'machine-id $(reboot)'],
     DEBIAN,

@@ -1,4 +1,4 @@
-/** Logins as hosts have them: a real shell, begun by profiles, forced commands and sudos that do what theirs do. */
+/** Logins in a real shell, with realistic profiles, forced commands and sudo behavior. */
 import { spawn } from 'node:child_process';
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -17,7 +17,7 @@ const ops: Login = { name: 'mg0', driver: 'generic', sshUser: 'ops' };
 
 const QUICK = { quiet: 300, between: 100, lines: 20 };
 
-/** A stream of a login whose shell is this script; the command line is `$1`. */
+/** Simulates a login whose shell is `script`. The command is passed as `$1`. */
 function loginBy(script: string, path = process.env['PATH'] ?? '') {
   return {
     stream: async (command: string) => {
@@ -50,23 +50,23 @@ describe('logins that get a shell', () => {
   });
 });
 
-test('a login that says much in our words and then nothing is given up', async () => {
+test('gives up on a login that prints many protocol-like lines and then hangs', async () => {
   const script = "for i in $(seq 30); do echo 'belt: hum'; done; exec sleep 20";
   const opening = openShell(loginBy(script), local, AbortSignal.timeout(180_000), QUICK);
   await expect(opening).rejects.toMatchObject({ code: 'no_shell' });
 });
 
-/** A sudo that says this and ends so; on a PATH that has little else. */
+/** Returns a minimal PATH with a fake sudo that prints `text` and exits with `code`. */
 function sudoSays(name: string, text: string, code: number): string {
   const bin = mkdtempSync(join(folder, `${name}-`));
   writeFileSync(join(bin, 'sudo'), `#!/bin/sh\necho '${text}' >&2\nexit ${code}\n`, { mode: 0o755 });
   return `${bin}:/usr/bin:/bin`;
 }
-/** One without sudo, as slim images are. */
+/** A PATH without sudo, as on slim images. */
 symlinkSync('/usr/bin/env', join(folder, 'env'));
 const NO_SUDO = folder;
 
-describe('logins that get none', () => {
+describe('logins that get no shell', () => {
   const run = 'exec sh -c "$1"';
   test.each<[string, string, string, string, RegExp, RegExp]>([
     [

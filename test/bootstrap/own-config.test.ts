@@ -1,4 +1,4 @@
-/** A host's daemon.json without belt's part. */
+/** Removing belt's settings from a host's daemon.json. */
 import { expect, test } from 'vitest';
 
 import { withoutOurs } from '../../src/bootstrap/own-config.ts';

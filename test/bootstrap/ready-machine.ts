@@ -1,4 +1,4 @@
-/** A machine of a cluster on which all is in order: what it says of itself, and what is wanted of it. */
+/** A fully bootstrapped machine: its reported facts and its desired state. */
 import { createHash, generateKeyPairSync } from 'node:crypto';
 
 import type { Facts } from '../../src/bootstrap/facts.ts';

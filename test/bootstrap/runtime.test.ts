@@ -14,11 +14,11 @@ test.each([
   ['darwin', 'arm64', 'aarch64', false],
   ['darwin', 'x64', 'x86_64', false],
   ['win32', 'x64', 'x86_64', false],
-] as const)('the program of %s on %s runs on machines of %s: %s', (platform, arch, machine, runs) => {
+] as const)('the Node.js binary for %s on %s runs on %s machines: %s', (platform, arch, machine, runs) => {
   expect(runsThere(machine, { platform, arch })).toBe(runs);
 });
 
-test('a download that was killed is gone after an hour, with the next one', async () => {
+test('the next download deletes the files of a killed download once they are an hour old', async () => {
   const cache = mkdtempSync(path.join(tmpdir(), 'belt-cache-'));
   onTestFinished(() => rmSync(cache, { recursive: true }));
   const program = new URL('../../src/bootstrap/runtime-program.ts', import.meta.url).href;

@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { Seeds } from '../../src/bootstrap/seeds.ts';
 
 describe('seeds', () => {
-  test('the first is served by the operator, the others wait and go to it', async () => {
+  test('the first machine downloads from the operator, and the others wait to download from that seed', async () => {
     const seeds = new Seeds();
     for (let count = 0; count < 3; count += 1) seeds.expect('a');
     expect(await seeds.claim('a')).toEqual({ from: 'operator', share: true });
@@ -16,7 +16,7 @@ describe('seeds', () => {
       { from: 'seed', seed },
     ]);
   });
-  test('one that fails makes room for the next', async () => {
+  test('the next machine takes over when a seed fails', async () => {
     const seeds = new Seeds();
     seeds.expect('a');
     seeds.expect('a');
@@ -26,7 +26,7 @@ describe('seeds', () => {
     seeds.opened('a', null);
     expect(await next).toEqual({ from: 'operator', share: false });
   });
-  test('it is let go when nobody can come any more', async () => {
+  test('a seed is released when no more machines are expected', async () => {
     const seeds = new Seeds();
     seeds.expect('a');
     seeds.expect('a');

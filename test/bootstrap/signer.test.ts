@@ -5,7 +5,7 @@ import { authoritySigner } from '../../src/bootstrap/signer.ts';
 import { createAuthority } from '../../src/certs/authority.ts';
 import type { Machine } from '../../src/machines/machine.ts';
 
-test('a certificate has each address that its machine is dialed by', () => {
+test('a certificate includes every address of its machine', () => {
   const authority = createAuthority('c'.repeat(32), Date.now());
   const machine = { name: 'h1', publicIpv4: null, privateIpv4: '10.0.0.7', hostName: '2001:db8::7' } as Machine;
   const identity = { role: 'machine', name: 'h1' } as const;

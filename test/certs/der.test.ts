@@ -1,4 +1,4 @@
-/** DER, as far as belt writes and reads it. */
+/** The subset of DER that belt encodes and decodes. */
 import { describe, expect, test } from 'vitest';
 import { bits, decode, encode, integer, octets, oid, sequence, tagged, time } from '../../src/certs/der.ts';
 

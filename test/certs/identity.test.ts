@@ -1,4 +1,4 @@
-/** Who a certificate says that its holder is. */
+/** The identity in a certificate. */
 import type { X509Certificate } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
 import { createAuthority, readPem, signCsr, type IssuedCertificate } from '../../src/certs/authority.ts';
@@ -10,7 +10,7 @@ const OTHER = 'fedcba9876543210fedcba9876543210';
 const DAY = 86_400_000;
 describe('identities', () => {
   test.each(['operator', 'machine', 'worker', 'manager'] as Role[])(
-    '%s: says who it is and lives as long as its role',
+    '%s: has the expected identity and the lifetime of its role',
     (role) => {
       const facts = factsOf(readPem(issue({ role, name: 'x-1.y' }).certificate));
       expect(facts).toMatchObject({ cluster: CLUSTER, role, name: 'x-1.y', notAfter: NOW + LIFETIME_MS[role] });
@@ -18,13 +18,13 @@ describe('identities', () => {
     },
   );
 
-  test('is recorded as it is read', () => {
+  test('the issued metadata matches the parsed certificate', () => {
     const issued = issue();
     const { serial, fingerprint, notBefore, notAfter } = factsOf(readPem(issued.certificate));
     expect({ serial, fingerprint, notBefore, notAfter, certificate: issued.certificate }).toEqual(issued);
   });
 
-  test('never takes the subject a request asks for', () => {
+  test('ignores the subject in a request', () => {
     expect(readPem(issue().certificate).subject).toBe(`O=${CLUSTER}\nOU=worker\nCN=node1`);
   });
 

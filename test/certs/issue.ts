@@ -1,4 +1,4 @@
-/** A CA and a node that it signs for. */
+/** A test CA, and a helper that issues node certificates. */
 import {
   createAuthority,
   signCsr,

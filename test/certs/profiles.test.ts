@@ -1,4 +1,4 @@
-/** A reader's certificate: it opens what may be looked at, serves nothing, and no older agent takes it for more. */
+/** A reader's certificate grants read access only. It cannot serve, and older agents grant it no further rights. */
 import { expect, test } from 'vitest';
 
 import { createAuthority, readPem, signKey } from '../../src/certs/authority.ts';
@@ -6,7 +6,7 @@ import { newKey } from '../../src/certs/csr.ts';
 
 const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2';
 
-test('is for calling alone: who holds it cannot pass for an agent', () => {
+test('a reader certificate is for client authentication only, so it cannot impersonate an agent', () => {
   const authority = createAuthority('a'.repeat(32), Date.now());
   const { publicKey } = newKey();
   const identity = { cluster: authority.cluster, role: 'reader', name: 'reader.bob' } as const;

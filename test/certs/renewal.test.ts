@@ -9,17 +9,17 @@ describe('renewal', () => {
   test.each([
     [0, 15],
     [0.999_999, 16.5],
-  ])('chance %d: after %d days of 30', (chance, days) => {
+  ])('random value %d: renews after %d of 30 days', (chance, days) => {
     expect(renewAt(month, chance) / DAY).toBeCloseTo(days, 3);
   });
 
-  test('tries again within seconds for a certificate of a minute, within the hour for one of a month', () => {
+  test('retries within seconds for a one-minute certificate, and within an hour for a one-month certificate', () => {
     expect(retryAfterMs({ notBefore: 0, notAfter: 60_000 }, 1, 30_000, 0.999)).toBeLessThanOrEqual(1_000);
     expect(retryAfterMs(month, 1, 15 * DAY, 0.999)).toBeLessThanOrEqual(3_600_000);
     expect(retryAfterMs(month, 50, 15 * DAY, 0.5)).toBeLessThanOrEqual(3_600_000);
   });
 
-  test('always leaves room for another try while the certificate lasts', () => {
+  test('always leaves time for another retry before the certificate expires', () => {
     for (let left = 10_000; left >= 3_000; left -= 1_000)
       expect(retryAfterMs({ notBefore: 0, notAfter: 60_000 }, 9, 60_000 - left, 0.999)).toBeLessThanOrEqual(left / 4);
   });

@@ -1,4 +1,4 @@
-/** What is agreed on with others who know more, or less. */
+/** TLS negotiation with peers that support more or fewer algorithms. */
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import { connect, createServer, type SecureContextOptions } from 'node:tls';
@@ -12,7 +12,7 @@ const knowsHybrids = major > 3 || (major === 3 && minor >= 5);
 
 const pki = testPki();
 
-/** The key exchange of a connection between two ends. */
+/** Returns the key exchange that a server and a client negotiate. */
 async function agreed(server: SecureContextOptions, client: SecureContextOptions): Promise<string | undefined> {
   const { key, cert } = pki.issue('manager', 'm1');
   const listener = createServer({ key, cert, ...server }, (socket) => socket.on('error', () => undefined));
@@ -30,11 +30,11 @@ test.each([
   ['both are belt', tlsTerms(), tlsTerms()],
   ['an agent of before answers', {}, tlsTerms()],
   ['an agent of before asks', tlsTerms(), {}],
-])('no quantum computer opens what was said where both ends know how: %s', async (_, server, client) => {
+])('negotiates a post-quantum key exchange if both sides support it: %s', async (_, server, client) => {
   expect(await agreed(server, client)).toBe(knowsHybrids ? 'X25519MLKEM768' : 'X25519');
 });
 
-test('who knows only an older key exchange is understood', async () => {
+test('connects with peers that only support an older key exchange', async () => {
   expect(await agreed(tlsTerms(), { ecdhCurve: 'P-256' })).toBe('prime256v1');
   expect(await agreed({ ecdhCurve: 'X25519' }, tlsTerms())).toBe('X25519');
 });

@@ -1,4 +1,4 @@
-/** Command lines in this process, in a folder of their own, whose clouds are the fakes. */
+/** Runs commands in this process against fake clouds, in a temporary directory. */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 

@@ -1,4 +1,4 @@
-/** Two machines of one name: the one that belt knows stays the one that it knows. */
+/** When two machines have the same name, belt keeps the one that it has recorded. */
 import path from 'node:path';
 
 import { expect, test } from 'vitest';
@@ -8,12 +8,12 @@ import { agentCacheIn } from '../../src/swarm/client/agent-cache.ts';
 import { stage } from './line.ts';
 
 test.each([['create 512mb node2'], ['stop node1'], ['resize node1 1gb']])(
-  'after %s doctor still removes the other machine of the name',
+  'after %s, doctor still removes the duplicate machine',
   async (line) => {
     using on = stage();
     await on.belt('create', '512mb', 'node1');
     const [known] = [...on.cloud.machines.values()];
-    // As another folder makes it at the same time, where there is no swarm yet.
+    // Simulates a concurrent create from another directory, before a swarm exists.
     const { id, ...fields } = known as NonNullable<typeof known>;
     on.cloud.add(fields);
     expect(await on.belt(...line.split(' '))).toMatchObject({ exit: 0 });
@@ -22,7 +22,7 @@ test.each([['create 512mb node2'], ['stop node1'], ['resize node1 1gb']])(
   },
 );
 
-test('while no manager says which of two is the node, doctor removes neither', async () => {
+test('doctor removes neither duplicate while no manager can confirm which one is the node', async () => {
   using on = stage();
   await on.belt('create', '512mb', 'node1');
   const [known] = [...on.cloud.machines.values()];

@@ -1,4 +1,4 @@
-/** What people type first, in a folder with nothing in it: help is given without a machine. */
+/** A new user's first commands, in an empty directory. Help requires no machine. */
 import { readdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
@@ -22,12 +22,12 @@ test.each<[string, RegExp]>([
   expect([exit, stdout]).toEqual([0, expect.stringMatching(says)]);
 });
 
-test('belt doctor says that no cluster is here, and so nothing amiss', async () => {
+test('belt doctor reports that no cluster exists', async () => {
   using here = stage();
   expect((await here.belt('doctor')).stderr).toMatch(/^Cluster default not found/);
 });
 
-test.each(['active', 'docker ps', 'env'])('in a cluster without machines belt %s says so', async (line) => {
+test.each(['active', 'docker ps', 'env'])('belt %s reports that the cluster has no machines', async (line) => {
   using here = stage();
   await here.belt('cluster', 'new', 'book');
   expect((await here.belt(...line.split(' '))).stderr).toBe(
@@ -40,7 +40,7 @@ test.each([
   'inventory',
   'certs operator alice --out keys/alice',
   'swarm backup --every 6h --to node:mg0',
-])('belt %s says that no cluster is here, and leaves nothing behind', async (line) => {
+])('belt %s reports that no cluster exists, and creates no files', async (line) => {
   using here = stage();
   const { exit, stderr } = await here.belt(...line.split(' '));
   expect([exit, stderr, readdirSync(here.folder)]).toEqual([
@@ -50,7 +50,7 @@ test.each([
   ]);
 });
 
-test('belt sizes names the one size of hosts whose memory is not known', async () => {
+test('belt sizes lists a single size for hosts with unknown memory', async () => {
   using here = stage();
   writeFileSync(path.join(here.folder, '.belt.yml'), 'driver: generic\ngeneric: { hosts: [203.0.113.5] }\n');
   const { stdout } = await here.belt('sizes', '--json');

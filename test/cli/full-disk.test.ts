@@ -1,6 +1,6 @@
 /**
- * The disk of the operator's computer is full, or read-only, really: a small file system, which only root can mount.
- * What looks works on, what writes says so, and what is there stays whole.
+ * Fills or write-protects the operator's disk, using a small real file system that only root can mount. Read-only
+ * commands keep working, commands that write report the problem, and existing data stays intact.
  */
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
@@ -36,7 +36,7 @@ describe.skipIf(process.getuid?.() !== 0)('a full disk', () => {
     rmSync(folder, { recursive: true, force: true });
   });
 
-  test('ends what writes with a line that shows it, and nothing else', async () => {
+  test('fails only commands that write, and suggests df', async () => {
     const before = await play([
       'belt create 512mb mg0 node1',
       'belt swarm init mg0',
@@ -65,7 +65,7 @@ describe.skipIf(process.getuid?.() !== 0)('a full disk', () => {
     expect(after.errors).toEqual([]);
   }, 300_000);
 
-  test('that is read-only keeps nothing from looking, and ssh from no machine', async () => {
+  test('still allows read-only commands and ssh when mounted read-only', async () => {
     const home = path.join(folder, 'home');
     const on = (...lines: string[]) =>
       playScript(lines.join('\n'), disk, {

@@ -1,4 +1,4 @@
-/** What `belt plan` says of a cluster file, before there is anything. */
+/** The output of `belt plan` for a cluster file, before the cluster exists. */
 import { cpSync, existsSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
@@ -17,7 +17,7 @@ groups:
   web: { count: 2, size: 512mb }
 `;
 
-test('plan shows steps, machines and price, and makes nothing', async () => {
+test('plan shows steps, machines and price, and creates nothing', async () => {
   using on = declared(stage(), FILE);
   const { exit, stdout, stderr } = await on.belt('plan');
   expect([exit, stderr]).toEqual([0, '']);
@@ -32,7 +32,7 @@ test('plan shows steps, machines and price, and makes nothing', async () => {
     '0 → 5 machines, 0.000 → 0.041 per hour',
     '',
   ]);
-  // Whether the cloud has a cluster of that name is all that is asked.
+  // The only API call checks whether the cloud already has a cluster with that name.
   expect(new Set(on.cloud.calls)).toEqual(new Set(['list shop']));
   const document = JSON.parse((await on.belt('plan', '--json')).stdout) as Record<string, unknown>;
   expect(Object.keys(document)).toEqual([
@@ -48,7 +48,7 @@ test('plan shows steps, machines and price, and makes nothing', async () => {
   ]);
 });
 
-test('a machine that was ended at its cloud a minute after it ran is missing, to plan as to create', async () => {
+test('plan and create treat a machine as missing if its cloud deleted it a minute after it started', async () => {
   using on = declared(stage(), FILE);
   on.nowMs = Date.parse('2026-01-01T00:01:00Z');
   await on.belt('cluster', 'new', 'shop');
@@ -62,14 +62,14 @@ test('a machine that was ended at its cloud a minute after it ran is missing, to
 test.each([
   ['web=99999', 'belt: web=99999: must be at most 10000\nnext: belt group ls\n'],
   ['managers=3/5', '3 managers cannot span 5 datacenters'],
-])('group scale %s: the number is wrong, not the file', async (size, said) => {
+])('group scale %s blames the argument, not the file', async (size, said) => {
   using on = declared(stage(), FILE);
   const { exit, stderr } = await on.belt('group', 'scale', size);
   expect([exit, stderr]).toEqual([2, expect.stringContaining(said)]);
   expect(stderr).not.toContain('EDITOR');
 });
 
-test('limits of the file hold', async () => {
+test('plan respects the limits in the cluster file', async () => {
   using on = declared(stage(), `${FILE}limits: { machines: 4, price: 1 }\n`);
   const { exit, stdout, stderr } = await on.belt('plan');
   expect(exit).toBe(0);
@@ -77,7 +77,7 @@ test('limits of the file hold', async () => {
   expect(stderr).toContain('belt: warning: web: the limit of 4 machines is reached (limits.machines)\n');
 });
 
-test('plan says what machines that are there need for a key to reach them', async () => {
+test('plan prints the command that applies a changed setting to existing machines', async () => {
   using on = declared(stage(), `open: [80/tcp]\n${FILE}`);
   expect((await on.belt('plan')).stdout).toContain('Configuration: open not set → ["80/tcp"]\n');
   await on.belt('cluster', 'new', 'shop');
@@ -90,7 +90,7 @@ test('plan says what machines that are there need for a key to reach them', asyn
   );
 });
 
-test('regions that are too few for the topology, or one place, are a mistake of the file', async () => {
+test('reports too few or overlapping regions as errors in the cluster file', async () => {
   using on = declared(stage(), FILE.replace('a,b,c', 'a,a/1').replace('512mb', '512mb, regions: [b, c, b]'));
   expect(await on.belt('plan')).toMatchObject({
     exit: 2,
@@ -100,7 +100,7 @@ test('regions that are too few for the topology, or one place, are a mistake of 
   });
 });
 
-test('apply asks first', async () => {
+test('apply requires confirmation', async () => {
   using on = declared(stage(), FILE);
   expect(await on.belt('apply')).toMatchObject({
     exit: 5,
@@ -109,7 +109,7 @@ test('apply asks first', async () => {
   expect(on.cloud.names()).toEqual([]);
 });
 
-test('a cluster that the cloud has under another id is not made a second time', async () => {
+test('refuses to create a cluster that already exists in the cloud with another ID', async () => {
   using first = stage();
   await first.belt('cluster', 'new', 'shop');
   await first.belt('create', '1gb', 'mg[0:2]');
@@ -131,20 +131,20 @@ test('a cluster that the cloud has under another id is not made a second time', 
     });
   expect(first.cloud.names()).toEqual(['mg0', 'mg1', 'mg2']);
 
-  // With the files of the first folder it is the same cluster, also where its records are older than the machines.
+  // A copy of the first directory's state is the same cluster, even if its records are older than the machines.
   rmSync(path.join(second.folder, '.belt'), { recursive: true });
   cpSync(path.join(first.folder, '.belt'), path.join(second.folder, '.belt'), { recursive: true });
   expect((await second.belt('create', '1gb', 'mg[0:3]')).stderr).toContain('mg[0:2]: already created, skipping');
   expect(first.cloud.names()).toEqual(['mg0', 'mg1', 'mg2', 'mg3']);
 
-  // What another folder has put in a machine's place is what a removal is about.
+  // `rm` removes the replacement that another directory has created.
   await second.belt('rm', '--yes', 'mg1');
   await second.belt('create', '1gb', 'mg1');
   expect(await first.belt('rm', '--yes', 'mg1')).toMatchObject({ exit: 0, stdout: 'mg1: removed\n' });
   expect(first.cloud.names()).toEqual(['mg0', 'mg2', 'mg3']);
 });
 
-test('what goes by the last apply is about the cluster that the file names', async () => {
+test('commands that use the last apply target the cluster named in the file', async () => {
   using on = declared(stage(), FILE);
   await on.belt('cluster', 'new', 'other');
   await on.belt('cluster', 'new', 'shop');
@@ -169,7 +169,7 @@ test('what goes by the last apply is about the cluster that the file names', asy
   });
 });
 
-test('a keeper’s policy is for the cloud of the file', async () => {
+test('keep --policy uses the cloud of the cluster file', async () => {
   using on = declared(stage(), `driver: ec2\n${FILE}`);
   await on.belt('cluster', 'new', 'other', '--define', 'driver=digitalocean');
   expect(await on.belt('keep', '--policy')).toMatchObject({

@@ -1,4 +1,6 @@
-/** A machine that is paid for is never lost from sight: where it was ordered it is looked for, whatever changed since. */
+/**
+ * belt never loses track of a billed machine. It searches the machine's region even after the configuration changes.
+ */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { startEc2, type Ec2Fake } from '../fakes/ec2/service.ts';
@@ -21,7 +23,7 @@ describe('regions that are not searched', () => {
   const running = (region: string): number =>
     [...fake.region(region).instances.values()].filter(({ target }) => target !== 'terminated').length;
 
-  test('nothing is rented where belt would not look for it, and the line that lets it look is whole', async () => {
+  test('create refuses such a region, and suggests a complete command that adds it', async () => {
     const refused = await on.belt('create', '512mb', 'leak1', '--region', 'eu-west-1');
     expect([refused.exit, refused.stderr]).toEqual([
       2,
@@ -32,7 +34,7 @@ describe('regions that are not searched', () => {
     expect((await on.belt('create', '512mb', 'leak1', '--region', 'eu-west-1')).exit).toBe(0);
   });
 
-  test('what was made there is found there, whatever the configuration says by now', async () => {
+  test('existing machines are still found after their region is removed from the configuration', async () => {
     expect((await on.belt('cluster', 'update', 'ec2.regions=us-east-1')).exit).toBe(0);
     expect((await on.belt('ls')).stdout).toMatch(/^leak1 .* eu-west-1 .* active$/m);
     on.nowMs += ELEVEN_MINUTES;

@@ -1,4 +1,4 @@
-/** Lists as people work with them: chosen rows and columns, names alone, and selectors where ranges stand. */
+/** List output: filtered rows, selected columns, names only, and selectors in place of ranges. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 
 import { isSelected, readSelector } from '../../src/operations/machines/select-names.ts';
@@ -47,20 +47,20 @@ test.each<[string[], string[]]>([
   expect(await said('ls', ...words)).toEqual(lines);
 });
 
-test('documents hold the rows that were asked for', async () => {
+test('JSON and YAML output contain only the requested rows', async () => {
   const rows = JSON.parse((await said('ls', '--json', '--filter', 'name=mg0')).join('\n')) as { name: string }[];
   expect(rows.map(({ name }) => name)).toEqual(['mg0']);
   expect((await said('ls', '-o', 'yaml', 'mg0'))[0]).toBe('- name: mg0');
   expect((await said('ls', '-o', 'json', 'mg0'))[0]).toBe('[');
 });
 
-test('a machine that is off is so to readers of YAML 1.1 too, who take a bare off for false', async () => {
+test('quotes the status off, which YAML 1.1 parsers would read as false', async () => {
   await on.belt('stop', 'mg0');
   expect(await said('ls', '-o', 'yaml', 'mg0')).toContain('  status: "off"');
   await on.belt('start', 'mg0');
 });
 
-test('sentences beside tables fit the terminal too, and are whole on a pipe', async () => {
+test('wraps text around tables to the terminal width, but not on a pipe', async () => {
   const first = 'Network: private (nodes connect over private addresses), MTU 1500, overlay MTU 1450';
   expect((await said('network'))[0]).toBe(first);
   on.screen = { isTTY: true, columns: 60 };
@@ -70,7 +70,7 @@ test('sentences beside tables fit the terminal too, and are whole on a pipe', as
   expect(Math.max(...lines.map(({ length }) => length))).toBeLessThanOrEqual(60);
 });
 
-test('machines to come have no address, for programs either', async () => {
+test('planned machines have no address in JSON output', async () => {
   const plan = (await said('create', '512mb', 'new9', '--dry-run', '--json')).join('\n');
   expect(plan).not.toMatch(/"0\.\d/);
   expect((JSON.parse(plan) as { network: { machines: object[] } }).network.machines).toContainEqual(
@@ -78,7 +78,7 @@ test('machines to come have no address, for programs either', async () => {
   );
 });
 
-test('what is no column, no condition and no selector is named', async () => {
+test('reports invalid columns, filters and selectors', async () => {
   const first = async (...words: string[]) => (await on.belt(...words)).stderr.split('\n')[0];
   expect(await first('ls', '--sort', 'rgion')).toMatch(/^belt: Unknown column 'rgion'.*: name, driver/);
   expect(await first('ls', '--filter', 'region')).toMatch(/--filter 'region'.*KEY=VALUE/);
@@ -89,12 +89,12 @@ test('what is no column, no condition and no selector is named', async () => {
   );
 });
 
-test('a selector stands where a range does', async () => {
+test('accepts a selector in place of a range', async () => {
   expect(await said('ip', '@region=sgp1@size=m8192')).toHaveLength(1);
   expect(await said('stop', '--yes', 'mg0,@region=nyc3')).toHaveLength(6);
 });
 
-test('--watch ends by Ctrl-C, and well', async () => {
+test('--watch exits with 0 on Ctrl-C', async () => {
   const watched = on.belt('ls', '--watch', '-q', 'mg0');
   setImmediate(() => on.stop.abort());
   expect(await watched).toMatchObject({ exit: 0 });

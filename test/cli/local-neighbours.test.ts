@@ -1,4 +1,4 @@
-/** The programs that users have already, against a swarm on `local`: ssh, rsync, Ansible, docker, and a colleague. */
+/** Uses a swarm on `local` with existing tools (ssh, rsync, Ansible and docker) and as a second user. */
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -29,7 +29,7 @@ afterAll(async () => {
 
 const hasDocker = spawnSync('docker', ['--version']).status === 0;
 
-/** What a program prints; fails with what it complains of. */
+/** Returns a program's stdout. Fails the test with its stderr if the program fails. */
 function run(program: string, ...words: string[]): string {
   const { stdout, stderr, status, error } = spawnSync(program, words, {
     cwd: site.folder,
@@ -40,7 +40,7 @@ function run(program: string, ...words: string[]): string {
   return stdout;
 }
 
-test('hooks are told who becomes a node, and who is none any more', async () => {
+test('hooks receive the machines that join and leave', async () => {
   await site.done('swarm leave node2 --yes');
   await site.done('swarm join mg0 node2');
   expect(readFileSync(at('told'), 'utf8').split('\n')).toEqual([
@@ -50,14 +50,14 @@ test('hooks are told who becomes a node, and who is none any more', async () => 
   ]);
 }, 120_000);
 
-test('ssh and rsync log in by the names of machines, with pinned host keys', async () => {
+test('ssh and rsync connect by machine name, with pinned host keys', async () => {
   writeFileSync(at('config'), await site.done('ssh-config'));
   expect(run('ssh', '-F', 'config', 'node1', 'echo $BELT_ROOT')).toMatch(/\/machines\/.*\/root\n$/);
   expect(run('ssh', '-F', 'config', 'mg0.default', 'echo', 'hello')).toBe('hello\n');
   writeFileSync(at('page'), 'a page\n');
   run('rsync', '-e', 'ssh -F config', 'page', `node2:${at('copied')}`);
   expect(readFileSync(at('copied'), 'utf8')).toBe('a page\n');
-  // Another key under a name that is pinned is refused.
+  // A host key that differs from the pinned one is rejected.
   const known = at('.belt/default/known_hosts');
   const keys = readFileSync(known, 'utf8');
   const [one = '', two = ''] = ['node1', 'node2'].map((name) => new RegExp(`^${name}.*? (.*)$`, 'm').exec(keys)?.[1]);
@@ -79,7 +79,7 @@ test('Ansible finds roles, regions and labels, and logs in', async () => {
   );
 }, 120_000);
 
-test('docker has a context, which follows the leader and goes with the cluster', async () => {
+test('the docker context follows the leader and can be removed', async () => {
   const id = createHash('sha256').update('belt-default').digest('hex');
   const meta = at('.docker/contexts/meta', id, 'meta.json');
   const hostOf = (): string => /tcp:[^"]+/.exec(readFileSync(meta, 'utf8'))?.[0] ?? '';
@@ -95,9 +95,9 @@ test('docker has a context, which follows the leader and goes with the cluster',
   expect(existsSync(meta)).toBe(false);
 }, 120_000);
 
-test('a reader looks at all of it, and changes nothing', async () => {
+test('a reader can view the cluster but cannot change it', async () => {
   const { stderr: said } = await site.belt('certs operator bob --role reader --out bob'.split(' '));
-  // No cluster but `default` is current where nobody has chosen one.
+  // Until a cluster is selected, only `default` can be the current one.
   expect(said).toContain('runs: belt use default');
   mkdirSync(at('desk/.belt'), { recursive: true });
   cpSync(at('bob'), at('desk/.belt/default'), { recursive: true });

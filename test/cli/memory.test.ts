@@ -6,7 +6,9 @@ import { expect, test } from 'vitest';
 const CONTEXT = new URL('../../src/cli/command-context.ts', import.meta.url).href;
 const NODE = fileURLToPath(new URL('../../bin/node', import.meta.url));
 
-/** Opens a cloud's driver and reads lists as its, each kept until the next is there, and tells how large the young generation is. */
+/**
+ * Loads a cloud driver, repeatedly parses a large list while keeping the last, and prints the young generation size.
+ */
 const READ_LISTS = `
   const { Context } = await import('${CONTEXT}');
   const { tmpdir } = await import('node:os');
@@ -20,7 +22,7 @@ const READ_LISTS = `
   console.log('young', getHeapSpaceStatistics().find((one) => one.space_name === 'new_space').space_size);
 `;
 
-test('the command line keeps its young generation small, however long the lists are that it reads', async () => {
+test('the CLI keeps its young generation small when it reads long lists', async () => {
   const { stdout } = await promisify(execFile)(NODE, ['--input-type=module', '--eval', READ_LISTS]);
   expect(Number(/young (\d+)/.exec(stdout)?.[1])).toBeLessThan(8 * 1024 * 1024);
 });

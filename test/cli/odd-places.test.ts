@@ -1,4 +1,4 @@
-/** belt in folders, homes and on disks as people have them: what is in the way is named, and nothing hangs. */
+/** belt in unusual directories, home directories and disks. It reports the obstacle and never hangs. */
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -10,7 +10,7 @@ const BELT = fileURLToPath(new URL('../../bin/belt', import.meta.url));
 const root = mkdtempSync(path.join(tmpdir(), 'belt-odd-'));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
-/** Types a line into a shell that stands in a new folder. */
+/** Runs a shell command in a new directory. */
 function type(line: string, env: Readonly<Record<string, string>> = {}): { exit: number | null; says: string } {
   const cwd = mkdtempSync(path.join(root, 'at-'));
   const { status, stdout, stderr } = spawnSync('bash', ['-c', line], {
@@ -66,7 +66,7 @@ test.each<[string, string, RegExp]>([
 });
 
 test.each(["it's", 'a"b', 'w\\"x', 'back\\slash', '50%h', '$x y'])(
-  'ssh finds the keys in a folder that is called %s',
+  'ssh finds the keys in a directory named %s',
   (name) => {
     const said = type(
       'mkdir "$name"; cd "$name"; "$belt" create 512mb n1; "$belt" ssh-config >/dev/null; ssh -F .belt/default/ssh_config n1 echo in; "$belt" rm n1 --yes',
@@ -76,12 +76,12 @@ test.each(["it's", 'a"b', 'w\\"x', 'back\\slash', '50%h', '$x y'])(
   },
 );
 
-test('OpenSSH has no way to write a folder that is called like a variable, which is said', () => {
+test('reports a directory name that OpenSSH would expand as a variable', () => {
   const line = 'mkdir \'${x}\'; cd \'${x}\'; "$belt" cluster new one; "$belt" ssh-config';
   expect(type(line).says).toContain('<here>/${x}/.belt/one, because OpenSSH expands');
 });
 
-test('a HOME that is relative is the one of the folder where belt was started', () => {
+test('resolves a relative HOME against the directory in which belt started', () => {
   const made = type('"$belt" create 512mb n1 && "$belt" rm n1 --yes && ls -d home/.local/state/belt/local', {
     HOME: 'home',
   });
@@ -91,7 +91,7 @@ test('a HOME that is relative is the one of the folder where belt was started', 
   ]);
 });
 
-test('links to a folder of one’s own are folders', () => {
+test('accepts a symlink to a directory that the user owns', () => {
   mkdirSync(path.join(root, 'real'));
   const cwd = mkdtempSync(path.join(root, 'linked-'));
   symlinkSync(path.join(root, 'real'), path.join(cwd, '.belt'));

@@ -1,4 +1,4 @@
-/** Machines that another folder has made and replaced, as a keeper does, are found by lines that only look. */
+/** Read-only commands find machines that were created or replaced from another directory, as by `belt keep`. */
 import { cpSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, expect, test } from 'vitest';
@@ -19,7 +19,7 @@ const copy = (from: CrashSite, to: CrashSite): void => {
   cpSync(source, target, { recursive: true });
 };
 
-test('the address of now, and all machines, wherever they were made', async () => {
+test('finds the current addresses and all machines, whichever directory created them', async () => {
   await mine.done('create 512mb a b');
   await mine.done('exec a b -- true');
   for (const site of [keeper, early]) copy(mine, site);

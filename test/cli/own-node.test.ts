@@ -1,4 +1,4 @@
-/** `bin/node` of a clone on the PATH, before `npm ci`: it looks for another Node.js, and never for itself. */
+/** With a clone's `bin/node` on the PATH before `npm ci`, the script finds another Node.js and never runs itself. */
 import { spawnSync } from 'node:child_process';
 import { chmodSync, copyFileSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -27,7 +27,7 @@ test.each([
   ['nothing else', ['one/bin', 'two/bin'], 1, /^belt: Node.js 24 or newer is needed; no node is on the PATH\./],
   ['an old one', ['one/bin', 'v20.1.0', 'two/bin'], 1, /v20\.1\.0\/node is v20\.1\.0/],
   ['a new one behind both', ['one/bin', 'two/bin', 'v20.1.0', 'v26.0.0'], 0, /^v26\.0\.0 hello$/m],
-])('with %s on the PATH it ends at once', (_what, places, status, says) => {
+])('exits at once with %s on the PATH', (_what, places, status, says) => {
   const PATH = [...places, 'tools'].map((place) => at(place)).join(':');
   const ran = spawnSync('/bin/sh', [at('one/bin/node'), 'hello'], { env: { PATH }, encoding: 'utf8', timeout: 20_000 });
   expect([ran.status, ran.stdout + ran.stderr]).toEqual([status, expect.stringMatching(says)]);

@@ -1,4 +1,4 @@
-/** Every command that lasts, on every kind of terminal: the last line says how it ended, and is ticked only then. */
+/** Long-running commands on every kind of terminal. The last line shows the result, with a tick only on success. */
 import { expect, test } from 'vitest';
 
 import { stage } from './line.ts';
@@ -6,7 +6,7 @@ import { stage } from './line.ts';
 interface Terminal {
   readonly tty?: { readonly isTTY: true; readonly columns?: number };
   readonly env?: Readonly<Record<string, string>>;
-  /** Whether the line is drawn over itself. */
+  /** Whether the progress line is redrawn in place. */
   readonly redraws: boolean;
 }
 
@@ -20,7 +20,7 @@ const TERMINALS: Readonly<Record<string, Terminal>> = {
   CI: { tty: { isTTY: true, columns: 80 }, env: { CI: 'true' }, redraws: false },
 };
 
-/** Commands over node[1:3], of which the cloud lets node2 alone; each with its last line when all goes well, and else. */
+/** Commands on node[1:3], each with its last line on success and its last line when the cloud refuses one machine. */
 const COMMANDS: readonly (readonly [line: string, done: string, partly: string])[] = [
   [
     'create 512mb node[1:3] late[1:3]',
@@ -34,7 +34,7 @@ const COMMANDS: readonly (readonly [line: string, done: string, partly: string])
   ['cluster rm default --yes', 'Removing machines: 3/3 (', 'Removing machines: 2/3, 1 failed ('],
 ];
 
-/** What stands on the screen in the end: lines that were drawn over are gone. */
+/** Splits terminal output into non-empty lines, treating each redraw as a line break. */
 function lastLines(text: string): string[] {
   return (
     text
@@ -46,7 +46,7 @@ function lastLines(text: string): string[] {
   );
 }
 
-/** What is wrong with the progress of one line; null where nothing is. */
+/** Returns the problem with one command's progress output, or null. */
 async function flaw(terminal: Terminal, line: string, ends: string, refuses: boolean): Promise<string | null> {
   using on = stage();
   await on.belt('create', '512mb', 'node[1:3]');
@@ -64,7 +64,7 @@ async function flaw(terminal: Terminal, line: string, ends: string, refuses: boo
   return !isDrawn || ending.startsWith(refuses ? '✖ ' : '✔ ') ? null : `is ticked wrongly: ${ending}`;
 }
 
-test('the last line is how it ended', async () => {
+test('the last progress line shows the result', async () => {
   const rows = Object.entries(TERMINALS).flatMap(([name, terminal]) =>
     COMMANDS.flatMap(([line, done, partly]) => [
       { name, terminal, line, ends: done, refuses: false },

@@ -1,4 +1,4 @@
-/** A swarm whose managers do not answer: belt names them, says how they come back, and calls nothing well. */
+/** When the managers are unreachable, belt names them, suggests how to recover, and reports nothing as healthy. */
 import path from 'node:path';
 import { expect, test } from 'vitest';
 
@@ -8,10 +8,10 @@ import { ec2Stage } from './cloud-stage.ts';
 import { expectError } from './expect-error.ts';
 import { stage } from './line.ts';
 
-test('the first line to type starts them, and doctor finds it', async () => {
+test('status suggests starting the managers first, and doctor reports the problem', async () => {
   using on = stage();
   await on.belt('create', '512mb', 'mg[0:2]');
-  // Nothing listens on the machines of the cloud in memory.
+  // Nothing listens on the in-memory cloud's machines.
   const managers = ['mg0', 'mg1', 'mg2'].map((name, at) => ({ name, id: `${at}`, address: `127.9.0.${at + 2}:2378` }));
   new AgentCache(path.join(on.folder, '.belt/default/agents.json')).learnManagers(managers, 'mg0');
   const status = await on.belt('swarm', 'status');
@@ -25,7 +25,7 @@ test('the first line to type starts them, and doctor finds it', async () => {
   expect([doctor.exit, doctor.stdout]).toEqual([1, expect.stringContaining('default: belt swarm status')]);
 });
 
-test('behind a cloud’s rules silence may be about the operator’s own address', async () => {
+test('with a cloud firewall, suggests that the operator’s own address may be blocked', async () => {
   const fake = await startEc2({ publicAddress: () => '127.9.0.2' });
   using on = ec2Stage(fake, ['us-east-1']);
   try {

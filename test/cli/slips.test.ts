@@ -1,4 +1,4 @@
-/** Slips of an operator in a hurry: each is refused, and the line that was meant is there to be typed. */
+/** Common typos. belt rejects each one and suggests the corrected command. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 
 import { type Stage, stage } from './line.ts';
@@ -114,12 +114,12 @@ it.each([...MARKS, ...FLAGS, ...NAMES, ...VALUES])('belt %j', async (typed, line
   expect([exit > 0, /^next: (.*)$/m.exec(stderr)?.[1]]).toEqual([true, line]);
 });
 
-it('no secret of a misspelt key stands in a line', async () => {
+it('does not print the secret value of a misspelled key', async () => {
   const { stderr } = await on.belt('cluster', 'update', 'digitalocean.tokn=dop_v1_abc');
   expect(stderr).not.toContain('dop_v1_abc');
 });
 
-it('what is misspelt is not told as gone without a word about what is there', async () => {
+it('rm suggests the existing name when a misspelled one is not found', async () => {
   const machine = await on.belt('rm', 'nod1', '--yes');
   expect([machine.exit, machine.stdout, machine.stderr]).toEqual([
     0,

@@ -1,4 +1,4 @@
-/** Who reads slowly, as a pager or a backup's way over a thin line does, reads all. */
+/** A slow reader, such as a pager or a backup over a slow link, receives all output. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { tmpdir } from 'node:os';
@@ -7,7 +7,7 @@ import { expect, test } from 'vitest';
 
 import { MAIN } from '../crash/crash.ts';
 
-test('a document is whole though its reader comes seconds after its end', async () => {
+test('JSON output is complete even if the reader starts seconds late', async () => {
   const child = spawn(process.execPath, [MAIN, 'topology', '99/99', '--json'], { cwd: tmpdir() });
   // belt checks once a second whether it may exit. The reader's delay starts with the output, however late that is.
   await once(child.stdout, 'readable');

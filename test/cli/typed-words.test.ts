@@ -1,4 +1,4 @@
-/** What was typed comes back in the line to type as it was: nothing is read into it, and nothing of it is lost. */
+/** A suggested command preserves the user's arguments, without reinterpreting or dropping any. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 
 import { type Stage, stage } from './line.ts';
@@ -33,7 +33,7 @@ test.each<[string[], string]>([
   [['rm', '--format', 'json', 'node1'], 'belt rm --help'],
   [['cp', 'node1:', '.'], 'belt cp node1:/etc/hostname .'],
   [['cp', 'motd', 'node1'], 'belt cp motd node1:/tmp/motd'],
-  // A word that is missing takes none of the others away.
+  // A missing argument does not drop the other arguments.
   [['create', 'node9'], 'belt create 512mb node9'],
   [['crate', 'node9'], 'belt create 512mb node9'],
   [['create', '512mb', 'node9', '--region'], 'belt create 512mb node9'],
@@ -50,18 +50,18 @@ test.each<[string[], string]>([
   [['cluster', 'update', 'region', 'sgp1'], 'belt cluster update region=sgp1'],
   [['network', 'check'], 'belt network --check'],
   [['cluster', 'update', 'sshuser=root'], 'belt cluster update ssh_user=root'],
-  // Flags stay too, and whoever wants to see first is given no line that does it.
+  // Flags are kept too, and a dry run never gets a suggestion that makes changes.
   [['create', 'node9', '--region', 'nyc3'], 'belt create 512mb node9 --region nyc3'],
   [['create', '3', 'node9', '--dry-run'], 'belt create 3gb node9 --dry-run'],
   [['create', '512mb', 'node9', '--dry-run', '--region'], 'belt create --help'],
-  // A no stays one, and is none to what has a value.
+  // A negated flag stays negated. A flag that takes a value cannot be negated.
   [['create', '512mb', 'node9', '--nowait'], 'belt create 512mb node9 --no-wait'],
   [['create', '512mb', 'node9', '--no-wiat'], 'belt create 512mb node9 --no-wait'],
   [['swarm', 'form', '3/1', 'node[1:3]', '--no_drain'], "belt swarm form 3/1 'node[1:3]' --no-drain"],
   [['create', '512mb', 'node9', '--no-region'], 'belt create 512mb node9'],
   [['ls', '--no-cluster'], 'belt ls'],
   [['ip', 'node1', '--dry-run'], 'belt ip --help'],
-  // What neighbours call it.
+  // Commands from related tools.
   [['run', 'node1', 'uptime'], 'belt exec node1 -- uptime'],
   [['service', 'inspect', 'web'], 'belt docker service inspect web'],
   [['cluster', 'create', 'other'], 'belt cluster new other'],
@@ -74,7 +74,7 @@ test.each<[string[], string]>([
   [['cordon', 'node1'], 'belt swarm availability pause node1'],
   [['unpause', 'node1'], 'belt pause --undo node1'],
   [['plan', '-out', 'x'], 'belt plan'],
-  // What would end something is left to whoever means it, and what takes work away is not for all.
+  // Destructive commands are never suggested, and a suggested drain never targets all nodes.
   [['service', 'rm', 'web'], 'belt service --help'],
   [['container', 'rm', 'web'], 'belt docker container --help'],
   [['swarm', 'delete', 'node1'], 'belt swarm --help'],
@@ -94,11 +94,11 @@ test.each<[string[], string]>([
   [['exec', 'all', '--', 'uptime'], "belt exec 'mg0,node[1:3]' -- uptime"],
   [['ls', 'node*'], "belt ls 'node[1:3]'"],
   [['stop', 'all'], 'belt ls'],
-])('machines as people call them: belt %j', async (typed, line) => {
+])('suggests machines for an informal name: belt %j', async (typed, line) => {
   expect(/^next: (.*)$/m.exec((await on.belt(...typed)).stderr)?.[1]).toBe(line);
 });
 
-test('a machine is misspelt in letters; another number is another machine', async () => {
+test('treats different letters as a typo, but a different number as another machine', async () => {
   const said = async (name: string) => (await on.belt('ip', name)).stderr.split('\n')[0];
   expect([await said('nod1'), await said('node7')]).toEqual([
     expect.stringMatching(/nod1 not found in cluster default\. Did you mean node1\?/),

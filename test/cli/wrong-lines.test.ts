@@ -1,6 +1,6 @@
 /**
- * Wrong lines by the hundred: each is refused with a line to type that works in this cluster, and none is answered with
- * a command that ends something.
+ * Hundreds of invalid commands. Each is rejected with a suggestion that works in this cluster, and no suggestion is
+ * destructive.
  */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
@@ -16,19 +16,19 @@ beforeAll(async () => {
 });
 afterAll(() => on[Symbol.dispose]());
 
-/** The words of a line as a shell reads them; `belt` itself left out. */
+/** Splits a command into arguments as a shell would, without the leading `belt`. */
 function wordsOf(line: string): string[] {
   return [...line.matchAll(/'((?:[^'])*)'|(\S+)/g)].map(([, inner, plain]) => inner ?? plain ?? '').slice(1);
 }
 
-/** What a line to type is worth: null where it may be typed as it stands. */
+/** Returns the problem with a suggested command, or null if it works as printed. */
 async function flaw(line: string): Promise<string | null> {
   if (!line.startsWith('belt ')) return /^(curl|chmod|read|df|ls|export|unset|az) /.test(line) ? null : 'is no line';
   if (/[A-Z]{3,}|…/.test(line)) return 'has a placeholder';
   const words = wordsOf(line);
   const path = [words.slice(0, 2).join(' '), words[0] ?? ''].find((one) => DESTRUCTIVE.has(one));
   if (path !== undefined && !words.includes('--help')) return `suggests ${path}`;
-  // Lines that dial machines would wait for those of the cloud in memory: that they can be read is enough.
+  // These commands would hang connecting to the in-memory cloud's machines, so only check that they parse.
   if (/^(swarm|ssh|exec|logs|docker|bootstrap|env|certs|cp)$/.test(words[0] ?? ''))
     words.splice(words[0] === 'swarm' || words[0] === 'certs' ? 2 : 1, Infinity, '--help');
   // This command requires a Compose project and Docker Compose.
@@ -37,13 +37,13 @@ async function flaw(line: string): Promise<string | null> {
   if (line.startsWith('belt notify enable')) words.push('--help');
   // This command serves until it is interrupted.
   if (words[0] === 'dashboard') words.push('--help');
-  // A create is as right without machines.
+  // A dry run validates a create without adding machines.
   if (words[0] === 'create') words.push('--dry-run');
   const { exit, stderr } = await on.belt(...words);
   return exit === 2 ? `is refused itself: ${stderr}` : null;
 }
 
-/** Each way to get a command wrong, for every command. */
+/** Invalid flags for every command. */
 const WRONG: string[][] = ALL_COMMANDS.flatMap(({ path, rest }) => {
   const words = path.split(' ');
   if (rest === 'all') return [];
@@ -51,7 +51,7 @@ const WRONG: string[][] = ALL_COMMANDS.flatMap(({ path, rest }) => {
   return flags.map((flag) => (rest === 'after-name' ? [...flag, ...words, 'mg0'] : [...words, ...flag]));
 });
 
-describe('wrong lines', () => {
+describe('invalid commands', () => {
   test('every command refuses invalid flags and suggests a valid command', async () => {
     expect(WRONG).not.toEqual([]);
     const flaws: string[] = [];
@@ -64,7 +64,7 @@ describe('wrong lines', () => {
     expect(flaws).toEqual([]);
   });
 
-  test('a hundred mistyped commands are answered with nothing that destroys, and keep the words after them', async () => {
+  test('mistyped commands never get a destructive suggestion', async () => {
     const mistyped = ALL_COMMANDS.flatMap(({ path }) => {
       const [first = '', second] = path.split(' ');
       const at = (word: string): string[] => [
@@ -90,12 +90,15 @@ describe('wrong lines', () => {
 });
 
 describe('the table of errors', () => {
-  test.each(Object.entries(ERROR_CODES))('%s has a line that works in this cluster', async (_code, { next }) => {
-    expect(await flaw(next)).toBeNull();
-  });
+  test.each(Object.entries(ERROR_CODES))(
+    '%s suggests a command that works in this cluster',
+    async (_code, { next }) => {
+      expect(await flaw(next)).toBeNull();
+    },
+  );
 
   // These two wait 15 seconds for machines that refuse connections.
-  test.concurrent('belt ssh ends as ssh does, and has a line to type all the same', async () => {
+  test.concurrent('belt ssh exits with the same code as ssh, and still suggests a command', async () => {
     const { exit, stderr } = await on.belt('--cluster', 'default', 'ssh', 'node1');
     expect([exit, stderr]).toEqual([
       255,
@@ -103,7 +106,7 @@ describe('the table of errors', () => {
     ]);
   });
 
-  test.concurrent('a line on several machines that fails ends in a document too', async () => {
+  test.concurrent('a command that fails on several machines also prints a JSON error', async () => {
     const { exit, stderr, stdout } = await on.belt('--cluster', 'default', 'exec', 'node[1:2]', '--json', '--', 'true');
     expect([exit, JSON.parse(stdout), JSON.parse(stderr.trimEnd().split('\n').at(-1) ?? '')]).toEqual([
       1,
@@ -112,7 +115,7 @@ describe('the table of errors', () => {
     ]);
   });
 
-  test('--json makes an error a document with code, message, next and exit', async () => {
+  test('--json prints an error as JSON with code, message, next and exit', async () => {
     const { exit, stderr, stdout } = await on.belt('--cluster', 'default', 'ip', 'nobody', '--json');
     expect([exit, stdout, JSON.parse(stderr)]).toEqual([
       1,

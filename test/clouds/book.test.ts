@@ -1,8 +1,7 @@
 /**
- * Every `belt` line and every configuration that the book of 2016 prints ("Native Docker Clustering with Swarm",
- * chapters 1, 4 and 5), typed where its reader would: in a folder with its `.belt.yaml`, on an account that has its image
- * and its key. Lines that go on to docker are typed on machines with engines by `test/e2e/book.e2e.ts`; what docker is
- * given is here.
+ * Runs every command and configuration published for the original belt (2016) in "Native Docker Clustering with Swarm",
+ * chapters 1, 4 and 5. Each chapter has a directory with its `.belt.yaml`, and an account with its image and key.
+ * `test/e2e/book.e2e.ts` runs the docker passthrough commands on real engines. This file only checks their arguments.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -19,14 +18,14 @@ const CHAPTER_1 = '---\ndigitalocean:\nregion: sgp1\nimage: 18153887\nssh_user: 
 const CHAPTER_5 =
   'digitalocean:\nimage: "docker-1.12-rc4"\nregion: nyc3\nssh_key_fingerprint: "your SSH ID"\nssh_user: root\n';
 
-/** What a line says today, or how it ends where it cannot be done any more. */
+/** A command with its current exit code and output, which is an error if the command is no longer supported. */
 type Row = readonly [line: string, exit: number, says: RegExp];
 
 const SESSIONS: Readonly<Record<string, { readonly config: string; readonly rows: readonly Row[] }>> = {
   'chapter 1': {
     config: CHAPTER_1,
     rows: [
-      // Nothing is open to the world by itself any more: the one line that the book does not have.
+      // Ports are no longer open to the internet by default, so one extra command is required.
       ['belt create 512mb node[1:4]', 2, /allow_from.*\nnext: belt cluster update allow_from=me\n/],
       ['belt cluster update allow_from=203.0.113.7', 0, /allow_from set/],
       ['belt create 512mb node[1:4]', 0, /^node1 .* 512 +sgp1 +Ubuntu docker-1.12.1 +active$/m],
@@ -71,10 +70,10 @@ const SESSIONS: Readonly<Record<string, { readonly config: string; readonly rows
   },
 };
 
-describe('the book’s sessions', () => {
+describe('examples for the original belt (2016)', () => {
   let fake: DigitalOceanFake;
   const folder = mkdtempSync(path.join(tmpdir(), 'belt-book-'));
-  // An account for each reader: belt makes no second cluster of one name in the same one.
+  // Each test gets its own account, because belt refuses two clusters with the same name in one account.
   beforeEach(async () => {
     fake = await startDigitalOcean({ token: 'right' });
     const { account } = fake;
@@ -109,7 +108,7 @@ describe('the book’s sessions', () => {
   );
 });
 
-describe('lines that go on to docker', () => {
+describe('commands passed through to docker', () => {
   const ip = '128.199.105.119';
   test.each([
     ['belt docker version', null, 'version'],
@@ -120,7 +119,7 @@ describe('lines that go on to docker', () => {
     ['belt docker service ls', null, 'service ls'],
     ['belt docker service scale nginx=4', null, 'service scale nginx=4'],
     [`belt docker swarm init --advertise-addr ${ip}`, null, `swarm init --advertise-addr ${ip}`],
-    // Its second --token is a misprint.
+    // The second --token is a misprint in the published example.
     [
       `belt --host mg[1:2] docker swarm join --token --token SWMTKN-1-1 ${ip}:2377`,
       'mg[1:2]',
@@ -135,7 +134,7 @@ describe('lines that go on to docker', () => {
     ]);
   });
 
-  test('belt swarm join node1 node[2:4] is belt’s own', () => {
+  test('belt handles swarm join node1 node[2:4] itself', () => {
     expect(splitLine(['swarm', 'join', 'node1', 'node[2:4]'], ALL_COMMANDS).entry?.path).toBe('swarm join');
   });
 });

@@ -1,4 +1,4 @@
-/** The cluster files that come with belt and its pages, each saved as it is and planned on its cloud's fake. */
+/** Plans each cluster file from the templates and the docs, unmodified, against its fake cloud. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
@@ -7,7 +7,7 @@ import { startDigitalOcean } from '../fakes/digitalocean/service.ts';
 import { startEc2 } from '../fakes/ec2/service.ts';
 import { commandLine } from './command-line.ts';
 
-/** A file of `templates/clusters/`, or the first that a page shows. */
+/** Returns a file from `templates/clusters/`, or the first cluster file in a Markdown page. */
 function fileOf(name: string): string {
   if (!name.endsWith('.md')) return readFileSync(`templates/clusters/${name}.cluster.yml`, 'utf8');
   return /^```yaml\n(cluster: shop\n[^`]+)```/m.exec(readFileSync(name, 'utf8'))?.[1] ?? '';
@@ -20,7 +20,7 @@ test.each([
   ['spot', 'create cattle[1:30]', '0 → 36 machines'],
   ['three-regions', 'create mg[0:4]', '0 → 17 machines'],
 ])(
-  '%s is planned as it is',
+  '%s can be planned unmodified',
   async (name, first, sum) => {
     const [digitalOcean, ec2] = [await startDigitalOcean({ token: 'right' }), await startEc2()];
     const line = commandLine('', {
@@ -45,7 +45,7 @@ test.each([
   60_000,
 );
 
-test('a file that does not say from where machines are reached leads to a line that says it', async () => {
+test('suggests the command that sets allow_from if the file omits it', async () => {
   const fake = await startDigitalOcean({ token: 'right' });
   const line = commandLine('', { DIGITALOCEAN_ACCESS_TOKEN: 'right', DIGITALOCEAN_API_URL: fake.apiUrl });
   try {

@@ -1,11 +1,11 @@
-/** The small sibling of `bench/clouds/declared.ts`, which declares 1,000 machines, scales to 1,200 and exchanges them. */
+/** A small version of `bench/clouds/declared.ts`, which declares 1,000 machines, scales to 1,200 and replaces them. */
 import { expect, test } from 'vitest';
 
 import { CLOUDS } from './at-limits.ts';
 import { declareAtLimits, faultsOf, type Phase } from './declared-at-limits.ts';
 
 test.each(CLOUDS)(
-  '%s: a declared cluster is made, scaled and exchanged as fast as limits and waves allow',
+  '%s: creates, scales and replaces a declared cluster as fast as rate limits and waves allow',
   async (cloud) => {
     const phases: Phase[] = [];
     for await (const phase of declareAtLimits(cloud, 8, 10)) phases.push(phase);

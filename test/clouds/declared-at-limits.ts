@@ -1,7 +1,7 @@
 /**
- * A declared cluster is made, scaled and exchanged in waves at the real limits of a cloud, on its fake and in virtual
- * time. The real code decides the rounds, the real driver lists, makes and destroys machines; the swarm is a model, in
- * which a machine that is up becomes a node when it is told to.
+ * Creates, scales and replaces a declared cluster in waves, on a fake cloud with real rate limits and virtual time. The
+ * real planner decides the rounds, and the real driver lists, creates and destroys machines. The swarm is a model in
+ * which a running machine joins instantly.
  */
 import { recordRoundStart, recordRoundEnd, recordObservation } from '../../src/planning/groups/history.ts';
 import { nextRound } from '../../src/planning/groups/reconcile.ts';
@@ -20,16 +20,16 @@ import { virtualPace, type VirtualPace } from '../drivers/virtual-pace.ts';
 import { wishOf } from '../planning/groups/worlds.ts';
 import { BOOT_MS, callsOf, LIMITS_TAG, openStage, orderOf, type Stage } from './at-limits.ts';
 
-/** What it took to have the cluster as its file says. */
+/** The cost of converging on the cluster file. */
 export interface Phase {
   readonly what: string;
-  /** Machines that were made. */
+  /** The number of machines created. */
   readonly made: number;
-  /** Seconds it took, in virtual time. */
+  /** The duration in virtual seconds. */
   readonly took: number;
-  /** Seconds that the cloud's limits alone need for the calls that were made. */
+  /** The minimum duration that the cloud's rate limits allow for these calls, in seconds. */
   readonly floor: number;
-  /** Seconds that machines boot, and are watched, in waves that follow each other. */
+  /** The time spent on boots and health checks in consecutive waves, in seconds. */
   readonly waves: number;
   readonly calls: number;
   readonly throttled: number;
@@ -51,7 +51,7 @@ class DeclaredCluster {
   readonly #stage: Stage;
   readonly #pace: VirtualPace;
   readonly #signal = new AbortController().signal;
-  /** What was made, by name: a list may lag. */
+  /** The created machines by name, because the cloud's list may lag. */
   readonly #machines = new Map<string, Machine>();
   readonly #nodes = new Map<string, { readonly since: number; voter: boolean }>();
   #leader: string | null = null;
@@ -63,7 +63,7 @@ class DeclaredCluster {
     this.#pace = pace;
   }
 
-  /** Rounds until all is as declared, as `belt apply` does them. Throws what the driver throws. */
+  /** Runs rounds until the cluster converges, as `belt apply` does. Throws the driver's errors. */
   async apply(wish: DesiredState): Promise<void> {
     for (;;) {
       const now = this.#pace.now();
@@ -129,7 +129,7 @@ class DeclaredCluster {
     const order = orderOf(this.#stage, on, id, { [SPEC_TAG]: mark });
     for await (const created of this.#stage.driver.create(order, this.#signal)) {
       if ('failed' in created) throw created.error;
-      // Their own clocks may differ from the cloud's.
+      // Use the local time, which may differ from the cloud's clock.
       this.#machines.set(created.name, { ...created, createdAt: new Date(this.#pace.now()).toISOString() });
       this.made += 1;
     }
@@ -150,7 +150,7 @@ function fileOf(count: number, size: string): DesiredState {
   });
 }
 
-/** `first` workers are declared, then `more` of them, then all of another size; each is told as it ends. */
+/** Declares `first` workers, scales to `more`, then changes their size. Yields each phase when it ends. */
 export async function* declareAtLimits(cloud: string, first: number, more: number): AsyncGenerator<Phase> {
   const pace = virtualPace();
   const stage = await openStage(cloud, pace);
@@ -177,11 +177,12 @@ export async function* declareAtLimits(cloud: string, first: number, more: numbe
     };
   };
   try {
-    // Azure says that a machine is made when it is up: the network, managers and workers come one after another.
+    // An Azure create completes only after boot, so the network, managers and workers are created in sequence.
     const boots = cloud === 'azure' ? 3 : 1;
     yield await live(`${first} declared`, first, 'small', (boots * BOOT_MS) / 1000);
     yield await live(`scaled to ${more}`, more, 'small', BOOT_MS / 1000);
-    // The trial, then a tenth at a time; each wave boots and is watched, and ends when what it replaces is gone.
+    // The canary, then 10% at a time. Each wave boots, passes its health check, and ends when the old machines are
+    // gone.
     const waves = 1 + Math.ceil((more - 1) / Math.max(1, Math.floor(more / 10)));
     const goneMs = ['azure', 'digitalocean'].includes(cloud) ? BOOT_MS : 0;
     yield await live('exchanged in waves', more, 'large', (waves * (BOOT_MS + HEALTHY_MS + goneMs)) / 1000);
@@ -191,7 +192,7 @@ export async function* declareAtLimits(cloud: string, first: number, more: numbe
   }
 }
 
-/** What is wrong with a phase, as sentences: longer than limits and waves together, or more than one call refused. */
+/** Returns a phase's problems: it took longer than limits and waves explain, or more than one call was throttled. */
 export function faultsOf({ took, floor, waves, throttled }: Phase): string[] {
   const most = (floor + waves) * 1.2 + 10;
   return [

@@ -20,7 +20,7 @@ afterAll(async () => {
   for (const end of ends) await end();
 });
 
-/** The lines of the block that begins with the token. */
+/** Returns the commands of the code block that starts by exporting the token. */
 function sessionLines(): string[] {
   const [, block = ''] = /^export DIGITALOCEAN_ACCESS_TOKEN=\.\.\.\n([^`]+)```/m.exec(PAGE) ?? [];
   return block.split('\n').flatMap((line) => line.trim() || []);
@@ -53,7 +53,7 @@ test('every command of the cloud example succeeds', async () => {
   ]);
 }, 120_000);
 
-test('create ends before it rents where a cloud takes no more rules, and the line that it gives helps', async () => {
+test('create fails early at a cloud’s firewall rule limit, and suggests a command that works', async () => {
   const fake = await startEc2();
   const line = ec2Line(fake, '', ['eu-west-1', 'us-east-1']);
   ends.push(

@@ -1,4 +1,4 @@
-/** The same words on every cloud's fake: what differs is here, so that a test is written once. */
+/** A common interface to all fake clouds. It hides their differences, so that each test is written once. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -13,17 +13,17 @@ import { startOpenStack } from '../fakes/openstack/service.ts';
 export interface AnyCloud {
   readonly driver: string;
   readonly fake: RunningFake;
-  /** What a user has in the environment. */
+  /** The user's environment variables. */
   readonly env: Readonly<Record<string, string>>;
-  /** Keys of the driver's block that it cannot do without. */
+  /** The required keys of the driver's configuration block. */
   readonly block: readonly string[];
-  /** The variable without which nothing can be asked. */
+  /** The name of the required credential variable. */
   readonly secret: string;
   readonly region: string;
   readonly elsewhere: string;
-  /** Sets how many machines of the smallest type the account may have; null where belt cannot know. */
+  /** Sets the account's quota, in machines of the smallest type. Null if belt cannot read the quota. */
   readonly limitTo: ((most: number) => void) | null;
-  /** Machines that are paid for. */
+  /** Counts the billed machines. */
   readonly machines: () => number;
   readonly close: () => Promise<void>;
 }
@@ -133,5 +133,5 @@ async function hetzner(limitScale = 1): Promise<AnyCloud> {
   };
 }
 
-/** `limitScale`: how many times its usual limits of requests a cloud has; OpenStack has none. Above 1, pages are full. */
+/** `limitScale` multiplies a cloud's rate limits (OpenStack has none). Above 1, lists use their full page size. */
 export const EVERY_CLOUD = { digitalocean, ec2, azure, openstack, hetzner } as const;

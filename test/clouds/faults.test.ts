@@ -1,6 +1,6 @@
 /**
- * What stands between belt and a cloud: each command on a cloud where every kind of call fails twice, in each way that a
- * network, a proxy or a busy service has, ends as it does where none fails. OpenStack's are in `test/drivers`.
+ * Injects network, proxy and overload faults between belt and a cloud. Every kind of call fails twice, and each command
+ * must have the same result as without faults. The OpenStack tests are in `test/drivers`.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -103,7 +103,7 @@ const FAULTS: Readonly<Record<string, FaultKind>> = {
   'a proxy throttles': { kind: 'answer', status: 429, headers: { 'retry-after': '3' }, body: '' },
 };
 
-/** What was said to fail, and the machines afterwards. */
+/** Returns the reported failures and the resulting machines. */
 async function outcomeAfter(cloud: string, command: string, fault: FaultKind | null): Promise<unknown> {
   const pace = virtualPace();
   const its = await (STAGES[cloud] as (typeof STAGES)[string])(pace);

@@ -1,6 +1,6 @@
 /**
- * The first hour of a new user, recorded: from a clone to a swarm that answers on this computer, and to machines of
- * one's own on every cloud's fake. `test/e2e/first-hour.large.ts` goes on to a service in containers.
+ * Scripts a new user's first hour: from a clone to a running local swarm, and to machines on every fake cloud.
+ * `test/e2e/first-hour.large.ts` continues with a service in containers.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -36,7 +36,7 @@ belt doctor
 belt cluster rm default --yes
 `;
 
-/** `image`: where the cloud has no default. */
+/** `more` holds extra settings, such as `image` for a cloud that has no default. */
 const cloudScript = (driver: string, more: string): string => `
 mkdir swarm && cd swarm
 belt cluster new --driver ${driver} first
@@ -59,7 +59,7 @@ belt cluster ls
 belt cluster rm first --yes
 `;
 
-/** Says to each who asks from which address it came, as AWS does. */
+/** A fake of the AWS service that returns the caller's address. */
 const echo = createServer((_request, response) => response.end('203.0.113.7\n'));
 let folder: string;
 beforeAll(async () => {

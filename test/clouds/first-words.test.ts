@@ -1,6 +1,6 @@
 /**
- * The first lines of a new user on every cloud: wrong ones end at once with all that is wrong, and nothing that was
- * asked for is lost from sight.
+ * A new user's first commands on every cloud. Invalid commands fail at once and report all problems, and belt loses
+ * track of no resource.
  */
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -17,7 +17,7 @@ describe.each(Object.entries(EVERY_CLOUD))('on %s', (_name, start) => {
   const belt = (line: string): Promise<Result> => on.belt(...line.split(' '));
   const config = (more: readonly string[]): string =>
     `driver: ${cloud.driver}\n${cloud.driver}:\n${[`region: ${cloud.region}`, ...cloud.block, ...more].map((line) => `  ${line}\n`).join('')}`;
-  /** What another user types, with another configuration or environment. */
+  /** Runs a command as another user, with a different configuration or environment. */
   const elsewhere = async (more: readonly string[], env: object, line: string): Promise<Result> => {
     using other = cloudStage(config(more), { ...cloud.env, ...env });
     await other.belt('cluster', 'new', 'other');
@@ -33,7 +33,7 @@ describe.each(Object.entries(EVERY_CLOUD))('on %s', (_name, start) => {
     await cloud.close();
   });
 
-  test('every mistake of line and configuration is told at once, and the cloud is not asked', async () => {
+  test('reports all argument and configuration errors at once, without calling the cloud', async () => {
     const asked = cloud.fake.calls.size;
     const said = await elsewhere([], { [cloud.secret]: '' }, 'create 512mb node[1: --timeout soon');
     expect([said.exit, cloud.fake.calls.size]).toEqual([2, asked]);
@@ -42,7 +42,7 @@ describe.each(Object.entries(EVERY_CLOUD))('on %s', (_name, start) => {
       expect(said.stderr).toContain(part);
   });
 
-  test('the one key that nobody has yet comes as the line that sets it', async () => {
+  test('suggests the command that sets a missing allow_from', async () => {
     const said = await elsewhere([], {}, 'create 1gb node1');
     expect([said.exit, said.stderr]).toEqual([
       2,
@@ -50,7 +50,7 @@ describe.each(Object.entries(EVERY_CLOUD))('on %s', (_name, start) => {
     ]);
   });
 
-  test('waiting for machines without credentials ends at once', async () => {
+  test('waiting for machines without credentials fails at once', async () => {
     const said = await elsewhere(
       ['allow_from: 203.0.113.7'],
       { [cloud.secret]: '' },
@@ -59,13 +59,13 @@ describe.each(Object.entries(EVERY_CLOUD))('on %s', (_name, start) => {
     expect([said.exit, said.stderr]).toEqual([2, expect.stringContaining(cloud.secret)]);
   });
 
-  test('an image that the line names and the cloud has not is put right in the line', async () => {
+  test('suggests a corrected command for an unknown --image', async () => {
     const said = await belt('create 1gb node1 --image nowhere');
     expect([said.exit, said.stderr]).toEqual([2, expect.stringMatching(/\nnext: (belt create .*|az vm image .*)\n$/)]);
     expect(said.stderr).not.toContain('--image nowhere');
   });
 
-  test('a region that does not exist is told with those that do, in a dry run too; the line given then works', async () => {
+  test('lists valid regions for an unknown one and suggests a command, in a dry run too', async () => {
     for (const more of ['', ' --dry-run']) {
       const said = await belt(`create 1gb node1 --region nowhere9${more}`);
       expect([said.exit, said.stderr]).toEqual([2, expect.stringContaining(cloud.region)]);
@@ -75,19 +75,19 @@ describe.each(Object.entries(EVERY_CLOUD))('on %s', (_name, start) => {
     expect(cloud.machines()).toBe(0);
   });
 
-  test('a size that nobody offers is refused, in a dry run too', async () => {
+  test('refuses an unavailable size, in a dry run too', async () => {
     const said = await belt('create 1tb node1 --dry-run');
     expect([said.exit, said.stderr]).toEqual([1, expect.stringMatching(/1048576 MB.*\nnext: belt sizes\n$/s)]);
     const word = await belt('create enormous node1 --dry-run');
     expect([word.exit, word.stderr]).toEqual([2, expect.stringMatching(/not a memory size.*\nnext: belt sizes\n$/s)]);
   });
 
-  test('an image that there is not is refused, in a dry run too', async () => {
+  test('refuses an unknown image, in a dry run too', async () => {
     const said = await belt('create 1gb node1 --dry-run --image ami-0bad');
     expect([said.exit, said.stderr]).toEqual([2, expect.stringContaining('ami-0bad')]);
   });
 
-  test('a create beyond what the account may have is told of before anything is made', async () => {
+  test('warns about exceeding the account quota before creating anything', async () => {
     cloud.limitTo?.(2);
     const said = await belt('create 1gb node[1:3] --dry-run');
     cloud.limitTo?.(10_000);
@@ -95,7 +95,7 @@ describe.each(Object.entries(EVERY_CLOUD))('on %s', (_name, start) => {
     expect([said.exit, said.stderr.includes(warning)]).toEqual([0, cloud.limitTo !== null]);
   });
 
-  test('credentials with a line end and blanks around them are taken', async () => {
+  test('accepts credentials with surrounding spaces and a newline', async () => {
     const said = await elsewhere(
       ['allow_from: 203.0.113.7'],
       { [cloud.secret]: ` ${cloud.env[cloud.secret]}\r\n` },
@@ -104,7 +104,7 @@ describe.each(Object.entries(EVERY_CLOUD))('on %s', (_name, start) => {
     expect([said.exit, said.stderr]).toEqual([0, expect.not.stringContaining('belt:')]);
   });
 
-  test('what was made in another region is listed, stopped and removed with the cluster', async () => {
+  test('lists a machine that was created in another region', async () => {
     const made = await belt(`create 1gb far1 --region ${cloud.elsewhere}`);
     expect(made.exit).toBe(0);
     await belt(`cluster update region=${cloud.region}`);
@@ -119,7 +119,7 @@ describe.each(Object.entries(EVERY_CLOUD))('on %s', (_name, start) => {
     expect(machine?.memoryMb).toBeGreaterThanOrEqual(1024);
   });
 
-  test('the cluster goes with machines and snapshots, once it is said what becomes of these', async () => {
+  test('cluster rm requires --snapshots, then removes machines and snapshots', async () => {
     expect((await belt('snapshot far1 --label kept')).exit).toBe(0);
     const refused = await belt('cluster rm default --yes');
     expect([refused.exit, refused.stderr, cloud.machines()]).toEqual([5, expect.stringContaining('--snapshots'), 1]);
@@ -128,7 +128,7 @@ describe.each(Object.entries(EVERY_CLOUD))('on %s', (_name, start) => {
     expect((await belt('snapshot ls --json')).stdout).toBe('[]\n');
   });
 
-  test('goes through the proxy that the environment names', async () => {
+  test('uses the proxy from the environment', async () => {
     const seen: string[] = [];
     const proxy = createServer().on('connect', (request, socket) => {
       seen.push(request.url ?? '');

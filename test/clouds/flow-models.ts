@@ -1,6 +1,6 @@
 /**
- * What each cloud does to a packet, by the cloud's own documentation and the cloud's own state: it knows nothing of
- * belt's plan or drivers.
+ * Models each cloud's packet filtering from the cloud's own documentation and state, independently of belt's plan and
+ * drivers.
  */
 import { paginateDescribeInstances, paginateDescribeSecurityGroups, EC2Client } from '@aws-sdk/client-ec2';
 
@@ -10,7 +10,7 @@ import type { HetznerFake } from '../fakes/hetzner/service.ts';
 import type { FakeRegion, Resource } from '../fakes/openstack/region.ts';
 
 export interface Packet {
-  /** The sender's address as the machine's side of the cloud sees it. */
+  /** The source address as seen at the destination. */
   readonly source: string;
   /** The destination's private address. */
   readonly to: string;
@@ -29,8 +29,8 @@ function isWithin(address: string, block: string): boolean {
 }
 
 /**
- * "Security group rules" and "referencing security groups" of the EC2 user guide: what no rule of any of an instance's
- * groups allows is dropped; a group as source stands for the private addresses of the instances that have it.
+ * Follows "Security group rules" and "referencing security groups" in the EC2 user guide. A packet is dropped unless
+ * one of the instance's groups allows it. A source group matches the private addresses of its instances.
  */
 export async function ec2Passes(endpoint: string, region: string): Promise<Passes> {
   const credentials = { accessKeyId: 'AKIAFAKE', secretAccessKey: 'x' };
@@ -68,8 +68,8 @@ interface Inbound {
 }
 
 /**
- * "How to configure firewall rules" of DigitalOcean: firewalls add up; a droplet behind one gets only what a rule
- * allows, one behind none gets all.
+ * Follows DigitalOcean's "How to configure firewall rules". Firewalls are additive. A droplet with a firewall only
+ * receives what a rule allows, and a droplet without one receives everything.
  */
 export function digitalOceanPasses({ account }: DigitalOceanFake, privateOf: (droplet: number) => string): Passes {
   const droplets = [...account.droplets.values()];
@@ -105,7 +105,7 @@ interface SecurityRule {
   readonly protocol: string;
   readonly [key: string]: unknown;
 }
-/** What every group has below its own rules ("Default security rules"). */
+/** The lowest-priority rules of every group ("Default security rules"). */
 const AZURE_DEFAULTS: readonly SecurityRule[] = [
   {
     priority: 65_000,
@@ -117,8 +117,9 @@ const AZURE_DEFAULTS: readonly SecurityRule[] = [
 ].map((rule) => ({ ...rule, direction: 'Inbound', protocol: '*', destinationPortRange: '*' }));
 
 /**
- * "Network security groups" of Azure: rules by priority, the first that matches decides; `VirtualNetwork` is the
- * network's own address space, `Internet` all that lies outside; a public address has become the private one before.
+ * Follows Azure's "Network security groups". The first matching rule by priority decides. `VirtualNetwork` is the
+ * network's address space, and `Internet` is everything else. A public destination is translated to the private address
+ * first.
  */
 export function azurePasses({ subscription }: AzureFake, space: string): Passes {
   const groups = [...subscription.resources.values()].filter(({ type }) => /networkSecurityGroups$/i.test(type));
@@ -151,8 +152,8 @@ export function azurePasses({ subscription }: AzureFake, space: string): Passes 
 }
 
 /**
- * "Security groups" of Neutron's API reference: a port gets what a rule of any of its groups allows; a group as source
- * stands for the fixed addresses of the ports that have it.
+ * Follows "Security groups" in Neutron's API reference. A port receives what any of its groups allows. A source group
+ * matches the fixed addresses of its ports.
  */
 export function openStackPasses(region: FakeRegion): Passes {
   const portAt = (address: string): Resource | undefined =>

@@ -1,6 +1,6 @@
 /**
- * After a create, and the rules that `form` makes before it dials anybody, each cloud lets through what a swarm lives by
- * and drops the rest.
+ * After a create and the firewall rules that `form` applies before it connects, each cloud allows the traffic that a
+ * swarm requires and drops the rest.
  */
 import path from 'node:path';
 
@@ -35,13 +35,13 @@ afterAll(async () => {
   for (const end of ends) await end();
 });
 
-/** The cluster as an operation has it, and lines of belt typed for it, without a process for each: their exit status. */
+/** An operation's context, and a function that runs belt commands in this process and returns their exit code. */
 interface Session {
   readonly ctx: Context;
   readonly typed: (...words: string[]) => Promise<number>;
 }
 
-/** Three managers and two workers, as far as rules go: what `swarm form` and `swarm join` do first. */
+/** Creates three managers and two workers, and only applies the firewall rules of `swarm form` and `swarm join`. */
 async function formed(line: CommandLine): Promise<Session> {
   ends.push(() => line.remove());
   const env = { ...line.env, AZURE_CA_FILE: path.join(line.folder, 'ca.pem') };
@@ -63,7 +63,7 @@ async function formed(line: CommandLine): Promise<Session> {
   return { ctx, typed };
 }
 
-/** What must pass, and what must not; the same on every cloud that filters its private networks. */
+/** Asserts the allowed and blocked flows, which are the same on every cloud that filters its private networks. */
 function judge(machines: Record<string, Machine>, passes: Passes, isOpenInside: boolean): void {
   const at = (name: string): string => machines[name]?.privateIpv4 ?? '';
   const wrong: string[] = [];
@@ -87,10 +87,13 @@ function judge(machines: Record<string, Machine>, passes: Passes, isOpenInside: 
   expect(wrong).toEqual([]);
 }
 
-/** Somebody whom services are for. */
+/** The address of a client of the published services. */
 const GUEST = '192.0.2.5';
 
-/** Service ports open to whom they are for, a laptop that moved is let in and its old address is not, and all of it closes again. */
+/**
+ * Asserts that service ports open to their clients and close again, and that an operator's new address replaces the old
+ * one.
+ */
 async function followsConfiguration({ ctx, typed }: Session, look: () => Passes | Promise<Passes>): Promise<void> {
   const { machines } = ctx.cluster().state;
   const apply = async (...keys: string[]): Promise<string[]> => {
@@ -109,7 +112,7 @@ async function followsConfiguration({ ctx, typed }: Session, look: () => Passes 
     `${GUEST} 5005/udp`,
     `${WORLD} 22/tcp`,
   ]);
-  // No manager answers here that could say who has the label: node1 had, when one did.
+  // No manager is reachable to report labels, so record node1 as the last known labeled node.
   await ctx.change(({ store }) => store.change((state) => void (state.openNodes = ['node1'])));
   expect(await apply('open_on=tier=web')).toContain(`${GUEST} 80/tcp`);
   const passes = await look();
@@ -121,7 +124,7 @@ async function followsConfiguration({ ctx, typed }: Session, look: () => Passes 
   expect(await apply('open_on=tier=web')).toEqual([`${WORLD} 22/tcp`]);
   expect(await apply('open_on=')).toContain(`${GUEST} 80/tcp`);
   expect(await apply('open=')).toEqual([`${WORLD} 22/tcp`]);
-  // Members of one network dial each other's end of the mesh by private addresses.
+  // Members of one network connect to each other's mesh port by private address.
   await apply('network=mesh');
   const [inMesh, to, neighbour] = [await look(), ...['node1', 'mg0'].map((name) => machines[name]?.privateIpv4 ?? '')];
   const isHeard = (source = ''): boolean => inMesh({ source, to: to ?? '', protocol: 'udp', port: 51_820 });
@@ -140,7 +143,7 @@ async function expectFlows(
   await followsConfiguration(session, look);
 }
 
-describe('what the clouds let through', () => {
+describe('traffic allowed by cloud firewalls', () => {
   test('on EC2', async () => {
     const fake = await startEc2();
     ends.push(() => fake.close());
@@ -171,7 +174,7 @@ describe('what the clouds let through', () => {
   test('on Azure', async () => {
     const fake = await startAzure();
     ends.push(() => fake.close());
-    // The fake gives addresses of 10.0.0.0/8 whatever the network's own block is.
+    // The fake assigns addresses from 10.0.0.0/8, regardless of the network's own range.
     await expectFlows(azureLine(fake), () => azurePasses(fake, '10.0.0.0/8'));
   }, 120_000);
 

@@ -1,4 +1,4 @@
-/** Machines without public addresses: the clouds give none, and what that asks of the user is said before they are rented. */
+/** Machines without public addresses. Clouds assign none, and belt warns of the requirements before creating them. */
 import { afterAll, describe, expect, test } from 'vitest';
 
 import type { Machine } from '../../src/machines/machine.ts';
@@ -57,7 +57,7 @@ describe('machines without public addresses', () => {
     await expectPrivate(azureLine(fake, PRIVATE));
   }, 120_000);
 
-  test('on OpenStack, where the cluster’s router lets them out', async () => {
+  test('on OpenStack, where the cluster’s router provides outbound access', async () => {
     const fake = await startOpenStack();
     ends.push(() => fake.close());
     await expectPrivate(openStackLine(fake, PRIVATE), true);

@@ -1,4 +1,4 @@
-/** Clouds that resize only what is off: a machine that ran runs afterwards, also where the line died in between. */
+/** On clouds that only resize stopped machines, a running machine is restarted even if the first resize was killed. */
 import { expect, test } from 'vitest';
 
 import { startDigitalOcean } from '../fakes/digitalocean/service.ts';
@@ -24,7 +24,7 @@ test.each(['digitalocean', 'ec2'] as const)('on %s', { timeout: 120_000 }, async
     expect((await line.belt('stop', 'node2')).exit).toBe(0);
     const { child, ended } = line.start('resize', 'node[1:2]', '2gb');
     const kill = (): boolean => child.kill('SIGKILL');
-    // The call itself is carried out.
+    // The API call itself still succeeds.
     fake.faults.add({ kind: 'refused', on: ({ name }) => name === stops && kill() && false });
     expect((await ended).exit).toBe(null);
     expect((await line.belt('resize', 'node[1:2]', '2gb')).exit).toBe(0);

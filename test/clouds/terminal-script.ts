@@ -1,4 +1,4 @@
-/** A person's session: one shell, into which lines are typed one after another, as they stand in a script. */
+/** Simulates a terminal session by running a script's commands one at a time in a single shell. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import path from 'node:path';
@@ -11,20 +11,20 @@ const BIN = path.dirname(BELT);
 export interface Typed {
   readonly line: string;
   readonly exit: number;
-  /** Stdout and stderr as they came. */
+  /** Stdout and stderr, interleaved. */
   readonly says: string;
   readonly ms: number;
 }
 
 export interface Session {
   readonly typed: readonly Typed[];
-  /** Lines that did not end with 0. */
+  /** The commands with a non-zero exit code. */
   readonly errors: readonly Typed[];
 }
 
 /**
- * Types the lines of `script` into a shell in `folder` with belt on its PATH; empty ones and comments are left out.
- * Nothing but `env` is in its environment.
+ * Runs each line of `script` in a shell in `folder`, with belt on the PATH. Skips empty lines and comments. The shell
+ * gets a minimal environment plus `env`.
  */
 export async function playScript(
   script: string,
@@ -50,7 +50,7 @@ export async function playScript(
   return { typed, errors: typed.filter(({ exit }) => exit !== 0) };
 }
 
-/** Types a line and reads until the shell has told its exit code, behind a mark that no line has. */
+/** Runs a command and reads until the shell prints its exit code, after a marker that no output contains. */
 function answer(shell: ReturnType<typeof spawn>, line: string): Promise<{ exit: number; says: string }> {
   return new Promise((resolve, reject) => {
     let says = '';
@@ -66,12 +66,12 @@ function answer(shell: ReturnType<typeof spawn>, line: string): Promise<{ exit: 
     const gone = (): void => reject(new Error(`the shell ended at: ${line}\n${says}`));
     shell.stdout?.on('data', hear);
     shell.once('close', gone);
-    // What would read on reads nothing, not the lines to come.
+    // Redirect stdin, so that a command cannot consume the following lines.
     shell.stdin?.write(`${line}${/<\s*\S+$/.test(line) ? '' : ' </dev/null'}\nprintf '\\1%d\\n' $?\n`);
   });
 }
 
-/** The figures of a session, on one line. */
+/** Summarizes a session on one line. */
 export function figures(name: string, { typed, errors }: Session): string {
   const seconds = typed.reduce((sum, { ms }) => sum + ms, 0) / 1_000;
   return `first hour on ${name}: ${typed.length} lines typed, ${errors.length} errors met, ${seconds.toFixed(0)} s`;

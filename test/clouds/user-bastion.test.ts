@@ -1,4 +1,4 @@
-/** Hosts behind two bastions of the user's, reached as ssh reaches them: `~/.ssh/config`, an ssh-agent, known hosts. */
+/** Reaches hosts through two of the user's bastions as ssh does, with `~/.ssh/config`, ssh-agent and `known_hosts`. */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -58,7 +58,7 @@ test.skipIf(SSHD_MISSING !== false)(
       exit: 0,
       stdout: expect.stringContaining('here') as string,
     });
-    // Without the nearest one there is no way, though the host itself would answer this computer.
+    // Without the first bastion the connection fails, although the host is directly reachable.
     await near[Symbol.asyncDispose]();
     const shut = await line.belt('exec', 'h1', '--', 'echo here');
     expect(shut.exit).not.toBe(0);

@@ -1,4 +1,4 @@
-/** Waits that end by themselves, and times as text. */
+/** Timeouts, cancellation and time formatting. */
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import fc from '../property.ts';
@@ -10,21 +10,21 @@ const never = new AbortController().signal;
 const ended = (signal: AbortSignal): Promise<unknown> =>
   new Promise((resolve) => signal.addEventListener('abort', () => resolve(signal.reason), { once: true }));
 
-test('ends in time where nobody but the listener knows of it', async () => {
+test('within times out even if only a listener references its signal', async () => {
   const reason = ended(within(60, never));
   setFlagsFromString('--expose-gc');
   (runInNewContext('gc') as () => void)();
   expect(await reason).toMatchObject({ name: 'TimeoutError' });
 });
 
-test('ends with the signal, and as that says', async () => {
+test('within aborts with the parent signal and its reason', async () => {
   const stop = new AbortController();
   const reason = ended(within(60_000, stop.signal));
   stop.abort('stopped');
   expect(await reason).toBe('stopped');
 });
 
-test('work that heeds no signal is left when it fires, and else is as it was', async () => {
+test('untilAborted abandons a promise on abort, and otherwise passes its result through', async () => {
   const stop = new AbortController();
   const left = untilAborted(new Promise(() => undefined), stop.signal);
   expect(await untilAborted(Promise.resolve('done'), stop.signal)).toBe('done');
@@ -34,7 +34,7 @@ test('work that heeds no signal is left when it fires, and else is as it was', a
   await expect(untilAborted(new Promise(() => undefined), stop.signal)).rejects.toMatchObject({ code: 'interrupted' });
 });
 
-test('a time is written as JavaScript writes it', () => {
+test('isoTime matches Date.toISOString', () => {
   const years = fc.date({ min: new Date('1000-01-01'), max: new Date('9999-12-31'), noInvalidDate: true });
   fc.assert(fc.property(years, (date) => void expect(isoTime(date.getTime())).toBe(date.toISOString())));
 });

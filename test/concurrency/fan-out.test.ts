@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 
 import { fanOut } from '../../src/concurrency/fan-out.ts';
 
-test('results come as they are ready, and never more than the limit run', async () => {
+test('yields results as they complete, and never exceeds the concurrency limit', async () => {
   const open = new Map<number, () => void>();
   let running = 0;
   let most = 0;

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { fewATurn, inTurns } from '../../src/concurrency/turns.ts';
 import { HandClock } from '../clock.ts';
 
-test('items are worked off in order, a few in each turn', async () => {
+test('processes items in order, a few per turn', async () => {
   const clock = new HandClock();
   const done: number[] = [];
   const ended = inTurns(clock, [1, 2, 3, 4, 5], 2, (item) => void done.push(item));
@@ -15,11 +15,11 @@ test('items are worked off in order, a few in each turn', async () => {
   expect(done).toEqual([1, 2, 3, 4, 5]);
 });
 
-test('nothing to do is done at once', async () => {
+test('resolves at once for an empty list', async () => {
   await inTurns(new HandClock(), [], 2, () => expect.unreachable());
 });
 
-test('acts beyond a few wait for the next turns of the event loop, in order; none waits where there is room', () => {
+test('runs tasks at once within the budget, and defers the rest to later event loop turns in order', () => {
   const turns: (() => void)[] = [];
   const turn = fewATurn(2, (act) => void turns.push(act));
   const done: string[] = [];
@@ -32,7 +32,7 @@ test('acts beyond a few wait for the next turns of the event loop, in order; non
   expect(done.join('')).toBe('abcd');
   turns.shift()?.();
   expect(done.join('')).toBe('abcde');
-  // One more has room in this turn.
+  // One more task fits in this turn.
   for (const name of ['f', 'g']) turn(act(name));
   expect(done.join('')).toBe('abcdef');
   turns.shift()?.();
@@ -41,7 +41,7 @@ test('acts beyond a few wait for the next turns of the event loop, in order; non
   expect(turns).toEqual([]);
 });
 
-test('who asks for much has others wait for one of his acts, and not for all', () => {
+test('a caller with many tasks delays other callers by only one task', () => {
   const turns: (() => void)[] = [];
   const turn = fewATurn(2, (act) => void turns.push(act));
   const done: string[] = [];
@@ -52,7 +52,7 @@ test('who asks for much has others wait for one of his acts, and not for all', (
   expect(done.join('')).toBe('abc1d2ef');
 });
 
-test('an act that costs more than a turn has ends that turn, and no later one', () => {
+test('a task that exceeds the budget ends its own turn, but does not affect later turns', () => {
   const turns: (() => void)[] = [];
   const turn = fewATurn(5, (act) => void turns.push(act));
   const done: number[] = [];

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { Waiters } from '../../src/concurrency/waiters.ts';
 import { HandClock } from '../clock.ts';
 
-test('each waits until it happens, or for as long as it wants to', async () => {
+test('each waiter resolves on wake or after its own timeout', async () => {
   const clock = new HandClock();
   const waiters = new Waiters(clock);
   const done: string[] = [];

@@ -12,7 +12,7 @@ import {
 
 const blocks = await driverBlocks();
 const read = (content: string): Declaration => readClusterFile({ name: 'f', content }, blocks);
-/** What is wrong, a line a mistake. */
+/** Returns the file's errors, one per line. */
 function wrong(content: string): string[] {
   try {
     read(content);
@@ -34,7 +34,7 @@ groups:
          heal: { after: 5m, budget: 3/1h, breaker: 40% } }
 `;
 
-test('reads the file of the design, and fills in defaults', () => {
+test('reads a complete cluster file and fills in defaults', () => {
   const { cluster, groups, config, limits } = read(GOOD);
   expect([cluster, limits, config.map(({ block, key, value }) => [block, key, value])]).toEqual([
     'prod',
@@ -53,12 +53,12 @@ test('reads the file of the design, and fills in defaults', () => {
   });
 });
 
-test('numbers and yes in the quotes of a template are what they say, and labels texts', () => {
+test('converts quoted numbers and booleans, but keeps labels as strings', () => {
   const written = `groups:
   managers: { role: manager, topology: 1/1, size: 1gb }
   web: { "count": "3", size: 1gb, spot: 'true', update: { surge: "2" }, labels: { count: "4" }, wrong: 1 }
 `;
-  // The column is that of the file as it was written.
+  // The column refers to the original file.
   const column = written.split('\n')[2]!.lastIndexOf('1 }') + 1;
   expect(wrong(written)).toEqual([`f:3:${column}: groups.web.wrong: unknown key`]);
   const { groups, limits } = read(`limits: { price: '0.5' }\n${written.replace(', wrong: 1', '')}`);
@@ -66,7 +66,7 @@ test('numbers and yes in the quotes of a template are what they say, and labels 
   expect(groups['web']).toMatchObject({ count: 3, spot: true, update: { surge: 2 }, labels: { count: '4' } });
 });
 
-test('a group or label that would be passed over is refused', () => {
+test('refuses reserved group and label names that would be ignored', () => {
   const groups = 'groups:\n  managers: { role: manager, topology: 1/1, size: 1gb }\n';
   const word = 'this name is reserved';
   expect(wrong(`${groups}  prototype: { count: 1, size: 1gb }\n`)).toEqual([`f:3:14: groups.prototype: ${word}`]);
@@ -82,7 +82,7 @@ groups:
   api: { <<: *web, count: 3 }
 `;
 
-test('what groups have in common is written once', () => {
+test('groups can share settings through YAML anchors', () => {
   const { web, api } = read(SHARED).groups;
   const common = { size: '1gb', regions: ['a', 'b'], labels: { tier: 'web' } };
   expect([web, api]).toEqual([
@@ -97,7 +97,7 @@ test('what groups have in common is written once', () => {
   );
 });
 
-test('a label or an image that looks like a number is what was typed', () => {
+test('preserves a label or image that looks like a number', () => {
   const { web } = read(`groups:
   managers: { role: manager, topology: 1/1, size: 1gb }
   web: { count: 2, size: 1gb, image: 22.10, labels: { version: 1.10, zip: 01234, rev: 12e5678, on: true } }
@@ -105,7 +105,7 @@ test('a label or an image that looks like a number is what was typed', () => {
   expect([web?.image, web?.labels]).toEqual(['22.10', { version: '1.10', zip: '01234', rev: '12e5678', on: true }]);
 });
 
-test('one mistake of a group hides no other, of itself or of another group', () => {
+test('an error in one group hides no errors in the same or another group', () => {
   expect(
     wrong(`groups:
   managers: { role: manger, size: 1gb, names: 'mg[0:9' }
@@ -124,7 +124,7 @@ test('one mistake of a group hides no other, of itself or of another group', () 
   ]);
 });
 
-test('tells every mistake at once, with line and column', () => {
+test('reports all errors at once, with line and column', () => {
   expect(
     wrong(`cluster: Prod
 regon: sgp1
@@ -187,7 +187,7 @@ test.each([
   ['managers', '5', 'The size of group managers must be a topology', 'managers=5/3'],
   ['managers', '1', 'The size of group managers must be a topology', 'managers=1/1'],
   ['web', '3/3', 'The size of group web must be a count', 'web=3'],
-])('%s=%s is no size that the group has: the other form of it is meant', (group, size, message, meant) => {
+])('rejects %s=%s and suggests the size format that the group requires', (group, size, message, meant) => {
   const content = 'groups:\n  managers: { role: manager, topology: 3/3 }\n  web: { count: 2 }\n';
   const next = `belt group scale ${meant}`;
   expect(() => scaled(content, { [group]: size })).toThrow(expect.objectContaining({ code: 'usage', message, next }));

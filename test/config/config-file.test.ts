@@ -1,4 +1,4 @@
-/** Configuration as people write it: the 2016 book's own files, YAML's shorthands, and keys without their block. */
+/** Realistic configuration: files for the original belt (2016), YAML shorthands, and keys outside their block. */
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { blocksNamedIn, driverBlocks } from '../../drivers/registry.ts';
@@ -142,7 +142,7 @@ test('a token in the environment alone selects no cloud', () => {
   expect(read('', { DIGITALOCEAN_ACCESS_TOKEN: 't' })).toEqual(expect.objectContaining({ driver: 'local' }));
 });
 
-test('a variable that gives a key has the options of its driver read, and no other', async () => {
+test('an environment variable loads the options of its own driver only', async () => {
   const found = async (name: string): Promise<string> =>
     (await blocksNamedIn({ [name]: 'x' })).map((one) => one.name).join();
   for (const { name, schema, environment } of blocks)
@@ -154,7 +154,7 @@ test('a variable that gives a key has the options of its driver read, and no oth
   expect(await blocksNamedIn({ PATH: '', OSTYPE: '', BELT_CLUSTER: 'x', BELT_REGION: 'x' })).toEqual([]);
 });
 
-test('variables that belt does not read are named, with the one that was meant', () => {
+test('reports unknown variables with a suggestion', () => {
   expect(
     unknownVariables(
       { BELT_REGON: 'x', BELT_REGION: 'x', BELT_EC2_REGIONS: 'x', BELT_TEST_RESULTS: 'x', PATH: '' },
@@ -163,19 +163,19 @@ test('variables that belt does not read are named, with the one that was meant',
   ).toEqual(['BELT_REGON (did you mean BELT_REGION?)']);
 });
 
-test('templates/clusters hold configurations that belt reads', () => {
+test('reads the OpenStack configuration in templates/clusters', () => {
   const content = readFileSync(new URL('../../templates/clusters/openstack.yml', import.meta.url), 'utf8');
   expect(read(content)).toMatchObject({ driver: 'openstack', image: 'debian-13' });
 });
 
-test('quotes around a number and a yes change nothing', () => {
+test('accepts quoted numbers and booleans', () => {
   const content = 'concurrency: "4"\nprotected: "true"\n';
   const sources = { flags: {}, env: {}, clusterFile: null, projectFile: { name: '.belt.yaml', content } };
   const { top } = resolveSettings(sources, blocks, yaml);
   expect([top.concurrency?.value, top.protected?.value]).toEqual([4, true]);
 });
 
-test('a file that is no configuration is told of in a screenful, once a line', () => {
+test('limits the errors for a non-configuration file to one screen, without duplicates', () => {
   const said = String(read('Copy this: to use it: as it is\n'.repeat(50))).split('\n');
   expect([said.length <= 22, new Set(said).size, said.at(-1)]).toEqual([
     true,

@@ -1,9 +1,9 @@
-/** What of a configuration goes into a backup. */
+/** The part of the configuration that a backup includes. */
 import { expect, test } from 'vitest';
 
 import { operatorComment, operatorKeysIn, portableConfig } from '../../src/config/portable-config.ts';
 
-test('is what the files say together, without a secret', () =>
+test('merges the files and omits secrets', () =>
   expect(
     portableConfig([
       'driver: ec2\ntoken: abc\nec2:\n  region: eu-west-1\n  secret_key: x\n',
@@ -12,7 +12,7 @@ test('is what the files say together, without a secret', () =>
     ]),
   ).toBe('driver: ec2\nec2:\n  region: eu-west-1\n  image: ami-1\nnetwork: mesh\n'));
 
-test('is nothing where there is none', () => expect(portableConfig(['# only a comment\n'])).toBe(''));
+test('is empty if there are no settings', () => expect(portableConfig(['# only a comment\n'])).toBe(''));
 
 test("a controller's backups include the keys that it does not read", () => {
   const text = `driver: ec2\n${operatorComment({ trust: ['a'], token: 'secret' })}`;

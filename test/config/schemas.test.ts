@@ -1,4 +1,4 @@
-/** The JSON Schemas that editors check by are those of the code, and say yes and no as belt does. */
+/** The JSON Schemas for editors are generated from the code, and accept and reject the same files as belt. */
 import { globSync, readFileSync } from 'node:fs';
 import { Ajv } from 'ajv';
 import { expect, test } from 'vitest';
@@ -14,7 +14,7 @@ const checkOf = (name: string) =>
   new Ajv({ strict: false, validateFormats: false }).compile(JSON.parse(textOf(name)) as object);
 const checkConfig = checkOf('/belt.schema.json');
 
-test('every template is read by belt and passes the schema, and a mistake does not', async () => {
+test('belt and the schema accept every template, and the schema rejects a typo', async () => {
   const check = checkOf('belt.cluster.schema.json');
   const files = globSync('templates/clusters/*.cluster.yml');
   expect(files.length).toBeGreaterThan(3);
@@ -26,7 +26,7 @@ test('every template is read by belt and passes the schema, and a mistake does n
   }
 });
 
-test('the example passes the schema of .belt.yml in every line, and says what a key is', () => {
+test('the .belt.yml schema accepts every line of the example, and describes its keys', () => {
   const example = readFileSync('.belt.yml.example', 'utf8');
   const settings = parse(example.replaceAll(/^# \S.*$/gm, '').replaceAll(/^#/gm, '')) as object;
   expect([checkConfig(settings), checkConfig.errors]).toEqual([true, null]);

@@ -1,4 +1,4 @@
-/** A declared cluster on `local`, line by line as one would type it: real SSH, real agents, machines that go. */
+/** Operates a declared cluster on `local` through the CLI, with real SSH, real agents and machines that disappear. */
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, expect, test } from 'vitest';
@@ -34,7 +34,7 @@ const nodes = async (): Promise<string[]> =>
     ({ name, role, labels }) => `${name} ${role}${labels['tier'] === undefined ? '' : ` ${labels['tier']}`}`,
   );
 
-test('goes from nothing to everything, follows its file, and mends what was done beside it', {
+test('creates a cluster, follows changes to its file, and repairs drift', {
   timeout: 180_000,
 }, async () => {
   declare('topology: 1/1, regions: [a]', 'count: 2, regions: [a, b], size: 512mb, labels: { tier: web }');
@@ -42,20 +42,20 @@ test('goes from nothing to everything, follows its file, and mends what was done
   expect(await nodes()).toEqual(['mg0 manager', 'web1 worker web', 'web2 worker web']);
   expect(await site.done('apply')).toBe('Cluster shop matches the cluster file\n');
 
-  // A keeper goes by what was applied, and not by a configuration that is another since, or in its folder.
+  // `belt keep` uses the applied configuration, and ignores later changes and its own directory's configuration.
   const [before] = [await site.done('ls --json'), await site.done('cluster update image=other region=c')];
   expect(await site.done('keep --once')).toBe('shop: no pending changes\n');
   expect(await site.done('ls --json')).toBe(before);
   await site.done('cluster update image= region=');
 
-  // A machine that somebody destroyed, a label that somebody changed, and a manager more that the file wants.
+  // A manually destroyed machine, a manually changed label, and an additional manager in the file.
   await site.done('rm web2 --yes');
   await site.done('swarm label web1 tier=mine own=1');
   declare('topology: 2/2, regions: [a, b]', 'count: 2, regions: [a, b], size: 512mb, labels: { tier: web }');
   await site.done('apply --yes');
   expect(await nodes()).toEqual(['mg0 manager', 'mg1 manager', 'web1 worker web', 'web2 worker web']);
 
-  // Back to one manager, and workers of another size: new ones first, then the old ones go.
+  // Back to one manager, and a new worker size. New workers are created before the old ones are removed.
   declare('topology: 1/1, regions: [a]', 'count: 1, regions: [a], size: 1gb');
   await site.done('apply --yes');
   expect(await nodes()).toEqual(['mg0 manager', expect.stringMatching(/^web\d worker$/)]);
@@ -66,7 +66,7 @@ test('goes from nothing to everything, follows its file, and mends what was done
   );
 });
 
-test('a cluster that was built by hand is declared as it is, with room for more', { timeout: 120_000 }, async () => {
+test('init --from-cluster declares a manually built cluster, with spare names', { timeout: 120_000 }, async () => {
   const hand = new CrashSite();
   try {
     for (const line of [
@@ -107,7 +107,7 @@ groups:
   }
 });
 
-test('managers of several sizes are told of, since a group has one', { timeout: 120_000 }, async () => {
+test('warns about managers of different sizes, since a group has one size', { timeout: 120_000 }, async () => {
   const hand = new CrashSite();
   try {
     for (const line of ['create 1gb mg0', 'create 512mb mg[1:2]', 'swarm form 3/1 mg[0:2]']) await hand.done(line);
@@ -125,10 +125,10 @@ const size = async (): Promise<string[]> =>
     .map((machine) => machine.size);
 const file = (): string => readFileSync(path.join(site.folder, 'belt.cluster.yml'), 'utf8');
 
-test('groups are paused, scaled, rolled back, resized by hand and removed', { timeout: 300_000 }, async () => {
+test('groups are paused, scaled, rolled back, resized manually and removed', { timeout: 300_000 }, async () => {
   declare('topology: 1/1, regions: [a]', 'count: 1, regions: [a], size: 1gb');
   await site.done('group pause web --why closed');
-  // What was asked for stands in the file, and is done when the group goes on.
+  // The requested count is saved in the file, and applied after the group is resumed.
   expect(await site.quick('group scale web=2 --yes')).toMatchObject({
     code: 5,
     stderr: expect.stringMatching(/web: paused: closed\nnext: belt group resume web\n$/) as string,
@@ -156,7 +156,7 @@ test('groups are paused, scaled, rolled back, resized by hand and removed', { ti
     code: 5,
     stderr: expect.stringContaining(`${name} was resized manually, but the cluster file specifies 1gb\n`) as string,
   });
-  // What was taken out of the file is not forgotten before it is gone.
+  // A group that was removed from the file is tracked until its machines are gone.
   await site.done('group pause web --why closed');
   expect(await site.quick('group rm web --yes')).toMatchObject({
     code: 5,
@@ -168,13 +168,13 @@ test('groups are paused, scaled, rolled back, resized by hand and removed', { ti
   expect(file()).not.toContain('web:');
 });
 
-test('a keeper renews its certificate at half of its life, and tells of an end that it cannot put off', async () => {
+test('belt keep renews its certificate at half its lifetime, and warns of an unavoidable expiry', async () => {
   const files = clusterFiles({ folder: path.join(site.folder, '.belt'), projectFile: null }, 'shop');
   const authority = loadAuthority(readFileSync(files.caCertificate, 'utf8'), readFileSync(files.caKey, 'utf8'));
   const days = (many: number): number => Date.now() - many * 86_400_000;
   const facts = () => factsOf(readPem(readFileSync(files.operatorCertificate, 'utf8')));
   issueOperator(files, authority, 'day', days(50));
-  // Also where it cannot look after machines.
+  // The certificate is renewed even if managing the machines fails.
   declare('topology: 1/1, regions: [a]', 'count: 1, regions: [a], size: 1gb');
   const hooks = path.join(site.folder, '.belt', 'hooks');
   mkdirSync(hooks, { recursive: true });

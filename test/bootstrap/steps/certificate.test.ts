@@ -1,4 +1,4 @@
-/** When a machine is given another certificate. */
+/** When a machine's certificate is replaced. */
 import { describe, expect, test } from 'vitest';
 
 import type { Facts } from '../../../src/bootstrap/facts.ts';
@@ -35,7 +35,7 @@ describe('the certificate', () => {
     expect(judge()).toBe(verdict);
   });
 
-  test('that a manager has turned down is renewed for another key, but for a node', () => {
+  test('gets a new key after a manager rejects it, unless the machine is a node', () => {
     const judge = (role: 'machine' | 'worker'): string =>
       judgeCertificate({ ...ready, certificate: certificate(role, 1) }, { ...wanted, renew: 'key' }).do;
     expect([judge('machine'), judge('worker')]).toEqual(['enrol', 'resign']);

@@ -1,4 +1,4 @@
-/** The scripts that install an engine, in a real `sh`, with package managers that answer as theirs do. */
+/** Runs the engine installation scripts in a real `sh`, with realistic fake package managers. */
 import { spawnSync } from 'node:child_process';
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
@@ -27,7 +27,7 @@ afterAll(() => {
 });
 
 let runs = 0;
-/** Runs the engine's step on such a host with these programs before all others. What they were asked is in `calls`. */
+/** Runs the engine step with `programs` first on the PATH. `calls` logs their invocations. */
 async function install(
   programs: Readonly<Record<string, string>>,
   lines: readonly string[] = [],
@@ -71,7 +71,7 @@ async function install(
 const DONE = ['engine Docker version 26.1.5', 'done engine'];
 
 describe('apt', () => {
-  test('takes the engine, and its client where that is a package of its own; never removes anything', async () => {
+  test('installs the engine and any separate client package, and never removes packages', async () => {
     const plain = await install({ 'apt-get': '' });
     expect(plain.said).toEqual(['begin engine', 'begin engine', ...DONE]);
     expect(plain.calls).toMatch(/^apt-get .*--no-remove .*install -y --no-install-recommends docker\.io iptables/m);
@@ -88,7 +88,7 @@ describe('apt', () => {
     expect(calls).toMatch(/^systemctl is-enabled docker.service\nsystemctl start docker.service$/m);
   });
 
-  test('leaves what the engine needs besides as it is where it is there', async () => {
+  test('leaves installed dependencies unchanged', async () => {
     const { calls } = await install({
       'apt-get': '',
       'dpkg-query': `case "$*" in *iptables) printf 'hold ok installed' ;; *) printf 'deinstall ok config-files' ;; esac`,
@@ -108,7 +108,7 @@ describe('apt', () => {
       'E: Could not get lock /var/lib/dpkg/lock-frontend. It is held by process 9 (unattended-upgr)',
       'process 9 (unattended-upgr)',
     ],
-  ])('waits while another holds its lock: %s', async (what, says, holder) => {
+  ])('waits while another process holds the lock: %s', async (what, says, holder) => {
     const count = join(folder, `count-${what}`);
     const { said } = await install({
       'apt-get': `echo x >>${count}; [ "$(wc -l <${count})" -gt 3 ] || { echo '${says}' >&2; exit 100; }`,
@@ -121,7 +121,7 @@ describe('apt', () => {
     ]);
   });
 
-  test('ends what was interrupted before it asks for more', async () => {
+  test('completes an interrupted dpkg run before installing', async () => {
     const says = `E: dpkg was interrupted, you must manually run 'dpkg --configure -a' to correct the problem.`;
     const isEnded = `grep -q '^dpkg .*--configure -a' "\${0%/*}/calls"`;
     const { said } = await install({
@@ -130,7 +130,7 @@ describe('apt', () => {
     expect(said.slice(-2)).toEqual(DONE);
   });
 
-  test('tells what it would have to remove, and what its update warned of', async () => {
+  test('reports required package removals and warnings from apt-get update', async () => {
     const removing = await install({
       'apt-get': `case "$*" in *install*) printf '%s\\n' 'The following packages will be REMOVED:' '  containerd.io' 'The following NEW packages will be installed:' '  docker.io' 'E: Packages need to be removed but remove is disabled.'; exit 100 ;; esac`,
     });
@@ -144,7 +144,7 @@ describe('apt', () => {
     expect(silent.errors).toMatch(/^W: Failed to fetch .*resolving\nE: Unable to locate package docker\.io$/);
   });
 
-  test('goes out by the proxy that the host has', async () => {
+  test('uses the host’s proxy', async () => {
     writeFileSync(
       join(folder, 'etc/environment'),
       'PATH="/usr/bin"\nhttp_proxy="http://proxy:3128"\nexport no_proxy=10.0.0.1\n',
@@ -186,7 +186,7 @@ describe('apt', () => {
   });
 });
 
-test('an engine that does not start is told with its own last error', async () => {
+test('reports the engine’s last error when it fails to start', async () => {
   const { said, errors } = await install(
     {
       systemctl: 'case "$*" in start*) exit 1 ;; esac',
@@ -201,14 +201,14 @@ test('an engine that does not start is told with its own last error', async () =
 test.each([
   ['dnf', 'fedora', 'dnf --assumeyes --quiet install moby-engine docker-cli'],
   ['zypper', 'opensuse-leap', 'zypper --non-interactive --quiet install docker docker-cli'],
-])('%s installs and starts', async (manager, id, call) => {
+])('%s installs and starts the engine', async (manager, id, call) => {
   const { said, calls } = await install({ [manager]: '' }, [`manager ${manager}`, `os ID=${id}`]);
   expect(calls).toContain(`${call}\n`);
   expect(calls).toContain('systemctl start docker.service');
   expect(said.slice(-2)).toEqual(DONE);
 });
 
-test('Docker’s own repository does not stay where dnf finds nothing in it for this system', async () => {
+test('removes Docker’s repository again if dnf finds no packages in it for this system', async () => {
   const list = join(folder, 'etc/yum.repos.d/docker-ce.repo');
   mkdirSync(join(folder, 'etc/yum.repos.d'), { recursive: true });
   writeFileSync(join(folder, 'opt/belt/node'), '#!/bin/sh\necho key >"$4"\n', { mode: 0o755 });
@@ -247,7 +247,7 @@ test('IP forwarding is left to Docker, which then sets the FORWARD policy to DRO
   expect(renderFile('sysctl.conf')).not.toMatch(/^[^#\n]*forward/m);
 });
 
-/** Runs a script of the steps in `folder`. */
+/** Runs a bootstrap step's script with `folder` as the root. */
 function run(script: string): { code: number | null; errors: string } {
   const { status, stderr } = spawnSync(
     '/bin/sh',
@@ -265,7 +265,7 @@ test.each([
   ['itself, among aliases', '127.0.1.1\tweb.example.com web\n', 0],
 ])('a host name is added to /etc/hosts beside %s', (_what, before, added) => {
   writeFileSync(join(folder, 'etc/hosts'), before);
-  // The computer's own name stays: only the files of this folder are changed.
+  // Only change files in the test directory, not this computer's host name.
   const script = renderShell('bootstrap/hostname.sh', { name: 'web' }).replace(/^hostname .*$/m, '');
   expect(run(script)).toMatchObject({ code: 0 });
   expect(readFileSync(join(folder, 'etc/hosts'), 'utf8')).toBe(
@@ -273,7 +273,7 @@ test.each([
   );
 });
 
-/** Made with gpg for this test; its private half was thrown away. */
+/** Generated with gpg for this test. The private key was discarded. */
 const KEY = `-----BEGIN PGP PUBLIC KEY BLOCK-----
 
 mDMEayRnohYJKwYBBAHaRw8BAQdA+WcuufW3ieKa5+TmQ+9lJDxT47x/pyB7+hdx

@@ -1,4 +1,4 @@
-/** How a machine fetches the runtime from a neighbour, in a real `sh`. */
+/** Downloading the runtime from another machine, in a real `sh`. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
@@ -12,17 +12,17 @@ import { deliverRuntime } from '../../../src/bootstrap/deliver-runtime.ts';
 import { Seeds } from '../../../src/bootstrap/seeds.ts';
 import { renderShell } from '../../../src/files/template.ts';
 
-/** Listens, says where, and is stopped before it takes a connection. */
+/** A server that prints its port and suspends itself before accepting any connection. */
 const DEAF = `const server = require('node:net').createServer().listen({ port: 0, host: '127.0.0.1', backlog: 1 }, () => {
   require('node:fs').writeSync(1, String(server.address().port));
   process.kill(process.pid, 'SIGSTOP');
 });`;
 
-test('a neighbour whose firewall drops what comes is given up in seconds, whatever the machine fetches with', async () => {
+test('curl, wget and bash give up within seconds on a seed whose firewall drops packets', async () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'belt-fetch-'));
   const deaf = spawn(process.execPath, ['-e', DEAF], { stdio: ['ignore', 'pipe', 'inherit'] });
   const port = Number((await once(deaf.stdout, 'data'))[0]);
-  // Its queue is full with these: what comes after them gets no answer at all.
+  // These connections fill the listen backlog, so later ones get no response.
   const waiting = [1, 2, 3, 4].map(() => connect(port, '127.0.0.1').on('error', () => undefined));
   await Promise.all(waiting.slice(0, 2).map((socket) => once(socket, 'connect')));
   const words = { seed: `127.0.0.1:${port}`, path: 'x', archive_sha256: 'x', sha256: 'x', format: 'gz' };
@@ -42,7 +42,7 @@ test('a neighbour whose firewall drops what comes is given up in seconds, whatev
   expect(said).toEqual(Array(3).fill('begin runtime\nunfetched'));
 });
 
-test('a neighbour that has an IPv6 address alone is named as URLs name it', async () => {
+test('formats the address of an IPv6-only seed with brackets, as in URLs', async () => {
   const seeds = new Seeds();
   for (let count = 0; count < 2; count += 1) seeds.expect('a');
   const said = ['done', 'seeding'];

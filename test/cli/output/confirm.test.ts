@@ -6,7 +6,7 @@ import { ask } from '../../../src/cli/output/confirm.ts';
 test.each([
   ['yes\n', true, 'Sure? [y/N] '],
   ['nein\n', false, 'Sure? [y/N] '],
-  // Ctrl-D ends no line, and what is said next must not stand behind the question.
+  // Ctrl-D prints no newline, and later output must not appear on the prompt's line.
   ['', false, 'Sure? [y/N] \n'],
 ])('%j', async (typed, answer, written) => {
   const input = new PassThrough();
@@ -16,7 +16,7 @@ test.each([
   expect(said).toBe(written);
 });
 
-test('Ctrl-C ends the line, and the question', async () => {
+test('Ctrl-C cancels the prompt and prints a newline', async () => {
   const stop = new AbortController();
   let said = '';
   const asked = ask(new PassThrough(), (text) => void (said += text), 'Sure?', stop.signal);

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 
 import { createUi } from '../../../src/cli/output/ui.ts';
 
-/** A screen that keeps what is written on stderr, a JSON document a line. */
+/** A UI that captures stderr as one JSON document per line. */
 function screen() {
   const lines: Record<string, unknown>[] = [];
   const stderr = {
@@ -16,7 +16,7 @@ function screen() {
   return { lines, ui: createUi({ ...options, stdout: { write: () => true }, stderr }) };
 }
 
-test('a task tells of its beginning and its end, with what was counted', async () => {
+test('a task emits begin and end events with its counts', async () => {
   const { lines, ui } = screen();
   const act = async (report: (event: object) => void): Promise<number> => {
     report({ done: 2, failed: 1 });
@@ -30,7 +30,7 @@ test('a task tells of its beginning and its end, with what was counted', async (
   ]);
 });
 
-test('a task that fails has an end too, and its error is a document', async () => {
+test('a failed task emits an end event too, and its error as JSON', async () => {
   const { lines, ui } = screen();
   const failing = ui.progress('joining', null, () => Promise.reject(new Error('no')), 'join');
   await expect(failing).rejects.toThrow('no');
@@ -42,7 +42,7 @@ test('a task that fails has an end too, and its error is a document', async () =
   ]);
 });
 
-test('notes and warnings have their codes', () => {
+test('notes and warnings include their codes', () => {
   const { lines, ui } = screen();
   ui.note('node1: there already', 'there_already');
   ui.warn('ec2 does not answer', 'driver_silent');
