@@ -1,4 +1,4 @@
-/** Driver openstack on its fake, in virtual time. */
+/** Runs the openstack driver against its fake, in virtual time. */
 import * as v from 'valibot';
 
 import { createDriver } from '../../drivers/openstack/driver.ts';
@@ -16,9 +16,9 @@ export interface Stage {
   readonly fake: OpenStackFake;
   readonly region: FakeRegion;
   readonly options: (more?: object) => OpenStackOptions;
-  /** As a new process would make it. */
+  /** Creates a fresh driver, as a new process would. */
   readonly driver: (more?: object) => Driver;
-  /** Makes machines and lets time pass until all have booted. */
+  /** Creates machines and advances time until all have booted. */
   readonly create: (names: readonly string[], more?: Partial<CreateOrder>, driver?: Driver) => Promise<Created[]>;
   readonly close: () => Promise<void>;
 }
@@ -74,7 +74,7 @@ export async function openStackStage(tls?: { readonly key: string; readonly cert
   };
 }
 
-/** What the region holds, by kind. */
+/** Counts the region's resources by kind. */
 export function held({ region }: Stage): Readonly<Record<string, number>> {
   const kinds = ['networks', 'subnets', 'routers', 'ports', 'floatingips', 'security-groups'];
   return {

@@ -1,4 +1,4 @@
-/** What users write of hosts and places as other tools have it: taken for what it means, not passed on to fail later. */
+/** Host and zone names in the notation of other tools are normalized up front, so that they do not fail later. */
 import * as v from 'valibot';
 import { expect, test } from 'vitest';
 
@@ -9,7 +9,7 @@ test.each([
   ['Web1', 'web1'],
   ['db-MAIN', 'db-main'],
   ['web1', 'web1'],
-])('a host called %s becomes the machine %s, which can be typed', (name, machine) => {
+])('normalizes the host name %s to the machine name %s', (name, machine) => {
   const { hosts } = v.parse(GenericOptions, { hosts: [{ address: '203.0.113.7', name }] });
   expect(hosts.map((host) => host.name)).toEqual([machine]);
 });

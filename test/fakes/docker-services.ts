@@ -1,7 +1,7 @@
 /**
- * Docker's services in memory, as its API tells of them, with swarmkit's manners: a drained node's tasks end at once,
- * new ones take time to start, a task without a node waits and says why, a change needs the version it was made for,
- * scaling down ends unassigned tasks first and then those on the fullest node, running or not.
+ * An in-memory fake of Docker's service API that behaves like swarmkit. A drained node's tasks stop immediately, and
+ * new tasks take time to start. An unschedulable task stays pending with a reason. An update requires the current
+ * version. Scaling down removes unassigned tasks first, then those on the fullest node, running or not.
  */
 import { BeltError } from '../../src/errors.ts';
 import { type EngineRequest, OUTDATED } from '../../src/swarm/client/engine-call.ts';
@@ -10,10 +10,10 @@ export interface FakeNode {
   id: string;
   availability: 'active' | 'pause' | 'drain';
   up: boolean;
-  /** One of Docker's managers. */
+  /** Set on Swarm managers. */
   manages?: true;
   labels: Record<string, string>;
-  /** Tasks that it has room for. */
+  /** Capacity in tasks. */
   room: number;
 }
 
@@ -27,7 +27,7 @@ interface FakeService {
   labels: Record<string, string>;
   updating: boolean;
   writes: boolean;
-  /** What the whole specification was before the last change; Docker keeps one. */
+  /** The spec before the last update, reduced to its replica count. Docker keeps one previous spec. */
   previous: number | null;
 }
 
@@ -39,7 +39,7 @@ interface FakeTask {
   desired: 'running' | 'shutdown' | 'remove';
   state: 'pending' | 'starting' | 'running' | 'shutdown' | 'failed';
   error: string;
-  /** When its state changes next, ms. */
+  /** Time of the next state change, in ms. */
   due: number;
 }
 
@@ -48,12 +48,12 @@ export class DockerServices {
   readonly services = new Map<string, FakeService>();
   tasks: FakeTask[] = [];
   now = 0;
-  /** Ms that a task takes to start and to end. */
+  /** The time a task takes to start and to stop, in ms. */
   startMs = 2_000;
   stopMs = 1_000;
   /** Names of services whose tasks fail. */
   readonly broken = new Set<string>();
-  /** Fewest running tasks of each service since it was whole first. */
+  /** The lowest number of running tasks of each service since it first converged. */
   readonly fewest = new Map<string, number>();
   #count = 0;
 
@@ -62,7 +62,7 @@ export class DockerServices {
     return this;
   }
 
-  /** `replicas` null: a global service. All its tasks run at once. */
+  /** Adds a service whose tasks run immediately. The service is global if `replicas` is null. */
   service(name: string, replicas: number | null, options: Partial<FakeService> = {}): this {
     const made = { constraint: null, hostPort: 0, labels: {}, updating: false, writes: false, previous: null };
     this.services.set(name, { id: name, name, version: 1, replicas, ...made, ...options });
@@ -85,7 +85,7 @@ export class DockerServices {
       .sort();
   }
 
-  /** Lets `ms` pass, in steps short enough that nothing is missed. */
+  /** Advances time by `ms`, in steps short enough to observe every state change. */
   advance(ms: number): void {
     const end = this.now + ms;
     do {
@@ -94,7 +94,7 @@ export class DockerServices {
     } while (this.now < end);
   }
 
-  /** Docker's API, as far as belt asks. */
+  /** The subset of Docker's API that belt uses. */
   async engine({ method, path, body }: EngineRequest): Promise<unknown> {
     await Promise.resolve();
     if (method === 'GET' && path === '/nodes') return [...this.nodes.values()].map(nodeJson);
@@ -112,7 +112,7 @@ export class DockerServices {
     return { Warnings: null };
   }
 
-  /** By the user's hand, or by the API. */
+  /** Scales a service, either for the API or to simulate a manual change. */
   scale(name: string, replicas: number): void {
     const service = this.services.get(name);
     if (service === undefined) return;

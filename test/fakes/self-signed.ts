@@ -1,10 +1,10 @@
-/** A certificate of a fake's own, for 127.0.0.1. */
+/** A self-signed certificate for a fake on 127.0.0.1. */
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-/** PEM; nobody trusts it but who is given it. */
+/** Returns the key and certificate as PEM. Clients must trust the certificate explicitly. */
 export function selfSigned(): { key: string; cert: string } {
   const dir = mkdtempSync(join(tmpdir(), 'belt-fake-'));
   try {

@@ -1,4 +1,4 @@
-/** A store that answers 503 for a while: it stands before another one, and passes everything on at other times. */
+/** A proxy for an object store that returns 503 during a simulated outage and forwards requests otherwise. */
 import { createServer, request } from 'node:http';
 import type { AddressInfo } from 'node:net';
 

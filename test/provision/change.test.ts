@@ -19,7 +19,7 @@ interface Box {
 
 const never = new AbortController().signal;
 
-/** A cloud of boxes in memory, with time that passes only while it is waited for. */
+/** An in-memory cloud whose clock advances only during waits. */
 function cloud(boxes: Record<string, Partial<Box>>, onLook: (at: number, all: Map<string, Box>) => void = () => {}) {
   const all = new Map(
     Object.entries(boxes).map(([id, box]) => [id, { status: 'off', size: 's', isBusy: false, ...box } as Box]),
@@ -43,8 +43,8 @@ const goal = powerGoal('start', ({ status }: Box) => status);
 const says = (outcomes: Awaited<ReturnType<typeof changeMachines<Box>>>['outcomes']): string[] =>
   outcomes.map((one) => `${one.name} ${one.ok ? (one.note ?? 'done') : one.error.message}`);
 
-describe('machines are changed', () => {
-  test('one that is so already and one that is not there are not acted on', async () => {
+describe('changing machines', () => {
+  test('skips a machine that is missing or already in the requested state', async () => {
     const { view, all } = cloud({ a: { status: 'active' }, b: {} });
     const asked: string[] = [];
     const act: MachineChange<Box>['act'] = async (ids) => {
@@ -57,7 +57,7 @@ describe('machines are changed', () => {
     expect(before.get('b')?.status).toBe('off');
   });
 
-  test('a refusal counts only where the machine is not as asked: an answer may have been lost', async () => {
+  test('ignores an error if the machine reached its target state, as after a lost response', async () => {
     const { view, all } = cloud({ a: {}, b: {} });
     const act: MachineChange<Box>['act'] = async ([id = '']) => {
       if (id === 'a') (all.get(id) as Box).status = 'active';
@@ -69,7 +69,7 @@ describe('machines are changed', () => {
     ]);
   });
 
-  test('a refused restart is told, though the machine runs as before', async () => {
+  test('reports a refused restart even though the machine is still running', async () => {
     const { view } = cloud({ a: { status: 'active' }, b: { status: 'active' } });
     const act: MachineChange<Box>['act'] = async ([id = '']) => {
       if (id === 'a') throw new BeltError('driver_auth', 'may not');
@@ -78,7 +78,7 @@ describe('machines are changed', () => {
     expect(says((await changeMachines(view, ['a', 'b'], restart, never)).outcomes)).toEqual(['a may not', 'b done']);
   });
 
-  test('what a cloud is at work on is waited for, and what takes too long is told', async () => {
+  test('waits for a busy machine, and reports a timeout', async () => {
     const { view } = cloud({ a: { isBusy: true }, b: {} }, (at, all) => {
       if (at > 5_000) Object.assign(all.get('a') as Box, { isBusy: false, status: 'active' });
     });
@@ -89,7 +89,7 @@ describe('machines are changed', () => {
     ]);
   });
 
-  test('a harder way is gone once, after its time', async () => {
+  test('escalates to the forced action once, after its delay', async () => {
     const { view, all, passed } = cloud({ a: { status: 'active' } });
     const harder = {
       afterMs: 10_000,
@@ -102,7 +102,7 @@ describe('machines are changed', () => {
     expect(says((await changeMachines(view, ['a'], stop, never)).outcomes)).toEqual(['a done']);
   });
 
-  test('an interruption is no outcome', async () => {
+  test('rejects when interrupted', async () => {
     const { view } = cloud({ a: {} });
     const act = async (): Promise<never> => {
       throw new BeltError('interrupted', 'interrupted');
@@ -110,7 +110,7 @@ describe('machines are changed', () => {
     await expect(changeMachines(view, ['a'], { ...goal, act }, never)).rejects.toMatchObject({ code: 'interrupted' });
   });
 
-  test('what runs is stopped for a change that needs it, and runs again, changed or refused', async () => {
+  test('stops a running machine if the change requires it, and starts it again even after a failure', async () => {
     const { view, all } = cloud({ a: { status: 'active' }, b: { status: 'active' }, c: {} });
     const power = async (ids: readonly string[], action: string) => {
       const status = action === 'start' ? 'active' : 'off';

@@ -8,7 +8,7 @@ const { userData } = makeContact(['ssh-ed25519 AAAA belt']);
 const merged = (theirs: string): Record<string, unknown> =>
   yaml.parse(mergeCloudInit(userData, `#cloud-config\n${theirs}`, 'mine.yaml')) as Record<string, unknown>;
 
-test('both have their way, and belt its key, its login and its first commands', () => {
+test('merges the user’s config and keeps belt’s key, login and boot commands', () => {
   const own = yaml.parse(userData) as Record<string, unknown>;
   expect(merged('')).toEqual(own);
   expect(
@@ -23,7 +23,7 @@ test('both have their way, and belt its key, its login and its first commands', 
   expect(mergeCloudInit(userData, '#cloud-config\n', 'mine.yaml')).toMatch(/^#cloud-config\nssh_deletekeys: true\n/);
 });
 
-test('what cloud-init reads another way than belt stays as it is written', () => {
+test('preserves YAML that cloud-init parses differently from belt', () => {
   const theirs =
     "write_files:\n  - { path: /a, permissions: 0644, content: 'off' }\nruncmd:\n  - [ date, -s, '12:30' ]\n" +
     'base: &base { a: yes }\nmore: { <<: *base, b: y }\n';

@@ -27,12 +27,12 @@ test.each([
   expect(proxyAgents(url, { HTTPS_PROXY, NO_PROXY }) !== null).toBe(proxied);
 });
 
-test('a proxy whose password is not written as it must be is told of, without the password', () => {
+test('reports a proxy URL with an unescaped password without printing the password', () => {
   const make = (): unknown => proxyAgents('https://api.example.com', { https_proxy: 'http://me:p#ss@proxy:3128' });
   expect(make).toThrow(expect.objectContaining({ code: 'config', message: expect.not.stringContaining('p#ss') }));
 });
 
-test.each(['socks5://127.0.0.1:1080', 'socks://[::1]:1080'])('past %s clouds are asked directly', async (ALL_PROXY) => {
+test.each(['socks5://127.0.0.1:1080', 'socks://[::1]:1080'])('bypasses the SOCKS proxy %s', async (ALL_PROXY) => {
   const silent = 'http://127.0.0.1:1';
   expect(proxyAgents(silent, { ALL_PROXY })).toBe(null);
   const told = {

@@ -1,4 +1,4 @@
-/** What the conformance suite cannot ask of every cloud: what Azure keeps, and what a refused machine leaves there. */
+/** Azure behavior that the conformance suite does not cover: retained resources, and cleanup after a failed create. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -43,7 +43,7 @@ const driverWith = (more?: object, pace: Pace = PACE): Driver =>
 const CLUSTER = { cluster: 'c', clusterId: '0123456789abcdef0123456789abcdef' };
 const never = new AbortController().signal;
 
-/** What a driver of its own gives for the order of these names. */
+/** Creates the named machines with a new driver instance and returns the results. */
 async function create(
   names: readonly string[],
   more: object = {},
@@ -73,14 +73,14 @@ async function create(
 test.each([
   ['a quota', { coreQuota: 2 }],
   ['no room, also for the other size', { capacity: new Map(['Standard_B1s', 'Standard_B2s'].map((one) => [one, 1])) }],
-])('%s: a machine that is refused leaves no interface, and no address that costs money', async (_what, limits) => {
+])('%s: a rejected machine leaves no interface or billable address', async (_what, limits) => {
   await start(limits);
   const made = await create(
     ['node1', 'node2', 'node3'],
     'capacity' in limits ? { fallback_types: ['Standard_B2s'] } : {},
   );
   expect([made.length, made.filter((one) => 'failed' in one).length]).toEqual([3, 1]);
-  // What failed is on its way out a moment longer.
+  // The failed machine takes a moment to be deleted.
   const left = async (): Promise<number[]> => {
     await driverWith().list(CLUSTER, never);
     return ['Compute/virtualMachines', 'Network/networkInterfaces', 'Network/publicIPAddresses'].map(count);
@@ -88,7 +88,7 @@ test.each([
   await expect.poll(left, { timeout: 60_000 }).toEqual([2, 2, 2]);
 });
 
-test('the interface of a machine that was refused is reserved for three minutes, and goes after them', async () => {
+test('deletes the interface of a rejected machine after its three-minute reservation', async () => {
   const pace = scaledPace(400);
   await start({ clock: pace.now, coreQuota: 1, reservedMs: 180_000 });
   const made = await create(['node1', 'node2', 'node3'], {}, pace);
@@ -96,14 +96,14 @@ test('the interface of a machine that was refused is reserved for three minutes,
   expect(['Network/networkInterfaces', 'Network/publicIPAddresses'].map(count)).toEqual([1, 1]);
 });
 
-test('the address of a machine that was refused goes also where the others cannot be watched', async () => {
+test('deletes the address of a rejected machine even if polling the others fails', async () => {
   await start({ coreQuota: 1 });
   const forbid = () => fake.faults.add({ kind: 'answer', status: 403, body: '{}', on: 'LIST virtualMachines' });
   await expect(create(['node1', 'node2'], {}, scaledPace(100), forbid)).rejects.toThrow('Azure');
   expect(count('Network/publicIPAddresses')).toBe(1);
 });
 
-test('addresses that lie in a network which is let in too are no reason to refuse the rules', async () => {
+test('accepts overlapping allow_from entries', async () => {
   await start();
   const allow_from = ['203.0.113.7', '203.0.113.0/24', '198.51.100.1', '198.51.100.1/32'];
   expect(await create(['node1'], { allow_from }, scaledPace(100))).toMatchObject([{ name: 'node1' }]);
@@ -111,7 +111,7 @@ test('addresses that lie in a network which is let in too are no reason to refus
   expect(JSON.stringify(group?.body)).toContain('["203.0.113.0/24","198.51.100.1/32"]');
 });
 
-test('a member that Azure takes back before it has its name keeps no other from being made', async () => {
+test('creates the other scale set members if Azure deletes one before it is named', async () => {
   await start();
   const body = JSON.stringify({ error: { code: 'ResourceNotFound', message: 'The Resource was not found.' } });
   const headers = { 'content-type': 'application/json' };
@@ -120,7 +120,7 @@ test('a member that Azure takes back before it has its name keeps no other from 
   expect(made.filter((one) => 'id' in one).length).toBeGreaterThanOrEqual(2);
 });
 
-test('a user’s things of the kinds that belt makes too are not left over, and do not go with the last machine', async () => {
+test('neither reports a user’s resources as unused nor deletes them with the last machine', async () => {
   await start();
   const pace = scaledPace(100);
   const made = await create(['node1', 'node2'], { scale_set_from: 2 }, pace);
@@ -147,7 +147,7 @@ test('a user’s things of the kinds that belt makes too are not left over, and 
   expect(await driverWith().list(CLUSTER, never)).toEqual([]);
 });
 
-test('what a user gave the network stays at the next create: a NAT gateway is the machines’ way out', async () => {
+test('create preserves a user’s NAT gateway and subnets', async () => {
   await start();
   await create(['node1'], { public_addresses: false });
   const [network] = fake.subscription.list(null, 'Microsoft.Network/virtualNetworks');
@@ -164,7 +164,7 @@ test('what a user gave the network stays at the next create: a NAT gateway is th
   ];
   await create(['node1', 'node2'], { public_addresses: false });
   expect(seen()).toEqual(all);
-  // Also where belt has its rules to put back.
+  // The same holds when belt has to reattach its security group.
   delete machines?.properties['networkSecurityGroup'];
   await create(['node1', 'node2', 'node3'], { public_addresses: false });
   expect([seen(), JSON.stringify(network?.body).includes('networkSecurityGroup'), fake.violations]).toEqual([
@@ -174,7 +174,7 @@ test('what a user gave the network stays at the next create: a NAT gateway is th
   ]);
 });
 
-test('tells which machines are interruptible', async () => {
+test('reports which machines are spot instances', async () => {
   await start();
   await create(['node1', 'node2']);
   const [vm] = fake.subscription.list(null, 'Microsoft.Compute/virtualMachines');
@@ -182,14 +182,14 @@ test('tells which machines are interruptible', async () => {
   expect((await driverWith().list(CLUSTER, never)).map(({ spot }) => spot)).toEqual([true, undefined]);
 });
 
-test('a cluster whose region was changed gets more machines: its resource group stays where it is', async () => {
+test('creates machines in the existing resource group after the cluster’s region changes', async () => {
   await start();
   await create(['node1']);
   const made = await create(['node1', 'node2'], { region: 'northeurope' });
   expect([made.filter((one) => 'failed' in one), count('Compute/virtualMachines')]).toEqual([[], 2]);
 });
 
-test('a name that was removed can be used again at once: Azure lets nothing be made of a machine on its way out', async () => {
+test('reuses a removed name immediately, although Azure rejects changes to a VM that is being deleted', async () => {
   await start({ bootMs: 30_000 });
   const made = await create(['node1', 'node2']);
   const old = made.flatMap((one) => ('id' in one && one.name === 'node1' ? [one.id] : []));
@@ -198,7 +198,7 @@ test('a name that was removed can be used again at once: Azure lets nothing be m
   expect([again.filter((one) => 'failed' in one), count('Compute/virtualMachines')]).toEqual([[], 2]);
 });
 
-test('a group that was just made is not known everywhere yet: machines are made in it all the same', async () => {
+test('creates machines in a new resource group that has not propagated yet', async () => {
   await start();
   const message = "Resource group 'belt-0123456789ab' could not be found.";
   const body = JSON.stringify({ error: { code: 'ResourceGroupNotFound', message } });
@@ -211,7 +211,7 @@ test('a group that was just made is not known everywhere yet: machines are made 
 test.each([
   ['is empty', 200, { value: [] }],
   ['knows no such group', 404, { error: { code: 'ResourceGroupNotFound', message: 'could not be found.' } }],
-])('one list that %s has no machine forgotten, and no other removed with it', async (_what, status, said) => {
+])('removes exactly the requested machine after one list that %s', async (_what, status, said) => {
   await start();
   const node = (await create(['node1', 'node2', 'node3'])).find((one) => 'id' in one && one.name === 'node1');
   const headers = { 'content-type': 'application/json' };
@@ -224,7 +224,7 @@ test.each([
   ]);
 });
 
-test('a change that Azure does not allow is no matter of quotas', async () => {
+test('does not report a disallowed resize as a quota error', async () => {
   await start();
   const [node] = await create(['node1', 'node2']);
   const message =
@@ -245,7 +245,7 @@ test('a change that Azure does not allow is no matter of quotas', async () => {
   ]);
 });
 
-test('a machine that somebody put into the cluster’s resource group is none of the cluster’s, and stays', async () => {
+test('neither lists nor deletes a foreign VM in the cluster’s resource group', async () => {
   await start();
   const [node] = await create(['node1']);
   const { group = '', body = {} } = fake.subscription.list(null, 'Microsoft.Compute/virtualMachines')[0] ?? {};
@@ -257,7 +257,7 @@ test('a machine that somebody put into the cluster’s resource group is none of
   expect([left, fake.subscription.groups.size]).toEqual([['bastion'], 1]);
 });
 
-test('a disk that a user gave the last machine stays when it goes, as on every cloud', async () => {
+test('keeps a user’s disk when the last machine is removed, as on every cloud', async () => {
   await start();
   const [node] = await create(['node1']);
   const [{ group = '' } = {}] = fake.subscription.list(null, 'Microsoft.Compute/virtualMachines');
@@ -271,7 +271,7 @@ test('a disk that a user gave the last machine stays when it goes, as on every c
   ]);
 });
 
-test('whatever else a user put into the cluster’s group does not go with the last machine', async () => {
+test('keeps a user’s other resources in the group when the last machine is removed', async () => {
   await start();
   const [node] = await create(['node1']);
   const [{ group = '' } = {}] = fake.subscription.list(null, 'Microsoft.Compute/virtualMachines');
@@ -290,7 +290,7 @@ test('whatever else a user put into the cluster’s group does not go with the l
 });
 
 test.each(['Compute/disks', 'Storage/storageAccounts'])(
-  'one of a user’s %s stays when the last snapshot goes',
+  'keeps a user’s %s when the last snapshot is removed',
   async (kind) => {
     await start();
     const group = `belt-${CLUSTER.clusterId.slice(0, 12)}-snapshots`;
@@ -308,7 +308,7 @@ test.each(['Compute/disks', 'Storage/storageAccounts'])(
   },
 );
 
-test('spot machines are held against their own limit, not that of the others', async () => {
+test('checks spot machines against the spot quota', async () => {
   await start();
   const value = [
     { name: { value: 'cores' }, currentValue: 10, limit: 10, unit: 'Count' },
@@ -323,7 +323,7 @@ test('spot machines are held against their own limit, not that of the others', a
   expect([await mostOf(false), await mostOf(true)]).toEqual([[[10, 10]], [[2, 100]]]);
 });
 
-test('an image is looked for before anything is made, in each region that is asked for', async () => {
+test('validates the image in every requested region before creating anything', async () => {
   await start();
   const driver = driverWith();
   const said = async (image: string, ...regions: string[]): Promise<string[]> =>
@@ -333,7 +333,7 @@ test('an image is looked for before anything is made, in each region that is ask
   expect(await said(`${ubuntu}:24.04.202409120`, 'eastus')).toEqual([]);
   for (const image of [`${ubuntu}:1.2.3`, `${ubuntu}s:latest`, 'nobody:a:b:latest'])
     expect(await said(image, 'eastus')).toEqual([`image: Azure has no image ${image} in eastus`]);
-  // Who asks tells of a region that does not exist, with those that do.
+  // The caller reports an unknown region and lists the valid ones.
   expect(await said(`${ubuntu}:latest`, 'nowhere')).toEqual([]);
 
   const { id } = fake.subscription.put('g', 'Microsoft.Compute/images', 'own', { location: 'eastus' }).resource;
@@ -344,12 +344,12 @@ test('an image is looked for before anything is made, in each region that is ask
   expect(await said(`${id}2`.replace('/00000000-', '/ffffffff-'), 'eastus')).toEqual([]);
 });
 
-test('a configured region that there is not is refused', async () => {
+test('rejects an unknown configured region', async () => {
   await start();
   expect(await driverWith({ region: 'westeurop' }).validate(never)).toMatchObject([{ key: 'region' }]);
 });
 
-test('a role that may not read the marketplace makes machines all the same', async () => {
+test('accepts a role that cannot read the marketplace', async () => {
   await start();
   fake.settings.readsMarketplace = false;
   expect(await driverWith().validate(never)).toEqual([]);

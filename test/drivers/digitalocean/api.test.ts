@@ -1,4 +1,4 @@
-/** An API that takes requests and answers none. */
+/** Tests against an API that accepts requests and never responds. */
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import * as v from 'valibot';
@@ -7,7 +7,7 @@ import { expect, test } from 'vitest';
 import { DigitalOceanApi } from '../../../drivers/digitalocean/api.ts';
 import { DigitalOceanOptions } from '../../../drivers/digitalocean/options.ts';
 
-test('who gives up on a list does not wait for its answer', async () => {
+test('an aborted list does not wait for the response', async () => {
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/v2/`;

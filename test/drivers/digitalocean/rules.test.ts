@@ -1,4 +1,4 @@
-/** Which rules of a firewall are taken for belt's own: DigitalOcean keeps no mark in them. */
+/** How belt recognizes its own firewall rules, which DigitalOcean cannot tag. */
 import { expect, test } from 'vitest';
 
 import { compareRules, type InboundRule, inboundRules } from '../../../drivers/digitalocean/rules.ts';
@@ -14,7 +14,7 @@ const has = (rules: readonly InboundRule[]) => ({
   }),
 });
 
-test('a member of a peered network that has left is let in no more', () => {
+test('removes the rules for a former member of a peered network', () => {
   const [here, there] = [placed('digitalocean:sgp1', 2), placed('generic:office', 5)];
   const [own, peer] = [here.network ?? '', there.network ?? ''];
   const before = inboundRules(
@@ -28,7 +28,7 @@ test('a member of a peered network that has left is let in no more', () => {
   ]);
 });
 
-test('a VPC that is gone is let in no more, and is nobody’s addition', () => {
+test('removes the rules for a deleted VPC and does not treat them as a user’s rules', () => {
   const base = (...networks: string[]) => inboundRules(baseRules(settings), networks);
   const mine = { protocol: 'tcp', ports: '7946', sources: { addresses: ['192.0.2.7'] } };
   const have = has([...base('10.188.0.0/16', '10.125.0.0/16'), mine]);

@@ -1,4 +1,4 @@
-/** Engines that cannot carry machines, by what they say of themselves. */
+/** Detects engines that cannot host machines from their system info. */
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';

@@ -12,7 +12,7 @@ import { scaledPace } from '../scaled-pace.ts';
 const cluster = { cluster: 'c', clusterId: 'c0ffee00c0ffee00c0ffee00c0ffee00' };
 const never = new AbortController().signal;
 
-test.each([1, 2])('a manager with so many interfaces gets the group of managers: %d', async (count) => {
+test.each([1, 2])('attaches the managers’ security group to a manager with %d interfaces', async (count) => {
   const pace = scaledPace(100);
   const fake = await startEc2({ clock: pace.now });
   try {

@@ -1,4 +1,4 @@
-/** A shell that lets belt open few files: hosts that are up are not called off. */
+/** A low open-file limit must not cause running hosts to be reported as off. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
@@ -10,7 +10,7 @@ import { greet } from '../../../drivers/generic/greeting.ts';
 
 const GREETING = new URL('../../../drivers/generic/greeting.ts', import.meta.url).href;
 
-test('three hundred hosts greet where 64 files may be open', async () => {
+test('reads the SSH banners of 300 hosts with a limit of 64 open files', async () => {
   const server = createServer((socket) => socket.on('error', () => undefined).write('SSH-2.0-here\r\n'));
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const { port } = server.address() as AddressInfo;

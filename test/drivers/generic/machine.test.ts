@@ -1,4 +1,4 @@
-/** Which of a host's addresses everybody reaches. */
+/** Classifies a host's addresses as public or private. */
 import { expect, test } from 'vitest';
 
 import { addressesOf } from '../../../drivers/generic/machine.ts';

@@ -1,4 +1,4 @@
-/** Configuration and login of driver openstack, and what the conformance suite cannot ask of every cloud. */
+/** Configuration and authentication of the openstack driver, and behavior outside the conformance suite. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -17,7 +17,7 @@ import { ListedInPart } from '../../../src/provision/driver.ts';
 import { selfSigned } from '../../fakes/self-signed.ts';
 import { CLUSTER, openStackStage, signal, type Stage } from '../openstack-stage.ts';
 
-describe('who logs in where', () => {
+describe('credentials', () => {
   let folder: string;
   beforeEach(() => void (folder = mkdtempSync(path.join(tmpdir(), 'belt-clouds-'))));
   afterEach(() => rmSync(folder, { recursive: true }));
@@ -28,7 +28,7 @@ describe('who logs in where', () => {
   const read = (options: object) => readAccess(v.parse(OpenStackOptions, options));
   const auth = 'auth_url: https://c.example:5000, username: u, project_name: p';
 
-  test('an entry of clouds.yaml with the secure.yaml beside it', () => {
+  test('merges a clouds.yaml entry with the adjacent secure.yaml', () => {
     const clouds_file = file('clouds.yaml', `clouds: {a: {region_name: R1, auth: {${auth}}}, b: {}}`);
     file('secure.yaml', 'clouds: {a: {auth: {password: secret}}}');
     const access = read({ cloud: 'a', clouds_file });
@@ -49,7 +49,7 @@ describe('who logs in where', () => {
     ]);
   });
 
-  test('a secure.yaml of another folder is not read: its password would go to an address that came with this one', () => {
+  test('ignores a secure.yaml in another folder, whose password could be sent to an untrusted URL', () => {
     mkdirSync(path.join(folder, 'project'));
     file('secure.yaml', 'clouds: {a: {auth: {password: secret}}}');
     const clouds_file = file('project/clouds.yaml', `clouds: {a: {auth: {${auth}}}}`);
@@ -57,7 +57,7 @@ describe('who logs in where', () => {
     expect([access.login, access.problems.map(({ key }) => key)]).toEqual([null, ['password']]);
   });
 
-  test('the variables of an openrc file, and an application credential, which has no scope', () => {
+  test('accepts openrc variables, and an application credential without a scope', () => {
     const project = { auth_url: 'https://c/v3/', username: 'u', password: 'p', project_id: 'i', user_domain_name: 'D' };
     expect(read(project).login).toMatchObject({ authUrl: 'https://c/v3', auth: { scope: { project: { id: 'i' } } } });
     const credential = { auth_url: 'https://c', application_credential_id: 'i', application_credential_secret: 's' };
@@ -66,7 +66,7 @@ describe('who logs in where', () => {
     });
   });
 
-  test('tells all mistakes at once, and quotes no password', () => {
+  test('reports all errors at once and never prints a password', () => {
     const { problems } = read({ auth_url: 'https://c', username: 'u', cacert: '/nowhere' });
     expect(problems.map(({ key, message, hint = '' }) => [key, message, formatHint(hint)])).toEqual([
       [
@@ -91,7 +91,7 @@ describe('on a cloud', () => {
   afterEach(() => its.close());
   const tokens = (): number => its.fake.calls.get('POST tokens') ?? 0;
 
-  test('one token a run, shared; a new one before its end, and after it was taken back, asked for once by all', async () => {
+  test('shares one token per run, and renews it once before expiry or after revocation', async () => {
     const driver = its.driver();
     const parts = createParts(its.options(), { pace: its.pace });
     const several = async (): Promise<void> => {
@@ -112,11 +112,11 @@ describe('on a cloud', () => {
   test('the last of many servers takes no longer than the first', async () => {
     const began = its.pace.now();
     await its.create(Array.from({ length: 640 }, (_, at) => `node${at}`));
-    // Ten times 64 at once.
+    // Ten batches of 64.
     expect(its.pace.now() - began).toBeLessThan(15_000);
   });
 
-  test('an address is given again, managers stand apart, and the last machine takes everything with it', async () => {
+  test('reuses an address, spreads managers, and deletes all resources with the last machine', async () => {
     const driver = its.driver();
     const [first] = (await its.create(['mg0', 'node1'])) as Machine[];
     const [, node] = await driver.list(CLUSTER, signal);
@@ -138,11 +138,11 @@ describe('on a cloud', () => {
     const left = ['networks', 'subnets', 'routers', 'ports', 'floatingips', 'security-groups'].map(
       (kind) => region.of(kind).size,
     );
-    // The cloud's own: an external and a shared network, and a subnet.
+    // The cloud's own resources remain: an external network, a shared network and a subnet.
     expect([left, region.keyPairs.size, region.serverGroups.size]).toEqual([[2, 1, 0, 0, 0, 0], 0, 0]);
   });
 
-  test('a server that one list lacks is not gone: it is removed', async () => {
+  test('deletes a server even if one list omits it', async () => {
     const [first] = (await its.create(['node1'])) as Machine[];
     const headers = { 'content-type': 'application/json' };
     its.fake.faults.add({ kind: 'answer', status: 200, headers, body: '{"servers":[]}', on: 'GET servers' });
@@ -150,7 +150,7 @@ describe('on a cloud', () => {
     expect(its.fake.servers()).toHaveLength(0);
   });
 
-  test('one list that is empty by mistake takes no address from the servers that stay', async () => {
+  test('keeps the addresses of the remaining servers if one list is wrongly empty', async () => {
     const [first] = (await its.create(['node1', 'node2'])) as Machine[];
     const region = its.fake.region('RegionOne');
     let lists = 0;
@@ -165,7 +165,7 @@ describe('on a cloud', () => {
     ]);
   });
 
-  test('a flavor without a disk starts from a volume, and an existing network gives addresses of its own', async () => {
+  test('boots a diskless flavor from a volume, and uses the addresses of an existing network', async () => {
     const driver = its.driver({ network: 'shared' });
     await its.create(['node1'], { type: 'v1.small' }, driver);
     const [machine] = await driver.list(CLUSTER, signal);
@@ -180,7 +180,7 @@ describe('on a cloud', () => {
     expect(its.fake.region('RegionOne').of('floatingips').size).toBe(0);
   });
 
-  test('a disk that is a volume is copied, makes another machine, and neither it nor the copy stays behind', async () => {
+  test('snapshots a boot volume, creates a machine from it, and leaks neither volume nor snapshot', async () => {
     const { cinder } = its.region;
     const machines = (await its.create(['node1', 'node2'], { type: 'v1.small' })) as Machine[];
     const snapshots = createSnapshots(its.options(), { pace: its.pace });
@@ -198,14 +198,14 @@ describe('on a cloud', () => {
     expect(there.map(({ name, status }) => `${name} ${status}`)).toContain('copy active');
     const idsOf = (names: readonly string[]) => there.flatMap(({ name, id }) => (names.includes(name) ? [id] : []));
     await its.driver().destroy(idsOf(['node1', 'copy']), signal);
-    // Node1's disk stays for its snapshots.
+    // The disk of node1 remains because it has snapshots.
     expect([cinder.volumes.size, cinder.snapshots.size]).toEqual([2, 4]);
     const outcomes = await snapshots.remove(CLUSTER, taken, signal);
     expect([outcomes.length, outcomes.every(({ ok }) => ok)]).toEqual([4, true]);
     expect([cinder.volumes.size, cinder.snapshots.size, its.region.images.size]).toEqual([1, 0, 1]);
   });
 
-  test('one Glance for all regions: a snapshot is one, and makes machines in each', async () => {
+  test('lists a snapshot once, with all regions, if the regions share Glance', async () => {
     const machines = (await its.create(['node1'])) as Machine[];
     const snapshots = createSnapshots(its.options({ regions: undefined }), { pace: its.pace });
     for await (const _ of snapshots.take(CLUSTER, machines, 'a', signal));
@@ -214,7 +214,7 @@ describe('on a cloud', () => {
     expect(taken.map(({ name, regions }) => [name, ...regions])).toEqual([['node1@a', 'RegionOne', 'RegionTwo']]);
   });
 
-  test('names that the cloud does not have are told before anything is made, all at once', async () => {
+  test('reports all unknown names before creating anything', async () => {
     const problems = await its.driver({ image: 'none', network: 'nowhere' }).validate(signal);
     expect(problems.map(({ key, message }) => [key, message])).toEqual([
       ['image', "RegionOne has no image 'none' (available: debian-13)"],
@@ -222,7 +222,7 @@ describe('on a cloud', () => {
     ]);
   });
 
-  test('of several networks that lead outside one is to be chosen, by a line that is told', async () => {
+  test('suggests a command to choose among several external networks', async () => {
     const other = { name: 'other', 'router:external': true, shared: false, subnets: [] };
     its.fake.region('RegionOne').add('networks', other);
     const said = {
@@ -232,7 +232,7 @@ describe('on a cloud', () => {
     expect(await its.create(['node1'])).toMatchObject([{ failed: 'node1', error: said }]);
   });
 
-  test('finds and removes what no machine has, in the order in which it is let go', async () => {
+  test('finds unused resources and removes them in dependency order', async () => {
     const parts = createParts(its.options(), { pace: its.pace });
     await its.create(['node1', 'node2']);
     expect((await parts.find(CLUSTER, signal)).parts).toEqual([]);
@@ -256,14 +256,14 @@ describe('on a cloud', () => {
     ).toBe(false);
   });
 
-  test('a cloud of 2018 is asked in its own version, and an older one refused', async () => {
+  test('negotiates the microversion of a 2018 cloud, and rejects an older cloud', async () => {
     its.fake.settings.microversion = 65;
     expect(await its.create(['node1'])).toHaveLength(1);
     its.fake.settings.microversion = 60;
     await expect(its.driver().types(signal)).rejects.toMatchObject({ code: 'config' });
   });
 
-  test('without public addresses each machine has its private one, and the router leads out', async () => {
+  test('without public addresses, machines get private addresses and a router for outbound traffic', async () => {
     const driver = its.driver({ public_addresses: false });
     await its.create(['mg0', 'node1'], {}, driver);
     const machines = await driver.list(CLUSTER, signal);
@@ -275,7 +275,7 @@ describe('on a cloud', () => {
     expect(await driver.validate(signal)).toEqual([]);
   });
 
-  test('sizes have the prices of the configuration, since the cloud knows none', async () => {
+  test('takes prices from the configuration, because the cloud has none', async () => {
     const types = await its.driver({ price: { 'm1.small': 0.02 } }).types(signal);
     expect(types.map(({ name, pricePerHour }) => [name, pricePerHour])).toEqual([
       ['m1.tiny', null],
@@ -285,7 +285,7 @@ describe('on a cloud', () => {
     ]);
   });
 
-  test('machines of all regions are found, and those of one that is down are not taken for gone', async () => {
+  test('lists machines in all regions, and does not treat those in an unavailable region as deleted', async () => {
     const both = its.driver({ regions: undefined });
     const machines = [
       { name: 'node1', region: 'RegionOne', zone: 'az3' },
@@ -308,7 +308,7 @@ describe('on a cloud', () => {
     ).toEqual([['node1'], ['RegionTwo']]);
   });
 
-  test('rules that fit the project’s quota take the place of others, also where both together would not', async () => {
+  test('replaces rules even if the old and new rules together exceed the project’s quota', async () => {
     const from = (net: number) => ({ allow_from: Array.from({ length: 20 }, (_, n) => `203.0.${net}.${n + 1}`) });
     await its.create(['node1'], {}, its.driver(from(1)));
     expect(await its.create(['node2'], {}, its.driver(from(2)))).toMatchObject([{ name: 'node2' }]);
@@ -317,8 +317,8 @@ describe('on a cloud', () => {
   });
 });
 
-describe('a cloud with a certificate authority of its own', () => {
-  test('is trusted by the file that the configuration names, and not without', async () => {
+describe('a cloud with a private CA', () => {
+  test('is trusted only with the configured CA file', async () => {
     const certificate = selfSigned();
     const its = await openStackStage(certificate);
     const folder = mkdtempSync(path.join(tmpdir(), 'belt-ca-'));

@@ -1,7 +1,4 @@
-/**
- * What goes wrong between belt and an OpenStack cloud: each command on a cloud where every kind of call fails, comes back
- * to what it is where none does.
- */
+/** OpenStack fault injection. Each command must reach the same result whether or not its API calls fail. */
 import { afterEach, describe, expect, test } from 'vitest';
 
 import { createParts } from '../../../drivers/openstack/parts.ts';
@@ -61,7 +58,7 @@ const FAULTS: Readonly<Record<string, FaultKind>> = {
 const TIMES = 2;
 
 describe.each(Object.entries(COMMANDS))('%s', (_command, run) => {
-  test('comes through where every kind of call fails twice, in every way', async () => {
+  test('succeeds when every kind of call fails twice, for each fault', async () => {
     const well = await stage();
     await run(well, (await well.create(NAMES)) as Machine[]);
     for (const [name, fault] of Object.entries(FAULTS)) {
@@ -88,7 +85,7 @@ describe.each(Object.entries(COMMANDS))('%s', (_command, run) => {
 
 describe('create', () => {
   test.each([0, 2_000, 8_000, 20_000])(
-    'killed and typed again while Nova still checks for %i ms: each machine once',
+    'creates no duplicates if killed and rerun while Nova validates for %i ms',
     async (checksMs) => {
       const its = await stage();
       its.fake.settings.checksMs = checksMs;
@@ -106,7 +103,7 @@ describe('create', () => {
     },
   );
 
-  test('a machine that was refused after its first call was lost comes up late, and is removed', async () => {
+  test('removes a machine that appears late after a lost response and a rejected retry', async () => {
     const its = await stage();
     its.fake.settings.checksMs = 20_000;
     its.fake.faults.add({ kind: 'lost-reply', on: 'POST servers' });
@@ -116,7 +113,7 @@ describe('create', () => {
     expect(statuses(await its.driver().list(CLUSTER, signal))).toEqual([]);
   });
 
-  test('what failed for room is removed with its parts, and typed again after a run that died before that', async () => {
+  test('cleans up after a capacity failure, and resumes a run that was killed before the cleanup', async () => {
     const its = await stage();
     its.fake.settings.room = 0;
     const made = await its.create(NAMES);
@@ -140,7 +137,7 @@ describe('create', () => {
     ['ports', 'port'],
     ['floatingIps', 'floatingip'],
     ['volumes', 'volumes'],
-  ] as const)('a quota of %s for a part: the rest is named with it, and leaves nothing', async (quota, word) => {
+  ] as const)('reports machines that exceed the %s quota, and leaks no resources', async (quota, word) => {
     const its = await stage();
     // The router has a port of its own.
     its.fake.settings[quota] = quota === 'ports' ? 3 : 2;
@@ -152,7 +149,7 @@ describe('create', () => {
 });
 
 describe('changes', () => {
-  test('a size for which no host has room leaves the machine as it was, and is told within seconds', async () => {
+  test('a resize without host capacity fails within seconds', async () => {
     const its = await stage();
     const [machine] = (await its.create(['node1'])) as [Machine];
     its.fake.settings.isResizeRefused = true;
@@ -161,7 +158,7 @@ describe('changes', () => {
     expect([told?.ok, its.pace.now() - start < 30_000]).toEqual([false, true]);
   });
 
-  test('a resize that nobody confirmed is, before the next one', async () => {
+  test('confirms a pending resize before the next one', async () => {
     const its = await stage();
     const [machine] = (await its.create(['node1'])) as [Machine];
     const [server] = its.fake.servers();
@@ -170,7 +167,7 @@ describe('changes', () => {
     expect([server?.status, server?.flavor.name]).toEqual(['ACTIVE', 'm1.medium']);
   });
 
-  test('a machine whose disk is being copied is stopped once that is over', async () => {
+  test('waits for a running snapshot before stopping the machine', async () => {
     const its = await stage();
     const [machine] = (await its.create(['node1'])) as [Machine];
     its.fake.settings.uploadMs = 60_000;
@@ -180,7 +177,7 @@ describe('changes', () => {
     expect(failures(await taking)).toEqual([]);
   });
 
-  test.each(['SUSPENDED', 'SHELVED_OFFLOADED'])('a machine that a user left %s is off, and starts', async (status) => {
+  test.each(['SUSPENDED', 'SHELVED_OFFLOADED'])('treats a %s machine as off, and starts it', async (status) => {
     const its = await stage();
     const machines = (await its.create(['node1'])) as Machine[];
     its.region.advance();
@@ -192,7 +189,7 @@ describe('changes', () => {
     expect(statuses(await its.driver().list(CLUSTER, signal))).toEqual(['node1 active']);
   });
 
-  test('a locked machine stays, is named with the line that unlocks it, and holds up no other', async () => {
+  test('keeps a locked machine, suggests the unlock command, and removes the others', async () => {
     const its = await stage();
     const [first, second] = (await its.create(['node1', 'node2'])) as [Machine, Machine];
     const [server] = its.fake.servers();
@@ -206,7 +203,7 @@ describe('changes', () => {
     expect(held(its)).toMatchObject({ servers: 1, ports: 2, floatingips: 1 });
   });
 
-  test('parts whose server is gone are found and removed where every kind of call fails', async () => {
+  test('removes the resources of deleted servers even if every kind of call fails once', async () => {
     const its = await stage();
     await its.create(NAMES);
     for (const server of its.fake.servers()) its.region.remove(server);
@@ -221,14 +218,14 @@ describe('changes', () => {
 });
 
 describe('Keystone', () => {
-  test('that finds no token which has expired is told from a page that is no Keystone', async () => {
+  test('distinguishes an expired token from a URL that is not Keystone', async () => {
     const its = await stage();
     const driver = its.driver({ auth_type: 'token', auth_token: 'over', username: undefined, password: undefined });
     const over = { code: 'driver_auth', message: expect.stringContaining('has expired') };
     await expect(driver.types(signal)).rejects.toMatchObject(over);
   });
 
-  test('that is down fails a list within seconds, and a create is patient', async () => {
+  test('an outage fails a list within seconds, while create retries', async () => {
     const its = await stage();
     its.fake.faults.add({ kind: 'answer', status: 503, body: BUSY, on: 'POST tokens', times: 6 });
     const start = its.pace.now();
@@ -237,14 +234,14 @@ describe('Keystone', () => {
     expect(failures(await its.create(['node1']))).toEqual([]);
   });
 
-  test.each([301, 404, 405])('an address that answers %i is told to be none', async (status) => {
+  test.each([301, 404, 405])('reports a URL that returns %i as a configuration error', async (status) => {
     const its = await stage();
     its.fake.faults.add({ kind: 'answer', status, body: BUSY, on: 'POST tokens' });
     await expect(its.driver().types(signal)).rejects.toMatchObject({ code: 'config' });
   });
 });
 
-test('a snapshot that is protected stays whole, and is named with the line that frees it', async () => {
+test('keeps a protected snapshot intact and suggests the command to unprotect it', async () => {
   const its = await stage();
   const machines = (await its.create(['node1', 'node2'], { type: 'v1.small' })) as Machine[];
   expect(failures(await snapshot(its, machines))).toEqual([]);
@@ -263,7 +260,7 @@ test('a snapshot that is protected stays whole, and is named with the line that 
 test.each([
   ['a machine in the cluster’s network', 'compute:nova'],
   ['a network behind the cluster’s router', 'network:router_interface'],
-])('what others need stays when the last machine goes: %s', async (_, device_owner) => {
+])('keeps resources in use when the last machine is removed: %s', async (_, device_owner) => {
   const its = await stage();
   const machines = (await its.create(['node1'])) as Machine[];
   const [network, router] = (['networks', 'routers'] as const).map((kind) =>
@@ -282,7 +279,7 @@ test.each([
   expect(parts.filter(({ state }) => state === 'unused')).toEqual([]);
 });
 
-test('an image that no list shows makes machines by its id', async () => {
+test('creates machines from a hidden image by its ID', async () => {
   const its = await stage();
   const [image] = its.region.images.values();
   Object.assign(image ?? {}, { os_hidden: true });
@@ -292,7 +289,7 @@ test('an image that no list shows makes machines by its id', async () => {
   expect(await its.driver({ image: none }).validate(signal)).toMatchObject([{ key: 'image' }]);
 });
 
-test('an image is looked for in the regions that are asked for', async () => {
+test('validates the image in the requested regions', async () => {
   const its = await stage();
   const said = async (...regions: string[]): Promise<string[]> =>
     (await its.driver().validate(signal, 'debian-13', regions)).map(({ message }) => message);
@@ -301,14 +298,14 @@ test('an image is looked for in the regions that are asked for', async () => {
   expect(await said('RegionOne', 'nowhere')).toEqual([]);
 });
 
-test('a snapshot that the cloud gives up is told within minutes, and not waited for', async () => {
+test('reports an aborted snapshot within minutes', async () => {
   const its = await stage();
   const machines = (await its.create(['node1', 'node2'])) as Machine[];
   its.fake.settings.uploadMs = 120_000;
   const start = its.pace.now();
   const taking = snapshot(its, machines);
   while (its.region.images.size < 3) await new Promise((resolve) => setImmediate(resolve));
-  // Nova removes the image where the host fails to make it.
+  // Nova deletes the image if the host fails to create it.
   for (const [id, { name }] of its.region.images) if (String(name).includes('/node1/')) its.region.images.delete(id);
   expect(failures(await taking)).toEqual([expect.stringMatching(/^node1: OpenStack aborted the snapshot/)]);
   expect(its.pace.now() - start).toBeLessThan(300_000);

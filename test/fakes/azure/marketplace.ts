@@ -1,14 +1,14 @@
 /** The locations of the fake subscription, and the images that the marketplace has in each of them. */
 import { ArmError } from './state.ts';
 
-/** As the API writes them. */
+/** Display names, as the API returns them. */
 export const LOCATIONS = ['West Europe', 'North Europe', 'East US', 'East US 2', 'Southeast Asia', 'Sweden Central'];
 
-/** Whether there is a location of this name, such as `westeurope`. */
+/** Whether a location with this name exists, such as `westeurope`. */
 export const isLocation = (name: string): boolean =>
   LOCATIONS.some((one) => one.toLowerCase().replaceAll(' ', '') === name);
 
-/** Versions by `publisher:offer:sku`, whose case Azure does not mind. */
+/** Versions by `publisher:offer:sku`, which is case-insensitive in Azure. */
 const VERSIONS: Readonly<Record<string, readonly string[]>> = {
   'canonical:ubuntu-24_04-lts:server': ['24.04.202409120'],
   'debian:debian-12:12-gen2': ['0.20240901.1857'],
@@ -17,7 +17,7 @@ const VERSIONS: Readonly<Record<string, readonly string[]>> = {
 const VERSIONS_PATH =
   /\/locations\/([^/]+)\/publishers\/([^/]+)\/artifacttypes\/vmimage\/offers\/([^/]+)\/skus\/([^/]+)\/versions(?:\/([^/]+))?$/;
 
-/** The answer about an image's versions, or one of them; null for a path about something else. Throws `ArmError`. */
+/** Responds to a request for one or all versions of an image. Returns null for other paths. Throws `ArmError`. */
 export function imageVersions(path: string, mayRead: boolean): unknown {
   const [, location, publisher, offer, sku, version] = VERSIONS_PATH.exec(path) ?? [];
   if (location === undefined) return null;
@@ -35,7 +35,7 @@ export function imageVersions(path: string, mayRead: boolean): unknown {
   return version === undefined ? found : found[0];
 }
 
-/** Throws `ArmError` for a machine of an image that the marketplace has not. */
+/** Throws `ArmError` if the image is not in the marketplace. */
 export function checkPlatformImage({ publisher, offer, sku, version = '' }: Readonly<Record<string, string>>): void {
   const name = `${publisher}:${offer}:${sku}`;
   if (VERSIONS[name.toLowerCase()]?.some((one) => version === 'latest' || one === version) !== true)

@@ -1,8 +1,8 @@
-/** What Azure refuses of a security group's rules beyond their schema. */
+/** Azure's validation of security group rules beyond the schema. */
 import { needCidr, overlaps } from '../../../src/net/cidr.ts';
 import { ArmError, type Body } from './state.ts';
 
-/** Sources of one rule share no address (kubernetes-sigs/cloud-provider-azure#6775). */
+/** The sources of a rule must not overlap (kubernetes-sigs/cloud-provider-azure#6775). */
 export function checkSources(group: Body): void {
   const { securityRules = [] } = group['properties'] as {
     securityRules?: { name: string; properties: { sourceAddressPrefixes?: string[] } }[];

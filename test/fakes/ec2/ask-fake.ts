@@ -1,9 +1,9 @@
-/** How belt's driver asks a fake of EC2. */
+/** Connects the EC2 driver to a fake. */
 import * as v from 'valibot';
 
 import { Ec2Options } from '../../../drivers/ec2/options.ts';
 
-/** Checked options of the driver, with credentials that the fake takes; `more` goes over them. */
+/** Returns validated driver options with credentials that the fake accepts. `more` overrides them. */
 export const askFake = (endpoint: string, more: Partial<v.InferInput<typeof Ec2Options>> = {}): Ec2Options =>
   v.parse(Ec2Options, {
     access_key_id: 'AKIAFAKE',

@@ -1,4 +1,4 @@
-/** Cinder: the volumes that Nova makes for servers, and snapshots, for which a volume stays when its server goes. */
+/** Fake Cinder: the boot volumes that Nova creates, and snapshots. A volume with snapshots outlives its server. */
 import { randomUUID } from 'node:crypto';
 import { Refusal } from './refusal.ts';
 
@@ -29,11 +29,11 @@ export class FakeCinder {
     this.#images = images;
   }
 
-  /** Makes the disk of a server; says why it cannot. `most`: the quota. */
+  /** Creates a server's boot volume. Returns the reason for a failure, or null. `most` is the quota. */
   attach({ id: server, body }: { id: string; body: Record<string, unknown> }, most: number): string | null {
     const [disk] = body['block_device_mapping_v2'] as [Disk];
     const { uuid, source_type: source, volume_size: size } = disk;
-    // A real one makes a disk of it, an empty one.
+    // Real Cinder would create an empty volume from such an image.
     if (source === 'image' && this.#images.get(uuid)?.['block_device_mapping'] !== undefined)
       return `Image ${uuid} has no bytes`;
     if (source === 'snapshot' && !this.snapshots.has(uuid)) return `Snapshot ${uuid} could not be found.`;
@@ -44,7 +44,7 @@ export class FakeCinder {
     return null;
   }
 
-  /** What Nova does when a server goes: the disk goes too, and stays where Cinder refuses. */
+  /** Deletes the volume of a deleted server, as Nova does. Cinder refuses if the volume has snapshots. */
   release(server: string): void {
     const volume = this.#diskOf(server);
     if (volume === undefined) return;
@@ -52,7 +52,7 @@ export class FakeCinder {
     if (this.#snapshotsOf(volume.id).length === 0) this.volumes.delete(volume.id);
   }
 
-  /** Takes a snapshot of the disk: what an image says in place of bytes. Undefined for a server without a volume. */
+  /** Snapshots the boot volume. Returns the image's block device mapping, or undefined if there is no volume. */
   copy(server: string): string | undefined {
     const volume = this.#diskOf(server);
     if (volume === undefined) return undefined;

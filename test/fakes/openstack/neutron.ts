@@ -1,4 +1,7 @@
-/** Neutron: networks, subnets, routers, ports, floating IPs, security groups; each deletion too early is a conflict. */
+/**
+ * Fake Neutron: networks, subnets, routers, ports, floating IPs and security groups. Deleting a resource in use is a
+ * conflict.
+ */
 import { checkMarker, linksOf, Pager } from './pages.ts';
 import { Refusal } from './refusal.ts';
 import type { CloudSettings, FakeRegion, Resource } from './region.ts';

@@ -8,12 +8,12 @@ type Body = Record<string, unknown>;
 type Answer = { readonly status: number; readonly body?: unknown };
 
 export interface NovaTimes {
-  /** Until a host has a server, and until it is active, ms. */
+  /** The time until a server is scheduled and until it is active, in ms. */
   readonly scheduleMs: number;
   readonly bootMs: number;
 }
 
-/** The keys that Nova's schema has for a new server (2.79), as far as they are used. */
+/** The relevant keys of Nova's schema for creating a server (2.79). */
 const SERVER_KEYS = new Set(
   'name flavorRef imageRef networks key_name user_data availability_zone security_groups metadata tags description config_drive block_device_mapping_v2 min_count max_count'.split(
     ' ',
@@ -121,7 +121,7 @@ export class FakeNova {
       server.status = 'ERROR';
       server.task = null;
       server.isHomeless = true;
-      // Nova writes the reason down after the state.
+      // Nova records the fault after the state change.
       const tell = (): void => void (server.fault = { code: 500, message });
       server.next = { atMs: this.#region.clock() + this.#times.scheduleMs, apply: tell };
     };
@@ -168,7 +168,7 @@ export class FakeNova {
   #list(query: URLSearchParams): Answer {
     const wanted = (query.get('tags') ?? '').split(',').filter((tag) => tag !== '');
     const now = this.#region.clock();
-    // For MySQL's sake Nova knows no alternatives.
+    // Nova escapes regex alternation for MySQL compatibility.
     const name = new RegExp((query.get('name') ?? '').replaceAll('|', '\\|'));
     const all = [...this.#region.servers.values()]
       .filter(({ listedMs }) => listedMs <= now)
@@ -182,7 +182,7 @@ export class FakeNova {
     return { status: 200, body: { flavors: page, ...linksOf('flavors', next) } };
   }
 
-  /** A list lacks the reason of servers that found no host: Nova keeps those in a cell of their own. */
+  /** Lists omit the fault of unscheduled servers, which Nova stores in a separate cell. */
   #listed(server: FakeServer): object {
     const { fault, ...rest } = this.#render(server);
     return fault === undefined || server.isHomeless ? rest : { ...rest, fault };
@@ -191,7 +191,7 @@ export class FakeNova {
   #render(server: FakeServer): Readonly<Record<string, unknown>> {
     const { id, name, status, task, tags, metadata, flavor, fault, zone } = server;
     const addresses: Record<string, object[]> = {};
-    // Nova's cache of addresses trails the server's state.
+    // Nova's address cache lags behind the server's state.
     const isCached = this.#region.clock() >= server.createdMs + this.#times.bootMs * 1.2;
     for (const port of status === 'BUILD' || !isCached ? [] : this.#region.portsOf(id)) {
       const network = String(this.#region.get('networks', port['network_id'])?.['name']);
@@ -218,7 +218,7 @@ export class FakeNova {
 
   #delete(server: FakeServer): Answer {
     if (server.isLocked) throw new Refusal(409, 'conflictingRequest', `Instance ${server.id} is locked`);
-    // A server that no host has is gone at once.
+    // An unscheduled server is deleted immediately.
     if (server.status === 'ERROR') this.#region.remove(server);
     server.task = 'deleting';
     server.next = { atMs: this.#region.clock() + 400, apply: () => this.#region.remove(server) };

@@ -1,4 +1,4 @@
-/** What a service says no with. */
+/** An error response of a fake OpenStack service. */
 export class Refusal extends Error {
   readonly status: number;
   readonly kind: string;

@@ -1,4 +1,4 @@
-/** The books of one region: what Nova, Neutron and Glance hold, and how a server moves on as time passes. */
+/** The state of one region: Nova, Neutron and Glance resources, and server state changes over time. */
 import { randomUUID } from 'node:crypto';
 import type { FakeClock } from '../limits.ts';
 import { FakeCinder } from './cinder.ts';
@@ -10,7 +10,7 @@ export interface FakeServer {
   readonly tags: readonly string[];
   readonly metadata: Readonly<Record<string, string>>;
   readonly createdMs: number;
-  /** No list shows it before. */
+  /** Lists omit the server until this time. */
   readonly listedMs: number;
   /** `os:scheduler_hints` of the call. */
   readonly hints: unknown;
@@ -19,10 +19,10 @@ export interface FakeServer {
   status: string;
   task: string | null;
   isLocked: boolean;
-  /** No host took it. */
+  /** Scheduling failed. */
   isHomeless: boolean;
   fault: { code: number; message: string } | undefined;
-  /** What comes next, and when. */
+  /** The next state change and its time. */
   next: { atMs: number; apply: (server: FakeServer) => void } | undefined;
 }
 export interface FakeFlavor {
@@ -32,7 +32,7 @@ export interface FakeFlavor {
   readonly vcpus: number;
   readonly disk: number;
 }
-/** A thing of Neutron's: it has an id, a name and a description, and whatever else belongs to its kind. */
+/** A Neutron resource: an ID, a name, a description and the fields of its kind. */
 export type Resource = Record<string, unknown> & { readonly id: string };
 
 export const FLAVORS: readonly FakeFlavor[] = [
@@ -43,7 +43,7 @@ export const FLAVORS: readonly FakeFlavor[] = [
 ];
 export const ZONES = ['az1', 'az2', 'az3'];
 
-/** What a test may change while the fake runs; for all regions together. */
+/** Settings for all regions, which a test may change while the fake runs. */
 export interface CloudSettings {
   password: string;
   /** A password alone yields only an auth receipt. */
@@ -56,22 +56,22 @@ export interface CloudSettings {
   readonly failing: Set<string>;
   /** vCPUs that the project may have; -1 means no limit. */
   cores: number;
-  /** Largest page of a list. */
+  /** Maximum page size of a list. */
   pageSize: number;
-  /** Servers, ports, floating IPs and volumes that the project may have. */
+  /** The project's quotas for servers, ports, floating IPs and volumes. */
   instances: number;
   ports: number;
   floatingIps: number;
   volumes: number;
-  /** Servers that hosts have room for: the others fail after they were accepted. */
+  /** Host capacity in servers. Further servers are accepted and then fail. */
   room: number;
-  /** How long Nova checks a new server before any list shows it, whatever became of the answer, ms. */
+  /** How long Nova validates a new server before listing it, even if the response was lost, in ms. */
   checksMs: number;
-  /** No host has room for a server of another size. */
+  /** No host has the capacity for a resize. */
   isResizeRefused: boolean;
-  /** How long the copy of a disk takes, ms. */
+  /** Duration of a disk snapshot, in ms. */
   uploadMs: number;
-  /** How long tokens live, ms. */
+  /** Token lifetime, in ms. */
   tokenMs: number;
   /** The highest microversion of Nova. */
   microversion: number;
@@ -91,7 +91,7 @@ export class FakeRegion {
   readonly shared: string;
   #addresses = 0;
 
-  /** `floating`: the first two numbers of floating IPs. */
+  /** `floating` is the first two octets of the floating IPs. */
   constructor(name: string, clock: FakeClock, floating: string) {
     this.floatingBlock = `${floating}.0.0/16`;
     this.name = name;
@@ -126,7 +126,7 @@ export class FakeRegion {
     return made;
   }
 
-  /** The next address of a block: thousands fit. */
+  /** Returns the next address in a CIDR block. Supports thousands of addresses. */
   address(cidr: string): string {
     this.#addresses += 1;
     const [a, b] = cidr.split('.');
@@ -137,7 +137,7 @@ export class FakeRegion {
     return [...this.of('ports').values()].filter((port) => port['device_id'] === serverId);
   }
 
-  /** Lets time pass for every server. */
+  /** Applies all server state changes that are due. */
   advance(): void {
     const now = this.clock();
     for (const server of this.servers.values())
@@ -148,7 +148,7 @@ export class FakeRegion {
       }
   }
 
-  /** Removes a server as Nova does: its ports stay where they were made before it. */
+  /** Removes a server as Nova does: ports that were created before the server remain. */
   remove(server: FakeServer): void {
     this.servers.delete(server.id);
     this.cinder.release(server.id);

@@ -1,7 +1,7 @@
 /**
- * A stateful OpenStack over HTTP: Keystone, and in two regions Nova, Neutron, Glance and Cinder, as far as belt asks them. It is
- * for what a real one does not do on demand: refusing for its rate, losing answers, lagging. The real one is in
- * `test/lab/openstack`.
+ * A stateful fake OpenStack over HTTP: the subset that belt uses of Keystone, and of Nova, Neutron, Glance and Cinder
+ * in two regions. It simulates what a real cloud cannot do on demand: rate limits, lost responses and lag.
+ * `test/lab/openstack` runs a real OpenStack.
  */
 import { randomUUID } from 'node:crypto';
 import { type FakeReply, type FakeRequest, type FakeService, type RunningFake, startFake } from '../http-fake.ts';
@@ -19,9 +19,9 @@ export const NEW_PROJECT: Partial<CloudSettings> = { requiresMfa: true, instance
 
 export interface OpenStackFakeOptions extends Partial<NovaTimes> {
   readonly clock?: FakeClock;
-  /** Calls a second that the proxy before the services lets through; no limit where left out. */
+  /** Rate limit of the proxy in front of the services, in requests per second. Unlimited by default. */
   readonly perSecond?: number;
-  /** Speaks https with this certificate. */
+  /** Serves HTTPS with this certificate. */
   readonly tls?: { readonly key: string; readonly cert: string };
 }
 
@@ -30,7 +30,7 @@ export interface OpenStackFake extends RunningFake {
   readonly settings: CloudSettings;
   readonly region: (name: (typeof REGIONS)[number]) => FakeRegion;
   readonly servers: () => FakeServer[];
-  /** Makes every token there is invalid. */
+  /** Revokes all tokens. */
   readonly revoke: () => void;
   readonly throttled: () => number;
   /** Requests that the access rules did not allow. */
@@ -128,7 +128,7 @@ class OpenStackService implements FakeService {
       return json(this.#images(place, method, path, query));
     } catch (error) {
       if (!(error instanceof Refusal)) throw error;
-      // Glance leaves its refusals to WebOb.
+      // Glance returns errors in WebOb's format.
       if (service === 'image')
         return json({
           status: error.status,
