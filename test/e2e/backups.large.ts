@@ -1,7 +1,7 @@
 /**
- * Backups of a swarm that is written to all the time, with real engines. Its managers make them by themselves, to their
- * disks and a store, also while a disk is full; then each of BELT_BACKUPS (10) is restored into an engine of its own:
- * it holds all that was acknowledged before it began, and nothing that was not asked for.
+ * Backs up a swarm with real engines under continuous writes. The managers run scheduled backups to their disks and an
+ * object store, including while a disk is full. Then BELT_BACKUPS backups (default 10) are each restored into a
+ * separate engine. Each must contain all writes acknowledged before it began, and none that were not requested.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -17,10 +17,10 @@ import { WorkingSwarm } from './working-swarm.ts';
 const MINUTES = 60_000;
 const COUNT = Number(process.env['BELT_BACKUPS'] ?? 10);
 
-/** Sees the disk as the agent does: its unit has mounts of its own. */
+/** Enters the agent's mount namespace, because its systemd unit has private mounts. */
 const AS_AGENT = 'nsenter -m -t $(systemctl show -p MainPID --value belt-agent)';
 
-/** Counts up in Docker's plane, from a manager's own client: what was asked for, and what was acknowledged. */
+/** Increments a service label from a manager, and records the last requested and acknowledged values. */
 const WRITER = `cat >/root/writer <<'END'
 n=0
 while n=$((n + 1)); do
@@ -30,7 +30,7 @@ done
 END
 systemd-run --unit writer sh /root/writer`;
 
-/** Starts an engine on a copied directory, at the address that it knows, where nobody else can hear it. */
+/** Starts an engine on a copy of the Swarm directory, at its original address in an isolated network namespace. */
 const PROBE = `set -e
 d=$(mktemp -d /var/lib/probe.XXXXXX)
 trap 'kill $(cat $d/pid 2>/dev/null) 2>/dev/null; sleep 0.5; ip netns del probe; rm -rf $d 2>/dev/null || true' EXIT
@@ -71,7 +71,7 @@ describe.skipIf(skipReason !== null || !motoFound)('backups', { timeout: 15 * MI
       }),
     );
 
-  test('are made by the managers, to a store and their disks', async () => {
+  test('managers write scheduled backups to an object store and their disks', async () => {
     await swarm.make();
     moto = await startMoto('0.0.0.0');
     const gateway = (await swarm.on('mg0', "ip route | sed -n 's/^default via \\([^ ]*\\).*/\\1/p'")).trim();
@@ -83,7 +83,7 @@ describe.skipIf(skipReason !== null || !motoFound)('backups', { timeout: 15 * MI
     expect(set.code).toBe(0);
   });
 
-  test('that find no room are told of, and the last good one counts', async () => {
+  test('reports a full disk and keeps the last good backup', async () => {
     await swarm.belt(
       `exec ${mg} -- 'mkdir -p /var/lib/belt/backups && ${AS_AGENT} mount -t tmpfs -o size=8k full /var/lib/belt/backups'`,
     );
@@ -95,12 +95,12 @@ describe.skipIf(skipReason !== null || !motoFound)('backups', { timeout: 15 * MI
     console.log(await newer(last));
   });
 
-  test('of a stopped engine are whole, and it manages again', async () => {
+  test('a cold backup succeeds, and the manager rejoins', async () => {
     await swarm.timed('backup --cold', () => swarm.belt('swarm backup --cold --yes'));
     await swarm.whole();
   });
 
-  test(`under load hold what was acknowledged, ${COUNT} times`, async () => {
+  test(`${COUNT} backups under load contain all acknowledged writes`, async () => {
     await swarm.on('mg0', WRITER);
     const count = async (): Promise<{ asked: number; acked: number }> => {
       const [asked, acked] = (await swarm.on('mg0', 'cat /root/asked /root/acked')).trim().split('\n').map(Number);

@@ -1,7 +1,8 @@
 /**
- * The same lines on each engine that people have: bootstrap, form, join, a service, leave, a lost quorum and its
- * rebuild, backup and restore. Engines are Debian's packages: of Debian 12, of Debian 13, and the newest one, which is in no release yet.
- * BELT_ENGINE_BINARIES names a folder of engine binaries (dockerd, optionally containerd, runc and others) to use instead.
+ * Runs the same commands on each common engine version: bootstrap, form, join, service creation, leave, rebuild after
+ * quorum loss, backup and restore. The engines are the packages of Debian 12, Debian 13 and Debian unstable.
+ * BELT_ENGINE_BINARIES names a folder of engine binaries (dockerd, optionally containerd, runc and others) to use
+ * instead.
  */
 import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
@@ -15,7 +16,7 @@ import { Session } from './session.ts';
 import { skipReason, until } from './stage.ts';
 
 const MINUTES = 60_000;
-/** Engine, the image of its machines, and what their owner does to them beforehand. */
+/** Engine version, machine image, and a setup command to run before bootstrap. */
 const ENGINES: readonly (readonly [version: string, image: string, before: string | null])[] = [
   ['20.10', 'debian-12', null],
   ['26.1', 'debian-13', null],
@@ -50,10 +51,10 @@ describe.skipIf(skipReason !== null).each(engines)(
     // The suite's fixed API version is older than some engines accept; clients negotiate one without it.
     if (binaries !== null) delete session.env['DOCKER_API_VERSION'];
 
-    /** Gives new machines this engine. Resolves with what bootstrap printed to stderr. */
+    /** Installs this engine on new machines. Resolves with what bootstrap printed to stderr. */
     async function bootstrap(names: readonly string[]): Promise<string> {
       for (const name of names) {
-        // A machine that boots while others do takes longer than a line of exec waits.
+        // Machines that boot concurrently can take longer than `belt exec` waits.
         await until('sshd', 3 * MINUTES, async () => (await session.tried(`exec ${name} -- true`)).code === 0);
         if (before !== null) await session.on(name, before);
       }

@@ -1,4 +1,4 @@
-/** The first hour of a new user with Docker on this computer, recorded: from a clone to a service that answers. */
+/** Records a new user's first hour with local Docker, from a clone to a responding service. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -9,7 +9,7 @@ import { noMesh, skipReason } from './stage.ts';
 
 const PUBLISH = noMesh === null ? '-p 80:80' : '--publish mode=host,target=80,published=80 --endpoint-mode dnsrr';
 
-/** No registry is reached from here: the image is busybox of this host, which goes through belt's own docker. */
+/** No registry is reachable, so the image is built from this host's busybox and imported with `belt docker`. */
 const SCRIPT = `
 mkdir swarm && cd swarm
 belt cluster new --driver docker first-hour
@@ -34,7 +34,7 @@ describe.skipIf(skipReason !== null)('the first hour', () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'belt-first-hour-'));
   afterAll(() => rmSync(folder, { recursive: true }));
 
-  test('ends with a service that answers, and without an error', async () => {
+  test('ends with a responding service and no errors', async () => {
     const session = await playScript(SCRIPT, folder, { DOCKER_HOST: process.env['DOCKER_HOST'] ?? '' });
     console.log(figures('docker', session));
     for (const { line, ms } of session.typed) console.log(`${(ms / 1_000).toFixed(0).padStart(4)} s  ${line}`);

@@ -1,6 +1,6 @@
 /**
- * A declared cluster on real engines, with a keeper beside it: machines that are taken away, updates under a client that
- * asks all the time, an update that cannot be, and too many dead at once. BELT_E2E_GROUPS says how large it is (3/3+4).
+ * A declared cluster on real engines with `belt keep` running. Covers lost machines, updates under continuous requests,
+ * an invalid update, and too many simultaneous failures. BELT_E2E_GROUPS sets the size (default 3/3+4).
  */
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
@@ -17,10 +17,10 @@ import { Client, SERVE, serveImages, whereRuns } from './web-load.ts';
 const MINUTES = 60_000;
 const [TOPOLOGY = '', COUNT = ''] = (process.env['BELT_E2E_GROUPS'] ?? '3/3+4').split('+');
 const MANAGERS = Number(TOPOLOGY.split('/')[0]);
-/** Workers that change, and those beside them. */
+/** The number of workers that the tests update. The rest belong to another group. */
 const WORKERS = Math.min(4, Number(COUNT));
 const OTHERS = Number(COUNT) - WORKERS;
-/** With the one that the client is on. */
+/** Includes the client's node. */
 const NODES = MANAGERS + WORKERS + OTHERS + 1;
 
 interface Row {
@@ -34,12 +34,12 @@ interface Row {
 describe.skipIf(skipReason !== null)('a declared cluster', { timeout: 20 * MINUTES }, () => {
   const session = new Session('shop');
   const belt = session.belt.bind(session);
-  // The client is on a node of no group, which is left alone.
+  // The client runs on a node outside all groups, which is never changed.
   const client = new Client(session, { node: 'eye' });
   asOneSession();
 
   const file = (name: string): string => path.join(session.folder, name);
-  /** What the file says of the workers' machines, and of all engines, which are old ones at first. */
+  /** The cluster file's settings for the workers and for all engines. The engines start at an old version. */
   const said = { size: '512mb', image: 'debian-12', engines: '' };
   const declare = (changes: Partial<typeof said> = {}): void => {
     const { size, image, engines } = Object.assign(said, changes);
@@ -63,7 +63,7 @@ groups:
   const whole = (): Promise<string[]> => session.shown('mg0', MANAGERS, NODES, 5 * MINUTES);
   const container = (name: string): string => `belt-${session.tag.clusterId.slice(0, 8)}-${name}`;
 
-  /** As a cloud takes machines away, without a word. */
+  /** Deletes machines without notice, as a cloud can. */
   async function lose(...lost: readonly Row[]): Promise<void> {
     const removed = await sh('docker', ['rm', '-f', '-v', ...lost.map(({ name }) => container(name))]);
     expect(removed).toMatchObject({ code: 0 });
@@ -107,7 +107,7 @@ groups:
     await session.close();
   }, 5 * MINUTES);
 
-  /** Whether another machine has the name, and is a node that has the group's label and its share of the work. */
+  /** Whether a replacement with the same name is ready, has the group's label and runs its task. */
   async function isBack({ name, id }: Row): Promise<boolean> {
     const nodes = JSON.parse((await session.tried('swarm nodes --json')).stdout) as {
       name: string;
@@ -121,7 +121,7 @@ groups:
     );
   }
 
-  /** Applies the file as it is now, and gives what clients saw meanwhile. */
+  /** Applies the changed cluster file, and returns the requests that failed meanwhile. */
   async function applyUnderLoad(changes: Parameters<typeof declare>[0]): Promise<readonly string[]> {
     declare(changes);
     await client.lived();
@@ -131,12 +131,12 @@ groups:
     return failed;
   }
 
-  test('machines of another size take the place of all workers: no request fails', async () => {
+  test('replaces all workers with another size without a failed request', async () => {
     expect(await applyUnderLoad({ size: '1gb' })).toEqual([]);
     expect((await workers()).map(({ size }) => size)).toEqual(Array.from({ length: WORKERS }, () => '1gb'));
   });
 
-  test('an update to an image that there is not is refused before a machine goes, and nothing is left to mend', async () => {
+  test('rejects an update to an unknown image before removing any machine', async () => {
     declare({ image: 'debian-11' });
     const stopped = await session.tried('apply --yes --timeout 10m');
     console.log(stopped.stderr);
@@ -149,7 +149,7 @@ groups:
     expect(await belt('apply --yes')).toMatch(/shop matches the cluster file\n$/);
   });
 
-  test('half of the workers gone at once is nothing that a keeper mends before somebody has looked', async () => {
+  test('pauses healing until an operator resumes it if half of the workers fail at once', async () => {
     await lose(...(await workers()).slice(0, WORKERS / 2));
     await until('the hook hears of it', 3 * MINUTES, () =>
       Promise.resolve(
@@ -164,7 +164,7 @@ groups:
     await whole();
   });
 
-  test('a worker and a manager whose machines are gone are replaced, and there is never one more with one dead', async () => {
+  test('replaces a lost worker and manager, and removes the dead manager before adding one', async () => {
     const manager = (await machines()).find(({ name }) => name === 'mg1');
     const [worker] = await workers();
     if (manager === undefined || worker === undefined) throw new Error('no mg1, or no worker');
@@ -188,7 +188,7 @@ groups:
     await whole();
   });
 
-  test('engines get newer in place: no request fails', async () => {
+  test('upgrades engines in place without a failed request', async () => {
     const before = await machines();
     await offerNext(
       session,
@@ -200,8 +200,8 @@ groups:
     expect(engines.match(/^26\.1/gm)).toHaveLength(NODES - 1);
   });
 
-  test('machines of another image take the place of all workers: no request fails', async () => {
-    // All tasks of the service are on one node, as a drain of the others leaves them.
+  test('replaces all workers with another image without a failed request', async () => {
+    // Move all tasks of the service to one node by draining the others.
     const others = (await workers()).slice(1).map(({ name }) => name);
     for (const verb of ['drain', 'activate']) await belt(`swarm ${verb} ${others.join(' ')}`);
     expect(new Set(await whereRuns(session, 'web')).size).toBe(1);

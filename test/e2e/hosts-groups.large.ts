@@ -1,6 +1,6 @@
 /**
- * A declared cluster on hosts that exist already: a keeper takes a free one for one that is dead, and says where none
- * is left. It runs by hand, as a service and as a container.
+ * A declared cluster on existing hosts. `belt keep` replaces a dead host with a free one, and reports when none is
+ * left. It runs manually, as a systemd service and as a container.
  */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -16,7 +16,7 @@ import { clear, clusterTag, make, OPTIONS, order, sh, skipReason, sshKey, until,
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const BELT = path.join(ROOT, 'bin/belt');
 const HOSTS = ['h1', 'h2', 'h3', 'h4'];
-/** Where the service runs: no host of the cluster. */
+/** The host outside the cluster that runs the systemd service. */
 const DESK = 'desk';
 const MINUTES = 60_000;
 
@@ -39,7 +39,7 @@ describe.skipIf(skipReason !== null)('groups of hosts', () => {
     const [outcome] = await driver.power([host?.id ?? ''], action, AbortSignal.timeout(MINUTES));
     expect(outcome).toMatchObject({ ok: true });
   };
-  /** Keeps until the line says what is looked for. */
+  /** Repeats `belt keep --once` until its output matches. */
   const keepUntil = (what: RegExp): Promise<string> =>
     until(String(what), 3 * MINUTES, async () => {
       const { stdout, stderr } = await tried('keep --once');
@@ -80,7 +80,7 @@ ${listed.join('')}groups:
   }, 2 * MINUTES);
 
   test(
-    'a keeper takes a free host for one that is dead; with none it waits, and says so',
+    'a keeper replaces a dead host with a free one, and waits with a warning if none is free',
     async () => {
       const first = await addressOf('web1');
       await power('kill', first);
@@ -109,12 +109,15 @@ ${listed.join('')}groups:
     expect(said.code, said.stderr).toBe(0);
     return said.stdout;
   };
-  /** The lines that the head of a file in templates/keeper says to type. */
+  /** Returns the commands in the header comment of a file in templates/keeper. */
   const saidIn = (template: string): string[] => {
     const text = readFileSync(path.join(ROOT, 'templates/keeper', template), 'utf8');
     return [...text.matchAll(/^# {3}(\S.*?)(?: {4}#.*)?$/gm)].map(([, line = '']) => line);
   };
-  /** web1's host dies and a free one is there: the keeper at work takes it. `belt`: how a line begins beside it. */
+  /**
+   * Kills web1's host and waits for the running keeper to replace it with a free one. `belt` is the command prefix that
+   * runs belt in the keeper's environment.
+   */
   async function isKept(belt: string): Promise<void> {
     const kept = async (): Promise<Machine[]> => JSON.parse(await shell(`${belt} ls --json`)) as Machine[];
     const before = await kept();
@@ -128,7 +131,7 @@ ${listed.join('')}groups:
   }
 
   test(
-    'a keeper runs as the service and as the container of its templates',
+    'a keeper runs from the systemd and container templates',
     async () => {
       const network = `belt-${tag.clusterId.slice(0, 8)}`;
       const desk = `${network}-${DESK}`;
@@ -146,7 +149,8 @@ ${listed.join('')}groups:
 
       const there = `${folder}/srv`;
       await shell(`mkdir ${there}; docker exec ${desk} tar -C /srv/belt -c . | tar -C ${there} -x`);
-      // The image is there, the folder is this run's, and other networks of Docker's do not lead to the hosts.
+      // Skip building the base image, which exists, and use this run's folder. Only this Docker network reaches the
+      // hosts.
       for (const line of saidIn('Dockerfile').filter((one) => !one.includes('npm run')))
         await shell(line.replace(/\/srv\/belt(?=$|:)/, there).replace('docker run', `docker run --network ${network}`));
       try {

@@ -1,6 +1,6 @@
 /**
- * Real hosts, as people have them: one machine with many faces, each put on by its owner, tried with belt's command
- * line and taken off again. What belt refuses it refuses before anything is installed; the last face is a plain one.
+ * Realistic host configurations. Each is applied to one machine, tested through the CLI and reverted. belt must reject
+ * an unsupported host before it installs anything. The last tests use a plain host.
  */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -16,14 +16,14 @@ import { clear, clusterTag, make, OPTIONS, order, sh, skipReason, sshKey, until,
 
 const BELT = fileURLToPath(new URL('../../bin/belt', import.meta.url));
 
-/** A face of the host: what its owner does, what belt says, and how it is taken off. */
+/** A host configuration: the commands that apply and revert it, and belt's expected output. */
 interface Face {
   readonly on: string;
   readonly off: string;
   /** How the host is listed; default: root at port 22. */
   readonly listed?: string;
   readonly line?: string;
-  /** The exit code, and what stands in the output. */
+  /** The expected exit code and output patterns. */
   readonly says: readonly [code: number, ...texts: readonly RegExp[]];
 }
 
@@ -31,10 +31,10 @@ interface Face {
 const OPS =
   'useradd -m -s /bin/bash ops; mkdir -p ~ops/.ssh; cp /root/.ssh/authorized_keys ~ops/.ssh/; chown -R ops: ~ops; echo "ops ALL=(ALL) ALL" >/etc/sudoers.d/ops';
 const NO_OPS = 'userdel -rf ops 2>/dev/null; rm -f /etc/sudoers.d/ops';
-/** Programs of a snap's engine: a dockerd outside the PATH with a service of its own. */
+/** Simulates Docker from a snap: a dockerd outside the PATH with its own service. */
 const SNAP = [
   'mkdir -p /snap/docker/2915/bin',
-  // What counts is a process of that name and a socket that somebody serves.
+  // Detection requires only a process with that name and a listening socket.
   'cp /bin/sleep /snap/docker/2915/bin/dockerd',
   'printf "[Service]\\nExecStart=/snap/docker/2915/bin/dockerd infinity\\n[Install]\\nWantedBy=multi-user.target\\n" >/etc/systemd/system/snap.docker.dockerd.service',
   'printf "[Socket]\\nListenStream=/run/docker.sock\\nService=snap.docker.dockerd.service\\n" >/etc/systemd/system/snap-docker.socket',
@@ -43,7 +43,7 @@ const SNAP = [
 const NO_SNAP =
   'systemctl disable -q --now snap.docker.dockerd; systemctl stop snap-docker.socket; rm -rf /snap /etc/systemd/system/snap* /run/docker.sock; systemctl daemon-reload';
 
-/** A package of that name with nothing in it but a file, as what is left of an engine or stands in its place. */
+/** Installs a package with one empty file, to simulate a leftover of an engine or a substitute for one. */
 const deb = (name: string, file: string): string =>
   `mkdir -p /root/p/DEBIAN /root/p${file.replace(/\/[^/]*$/, '')}; touch /root/p${file}; chmod 755 /root/p${file}; printf 'Package: ${name}\\nVersion: 1\\nArchitecture: all\\nMaintainer: x\\nDescription: x\\n' >/root/p/DEBIAN/control; dpkg-deb -b /root/p /root/p.deb; dpkg -i /root/p.deb; rm -r /root/p`;
 
@@ -157,7 +157,7 @@ const AS_MACHINE = [
   ...['--security-opt', 'seccomp=unconfined', '--security-opt', 'systempaths=unconfined'],
   ...['--tmpfs', '/run', '--tmpfs', '/tmp', '-v', '/var/lib/docker', '-v', '/var/lib/containerd'],
 ];
-/** Holds the lock on apt's lists until bootstrap's apt has met it, and keeps what that said. */
+/** Holds the lock on apt's lists until bootstrap's apt runs into it, and saves apt's output. */
 const HOLD_LISTS = [
   'use Fcntl; open(F, ">", "/var/lib/apt/lists/lock")',
   // struct flock of a 64-bit Linux: type, whence, start, length, process.
@@ -168,7 +168,7 @@ const HOLD_LISTS = [
   'system("cp $said /root/met")',
 ].join('; ');
 
-describe.skipIf(skipReason !== null)('hosts as people have them', () => {
+describe.skipIf(skipReason !== null)('realistic hosts', () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'belt-hosts-'));
   const env: NodeJS.ProcessEnv = { ...process.env, HOME: folder, ...SHARED_CACHE, SHELL: '/bin/bash' };
   const driver = createDriver(OPTIONS);
@@ -184,7 +184,7 @@ describe.skipIf(skipReason !== null)('hosts as people have them', () => {
     console.log(`$ belt ${line}   exit ${said.code}, ${seconds} s\n${said.stdout}${said.stderr}`.trimEnd());
     return said;
   };
-  /** As the owner, past any login. */
+  /** Runs a command as root, without SSH. */
   const on = async (command: string): Promise<string> =>
     (await sh('docker', ['exec', host.id, 'sh', '-c', command])).stdout.trim();
   const list = (more = 'user: root'): void =>
@@ -236,7 +236,7 @@ describe.skipIf(skipReason !== null)('hosts as people have them', () => {
     await sh('docker', ['rm', '-fv', id]);
   });
 
-  test('a copy of a host becomes a machine of its own, and one host is not two', async () => {
+  test('gives a cloned host its own identity, and rejects one host at two addresses', async () => {
     const address = host.publicIpv4 ?? '';
     const other = address.replace(/\d+$/, '250');
     await on(`ip address add ${other}/16 dev eth0`);
@@ -253,7 +253,7 @@ describe.skipIf(skipReason !== null)('hosts as people have them', () => {
       1,
       expect.stringContaining('mg2 and mg0 are the same host at two addresses') as string,
     ]);
-    // As apt itself does, and as long as unattended upgrades may.
+    // Take the lock the way apt does, to simulate unattended upgrades.
     await sh('docker', ['exec', '-d', copy.id, 'perl', '-e', HOLD_LISTS]);
     engine('docker');
     const made = await belt('bootstrap mg1');
@@ -265,7 +265,7 @@ describe.skipIf(skipReason !== null)('hosts as people have them', () => {
     expect((await belt('--host mg1 docker version')).stdout).toMatch(/Client:[\s\S]*Server:/);
   });
 
-  test('engine_config is laid over what a host has, with a restart that is asked for, or taken back', async () => {
+  test('merges engine_config into daemon.json, restarts only on request, and rolls back on failure', async () => {
     const configure = (config: object): void =>
       writeFileSync(path.join(folder, '.belt/site/config.yml'), `engine_config: ${JSON.stringify(config)}\n`);
     const file = '/etc/docker/daemon.json';
@@ -290,7 +290,7 @@ describe.skipIf(skipReason !== null)('hosts as people have them', () => {
     });
   });
 
-  /** A container of the host's disk as it is, beside it. */
+  /** Clones the host's current disk into a container on the same network. */
   async function copyOf(
     { id }: Machine,
     options: readonly string[] = AS_MACHINE,

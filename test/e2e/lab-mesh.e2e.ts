@@ -1,6 +1,7 @@
 /**
- * One swarm over three regions whose private addresses are the same, with a worker behind NAT: by belt's own lines on
- * real engines, attacked, cut apart, and without its leader. The longer plays are `npm run test:lab -- mesh` and `migrate`.
+ * One swarm with real engines across three regions with overlapping private addresses, and a worker behind NAT. It is
+ * created through the CLI, then attacked, partitioned and deprived of its leader. The longer scenarios are
+ * `npm run test:lab -- mesh` and `migrate`.
  */
 import { describe, test } from 'vitest';
 

@@ -1,6 +1,6 @@
 /**
- * The lab drops what EC2 drops: two regions with equal addresses, behind the rules that belt's driver makes of its plan.
- * Only the machines' networks are there, so that it takes seconds.
+ * Checks that the lab drops the same packets as EC2. Two regions with overlapping addresses use the firewall rules that
+ * the driver derives from belt's plan. The machines are only network namespaces, so the test takes seconds.
  */
 import * as v from 'valibot';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -97,7 +97,7 @@ describe.skipIf(skipReason !== null)('packets in two regions of EC2', () => {
         .flatMap((to) => ports.split(' ').map((port) => flow(from, to, by, port, passes))),
     );
 
-  /** From EC2's documents, not from belt's plan. */
+  /** Derived from EC2's documentation, not from belt's plan. */
   const expected = (): Expectation[] => {
     const here = ['m0', 'w0', 'w1'];
     const all = [...here, 'm1', 'w2'];
@@ -108,23 +108,23 @@ describe.skipIf(skipReason !== null)('packets in two regions of EC2', () => {
       ...flows(here, here, 'private', '2377 7946 7946/udp 4789/udp', true),
       ...flows(here, ['m0'], 'private', '2378', true),
       ...flows(here, ['w0', 'w1'], 'private', '2378 2376 22', false),
-      // A neighbour's public address leaves by the gateway and comes back as a stranger's packet.
+      // A packet to a neighbor's public address leaves through the gateway and returns as external traffic.
       ...flows(here, here, 'public', '2377 7946 4789/udp', false),
       ...flows(['w2', 'm1'], ['m0'], 'public', '2378', true),
       ...flows(['w2', 'm1'], here, 'public', '2377 7946 4789/udp', false),
-      // An address that only the other region has: nobody is there.
+      // An address that exists only in the other region is unreachable.
       ...flows(['w2', 'm1'], ['w1'], 'private', '2377 7946', false),
     ];
   };
 
-  test('required flows pass, forbidden ones are dropped in silence', async () => {
+  test('required flows pass, and forbidden flows are silently dropped', async () => {
     const began = performance.now();
     expect(expected().length).toBeGreaterThan(120);
     expect(await deviations(expected(), namespaceOf)).toEqual([]);
     console.log(`${expected().length} flows in ${Math.round(performance.now() - began)} ms`);
   });
 
-  test('a group that is opened by hand is noticed', async () => {
+  test('detects a manually opened security group', async () => {
     const [group] = [...cloud.fake.region(HERE).groups.values()].filter(({ name }) => !name.endsWith('managers'));
     group?.rules.push({ protocol: '-1', from: undefined, to: undefined, source: '0.0.0.0/0' });
     await lab.settled();
@@ -133,7 +133,7 @@ describe.skipIf(skipReason !== null)('packets in two regions of EC2', () => {
     group?.rules.pop();
   });
 
-  test('a public address that is translated no more is noticed, and the new one serves', async () => {
+  test('detects that a replaced public address is no longer translated', async () => {
     const [one] = [...cloud.fake.region(HERE).instances.values()];
     const before = one?.publicIp ?? '';
     if (one !== undefined) one.publicIp = addresses.take();
@@ -143,7 +143,7 @@ describe.skipIf(skipReason !== null)('packets in two regions of EC2', () => {
     expect(found.every((text) => text.includes(before))).toBe(true);
   });
 
-  test('a region that is cut off reaches itself and its operator, and comes back', async () => {
+  test('a partitioned region keeps internal and operator traffic, and recovers', async () => {
     const across = flows(['w2'], ['m0'], 'public', '2378', true);
     const [network] = cloud.networks();
     await lab.cut(network?.name ?? '');

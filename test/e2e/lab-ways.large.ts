@@ -1,4 +1,4 @@
-/** The lab's networks as clouds' customers build them: behind one shared address, behind a proxy, with jumbo frames inside. */
+/** Common cloud network layouts in the lab: a NAT gateway, a web proxy and internal jumbo frames. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { BARE } from '../lab/bare.ts';
@@ -32,7 +32,7 @@ const CLOUD: Cloud = {
   ],
 };
 
-describe.skipIf(skipReason !== null)('ways out of a private network', () => {
+describe.skipIf(skipReason !== null)('outbound routes from a private network', () => {
   let lab: Lab;
   const ends: (() => void)[] = [];
   beforeAll(async () => {
@@ -48,7 +48,7 @@ describe.skipIf(skipReason !== null)('ways out of a private network', () => {
   });
 
   const page = `http://${STRANGER}:${PAGE}/`;
-  /** What a page on the internet says of the machine, by which proxy. */
+  /** Returns the source address that an internet server sees for the machine, optionally through a proxy. */
   const seenAs = async (machine: string, proxy = ''): Promise<string> =>
     (await run(lab.namespaceOf(machine), `curl -sS -m 3 -x '${proxy}' ${page} || true`)).trim();
   const ask = async (from: string, target: Partial<Target> & { address: string }): Promise<string> => {
@@ -56,25 +56,25 @@ describe.skipIf(skipReason !== null)('ways out of a private network', () => {
     return (await probe(where, [{ protocol: 'tcp', port: 9, ...target }]))[0] ?? '';
   };
 
-  test('without a public address a machine goes out by the shared one, which lets nobody in', async () => {
+  test('a machine without a public address uses the NAT address, which accepts no inbound traffic', async () => {
     expect([await seenAs('front'), await seenAs('back')]).toEqual(['198.51.100.12', SHARED]);
     expect(await ask('operator', { address: '198.51.100.12' })).toBe('refused');
     expect(await ask('operator', { address: SHARED })).not.toBe('open');
   });
 
-  test('large packets pass inside, and outside no more than 1,500 bytes', async () => {
+  test('jumbo frames pass internally, and external packets are limited to 1,500 bytes', async () => {
     const large = { protocol: 'udp', size: 9001 - 28 } as const;
     expect(await ask('front', { address: '172.31.0.5', ...large })).toBe('refused');
     expect(await ask('front', { address: STRANGER, ...large })).toBe('silent');
     expect(await ask('front', { address: STRANGER, protocol: 'udp', size: 1500 - 28 })).toBe('refused');
   });
 
-  test('a closed network has its proxy as the one way out', async () => {
+  test('an isolated network reaches the internet only through its proxy', async () => {
     expect(await seenAs('inner')).toBe('');
     expect(await seenAs('inner', `http://${PROXY.address}:${PROXY.port}`)).toBe(BY_PROXY);
   });
 
-  test('a machine without its cable, or without power, is gone and comes back', async () => {
+  test('an unplugged or powered-off machine is unreachable and then recovers', async () => {
     await lab.unplug('back');
     expect(await ask('front', { address: '172.31.0.5' })).toBe('silent');
     await lab.unplug('back', false);

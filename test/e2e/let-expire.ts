@@ -1,6 +1,6 @@
 /**
- * A swarm as it is after 100 days off: no certificate of its operator, its agents and Docker is good. Docker's are given a
- * root whose key is here, and signed anew as of half a year ago.
+ * Simulates a swarm that was off for 100 days: the operator's, the agents' and Docker's certificates have all expired.
+ * Docker's CA is rotated to a known key, which reissues its certificates backdated by half a year.
  */
 import { createPublicKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -23,7 +23,7 @@ const CERTIFICATE = '/var/lib/docker/swarm/certificates/swarm-node.crt';
 const spki = (key: KeyObject): Buffer =>
   (key.type === 'public' ? key : createPublicKey(key)).export({ type: 'spki', format: 'der' });
 
-/** The certificate as it would be had it been the last for half a year. */
+/** Reissues the certificate backdated by half a year, so that it has expired. */
 function longAgo(pem: string, root: KeyObject): string {
   const { subject, publicKey } = new X509Certificate(pem);
   const [, organization = '', unit = '', commonName = ''] = /O=(.*)\nOU=(.*)\nCN=(.*)/.exec(subject) ?? [];
@@ -34,7 +34,7 @@ function longAgo(pem: string, root: KeyObject): string {
   return signCertificate({ ...names, ...times, ...rest, publicKey: spki(publicKey) }, root).pem;
 }
 
-/** Has Docker's nodes get certificates by a root whose key this resolves with. */
+/** Rotates Docker's root CA, waits for the nodes' new certificates, and returns the CA key. */
 async function newRoot(swarm: WorkingSwarm, names: readonly string[]): Promise<KeyObject> {
   const { key, pem } = newKey();
   const times = { notBefore: Date.now() - 300 * DAYS, notAfter: Date.now() + 3000 * DAYS };
@@ -51,7 +51,7 @@ async function newRoot(swarm: WorkingSwarm, names: readonly string[]): Promise<K
   return key;
 }
 
-/** Resolves when all machines, `range`, are off and everything has run out. */
+/** Resolves when all machines in `range` are off and all certificates have expired. */
 export async function letExpire(swarm: WorkingSwarm, range: string, names: readonly string[]): Promise<void> {
   const root = await newRoot(swarm, names);
   for (const name of names) {

@@ -1,7 +1,7 @@
 /**
- * A living swarm is changed under clients that ask all the time: work moves, managers are replaced, engines get newer and
- * older, machines restart and are made anew, and all of them lose power. BELT_E2E_LIVING says how large it is (3/3+3).
- * Each act begins and ends with a whole swarm, so that some can be played alone: `-t 'dead manager|restart'`.
+ * Changes a running swarm under continuous requests: drains, manager replacement, engine upgrades and downgrades,
+ * reboots, recreated machines and a total power loss. BELT_E2E_LIVING sets the size (default 3/3+3). Each test begins
+ * and ends with a healthy swarm, so a subset can run alone: `-t 'dead manager|restart'`.
  */
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -22,7 +22,7 @@ const named = (prefix: string, first: number, count: number): string[] =>
 const [MG, NODES] = [named('mg', 0, MANAGERS), named('node', 1, WORKERS)];
 const ALL = `'mg[0:${MANAGERS - 1}],node[1:${WORKERS}]'`;
 
-/** Seconds after which a line is killed, time and again: two moments a node, spread over what its upgrade takes. */
+/** Seconds after which successive runs are killed: two points per node, spread over the duration of its upgrade. */
 const CUTS = Array.from({ length: 2 * (MANAGERS + WORKERS) - 2 }, (_, at) => 8 + ((at * 7) % 20));
 
 interface Entry {
@@ -32,12 +32,12 @@ interface Entry {
   readonly endedAt: string | null;
 }
 
-describe.skipIf(skipReason !== null)(`a living swarm of ${TOPOLOGY}+${COUNT}`, { timeout: 20 * MINUTES }, () => {
+describe.skipIf(skipReason !== null)(`a running swarm of ${TOPOLOGY}+${COUNT}`, { timeout: 20 * MINUTES }, () => {
   const session = new Session('living');
   const belt = session.belt.bind(session);
   if (process.env['BELT_E2E_GO_ON'] === undefined) asOneSession();
 
-  // The clients are on a node of their own, which is left alone.
+  // The clients run on a dedicated node, which is never changed.
   const clients = ['web', 'everywhere'].map((service) => new Client(session, { node: 'eye', service }));
   const whereRuns = (service: string): Promise<string[]> => runs(session, service);
   const swarm = async (): Promise<{ term: number; leader: string }> =>
@@ -49,7 +49,7 @@ describe.skipIf(skipReason !== null)(`a living swarm of ${TOPOLOGY}+${COUNT}`, {
   let isOver = false;
   let serving = Promise.resolve();
 
-  /** Ends the line with kill -9 after so many seconds, and the leader's agent with it. Whether it was still under way. */
+  /** Sends kill -9 to the command and the leader's agent after `seconds`. Returns whether it was still running. */
   async function cut(line: string, seconds: number): Promise<boolean> {
     const child = session.begin(line);
     const ended = once(child, 'exit');
@@ -63,15 +63,15 @@ describe.skipIf(skipReason !== null)(`a living swarm of ${TOPOLOGY}+${COUNT}`, {
   }
 
   /**
-   * Carries a line out, tells what users had of it, and how long each node was away; no request may fail. `cuts`: seconds
-   * after which it is killed before, time and again.
+   * Runs a command, prints the client statistics and each node's downtime, and expects no failed request. The command
+   * is first started and killed once for each entry of `cuts`, after that many seconds.
    */
   async function unnoticed(line: string, cuts: readonly number[] = []): Promise<void> {
     for (const client of clients) await client.lived();
     const [before, started] = [await swarm(), Date.now()];
     const leads = new Set<string>();
     const managers = await namesOf('manager');
-    // One manager after another, for each look costs this computer as much as some requests.
+    // Poll one manager at a time, because each poll costs this host as much as several requests.
     let looks = 0;
     const watch = setInterval(() => {
       const by = session.container(managers[(looks += 1) % managers.length] ?? '');
@@ -98,7 +98,7 @@ describe.skipIf(skipReason !== null)(`a living swarm of ${TOPOLOGY}+${COUNT}`, {
     expect(await failures()).toEqual([]);
   }
 
-  /** Tells what clients had since the last look; the requests that failed. */
+  /** Prints the client statistics since the last call, and returns the failed requests. */
   async function failures(): Promise<string[]> {
     const lived = await Promise.all(clients.map((client) => client.lived()));
     for (const { words, failed } of lived) console.log([words, ...failed.slice(0, 20)].join('\n  '));
@@ -109,7 +109,7 @@ describe.skipIf(skipReason !== null)(`a living swarm of ${TOPOLOGY}+${COUNT}`, {
     await belt('cluster new --driver docker living');
     await belt(`create 1gb ${ALL} eye --region a,b,c --image debian-12`);
     serving = serveImages(session, () => isOver);
-    // All at once: packages are what takes time.
+    // Bootstrap all machines in parallel, because installing packages is the slow part.
     await belt(`bootstrap ${ALL} eye`);
     await belt(`swarm form ${TOPOLOGY} ${MG.join(' ')}`);
     await belt(`swarm join mg0 ${NODES.join(' ')} eye`);
@@ -137,7 +137,7 @@ describe.skipIf(skipReason !== null)(`a living swarm of ${TOPOLOGY}+${COUNT}`, {
     await session.close();
   }, 3 * MINUTES);
 
-  test('a service that can go nowhere is named, with exit 4', async () => {
+  test('reports an unschedulable service and exits with 4', async () => {
     const create = 'service create --detach --no-resolve-image --name db --constraint node.hostname==node1';
     await session.docker('mg0', `${create} web:1 sleep 100000`);
     await until('db runs', MINUTES, async () => (await whereRuns('db')).length === 1);
@@ -149,7 +149,7 @@ describe.skipIf(skipReason !== null)(`a living swarm of ${TOPOLOGY}+${COUNT}`, {
     await session.docker('mg0', 'service rm db');
   });
 
-  test('a manager leaves, and a worker of its datacenter manages in its place', async () => {
+  test('promotes a worker in the same datacenter when a manager leaves', async () => {
     const [before, nodes] = [await namesOf('manager'), await session.nodes()];
     const leaving = before.find((name) => name !== 'mg0') ?? '';
     await unnoticed(`swarm remove --yes ${leaving} --promote auto`);
@@ -161,7 +161,7 @@ describe.skipIf(skipReason !== null)(`a living swarm of ${TOPOLOGY}+${COUNT}`, {
     await session.shown('mg0', MANAGERS, MANAGERS + WORKERS + 1);
   });
 
-  test('a dead manager is replaced: there is never one too many', async () => {
+  test('replaces a dead manager without exceeding the manager count', async () => {
     const dead = (await namesOf('manager')).find((name) => name !== 'mg0') ?? '';
     await belt(`kill ${dead}`);
     await until('it is missed', MINUTES, async () =>
@@ -180,7 +180,7 @@ describe.skipIf(skipReason !== null)(`a living swarm of ${TOPOLOGY}+${COUNT}`, {
       ]);
       void rows.then(({ stdout }) => most.push(stdout.split('\n').filter((row) => row.trim() !== '').length));
     }, 1_000);
-    // Who looks at Docker meanwhile waits for nobody.
+    // A concurrent Docker command must not block.
     const looked = sleep(3_000).then(() => session.docker('mg0', 'version'));
     await belt(`swarm replace --yes ${dead}`).finally(() => clearInterval(watch));
     await looked;
@@ -195,21 +195,21 @@ describe.skipIf(skipReason !== null)(`a living swarm of ${TOPOLOGY}+${COUNT}`, {
     await session.shown('mg0', MANAGERS, MANAGERS + WORKERS + 1);
   });
 
-  test('under autolock all machines lose power, and come back without a hand', async () => {
+  test('recovers unattended from a total power loss with autolock enabled', async () => {
     await session.docker('mg0', 'swarm update --autolock=true');
     await belt('swarm unlock-key --keep');
     await belt(`kill --yes --force ${ALL}`);
     await belt(`start ${ALL}`);
     await session.shown('mg0', MANAGERS, MANAGERS + WORKERS + 1, 5 * MINUTES);
     expect((await session.tried('swarm status')).stderr).not.toMatch(/locked/);
-    // Docker's names lead to tasks that died with their machines for a while.
+    // For a while, Docker's DNS still returns tasks that died with their machines.
     await until('no request fails any more', 3 * MINUTES, async () => {
       await sleep(10_000);
       return (await failures()).length === 0;
     });
   });
 
-  test('packages of the system are brought up to date, and a machine restarts that wants it', async () => {
+  test('upgrades OS packages, and restarts a machine that requires it', async () => {
     await session.on('node2', 'touch /run/reboot-required');
     await unnoticed('swarm upgrade --os --surge mg2 node2');
     for (const name of ['mg2', 'node2'])
@@ -218,12 +218,12 @@ describe.skipIf(skipReason !== null)(`a living swarm of ${TOPOLOGY}+${COUNT}`, {
       );
   });
 
-  test('all machines restart, whoever is killed on the way', async () => {
+  test('restarts all machines even if the command and the leader are killed', async () => {
     await unnoticed(`swarm upgrade --reboot --surge --parallel 2 ${ALL}`, [7, 12, 17, 22, 27, 32]);
     await session.shown('mg0', MANAGERS, MANAGERS + WORKERS + 1);
   });
 
-  test('a version of the engine that nobody offers is refused with what is on offer', async () => {
+  test('rejects an unavailable engine version and lists the available ones', async () => {
     const said = await session.tried(`swarm upgrade --engine 27 ${ALL}`);
     expect(said).toMatchObject({ code: 2, stderr: expect.stringMatching(/no docker.io 27, but 26\.1\S+, 20\.10/) });
   });
@@ -236,13 +236,13 @@ describe.skipIf(skipReason !== null)(`a living swarm of ${TOPOLOGY}+${COUNT}`, {
     await session.shown('mg0', MANAGERS, MANAGERS + WORKERS + 1);
   });
 
-  test('engines of a worker and a manager go back to the older one', async () => {
+  test('downgrades the engines of a worker and a manager', async () => {
     await unnoticed('swarm upgrade --engine 20.10 --surge node1 mg1');
     expect((await engines()).match(/(node1|mg1) 20\.10/g)).toHaveLength(2);
     await session.shown('mg0', MANAGERS, MANAGERS + WORKERS + 1);
   });
 
-  test('engines of Docker’s own packages take the place of Debian’s, and what they run stays', async () => {
+  test('replaces Debian’s engine packages with Docker CE, and keeps the images', async () => {
     const images = (name: string): Promise<string> => session.on(name, 'docker images -q web:1');
     const before = await images('node1');
     await belt('cluster update engine=docker-ce');
@@ -257,7 +257,7 @@ describe.skipIf(skipReason !== null)(`a living swarm of ${TOPOLOGY}+${COUNT}`, {
     await session.shown('mg0', MANAGERS, MANAGERS + WORKERS + 1);
   });
 
-  test.each(['worker', 'manager'])('the machine of each %s is made anew from another image', async (role) => {
+  test.each(['worker', 'manager'])('recreates each %s from another image', async (role) => {
     const addresses = async (): Promise<string> =>
       session.docker('mg0', `node inspect -f '{{.Description.Hostname}} {{.Status.Addr}}' ${MG.join(' ')}`);
     const [before, names] = [await addresses(), await namesOf(role)];

@@ -1,6 +1,6 @@
 /**
- * Engines over a mesh; every machine is destroyed, and the operator's folder is lost too. A backup and its key bring all
- * of it back from an empty folder, with the same node addresses.
+ * A swarm on a mesh loses every machine and the operator's folder. A backup and its key restore everything from an
+ * empty folder, with the same node addresses.
  */
 import { copyFileSync } from 'node:fs';
 import path from 'node:path';
@@ -36,7 +36,7 @@ describe.skipIf(skipReason !== null)('a swarm and its folder', { timeout: 15 * M
     );
     expect((await session.tried('--host node1 docker import - idle < image.tar')).code).toBe(0);
   };
-  /** What a task of the service reads. */
+  /** Returns the secret as a task of the service reads it. */
   const secret = (session: Session): Promise<string> =>
     until('a task with the secret', 4 * MINUTES, async () => {
       const { code, stdout } = await session.tried(
@@ -46,7 +46,7 @@ describe.skipIf(skipReason !== null)('a swarm and its folder', { timeout: 15 * M
     });
   let where: string[] = [];
 
-  test('are there, with a service that has a secret', async () => {
+  test('are created with a service that has a secret', async () => {
     await before.belt('cluster new --driver docker lost');
     await before.belt('cluster update network=mesh');
     await before.belt("create 1gb 'mg[0:2]' --region a,b,c");
@@ -69,7 +69,7 @@ describe.skipIf(skipReason !== null)('a swarm and its folder', { timeout: 15 * M
       copyFileSync(path.join(before.folder, from), path.join(after.folder, to));
   });
 
-  test('come back from an empty folder', async () => {
+  test('are restored from an empty folder', async () => {
     await before.belt("rm --yes --force 'mg[0:2]' node1");
     await after.timed('restore', () => after.belt('swarm restore --yes b.age --identity my.key --create'));
     await after.shown('mg0', 3, 4);

@@ -1,4 +1,4 @@
-/** Programs that users have already against machines with real engines: Ansible, ssh, rsync and docker. */
+/** Runs third-party tools against machines with real engines: Ansible, ssh, rsync and docker. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 
@@ -7,7 +7,7 @@ import { afterAll, describe, expect, test } from 'vitest';
 import { Session } from './session.ts';
 import { skipReason, until } from './stage.ts';
 
-/** Ansible needs no Python there: `raw` is a line of shell. rsync is what the next test wants on the machine. */
+/** `raw` runs a shell command, so the machines need no Python. The playbook installs rsync for a later step. */
 const PLAYBOOK = `
 - hosts: all
   gather_facts: false
@@ -19,7 +19,7 @@ const PLAYBOOK = `
     - raw: "hostname > /srv/worker; echo {{ belt.role }} >> /srv/worker"
 `;
 
-describe.skipIf(skipReason !== null)('beside other programs', () => {
+describe.skipIf(skipReason !== null)('third-party tools', () => {
   const session = new Session('beside');
   const at = (name: string): string => path.join(session.folder, name);
   const shell = async (line: string): Promise<string> => {
@@ -30,7 +30,7 @@ describe.skipIf(skipReason !== null)('beside other programs', () => {
   };
   afterAll(() => session.close());
 
-  test('a playbook, a shell, a copy and docker, each by its own names', async () => {
+  test('Ansible, ssh, rsync and docker reach machines by name', async () => {
     await session.belt('cluster new --driver docker beside');
     mkdirSync(at('.belt/hooks'), { recursive: true });
     writeFileSync(at('.belt/hooks/post-join'), '#!/bin/sh\ncat >> joined\n', { mode: 0o755 });

@@ -1,6 +1,6 @@
 /**
- * Packages that machines can be brought to. Those of Debian 12: the engine of Debian 13, the same under the names of Docker's own
- * packages, which exclude Debian's, and a small one that a newer one follows.
+ * Upgrade targets for Debian 12 machines: Debian 13's engine, the same engine under Docker CE's package names (which
+ * conflict with Debian's), and a small sample package in two versions.
  */
 import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
@@ -9,13 +9,13 @@ import path from 'node:path';
 
 import type { Session } from './session.ts';
 
-/** A line that has a machine of Debian 13 take the engine of the release in the making. */
+/** A command that configures a Debian 13 machine to install the engine from Debian unstable. */
 export const UNSTABLE = [
   'printf "Types: deb\\nURIs: http://deb.debian.org/debian\\nSuites: sid\\nComponents: main\\nCheck-Valid-Until: no\\nSigned-By: /usr/share/keyrings/debian-archive-keyring.gpg\\n" >/etc/apt/sources.list.d/sid.sources',
   'printf "Package: *\\nPin: release a=unstable\\nPin-Priority: 100\\n\\nPackage: docker.io docker-cli tini*\\nPin: release a=unstable\\nPin-Priority: 900\\n" >/etc/apt/preferences.d/sid',
 ].join('; ');
 
-/** Makes a repository of them in `next/` below the folder it runs in. This host's apt fetches the engine. */
+/** Builds the repository in `next/` under the working directory. This host's apt downloads the engine. */
 const MAKE = `set -e; mkdir -p apt/lists/partial apt/archives/partial next old
   for suite in trixie bookworm; do
     echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] http://deb.debian.org/debian $suite main"
@@ -46,11 +46,11 @@ const MAKE = `set -e; mkdir -p apt/lists/partial apt/archives/partial next old
   done >next/Packages
   tar -cf next.tar next old`;
 
-/** Installs the old one, and offers the others. */
+/** Installs the old sample package and adds the repository. */
 const OFFER = `tar -C /opt -x && dpkg -i /opt/old/belt-sample.deb &&
   echo 'deb [trusted=yes] copy:/opt/next ./' >/etc/apt/sources.list.d/next.list`;
 
-/** They are made once for each content: that takes a minute. */
+/** The archive is cached by the script's hash, because building it takes a minute. */
 const MADE = path.join(tmpdir(), `belt-next-${createHash('sha256').update(MAKE).digest('hex').slice(0, 12)}.tar`);
 
 export async function offerNext(session: Session, machines: readonly string[]): Promise<void> {

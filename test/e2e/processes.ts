@@ -1,4 +1,4 @@
-/** Processes of machines that are containers of this host, seen from outside: what they are at, and their end. */
+/** Inspects and kills the processes of container machines from the host. */
 import { readdirSync, readFileSync } from 'node:fs';
 
 import { until } from './stage.ts';
@@ -11,7 +11,7 @@ function read(file: string): string {
   }
 }
 
-/** Ids, on this host, of the processes of a program on each machine of the cluster, by the machine's name. */
+/** Maps each machine of the cluster to the host PID of the program. */
 export function processesOf(clusterId: string, program: 'dockerd' | 'belt-agent'): Map<string, number> {
   const found = new Map<string, number>();
   for (const entry of readdirSync('/proc')) {
@@ -29,8 +29,8 @@ export function processesOf(clusterId: string, program: 'dockerd' | 'belt-agent'
 const isFrozen = (pid: number): boolean => /\) T /.test(read(`/proc/${pid}/stat`));
 
 /**
- * Waits until an engine is frozen, ends its machine's agent and that of `leader` with kill -9, and waits until no engine
- * is frozen. Resolves with the frozen machine, and how long that lasted, ms.
+ * Waits until an engine is frozen, sends kill -9 to the agents of that machine and of `leader`, and waits until no
+ * engine is frozen. Resolves with the frozen machine and the duration of the freeze in ms.
  */
 export async function killWhileFrozen(
   clusterId: string,

@@ -1,7 +1,7 @@
 /**
- * A real swarm at work: all managers are destroyed, then everything and the operator's folder too, and the scripts of
- * `examples/recovery/` bring it back. BELT_RECOVERY (3/3+3) says how large it is, BELT_RECOVERY_ROUNDS how often
- * everything is lost besides.
+ * A real swarm with services loses all managers, or all machines and the operator's folder. The scripts in
+ * `examples/recovery/` restore it. BELT_RECOVERY sets the size (default 3/3+3), and BELT_RECOVERY_ROUNDS the number of
+ * additional rounds of total loss.
  */
 import { copyFileSync } from 'node:fs';
 import path from 'node:path';
@@ -16,10 +16,10 @@ import { WorkingSwarm } from './working-swarm.ts';
 const MINUTES = 60_000;
 const SIZE = process.env['BELT_RECOVERY'] ?? '3/3+3';
 
-describe.skipIf(skipReason !== null)(`${SIZE} that is lost`, { timeout: 15 * MINUTES }, () => {
+describe.skipIf(skipReason !== null)(`recovery of a ${SIZE} swarm`, { timeout: 15 * MINUTES }, () => {
   const swarm = new WorkingSwarm('recovery', SIZE);
   const other = new WorkingSwarm('recovery', SIZE);
-  /** The one whose folder leads to the machines: each act can be played without those before it. */
+  /** The swarm whose folder manages the current machines, so that each test can run without the earlier ones. */
   let now = swarm;
   const { workers, managerRange: mg, workerRange: nodes } = swarm;
   asOneSession();
@@ -28,7 +28,7 @@ describe.skipIf(skipReason !== null)(`${SIZE} that is lost`, { timeout: 15 * MIN
     await swarm.close();
   }, 4 * MINUTES);
 
-  /** All machines are gone: one script brings them back, with their addresses, services and secrets. */
+  /** Restores all machines with one script, and checks their addresses, services and secrets. */
   async function comesBack(backup: string, key: string, where: readonly string[]): Promise<void> {
     const seconds = await now.script('everything-lost', backup, key);
     const began = Date.now();
@@ -45,14 +45,14 @@ describe.skipIf(skipReason !== null)(`${SIZE} that is lost`, { timeout: 15 * MIN
   test('has services, a config and a secret', () => swarm.make());
 
   const rounds = Array.from({ length: Number(process.env['BELT_RECOVERY_ROUNDS'] ?? 0) }, (_, at) => at + 1);
-  test.each(rounds)('comes back when everything is destroyed, round %i', async () => {
+  test.each(rounds)('recovers from the loss of all machines, round %i', async () => {
     const where = await now.addresses();
     await now.belt('swarm backup');
     await now.belt(`rm --yes --force ${mg} ${nodes}`);
     await comesBack('latest', '.belt/recovery/backup.key', where);
   });
 
-  test('comes back when everything is destroyed, and the folder too', async () => {
+  test('recovers from the loss of all machines and the folder', async () => {
     const where = await swarm.addresses();
     await swarm.belt('swarm backup b.age');
     for (const [from, to] of [
@@ -65,7 +65,7 @@ describe.skipIf(skipReason !== null)(`${SIZE} that is lost`, { timeout: 15 * MIN
     await comesBack('b.age', 'my.key', where);
   });
 
-  test('comes back when all managers are destroyed: containers run on, new tasks read the secret', async () => {
+  test('recovers from the loss of all managers: containers keep running, and new tasks read the secret', async () => {
     const [before, where] = [await now.running(workers), await now.addresses()];
     await now.belt('swarm backup');
     await now.belt(`rm --yes --force ${mg}`);
@@ -79,7 +79,7 @@ describe.skipIf(skipReason !== null)(`${SIZE} that is lost`, { timeout: 15 * MIN
     expect((await now.tried('swarm status')).stderr).not.toMatch(/engine|Docker|in the swarm/);
   });
 
-  test('has no frozen engine when agents are killed in the middle of a backup, and another one soon', async () => {
+  test('unfreezes the engine and retries the backup if agents are killed during a backup', async () => {
     await now.timed('a schedule with its first backup', () =>
       now.belt(`swarm backup --every 1h --keep 3 --to node:${mg}`),
     );
@@ -99,14 +99,14 @@ describe.skipIf(skipReason !== null)(`${SIZE} that is lost`, { timeout: 15 * MIN
     console.log(await now.timed('a newer backup', () => until('a newer backup', 2 * MINUTES, newer)));
   });
 
-  test('comes back after 100 days off, by the three lines that the status names', async () => {
+  test('recovers after 100 days off with the three commands that status suggests', async () => {
     const [where, count] = [await now.addresses(), (await now.containers()).length];
     const range = `'mg[0:${now.managers - 1}],node[1:${workers}]'`;
     const names = where.map((row) => row.split(' ')[0] ?? '');
     await letExpire(now, range, names);
     await now.belt(`start ${range}`);
     const began = Date.now();
-    /** Of the warnings of a status only the one that is about certificates. */
+    /** Returns the command that status suggests. Ignores warnings that are not about certificates. */
     const named = async (): Promise<string | false> => {
       const { stderr } = await now.tried('swarm status');
       return /^next: belt (.*)$/m.exec(stderr)?.[1] ?? /expired.*: belt (.*--force)/.exec(stderr)?.[1] ?? false;

@@ -1,6 +1,6 @@
 /**
- * A swarm that the agents of the release before have formed, with engines, gets today's agents while services are asked
- * and labels are written. `test/release` plays it without engines.
+ * Upgrades the agents of a swarm formed by the previous release, with real engines, during requests and label writes.
+ * `test/release` runs the same scenario without engines.
  */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
@@ -48,7 +48,7 @@ describe.skipIf(skipReason !== null)(`a swarm of release ${RELEASE}`, { timeout:
     await session.close();
   }, 3 * MINUTES);
 
-  test('gets the agents of today, and loses no request and no label', async () => {
+  test('upgrades to the current agent without losing a request or a label', async () => {
     expect(new Set((await nodes()).map(({ agentVersion }) => agentVersion))).toEqual(new Set([RELEASE]));
     const keep = await session.tried('swarm unlock-key --keep');
     expect(keep).toMatchObject({ code: 5, stderr: expect.stringContaining('the agent is too old') as string });
@@ -61,7 +61,7 @@ describe.skipIf(skipReason !== null)(`a swarm of release ${RELEASE}`, { timeout:
         else written.refused.push(said.code);
       }
     })();
-    // Half way the cluster has managers of both releases, and its leader dies.
+    // Kill the leader halfway, while the cluster has managers of both releases.
     await session.belt('swarm upgrade --agent mg1 node1');
     const { leader } = JSON.parse((await session.tried('swarm status --json')).stdout) as { leader: string };
     await session.killAgent(leader);
@@ -73,7 +73,7 @@ describe.skipIf(skipReason !== null)(`a swarm of release ${RELEASE}`, { timeout:
       `${words}; ${written.last} labels written, ${written.refused.length} refused; the agent of ${leader} was killed`,
     );
     expect(failed).toEqual([]);
-    // Nothing was done where the managers had no leader for a moment.
+    // Writes during an election are refused and change nothing.
     expect(new Set([5, ...written.refused])).toEqual(new Set([5]));
     expect((await nodes()).find(({ name }) => name === 'node1')?.labels['count']).toBe(String(written.last));
     expect(await session.belt(`swarm upgrade --agent ${ALL}`)).toMatch(/^Nothing to do\n/);

@@ -1,6 +1,6 @@
 /**
- * Hosts whose packages come by dnf and zypper. Their own repositories are out of reach here, so machines of Debian are
- * given the real package managers, a repository with the engine's files as RPM packages, and another name.
+ * Hosts that use dnf and zypper. Their repositories are unreachable in tests, so Debian machines get the real package
+ * managers, a repository with the engine repackaged as RPMs, and another os-release.
  */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -13,7 +13,7 @@ import { skipReason, until } from './stage.ts';
 
 const MINUTES = 60_000;
 
-/** `sh dress fedora|suse`. What is Debian's own about packages is hidden at the end. */
+/** Usage: `sh dress fedora|suse`. The last step hides Debian's package tools. */
 const DRESS = `set -e
 export DEBIAN_FRONTEND=noninteractive
 case $1 in fedora) manager=dnf ;; suse) manager=zypper ;; esac
@@ -67,7 +67,7 @@ describe.skipIf(skipReason !== null)('hosts with RPM packages', { timeout: 10 * 
   asOneSession();
   afterAll(() => session.close());
 
-  test('are given an engine by their own package manager, and form a swarm', async () => {
+  test('install the engine with their package manager, and form a swarm', async () => {
     await session.belt('cluster new --driver docker rpms');
     await session.belt(`create 1gb ${hosts.join(' ')} --image debian-12`);
     writeFileSync(path.join(session.folder, 'dress'), DRESS);

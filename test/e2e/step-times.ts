@@ -1,19 +1,19 @@
-/** How long each step of a line of belt took, by what `--progress json` says on stderr. */
+/** Computes the duration of each step of a belt command from its `--progress json` output on stderr. */
 
-/** Puts the time before each line of stderr; follows a line of bash. */
+/** A suffix for a bash command that timestamps each line of stderr. */
 export const STAMPED = '2> >(while read -r line; do echo "$EPOCHREALTIME $line" >&2; done)';
 
-/** What is said all the time while things are well. */
+/** Routine progress events. */
 const UNDER_WAY: readonly string[] = ['step', 'begin', 'progress', 'end'];
 
 export interface StepTimes {
-  /** A line for each step, then what was said besides. */
+  /** One line per step, followed by the other output. */
   readonly shown: readonly string[];
-  /** Seconds that were neither for making machines nor for installing engines. */
+  /** Seconds spent on anything but creating machines and installing engines. */
   readonly rest: number;
 }
 
-/** `began`, ms since 1970, and `total`, seconds, are of the whole line; `stderr` was {@link STAMPED}. */
+/** `began` (ms since 1970) and `total` (seconds) refer to the whole command. `stderr` must be {@link STAMPED}. */
 export function stepTimes(stderr: string, began: number, total: number): StepTimes {
   const lines = [...stderr.matchAll(/^([\d.]+) (.*)$/gm)].map(([, at, text = '']) => {
     const event = text.startsWith('{') ? (JSON.parse(text) as { event: string; do?: string; on?: string[] }) : null;

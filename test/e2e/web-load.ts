@@ -1,15 +1,15 @@
-/** A service that answers until it is gone, and a client that asks it all the time, so that a change is seen by users. */
+/** A web service and a client that requests it continuously, to measure how a change affects users. */
 import type { Session } from './session.ts';
 import { sh } from './stage.ts';
 
-/** Makes the image of server and client on an engine: a line of shell around busybox, which ends in a tar. */
+/** A shell command that writes the busybox image for server and client as a tar archive. */
 export const WEB_TAR = `d=$(mktemp -d) && mkdir -p $d/bin $d/www && cp /bin/busybox $d/bin/ && echo hello >$d/www/index.html &&
   for a in sh httpd sleep cat; do ln -s busybox $d/bin/$a; done && tar -C $d -c .`;
 
-/** Answers for 5 s after SIGTERM, as servers should that are taken out of a name's addresses first. */
+/** Keeps serving for 5 s after SIGTERM, as a server should while it is being removed from DNS. */
 export const SERVE = `httpd -f -p 8080 -h /www & pid=$!; trap 'sleep 5; kill $pid; exit 0' TERM; wait $pid`;
 
-/** Asks for the name's addresses anew each time, and repeats no request. */
+/** Resolves the name for every request and never retries. */
 const ASK = `while true; do
   ip=$(busybox nslookup SERVICE 127.0.0.11 | busybox awk '/^Name/{f=1} f&&/^Address/{print $2; exit}')
   r=$(printf 'GET / HTTP/1.0\\r\\n\\r\\n' | busybox nc -w 3 "$ip" 8080 2>&1 | busybox tail -1)
@@ -27,10 +27,7 @@ export async function whereRuns(session: Session, service: string): Promise<stri
     .sort();
 }
 
-/**
- * Gives the image `web:1` to the engine of each machine of the cluster that has none yet, as if there were a registry;
- * until `isOver`.
- */
+/** Substitutes for a registry: imports `web:1` on every new machine of the cluster until `isOver` returns true. */
 export async function serveImages(session: Session, isOver: () => boolean): Promise<void> {
   const served = new Set<string>();
   const name = `name=belt-${session.tag.clusterId.slice(0, 8)}-`;
@@ -45,7 +42,7 @@ export async function serveImages(session: Session, isOver: () => boolean): Prom
   }
 }
 
-/** Runs on a node, in the network `n`, and asks a service. */
+/** Sends requests to a service from a container in the network `n`. */
 export class Client {
   readonly #session: Session;
   readonly #node: string;
@@ -63,12 +60,12 @@ export class Client {
     await this.#session.docker(this.#node, `run -d --name ask-${this.#service} --network n web:1 sh -c '${ask}'`);
   }
 
-  /** A line a request since the last look: `ok`, or what was wrong. */
+  /** Returns one line per request since the last call: `ok` or the error. */
   async asked(): Promise<string[]> {
     return (await this.#lines()).map(({ said }) => said);
   }
 
-  /** What users had of it since the last look: a line to be read, and the requests that failed. */
+  /** Returns a summary and the failed requests since the last call. */
   async lived(): Promise<{ readonly words: string; readonly failed: readonly string[] }> {
     const lines = await this.#lines();
     const answers = lines.filter(({ said }) => said === 'ok').map(({ at }) => at);

@@ -1,4 +1,4 @@
-/** A swarm with a service that reads a secret and a config, and how it is compared with what came back of it. */
+/** A swarm with a service that reads a secret and a config, and helpers to check it after a recovery. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -57,7 +57,7 @@ export class WorkingSwarm extends Session {
     await this.running(this.workers);
   }
 
-  /** All of its nodes are in Docker's list and ready. */
+  /** Waits until Docker lists all nodes as ready. */
   whole(): Promise<string[]> {
     return this.shown('mg0', this.managers, this.managers + this.workers);
   }
@@ -65,7 +65,7 @@ export class WorkingSwarm extends Session {
   async containers(): Promise<Container[]> {
     const line = "docker ps --no-trunc --filter label=com.docker.swarm.service.name=web --format '{{.ID}}'";
     const { stdout } = await this.tried(`--host ${this.workerRange} ${line}`);
-    // Of one machine the output stands alone, without its name.
+    // The output has no name prefix if there is only one machine.
     return [...stdout.matchAll(/^(?:(\S+)\s+)?([0-9a-f]{64})$/gm)]
       .map(([, node = 'node1', id = '']) => [id, node] as const)
       .sort();
@@ -78,14 +78,14 @@ export class WorkingSwarm extends Session {
     });
   }
 
-  /** Docker's names and addresses of nodes, and the managers' own. */
+  /** Returns each node's host name, address and manager address, as Docker reports them. */
   async addresses(): Promise<string[]> {
     const ids = (await this.docker('mg0', 'node ls -q')).trim().split('\n').join(' ');
     const format = '{{.Description.Hostname}} {{.Status.Addr}} {{with .ManagerStatus}}{{.Addr}}{{end}}';
     return (await this.docker('mg0', `node inspect --format '${format}' ${ids}`)).trim().split('\n').sort();
   }
 
-  /** The service's image, which no registry has. */
+  /** Imports the service's image, which is in no registry. */
   async loadImage(): Promise<void> {
     await this.shell(
       'mkdir -p i/bin && cp /bin/busybox i/bin/ && for a in sleep cat; do ln -sf busybox i/bin/$a; done; tar -C i -cf image.tar .',
@@ -95,14 +95,14 @@ export class WorkingSwarm extends Session {
     expect(await Promise.all(names.map(load))).toEqual(names.map(() => 0));
   }
 
-  /** A task of the service reads what it was given. */
+  /** Checks that a task can read its secret and config. */
   async readsSecret([id, node]: Container): Promise<void> {
     expect(await this.on(node, `docker exec ${id} cat /run/secrets/token /motd`)).toBe('open sesame\ngood morning\n');
   }
 
   /**
-   * Runs a script of `examples/recovery/` and shows it, and how long each step took. Resolves with the seconds that were
-   * neither for making machines nor for installing engines.
+   * Runs a script from `examples/recovery/`, and prints its output and step times. Resolves with the seconds spent on
+   * anything but creating machines and installing engines.
    */
   async script(name: string, ...words: string[]): Promise<number> {
     mkdirSync(path.join(this.folder, 'bin'), { recursive: true });

@@ -1,7 +1,7 @@
 /**
- * `npm run test:installs`: belt as its users get it. Each way of installing it is taken on a bare ground and runs the
- * quickstart there; a table says how large it is and how long it took. Names of ways choose some of them; `binary`,
- * `deb` and `image` need Docker's engine (DOCKER_HOST). `git` and `git-dep` check the command and the library only.
+ * `npm run test:installs` tests each installation method in a clean environment, runs the quickstart, and prints a
+ * table of sizes and durations. Arguments select methods by name. `binary`, `deb` and `image` require Docker Engine
+ * (DOCKER_HOST). `git` and `git-dep` check the command and the library only.
  */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -46,7 +46,7 @@ try {
   rmSync(folder, { recursive: true, force: true });
 }
 
-/** Runs a program to its end, with its output on the terminal unless it is asked for. Throws where it fails. */
+/** Runs a program to completion and shows its output, or returns it if `isShown` is false. Throws on failure. */
 function run(words: readonly string[], env: NodeJS.ProcessEnv = process.env, isShown = true): string {
   const [program = '', ...args] = words;
   const { status, error, stdout } = spawnSync(program, args, {

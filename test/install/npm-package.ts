@@ -1,4 +1,4 @@
-/** `npm install --global` of what `npm pack` makes, in a fresh prefix, with the Node.js of the PATH alone. */
+/** Installs the `npm pack` archive globally into a fresh prefix, using only the Node.js on the PATH. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 
@@ -20,7 +20,7 @@ export async function npmPackage({ folder, run }: Site): Promise<Installed> {
   const lost = lostLinks(root);
   if (lost.length > 0) throw new Error(`links of the packed README lead nowhere: ${lost.join(', ')}`);
 
-  // Nothing of ours: the first node on the user's PATH, and a home without a cache.
+  // Use nothing from the checkout: the first node on the user's PATH, and a home without a cache.
   const env = { HOME: folder, PATH: `${path.join(prefix, 'bin')}:/usr/local/bin:/usr/bin:/bin`, npm_config_cache: '' };
   const cache = run(['npm', 'config', 'get', 'cache'], process.env, false).trim();
   const version = run(['node', '--version'], env, false).trim();
@@ -29,7 +29,7 @@ export async function npmPackage({ folder, run }: Site): Promise<Installed> {
   return { megabytes, says: `${count} package, installed in ${seconds} s; quickstart by Node.js ${version}` };
 }
 
-/** Files that the README names and the package lacks. */
+/** Returns the files that the README links to but the package lacks. */
 function lostLinks(root: string): string[] {
   const links = [...readFileSync(path.join(root, 'README.md'), 'utf8').matchAll(/\]\(([^):#]+)(?:#[^)]*)?\)/g)];
   return links.map(([, link = '']) => link).filter((link) => !existsSync(path.join(root, link)));

@@ -1,4 +1,4 @@
-/** Where a packed package says it is from. */
+/** The repository URL of a packed package. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -22,7 +22,7 @@ test.each([
   expect(publicPage(remote)).toBe(page);
 });
 
-test('npm pack takes it from the remote, once, and says so where there is none', () => {
+test('npm pack sets the repository from the Git remote once, and warns if there is no remote', () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'belt-pack-'));
   try {
     mkdirSync(path.join(folder, 'scripts'));

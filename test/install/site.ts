@@ -1,4 +1,4 @@
-/** Where belt is installed for a test, and what is said of it afterwards. */
+/** The environment and the result of an installation test. */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -20,7 +20,7 @@ export interface Installed {
   readonly says: string;
 }
 
-/** The quickstart as one file that any Node.js from 20 on runs: `node FILE BELT`. */
+/** Compiles the quickstart to one file for Node.js 20 or later. Usage: `node FILE BELT`. */
 export function quickstartFile(folder: string): string {
   const file = path.join(folder, 'quickstart.mjs');
   const source = readFileSync(path.join(ROOT, 'scripts/quickstart.ts'), 'utf8');
@@ -43,7 +43,7 @@ export function checkNotices(root: string): void {
   assert.ok(/^\/\/ valibot .* \(MIT\)$/m.test(agent) && agent.includes('\n// SBOM: {'), 'The agent has no notices');
 }
 
-/** What lies in a folder, MB; links are not followed. */
+/** Returns a folder's size in MB, without following symlinks. */
 export function megabytesIn(folder: string): number {
   const files = readdirSync(folder, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
   return files.reduce((sum, { parentPath, name }) => sum + statSync(path.join(parentPath, name)).size, 0) / 1e6;

@@ -1,4 +1,4 @@
-/** What `npm run build:packages` makes, each on a Debian that has no Node.js, no network and no belt: in a container. */
+/** Tests each output of `npm run build:packages` in a Debian container without Node.js, network or belt. */
 import { copyFileSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import path from 'node:path';
 
@@ -14,7 +14,7 @@ const checks = (node: string, belt: string): string =>
   `${node} /site/quickstart.mjs ${belt}; ${node} /site/dashboard.mjs ${belt}`;
 
 let made: Promise<string> | undefined;
-/** Makes the packages, once; the image that they are tried on. */
+/** Builds the packages, and returns the base image to test them on. Called once. */
 async function packages({ run }: Site): Promise<string> {
   const options = { ...OPTIONS, image_from: 'debootstrap' as const };
   const base = await ensureImage(connect(OPTIONS), options, AbortSignal.timeout(280_000));

@@ -1,4 +1,4 @@
-/** Azure in a box: the fake subscription's books as the lab's networks and machines. */
+/** Maps the fake Azure subscription's state to lab networks and machines. */
 import { startAzure, type AzureFake } from '../fakes/azure/service.ts';
 import type { Body, Resource, Subscription } from '../fakes/azure/state.ts';
 import type { Cloud, Host } from './lab.ts';
@@ -104,8 +104,8 @@ function hostOf(subscription: Subscription, machine: Resource): Host {
 }
 
 /**
- * The inbound rules of a network security group for one machine, by priority, and after them Azure's own: members of the
- * virtual network are let in, everybody else is not. A machine without a group is open.
+ * Returns a network security group's inbound rules for one machine by priority, followed by Azure's defaults: allow the
+ * virtual network and deny everything else. A machine without a group accepts all traffic.
  */
 export function entriesOf(
   rules: readonly SecurityRule[],

@@ -1,4 +1,4 @@
-/** Machines of which only the network is there: for tests of packets, which need no systemd to boot. */
+/** Machines that are only network namespaces, for packet tests that do not need systemd. */
 import type { Hosting } from './lab.ts';
 import { make, named, type Namespace, remove, take } from './namespaces.ts';
 

@@ -1,9 +1,9 @@
-/** One lab at a time stands on a machine: its addresses, routes and names are the machine's own. */
+/** Only one lab can run on a host, because its addresses, routes and names are global to the host. */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 
 const FILE = '/run/belt-lab.pid';
 
-/** The process that a lab belongs to, null where none stands. Another program may have its number by now. */
+/** Returns the PID of the lab's owner, or null if no lab is running. Guards against PID reuse. */
 export function holder(): number | null {
   try {
     const [pid = '', began = ''] = readFileSync(FILE, 'utf8').split(' ');
@@ -13,7 +13,7 @@ export function holder(): number | null {
   }
 }
 
-/** Makes the lab this process's; throws where it is another's. */
+/** Claims the lab for this process. Throws if another process owns it. */
 export function claim(): void {
   const other = holder();
   if (other !== null && other !== process.pid)
@@ -25,7 +25,7 @@ export function release(): void {
   rmSync(FILE, { force: true });
 }
 
-/** When a process began, in the kernel's own ticks. */
+/** Returns a process's start time in kernel ticks. */
 function beganAt(pid: string): string {
   const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
   return stat.slice(stat.lastIndexOf(')')).split(' ')[20] ?? '';

@@ -1,4 +1,4 @@
-/** A client on the internet that asks for a page ten times a second, of whichever address answers. */
+/** A client on the lab's internet that requests a page ten times per second from any address that responds. */
 import { spawn } from 'node:child_process';
 import { get } from 'node:http';
 import { text } from 'node:stream/consumers';
@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 
 import { type Namespace, named } from './namespaces.ts';
 
-/** `longestMs`: the longest time in which nobody answered. */
+/** `longestMs` is the longest gap between responses. */
 export interface Asked {
   readonly times: number;
   readonly missed: number;
@@ -15,10 +15,10 @@ export interface Asked {
 }
 
 const PACE_MS = 100;
-/** How long one address is waited for, ms. */
+/** Timeout per address, in ms. */
 const ANSWER_MS = 2_000;
 
-/** Begins to ask; the function that it returns ends that and tells how it went. */
+/** Starts the client. The returned function stops it and returns the statistics. */
 export function askAllTheTime(urls: readonly string[], from: Namespace = named('internet')): () => Promise<Asked> {
   const args = [`--net=${from}`, '--', process.execPath, fileURLToPath(import.meta.url), ...urls];
   const child = spawn('nsenter', args, { stdio: ['pipe', 'pipe', 'inherit'] });

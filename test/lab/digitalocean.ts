@@ -1,4 +1,4 @@
-/** DigitalOcean in a box: the fake account's books as the lab's networks and machines. */
+/** Maps the fake DigitalOcean account's state to lab networks and machines. */
 import { startDigitalOcean, type DigitalOceanFake } from '../fakes/digitalocean/service.ts';
 import type { Account, Droplet } from '../fakes/digitalocean/state.ts';
 import type { Cloud, Host } from './lab.ts';
@@ -34,7 +34,7 @@ export class DigitalOceanCloud implements Cloud {
     }));
   }
 
-  /** Stops, starts or ends droplets at the cloud's console; their addresses stay. */
+  /** Stops, starts or deletes droplets as if from the cloud console. Their addresses do not change. */
   turn(to: 'running' | 'stopped' | 'terminated', only?: string): void {
     const { droplets } = this.fake.account;
     for (const droplet of droplets.values()) {
@@ -83,7 +83,7 @@ interface Firewall {
   readonly inbound_rules?: readonly InboundRule[];
 }
 
-/** What the firewalls of a droplet let in together; a droplet without one is open. */
+/** Returns the combined inbound rules of a droplet's firewalls. A droplet without one accepts all traffic. */
 export function entriesFor(account: Account, droplet: Droplet): Entry[] {
   const firewalls = ([...account.firewalls.values()] as Firewall[]).filter(
     ({ tags = [], droplet_ids: ids = [] }) =>

@@ -1,4 +1,4 @@
-/** EC2 in a box: the fake account's books as the lab's networks and machines. Knows EC2's documents, not belt's plans. */
+/** Maps the fake EC2 account's state to lab networks and machines. Follows EC2's documentation, not belt's plans. */
 import { startEc2, type Ec2Fake } from '../fakes/ec2/service.ts';
 import type { Instance, Region, Rule } from '../fakes/ec2/state.ts';
 import type { Cloud, Host } from './lab.ts';
@@ -6,10 +6,10 @@ import type { FirstBoot } from './machines.ts';
 import { hostKeyOf, loginsOf } from './user-data.ts';
 import type { Entry, Network, PublicAddresses } from './world.ts';
 
-/** What a region's default VPC is: the same addresses in all of them, jumbo frames, no way out without a public address. */
+/** A default VPC: the same CIDR block in every region, jumbo frames, and no egress without a public address. */
 const DEFAULT_VPC = { block: '172.31.0.0/16', mtu: 9001, sharedAddress: null, proxy: null } as const;
 
-/** What somebody adds for machines without a public address: a NAT gateway, or a web proxy. */
+/** Egress for machines without a public address: a NAT gateway or a web proxy. */
 export type WayOut = Partial<Pick<Network, 'sharedAddress' | 'proxy'>>;
 
 /** A fake account whose instances are machines of the lab. */
@@ -29,7 +29,7 @@ export class Ec2Cloud implements Cloud {
   }
 
   networks(): Network[] {
-    // What somebody adds stands in the first region.
+    // Only the first region gets the NAT gateway or proxy.
     return this.#regions.map((region, at) => ({
       name: this.networkOf(region),
       ...DEFAULT_VPC,
@@ -37,7 +37,7 @@ export class Ec2Cloud implements Cloud {
     }));
   }
 
-  /** The network of a region, as the lab calls it. */
+  /** Returns the lab's name for a region's network. */
   networkOf(region: string): string {
     return this.fake.region(region).vpc;
   }
@@ -46,7 +46,7 @@ export class Ec2Cloud implements Cloud {
     return this.#regions.flatMap((name) => hostsOf(this.fake.region(name)));
   }
 
-  /** Stops, starts or ends machines at the cloud's console; one that comes back has another public address. */
+  /** Stops, starts or terminates instances as if from the cloud console. A start assigns a new public address. */
   turn(to: Instance['target'], only?: string): void {
     for (const region of this.#regions.map((name) => this.fake.region(name)))
       for (const instance of region.instances.values()) {
@@ -63,7 +63,7 @@ export class Ec2Cloud implements Cloud {
   }
 }
 
-/** The machines of a region. One that ends is gone at once. */
+/** Returns a region's machines. A terminating instance disappears immediately. */
 export function hostsOf(region: Region): Host[] {
   const there = [...region.instances.values()].filter(({ target }) => target !== 'terminated');
   return there.map((instance) => ({
@@ -81,9 +81,9 @@ export function hostsOf(region: Region): Host[] {
   }));
 }
 
-/** A rule of a group as what it lets in; a group as source is its members' private addresses. */
+/** Converts a security group rule to lab entries. A source group expands to its members' private addresses. */
 export function entriesOf({ protocol, from, to, source }: Rule, members: readonly Instance[]): Entry[] {
-  // The lab tracks every connection, and lets in what routers say of it: such a rule must not open all of ICMP.
+  // The lab's connection tracking already admits related ICMP errors. This rule must not open all of ICMP.
   if (protocol === 'icmp' && from === '3') return [];
   const sources = source.startsWith('sg-')
     ? members.filter(({ groups }) => groups.includes(source)).map(({ privateIp }) => privateIp)

@@ -1,4 +1,4 @@
-/** Says to each who asks from which address it came, as pages on the internet do. `echo.ts ADDRESS PORT`. */
+/** Responds with the client's source address, like a public IP lookup service. Usage: `echo.ts ADDRESS PORT`. */
 import { createServer } from 'node:http';
 
 const [address = '', port = ''] = process.argv.slice(2);

@@ -1,6 +1,6 @@
 /**
- * The lab's cables: this machine (the operator) → the internet → a gateway for each private network → a port for each
- * host, all of them network namespaces.
+ * The lab's topology of network namespaces: this host (the operator) → the internet → a gateway for each private
+ * network → a port for each host.
  */
 import { HOST, left, make, named, type Namespace, remove, run, type Step, take } from './namespaces.ts';
 import { cutRules, gatewayRules, internetRules, portRules, UP } from './rules.ts';
@@ -9,14 +9,14 @@ import { type Network, OPERATOR, PUBLIC_BLOCK, resolverOf, STRANGER, type Wiring
 const CABLE = 'belt-lab';
 const INTERNET = 'internet';
 /**
- * Where a gateway looks for packets from outside. What goes from inside to a neighbour's public address has to leave by
- * the internet first, so that it comes back with the public source.
+ * A gateway's routing table for inbound packets. A packet to a neighbor's public address must pass through the internet
+ * first, so that it returns with the public source address.
  */
 const FROM_OUTSIDE = 77;
-/** The table for what a gateway says itself: that a packet is too large, to the public address that it came from. */
+/** The routing table for a gateway's own packets: ICMP "fragmentation needed" to the sender's public address. */
 const OWN_WORDS = 78;
 
-/** Addresses of the two ends of a cable, by what it joins. No router has both. */
+/** The addresses of both ends of a link, by link type. No router has both. */
 const ENDS = {
   internet: ['169.254.77.1', '169.254.77.2'],
   gateway: ['169.254.77.3', '169.254.77.4'],
@@ -34,7 +34,10 @@ interface Port {
   readonly isCut: boolean;
 }
 
-/** A cable between two routers: `name` above, `up0` below, which leads everywhere. `source`: of the lower one's packets. */
+/**
+ * Links two routers: `name` in the upper one, and `up0` with the default route in the lower one. `source` is the source
+ * address of the lower router's packets.
+ */
 function link(
   kind: keyof typeof ENDS,
   upper: Namespace,
@@ -64,26 +67,26 @@ function link(
   ];
 }
 
-/** What the machine that the lab runs on must let pass, and how the lab's hosts reach names and packages. */
+/** Forwarding and NAT rules on the real host, which let lab hosts reach DNS and package repositories. */
 const hostRules = (act: '-I' | '-D'): string[] => [
   `iptables ${act} FORWARD -i ${CABLE} -j ACCEPT`,
   `iptables ${act} FORWARD -o ${CABLE} -m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT`,
   `iptables -t nat ${act} POSTROUTING -s ${PUBLIC_BLOCK} ! -o ${CABLE} -j MASQUERADE`,
 ];
 
-/** The internet's way to public addresses of a network. */
+/** Routes a network's public addresses from the internet to its gateway. */
 const lead = (addresses: readonly string[], number: number): Step => ({
   in: named(INTERNET),
   ip: addresses.map((one) => `route replace ${one}/32 via ${ENDS.gateway[1]} dev n${number} onlink src ${STRANGER}`),
 });
 
-/** Networks and ports. One fabric at a time stands on a machine. */
+/** Networks and ports. A host can run only one fabric at a time. */
 export class Fabric {
   readonly #networks = new Map<string, Place>();
   readonly #ports = new Map<string, Port>();
   #number = 0;
 
-  /** Makes the internet. */
+  /** Creates the internet namespace. */
   async open(): Promise<void> {
     const internet = named(INTERNET);
     await take([
@@ -109,7 +112,7 @@ export class Fabric {
     await run(HOST, hostRules('-I').join('\n'));
   }
 
-  /** Makes a network behind a gateway. */
+  /** Creates a network behind a gateway. */
   async addNetwork(network: Network): Promise<void> {
     const number = (this.#number += 1);
     const name = `net-${number}`;
@@ -136,8 +139,8 @@ export class Fabric {
   }
 
   /**
-   * Puts a cable into a host's namespace and its port's rules in front of it. A host that was wired before is unplugged
-   * first, and with that goes all that its port remembers of connections.
+   * Connects a host's namespace through a port with its firewall rules. A connected host is unplugged first, which
+   * clears its port's connection tracking state.
    */
   async plug(wiring: Wiring, host: Namespace): Promise<void> {
     await this.unplug(wiring.name);
@@ -167,7 +170,7 @@ export class Fabric {
     ]);
   }
 
-  /** Takes the cable out, with the port and the ways to it. */
+  /** Disconnects a host, and removes its port and routes. */
   async unplug(name: string): Promise<void> {
     const port = this.#ports.get(name);
     if (port === undefined) return;
@@ -177,7 +180,7 @@ export class Fabric {
     await take([remove(`port-${port.number}`), { in: named(INTERNET), ip: outer, mayFail: true }]);
   }
 
-  /** New rules in front of a host; connections that stand go on, as clouds have it. */
+  /** Replaces a host's firewall rules. Established connections continue, as in real clouds. */
   async letIn(name: string, letIn: Wiring['letIn'], isCut = this.#port(name).isCut): Promise<void> {
     const port = this.#port(name);
     const wiring = { ...port.wiring, letIn };
@@ -185,18 +188,18 @@ export class Fabric {
     await take([{ in: named(`port-${port.number}`), rules: portRules(wiring, port.place.network, isCut) }]);
   }
 
-  /** Takes a host's cable out, or puts it back: nobody reaches it, the operator neither. */
+  /** Isolates or reconnects a host. Even the operator cannot reach an isolated host. */
   async cutHost(name: string, isCut: boolean): Promise<void> {
     await this.letIn(name, this.#port(name).wiring.letIn, isCut);
   }
 
-  /** Cuts these networks off from all others and heals the rest; the operator reaches every host meanwhile. */
+  /** Partitions these networks from all others and reconnects the rest. The operator still reaches every host. */
   async cut(networks: readonly string[]): Promise<void> {
     const numbers = networks.map((name) => this.#place(name).number);
     await take([{ in: named(INTERNET), rules: cutRules(numbers.map((number) => `n${number}`)) }]);
   }
 
-  /** Where the operator's packets come from now: a laptop that was carried elsewhere. Its former addresses stay its own. */
+  /** Changes the operator's source address, like a laptop on another network. Former addresses stay assigned. */
   async moveOperator(address: string): Promise<void> {
     await take([
       { in: HOST, ip: [`addr add ${address}/32 dev ${CABLE}`], mayFail: true },
@@ -226,7 +229,7 @@ export class Fabric {
   }
 }
 
-/** The host's own interfaces: `eth0`, and `eth1` for the private address where the public one is its own. */
+/** Creates the host's `eth0`, plus `eth1` for the private address if `eth0` carries the public one. */
 function interfaces(port: Namespace, host: Namespace, wiring: Wiring, network: Network): Step[] {
   const { privateIpv4, publicIpv4, publicOnInterface } = wiring;
   const [base = '', bits = ''] = network.block.split('/');
@@ -241,7 +244,7 @@ function interfaces(port: Namespace, host: Namespace, wiring: Wiring, network: N
     },
   ];
   return wanted.flatMap(({ address, bits: prefix, mtu, gateway }, at): Step[] => [
-    // After a restart of a machine its old cable may linger for a moment.
+    // The old interface may linger briefly after a machine restarts.
     { in: host, ip: [`link del eth${at}`], mayFail: true },
     {
       in: port,
@@ -250,7 +253,7 @@ function interfaces(port: Namespace, host: Namespace, wiring: Wiring, network: N
         `link set h${at} up`,
         `route add ${address}/32 dev h${at}`,
       ],
-      // The port answers for everybody, and at once: by default a proxy waits up to 0.8 s.
+      // The port answers all ARP requests immediately. By default, proxy ARP waits up to 0.8 s.
       settings: { [`ipv4/conf/h${at}/proxy_arp`]: 1, [`ipv4/neigh/h${at}/proxy_delay`]: 0 },
     },
     {
@@ -265,7 +268,7 @@ function interfaces(port: Namespace, host: Namespace, wiring: Wiring, network: N
   ]);
 }
 
-/** Removes whatever a lab has left on this machine: namespaces, cables, routes and rules. Safe to repeat. */
+/** Removes a lab's leftover namespaces, links, routes and rules from this host. Idempotent. */
 export async function clearFabric(): Promise<void> {
   await take([remove(...left()), { in: HOST, ip: [`link del ${CABLE}`], mayFail: true }]);
   await run(

@@ -1,15 +1,15 @@
-/** What is expected of packets, held against what becomes of them in the lab. */
+/** Compares expected packet flows with the actual results in the lab. */
 import type { Namespace } from './namespaces.ts';
 import { probe, type Reached, type Target } from './probe.ts';
 
 export interface Expectation extends Target {
-  /** Who sends, and to whom, for people. */
+  /** Display names of the sender and the receiver. */
   readonly from: string;
   readonly to: string;
   readonly passes: boolean;
 }
 
-/** Tries every flow, each sender's at once. Returns those that fared otherwise than expected, one sentence each. */
+/** Probes every flow, concurrently for each sender. Returns one message per unexpected result. */
 export async function deviations(
   expected: readonly Expectation[],
   namespaceOf: (sender: string) => Namespace,
@@ -19,7 +19,7 @@ export async function deviations(
     bySender.map(async ([sender, flows]) => {
       const where = namespaceOf(sender);
       const reached = await probe(where, flows);
-      // On a busy machine an answer may come late; what is dropped stays silent however often it is asked.
+      // Retry, because a reply can be late on a busy host. A dropped flow gets no reply on a retry either.
       const late = flows.flatMap(({ passes }, at) => (passes && reached[at] === 'silent' ? [at] : []));
       if (late.length > 0) {
         const again = await probe(

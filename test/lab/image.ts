@@ -1,7 +1,7 @@
 /**
- * The image of the lab's machines: that of the docker driver with what a prepared cloud image has, so that a scenario
- * does not wait for packages: Docker Engine (BELT_LAB_ENGINE: 20.10, 26.1 or 28.5), WireGuard's tools, and the image of
- * a small web server. Kept by the hash of what it is made of.
+ * The lab's machine image. It extends the docker driver's image so that scenarios do not wait for packages, with Docker
+ * Engine (BELT_LAB_ENGINE: 20.10, 26.1 or 28.5), the WireGuard tools and a small web server image. It is cached by the
+ * hash of its inputs.
  */
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -15,7 +15,7 @@ import { UNSTABLE } from '../e2e/next-packages.ts';
 
 const BOOT = readFileSync(new URL('lab-boot', import.meta.url), 'utf8');
 const PACKAGES = 'iptables ca-certificates wireguard-tools wireguard-go nftables curl busybox-static rsync';
-/** The static busybox of Debian 12 dies when it looks a name up. */
+/** Debian 12's static busybox crashes on DNS lookups. */
 const NEWER_BUSYBOX = `cat >/etc/apt/sources.list.d/next.sources <<'END'
 Types: deb
 URIs: http://deb.debian.org/debian
@@ -32,7 +32,7 @@ Package: busybox-static
 Pin: release n=trixie
 Pin-Priority: 900
 END`;
-/** Engines that machines can have: Debian's release, its packages, and what is done before they are installed. */
+/** Available engines: the Debian release, its packages, and a command to run before installing them. */
 const ENGINES = {
   '20.10': { image: 'debian-12', packages: 'docker.io', before: NEWER_BUSYBOX },
   '26.1': { image: 'debian-13', packages: 'docker.io docker-cli', before: 'true' },
@@ -41,7 +41,7 @@ const ENGINES = {
 const version = (process.env['BELT_LAB_ENGINE'] ?? '26.1') as keyof typeof ENGINES;
 const ENGINE = ENGINES[version];
 const WEB_ARCHIVE = '/usr/share/lab-web.tar';
-/** The engine has the image of the web server from the first boot on. */
+/** Imports the web server image on first boot. */
 const WEB_UNIT = `[Unit]
 After=docker.service
 Requires=docker.service
@@ -52,19 +52,19 @@ ExecStart=/usr/bin/docker import ${WEB_ARCHIVE} web
 ExecStart=/usr/bin/touch /etc/lab-web
 [Install]
 WantedBy=multi-user.target`;
-/** What a cloud's own image has: a first boot. */
+/** Builds a stock cloud image, which adds only the first-boot script. */
 const PLAIN = `set -e
 printf '%s' "$BOOT" >/usr/local/sbin/lab-boot && chmod 755 /usr/local/sbin/lab-boot
 rm -f /etc/ssh/ssh_host_*`;
 
-/** Lines of shell that put the web server into the folder `$web`. They need a busybox without libraries. */
+/** Shell commands that copy the web server into the folder `$web`. They require a static busybox. */
 const WEB_FILES = `web=$(mktemp -d)
 mkdir "$web/bin" "$web/www"
 cp /bin/busybox "$web/bin/"
 for one in $(busybox --list); do ln -s busybox "$web/bin/$one" 2>/dev/null || true; done
 head -c 300000 /dev/zero >"$web/www/big"`;
 
-/** What somebody has prepared, so that nothing is waited for. */
+/** Builds an image with all packages preinstalled. */
 const PREPARED = `set -e
 export DEBIAN_FRONTEND=noninteractive
 printf '#!/bin/sh\\nexit 101\\n' >/usr/sbin/policy-rc.d && chmod +x /usr/sbin/policy-rc.d
@@ -79,20 +79,20 @@ printf '%s' "$WEB_UNIT" >/etc/systemd/system/lab-web.service
 systemctl enable lab-web
 printf '%s' "$BOOT" >/usr/local/sbin/lab-boot && chmod 755 /usr/local/sbin/lab-boot`;
 
-/** The web server's files as a tar, out of the prepared image, which is made first where it is not there. */
+/** Returns the web server's files from the prepared image as a tar archive. Builds the image if it is missing. */
 export async function webArchive(docker: Docker, options: DockerOptions, signal: AbortSignal): Promise<Buffer> {
   const container = await docker.createContainer({ Image: await labImage(docker, options, false, signal) });
   try {
     const parts: Buffer[] = [];
     for await (const part of await container.getArchive({ path: WEB_ARCHIVE })) parts.push(part as Buffer);
-    // The engine hands a file out as a tar of one.
+    // The engine wraps the file in another tar archive.
     return execFileSync('tar', ['-xO'], { input: Buffer.concat(parts), maxBuffer: 64 * 1024 * 1024 });
   } finally {
     await container.remove({ force: true, v: true });
   }
 }
 
-/** The image's tag; made first where it is not there (a minute; two where the driver's own image is missing too). */
+/** Returns the image's tag. A missing image takes a minute to build, or two without the driver's base image. */
 export async function labImage(
   docker: Docker,
   options: DockerOptions,

@@ -1,6 +1,6 @@
 /**
- * Clouds in a box: machines that boot, in private networks whose packets fare as they would in their cloud. What shall
- * stand is read again and again from a cloud's own books (a fake's state), and the lab follows it.
+ * Simulated clouds: bootable machines in private networks that treat packets as the real cloud would. The lab polls
+ * each fake cloud's state and reconciles itself with it.
  */
 import { isDeepStrictEqual } from 'node:util';
 
@@ -15,30 +15,30 @@ import { clearMachines, type FirstBoot, Machines } from './machines.ts';
 import type { Namespace } from './namespaces.ts';
 import type { Network, Wiring } from './world.ts';
 
-/** A machine as its cloud has it. */
+/** A machine as its cloud describes it. */
 export interface Host extends Wiring {
   readonly hostname: string;
   readonly isOn: boolean;
   readonly boot: FirstBoot;
 }
 
-/** What a cloud's books say should be there now. */
+/** A cloud's current state, which is the lab's desired state. */
 export interface Cloud {
   networks(): readonly Network[];
   hosts(): readonly Host[];
 }
 
-/** What boots the machines: containers, or (`bare.ts`) nothing but their namespaces. */
+/** The backend that runs machines: containers, or only network namespaces (`bare.ts`). */
 export interface Hosting {
-  /** Makes and starts a machine that has no cable yet. Returns its network namespace. */
+  /** Creates and starts a machine without a network link. Returns its network namespace. */
   make(machine: string, hostname: string, boot: FirstBoot): Promise<Namespace>;
-  /** Starts a machine that is off. Returns its namespace, a new one. */
+  /** Starts a stopped machine. Returns its new namespace. */
   start(machine: string): Promise<Namespace>;
   stop(machine: string, isClean: boolean): Promise<void>;
   remove(machine: string): Promise<void>;
 }
 
-/** How often the books are read, milliseconds. */
+/** Polling interval for the clouds' state, in ms. */
 const PACE_MS = 100;
 
 export class Lab {
@@ -50,14 +50,17 @@ export class Lab {
   readonly #work = new Map<string, Promise<void>>();
   #timer: NodeJS.Timeout | undefined;
   #looking: Promise<void> = Promise.resolve();
-  /** What went wrong while the lab followed its clouds. */
+  /** Errors that occurred during reconciliation. */
   readonly failures: Error[] = [];
 
   private constructor(machines: Hosting) {
     this.#machines = machines;
   }
 
-  /** An empty lab; what an earlier one has left is removed first. Throws where one stands. `machines`: containers with Docker Engine unless told otherwise; `plain`: as clouds' own images have them. */
+  /**
+   * Opens an empty lab after removing the leftovers of an earlier one. Throws if another lab is running. `machines`
+   * defaults to containers with Docker Engine; `plain` selects stock cloud images.
+   */
   static async open(machines?: Hosting | 'plain'): Promise<Lab> {
     claim();
     await clearLab();
@@ -68,7 +71,7 @@ export class Lab {
     return lab;
   }
 
-  /** Names of the networks that stand. */
+  /** Names of the existing networks. */
   get networks(): readonly string[] {
     return [...this.#networks];
   }
@@ -118,7 +121,7 @@ export class Lab {
     await this.fabric.unplug(name);
   }
 
-  /** Brings one machine to where its cloud has it. What fails is not tried again until the books change. */
+  /** Reconciles one machine with its cloud's state. A failure is not retried until that state changes. */
   async #bring(host: Host): Promise<void> {
     const before = this.#standing.get(host.name);
     this.#standing.set(host.name, { host, namespace: before?.namespace ?? null });
@@ -142,24 +145,24 @@ export class Lab {
     return this.fabric.plug(host, before.namespace ?? '');
   }
 
-  /** Ends when the lab is as its clouds say. */
+  /** Resolves when the lab matches its clouds' state. */
   async settled(): Promise<void> {
     await this.#looking;
     await this.#look();
     while (this.#work.size > 0) await Promise.all(this.#work.values());
   }
 
-  /** Cuts networks off from all others; the operator reaches their machines. None: everything is healed. */
+  /** Partitions networks from all others, but not from the operator. Without arguments, heals all partitions. */
   async cut(...networks: readonly string[]): Promise<void> {
     await this.fabric.cut(networks);
   }
 
-  /** Takes a machine's cable out, or puts it back: nobody reaches it, and it nobody. */
+  /** Disconnects a machine in both directions, or reconnects it. */
   async unplug(name: string, isOut = true): Promise<void> {
     await this.fabric.cutHost(name, isOut);
   }
 
-  /** Cuts a machine's power, and gives it back: its cloud sees nothing of it. */
+  /** Powers a machine off while `act` runs, without changing its cloud's state. */
   async loseFor(name: string, act: () => Promise<void>): Promise<void> {
     const standing = this.#standing.get(name);
     if (standing === undefined) throw new Error(`the lab has no machine ${name}`);
@@ -171,14 +174,14 @@ export class Lab {
     await this.fabric.plug(standing.host, namespace);
   }
 
-  /** The private network that a machine stands in. */
+  /** Returns a machine's private network. */
   networkOf(name: string): string {
     const host = this.#standing.get(name)?.host;
     if (host === undefined) throw new Error(`the lab has no machine ${name}`);
     return host.network;
   }
 
-  /** Where a machine's packets come from, for probes. `name`: the cloud's, or where its SSH server listens. */
+  /** Returns a machine's namespace for probes. `name` is its name in the cloud or its SSH address. */
   namespaceOf(name: string): Namespace {
     const at = [...this.#standing.values()].find(({ host }) => `${host.publicIpv4}:22` === name);
     const namespace = (this.#standing.get(name) ?? at)?.namespace;
@@ -186,7 +189,7 @@ export class Lab {
     return namespace;
   }
 
-  /** Removes everything; rejects with the first of the lab's own failures. */
+  /** Removes everything. Rejects with the first reconciliation error, if any. */
   async close(): Promise<void> {
     clearTimeout(this.#timer);
     await this.#looking;
@@ -204,11 +207,11 @@ async function containers(isPlain: boolean): Promise<Machines> {
   return new Machines(docker, image, await hostFacts(docker));
 }
 
-/** Makes the image with engine and web server where it is not there. */
+/** Builds the image with the engine and the web server if it is missing. */
 export const prepareImage = (): Promise<string> =>
   labImage(connect(OPTIONS), OPTIONS, false, AbortSignal.timeout(600_000));
 
-/** Removes whatever any lab has left on this machine. Safe to repeat. */
+/** Removes the leftovers of any lab from this host. Idempotent. */
 export async function clearLab(docker: Docker = connect(OPTIONS)): Promise<void> {
   await clearMachines(docker);
   await clearFabric();

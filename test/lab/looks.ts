@@ -1,11 +1,11 @@
-/** What is looked at in every scenario: nodes, the pages that they fetch, and paths between them. */
+/** Checks shared by all scenarios: node readiness, page fetches and network paths. */
 import { until } from '../e2e/stage.ts';
 import type { Stage } from './stage.ts';
 
-/** What every task shows on its page: its first half is a secret, the rest a config. */
+/** The text on every task's page. The first half comes from a secret, the rest from a config. */
 export const SECRET = 'hush';
 
-/** Each task's page and a file of many full packets, from a container in the overlay network. */
+/** Fetches each task's page and a file that needs many full-size packets, from a container on the overlay. */
 const FETCH = `sudo docker run --rm --network inside web sh -c 'for one in $(nslookup tasks.web | sed -n "s/^Address: *\\([0-9.]*\\)$/\\1/p"); do wget -T 9 -qO- http://$one/; wget -T 9 -qO- http://$one/big | wc -c; done'`;
 
 export async function isReady(stage: Stage, node: string): Promise<void> {
@@ -21,7 +21,7 @@ export async function fetched(stage: Stage, nodes: readonly string[], withinMs: 
   await until('every node fetches the page of every task', withinMs, async () => {
     const said = await stage.quietly(`exec --json ${nodes.join(' ')} -- ${quoted(FETCH)}`);
     const answers = JSON.parse(said.stdout) as { name: string; stdout: string; stderr: string }[];
-    // A page for each node, the length of the large file, and the end of the last line.
+    // Expect one page per node, the size of the large file, and an empty string after the last newline.
     const poor = answers.filter(({ stdout }) => {
       const lines = new Set(stdout.split('\n'));
       const told = [...lines].filter((line) => line.startsWith(`${SECRET} `));
@@ -33,7 +33,7 @@ export async function fetched(stage: Stage, nodes: readonly string[], withinMs: 
   stage.say(`every node fetches 300 kB from the task on every other over the overlay network`);
 }
 
-/** By which address each node's engine is reached, by name. */
+/** Maps each node's name to its engine's address. */
 export async function nodeAddresses(stage: Stage): Promise<Map<string, string>> {
   const { stdout } = await stage.quietly('swarm nodes --json');
   const rows = JSON.parse(stdout) as { name: string; nodeAddress: string }[];
@@ -47,7 +47,7 @@ interface Closed {
   readonly closedBy: string | null;
 }
 
-/** The closed paths that `belt network --check` names, each as `node1 4789/udp cloud rule`. */
+/** Returns the closed paths that `belt network --check` reports, such as `node1 4789/udp cloud rule`. */
 export async function closedPaths(stage: Stage): Promise<string[]> {
   await stage.tried('network --check');
   const said = await stage.quietly('network --check --json');
@@ -62,5 +62,5 @@ export async function checkPaths(stage: Stage): Promise<void> {
   if (closed.length > 0) throw new Error(`belt network --check names closed paths: ${closed.join(', ')}`);
 }
 
-/** For a shell, as one word. */
+/** Quotes text as one shell word. */
 export const quoted = (line: string): string => `'${line.replaceAll("'", "'\\''")}'`;

@@ -1,4 +1,4 @@
-/** The lab's machines: containers as the docker driver makes them, without a network of Docker's. */
+/** The lab's machines: the docker driver's containers, without a Docker network. */
 import type Docker from 'dockerode';
 
 import { hasStatus } from '../../drivers/docker/engine-errors.ts';
@@ -7,12 +7,12 @@ import type { Hosting } from './lab.ts';
 import { type Namespace, ofProcess } from './namespaces.ts';
 import { nameservers } from './rules.ts';
 
-/** What a cloud's first boot is told. */
+/** The settings that a cloud passes to a machine's first boot. */
 export interface FirstBoot {
   readonly user: string;
   /** Public keys that may log in. */
   readonly logins: readonly string[];
-  /** The private host key that user data carries; null: the machine makes its own. */
+  /** The private host key from user data, or null if the machine generates one. */
   readonly hostKey: string | null;
 }
 
@@ -34,7 +34,7 @@ export class Machines implements Hosting {
     this.#facts = facts;
   }
 
-  /** Makes and starts a machine that has no cable yet. Returns its network namespace. */
+  /** Creates and starts a machine without a network link. Returns its network namespace. */
   async make(machine: string, hostname: string, { user, logins, hostKey }: FirstBoot): Promise<Namespace> {
     const order = {
       cluster: 'lab',
@@ -61,7 +61,7 @@ export class Machines implements Hosting {
       Cmd: ['/usr/local/sbin/lab-boot'],
       Env: ['container=docker', `LOGIN=${user}`, `LOGINS=${logins.join('\n')}`, `HOST_KEY=${hostKey ?? ''}`],
       Labels: { [MARK]: machine },
-      // The cloud's name server knows its machines by name; that of the lab knows the internet only.
+      // A cloud's DNS resolves its machines' host names, but the lab's DNS resolves only internet names.
       HostConfig: {
         ...spec.HostConfig,
         NetworkMode: 'none',
@@ -77,14 +77,14 @@ export class Machines implements Hosting {
     return ofProcess((await container.inspect()).State.Pid);
   }
 
-  /** Starts a machine that is off. Returns its namespace, a new one. */
+  /** Starts a stopped machine. Returns its new namespace. */
   async start(machine: string): Promise<Namespace> {
     const container = this.#docker.getContainer(name(machine));
     await container.start();
     return this.#namespace(container);
   }
 
-  /** Ends a machine: in order, or by a power cut. */
+  /** Stops a machine gracefully or by cutting its power. */
   async stop(machine: string, isClean: boolean): Promise<void> {
     const container = this.#docker.getContainer(name(machine));
     if (isClean) await container.stop({ t: STOP_SECONDS });

@@ -1,6 +1,7 @@
 /**
- * `npm run test:lab -- SCENARIO` plays a scenario in a cloud in a box; with `--keep` it stays where the play fails. `up SCENARIO` puts the cloud up and leaves it to a
- * person, until Ctrl-C or `down` from another terminal; `down` removes whatever any lab has left; `ls` names the scenarios.
+ * `npm run test:lab -- SCENARIO` runs a scenario in a simulated cloud; `--keep` keeps the lab after a failure.
+ * `up SCENARIO` starts the cloud for manual use, until Ctrl-C or `down` in another terminal. `down` removes the
+ * leftovers of any lab. `ls` lists the scenarios.
  */
 import { writeFileSync } from 'node:fs';
 
@@ -22,7 +23,7 @@ function scenarioNamed(name: string | undefined): Scenario {
   process.exit(2);
 }
 
-/** Tells how to work in the folder, and waits for a signal. */
+/** Prints instructions for manual use, and waits for a signal. */
 async function handOver(stage: Stage): Promise<void> {
   const lines = Object.entries(stage.env).map(([key, value]) => `export ${key}='${value}'`);
   writeFileSync(`${stage.folder}/env`, `${lines.join('\n')}\n`);
@@ -38,7 +39,7 @@ async function run(scenario: Scenario, act: (stage: Stage) => Promise<void>): Pr
   console.log(`done in ${((performance.now() - began) / 1000).toFixed(0)} s, nothing left behind`);
 }
 
-/** Where the play fails and `keep` was said, the cloud is left to a person as it is. */
+/** Runs the scenario. With `keep`, a failure leaves the cloud running for inspection. */
 async function playOrKeep(stage: Stage, scenario: Scenario, keep: boolean): Promise<void> {
   try {
     await play(stage, scenario);

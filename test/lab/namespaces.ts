@@ -1,4 +1,4 @@
-/** Steps in network namespaces of the lab's own, each named with its prefix so that whatever is left can be found. */
+/** Runs commands in the lab's network namespaces. Their names share a prefix so that leftovers can be found. */
 import { spawn } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -7,7 +7,7 @@ const PREFIX = 'beltlab-';
 const FOLDER = '/run/netns';
 const PATH = `${process.env['PATH'] ?? ''}:/usr/sbin:/sbin`;
 
-/** A namespace by the path of its file. */
+/** The path of a namespace file. */
 export type Namespace = string;
 
 /** The namespace of the machine that the lab runs on. */
@@ -16,16 +16,16 @@ export const HOST: Namespace = '/proc/self/ns/net';
 export const named = (name: string): Namespace => `${FOLDER}/${PREFIX}${name}`;
 export const ofProcess = (pid: number): Namespace => `/proc/${pid}/ns/net`;
 
-/** What is done in one namespace, in this order. */
+/** Changes to one namespace, applied in the order of the fields. */
 export interface Step {
   readonly in: Namespace;
-  /** Lines of ip(8). */
+  /** ip(8) batch commands. */
   readonly ip?: readonly string[];
   /** Values below /proc/sys/net. */
   readonly settings?: Readonly<Record<string, number | string>>;
-  /** Text for iptables-restore; tables that it does not name stay. */
+  /** Input for iptables-restore. Tables that it omits are unchanged. */
   readonly rules?: string;
-  /** A failure of `ip` lines is none: what they remove may be gone. */
+  /** Ignores failures of the `ip` commands, whose targets may already be deleted. */
   readonly mayFail?: true;
 }
 
@@ -42,12 +42,12 @@ function linesOf({ in: where, ip = [], settings = {}, rules, mayFail }: Step): s
   ];
 }
 
-/** Does the steps in one go; rejects with the last words of the one that failed. */
+/** Runs the steps as one script. Rejects with the stderr of the failed step. */
 export async function take(steps: readonly Step[]): Promise<void> {
   if (steps.length > 0) await run(HOST, steps.flatMap(linesOf).join('\n'));
 }
 
-/** Runs a shell script in a namespace; rejects with its last words. Returns what it printed. */
+/** Runs a shell script in a namespace. Returns its stdout, or rejects with its stderr. */
 export async function run(where: Namespace, script: string): Promise<string> {
   const shell = ['/bin/sh', '-e'];
   const [command = '', ...args] = where === HOST ? shell : ['nsenter', `--net=${where}`, '--', ...shell];
@@ -64,7 +64,7 @@ export async function run(where: Namespace, script: string): Promise<string> {
   throw new Error(`a script of the lab ended with ${code} in ${where}: ${complained.trim()}\n${script.slice(0, 2000)}`);
 }
 
-/** Starts one of the lab's servers in a namespace; resolves when it listens. Ends with the returned function. */
+/** Starts a lab server in a namespace and waits until it listens. Returns a function that stops it. */
 export async function serve(where: Namespace, program: string, address: string, port: number): Promise<() => void> {
   const file = fileURLToPath(new URL(program, import.meta.url));
   const args = [`--net=${where}`, '--', process.execPath, file, address, String(port)];
@@ -74,7 +74,7 @@ export async function serve(where: Namespace, program: string, address: string, 
   return () => void child.kill();
 }
 
-/** A new namespace that routes IPv4 and speaks no IPv6. */
+/** Creates a namespace with IPv4 forwarding and without IPv6. */
 export function make(name: string): Step[] {
   return [
     { in: HOST, ip: [`netns add ${PREFIX}${name}`] },
@@ -94,7 +94,7 @@ export function make(name: string): Step[] {
   ];
 }
 
-/** Removes namespaces with their cables; one that is not there is no error. */
+/** Removes namespaces and their links. Ignores missing namespaces. */
 export function remove(...names: readonly string[]): Step {
   return { in: HOST, ip: names.map((name) => `netns del ${PREFIX}${name}`), mayFail: true };
 }

@@ -1,4 +1,4 @@
-/** Acts about a swarm over a mesh whose machines are destroyed: one line brings it back from its backup. */
+/** Scenario steps that destroy the machines of a mesh swarm and restore it from a backup with one command. */
 import { inspect, isDeepStrictEqual } from 'node:util';
 
 import { until } from '../e2e/stage.ts';
@@ -8,14 +8,14 @@ import type { Stage } from './stage.ts';
 
 const OWN_TASKS = 'sudo docker ps --no-trunc -q --filter label=com.docker.swarm.service.name=web';
 
-/** The service's containers by their nodes. */
+/** Lists the service's containers with their nodes. */
 async function containers(stage: Stage, nodes: readonly string[]): Promise<string[]> {
   const { stdout } = await stage.quietly(`exec --json ${nodes.join(' ')} -- ${quoted(OWN_TASKS)}`);
   const answers = JSON.parse(stdout) as { name: string; stdout: string }[];
   return answers.flatMap(({ name, stdout: id }) => (id === '' ? [] : [`${name} ${id.trim()}`])).sort();
 }
 
-/** Restores; says how long each step took, and how long it was until the service ran on every node. */
+/** Runs the restore. Prints the duration of each step and the time until the service runs on every node. */
 async function restored(stage: Stage, line: string, nodes: readonly string[]): Promise<void> {
   const began = Date.now();
   const since = (): number => (Date.now() - began) / 1000;
@@ -28,7 +28,7 @@ async function restored(stage: Stage, line: string, nodes: readonly string[]): P
   await until('the service runs on every node', 240_000, async () => {
     const { stdout } = await stage.quietly(count);
     if (stdout.trim() === `${nodes.length}/${nodes.length}`) return true;
-    // Asked without a pause it would take from two processors what fifteen engines need.
+    // Polling without a pause would starve fifteen engines on two CPUs.
     await new Promise((resolve) => setTimeout(resolve, 1000));
     return false;
   });
@@ -42,7 +42,7 @@ async function sameAddresses(stage: Stage, before: ReadonlyMap<string, string>):
     throw new Error(`nodes were at ${inspect(before)} and are at ${inspect(after)}`);
 }
 
-/** All managers are destroyed: the workers' containers run on while others take their places. */
+/** Destroys all managers. The workers' containers must keep running during the restore. */
 export async function loseManagers(stage: Stage): Promise<void> {
   const [nodes, before] = [await stage.nodes(), await nodeAddresses(stage)];
   const [managers, workers] = ['mg', 'node'].map((kind) => nodes.filter((name) => name.startsWith(kind)));
@@ -58,7 +58,7 @@ export async function loseManagers(stage: Stage): Promise<void> {
   await fetched(stage, nodes, 240_000);
 }
 
-/** Every machine is destroyed: all of it is back under the same node addresses, the secret too. */
+/** Destroys every machine. The restore must preserve the node addresses and the secret. */
 export async function loseEverything(stage: Stage): Promise<void> {
   const [nodes, before] = [await stage.nodes(), await nodeAddresses(stage)];
   await stage.belt('swarm backup');
@@ -69,7 +69,7 @@ export async function loseEverything(stage: Stage): Promise<void> {
   await fetched(stage, nodes, 240_000);
 }
 
-/** And so is the operator's computer: another user has a backup, its key and the cloud's credentials. */
+/** Also loses the operator's computer. Another user restores with a backup, its key and cloud credentials. */
 export async function loseFolder(stage: Stage): Promise<void> {
   const [nodes, before] = [await stage.nodes(), await nodeAddresses(stage)];
   await stage.belt('swarm backup b.age');

@@ -1,4 +1,4 @@
-/** Acts about the mesh: who gets through it, and a swarm that goes over to it while it lives. */
+/** Scenario steps for the mesh: access control, and migration of a running swarm. */
 import { inspect, isDeepStrictEqual } from 'node:util';
 import { until } from '../e2e/stage.ts';
 import { askAllTheTime } from './client.ts';
@@ -15,14 +15,14 @@ interface Standing {
   readonly privateIpv4: string;
 }
 
-/** A node that was removed has its end of the mesh again, without belt: from an own host belt is gone. */
+/** Restores a removed node's mesh interface without belt, which is uninstalled from a user's own host. */
 const GO_ON = `cd /root/kept && read -r address <address
 [ -e /sys/class/net/belt0 ] || wireguard-go belt0
 wg setconf belt0 belt0.conf && ip link set dev belt0 up && ip address replace $address dev belt0`;
 
 /**
- * Docker's ports are for members over the mesh alone, nothing else of a machine is reached over it, and one that was
- * removed and goes on with its keys reaches nobody. Who attacks is `node1`; another stands in its private network.
+ * Checks that only members reach Docker's ports, and only over the mesh; that the mesh exposes no other port; and that
+ * a removed node cannot use its old keys. The attacker is `node1`, which shares its private network with another node.
  */
 export async function attack(stage: Stage): Promise<void> {
   const machines = JSON.parse((await stage.quietly('ls --json')).stdout) as Standing[];
@@ -54,7 +54,7 @@ export async function attack(stage: Stage): Promise<void> {
   await fetched(stage, nodes, 120_000);
 }
 
-/** What a mesh of 1420 bytes carries whole: Docker's own networks on every node, and ingress. */
+/** Checks that the MTU of ingress and of each node's gateway bridge fits the mesh MTU of 1420 bytes. */
 export async function packetSizes(stage: Stage): Promise<void> {
   const nodes = await stage.nodes();
   const said = await stage.quietly(`exec --json ${nodes.join(' ')} -- cat /sys/class/net/{belt0,docker_gwbridge}/mtu`);
@@ -65,14 +65,14 @@ export async function packetSizes(stage: Stage): Promise<void> {
   );
 }
 
-/** The manager that leads Docker's. */
+/** Returns the name of Docker's Swarm leader. */
 async function leaderOf(stage: Stage): Promise<string> {
   const ids = await stage.quietly('docker node ls --format \'{{if eq .ManagerStatus "Leader"}}{{.ID}}{{end}}\'');
   const rows = JSON.parse((await stage.quietly('swarm nodes --json')).stdout) as { name: string; dockerId: string }[];
   return rows.find(({ dockerId }) => dockerId === ids.stdout.trim())?.name ?? '';
 }
 
-/** The region of `mg2` is cut off: the others go on, and it is back when it is healed. */
+/** Partitions the region of `mg2`. The other regions keep working, and `mg2` recovers afterwards. */
 export async function cutRegion(stage: Stage): Promise<void> {
   const nodes = await stage.nodes();
   const { id } = await standingOf(stage, 'mg2');
@@ -84,7 +84,7 @@ export async function cutRegion(stage: Stage): Promise<void> {
   await fetched(stage, nodes, 240_000);
 }
 
-/** The machine that leads Docker's managers loses its power: another leads, and it comes back as what it was. */
+/** Powers off Docker's leader. Another manager takes over, and the former leader rejoins. */
 export async function killLeader(stage: Stage): Promise<void> {
   const nodes = await stage.nodes();
   const leader = await leaderOf(stage);
@@ -111,10 +111,10 @@ async function standingOf(stage: Stage, name: string): Promise<Standing> {
   return found;
 }
 
-/** What the cloud calls a machine, by belt's id of it. */
+/** Converts belt's machine ID to the cloud's. */
 const hostIn = (id: string): string => id.split('/').at(-1) ?? '';
 
-/** A manager's machine is destroyed: another of its name has its node address, and no node is told of another. */
+/** Destroys a manager. A replacement with the same name must get the same node address. */
 export async function replaceManager(stage: Stage): Promise<void> {
   const nodes = await stage.nodes();
   const before = (await nodeAddresses(stage)).get('mg2');
@@ -129,13 +129,13 @@ export async function replaceManager(stage: Stage): Promise<void> {
   await fetched(stage, nodes, 240_000);
 }
 
-/** Two of three managers are destroyed: the swarm goes on from the last with new ones at their node addresses. */
+/** Destroys two of three managers, and rebuilds the swarm from the survivor with the same node addresses. */
 export async function rebuild(stage: Stage): Promise<void> {
   const [nodes, before] = [await stage.nodes(), await nodeAddresses(stage)];
   await stage.belt('rm mg0 mg1 --yes --force');
   await stage.lab.settled();
   await stage.belt('swarm rebuild --create --yes');
-  // The one that was destroyed was it.
+  // The active machine was destroyed.
   await stage.belt('active mg0');
   const after = await nodeAddresses(stage);
   if (!isDeepStrictEqual(after, before))
@@ -143,7 +143,7 @@ export async function rebuild(stage: Stage): Promise<void> {
   await fetched(stage, nodes, 240_000);
 }
 
-/** The engines go over to another network while somebody asks for the page of any of them all the time. */
+/** Migrates the engines to another network under continuous requests. */
 export async function goOver(stage: Stage, kind: 'mesh' | 'private'): Promise<void> {
   const machines = JSON.parse((await stage.quietly('ls --json')).stdout) as Standing[];
   const nodes = machines.map(({ name }) => name);
@@ -173,7 +173,7 @@ async function migrated(stage: Stage, kind: 'mesh' | 'private', nodes: readonly 
   await fetched(stage, nodes, 60_000);
 }
 
-/** The line is killed as soon as the first engine has gone over; it goes on with what the same line says again. */
+/** Kills the command as soon as the first engine has migrated, so that a rerun must resume. */
 async function killedInTheMiddle(stage: Stage, line: string, kind: 'mesh' | 'private'): Promise<void> {
   const isOver = `'${BELT}' exec node1 -- "sudo docker info --format {{.Swarm.NodeAddr}}" | grep -q ${kind === 'mesh' ? '^100' : '^172'}`;
   const said = await stage.shell(

@@ -1,7 +1,7 @@
 /**
- * What a cloud in a box has to show by belt's own command line with real engines: managers and two workers become a
- * swarm, a service answers over its overlay network, every planned path is open, and one that is closed is named with
- * who closes it.
+ * The steps common to all lab scenarios, run through the CLI with real engines. Managers and two workers form a swarm,
+ * a service responds over its overlay network, every planned path is open, and a closed path is reported with its
+ * cause.
  */
 import { until } from '../e2e/stage.ts';
 import { checkPaths, closedPaths, fetched, isReady, SECRET } from './looks.ts';
@@ -18,7 +18,7 @@ import { OPERATOR, STRANGER } from './world.ts';
 
 const WORKERS = ['node1', 'node2'];
 
-/** Plays it all; rejects where something is not as it should be. */
+/** Runs the scenario. Rejects if a check fails. */
 export async function play(stage: Stage, scenario: Scenario): Promise<void> {
   const { create, topology, workers = WORKERS, then = [], port, isPlain } = scenario;
   const managers = Array.from({ length: Number(topology.split('/')[0]) }, (_, at) => `mg${at}`);
@@ -32,7 +32,7 @@ export async function play(stage: Stage, scenario: Scenario): Promise<void> {
   for (const act of then) await ACTS[act](stage);
 }
 
-/** What a scenario may show besides. */
+/** Optional scenario steps. */
 const ACTS = {
   'move the laptop': moveLaptop,
   'come back': comeBack,
@@ -60,7 +60,7 @@ const ACTS = {
 } as const;
 export type Act = keyof typeof ACTS;
 
-/** Machines that were off have other public addresses, and are nodes as before. */
+/** A stopped machine starts with a new public address and rejoins the swarm. */
 async function comeBack(stage: Stage): Promise<void> {
   const before = await stage.belt('ip node1');
   await stage.belt('stop node1');
@@ -71,7 +71,7 @@ async function comeBack(stage: Stage): Promise<void> {
   await plainDocker(stage, 'node1', 'info --format {{.Swarm.LocalNodeState}}');
 }
 
-/** The same where the operator's own network lets nothing out but SSH: belt reaches the agents through it. */
+/** Like `comeBack`, but the operator's network blocks the agent port, so belt reaches the agents over SSH. */
 async function comeBackUnheard(stage: Stage): Promise<void> {
   const rule = `FORWARD -s ${OPERATOR} -p tcp --dport 2378 -j DROP`;
   await stage.belt('stop node2');
@@ -85,7 +85,7 @@ async function comeBackUnheard(stage: Stage): Promise<void> {
   await isReady(stage, 'node2');
 }
 
-/** Every machine is off at once and comes back with another public address: the swarm and its service are as before. */
+/** Stops all machines and starts them with new public addresses. The swarm and its service must recover. */
 async function allComeBack(stage: Stage): Promise<void> {
   const nodes = await stage.nodes();
   await stage.belt(`stop ${nodes.join(' ')} --force`);
@@ -95,7 +95,7 @@ async function allComeBack(stage: Stage): Promise<void> {
   await stage.belt('docker node ls');
 }
 
-/** The same at the cloud's own console: `belt network apply` is the one line that finds them again. */
+/** Like `allComeBack`, but from the cloud console. `belt network apply` alone must recover the swarm. */
 async function allComeBackUnseen(stage: Stage): Promise<void> {
   for (const to of ['stopped', 'running'] as const) {
     stage.setting.turn?.(to);
@@ -112,16 +112,16 @@ async function plainDocker(stage: Stage, machine = 'mg0', line = 'node ls'): Pro
   );
 }
 
-/** Docker's manager listens on one address, and its networks have addresses of the pool that the configuration names. */
+/** Checks that Docker's manager listens on one address, and that its networks use the configured pool. */
 async function chosenAddresses(stage: Stage): Promise<void> {
   const pool = await stage.belt("docker network inspect ingress --format '{{json .IPAM.Config}}'");
-  // Port 2377 as the kernel writes it, in the state of a listener.
+  // Matches port 2377 (hex 0949) in the LISTEN state (0A).
   const listener = await stage.belt(`exec mg0 -- "cat /proc/net/tcp /proc/net/tcp6 | grep ':0949 0*:0000 0A'"`);
   if (!pool.includes('10.210.0.0/26') || / 0+:0949/.test(listener))
     throw new Error('Docker has other addresses than were chosen');
 }
 
-/** A machine that has a route of its own to the swarm's addresses stays out of it until the route is gone. */
+/** A machine cannot join while one of its routes overlaps the swarm's address pool. */
 async function routeInTheWay(stage: Stage): Promise<void> {
   const route = (act: 'add' | 'del'): string => `exec node2 -- sudo ip route ${act} 10.210.0.32/27 dev eth0`;
   await stage.belt('swarm leave node2 --yes');
@@ -134,7 +134,7 @@ async function routeInTheWay(stage: Stage): Promise<void> {
   await fetched(stage, ['mg0', ...WORKERS], 120_000);
 }
 
-/** A service port is open on the node that has the label, follows it to another, and closes with it. */
+/** A service port opens and closes on each node as the label is added and removed. */
 async function portsByLabel(stage: Stage): Promise<void> {
   const open = async (): Promise<string> => {
     await stage.lab.settled();
@@ -152,11 +152,11 @@ async function portsByLabel(stage: Stage): Promise<void> {
   if (seen.join(' ') !== 'node1 node1,node2 node2 ') throw new Error(`open were ${seen.join(' ')}`);
 }
 
-/** How a machine gets the image of the web server: it comes with it, or from a registry on the internet. */
+/** The web server image is either preinstalled or pulled from a registry on the lab's internet. */
 const IMPORT = 'until sudo docker image inspect web >/dev/null 2>&1; do sleep 1; done';
 const PULL = `sudo docker pull -q ${STRANGER}/web && sudo docker tag ${STRANGER}/web web`;
 
-/** A service on every node, fetched from every node. */
+/** Runs a service on every node and fetches it from every node. */
 async function answer(stage: Stage, nodes: readonly string[], image: string): Promise<void> {
   await stage.belt(`exec ${nodes.join(' ')} -- '${image}'`);
   await stage.belt('active mg0');
@@ -173,11 +173,11 @@ async function answer(stage: Stage, nodes: readonly string[], image: string): Pr
   await fetched(stage, nodes, 240_000);
 }
 
-/** Where the operator's laptop is next, and the page on the internet that tells it so. */
+/** The operator's next address, and the port of the service that reports that address. */
 const ELSEWHERE = '198.51.100.252';
 const ECHO_PORT = 8080;
 
-/** The operator comes from another address: shut out, until two lines let it in and shut the old one out. */
+/** Changes the operator's address. Access fails until two commands allow the new address and revoke the old. */
 async function moveLaptop(stage: Stage): Promise<void> {
   const { lab } = stage;
   const end = await serve(named('internet'), 'echo.ts', STRANGER, ECHO_PORT);
@@ -199,13 +199,13 @@ async function moveLaptop(stage: Stage): Promise<void> {
   }
 }
 
-/** Closes a port on one machine, then a rule in the cloud's own books: both are named, and belt opens what is its own. */
+/** Blocks one port in a host firewall and one in the cloud. belt must report both and repair the cloud rule. */
 async function nameCloser(stage: Stage, nodes: readonly string[], only: Scenario['port']): Promise<void> {
   const { number, protocol } = only ?? { number: 7946, protocol: 'tcp' };
   const firewall = (act: '-I' | '-D'): string =>
     `exec node1 -- sudo iptables ${act} INPUT -p ${protocol} --dport ${number} -s 0.0.0.0/0 -j DROP`;
   await stage.belt(firewall('-I'));
-  // What the cloud drops never comes to the machine's own firewall: one port cannot be closed by both.
+  // Packets that the cloud drops never reach the host firewall, so testing both requires two ports.
   const hasTwo = stage.setting.closePort !== undefined && only === undefined;
   if (hasTwo) stage.setting.closePort?.(4789);
   await stage.lab.settled();

@@ -1,6 +1,6 @@
 /**
- * Tries connections from a namespace of the lab. Nothing needs to listen: a host that is reached refuses at once, and
- * what a firewall drops stays silent.
+ * Probes ports from a lab namespace. No listener is required: a reachable host refuses immediately, and a firewall drop
+ * causes a timeout.
  */
 import { createSocket } from 'node:dgram';
 import { connect } from 'node:net';
@@ -13,17 +13,17 @@ export interface Target {
   readonly address: string;
   readonly protocol: 'tcp' | 'udp';
   readonly port: number;
-  /** Bytes that a datagram carries; it is not split on the way unless its sender knows already that it must be. */
+  /** Datagram payload in bytes. It is fragmented only if the sender already knows a smaller path MTU. */
   readonly size?: number;
 }
 
-/** `open`: something took the connection. UDP that somebody takes looks like silence, so ports without a listener serve. */
+/** `open` means accepted. Accepted UDP is indistinguishable from a drop, so probe UDP ports without a listener. */
 export type Reached = 'open' | 'refused' | 'silent' | 'no route';
 
-/** How long silence is listened to, milliseconds; an answer inside the lab takes less than one. */
+/** Probe timeout in ms. A reply within the lab takes less than 1 ms. */
 const SILENCE_MS = 900;
 
-/** What becomes of each target, tried all at once from the namespace. */
+/** Probes all targets concurrently from the namespace. */
 export async function probe(from: Namespace, targets: readonly Target[]): Promise<Reached[]> {
   const script = `exec '${process.execPath}' '${fileURLToPath(import.meta.url)}' <<'END'\n${JSON.stringify(targets)}\nEND\n`;
   return JSON.parse(await run(from, script)) as Reached[];

@@ -1,4 +1,4 @@
-/** A web proxy as companies have them: CONNECT, and plain requests with a whole URL. `proxy.ts ADDRESS PORT`. */
+/** A corporate-style web proxy for CONNECT and absolute-URL requests. Usage: `proxy.ts ADDRESS PORT`. */
 import { createServer, request } from 'node:http';
 import { connect } from 'node:net';
 

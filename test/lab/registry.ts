@@ -1,4 +1,4 @@
-/** A registry that has the lab's web server as `web`, in the words in which Docker Engine asks one: `registry.ts ADDRESS PORT`. */
+/** A minimal Docker registry that serves the lab's web server image as `web`. Usage: `registry.ts ADDRESS PORT`. */
 import { createHash } from 'node:crypto';
 import { createServer } from 'node:http';
 import { gzipSync } from 'node:zlib';
@@ -11,7 +11,7 @@ const TYPE = 'application/vnd.docker';
 const digestOf = (bytes: Buffer): string => `sha256:${createHash('sha256').update(bytes).digest('hex')}`;
 const json = (value: unknown): Buffer => Buffer.from(JSON.stringify(value));
 
-// The busybox of the host may be another release: one of them breaks off where it fetches a page.
+// Avoid the host's busybox, which may be a release that crashes when it fetches a page.
 const layer = await webArchive(connect(OPTIONS), OPTIONS, AbortSignal.timeout(30_000));
 const packed = gzipSync(layer);
 const config = json({

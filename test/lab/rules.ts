@@ -1,12 +1,12 @@
-/** The lab's rules as iptables-restore reads them: of each host's port, of gateways, of the internet. Pure but for names. */
+/** Generates iptables-restore rules for host ports, gateways and the internet. Pure except for reading resolv.conf. */
 import { readFileSync } from 'node:fs';
 
 import { type Entry, type Network, OPERATOR, type Wiring } from './world.ts';
 
-/** The interface of a router that leads towards the internet, and on the internet towards this machine. */
+/** A router's uplink interface. In the internet namespace, it leads to the real host. */
 export const UP = 'up0';
 
-/** Blocks that no packet carries over the internet. */
+/** CIDR blocks that are not routable on the internet. */
 const PRIVATE_BLOCKS = ['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', '100.64.0.0/10', '169.254.0.0/16'];
 const KNOWN = '-m conntrack --ctstate ESTABLISHED,RELATED';
 
@@ -20,8 +20,8 @@ function entryRule({ verdict, protocol, ports, from }: Entry): string {
 }
 
 /**
- * In front of one host: its firewall with a connection memory of its own, the 1:1 translation of its public address, and
- * the check that it sends from its own addresses only. `isCut`: its cable is out.
+ * Returns the rules of a host's port: a firewall with its own connection tracking, 1:1 NAT for the public address, and
+ * a source address check. `isCut` drops all traffic.
  */
 export function portRules(wiring: Wiring, { block }: Pick<Network, 'block'>, isCut: boolean): string {
   const { privateIpv4, publicIpv4, publicOnInterface, letIn } = wiring;
@@ -37,8 +37,8 @@ export function portRules(wiring: Wiring, { block }: Pick<Network, 'block'>, isC
     ...letIn.map(entryRule),
   ]);
   if (publicIpv4 === null || publicOnInterface) return filter;
-  // Inside its network a host is known by its private address; what leaves by the gateway has the public one, also on
-  // the way to a neighbour's public address.
+  // A host uses its private address within its network. Packets that leave through the gateway get the public address,
+  // including those sent to a neighbor's public address.
   return `${filter}${table('nat', [
     `-A PREROUTING -i ${UP} -d ${publicIpv4} -j DNAT --to-destination ${privateIpv4}`,
     `-A POSTROUTING -o ${UP} ! -d ${block} -j SNAT --to-source ${publicIpv4}`,
@@ -46,8 +46,8 @@ export function portRules(wiring: Wiring, { block }: Pick<Network, 'block'>, isC
 }
 
 /**
- * Of a network's gateway: hosts without a public address share one, or stay inside. Every cloud answers for names there
- * too: such questions go on as `resolver`.
+ * Returns a gateway's rules. Hosts without a public address use the shared address, or have no egress. Every cloud
+ * still provides DNS, so queries are forwarded with the source address `resolver`.
  */
 export function gatewayRules({ block, sharedAddress }: Network, resolver: string): string {
   if (sharedAddress !== null)
@@ -65,15 +65,15 @@ export function gatewayRules({ block, sharedAddress }: Network, resolver: string
   ].join('');
 }
 
-/** Who answers for names on this machine, and so in the lab. */
+/** Returns this host's name servers, which the lab also uses. */
 export function nameservers(): string[] {
   const text = readFileSync('/etc/resolv.conf', 'utf8');
   return [...text.matchAll(/^nameserver\s+([\d.]+)\s*$/gm)].map(([, one]) => one ?? '');
 }
 
 /**
- * Of the internet. What may leave the lab are questions for names, and packages: no other packet of a test reaches
- * anybody else.
+ * Returns the internet's rules. Only DNS queries and package downloads may leave the lab, so that no other test traffic
+ * reaches third parties.
  */
 export function internetRules(): string {
   return table('filter', [
@@ -86,7 +86,7 @@ export function internetRules(): string {
   ]);
 }
 
-/** Of the internet too, in a table of their own: nothing passes between these gateways and any other. */
+/** Returns internet rules, in a separate table, that partition these gateways from all others. */
 export function cutRules(gateways: readonly string[]): string {
   return table(
     'mangle',

@@ -1,4 +1,4 @@
-/** The lab's scenarios: `npm run test:lab -- up NAME`. Each is a cloud and the configuration that leads belt there. */
+/** The lab's scenarios: `npm run test:lab -- up NAME`. Each is a cloud and belt's configuration for it. */
 import { FAKE_SUBSCRIPTION, FAKE_TENANT } from '../fakes/azure/service.ts';
 import { AzureCloud } from './azure.ts';
 import { DigitalOceanCloud } from './digitalocean.ts';
@@ -12,31 +12,34 @@ import { OPERATOR, PublicAddresses, STRANGER } from './world.ts';
 
 export interface Scenario {
   readonly about: string;
-  /** Puts the cloud into the lab. */
+  /** Adds the cloud to the lab. */
   readonly open: (lab: Lab) => Promise<Setting>;
-  /** Lines of belt that make the managers `mg0`… of the topology, and the workers. */
+  /** belt commands that create the topology's managers (`mg0`…) and the workers. */
   readonly create: readonly string[];
   readonly topology: string;
-  /** Left out: `node1` and `node2`. */
+  /** Defaults to `node1` and `node2`. */
   readonly workers?: readonly string[];
-  /** What is shown besides. */
+  /** Additional steps. */
   readonly then?: readonly Act[];
-  /** The one port between engines, which is closed for a while; left out: gossip's, and by the cloud overlay networks'; null: none is. */
+  /**
+   * The single port between engines to block temporarily, or null for none. By default, a host firewall blocks the
+   * gossip port and the cloud blocks the overlay port.
+   */
   readonly port?: { readonly number: number; readonly protocol: 'udp' } | null;
-  /** Machines come as the cloud's own image has them: without Docker Engine. */
+  /** Machines use a stock cloud image without Docker Engine. */
   readonly isPlain?: true;
 }
 
-/** Lines of belt, and of shell where they begin with `$ `. */
+/** Ranges for the `create` entries, which are belt commands, or shell commands if they begin with `$ `. */
 const FIVE = "'mg[0:2]' 'node[1:2]'";
 const THREE = "mg0 'node[1:2]'";
 const ZONES = 'eu-west-1/eu-west-1a,eu-west-1/eu-west-1b,eu-west-1/eu-west-1c';
 const AZURE_ZONES = 'westeurope/1,westeurope/2,westeurope/3';
 const REGIONS = ['eu-west-1', 'us-east-1', 'ap-southeast-1'];
 const PROXY = { address: '172.31.255.254', port: 3128, publicAddress: '198.51.100.9' };
-/** Of a NAT gateway. */
+/** The address of a NAT gateway. */
 const SHARED = '198.51.100.8';
-/** Every choice about Docker's addresses made by the user. */
+/** Sets all of Docker's address options explicitly. */
 const CHOSEN = `advertise_address: private
 listen_address: eth0
 data_path_address: 172.31.0.0/16
@@ -46,10 +49,10 @@ const ALLOWED = `allow_from: [${OPERATOR}]\n`;
 const COMMON = `network: private\n${ALLOWED}`;
 
 const UNKNOWN = '-o StrictHostKeyChecking=no -o UserKnownHostsFile=known';
-/** The owner of a host lets the cluster's key in. */
+/** Authorizes the cluster's SSH key on a host, using the owner's key. */
 const letIn = (host: string, more = ''): string =>
   `ssh-copy-id -f -i .belt/default/ssh_key.pub -o IdentityFile=owner -o ConnectionAttempts=60 ${UNKNOWN}${more} root@${host}.lab.example`;
-/** The way to the host behind the office's router, which no name leads to. */
+/** SSH options for the host behind the office router, which is not reachable by name. */
 const BEHIND = ` -o HostName=10.20.0.12 -o 'ProxyCommand=ssh -i owner ${UNKNOWN} -W %h:%p root@h1.lab.example'`;
 
 const BEHIND_NAT = [
@@ -209,7 +212,7 @@ export const SCENARIOS = {
     topology: '3/3',
     isPlain: true,
     async open(lab) {
-      // The registry takes the web server out of it.
+      // The registry extracts the web server from this image.
       await prepareImage();
       const setting = await openEc2(lab, { proxy: PROXY });
       await lab.settled();
@@ -328,7 +331,7 @@ async function openEc2(
   };
 }
 
-/** Brings a scenario up, runs `act` in it, and takes it down whatever happens. */
+/** Starts a scenario, runs `act` in it, and always tears it down. */
 export async function perform(scenario: Scenario, lab: Lab, act: (stage: Stage) => Promise<void>): Promise<void> {
   const setting = await scenario.open(lab);
   const stage = new Stage(lab, setting);

@@ -1,6 +1,6 @@
 /**
- * Hosts that somebody owns already, each with a name and behind the owner's own firewall: with a public address, or only
- * that of the office's router, which lets nobody in.
+ * Existing hosts with DNS names behind their owner's firewall. Each has a public address, or is behind the office
+ * router's NAT, which accepts no inbound connections.
  */
 import { generateSshKeyPair } from '../../src/ssh/key-pair.ts';
 import type { Cloud, Host } from './lab.ts';
@@ -9,7 +9,7 @@ import { type Entry, type Network, OPERATOR, PUBLIC_BLOCK, type PublicAddresses 
 const OFFICE = { name: 'office', block: '10.20.0.0/16', mtu: 1500, proxy: null } as const;
 const DOMAIN = 'lab.example';
 
-/** What docs/guides/networking.md asks of who makes the rules himself. */
+/** The rules that docs/guides/networking.md requires for a self-managed firewall. */
 const LET_IN: readonly Entry[] = [
   ...[22, 2376, 2378].map((port) => entry('tcp', port, OPERATOR)),
   ...[2377, 2378, 7946].map((port) => entry('tcp', port, PUBLIC_BLOCK)),
@@ -22,14 +22,14 @@ function entry(protocol: 'tcp' | 'udp', port: number, from: string): Entry {
 }
 
 export class Site implements Cloud {
-  /** The owner's own login. */
+  /** The owner's SSH key pair. */
   readonly owner = generateSshKeyPair('owner');
-  /** By which hosts without a public address go out; null where all have one. */
+  /** The NAT address for hosts without a public address, or null if there are none. */
   readonly sharedAddress: string | null;
   readonly #hosts: readonly Host[];
   #isOn = true;
 
-  /** `hidden`: how many of the `count` hosts, the last ones, have no public address. */
+  /** The last `hidden` of the `count` hosts have no public address. */
   constructor(addresses: PublicAddresses, count: number, hidden = 0) {
     this.sharedAddress = hidden === 0 ? null : addresses.take();
     this.#hosts = Array.from({ length: count }, (_, at): Host => {
@@ -56,12 +56,12 @@ export class Site implements Cloud {
     return this.#hosts.map((host) => ({ ...host, isOn: this.#isOn }));
   }
 
-  /** Switches all hosts off, or on again, by hand. */
+  /** Powers all hosts off or on, outside belt. */
   turn(isOn: boolean): void {
     this.#isOn = isOn;
   }
 
-  /** What the operator's computer knows of names, as `/etc/hosts` has it. */
+  /** The content of `/etc/hosts` on the operator's computer. */
   get names(): string {
     const lines = this.#hosts.map(
       ({ name, publicIpv4, privateIpv4 }) => `${publicIpv4 ?? privateIpv4} ${name}.${DOMAIN}`,

@@ -1,4 +1,4 @@
-/** A user's session in the lab: lines of shell in a folder of their own, with a cloud's configuration. */
+/** A user's session in the lab: runs shell commands in a dedicated folder with a cloud's configuration. */
 import { chownSync, copyFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -8,26 +8,26 @@ import { type Said, sh } from '../e2e/stage.ts';
 import type { Lab } from './lab.ts';
 
 export const BELT = process.env['BELT'] ?? fileURLToPath(new URL('../../bin/belt', import.meta.url));
-/** A line that takes longer hangs, milliseconds. */
+/** Command timeout in ms. */
 const LINE_MS = 400_000;
 /** Debian's user `nobody`. */
 const NOBODY = 65_534;
 
-/** What a scenario starts with: the configuration and the environment that lead belt to its clouds. */
+/** The configuration and environment that connect belt to a scenario's clouds. */
 export interface Setting {
   readonly config: string;
   readonly env: Readonly<Record<string, string>>;
-  /** Files beside the configuration. */
+  /** Additional files in the project folder. */
   readonly files?: Readonly<Record<string, string>>;
-  /** Takes the rules for a port out of the cloud's books, as somebody at its console may. */
+  /** Deletes the firewall rules for a port, as if from the cloud console. */
   readonly closePort?: (port: number) => void;
-  /** Stops, starts or ends all machines, or one, at the cloud's console, where belt does not see it. */
+  /** Stops, starts or terminates one or all machines from the cloud console, outside belt. */
   readonly turn?: (to: 'running' | 'stopped' | 'terminated', only?: string) => void;
   /** Destroys the machine of this name at the cloud's console. */
   readonly destroy?: (name: string) => void;
   /** From now on the cloud allows only what this output of `belt keep --policy` grants. */
   readonly enforce?: (policy: string) => void;
-  /** Ends the cloud's API. */
+  /** Stops the cloud's API server. */
   close(): Promise<void>;
 }
 
@@ -36,10 +36,10 @@ export class Stage {
   readonly setting: Setting;
   readonly folder: string;
   readonly env: Readonly<Record<string, string>>;
-  /** Prints what is typed and said. */
+  /** Logs commands and their output. */
   readonly #log: (text: string) => void;
   readonly #line: ReturnType<typeof commandLine>;
-  /** Who types, where that is not root. */
+  /** The UID that runs the commands, or null for root. */
   readonly #user: number | null;
 
   constructor(lab: Lab, setting: Setting, log: (text: string) => void = console.log, user: number | null = null) {
@@ -56,7 +56,7 @@ export class Stage {
     if (user !== null) chownSync(this.folder, user, user);
   }
 
-  /** The session of somebody else, who has the cloud's credentials and copies of these files, and nothing more. */
+  /** Returns a session for another user, who has only the cloud credentials and copies of these files. */
   elsewhere(files: readonly string[]): Stage {
     const stage = new Stage(this.lab, { ...this.setting, config: '', files: {} }, this.#log, NOBODY);
     for (const name of files) {
@@ -67,7 +67,7 @@ export class Stage {
     return stage;
   }
 
-  /** A line of shell in the session's folder. Where there is a file `hosts`, it is what this computer knows of names. */
+  /** Runs a shell command in the session's folder. A file named `hosts` there is mounted over /etc/hosts. */
   shell(line: string, more: Readonly<Record<string, string>> = {}): Promise<Said> {
     const options = { cwd: this.folder, env: { ...this.env, ...more }, timeoutMs: LINE_MS };
     if (this.#user !== null) {
@@ -79,24 +79,24 @@ export class Stage {
     return sh('unshare', ['--mount', 'bash', '-c', mounted], options);
   }
 
-  /** A line of shell that must work. */
+  /** Runs a shell command and throws if it fails. */
   async typed(line: string): Promise<void> {
     const said = await this.shell(line);
     this.#log(`$ ${line}   exit ${said.code}\n${said.stdout}${said.stderr}`.trimEnd());
     if (said.code !== 0) throw new Error(`${line}: exit ${said.code}: ${said.stderr.trim()}`);
   }
 
-  /** Prints a sentence between the lines. */
+  /** Logs a comment between commands. */
   say(text: string): void {
     this.#log(`# ${text}`);
   }
 
-  /** A line of belt whose output nobody reads, whatever comes of it. */
+  /** Runs a belt command without logging it or checking its exit code. */
   quietly(line: string, more: Readonly<Record<string, string>> = {}): Promise<Said> {
     return this.shell(`"${BELT}" ${line}`, more);
   }
 
-  /** A line of belt as it is typed, whatever comes of it. */
+  /** Runs and logs a belt command without checking its exit code. */
   async tried(line: string, more: Readonly<Record<string, string>> = {}): Promise<Said> {
     const began = performance.now();
     const said = await this.quietly(line, more);
@@ -105,7 +105,7 @@ export class Stage {
     return said;
   }
 
-  /** A line of belt that must work. Returns what it printed. */
+  /** Runs a belt command and returns its stdout. Throws if it fails. */
   async belt(line: string, more: Readonly<Record<string, string>> = {}): Promise<string> {
     const said = await this.tried(line, more);
     if (said.code !== 0) throw new Error(`belt ${line}: exit ${said.code}: ${said.stderr.trim()}`);
@@ -118,7 +118,7 @@ export class Stage {
     return (JSON.parse(stdout) as { name: string }[]).map(({ name }) => name);
   }
 
-  /** Forgets the folder. */
+  /** Removes the folder. */
   close(): void {
     this.#line.remove();
   }

@@ -1,4 +1,4 @@
-/** What the lab makes of clouds' own rules, by their documents. */
+/** The lab translates cloud firewall rules according to each cloud's documentation. */
 import { expect, test } from 'vitest';
 
 import { entriesOf as azureEntries } from './azure.ts';
@@ -12,7 +12,7 @@ const accept = (ports: number | null, from: string, protocol: Entry['protocol'] 
   from,
 });
 
-test('Azure: rules by priority, for this machine only, then its own default for the virtual network', () => {
+test('Azure: applies the machine’s rules by priority, then the default for the virtual network', () => {
   const rule = (priority: number, source: string, port: string, destination = '*', access = 'Allow') => ({
     properties: {
       priority,
@@ -40,7 +40,7 @@ test('Azure: rules by priority, for this machine only, then its own default for 
   expect(azureEntries([], '10.1.0.4', block, false)).toEqual([accept(null, '0.0.0.0/0', 'any')]);
 });
 
-test('a port translates a public address that is not on the machine, and lets nobody in unasked', () => {
+test('a port applies NAT to a public address that is not on the machine, and denies by default', () => {
   const wiring = {
     name: 'm',
     network: 'n',

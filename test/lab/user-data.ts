@@ -1,4 +1,4 @@
-/** What of cloud-init's user data the lab's first boot applies. */
+/** The subset of cloud-init user data that the lab applies on first boot. */
 import { parse } from 'yaml';
 
 interface CloudConfig {
@@ -8,12 +8,12 @@ interface CloudConfig {
 
 const configOf = (text: string): CloudConfig => (text.startsWith('#cloud-config') ? (parse(text) as CloudConfig) : {});
 
-/** The private host key that the machine is given; null where it makes its own. */
+/** Returns the private host key, or null if the machine generates one. */
 export function hostKeyOf(userData: string): string | null {
   return configOf(userData).ssh_keys?.ed25519_private ?? null;
 }
 
-/** The keys that may log in besides the cloud's own. */
+/** Returns the authorized keys in addition to the cloud's key pair. */
 export function loginsOf(userData: string): readonly string[] {
   return configOf(userData).ssh_authorized_keys ?? [];
 }

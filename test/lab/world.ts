@@ -1,64 +1,67 @@
 /**
- * What stands in the lab, as data: private networks of clouds, and the hosts in them. Nothing here knows belt, its plan of
- * paths or a cloud's API; `fabric.ts` makes packets behave as it says.
+ * The lab's data model: private cloud networks and their hosts. It is independent of belt, its network plan and the
+ * cloud APIs. `fabric.ts` implements it.
  */
 
-/** A private network of a cloud's region, or the network behind somebody's router. */
+/** A private network in a cloud region or behind an office router. */
 export interface Network {
   /** Unique in the lab: `ec2/eu-west-1`. */
   readonly name: string;
-  /** Its private addresses; several networks may have the same ones. */
+  /** The private CIDR block. Networks may overlap. */
   readonly block: string;
-  /** Largest packet inside, bytes. To the outside it is 1500. */
+  /** The internal MTU in bytes. The external MTU is 1500. */
   readonly mtu: number;
   /**
-   * How hosts without a public address reach the outside: behind this address, which lets nobody in. Null: packets of
-   * theirs to the outside are dropped.
+   * The NAT address for hosts without a public address, which accepts no inbound connections. If null, their outbound
+   * packets are dropped.
    */
   readonly sharedAddress: string | null;
-  /** Where a web proxy listens inside, the one way out of a network that has none; its own packets have `sharedAddress`. */
+  /**
+   * An internal web proxy, the only egress of an isolated network. Its source address is `sharedAddress` if set,
+   * otherwise `publicAddress`.
+   */
   readonly proxy: { readonly address: string; readonly port: number; readonly publicAddress: string } | null;
 }
 
-/** Who may open a connection to a host. The first that matches counts; what matches none is dropped without a word. */
+/** An inbound firewall rule. The first match wins, and unmatched packets are silently dropped. */
 export interface Entry {
   readonly verdict: 'accept' | 'drop';
   /** `any` is every protocol. */
   readonly protocol: 'tcp' | 'udp' | 'icmp' | 'esp' | 'any';
-  /** Ports of tcp and udp; null: all of them. */
+  /** The TCP or UDP port range, or null for all ports. */
   readonly ports: { readonly first: number; readonly last: number } | null;
-  /** The source, as the packet carries it when it arrives: a block or an address; `!` before it: all others. */
+  /** The packet's source on arrival, as a CIDR block or an address. A leading `!` negates it. */
   readonly from: string;
 }
 
-/** How a host is wired: its addresses and the rules in front of it. */
+/** A host's addresses and firewall rules. */
 export interface Wiring {
   /** Unique in the lab. */
   readonly name: string;
   readonly network: string;
   readonly privateIpv4: string;
   readonly publicIpv4: string | null;
-  /** Whether the public address is on an interface of the host; else it is translated 1:1 on the way. */
+  /** Whether the public address is on a host interface. Otherwise it uses 1:1 NAT. */
   readonly publicOnInterface: boolean;
   readonly letIn: readonly Entry[];
 }
 
-/** Everything that is from outside is one block of addresses, which the documentation of the internet may use. */
+/** All public addresses come from one block that is reserved for documentation. */
 export const PUBLIC_BLOCK = '198.51.100.0/24';
-/** Where the operator of the lab's clusters sits: the machine that the lab runs on. */
+/** The operator's address, which belongs to the host that runs the lab. */
 export const OPERATOR = '198.51.100.254';
-/** Somebody else on the internet. */
+/** A third party on the internet. */
 export const STRANGER = '198.51.100.253';
 
-/** By which address the name server of a cloud's network asks others; there are eight. */
+/** The source address of a network's DNS resolver, from a pool of eight. */
 export const resolverOf = (network: number): string => `198.51.100.${1 + (network % 8)}`;
 
-/** Gives out public addresses; one that was given back is not given again soon. */
+/** Allocates public addresses in rotation, so that a released address is not reused soon. */
 export class PublicAddresses {
   #next = 0;
   readonly #taken = new Set<string>();
 
-  /** An address that nobody has. Throws when all 240 are taken. */
+  /** Returns a free address. Throws if all 240 are in use. */
   take(): string {
     for (let tried = 0; tried < 240; tried += 1) {
       const address = `198.51.100.${10 + this.#next}`;

@@ -1,6 +1,6 @@
 /**
- * The disk of the virtual machines: the lab's machine, with a kernel of Debian's for clouds. Kept by the hash of what it
- * is made of; it takes a minute and 3 GB, most of them holes.
+ * The virtual machines' disk: the lab's machine image with Debian's cloud kernel. It is cached by the hash of its
+ * inputs. Building it takes a minute and 3 GB, most of it sparse.
  */
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs';
@@ -25,8 +25,8 @@ ExecStart=/usr/local/sbin/vm-boot
 [Install]
 WantedBy=sysinit.target`;
 /**
- * Each thing costs an emulated processor time: only modules that a disk of virtio needs to be found; no code that is
- * written while a program runs, which is translated anew each time; fewer collections of garbage.
+ * Minimizes work for the emulated CPU: only the modules required to find a virtio disk, no JIT (generated code is
+ * translated again each time), and less frequent garbage collection.
  */
 const INSTALL = `set -e
 export DEBIAN_FRONTEND=noninteractive
@@ -73,7 +73,7 @@ export interface Disk {
   readonly initrd: string;
 }
 
-/** Made where it is not there. */
+/** Returns the disk, and builds it if it is missing. */
 export async function ensureDisk(kind: DiskKind = 'prepared'): Promise<Disk> {
   const docker = connect(OPTIONS);
   const isPlain = kind === 'ubuntu-like';

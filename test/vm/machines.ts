@@ -1,6 +1,6 @@
 /**
- * Virtual machines under software emulation, on a bridge of this host: with a kernel of their own they have what a
- * container's machine may lack (IPVS, encrypted overlay networks, WireGuard in the kernel, control groups version 2).
+ * Software-emulated virtual machines on a host bridge. Their own kernel provides what container machines may lack:
+ * IPVS, encrypted overlay networks, kernel WireGuard and cgroup v2.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtempSync, openSync, rmSync } from 'node:fs';
@@ -18,7 +18,7 @@ const masquerade = (act: '-A' | '-D'): string =>
 
 export class VirtualMachines {
   readonly #disk: Disk;
-  /** Who may log in as root: a line of authorized_keys. */
+  /** The authorized_keys entry for root. */
   readonly #key: string;
   readonly #folder = mkdtempSync('/var/cache/belt-vm/run-');
   readonly #running = new Map<number, ChildProcess>();
@@ -44,7 +44,7 @@ ${masquerade('-A')}`,
     );
   }
 
-  /** Makes the machine, or starts it again with the disk that it had. */
+  /** Creates the machine, or restarts it with its existing disk. */
   async start(at: number, disk: Disk = this.#disk, memoryMb: number = MEMORY_MB): Promise<void> {
     const [tap, overlay] = [`belt-vm${at}`, path.join(this.#folder, `disk${at}`)];
     await run(
@@ -82,7 +82,7 @@ ip tuntap add ${tap} mode tap; ip link set ${tap} master ${BRIDGE} up`,
     this.#running.set(at, child);
   }
 
-  /** Cuts its power. */
+  /** Cuts the machine's power. */
   async kill(at: number): Promise<void> {
     const child = this.#running.get(at);
     this.#running.delete(at);

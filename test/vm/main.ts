@@ -1,9 +1,10 @@
 /**
- * `npm run test:vm`: five virtual machines with a kernel of Debian's for clouds become a swarm over a mesh, and show what a
- * container's machine may lack. Needs root, `.ci/engine start` and qemu-system-x86; twenty minutes.
- * `npm run test:vm -- speeds`: two of them answer at a published port, and tell how fast each kind of network is.
- * `npm run test:vm -- ubuntu`: an Ubuntu-like machine with 410 MB is bootstrapped from nothing, joins a mesh and runs a service.
- * `npm run test:vm -- nfs`: two of them run the `nfs` stack template, which needs the kernel's NFS client.
+ * `npm run test:vm`: five virtual machines with Debian's cloud kernel form a mesh swarm, and test features that
+ * container machines may lack. Requires root, `.ci/engine start` and qemu-system-x86, and takes twenty minutes.
+ * `npm run test:vm -- speeds`: two machines serve a published port, and measure the speed of each kind of network.
+ * `npm run test:vm -- ubuntu`: an Ubuntu-like machine with 410 MB is bootstrapped from scratch, joins a mesh and runs a
+ * service.
+ * `npm run test:vm -- nfs`: two machines run the `nfs` stack template, which needs the kernel's NFS client.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -25,23 +26,23 @@ const isPair = isAboutSpeed || isAboutUbuntu || isAboutNfs;
 const MANAGERS = isPair ? ['mg0'] : ['mg0', 'mg1', 'mg2'];
 const WORKERS = isPair ? ['node1'] : ['node1', 'node2'];
 const NODES = [...MANAGERS, ...WORKERS];
-/** What an emulated machine cannot keep up with: heartbeats every 50 ms, and an answer to them within 150. */
+/** An emulated machine cannot keep up with heartbeats every 50 ms and a 150 ms timeout. */
 const SLOW_RAFT = 'raft: [heartbeatMsMin=1000, heartbeatMsMax=2000, electionMsMin=8000, electionMsMax=16000]\n';
 const HOSTS = isAboutUbuntu ? 'root@10.77.0.11, ubuntu@10.77.0.12' : `'root@10.77.0.[11:${10 + NODES.length}]'`;
 /** The usable memory of a cloud's 512 MB machine can be as low as this. */
 const SMALL_MB = 410;
-/** Memory that is taken away on top, in place of the daemons of a cloud's image (snapd, the cloud's own agent). */
+/** Additional reserved memory that simulates a cloud image's daemons (snapd, the cloud's own agent). */
 const DAEMONS_MB = 100;
 const CONFIG = `driver: generic\nnetwork: ${isAboutNfs ? 'private' : 'mesh'}\ngeneric:\n  timeout: 30\n  hosts: [${HOSTS}]\n${SLOW_RAFT}`;
 const session = commandLine(CONFIG, { DOCKER_API_VERSION: '1.41', SHELL: '/bin/bash' });
 const began = Date.now();
 const say = (text: string): void => console.log(`[${((Date.now() - began) / 1000).toFixed(0)} s] ${text}`);
 
-/** A line of shell in the operator's folder, whatever comes of it. */
+/** Runs a shell command in the operator's folder without checking its exit code. */
 const tried = (line: string) =>
   sh('bash', ['-c', line], { cwd: session.folder, env: session.env, timeoutMs: 20 * MINUTES });
 
-/** An emulated machine may answer too late; what belt says then is to type the line again. */
+/** An emulated machine may time out, in which case belt advises rerunning the command. */
 const TRIES = 12;
 
 async function belt(line: string): Promise<string> {
@@ -54,7 +55,7 @@ async function belt(line: string): Promise<string> {
   }
 }
 
-/** What a line of shell says on each machine that answers, by name. */
+/** Returns a shell command's output for each machine that responds. */
 async function onAll(line: string, nodes: readonly string[] = NODES): Promise<Map<string, string>> {
   const said = await tried(`'${BELT}' exec --json ${nodes.join(' ')} -- ${quoted(line)}`);
   const answers = JSON.parse(said.stdout) as { name: string; stdout?: string; stderr?: string; error?: unknown }[];
@@ -66,7 +67,7 @@ async function onAll(line: string, nodes: readonly string[] = NODES): Promise<Ma
   );
 }
 
-/** The line says what is wanted on every machine, sooner or later. */
+/** Waits until the command's output matches on every machine. */
 async function all(what: string, line: string, wanted: RegExp): Promise<void> {
   const said = await until(what, 10 * MINUTES, async () => {
     const answers = await onAll(line);
@@ -77,7 +78,7 @@ async function all(what: string, line: string, wanted: RegExp): Promise<void> {
   say(`${what}: ${[...new Set(said.values())].join(' | ')}`);
 }
 
-/** The page behind the published port, at every machine's own address: what the routing mesh is for. */
+/** Checks the routing mesh: every machine serves the page on the published port. */
 function reached(vms: VirtualMachines): Promise<unknown> {
   const here = NODES.map((_, at) => `http://${vms.addressOf(at)}/`);
   return until('every node answers at port 80', 10 * MINUTES, async () => {
@@ -90,7 +91,7 @@ function reached(vms: VirtualMachines): Promise<unknown> {
   });
 }
 
-/** How long ten round trips and 16 MB take from a node, or from within a container of its, to an address. */
+/** Measures ten pings and a 16 MB download from a node or one of its containers. */
 async function speed(kind: string, from: string, url: string, within = ''): Promise<void> {
   const get = `s=$(date +%s%N); ${within} busybox wget -qO- http://${url}/big | wc -c`;
   const each = `echo $(( 16000000000000 / ($(date +%s%N) - s) )) KB/s`;
@@ -127,7 +128,7 @@ async function speeds(vms: VirtualMachines): Promise<void> {
   await speed('an encrypted overlay network over the mesh', 'mg0', `${inside}:80`, inTask);
 }
 
-/** Each task fetches the page of both over the encrypted network, and the kernel has sealed packets. */
+/** Checks that both tasks fetch both pages over the encrypted network, and that the kernel encrypted packets. */
 async function encrypted(): Promise<void> {
   const each = `for one in $(nslookup tasks.web | sed -n "s/^Address: *\\([0-9.]*\\)$/\\1/p"); do wget -T 30 -qO- http://$one/; done`;
   const inTask = `task=$(docker ps -q --filter label=com.docker.swarm.service.name=web); [ -z "$task" ] || docker exec $task sh -c ${quoted(each)}`;

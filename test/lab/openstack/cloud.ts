@@ -1,4 +1,4 @@
-/** The real control plane of `bed`, asked past the driver by a client of its own, and made to misbehave on the way. */
+/** An independent client for the real control plane that `bed` runs, and fault injection for the driver's requests. */
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 
@@ -6,7 +6,7 @@ import { httpSender, type Send } from '../../../drivers/openstack/http.ts';
 import { FaultPlan } from '../../fakes/fault-plan.ts';
 import { NoAnswer } from '../../../src/http/send.ts';
 
-/** Where `bed` lives. */
+/** The data directory of `bed`. */
 export const BED = process.env['BED'] ?? '/var/lib/belt-openstack';
 
 interface Entry {
@@ -15,7 +15,7 @@ interface Entry {
 export const clouds = (): Readonly<Record<string, Entry>> =>
   (JSON.parse(readFileSync(path.join(BED, 'clouds.yaml'), 'utf8')) as { clouds: Record<string, Entry> }).clouds;
 
-/** A few calls by `fetch`, which shares nothing with the driver. */
+/** A minimal `fetch` client that shares no code with the driver. */
 export class Probe {
   readonly #token: string;
   readonly #urls: ReadonlyMap<string, string>;
@@ -69,13 +69,13 @@ export class Probe {
 export interface Wire {
   readonly send: Send;
   readonly faults: FaultPlan;
-  /** Largest page that is asked for. */
+  /** The page size to request. */
   pageSize: number;
-  /** Spoils every password and token on its way. */
+  /** Corrupts every password and token in transit. */
   spoilsLogins: boolean;
 }
 
-/** Real requests to the real cloud, some refused before it as by a proxy, some answers lost. */
+/** Forwards requests to the real cloud, and injects proxy errors and lost responses. */
 export function wire(): Wire {
   const faults = new FaultPlan();
   const send = httpSender(undefined, 8);

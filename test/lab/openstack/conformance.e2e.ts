@@ -1,6 +1,6 @@
 /**
- * The drivers' conformance suite against a real control plane. Faults that no real one makes on demand are put on the
- * wire only with BELT_OPENSTACK=whole, an hour's work for two cores; the suite on the fake has them each time.
+ * Runs the driver conformance suite against a real control plane. Transport faults are injected only with
+ * BELT_OPENSTACK=whole, which takes an hour on two cores. The suite always covers them against the fake.
  */
 import * as v from 'valibot';
 
@@ -22,13 +22,13 @@ const OPERATION: Readonly<Record<CallKind, string>> = {
   destroy: 'DELETE servers',
 };
 const BUSY = '<html><body>Busy</body></html>';
-/** So large that each host has room for one, MB. */
+/** A memory size, in MB, at which only one server fits on each host. */
 const WIDE_MB = 500_000;
 
-/** Projects that no case has now: quotas, and the flavors that are named after them, are a case's own. */
+/** Free projects. Each case takes one, so that it has its own quotas and flavors. */
 const rooms = Object.keys(clouds()).filter((name) => /^room\d+$/.test(name));
 
-/** Waits for one: a case that ran out of time is still on its way out when the next begins. */
+/** Waits for a free project. A timed-out case may still be cleaning up when the next one starts. */
 async function takeRoom(): Promise<string> {
   for (;;) {
     const room = rooms.pop();
@@ -92,10 +92,10 @@ async function harness(): Promise<DriverHarness> {
       const path = `/servers?limit=1000&tags=${clusterTag(clusterId)}`;
       return (await probe.ask<{ servers: Named[] }>('GET', 'compute', path)).servers;
     },
-    // Each look costs Nova a tenth of a second of a core that the others' machines wait for.
+    // Each poll costs Nova 0.1 s of CPU, which delays the machines of other cases.
     settle: () => new Promise((resolve) => setTimeout(resolve, 1_000)),
     earlyCalls: () => watch.early,
-    // Machines stay: what is removed well is a case of its own, and the control plane is thrown away as a whole.
+    // Keep the machines: removal has its own case, and the whole control plane is discarded afterwards.
     async close() {
       for (const mend of mended) await mend();
       rooms.push(room);
@@ -108,7 +108,7 @@ interface Named {
   readonly name: string;
 }
 
-/** The gate's step has a limit of its own; on a busy machine a case takes twenty times as long. */
+/** The CI step has its own timeout. A case takes twenty times as long on a busy machine. */
 const CASE_MS = 1_800_000;
 
 const ON_DEMAND = 'made on demand by the fake; here with BELT_OPENSTACK=whole';

@@ -1,6 +1,5 @@
 /**
- * What a test on the real control plane has in its hands: `belt` as a user runs it, and the `openstack` client of
- * Debian, which shares nothing with it.
+ * Tools for tests on the real control plane: the `belt` CLI, and Debian's `openstack` client as an independent check.
  */
 import { spawnSync } from 'node:child_process';
 import path from 'node:path';
@@ -9,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { commandLine, type CommandLine, type Ran } from '../../clouds/command-line.ts';
 import { BED } from './cloud.ts';
 
-/** Runs a program in the tree of the bed, as a user of a project. Throws with what it said. */
+/** Runs a program in the test bed with a project's credentials. Throws with its stderr on failure. */
 function inBed(cloud: string, words: readonly string[]): string {
   const bed = fileURLToPath(new URL('bed', import.meta.url));
   const { status, stdout, stderr } = spawnSync(bed, ['sh', ...words], {
@@ -20,7 +19,7 @@ function inBed(cloud: string, words: readonly string[]): string {
   return stdout.trim();
 }
 
-/** What the client says. */
+/** Runs the `openstack` client and returns its parsed output. */
 export function client<T = unknown>(cloud: string, ...words: string[]): T {
   const hasAnswer = words.some((word) => ['list', 'show', 'create'].includes(word));
   const said = inBed(cloud, ['openstack', ...words, ...(hasAnswer ? ['-f', 'json'] : [])]);
@@ -40,7 +39,7 @@ export const names = (shown: readonly { readonly Name: string }[]): string[] => 
 export const numbered = (count: number, name = 'node'): string[] =>
   Array.from({ length: count }, (_, n) => `${name}${n + 1}`).sort();
 
-/** By the client's own library, since each run of the client takes seconds. */
+/** Uses the client's Python library, because each run of the client takes seconds. */
 const HELD = `
 import openstack
 c = openstack.connect()
@@ -57,18 +56,18 @@ for kind, those in kinds.items():
             print(kind, one.name or one.id)
 `;
 
-/** All that a project has and may pay for. */
+/** Lists all of a project's potentially billable resources. */
 export function held(cloud: string): string[] {
   return inBed(cloud, ['python3', '-c', HELD]).split('\n').filter(Boolean).sort();
 }
 
 export const CONFIG = 'driver: openstack\nopenstack:\n  image: debian-13\n  allow_from: [203.0.113.7]\n';
 
-/** A folder of a user of the cloud, and `belt` in it. */
+/** Creates a project folder for the cloud, and a function that runs `belt` in it. */
 export function session(cloud: string, config = CONFIG): { line: CommandLine; belt: (words: string) => Promise<Ran> } {
   const line = commandLine(config, { OS_CLIENT_CONFIG_FILE: path.join(BED, 'clouds.yaml'), OS_CLOUD: cloud });
   return { line, belt: (words) => line.belt(...words.split(' ')) };
 }
 
-/** `well`, or all that was said. */
+/** Returns `well` on success, or the exit code and all output. */
 export const well = ({ exit, stdout, stderr }: Ran): string => (exit === 0 ? 'well' : `${exit}: ${stdout}${stderr}`);

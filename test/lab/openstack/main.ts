@@ -1,11 +1,12 @@
 /**
- * `npm run test:openstack`: brings a real OpenStack control plane up from nothing (`bed`), runs what is shown against it, and
- * takes it down. Arguments go to vitest. `BELT_OPENSTACK_KEEP=1` leaves it up, and takes one that is up as it is.
+ * `npm run test:openstack` starts a real OpenStack control plane from scratch (`bed`), runs the tests against it and
+ * stops it. Arguments are passed to vitest. `BELT_OPENSTACK_KEEP=1` reuses a running control plane and leaves it
+ * running.
  */
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 
-/** What `bed` exits with where the machine cannot have it: not root, or no Debian packages. */
+/** The exit code of `bed` if it is not run as root or the Debian packages are unavailable. */
 const UNAVAILABLE = 75;
 const BED_MS = 300_000;
 

@@ -1,16 +1,16 @@
 /**
- * A user's session on a real control plane by `belt`, each step checked by the `openstack` client: exactly what was
- * asked, in three zones, whatever happens in between.
+ * A `belt` session on a real control plane with three zones. After each step, the `openstack` client verifies that
+ * exactly the requested resources exist, even after interruptions.
  */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { client, held, names, numbered, servers, session, well } from './hands.ts';
 
 const REGIONS = 'RegionOne/az1,RegionOne/az2,RegionOne/az3';
-/** Machines of the largest create. */
+/** The number of machines in the largest create. */
 const MANY = Number(process.env['BELT_OPENSTACK_MANY'] ?? 100);
 
-describe('on a real control plane, by the command line', () => {
+describe('the CLI on a real control plane', () => {
   const { line, belt } = session('bed');
   beforeAll(() => expect(held('bed')).toEqual([]));
   afterAll(() => line.remove());
@@ -29,7 +29,7 @@ describe('on a real control plane, by the command line', () => {
     ]);
   });
 
-  test('two security groups of one name break nothing, and twenty stand in three zones', async () => {
+  test('spreads twenty machines over three zones, despite duplicate security group names', async () => {
     const twins = [1, 2].map(() => client<{ id: string }>('bed', 'security', 'group', 'create', 'twin').id);
     expect(well(await belt(`create 512mb node[2:20] --region ${REGIONS}`))).toBe('well');
     const shown = servers('bed');
@@ -40,7 +40,7 @@ describe('on a real control plane, by the command line', () => {
     client('bed', 'security', 'group', 'delete', ...twins);
   });
 
-  test('killed in the middle and typed again: each machine once', async () => {
+  test('creates no duplicates if killed and rerun', async () => {
     const words = ['create', '512mb', 'kill[1:12]', '--region', REGIONS];
     const dying = line.start(...words);
     while (!servers('bed').some(({ Name }) => Name.startsWith('kill')));
@@ -52,14 +52,14 @@ describe('on a real control plane, by the command line', () => {
     expect(well(await belt('rm kill[1:12] --yes'))).toBe('well');
   });
 
-  test('doctor finds what was orphaned by hand, and removes it', async () => {
+  test('doctor finds and removes the resources of a manually deleted server', async () => {
     const [one] = servers('bed').filter(({ Name }) => Name === 'node20');
     client('bed', 'server', 'delete', '--wait', one?.ID ?? '');
     const found = async (): Promise<string[]> =>
       (JSON.parse((await belt('doctor --json')).stdout) as { finding: string; name: string }[]).map(
         ({ finding, name }) => `${finding}: ${name}`,
       );
-    // The machine may only be late on a list: its parts are judged once its record is settled.
+    // The list may only be lagging, so the machine's resources count as unused only after its record is removed.
     expect(await found()).toEqual(['missing machine: node20']);
     expect(well(await belt('rm node20 --yes'))).toBe('well');
     expect(await found()).toEqual([expect.stringMatching(/^unused part: floating IP /), 'unused part: port node20']);
@@ -67,7 +67,7 @@ describe('on a real control plane, by the command line', () => {
     expect((await belt('doctor')).stdout).toContain('no problems found');
   });
 
-  test(`${MANY} machines in three zones, and nothing is left after them`, async () => {
+  test(`creates and removes ${MANY} machines in three zones without leftovers`, async () => {
     expect(well(await belt(`create 512mb many[1:${MANY}] --region ${REGIONS}`))).toBe('well');
     const many = servers('bed').filter(({ Name, Status }) => Name.startsWith('many') && Status === 'ACTIVE');
     expect(names(many)).toEqual(numbered(MANY, 'many'));
@@ -76,7 +76,7 @@ describe('on a real control plane, by the command line', () => {
   });
 });
 
-test('a quota of ten: ten of twelve are made, the rest is named with the quota, and nothing of it is left', async () => {
+test('creates ten of twelve machines with a quota of ten, reports the quota, and leaks nothing', async () => {
   const { line, belt } = session('tight');
   try {
     const ran = await belt('create 512mb node[1:12]');

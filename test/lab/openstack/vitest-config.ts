@@ -7,7 +7,7 @@ export default defineConfig({
     include: ['test/lab/openstack/*.e2e.ts'],
     pool: 'forks',
     fileParallelism: false,
-    // As many as `seed.py` has rooms.
+    // The number of `room` projects in `seed.py`.
     maxConcurrency: 4,
     testTimeout: 400_000,
     hookTimeout: 400_000,

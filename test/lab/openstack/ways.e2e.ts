@@ -1,6 +1,6 @@
 /**
- * Each way to log in, to stand in a network and to have a disk, on a real control plane by `belt`, checked by the
- * `openstack` client; and after each nothing is left.
+ * Tests each authentication method, network layout and disk type with `belt` on a real control plane. The `openstack`
+ * client verifies the results, and that no resources are left.
  */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -19,7 +19,7 @@ import { client, CONFIG, held, servers, session, well } from './hands.ts';
 
 const TEMPLATE = fileURLToPath(new URL('../../../templates/clusters/openstack.yml', import.meta.url));
 
-/** Runs a user's lines in a folder of their own, and expects that nothing is left on the cloud after them. */
+/** Runs commands in a new folder, and expects no cloud resources to remain afterwards. */
 async function lines(
   config: string,
   act: (belt: (words: string) => Promise<string>, line: CommandLine) => Promise<void>,
@@ -38,7 +38,7 @@ async function lines(
   }
 }
 
-/** Https before Keystone, by a certificate that no system trusts. */
+/** Starts an HTTPS proxy for Keystone with a self-signed certificate. */
 async function tlsFront(): Promise<{ url: string; cert: string; close: () => void }> {
   const { key, cert } = selfSigned();
   const to = new URL(clouds()['bed']?.auth['auth_url'] ?? '');
@@ -56,7 +56,7 @@ async function tlsFront(): Promise<{ url: string; cert: string; close: () => voi
 }
 
 describe('on a real control plane', () => {
-  test('each way to log in that its users have: files, variables, application credentials, an authority of its own', async () => {
+  test('authenticates with files, variables, application credentials and a private CA', async () => {
     const folder = mkdtempSync(path.join(tmpdir(), 'belt-login-'));
     const front = await tlsFront();
     const at = (name: string, text: string): string => {
@@ -99,7 +99,7 @@ describe('on a real control plane', () => {
     }
   });
 
-  test('the template’s cluster: managers apart as far as there are hosts, its own name servers, and it goes whole', () =>
+  test('the template’s cluster has soft anti-affinity for managers and custom DNS, and is removed completely', () =>
     lines(readFileSync(TEMPLATE, 'utf8'), async (belt, line) => {
       await belt('create 512mb mg[0:1] node1 --region RegionOne/az1');
       const [group] = client<{ Members: string; Policy: string }[]>('bed', 'server', 'group', 'list', '--long');
@@ -111,7 +111,7 @@ describe('on a real control plane', () => {
       for (const { ID } of managers) expect(JSON.stringify(group)).toContain(ID);
       const subnets = client<unknown[]>('bed', 'subnet', 'list', '--long', '--dhcp');
       expect(JSON.stringify(subnets)).toContain('9.9.9.9');
-      // What somebody makes by hand, as belt marks its own.
+      // Manually create resources with belt's tags.
       const { cluster } = line.state('default') as unknown as { cluster: { id: string } };
       const mark = `belt-c:${cluster.id}`;
       client('bed', 'floating', 'ip', 'create', 'public', '--description', mark);
@@ -127,7 +127,7 @@ describe('on a real control plane', () => {
       await belt('cluster rm default --yes');
     }));
 
-  test('in a provider network: its own address, no router, no floating IP', () =>
+  test('uses a provider network without a router or floating IP', () =>
     lines(`${CONFIG}  network: shared\n`, async (belt) => {
       await belt('create 512mb node1');
       const address = await belt('ip node1');
@@ -137,7 +137,7 @@ describe('on a real control plane', () => {
       await belt('rm node1 --yes');
     }));
 
-  test('without public addresses, and another machine from the snapshot of its disk', () =>
+  test('creates a machine without a public address, and another from its snapshot', () =>
     lines(`${CONFIG}  public_addresses: false\n`, async (belt) => {
       await belt('create 512mb node1');
       expect(await belt('ip node1')).toMatch(/^10\./);
@@ -156,19 +156,19 @@ describe('on a real control plane with Cinder', () => {
     expect(spawnSync(bed, ['volumes'], { stdio: 'inherit' }).status).toBe(0);
   });
 
-  test('a size without a disk starts from a volume; of it and its snapshot nothing stays', () =>
+  test('boots a diskless size from a volume, and leaks neither volume nor snapshot', () =>
     lines(CONFIG, async (belt) => {
       await belt('create v1.small node1');
       await belt('snapshot node1 --label a');
       await belt('create v1.small node2 --image node1@a');
       expect(held('bed').filter((one) => one.startsWith('volume'))).toHaveLength(3);
       await belt('rm node[1:2] --yes');
-      // The first one's disk cannot go before its snapshot.
+      // The volume of node1 cannot be deleted before its snapshot.
       expect(held('bed').filter((one) => one.startsWith('volume'))).toHaveLength(2);
       await belt('snapshot rm node1@a --yes');
     }));
 
-  test('a quota of volumes: what it allows is made, the rest is named with it', async () => {
+  test('creates machines up to the volume quota, and reports the quota for the rest', async () => {
     client('admin', 'quota', 'set', '--volumes', '1', 'tight');
     const { line, belt } = session('tight');
     try {
