@@ -1,11 +1,11 @@
 /**
- * How long the attacks of this folder are: a sample in `npm test`, all of them in `npm run test:security` (BELT_ATTACKS=long).
- * What chance decides follows from a seed, which BELT_SEED sets.
+ * Sizes the attacks in this folder: a sample in `npm test`, and the full set in `npm run test:security`
+ * (BELT_ATTACKS=long). BELT_SEED sets the random seed.
  */
 export const isLong = process.env['BELT_ATTACKS'] === 'long';
 export const seed = Number(process.env['BELT_SEED'] ?? (isLong ? Date.now() % 1_000_000 : 11));
 
-/** So many in the long form, so many in the sample. */
+/** Selects the number of cases for the full run or the sample. */
 export const cases = (long: number, sample: number): number => (isLong ? long : sample);
 
 /** Mulberry32: uniform in [0, 1), the same for the same seed. */
@@ -19,7 +19,7 @@ export function chanceOf(from: number): () => number {
   };
 }
 
-/** Runs `act` for 0 to `count` - 1, `width` at once. */
+/** Runs `act` for 0 to `count` - 1 with a concurrency of `width`. */
 export async function inLanes(count: number, width: number, act: (index: number) => Promise<void>): Promise<void> {
   let next = 0;
   const lane = async (): Promise<void> => {

@@ -1,6 +1,6 @@
 /**
- * A role never rises by what a node says or by what Docker shows: a worker that named a manager's Docker node as its
- * own was made a manager, with an operator's calls and the CA's key, by one report.
+ * Neither a node's report nor Docker's state can escalate a role. Regression: a worker that once reported a manager's
+ * Docker node ID as its own became a manager, with operator rights and the CA key.
  */
 import { createPrivateKey, generateKeyPairSync } from 'node:crypto';
 
@@ -33,7 +33,7 @@ beforeAll(async () => {
     const nodes = await harness.nodes(managers[0]!);
     return nodes.every(({ dockerId, becoming }) => dockerId !== null && becoming === null);
   }, 'every engine is believed, and has its role');
-  // Whatever a node shows, no other id of its engine is believed sooner: what is tried below would be refused for that.
+  // Wait out the period in which any new engine ID is refused, or the attempts below would fail for that reason.
   await new Promise((resolve) => setTimeout(resolve, 5_100));
 });
 afterAll(() => harness.close());
@@ -64,7 +64,7 @@ beforeEach(async () => {
   });
 });
 
-/** What came of it: the liar's role and Docker node, by the cluster's own record and by the certificate it may have. */
+/** Returns the attacker's recorded role and Docker node ID, and the role of the certificate that it can obtain. */
 async function outcome(): Promise<unknown> {
   const { role, dockerId } = await row(liar.name);
   const csr = createCsr(createPrivateKey(liar.agent!.identity.key), idOf(liar));
@@ -77,9 +77,9 @@ const AS_IT_WAS = (): unknown => ({
   certificate: 'worker',
 });
 
-describe('a worker that says it is somebody else’s engine', () => {
+describe('a worker that claims another node’s engine', () => {
   const others = ['mg0', 'mg1', 'node1', 'nobody'];
-  test.each(others)('of %s: is not believed, whatever it shows', async (name) => {
+  test.each(others)('is rejected with any proof for the engine of %s', async (name) => {
     const mine = engines.get(liar.name)!;
     const other = engines.get(name);
     const dockerId = other?.dockerId ?? 'd999';
@@ -92,9 +92,9 @@ describe('a worker that says it is somebody else’s engine', () => {
       proofBy(swarmCa(), mine.swarm!.id, dockerId, text),
       proofBy(mine.swarm!.ca, mine.swarm!.id, mine.dockerId!, text),
       proofBy(mine.swarm!.ca, mine.swarm!.id, dockerId, proofText({ ...claim, nonce: '' })),
-      // Stolen whole: the other's engine has signed, for the other.
+      // A stolen proof, which the other engine signed for another node.
       (await other?.prove(proofText({ ...claim, node: 'f'.repeat(32) }))) ?? null,
-      // The other's key itself, as on a copied disk: its node holds the id.
+      // A proof with the other engine's key, as from a cloned disk. The other node already holds the ID.
       (await other?.prove(text)) ?? null,
     ];
     for (const proof of proofs)
@@ -102,14 +102,14 @@ describe('a worker that says it is somebody else’s engine', () => {
     expect(await outcome()).toEqual(AS_IT_WAS());
   });
 
-  test('a report as a manager’s engine, with tokens of a swarm of its own, founds and changes nothing', async () => {
+  test('changes nothing by reporting a manager engine with the tokens of its own swarm', async () => {
     const tokens = { swarmId: 'evil', worker: 'w', manager: 'm', autolock: true };
     for (const swarm of ['active', 'inactive', 'pending', 'error'] as const)
       await client.call('engine.report', report({ swarm, isManager: true, tokens, dockerId: 'd999' }));
     expect(await outcome()).toEqual(AS_IT_WAS());
   });
 
-  test('its own engine, made a manager with docker by hand, makes it no manager: the operator is asked', async () => {
+  test('stays a worker after docker node promote, until an operator confirms', async () => {
     const { dockerId } = engines.get('node1')!;
     await engines.get('mg0')!.updateNode(dockerId!, { role: 'manager' });
     const warning = await until(async () => {
@@ -123,7 +123,7 @@ describe('a worker that says it is somebody else’s engine', () => {
   });
 });
 
-describe('the proof of an engine', () => {
+describe('engine identity proofs', () => {
   const ca = swarmCa();
   const claim = { cluster: 'c', node: 'n', dockerId: 'd1', nonce: 'x' };
   const swarm = { swarmId: 's', trustRoot: ca.pem };
@@ -161,7 +161,7 @@ describe('the proof of an engine', () => {
     expect(whyNoProof(given, { ...claim, ...change }, swarm, now)).toBe(why);
   });
 
-  test('with the key as swarmkit writes it, its headers in the text; none with a key that is shut', () => {
+  test('signs with a swarmkit key that has PEM headers, but not with an encrypted key', () => {
     const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
     for (const type of ['pkcs8', 'sec1'] as const) {
       const pem = privateKey.export({ type, format: 'pem' }) as string;
@@ -174,7 +174,7 @@ describe('the proof of an engine', () => {
   });
 });
 
-describe('where the engine’s key is shut, the address tells or nothing does', () => {
+describe('an engine with an encrypted key is identified only by a unique address', () => {
   const node = { id: 'a', address: '10.0.0.1:2378', publicIpv4: null, privateIpv4: null };
   const other = { ...node, id: 'b', address: '10.0.0.2:2378' };
   const docker = [

@@ -1,4 +1,4 @@
-/** Class: who was believed when a connection was made, and is not any more. */
+/** Threat: a peer that was trusted when the connection opened and no longer is. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 
 import { Harness, until } from '../swarm-agent/node/harness.ts';
@@ -7,7 +7,7 @@ let harness: Harness;
 beforeAll(() => void (harness = new Harness()));
 afterAll(() => harness.close());
 
-test('a worker leaves a manager whose certificate is of a root that it trusts no more', async () => {
+test('a worker disconnects from a manager whose root CA it no longer trusts', async () => {
   const { workers } = await harness.cluster(1, 1);
   const agent = workers[0]!.agent!;
   const session = agent.session!;

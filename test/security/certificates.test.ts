@@ -1,8 +1,8 @@
 /**
- * Class: work that costs a caller nothing. TLS looks through all certificates that anybody shows, and has a signature
- * checked for each: with keys made to be slow 100 KB of them held an agent up for a second. Seen to fail on the code
- * before: four such connections at a time, and no manager answered any more; and later, when only the second of them
- * was ended, all that were answered could go on at the same moment.
+ * Threat: work that costs the caller nothing. TLS verifies a signature for every certificate that a client presents.
+ * With deliberately slow keys, 100 KB of certificates blocked an agent for a second. Regressions: four such connections
+ * made every manager unresponsive. Later, when only the second of them was closed, all answered handshakes could still
+ * continue simultaneously.
  */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -21,7 +21,7 @@ const HOST = '127.0.0.1';
 const pki = testPki();
 const server = pki.issue('manager', 'm1');
 let listener: AgentListener;
-/** Why callers were turned away, and in which turn of the event loop. */
+/** Why callers were rejected, and in which turn of the event loop. */
 let told: { readonly why: string; readonly turn: number }[];
 let came: string[];
 let joiners: TLSSocket[];
@@ -64,7 +64,7 @@ interface Shown {
 const NONE = Buffer.from([5, 0]);
 const RSA = sequence(oid('1.2.840.113549.1.1.11'), NONE);
 const named = (name: string): Buffer => sequence(set(sequence(oid('2.5.4.3'), utf8(name))));
-/** 3,071 bits, odd: as an exponent the slowest that there is. */
+/** An odd 3,071-bit number, the slowest possible exponent. */
 const number = (): Buffer => {
   const bytes = randomBytes(384);
   bytes[0] = 0x7f;
@@ -72,7 +72,7 @@ const number = (): Buffer => {
   return bytes;
 };
 
-/** Certificates that nobody has signed, each for the next. */
+/** Builds a certificate chain with invalid signatures. */
 function chainOf(length: number): Shown {
   const { pem: key, publicKey } = newKey();
   const slow = (): Buffer => {
@@ -94,7 +94,7 @@ function chainOf(length: number): Shown {
 
 const TERMS = { ca: [...server.ca], ALPNProtocols: [ALPN.call], checkServerIdentity: () => undefined };
 
-/** What comes back, null where the connection ends before. */
+/** Sends `words` and returns the echo, or null if the connection closes first. */
 function say(shown: Shown, words: string): Promise<string | null> {
   return new Promise((resolve) => {
     let heard = '';
@@ -107,7 +107,7 @@ function say(shown: Shown, words: string): Promise<string | null> {
   });
 }
 
-/** A handshake whose hello is answered. Its certificates are sent when the function that it gives is called. */
+/** Pauses a handshake after the server's hello. The returned function sends the client's certificates. */
 async function held(shown: Shown): Promise<() => void> {
   const socket = connectTcp(listener.port, HOST).on('error', () => undefined);
   const kept: Buffer[] = [];
@@ -125,39 +125,39 @@ async function held(shown: Shown): Promise<() => void> {
   return () => void socket.write(Buffer.concat(kept));
 }
 
-/** So many callers shake hands up to their certificates, and all send them at the same moment. */
+/** Pauses `count` handshakes, then sends all their certificates simultaneously. */
 async function together(count: number, shown: Shown): Promise<void> {
   for (const send of await Promise.all(Array.from({ length: count }, () => held(shown)))) send();
   await vi.waitFor(() => expect(told).toHaveLength(count), 60_000);
 }
 
-test('handshakes of many certificates end before these are looked at, the first too, and others come through', async () => {
+test('rejects every oversized certificate chain before verifying it, and serves other callers', async () => {
   await together(4, chainOf(20));
   expect(told.map(({ why }) => why)).toEqual(Array(4).fill('The TLS handshake is too large'));
-  // What follows the handshake may be as long as ever.
+  // The size limit does not apply after the handshake.
   const request = 'belt'.repeat(50_000);
   expect(await say(pki.issue('operator', 'ann'), request)).toBe(request);
   expect(came).toEqual([`ann from ${HOST}`]);
 });
 
-test('short handshakes that are slow, and go on at the same moment, take turns', async () => {
+test('spreads simultaneous small but slow handshakes over turns of the event loop', async () => {
   await together(12, chainOf(3));
   expect(told.filter(({ why }) => !why.includes('certificate was rejected'))).toEqual([]);
   const most = Math.max(...told.map((one) => told.filter((other) => other.turn === one.turn).length));
   expect(most).toBeLessThanOrEqual(3);
 });
 
-test('of a caller without a certificate no more is read than a join is long', async () => {
+test('reads no more than a join request from a caller without a certificate', async () => {
   const socket = connect({ host: HOST, port: listener.port, ...TERMS, ALPNProtocols: [ALPN.join] });
   socket.on('error', () => undefined).write(Buffer.alloc(100_000));
   await vi.waitFor(() => expect(joiners[0]?.bytesRead).toBeGreaterThanOrEqual(FRAME_LIMITS.join), 60_000);
-  // Another's handshake and answer take several turns.
+  // Another caller's handshake and response take several turns of the event loop.
   await say(pki.issue('operator', 'ann'), 'x');
   expect(joiners[0]?.bytesRead).toBeLessThan(3 * FRAME_LIMITS.join);
   socket.destroy();
 });
 
-test('what is sent before the hello is answered is bounded too: 60 KB of names in a hello held 3 MB', async () => {
+test('limits the data before the server’s hello, because 60 KB of names in a ClientHello used 3 MB', async () => {
   const hello = await new Promise<Buffer>((resolve) => {
     connect({ socket: new Duplex({ read: () => undefined, write: resolve }), ...TERMS });
   });

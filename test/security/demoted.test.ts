@@ -1,6 +1,6 @@
 /**
- * Class: what was judged once and is believed ever after. A manager that was demoted, or removed, keeps the connections
- * of Raft that it had opened before.
+ * Threat: authorization that is checked only once. A demoted or removed manager keeps the Raft connections that it
+ * opened earlier.
  */
 import { connect, type TLSSocket } from 'node:tls';
 import { once } from 'node:events';
@@ -18,7 +18,7 @@ beforeAll(async () => {
 });
 afterAll(() => harness.close());
 
-/** A connection of Raft as the manager `from` opens it. */
+/** Opens a Raft connection as the manager `from`. */
 async function link(from: TestMachine, to: TestMachine): Promise<TLSSocket> {
   const [host = '', port = ''] = to.endpoint.address.split(':');
   const { key, certificate } = from.agent!.identity;
@@ -32,7 +32,7 @@ async function link(from: TestMachine, to: TestMachine): Promise<TLSSocket> {
   return socket;
 }
 
-test('a demoted manager has no word in Raft by the connections that it kept', async () => {
+test('a demoted manager cannot send Raft messages over its existing connections', async () => {
   const [first, second, demoted] = managers as [TestMachine, TestMachine, TestMachine];
   const id = demoted.agent!.identity.certificate.name;
   const links = [await link(demoted, first), await link(demoted, second)];

@@ -1,6 +1,6 @@
 /**
- * News of an epoch counts only from a manager that this agent's own record has, and only as a number that can be true:
- * one call of a manager nobody knows ended the whole group, past repair.
+ * An agent accepts a new epoch only from a manager in its own records, and only if the number is plausible. Regression:
+ * one call from an unknown manager stopped the whole Raft group beyond repair.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -45,7 +45,7 @@ const open = (shown: Shown, machine: TestMachine): Promise<CallClient> =>
     verify: () => undefined,
     timeoutMs: 30_000,
   });
-/** The code that the call ends with, `ok` where it is answered. */
+/** Returns the call's error code, or `ok` on success. */
 async function outcome(shown: Shown, machine: TestMachine, name: CallName, params: unknown): Promise<string> {
   const client = await open(shown, machine);
   return client
@@ -64,7 +64,7 @@ const known = (machine: TestMachine): Shown => ({
 const heardOf = (): (number | null)[] => managers.map(({ agent }) => agent!.manager!.group.newerEpoch);
 const NOTHING_HEARD = [null, null, null];
 
-/** A hello of Raft, after which the connection is left to be judged. */
+/** Sends a Raft hello, and leaves the connection open for the agent to check. */
 function hello(shown: Shown, to: TestMachine, from: string, epoch: number): Promise<void> {
   const [host = '', port = ''] = to.endpoint.address.split(':');
   return new Promise((resolve) => {
@@ -85,25 +85,25 @@ function hello(shown: Shown, to: TestMachine, from: string, epoch: number): Prom
   });
 }
 
-describe('a manager that nobody knows, though the CA has signed its certificate', () => {
+describe('an unknown manager with a certificate from the cluster’s CA', () => {
   const asked = (Object.keys(CALLS) as CallName[]).filter((name) =>
     (CALLS[name].roles as readonly string[]).includes('manager'),
   );
-  test.each(asked)('%s is refused it by a manager, a worker and a bare machine', async (name) => {
+  test.each(asked)('cannot call %s on a manager, a worker or a bare machine', async (name) => {
     const bare = harness.machines.get('bare') ?? (await harness.machine('bare'));
     const params = name === 'member.recall' ? { epoch: 1, managers: ['127.0.0.1:1'] } : {};
     for (const machine of [managers[0]!, worker, bare])
       expect([machine.name, await outcome(stray(), machine, name, params)]).toEqual([machine.name, 'forbidden']);
   });
 
-  test('ends no group by entering it from an epoch', async () => {
+  test('cannot stop the group by entering it with a newer epoch', async () => {
     for (const epoch of [1, 77, UNSEEN_EPOCHS_MAX, Number.MAX_SAFE_INTEGER, 1e300])
       for (const machine of managers)
         expect(await outcome(stray(), machine, 'member.enter', { address: '127.0.0.1:1', epoch })).not.toBe('ok');
     expect(heardOf()).toEqual(NOTHING_HEARD);
   });
 
-  test('ends no group by calling it back, with or without a word of another CA', async () => {
+  test('cannot stop the group with a recall that has no valid CA signature', async () => {
     const addresses = ['127.0.0.1:1'];
     const other = createAuthority(harness.clusterId, Date.now());
     const words = [
@@ -120,7 +120,7 @@ describe('a manager that nobody knows, though the CA has signed its certificate'
     expect(heardOf()).toEqual(NOTHING_HEARD);
   });
 
-  test('ends no group by a hello of another one, and takes no part in Raft', async () => {
+  test('cannot stop the group with a hello for another epoch, or take part in Raft', async () => {
     for (const machine of managers) await hello(stray(), machine, STRAY, 77);
     expect(heardOf()).toEqual(NOTHING_HEARD);
     await until(
@@ -131,8 +131,8 @@ describe('a manager that nobody knows, though the CA has signed its certificate'
   });
 });
 
-describe('a number that cannot be true', () => {
-  test.each([1e300, 2 ** 53, -1, 0.5, Infinity, '1', null])('is no epoch: %s', async (epoch) => {
+describe('an implausible epoch', () => {
+  test.each([1e300, 2 ** 53, -1, 0.5, Infinity, '1', null])('is rejected: %s', async (epoch) => {
     for (const [name, params] of [
       ['member.enter', { address: '127.0.0.1:1', epoch }],
       ['member.recall', { epoch, managers: ['127.0.0.1:1'] }],
@@ -144,7 +144,7 @@ describe('a number that cannot be true', () => {
     expect(heardOf()).toEqual(NOTHING_HEARD);
   });
 
-  test('not of a manager in the record either: an epoch rises by a bounded step', async () => {
+  test('is rejected even from a known manager, because an epoch rises by a bounded step', async () => {
     const epoch = UNSEEN_EPOCHS_MAX + 1;
     const shown = known(managers[1]!);
     const from = managers[1]!.agent!.identity.certificate.name;
@@ -157,7 +157,7 @@ describe('a number that cannot be true', () => {
   });
 });
 
-test('whatever a liar has written, the operator goes on: a damaged record is mended, --force overrules a known manager', async () => {
+test('repairs a corrupt epoch record, and --force overrides a false epoch from a known manager', async () => {
   const own = new Harness();
   const {
     managers: [mg0],
@@ -169,7 +169,7 @@ test('whatever a liar has written, the operator goes on: a damaged record is men
     expect(readEpochs(raft)).toEqual({ epoch: 0, newer: null });
     await own.start(mg0!);
     await until(() => leaderOf([mg0!]), 'it leads');
-    // A manager of the record lies within the bound: the group stops, as it must.
+    // A known manager claims a false epoch within the bound, so the group must stop.
     mg0!.agent!.manager!.group.observeEpoch(UNSEEN_EPOCHS_MAX);
     const reform = (params: { epoch: number; force?: boolean }) =>
       own.client.call(mg0!.endpoint, 'node.reform', params).then(

@@ -1,6 +1,6 @@
 /**
- * Files: no name that can be guessed is written into, no link is followed, and nothing secret goes into a folder that
- * others may write.
+ * File safety: belt never writes to a predictable name, follows a symlink, or stores a secret in a folder that other
+ * users can write to.
  */
 import { execFileSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
@@ -39,7 +39,7 @@ import { writeText } from '../../src/swarm-agent/identity/files.ts';
 import { stage } from '../cli/line.ts';
 
 const ACT = fileURLToPath(new URL('../../templates/bootstrap/act.sh', import.meta.url));
-/** Somebody who is neither root nor whoever runs the tests. */
+/** A UID that is neither root nor the current user. */
 const STRANGER = 424_242;
 
 let folder: string;
@@ -49,8 +49,8 @@ beforeEach(() => {
 afterEach(() => rmSync(folder, { recursive: true, force: true }));
 const at = (...names: string[]): string => path.join(folder, ...names);
 
-describe('what lies at a name that can be guessed is not written into', () => {
-  /** The names belt once used, each a file that world-writable or a link to `victim`. */
+describe('never writes to a file planted at a predictable name', () => {
+  /** Plants a world-writable file or a symlink to `victim` at each temporary name that belt once used. */
   function lay(file: string): void {
     writeFileSync(at('victim'), 'precious');
     const names = ['.tmp', '.new', `.${process.pid}.tmp`, `.${process.pid}.new`, `.${process.pid}`];
@@ -78,10 +78,10 @@ describe('what lies at a name that can be guessed is not written into', () => {
       expect(readFileSync(at(name), 'utf8')).toMatch(/^(precious|laid)$/);
   });
 
-  test('no two names are alike', () =>
+  test('temporary names are unique', () =>
     expect(new Set(Array.from({ length: 100 }, () => temporaryName('f'))).size).toBe(100));
 
-  test('nor what lies at the very name that was drawn', async () => {
+  test('fails if the random name already exists', async () => {
     const drawn = vi.spyOn(process.getBuiltinModule('node:crypto'), 'randomBytes');
     drawn.mockImplementation(() => Buffer.alloc(12));
     try {
@@ -106,7 +106,7 @@ describe('what lies at a name that can be guessed is not written into', () => {
     expect(['a', 'b'].map((name) => statSync(at(name)).mode & 0o777)).toEqual([0o600, 0o600]);
   });
 
-  test('what killed writes left goes after an hour, and nothing else', () => {
+  test('removes only the leftovers of killed writes, after an hour', () => {
     const names = [`f.${'0'.repeat(24)}.tmp`, `g.${'a'.repeat(24)}.tmp`, 'mine.tmp'];
     for (const name of names) writeFileSync(at(name), '');
     utimesSync(at(names[0] as string), 1, 1);
@@ -115,7 +115,7 @@ describe('what lies at a name that can be guessed is not written into', () => {
     expect(readdirSync(folder).sort()).toEqual(names.slice(1).sort());
   });
 
-  test('on the machine: an upload of bootstrap', () => {
+  test('a bootstrap upload on the machine', () => {
     writeFileSync(at('victim'), 'precious');
     symlinkSync('victim', at('f.new'));
     const script = `R=${folder}\numask 022\nsay() { :; }\nalive() { false; }\n${readFileSync(ACT, 'utf8')}\ntake 6 ${at('f')}\nfresh ${at('g')} echo more\nput ${at('h')} text\n`;
@@ -128,7 +128,7 @@ describe('what lies at a name that can be guessed is not written into', () => {
   });
 });
 
-test('the cache is believed by its checksum, not by being there', async () => {
+test('verifies a cached file by its checksum', async () => {
   const before = process.env['XDG_CACHE_HOME'];
   process.env['XDG_CACHE_HOME'] = at('cache');
   try {
@@ -146,7 +146,7 @@ test('the cache is believed by its checksum, not by being there', async () => {
   }
 });
 
-describe('a folder that others may write gives no machines', () => {
+describe('drivers refuse a home folder that others can write to', () => {
   beforeEach(() => {
     mkdirSync(at('home', 'machines', 'x'), { recursive: true });
     chmodSync(at('home'), 0o777);
@@ -154,14 +154,14 @@ describe('a folder that others may write gives no machines', () => {
   const cluster = { cluster: 'c', clusterId: 'c'.repeat(32) };
   const never = new AbortController().signal;
 
-  test('generic: a claim says where the cluster’s key logs in', async () => {
+  test('generic: a claim controls where the cluster’s key logs in', async () => {
     const { createDriver } = await import('../../drivers/generic/driver.ts');
     const { GenericOptions } = await import('../../drivers/generic/options.ts');
     const driver = createDriver(v.parse(GenericOptions, { home: at('home') }));
     await expect(driver.list(cluster, never)).rejects.toMatchObject({ code: 'refused' });
   });
 
-  test('local: another’s process could answer as the host', async () => {
+  test('local: another user’s process could impersonate the host', async () => {
     const { createDriver } = await import('../../drivers/local/driver.ts');
     const driver = createDriver({ home: at('home'), ssh_port: 2222 });
     await expect(driver.power(['x'], 'stop', never)).rejects.toMatchObject({ code: 'refused' });
@@ -169,7 +169,7 @@ describe('a folder that others may write gives no machines', () => {
   });
 });
 
-describe('a folder of our own', () => {
+describe('folder ownership', () => {
   const me: User = { uid: 1000, sudoUid: null, isOwnGroup: (gid) => gid === 1000 };
   const root: User = { uid: 0, sudoUid: 1000, isOwnGroup: (gid) => gid === 0 };
   test.each<[string, FolderFacts, User, boolean, string | null]>([
@@ -204,7 +204,7 @@ describe('a folder of our own', () => {
     expect(ownGroup(gid, 1000, PASSWD, groups)).toBe(own);
   });
 
-  test('each folder on the way and each link’s owner counts', () => {
+  test('checks every parent folder and the owner of every symlink', () => {
     const user = thisUser({}) as User;
     mkdirSync(at('open', 'inner'), { recursive: true });
     mkdirSync(at('ours'));
@@ -222,7 +222,7 @@ describe('a folder of our own', () => {
 });
 
 describe('belt', () => {
-  test('writes no key of an operator into a folder of others', async () => {
+  test('does not write an operator key to a world-writable folder', async () => {
     using on = stage();
     expect(await on.belt('cluster', 'new', 'c')).toMatchObject({ exit: 0 });
     const out = path.join(on.folder, 'usb');
@@ -238,7 +238,7 @@ describe('belt', () => {
     expect(statSync(path.join(out, 'operator.key')).mode & 0o777).toBe(0o600);
   });
 
-  test('keeps no cluster in a folder of others', async () => {
+  test('does not create a cluster in a world-writable folder', async () => {
     using on = stage();
     chmodSync(on.folder, 0o777);
     expect(await on.belt('cluster', 'new', randomUUID().slice(0, 8))).toMatchObject({ exit: 5 });

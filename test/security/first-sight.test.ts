@@ -1,4 +1,4 @@
-/** A machine that is met for the first time is believed, and that is told with the key; a key that was told is kept to. */
+/** A host key is trusted on first use and reported. A configured host key is enforced. */
 import { copyFileSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -60,23 +60,23 @@ async function adopted(hostKey?: string): Promise<void> {
   copyFileSync(path.join(folder, '.belt/default/ssh_key.pub'), path.join(folder, 'authorized'));
 }
 
-// The host lets in and runs nothing: what is said before that is what is looked at.
+// The host accepts logins but runs nothing. These tests check only the output up to that point.
 test.each([
   ['bootstrap', 'mg0'],
   ['swarm', 'form', '1/1', 'mg0'],
   ['swarm', 'init', 'mg0'],
   ['certs', 'renew', 'mg0'],
   ['exec', 'mg0', '--', 'true'],
-])('belt %s %s … tells of a key that it believes because it is the first', async (...line) => {
+])('belt %s %s … reports a host key that it trusts on first use', async (...line) => {
   await adopted();
   expect((await belt(...line)).stderr).toContain(
     `mg0: pinned SSH host key ssh-ed25519 ${FINGERPRINT} on first connection`,
   );
-  // From then on it is known, and nothing more is said.
+  // The key is pinned now, so it is not reported again.
   expect((await belt(...line)).stderr).not.toContain('first connection');
 });
 
-test('nor does its log write on the operator’s screen', async () => {
+test('escapes terminal control characters in a machine’s log', async () => {
   await adopted();
   symlinkSync('/bin/sh', path.join(folder, 'sh'));
   const evil = String.raw`\033]0;mine\007\033[2J\342\200\256`;
@@ -88,14 +88,14 @@ test('nor does its log write on the operator’s screen', async () => {
   expect((await belt('logs', 'mg0')).stdout).toBe('\\x1b]0;mine\\x07\\x1b[2J\\u202ex\n');
 });
 
-test('a host with a key of its own in generic.hosts is held to it from the first contact on', async () => {
+test('enforces a host key from generic.hosts on the first connection', async () => {
   await adopted(others.publicKey);
   const { exit, stderr } = await belt('bootstrap', 'mg0');
   expect(exit).toBe(1);
   expect(stderr).toContain(`mg0 has changed: got ssh-ed25519 ${FINGERPRINT}, expected`);
 });
 
-test('and met without a word where it shows that key', async () => {
+test('prints no notice if the host presents the configured key', async () => {
   await adopted(own.publicKey);
   expect((await belt('bootstrap', 'mg0')).stderr).not.toMatch(/first connection|host key/);
 });

@@ -1,7 +1,7 @@
 /**
- * An attacker of one manager, a process of its own: silent connections, opened anew as they are closed, and a worker's
- * certificate that is renewed without end. Reads what it needs as JSON from its first argument, and runs until it is
- * ended; every second it prints how many connections it holds and how many renewals were answered.
+ * A process that attacks one manager. It holds idle connections, reopens them when they close, and renews a worker's
+ * certificate in a loop. It reads its options as JSON from the first argument and runs until it is killed. Every second
+ * it prints the number of open connections and answered renewals.
  */
 import { connect } from 'node:net';
 
@@ -11,15 +11,15 @@ import { dial } from '../../src/swarm-agent/rpc/client.ts';
 
 export interface Flood {
   readonly address: string;
-  /** Silent connections. */
+  /** The number of idle connections. */
   readonly connections: number;
-  /** Of a worker, PEM. */
+  /** A worker's credentials, as PEM. */
   readonly key: string;
   readonly cert: string;
   readonly roots: readonly string[];
 }
 
-/** Connections opened in one step, and between steps, ms: 2,000 a second. */
+/** Connections per step and the interval in ms, for 2,000 per second. */
 const STEP = { connections: 100, ms: 50 } as const;
 
 const { address, connections, key, cert, roots } = JSON.parse(process.argv[2]!) as Flood;

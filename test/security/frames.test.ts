@@ -1,6 +1,6 @@
 /**
- * Class: memory and time for a message that never ends. A frame has its time from its first byte on, frames that are not
- * whole share a bounded memory, and who may only make small calls sends small frames.
+ * Threat: memory and time spent on a message that never ends. A frame's timeout starts at its first byte, incomplete
+ * frames share a memory limit, and roles with only small calls have a small frame limit.
  */
 import { duplexPair, type Duplex } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
@@ -22,7 +22,7 @@ import { HandClock } from '../clock.ts';
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-/** A reader whose clock the test turns. */
+/** A frame reader with manually fired timers. */
 function reader(memory: FrameMemory, limit: number = FRAME_LIMITS.call) {
   const [ours, theirs] = duplexPair();
   const late: { ms: number; act: () => void }[] = [];
@@ -42,7 +42,7 @@ function reader(memory: FrameMemory, limit: number = FRAME_LIMITS.call) {
   return { ours, theirs, late, failures, frames: () => frames };
 }
 
-test('a frame has its time from its first byte on, however it drips, and gives its memory back', async () => {
+test('a slowly sent frame times out from its first byte, and releases its memory', async () => {
   const memory = new FrameMemory(FRAME_LIMITS.call);
   const { ours, late, failures, frames } = reader(memory);
   const bytes = encodeFrame(1, 'x'.repeat(1_000));
@@ -60,7 +60,7 @@ test('a frame has its time from its first byte on, however it drips, and gives i
   expect(memory.taken).toBe(0);
 });
 
-test('a hundred and fifty frames that lack a byte hold what there is for them all, and no more', async () => {
+test('150 incomplete frames stay within the shared memory limit', async () => {
   const memory = callMemories().trusted.requests;
   const header = Buffer.alloc(6);
   header.writeUInt32BE(FRAME_LIMITS.call + 2);
@@ -101,7 +101,7 @@ test.each([
   ours.destroy();
 });
 
-test('strangers who all stop in the middle of a message keep nobody from being served', async () => {
+test('anonymous callers that stall in a message do not block other callers', async () => {
   const options = {
     clock: new HandClock(),
     handlerOf: (() => () => Promise.resolve({ answered: true })) as unknown as HandlerOf,
@@ -131,7 +131,7 @@ test('strangers who all stop in the middle of a message keep nobody from being s
   for (const ours of held) ours.destroy();
 });
 
-/** Connections of one operator to an agent whose answers are `bytes` long, or as `answers` gives them. */
+/** Opens one operator's connections to an agent whose responses have `bytes` bytes or come from `answers`. */
 function callers(
   count: number,
   bytes: number,
@@ -156,7 +156,7 @@ function callers(
 const labelCall = (id: number, value = '1'): Buffer =>
   encodeRequest({ id, call: 'nodes.label', params: { node: 'mg0', set: { a: value } } });
 
-test('answers that nobody reads hold what there is for them all, and who reads is not cut for it', async () => {
+test('unread responses stay within the shared limit, and a caller that reads stays connected', async () => {
   const [reader, ...others] = callers(41, 1024 * 1024);
   let read = 0;
   reader!.ours.on('data', (chunk: Buffer) => void (read += chunk.length));
@@ -172,7 +172,7 @@ test('answers that nobody reads hold what there is for them all, and who reads i
   for (const { theirs } of others) theirs.destroy();
 });
 
-test('requests that are not answered yet hold as much of one connection as one long request', async () => {
+test('a connection’s pending requests are limited to the size of one large request', async () => {
   const [caller] = callers(1, 1, () => new Promise(() => undefined));
   const said: Buffer[] = [];
   caller!.ours.on('data', (chunk: Buffer) => void said.push(chunk));
@@ -181,7 +181,7 @@ test('requests that are not answered yet hold as much of one connection as one l
   caller!.theirs.destroy();
 });
 
-test('a manager that pings without end and reads no answer is cut', async () => {
+test('disconnects a manager that floods pings and reads no responses', async () => {
   const [ours, theirs] = duplexPair();
   const links = new PeerLinks({
     self: 'a',
@@ -203,7 +203,7 @@ test('a manager that pings without end and reads no answer is cut', async () => 
   links.close();
 });
 
-test('a stranger takes the joins of its own address alone, and a worker its own calls', () => {
+test('rate-limits joins per address and calls per worker', () => {
   const joins = new RateLimiters(JOIN_RATE);
   for (let i = 0; i < 100_000; i += 1) joins.of(blockOf(`2001:db8::${(i % 9_999).toString(16)}`), 0).take(0);
   expect(joins.of(blockOf('2001:db8::1'), 0).take(0)).toBeGreaterThan(0);

@@ -1,4 +1,4 @@
-/** A manager's port that serves calls alone, for as long as the test runs. */
+/** A manager's listener that serves only calls, until the test ends. */
 import type { TLSSocket } from 'node:tls';
 import { onTestFinished } from 'vitest';
 
@@ -7,7 +7,7 @@ import type { testPki } from '../swarm-agent/transport/pki.ts';
 
 export const HOST = '127.0.0.1';
 
-/** Gives the port. `call` gets who is admitted; `refused` hears `ADDRESS: why` of who is not, or is cut. */
+/** Returns the port. `call` gets admitted sockets. `refused` gets `ADDRESS: reason` for rejected or dropped ones. */
 export async function hearingPort(
   pki: ReturnType<typeof testPki>,
   call: (socket: TLSSocket) => void,

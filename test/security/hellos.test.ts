@@ -1,7 +1,7 @@
 /**
- * Class: work that costs a caller nothing. A hello that was recorded once can be sent again and again, and each has the
- * agent make keys, sign and wait. Seen to fail on the code before: all callers waited in one row behind those of a single
- * address, for longer than operators and managers do, and 4,096 answered ones held 300 MB.
+ * Threat: work that costs the caller nothing. A recorded ClientHello can be replayed, and each replay makes the agent
+ * generate keys, sign and wait. Regressions: all callers queued behind a single address for longer than the timeouts of
+ * operators and managers, and 4,096 answered hellos used 300 MB.
  */
 import { once } from 'node:events';
 import { connect as connectPlain, createServer, type Socket } from 'node:net';
@@ -37,7 +37,7 @@ async function agentPort(limits: Partial<AdmissionLimits> = {}): Promise<number>
   return listener.port;
 }
 
-/** A hello as anybody can record it. */
+/** Records a ClientHello, which requires no credentials. */
 async function recorded(protocol: string): Promise<Buffer> {
   const trap = createServer().listen(0, HOST);
   await once(trap, 'listening');
@@ -50,7 +50,7 @@ async function recorded(protocol: string): Promise<Buffer> {
   return hello;
 }
 
-/** Sends the hello so many times, and nothing after it. */
+/** Opens `times` connections that send only the hello. */
 function replay(port: number, hello: Buffer, times: number): { answered: number; open: number } {
   const seen = { answered: 0, open: times };
   const sockets = Array.from({ length: times }, () => {
@@ -72,7 +72,7 @@ const until = async (isSo: () => boolean): Promise<void> => {
 };
 
 test.each([ALPN.call, ALPN.raft])(
-  '%s: who comes waits for a few of another address’s hellos, not all',
+  '%s: a new caller does not queue behind all hellos of another address',
   async (name) => {
     const port = await agentPort();
     const hello = await recorded(name);
@@ -88,7 +88,7 @@ test.each([ALPN.call, ALPN.raft])(
   },
 );
 
-test('hellos that were answered and not gone on with: of too many the oldest ends', async () => {
+test('closes the oldest stalled handshake when there are too many', async () => {
   const port = await agentPort({ answered: 20, handshakeMs: 60_000 });
   const flood = replay(port, await recorded(ALPN.call), 100);
   await until(() => flood.answered === 100);

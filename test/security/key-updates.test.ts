@@ -1,6 +1,6 @@
 /**
- * Class: work that costs a caller nothing. A KeyUpdate of TLS is 27 bytes, takes the agent 25 µs and is no message that
- * belt could count. Seen to fail on the code before: 3 MB of them from one worker held a manager up for five seconds.
+ * Threat: work that costs the caller nothing. A TLS KeyUpdate has 27 bytes, costs the agent 25 µs, and is invisible to
+ * belt's message limits. Regression: 3 MB of them from one worker blocked a manager for five seconds.
  */
 import { createCipheriv, createHmac } from 'node:crypto';
 import { once } from 'node:events';
@@ -13,7 +13,7 @@ import { ALPN } from '../../src/swarm-agent/transport/listener.ts';
 import { testPki } from '../swarm-agent/transport/pki.ts';
 import { HOST, hearingPort } from './hearing-port.ts';
 
-/** Types of records, and a KeyUpdate that asks for none in return (RFC 8446, 5.1 and 4.6.3). */
+/** TLS record types, and a KeyUpdate that requests no update in return (RFC 8446, 5.1 and 4.6.3). */
 const [HANDSHAKE, DATA] = [22, 23];
 const KEY_UPDATE = Buffer.from([24, 0, 0, 1, 0]);
 
@@ -23,14 +23,14 @@ function expand(secret: Buffer, label: string, length: number): Buffer {
   return createHmac('sha384', secret).update(Buffer.from(info)).digest().subarray(0, length);
 }
 
-/** The first record under a secret of TLS_AES_256_GCM_SHA384. */
+/** Encrypts the first record for a TLS_AES_256_GCM_SHA384 traffic secret. */
 function sealed(secret: Buffer, type: number, content: Buffer): Buffer {
   const header = Buffer.from([DATA, 3, 3, 0, content.length + 17]);
   const cipher = createCipheriv('aes-256-gcm', expand(secret, 'key', 32), expand(secret, 'iv', 12)).setAAD(header);
   return Buffer.concat([header, cipher.update(Buffer.from([...content, type])), cipher.final(), cipher.getAuthTag()]);
 }
 
-/** A worker changes its key `count` times and then says a word. What the agent hears, or why it ends the connection. */
+/** Sends `count` key updates and a message as a worker. Returns the received text, or why the agent disconnected. */
 async function afterUpdates(count: number): Promise<string> {
   const pki = testPki();
   const { promise: outcome, resolve } = Promise.withResolvers<string>();
@@ -60,7 +60,7 @@ async function afterUpdates(count: number): Promise<string> {
   return outcome;
 }
 
-test('a worker that changes its key again and again is cut, and the log has its address', async () => {
+test('disconnects a worker that floods key updates, and logs its address', async () => {
   expect(await afterUpdates(100)).toBe(`${HOST}: The peer sent too many TLS key updates`);
 });
 

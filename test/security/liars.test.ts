@@ -1,4 +1,4 @@
-/** A node that is no manager, or none any more, and says that it leads: the operator's side must not follow it. */
+/** The CLI must not follow a non-manager or former manager that claims to be the leader. */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
@@ -33,7 +33,7 @@ afterEach(async () => {
   await liar.close();
 });
 
-/** The group that the liar has made up: itself alone, in an epoch that nobody else has heard of. */
+/** The attacker's fabricated Raft group: itself alone, in an epoch that no other node knows. */
 const raft = {
   state: 'leader',
   epoch: EPOCH,
@@ -59,7 +59,7 @@ const health = {
   problems: [],
 };
 
-/** The operator remembers four managers; the fourth was demoted since, and lies with the certificate of that role. */
+/** Caches four managers. The fourth has been demoted, and sends false claims with a certificate for `role`. */
 async function remember(role: 'worker' | 'manager' | 'machine', claims: object = health, name = LIAR): Promise<void> {
   shown = harness.credentials(role, name, { hosts: ['mg3', '127.0.0.1'] });
   liar = await startLyingAgent(
@@ -104,7 +104,7 @@ beforeAll(() => {
 });
 
 describe.each(['worker', 'manager'] as const)('a demoted manager, with the certificate of a %s', (role) => {
-  test('is not counted by the guard, and the managers there are stay guarded', async () => {
+  test('is ignored by the quorum guard, which still protects the real managers', async () => {
     await remember(role);
     const { voters, reachable, leader, epoch } = await swarm.census();
     expect(voters.map(({ name }) => name)).toEqual(['mg0', 'mg1', 'mg2']);
@@ -114,7 +114,7 @@ describe.each(['worker', 'manager'] as const)('a demoted manager, with the certi
     expect(judgeLoss({ act: 'kill', voters: names, reachable, losing: ['mg1', 'mg2'] }).allowed).toBe(false);
   });
 
-  test('nor where it claims to belong to the group that there is, and to lead it', async () => {
+  test('is ignored even if it claims to lead the real group', async () => {
     const members = [...ids, LIAR].map((id, at) => ({ ...raft.members[0]!, id, name: `mg${at}` }));
     await remember(role, { ...health, epoch: 0, raft: { ...raft, epoch: 0, members } });
     const { voters, leader } = await swarm.census();
@@ -122,7 +122,7 @@ describe.each(['worker', 'manager'] as const)('a demoted manager, with the certi
     expect(leader).toMatch(/^mg[012]$/);
   });
 
-  test('is asked nothing that only managers are asked, and never trusted with the CA', async () => {
+  test('receives no manager calls and never the CA key', async () => {
     await remember(role);
     for (let times = 0; times < 5; times += 1) {
       swarm.forgetSurvey();
@@ -132,7 +132,7 @@ describe.each(['worker', 'manager'] as const)('a demoted manager, with the certi
     expect(liar.heard.map(({ call }) => call).filter((call) => call !== 'node.health')).toEqual([]);
   });
 
-  test('does not become the only one that is remembered', async () => {
+  test('does not displace the real managers in the cache', async () => {
     await remember(role);
     // A survey that ends before the managers agree leaves the cache as it is.
     await until(async () => {
@@ -150,7 +150,7 @@ describe('a rebuild', () => {
     ['a worker', 'worker', LIAR],
     ['a machine that is no node', 'machine', 'mg3'],
     ['a manager that nobody knows', 'manager', 'f'.repeat(32)],
-  ] as const)('does not go on from %s that says it is a manager', async (_who, role, name) => {
+  ] as const)('does not start from %s that claims to be a manager', async (_who, role, name) => {
     await remember(role, health, name);
     const answers = await swarm.healths(['mg3']);
     const question = {
@@ -167,7 +167,7 @@ describe('a rebuild', () => {
     expect(() => planRebuild({ ...question, from: 'mg3' })).toThrow('mg3 is not a reachable manager');
   });
 
-  test('counts no epoch that cannot be true', async () => {
+  test('ignores an implausible epoch', async () => {
     await remember('worker', { ...health, epoch: 2 ** 52 });
     const answers = await swarm.healths(['mg0', 'mg3']);
     const plan = planRebuild({
@@ -184,7 +184,7 @@ describe('a rebuild', () => {
   });
 });
 
-test('an agent with a certificate that is known as revoked is not asked', async () => {
+test('does not call an agent whose certificate is known to be revoked', async () => {
   await remember('manager');
   expect((await swarm.healths(['mg3']))[0]?.health?.role).toBe('manager');
   cache.learnRevoked([{ serial: shown.serial, role: 'worker' }], null, Date.now());
@@ -195,7 +195,7 @@ test('an agent with a certificate that is known as revoked is not asked', async 
   expect((await swarm.healths(['mg3']))[0]?.health).toBeNull();
 });
 
-test('who leaves is given a certificate for no other key than the one that bootstrap saw', async () => {
+test('issues a leaving node a certificate only for the key that bootstrap pinned', async () => {
   await remember('worker');
   const leave = async (): Promise<unknown> => {
     await swarm.forget('mg3', {}, () => 'another');
@@ -206,7 +206,7 @@ test('who leaves is given a certificate for no other key than the one that boots
   expect(await leave()).toEqual({ certificate: 'another' });
 });
 
-test('secrets go to nobody where too few of those who are known say who manages', async () => {
+test('sends no secret unless enough known managers confirm the membership', async () => {
   await remember('manager');
   cache.learnManagers(
     [
@@ -221,7 +221,7 @@ test('secrets go to nobody where too few of those who are known say who manages'
   });
 });
 
-test('what only a manager may answer is asked of no worker, though it is the very node', async () => {
+test('sends no manager call to a worker, even if the node ID matches', async () => {
   await remember('worker');
   const { key, cert } = harness.credentials('operator', 'test');
   const own = { clusterId: harness.clusterId, key, cert, roots: [harness.ca.certificate] };

@@ -1,4 +1,4 @@
-/** Floods against each manager of a cluster of real agents, while labels are written: what it costs, and what is left. */
+/** Floods each manager of a real agent cluster during label writes, and measures the cost and retained memory. */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
@@ -11,11 +11,11 @@ import { agentPaths } from '../../src/swarm-agent/identity/files.ts';
 import { LocalCluster, type LocalNode } from '../faults/local-cluster.ts';
 import type { Flood } from './flood.ts';
 
-/** Most memory of a manager, MB, under attack; and how much of what it grew by may be left, MB, when it has been quiet. */
+/** A manager's memory limits in MB: the peak under attack, and the growth that may remain afterwards. */
 const MEMORY_MB = { most: 200, left: 40 } as const;
-/** The longest that managers may take to give the memory back, s. */
+/** The time that managers have to release the memory, in seconds. */
 const REST_S = 60;
-/** Writers at once, and how long they write before and after the attack, s at most. */
+/** Concurrent writers, and the maximum seconds that they write before and after the attack. */
 const WRITERS = 4;
 const QUIET_S = 10;
 
@@ -25,7 +25,7 @@ interface Phase {
   readonly p99Ms: number;
 }
 
-/** Prints a line for each phase. True where all held: no election, no failed write, memory as above. */
+/** Prints a line per phase. Returns true if no election or failed write occurred and memory stayed within limits. */
 export async function underLoad(seconds: number, connections: number, print: (line: string) => void): Promise<boolean> {
   const cluster = await LocalCluster.form({ topology: '3/3', workers: 1 });
   const floods: ChildProcess[] = [];
@@ -80,7 +80,7 @@ function shownBy({ root }: LocalNode): Pick<Flood, 'key' | 'cert' | 'roots'> {
   return { key: read(key), cert: read(cert), roots: splitPem(read(roots)) };
 }
 
-/** `said`: the last line of each attacker, by address. */
+/** Starts an attacker. `said` receives its last output line, keyed by the target address. */
 function flood(options: Flood, said: Map<string, string>): ChildProcess {
   const program = fileURLToPath(new URL('flood.ts', import.meta.url));
   const child = spawn(process.execPath, [program, JSON.stringify(options)], { stdio: ['ignore', 'pipe', 'inherit'] });
@@ -88,7 +88,7 @@ function flood(options: Flood, said: Map<string, string>): ChildProcess {
   return child;
 }
 
-/** Labels, written through the managers in turn. */
+/** Writes labels through the managers round-robin. */
 async function write(client: AgentClient, { managers }: LocalCluster, seconds: number): Promise<Phase> {
   const end = performance.now() + seconds * 1_000;
   const took: number[] = [];

@@ -1,6 +1,6 @@
 /**
- * Class: the log as a thing that strangers can fill. Refusals are counted, they take no place of other lines, and a
- * plain file ends at a size.
+ * Threat: anonymous callers that fill the log. Refusals are aggregated and do not displace other lines, and the log
+ * file has a size limit.
  */
 import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -15,7 +15,7 @@ import { Refusals } from '../../src/swarm-agent/transport/refusals.ts';
 
 const why = (text: string): BeltError => new BeltError('certificate', text);
 
-/** Refusals over a clock that the test turns. */
+/** A refusal log with a manually fired timer. */
 function refusals() {
   const lines: string[] = [];
   let minute: () => void = () => undefined;
@@ -27,7 +27,7 @@ function refusals() {
   return { made, lines, minute: () => minute() };
 }
 
-test('a flood of refusals is one line, and one more a minute', () => {
+test('logs a flood of refusals as one line plus one per minute', () => {
   const { made, lines, minute } = refusals();
   for (let i = 0; i < 100_000; i += 1) made.add('::ffff:203.0.113.7', why('no certificate'));
   expect(lines).toEqual(['refused 203.0.113.7: no certificate']);
@@ -37,7 +37,7 @@ test('a flood of refusals is one line, and one more a minute', () => {
   expect(lines.length).toBe(3);
 });
 
-test('nor do many addresses and reasons make many lines', () => {
+test('limits the lines even for many addresses and reasons', () => {
   const { made, lines, minute } = refusals();
   for (let i = 0; i < 50_000; i += 1) made.add(`2001:db8:${(i % 5_000).toString(16)}::1`, why(`reason ${i}`));
   minute();
@@ -49,7 +49,7 @@ test('nor do many addresses and reasons make many lines', () => {
   expect(one.lines[0]!.length).toBeLessThan(300);
 });
 
-test('what strangers cause washes nothing else out of node.logs', () => {
+test('refusals do not displace other lines from node.logs', () => {
   let now = 0;
   const buffer = new LogBuffer(
     () => undefined,
@@ -66,7 +66,7 @@ test('what strangers cause washes nothing else out of node.logs', () => {
   expect([tail.length, buffer.tail(1).length, buffer.tail(0).length]).toEqual([27, 1, 0]);
 });
 
-test('a plain file ends at a size, with what came before beside it', () => {
+test('rotates a log file at its size limit', () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'belt-log-'));
   const file = path.join(folder, 'agent.log');
   const fd = openSync(file, 'a');

@@ -1,4 +1,4 @@
-/** An agent that says whatever the test wants, over real TLS, with whatever certificate it has. */
+/** A malicious agent that sends scripted responses over real TLS, with any certificate. */
 import { createServer, type TLSSocket } from 'node:tls';
 import type { AddressInfo } from 'node:net';
 
@@ -8,12 +8,12 @@ import { decodeRequest, encodeFailure, encodeResult } from '../../src/swarm-agen
 
 export interface LyingAgent {
   readonly address: string;
-  /** What it was asked, with what it was told. */
+  /** The received calls and their parameters. */
   readonly heard: { readonly call: string; readonly params: unknown }[];
   close(): Promise<void>;
 }
 
-/** Starts one on loopback. `lies` gives the answers by call; what it has none for is refused. */
+/** Starts the agent on loopback. `lies` maps calls to responses, and all other calls are refused. */
 export async function startLyingAgent(
   shown: { readonly key: string; readonly cert: string; readonly roots: readonly string[] },
   lies: Readonly<Record<string, (params: unknown) => unknown>>,

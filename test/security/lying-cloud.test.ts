@@ -1,4 +1,4 @@
-/** What a cloud says of machines is checked where it comes in, and never becomes a name or address of belt's. */
+/** Machine data from a cloud is validated on arrival, so that belt never uses an invalid name or address. */
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -33,7 +33,7 @@ const NAMES = [
   'a\nnext: b',
 ];
 
-test('doctor adopts no machine under a name that belt would not give, and can destroy it', async () => {
+test('doctor does not adopt a machine with an invalid name, but can destroy it', async () => {
   using on = stage();
   expect(await on.belt('create', '512mb', 'mg0')).toMatchObject({ exit: 0 });
   const file = path.join(on.folder, '.belt/default/state.json');
@@ -53,7 +53,7 @@ test('doctor adopts no machine under a name that belt would not give, and can de
   expect([...on.cloud.machines.values()].map(({ name }) => name).sort()).toEqual(['good', 'mg0']);
 });
 
-test('nor does a create take one in, and a record of one is no damage', async () => {
+test('create does not record a machine with an invalid name, and the state stays usable', async () => {
   using on = stage();
   expect(await on.belt('create', '512mb', 'mg0')).toMatchObject({ exit: 0 });
   const file = path.join(on.folder, '.belt/default/state.json');
@@ -64,7 +64,7 @@ test('nor does a create take one in, and a record of one is no damage', async ()
   expect((await on.belt('status')).exit).toBe(0);
 });
 
-test('whatever name a cloud gives to a machine that it was to make', async () => {
+test('drops invalid names from a driver’s create results', async () => {
   const cloud = new MemoryCloud();
   const machine = cloud.add({ name: 'good', clusterId: 'c' });
   const driver = memoryDriver(cloud);
@@ -77,7 +77,7 @@ test('whatever name a cloud gives to a machine that it was to make', async () =>
   expect(made).toEqual(['good']);
 });
 
-test('what a silent cloud says is no line of belt’s', async () => {
+test('a cloud’s error message cannot forge a hint', async () => {
   using on = stage();
   expect(await on.belt('create', '512mb', 'mg0')).toMatchObject({ exit: 0 });
   on.cloud.failingLists = 100;
@@ -98,7 +98,7 @@ test.each([
   '1.2.3.4:22',
   '010.0.0.1',
   '',
-])('an address %j counts as none', async (address) => {
+])('ignores the address %j', async (address) => {
   using on = stage();
   await on.belt('create', '512mb', 'mg0');
   for (const [id, machine] of on.cloud.machines)
@@ -112,7 +112,7 @@ function stateOf(file: string): { machines: Record<string, unknown> } {
   return (parsed['body'] ?? parsed) as { machines: Record<string, unknown> };
 }
 
-test('a list of EC2 that never ends is given up', async () => {
+test('aborts an EC2 list with endless pagination', async () => {
   const sent = vi.spyOn(EC2Client.prototype, 'send');
   sent.mockImplementation(async () => ({ $metadata: {}, InstanceTypes: [], Reservations: [], NextToken: 'again' }));
   const options = v.parse(Ec2Options, { access_key_id: 'A', secret_access_key: 'b', region: 'eu-west-1' });
@@ -123,7 +123,7 @@ test('a list of EC2 that never ends is given up', async () => {
   sent.mockRestore();
 });
 
-test('a create that DigitalOcean answers with none of its droplets is a failure, and not progress', async () => {
+test('treats a DigitalOcean create response without droplets as a failure', async () => {
   const server = createServer((_asked, answer) => {
     answer.writeHead(202, { 'content-type': 'application/json', connection: 'close' }).end('{"droplets":[]}');
   }).listen(0, '127.0.0.1');
@@ -136,7 +136,7 @@ test('a create that DigitalOcean answers with none of its droplets is a failure,
   });
 });
 
-test('Neutron is not asked without end for ports that it leaves out of its answers', async () => {
+test('stops requesting ports that Neutron omits from its responses', async () => {
   const on = await openStackStage();
   const { once: send } = OpenStackRegion.prototype;
   let asked = 0;

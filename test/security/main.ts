@@ -1,6 +1,6 @@
 /**
- * `npm run test:security`: the attacks of this folder in their long form, with a new seed. `npm run test:security -- --load`: floods
- * against a cluster of real agents while it is written to (load.ts).
+ * `npm run test:security` runs the full attacks in this folder with a new seed. `npm run test:security -- --load`
+ * floods a cluster of real agents during writes (load.ts).
  */
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';

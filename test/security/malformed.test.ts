@@ -1,6 +1,6 @@
 /**
- * Class: bytes that are no message. Whoever sends them, operator, worker, manager or nobody, the agent goes on: no error
- * of its own, no change, the same leader in the same term.
+ * Threat: malformed messages from an operator, worker, manager or anonymous caller. The agent must keep running with no
+ * internal error, no state change, and the same leader and term.
  */
 import { once } from 'node:events';
 import { connect, type TLSSocket } from 'node:tls';
@@ -18,7 +18,7 @@ let harness: Harness;
 let managers: TestMachine[];
 let worker: TestMachine;
 beforeAll(async () => {
-  // All run in this process, which a flood may hold up for longer than an election waits.
+  // All agents run in this process, which a flood can block for longer than the election timeout.
   harness = new Harness({ raft: { electionMsMin: 1500 } });
   const made = await harness.cluster(2, 1);
   managers = made.managers;
@@ -66,7 +66,7 @@ const WILD: readonly unknown[] = [
   { toString: 1 },
 ];
 
-/** A frame that is wrong in one of many ways; `random` decides in which. */
+/** Returns a frame with a randomly chosen defect. */
 function malformed(random: () => number): Buffer {
   const pick = <T>(from: readonly T[]): T => from[Math.floor(random() * from.length)]!;
   const header = (length: number, version: number, type: number): Buffer => {
@@ -85,7 +85,7 @@ function malformed(random: () => number): Buffer {
     () => json({ id: pick(WILD), call: 'node.facts' }),
     () => json({ id: 1, call: pick(WILD) }),
     () => json({ id: 1, call: 'node.facts', request: pick(WILD), ageMs: pick(WILD), timeoutMs: pick(WILD) }),
-    // Never an object: to a call without parameters any of them is a true one.
+    // Never an object, because any object is valid for a call without parameters.
     () =>
       json({
         id: 1,
@@ -98,19 +98,19 @@ function malformed(random: () => number): Buffer {
   ])();
 }
 
-/** The leader, its term, and what the agents have said of errors of their own. */
+/** Returns the leader, its term and the internal errors that the agents logged. */
 function standing(): unknown {
   const status = leaderOf(managers)?.agent?.manager?.group.status();
   const bugs = [...managers, worker].flatMap(({ lines }) => lines.filter((line) => line.includes('bug in')));
   return { leader: status?.leader, term: status?.term, bugs };
 }
 
-/** The nodes, but for how long each has been silent. */
+/** Returns the node records without the time since their last heartbeat. */
 async function records(): Promise<unknown[]> {
   return (await harness.nodes(managers[0]!)).map((row) => ({ ...row, silentMs: null }));
 }
 
-test.each(['operator', 'worker', 'nobody'] as const)('frames that are none, from %s', async (who) => {
+test.each(['operator', 'worker', 'nobody'] as const)('malformed frames from %s', async (who) => {
   const shown = { operator: harness.credentials('operator', 'ann'), worker: shownBy(worker), nobody: null }[who];
   const before = standing();
   const rows = await records();
@@ -122,7 +122,7 @@ test.each(['operator', 'worker', 'nobody'] as const)('frames that are none, from
   expect(await records(), `BELT_SEED=${seed}`).toEqual(rows);
 });
 
-test('Raft frames that are none, with a true manager’s certificate', async () => {
+test('malformed Raft frames with a valid manager certificate', async () => {
   const [to, as] = managers as [TestMachine, TestMachine];
   const [from, self] = [as, to].map(({ agent }) => agent!.identity.certificate.name);
   const before = standing();
@@ -134,7 +134,7 @@ test('Raft frames that are none, with a true manager’s certificate', async () 
       HELLO_FRAME,
       JSON.stringify(pick([null, [], 'x', { from, to: self, group: pick(WILD) }, { from: pick(WILD) }])),
     );
-  // Shorter than any message of its type: a whole one of a true manager counts.
+  // Shorter than any message of its type, because a complete message from a real manager would take effect.
   const torn = (): Buffer =>
     Buffer.concat([
       hello,

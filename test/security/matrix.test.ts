@@ -1,6 +1,6 @@
 /**
- * Class: a right that a certificate does not give. Twenty-one kinds of caller try every call, on both protocols, at a manager
- * and at a worker; only the cells of the table open.
+ * Threat: access beyond what a certificate grants. Twenty-one kinds of caller try every call on both protocols, against
+ * a manager and a worker. Only the combinations in the call table are allowed.
  */
 
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -28,7 +28,7 @@ afterAll(() => harness.close());
 
 type Shown = { readonly key: string; readonly cert: string } | null;
 
-/** An operator's certificate but for what `wrong` changes. */
+/** Returns an operator's certificate with the fields in `wrong` overridden. */
 function odd(wrong: Partial<CertificateFields>, ca: Authority = harness.ca): Shown {
   const { pem, publicKey } = newKey();
   const { pem: cert } = signCertificate(
@@ -52,7 +52,7 @@ function odd(wrong: Partial<CertificateFields>, ca: Authority = harness.ca): Sho
 const uri = (role: string, name = 'eve'): string => `belt://${harness.clusterId}/${role}/${name}`;
 const own = ({ agent }: TestMachine): Shown => ({ key: agent!.identity.key, cert: agent!.identity.certificate.pem });
 
-/** What each kind shows, and the role it then has; null: none at all. */
+/** Each kind of caller's expected role (null for none) and credentials. */
 const KINDS: Readonly<Record<string, readonly [Caller | null, () => Shown]>> = {
   'an operator': ['operator', () => odd({})],
   'a manager': ['manager', () => own(agents[0]!)],
@@ -102,7 +102,7 @@ const open = (shown: Shown, protocol: 'belt/1' | 'belt-join/1', to: TestMachine)
     timeoutMs: 10_000,
   });
 
-/** `open` where the call went as far as its parameters, which never fit. */
+/** Returns `open` if the call passed authorization. Its parameters are always invalid. */
 async function cell(client: CallClient, name: CallName): Promise<'open' | 'shut'> {
   const code = await client.call(name, 'nothing that fits' as never, { timeoutMs: 10_000 }).then(
     () => 'ok',
@@ -120,7 +120,7 @@ test.each(Object.keys(KINDS))('%s, on belt/1', async (kind) => {
   );
   for (const agent of agents) {
     const shown = show();
-    // Some are cut in the handshake, which opens nothing either.
+    // Some callers are rejected during the handshake, which also denies every call.
     const client = await open(shown, 'belt/1', agent).catch(() => null);
     if (client === null) {
       expect(role).toBeNull();
@@ -132,7 +132,7 @@ test.each(Object.keys(KINDS))('%s, on belt/1', async (kind) => {
   }
 });
 
-/** One call a connection; the certificate counts for nothing there. */
+/** This protocol allows one call per connection and ignores the certificate. */
 test.each(isLong ? Object.keys(KINDS) : ['an operator'])('%s, on belt-join/1', async (kind) => {
   const shown = KINDS[kind]![1]();
   for (const agent of agents) {

@@ -1,4 +1,4 @@
-/** A narrower `allow_from` closes what the wider one opened, on every cloud, and rules of somebody else are told of. */
+/** Narrowing `allow_from` removes the wider rules on every cloud. Rules added outside belt are reported. */
 import * as v from 'valibot';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 
@@ -49,7 +49,7 @@ async function ec2(): Promise<World> {
     rules: () =>
       group()
         .rules.filter(({ source }) => !source.startsWith('sg-'))
-        // "Fragmentation needed" opens no port, and is let in whoever the operators are.
+        // "Fragmentation needed" opens no port, and is allowed regardless of `allow_from`.
         .filter(({ protocol, from, to }) => `${protocol} ${from} ${to}` !== 'icmp 3 4')
         .map(({ from, source }) => `${from} ${source}`)
         .sort(),
@@ -113,14 +113,14 @@ describe.each([
   }
   const closed = ['22 203.0.113.7/32', '2376 203.0.113.7/32', '2378 203.0.113.7/32'];
 
-  test('a create with a narrower allow_from takes the wider rules out and leaves those of others', async () => {
+  test('create with a narrower allow_from removes the wider rules and keeps foreign ones', async () => {
     world = await start();
     await create('a', ['anywhere', '198.51.100.0/24']);
     expect(world.rules()).toEqual(expect.arrayContaining(['22 0.0.0.0/0', '2376 198.51.100.0/24', '2378 0.0.0.0/0']));
     world.add('8080', '192.0.2.0/24');
     await create('b', ['203.0.113.7']);
     expect(world.rules()).toEqual([...closed, '8080 192.0.2.0/24'].sort());
-    // The whole network of an address, given with a host's bits, is one rule and stays one.
+    // A CIDR block with host bits set must not produce duplicate rules.
     await create('c', ['203.0.113.7/24']);
     await create('d', ['203.0.113.7/24']);
     expect(world.rules()).toHaveLength(4);
@@ -141,7 +141,7 @@ describe.each([
     },
   );
 
-  test('doctor tells of what is open too much and of what somebody added, and closes what is belt’s', async () => {
+  test('doctor reports surplus and foreign rules, and removes only belt’s own', async () => {
     world = await start();
     await create('a', ['203.0.113.7', '198.51.100.0/24']);
     world.add('80', '0.0.0.0/0');
@@ -154,7 +154,7 @@ describe.each([
     await parts.mend(cluster, found.slice(0, 1), never);
     expect(world.rules()).toEqual([...closed, '80 0.0.0.0/0'].sort());
     expect((await parts.find(cluster, never)).parts.map(({ state }) => state)).toEqual(['altered']);
-    // Who has no allow_from at hand closes nobody out.
+    // An operator without `allow_from` must not lock out others.
     const unknown = await world.with(undefined).parts.find(cluster, never);
     expect(unknown.parts.map(({ state }) => state)).toEqual(['altered']);
   });
@@ -163,7 +163,7 @@ describe.each([
 describe('Azure', () => {
   const options = v.parse(AzureOptions, { allow_from: ['203.0.113.7'] });
 
-  test('doctor compares the rules of a group, and a create keeps those of others', () => {
+  test('doctor compares a group’s rules, and create keeps foreign rules', () => {
     const { wanted, judgement } = baseOf(options);
     const wider = baseOf(v.parse(AzureOptions, { allow_from: ['anywhere'] })).wanted;
     const compare = (have: typeof wanted) => {

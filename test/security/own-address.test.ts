@@ -1,17 +1,17 @@
-/** `allow_from=me` opens ports for whom the machines see: one of them that lies must not choose who that is. */
+/** `allow_from=me` allows the address that the machines see. One malicious machine must not be able to choose it. */
 import { expect, test } from 'vitest';
 
 import { agreedAddress } from '../../src/workspace/network/own-address.ts';
 
 const says = (name: string, address: string | null) => ({ name, address });
 
-test('takes what all that answer say', () => {
+test('uses the address that all responding machines report', () => {
   const seen = [says('mg0', '203.0.113.7'), says('mg1', null), says('node1', '203.0.113.7')];
   expect(agreedAddress(seen)).toEqual({ address: '203.0.113.7', by: 'as seen by mg0, node1' });
   expect(agreedAddress([says('mg0', null)])).toBeNull();
 });
 
-test.each([0, 1, 2])('lets no single machine choose, whether it is asked first or last (%i)', (at) => {
+test.each([0, 1, 2])('rejects a single dissenting machine in any position (%i)', (at) => {
   const seen = ['mg0', 'mg1', 'node1'].map((name, i) => says(name, i === at ? '198.51.100.66' : '203.0.113.7'));
   expect(() => agreedAddress(seen)).toThrow('see different addresses');
 });

@@ -1,4 +1,4 @@
-/** `bin/node` and `bin/belt` start belt's own Node.js or the user's, never a stranger's, and never themselves. */
+/** `bin/node` and `bin/belt` run belt's or the user's Node.js, never another user's, and never themselves. */
 import { execFile } from 'node:child_process';
 import { chmodSync, copyFileSync, linkSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -16,14 +16,14 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
-/** A clone without `node_modules` at `at`; its `bin` folder. */
+/** Creates a clone without `node_modules` at `at`, and returns its `bin` folder. */
 function clone(at: string): string {
   const bin = path.join(folder, at, 'bin');
   mkdirSync(bin, { recursive: true });
   for (const name of ['node', 'belt']) copyFileSync(path.join(BIN, name), path.join(bin, name));
   return bin;
 }
-/** A program at `at` that says `says` to whatever it is asked. */
+/** Creates a program at `at` that always prints `says`. */
 function program(at: string, says: string): string {
   const file = path.join(folder, at);
   mkdirSync(path.dirname(file), { recursive: true });
@@ -32,7 +32,7 @@ function program(at: string, says: string): string {
   return path.dirname(file);
 }
 async function run(file: string, searched: readonly string[]): Promise<string> {
-  // A limit that a chain of shells would reach: it ends, and the test fails.
+  // The limits stop an endless chain of shells, so that the test fails instead of hanging.
   const line = `ulimit -t 5; exec timeout 10 ${file} --version 2>&1`;
   const { stdout } = await promisify(execFile)('/bin/sh', ['-c', line], {
     env: { PATH: [...searched, '/usr/bin', '/bin'].join(':') },
@@ -41,13 +41,13 @@ async function run(file: string, searched: readonly string[]): Promise<string> {
   return stdout.trim();
 }
 
-test('a program in the folder around a clone is not run', async () => {
+test('does not run a program from the clone’s parent folder', async () => {
   const bin = clone('clone');
   program(`${PACKAGE}/bin/node`, 'a-stranger');
   for (const name of ['node', 'belt']) expect(await run(path.join(bin, name), [])).not.toContain('a-stranger');
 });
 
-test('beside an installed package npm’s own Node.js is run', async () => {
+test('runs the Node.js that npm installed next to the package', async () => {
   const bin = clone('node_modules/belt');
   program(`node_modules/${PACKAGE}/bin/node`, 'from-npm');
   expect(await run(path.join(bin, 'node'), [])).toBe('from-npm');
@@ -57,7 +57,7 @@ test('beside an installed package npm’s own Node.js is run', async () => {
   expect(await run(path.join(bin, 'node'), [])).not.toBe('from-npm');
 });
 
-test('on the PATH it starts neither itself, nor a link to it, nor another clone that would start it', async () => {
+test('skips itself, links to itself and other clones when it searches the PATH', async () => {
   const [one, two] = [clone('one'), clone('two')];
   const linked = path.join(folder, 'linked');
   mkdirSync(linked);

@@ -1,6 +1,6 @@
 /**
- * Class: a rule for workers that another role escapes. Whoever may not change the cluster may not keep its managers
- * busy either: a reader, and a node whose certificate still says that it is a manager.
+ * Threat: roles that bypass the workers' rate limit. A caller without write access must not be able to overload the
+ * managers. This includes readers and demoted nodes that still have a manager certificate.
  */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 
@@ -12,7 +12,7 @@ import { Harness, type TestMachine } from '../swarm-agent/node/harness.ts';
 let harness: Harness;
 let mg0: TestMachine;
 let node0: TestMachine;
-/** Questions to an engine. */
+/** The number of engine requests. */
 let asked = 0;
 beforeAll(async () => {
   const info = async () => ((asked += 1), null);
@@ -22,7 +22,7 @@ beforeAll(async () => {
 });
 afterAll(() => harness.close());
 
-/** Calls beyond the burst, and the least time that they take where the caller is slowed down, ms. */
+/** The number of calls beyond the burst, and their minimum duration when throttled, in ms. */
 const BEYOND = 40;
 const SLOWED_MS = (BEYOND / CALLER_RATE.perSecond) * 1000 - 100;
 
@@ -44,7 +44,7 @@ test.each([
     () => harness.credentials('manager', node0.agent!.identity.certificate.name),
     'member.membership',
   ],
-] as const)('%s is made to pause', async (_who, identity, call) => {
+] as const)('throttles %s', async (_who, identity, call) => {
   const client = await connect(identity());
   const began = performance.now();
   for (let i = 0; i < CALLER_RATE.burst + BEYOND; i += 1) await client.call(call, {});
@@ -52,9 +52,9 @@ test.each([
   expect(performance.now() - began).toBeGreaterThan(SLOWED_MS);
 });
 
-test('who owes a long pause gets no answer by coming again', async () => {
+test('a throttled caller cannot reset its limit by reconnecting', async () => {
   const flooder = harness.credentials('reader', 'mallory');
-  /** As many calls as go at once; how many of them are answered. */
+  /** Sends the maximum number of concurrent calls, and returns how many succeed. */
   const flood = async (): Promise<number> => {
     const client = await connect(flooder);
     const calls = Array.from({ length: 64 }, () => client.call('node.health', {}));
@@ -66,7 +66,7 @@ test('who owes a long pause gets no answer by coming again', async () => {
   expect(await flood()).toBe(0);
 });
 
-test('a reader that asks without end has no engine asked each time', async () => {
+test('a reader’s flood of calls causes only a few engine requests', async () => {
   const client = await connect(harness.credentials('reader', 'trent'));
   asked = 0;
   await Promise.all(Array.from({ length: 200 }, () => client.call('node.facts', {})));

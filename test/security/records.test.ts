@@ -1,6 +1,6 @@
 /**
- * Class: work that costs a caller nothing. A TLS record with one byte is read like any other, also where belt has
- * stopped listening. Seen to fail on the code before: all of them were read.
+ * Threat: work that costs the caller nothing. A one-byte TLS record is processed like any other, even after belt has
+ * stopped reading. Regression: there was no limit on such records.
  */
 import { once } from 'node:events';
 import { connect, type TLSSocket } from 'node:tls';
@@ -14,7 +14,7 @@ import { HOST, hearingPort } from './hearing-port.ts';
 
 const pki = testPki();
 
-/** Sends `count` records of one byte. Why the agent ends the connection, or that it has read them to the end. */
+/** Sends `count` one-byte records. Returns why the agent disconnected, or `read` if it read them all. */
 async function afterRecords(role: PeerRole, count: number, call: (socket: TLSSocket) => void): Promise<string> {
   const { promise: outcome, resolve } = Promise.withResolvers<string>();
   const port = await hearingPort(pki, (socket) => call(socket.on('end', () => resolve('read'))), resolve);
@@ -34,7 +34,7 @@ test.each([
   ['a worker that is listened to', 'worker', read],
   ['a reader that is made to pause', 'reader', (socket: TLSSocket) => socket.pause()],
   ['a machine that is being sent away', 'machine', (socket: TLSSocket) => sendAway(socket, 'no', 60_000)],
-] as const)('%s is cut for a flood of records', async (_who, role, call) => {
+] as const)('%s is disconnected for a flood of records', async (_who, role, call) => {
   expect(await afterRecords(role, 2_100, call)).toBe(`${HOST}: ${role}/x1 sent too many TLS records`);
 });
 
@@ -42,6 +42,6 @@ test.each([
   ['worker', 600],
   ['manager', 2_100],
   ['operator', 2_100],
-] as const)('a caller of role %s may send %i at once', async (role, count) => {
+] as const)('a caller with role %s may send a burst of %i records', async (role, count) => {
   expect(await afterRecords(role, count, read)).toBe('read');
 });

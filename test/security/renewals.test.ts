@@ -1,6 +1,6 @@
 /**
- * Class: what one node can make the managers sign, keep and tell. A flood of renewals costs a bounded number of
- * certificates, and a node that is removed is revoked by one entry, whatever it was given.
+ * Threat: one node forces the managers to sign, store and distribute unbounded data. A flood of renewals yields a
+ * bounded number of certificates, and one entry revokes all certificates of a removed node.
  */
 import { createPrivateKey } from 'node:crypto';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -42,7 +42,7 @@ function connect(shown: { key: string; cert: string } | null): Promise<CallClien
   });
 }
 
-test('a worker that renews without end gets the last certificate again, and with other keys soon none', async () => {
+test('repeated renewals return the last certificate, and are refused for new keys', async () => {
   const { key, certificate } = liar.agent!.identity;
   const id = certificate.name;
   const client = await connect({ key, cert: certificate.pem });
@@ -68,7 +68,7 @@ test('a worker that renews without end gets the last certificate again, and with
   expect(existsSync(mg0.files.paths.pending)).toBe(false);
 });
 
-test('a node that joins again without end gets the last certificate again', async () => {
+test('repeated joins return the last certificate', async () => {
   const { key, cert } = harness.credentials('machine', 'again');
   const request = {
     token: await harness.token('worker', mg0),
@@ -89,10 +89,10 @@ test('a node that joins again without end gets the last certificate again', asyn
   expect(given.size).toBe(2);
 });
 
-test('a removed node is one entry, its machine another, and the others are told the difference alone', async () => {
+test('a removal adds one revocation each for the node and its machine, and distributes only the delta', async () => {
   const { revocations } = mg0.agent!.manager!.group.state.tables;
   const { id } = (await harness.nodes(mg0)).find(({ name }) => name === liar.name)!;
-  // Signed by a manager that never got to write it down.
+  // A certificate that a manager signed but never recorded.
   const unknown = harness.credentials('worker', id);
   const before = revocations.size;
   await harness.client.cluster([mg0.endpoint], 'nodes.remove', { node: liar.name, force: true });
@@ -110,7 +110,7 @@ test('a removed node is one entry, its machine another, and the others are told 
   expect(told.revoked.entries).toEqual([]);
 });
 
-test('a machine certificate is told that it opens nothing, and hung up on', async () => {
+test('rejects a machine certificate with a reason, and disconnects', async () => {
   const client = await connect(harness.credentials('machine', 'bare'));
   const why = await new Promise<Error>((resolve) => client.onClose(resolve));
   expect(why).toMatchObject({
@@ -119,7 +119,7 @@ test('a machine certificate is told that it opens nothing, and hung up on', asyn
   });
 });
 
-test('the file of pending certificates grows by lines, survives a torn one, and goes when nothing is left', () => {
+test('the pending certificates file grows by lines, survives a restart, and is deleted when empty', () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'belt-pending-'));
   try {
     const file = path.join(folder, 'pending');
@@ -136,7 +136,7 @@ test('the file of pending certificates grows by lines, survives a torn one, and 
   }
 });
 
-test('a node that changes roles again and again gets a certificate that counts each time', () => {
+test('a node gets a valid certificate after each of many role changes', () => {
   const state = mg0.agent!.manager!.group.state;
   const node = state.tables.nodes.get(bystander.agent!.identity.certificate.name)!;
   const key = Buffer.from('its key');
@@ -151,7 +151,7 @@ test('a node that changes roles again and again gets a certificate that counts e
     renewals.add(node.id, signed, tables);
     expect(renewals.judge({ ...node, role }, key, tables, 'root', round)).toBe(serial);
   }
-  // What was revoked is not given again.
+  // A revoked certificate is not returned again.
   tables.put(tables.revocations, '11', { who: '11', until: 1_000_000, revision: 1 });
   expect(renewals.judge({ ...node, role: 'worker' }, key, tables, 'root', 12)).toBeNull();
 });
@@ -159,7 +159,7 @@ test('a node that changes roles again and again gets a certificate that counts e
 test.each([
   ['eight certificates in force, and no ninth', 8, true],
   ['four, where no quorum writes them down', 4, false],
-])('a node that brings another key each minute has %s', (_what, most, isWritten) => {
+])('a node that presents a new key every minute gets %s', (_what, most, isWritten) => {
   const { nodes } = mg0.agent!.manager!.group.state.tables;
   const first = { serial: '0', fingerprint: '', notAfter: 30 * 86_400_000 };
   const node = { ...nodes.get(bystander.agent!.identity.certificate.name)!, certificate: first };

@@ -1,6 +1,6 @@
 /**
- * What a worker or a joiner says of somebody else, or of a place it does not stand in, changes nothing: for every field
- * of every call that it may make, with another's value. `engine.report` is in authority.test.ts.
+ * A worker or joining machine cannot change anything by claiming another identity or location. Every field of every
+ * permitted call is tested with another node's value. `engine.report` is in authority.test.ts.
  */
 import { createPrivateKey, randomBytes } from 'node:crypto';
 import { gzipSync } from 'node:zlib';
@@ -48,7 +48,7 @@ const asLiar = (): Promise<CallClient> => {
 const idOf = (machine: TestMachine): string => machine.agent!.identity.certificate.name;
 const rows = async () => (await harness.nodes(mg0)).map(({ status: _, silentMs: _silent, ...row }) => row);
 
-test('a worker may make these calls, and each is tried', () => {
+test('lists every call that a worker may make, so that each has a test', () => {
   const may = (Object.keys(CALLS) as CallName[]).filter((name) =>
     (CALLS[name].roles as readonly string[]).includes('worker'),
   );
@@ -64,8 +64,8 @@ test('a worker may make these calls, and each is tried', () => {
   ]);
 });
 
-test('member.renew: whatever the request says, the certificate is the caller’s own, in the role of the record', async () => {
-  // Each has one key here: a node that comes with another every time is refused (renewals.test.ts).
+test('member.renew: the certificate always has the caller’s identity and recorded role', async () => {
+  // Each node uses one key, because a node that changes keys every time is refused (renewals.test.ts).
   for (const [machine, key] of [
     [liar, createPrivateKey(liar.agent!.identity.key)],
     [other, newKey().key],
@@ -104,14 +104,14 @@ test('member.metrics: a report is never served as that of another worker', async
   client.close();
 });
 
-test('member.membership: names of others are not asked for', async () => {
+test('member.membership: ignores another node’s ID in the request', async () => {
   const client = await asLiar();
   for (const params of [{}, { node: idOf(mg0) }, { id: idOf(mg0), role: 'manager' }])
     expect((await client.call('member.membership', params as never)).role).toBe('worker');
   client.close();
 });
 
-test('member.session: address, version, engine and beats of others change no record, and no other session', async () => {
+test('member.session: a false address, version, engine or heartbeat changes no record or other session', async () => {
   const before = await rows();
   const client = await asLiar();
   const others = { address: mg0.endpoint.address, agentVersion: '99', engine: 'docker' as const };
@@ -126,7 +126,7 @@ test('member.session: address, version, engine and beats of others change no rec
   client.close();
 });
 
-test('engine.report: one that reports without end is refused, and nobody else', async () => {
+test('engine.report: refuses only the worker that floods reports', async () => {
   const report = { version: null, swarm: 'absent', dockerId: null, isManager: false, tokens: null } as const;
   const outcome = (client: CallClient): Promise<string> =>
     client.call('engine.report', report).then(
@@ -141,7 +141,7 @@ test('engine.report: one that reports without end is refused, and nobody else', 
   for (const one of [client, honest]) one.close();
 });
 
-test('join: the place is that of the certificate, whatever the joiner says; a certificate without one gives none', async () => {
+test('join: takes the location only from the certificate, never from the request', async () => {
   const place: CertifiedPlace = { ...NOWHERE, driver: 'local', datacenter: 'local:z', region: 'z', size: '1gb' };
   const lies = {
     datacenter: 'local:a',
@@ -177,10 +177,10 @@ test('join: the place is that of the certificate, whatever the joiner says; a ce
   }
 });
 
-/** Of a worker that was told nothing before. */
+/** The session parameters of a worker that has received no updates yet. */
 const knows = { revokedUpTo: 0, takesChanges: false };
 
-test('a beat confirms no state that nobody has told of: a rotation would go on without that worker', () => {
+test('a heartbeat cannot confirm an unsent version, or a rotation would proceed without the worker', () => {
   const membership = { ...liar.agent!.identity.node!.membership, version: 7 };
   const sessions = new Sessions({
     clock: systemClock,
@@ -210,7 +210,7 @@ test('a beat confirms no state that nobody has told of: a rotation would go on w
   expect(sessions.versionOf('w')).toBe(7);
 });
 
-test('a worker that confirms nothing for a minute holds up nothing, one that lags goes on counting', () => {
+test('stops waiting for a worker that confirms nothing for a minute, but not for one that lags', () => {
   let now = 0;
   const membership = { ...liar.agent!.identity.node!.membership, version: 7 };
   let telling = 'a';
@@ -243,7 +243,7 @@ test('a worker that confirms nothing for a minute holds up nothing, one that lag
   expect([sessions.isDeaf('deaf'), sessions.isDeaf('slow')]).toEqual([true, false]);
 });
 
-test('what a manager remembers of nodes goes with them', () => {
+test('a manager drops its cached data for removed nodes', () => {
   const known = new Map<string, number>();
   const nodes = new Set<string>();
   for (let i = 0; i < 1_000; i += 1) {

@@ -1,6 +1,6 @@
 /**
- * What was taken away stays away: a removed node does not come back with what it knows, a revoked machine certificate
- * lets nobody in, and a machine joins only a CA that it was given.
+ * Revocation is permanent: a removed node cannot rejoin with its old credentials, and a revoked machine certificate
+ * cannot join. A machine joins only a CA that it was provisioned with.
  */
 import { createPrivateKey, randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -28,7 +28,7 @@ beforeAll(async () => {
 });
 afterAll(() => harness.close());
 
-/** A join by whoever holds these: no agent, no operator. */
+/** Sends a raw join request with these credentials, without an agent or operator. */
 async function rejoin(token: string, held: { name: string; key: string; cert: string }): Promise<string> {
   const client = await dial({
     address: mg0.endpoint.address,
@@ -58,7 +58,7 @@ async function rejoin(token: string, held: { name: string; key: string; cert: st
     )
     .finally(() => client.close());
 }
-/** What a machine holds, and goes on holding whatever it is told. */
+/** The credentials that a machine can keep even after it is instructed to delete them. */
 const held = ({ name, files }: TestMachine) => ({
   name,
   key: readFileSync(files.paths.key, 'utf8'),
@@ -73,45 +73,42 @@ const codeOf = (promise: Promise<unknown>): Promise<string> =>
 test.each([
   ['asked to leave', { leaving: true }],
   ['removed by force', { force: true }],
-])(
-  'a node that was %s does not come back with its token and certificate, until it is enrolled anew',
-  async (how, choice) => {
-    const name = how === 'asked to leave' ? 'left' : 'forced';
-    const machine = await harness.machine(name);
-    await harness.join(machine, 'worker', mg0);
-    const token = await harness.token('worker', mg0);
-    const kept = held(machine);
-    const { serial } = factsOf(readPem(kept.cert));
-    await harness.client.cluster([mg0.endpoint], 'nodes.remove', { node: name, ...choice });
-    expect(await rejoin(token, kept)).toMatch(/is revoked|was removed from the cluster/);
-    // Another machine certificate of the same key that nobody has written down helps no further.
-    const again = harness.certificateFor(kept.key, name);
-    expect(await rejoin(token, { ...kept, cert: again })).toBe(
-      `${name} was removed from the cluster, and its old key is no longer accepted`,
-    );
-    const { certificates } = await harness.client.cluster([mg0.endpoint], 'certs.list', {});
-    expect(certificates.find((one) => one.serial === serial)).toMatchObject({ role: 'machine', name });
-    expect(certificates.find((one) => one.serial === serial)?.revokedAt).not.toBeNull();
+])('a node that was %s cannot rejoin with its token and certificate until it is re-enrolled', async (how, choice) => {
+  const name = how === 'asked to leave' ? 'left' : 'forced';
+  const machine = await harness.machine(name);
+  await harness.join(machine, 'worker', mg0);
+  const token = await harness.token('worker', mg0);
+  const kept = held(machine);
+  const { serial } = factsOf(readPem(kept.cert));
+  await harness.client.cluster([mg0.endpoint], 'nodes.remove', { node: name, ...choice });
+  expect(await rejoin(token, kept)).toMatch(/is revoked|was removed from the cluster/);
+  // An unrecorded machine certificate for the same key is rejected too.
+  const again = harness.certificateFor(kept.key, name);
+  expect(await rejoin(token, { ...kept, cert: again })).toBe(
+    `${name} was removed from the cluster, and its old key is no longer accepted`,
+  );
+  const { certificates } = await harness.client.cluster([mg0.endpoint], 'certs.list', {});
+  expect(certificates.find((one) => one.serial === serial)).toMatchObject({ role: 'machine', name });
+  expect(certificates.find((one) => one.serial === serial)?.revokedAt).not.toBeNull();
 
-    await harness.client.call(machine.endpoint, 'node.leave', {});
-    expect(await codeOf(harness.join(machine, 'worker', mg0))).toBe('certificate');
-    await harness.enrol(machine, mg0);
-    expect(await codeOf(harness.join(machine, 'worker', mg0))).toBe('ok');
-  },
-);
+  await harness.client.call(machine.endpoint, 'node.leave', {});
+  expect(await codeOf(harness.join(machine, 'worker', mg0))).toBe('certificate');
+  await harness.enrol(machine, mg0);
+  expect(await codeOf(harness.join(machine, 'worker', mg0))).toBe('ok');
+});
 
-test('a certificate that nobody has written down is revoked by its number', async () => {
+test('revokes an unrecorded certificate by its serial number', async () => {
   const { key, cert, serial } = harness.credentials('operator', 'unwritten');
   const client = harness.clientWith(key, cert);
   expect(await codeOf(client.call(mg0.endpoint, 'node.facts', {}))).toBe('ok');
   await harness.client.cluster([mg0.endpoint], 'certs.revoke', { which: serial });
-  // An agent gathers news of the state for some milliseconds before it looks.
+  // An agent batches state changes for a few milliseconds before it acts on them.
   await expect
     .poll(() => codeOf(harness.clientWith(key, cert).call(mg0.endpoint, 'node.facts', {})), { timeout: 60_000 })
     .toBe('certificate');
 });
 
-test('a machine certificate that was revoked lets nobody join', async () => {
+test('a revoked machine certificate cannot join', async () => {
   const machine = await harness.machine('lost', { start: false });
   const certificate = held(machine).cert;
   await harness.client.cluster([mg0.endpoint], 'certs.record', { certificate });
@@ -119,7 +116,7 @@ test('a machine certificate that was revoked lets nobody join', async () => {
   expect(await rejoin(await harness.token('worker', mg0), held(machine))).toMatch(/is revoked$/);
 });
 
-test('a machine that takes its own dead node’s place again and again makes the list no longer', () => {
+test('a machine that repeatedly replaces its own dead node does not grow the revocation list', () => {
   const { key, cert } = harness.credentials('machine', 'again');
   const request = {
     token: '',
@@ -162,16 +159,16 @@ test('a machine that takes its own dead node’s place again and again makes the
   joinAgain(2);
   joinAgain(3);
   for (let index = 4; index < 20; index += 1) expect(() => joinAgain(index)).toThrow('is revoked');
-  // The node that gave way, and the machine’s certificate.
+  // One entry for the replaced node, and one for the machine's certificate.
   expect(state.tables.revocations.size).toBe(2);
 });
 
-test('a machine joins no CA that it was not given, though its operator’s certificate counts', async () => {
+test('a machine refuses to join an unknown CA, even for a valid operator', async () => {
   const bare = await harness.machine('bare');
   const own = createAuthority(harness.clusterId, Date.now());
   const id = 'e'.repeat(32);
   const { key, cert } = harness.credentials('manager', id, { ca: own });
-  // A manager of the attacker's own CA, which makes a worker of whoever comes.
+  // A manager with the attacker's CA, which admits every caller as a worker.
   const liar = await startLyingAgent(
     { key, cert: cert + own.certificate, roots: [own.certificate] },
     {
@@ -214,7 +211,7 @@ test('a machine joins no CA that it was not given, though its operator’s certi
   }
 });
 
-describe('a bare machine, which no manager tells', () => {
+describe('a bare machine, which gets no updates from managers', () => {
   let bare: TestMachine;
   let bob: ReturnType<Harness['credentials']>;
   const asBob = (): Promise<unknown> => harness.clientWith(bob.key, bob.cert).call(bare.endpoint, 'node.facts', {});
@@ -224,7 +221,7 @@ describe('a bare machine, which no manager tells', () => {
     await harness.client.cluster([mg0.endpoint], 'certs.record', { certificate: bob.cert });
   });
 
-  test('hears from an operator what is revoked: open connections end, others are refused, after a restart too', async () => {
+  test('enforces an operator’s revocation list on open and new connections, even after a restart', async () => {
     const open = harness.clientWith(bob.key, bob.cert);
     await open.call(bare.endpoint, 'node.facts', {});
     await harness.client.cluster([mg0.endpoint], 'certs.revoke', { which: 'operator:bob' });
@@ -235,14 +232,14 @@ describe('a bare machine, which no manager tells', () => {
     await harness.stop(bare);
     await harness.start(bare);
     expect(await codeOf(asBob())).toBe('certificate');
-    // An older list takes nothing back.
+    // An older list does not undo a revocation.
     const older = revokedText(harness.clusterId, []);
     const word = { text: older, word: sayAsCa(harness.ca.key, 'revoked', older) };
     expect(await harness.client.call(bare.endpoint, 'node.revoked', word)).toEqual({ changed: false });
     expect(await codeOf(asBob())).toBe('certificate');
   });
 
-  test('believes the CA alone: an operator cannot revoke another by his own word', async () => {
+  test('requires the CA’s signature, so one operator alone cannot revoke another', async () => {
     const good = harness.credentials('operator', 'alice');
     const entries: Revoked[] = [[good.serial, Date.now() + 86_400_000]];
     const text = revokedText(harness.clusterId, entries);

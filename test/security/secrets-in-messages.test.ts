@@ -1,4 +1,4 @@
-/** No message repeats a secret: whatever is wrong with it, wherever it stands, in whichever driver's block. */
+/** No message prints a secret, regardless of the error, the secret's location or the driver. */
 import { chmodSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { describe, expect, test } from 'vitest';
@@ -8,7 +8,7 @@ import { encodeState } from '../../src/state/state-file.ts';
 import { readState } from '../../src/state/store.ts';
 import { type Stage, stage } from '../cli/line.ts';
 
-/** Written down here once more: what belt itself takes for a secret is what is tested. */
+/** Deliberately duplicated, because belt's own classification of secrets is under test. */
 const isSecretKey = (key: string): boolean => /token|secret|password|passphrase|access_key|credential/.test(key);
 const MARK = '98765432109876';
 const blocks = await driverBlocks();
@@ -16,7 +16,7 @@ const SECRETS = blocks.flatMap((block) =>
   Object.keys(block.schema.entries).flatMap((key) => (isSecretKey(key) ? [[block.name, key] as const] : [])),
 );
 
-/** What may be wrong with a value, in YAML. */
+/** Invalid YAML values. */
 const WRONG = [
   ['a list', `[${MARK}x]`],
   ['a block', `{ x: ${MARK}x }`],
@@ -34,8 +34,8 @@ async function outputOf(on: Stage, ...words: string[]): Promise<string> {
   return stdout + stderr;
 }
 
-describe('a secret that is wrong', () => {
-  test('is known in every driver that has one', () => {
+describe('a secret', () => {
+  test('is recognized in every driver that has one', () => {
     expect(SECRETS.map(([block, key]) => `${block}.${key}`)).toEqual(
       expect.arrayContaining([
         'azure.client_secret',
@@ -47,7 +47,7 @@ describe('a secret that is wrong', () => {
   });
 
   test.each(SECRETS.flatMap(([block, key]) => WRONG.map(([what, value]) => [`${block}.${key}`, what, value] as const)))(
-    '%s, %s in a file, is not repeated, with --debug neither',
+    '%s with %s in a file is not printed, even with --debug',
     async (key, _what, value) => {
       using on = stage();
       const [block, name] = key.split('.');
@@ -56,7 +56,7 @@ describe('a secret that is wrong', () => {
     },
   );
 
-  test.each(SECRETS)('%s.%s, a number that is taken for its digits, is not shown', async (block, key) => {
+  test.each(SECRETS)('%s.%s is not printed when a number is read as a string', async (block, key) => {
     using on = stage();
     writeFileSync(path.join(on.folder, '.belt.yml'), `${block}:\n  ${key}: ${MARK}\n`);
     const { exit, stdout, stderr } = await on.belt('cluster', 'config');
@@ -65,7 +65,7 @@ describe('a secret that is wrong', () => {
   });
 
   test.each(SECRETS)(
-    '%s.%s, on the command line, is refused with the ways there are, and not repeated',
+    '%s.%s is refused on the command line with the alternatives, and is not printed',
     async (block, key) => {
       using on = stage();
       for (const line of [
@@ -79,7 +79,7 @@ describe('a secret that is wrong', () => {
     },
   );
 
-  test('that stands within another key’s value is shown by no command, and leaves with no export', async () => {
+  test('nested in another key’s value is neither printed nor exported', async () => {
     using on = stage();
     on.env['HOME'] = path.join(on.folder, 'home');
     const within = `engine_config:
@@ -108,14 +108,14 @@ describe('a secret that is wrong', () => {
   });
 
   test.each(['tokn', 'digitalocean.tokn', 'digitalocean.token.x'])(
-    'a value under the mistyped key %s is not repeated',
+    'under the mistyped key %s is not printed',
     async (key) => {
       using on = stage();
       expect(await outputOf(on, 'cluster', 'update', `${key}=${MARK}`)).not.toContain(MARK);
     },
   );
 
-  test('comes from stdin or a file that is nobody else’s', async () => {
+  test('can be read from stdin or a private file', async () => {
     using on = stage();
     const file = path.join(on.folder, 'token');
     const config = path.join(on.folder, '.belt/default/config.yml');
@@ -130,7 +130,7 @@ describe('a secret that is wrong', () => {
   });
 });
 
-test('what machines boot with is given to no reader', async () => {
+test('readers do not receive the machines’ user data', async () => {
   using on = stage();
   expect((await on.belt('create', '512mb', 'mg0')).exit).toBe(0);
   const file = path.join(on.folder, '.belt/default/state.json');

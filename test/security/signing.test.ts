@@ -1,6 +1,6 @@
 /**
- * What lies on a machine decides nothing: `certs renew` and `bootstrap` sign the identity that our side holds for the
- * machine, and neither for a revoked certificate, an operator's, nor a node that is none.
+ * Files on a machine are untrusted. `certs renew` and `bootstrap` sign only the identity that belt has recorded for the
+ * machine, and never for a revoked certificate, an operator's certificate or an unknown node.
  */
 import { createHash, X509Certificate } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
@@ -26,7 +26,7 @@ const ca = createAuthority(CLUSTER, NOW);
 const { publicKey } = newKey();
 const KEY = createHash('sha256').update(publicKey).digest('hex');
 
-/** What lies on the machine, `days` old of thirty. */
+/** A 30-day certificate found on the machine, issued `days` ago. */
 const laid = (role: Role, name: string, days = 1): string =>
   signKey(ca, publicKey, { cluster: CLUSTER, role, name }, { nowMs: NOW - days * DAY, lifetimeMs: 30 * DAY })
     .certificate;
@@ -55,7 +55,7 @@ const manager = { id: NODE, role: 'manager' } as const;
 const pinned = { pinnedKey: KEY };
 const revoked = { isRevoked: () => true };
 
-describe('what is signed where `belt certs renew` asks for it', () => {
+describe('what `belt certs renew` signs', () => {
   test.each<[string, string, Partial<Standing>, string]>([
     ['an operator’s certificate', laid('operator', 'bob'), { ...pinned, node: worker }, 'certificate'],
     ['an operator’s, without a quorum', laid('operator', 'bob'), pinned, 'certificate'],
@@ -106,7 +106,7 @@ describe('what is signed where `belt certs renew` asks for it', () => {
   });
 });
 
-describe('what is signed where a bootstrap finds a certificate that has run out', () => {
+describe('what bootstrap signs when it finds an expired certificate', () => {
   test.each<[string, string, Partial<Standing>, string]>([
     ['a removed manager’s', laid('manager', NODE, 31), { ...pinned, node: null }, 'certificate'],
     ['a demoted manager’s', laid('manager', NODE, 31), { ...pinned, node: worker }, `worker ${NODE}`],
@@ -119,14 +119,14 @@ describe('what is signed where a bootstrap finds a certificate that has run out'
   });
 });
 
-describe('a machine whose owner lays there what he likes', () => {
+describe('a machine whose owner plants credentials', () => {
   let bench: Workbench;
   beforeEach(() => {
     bench = new Workbench();
   });
   afterEach(() => bench[Symbol.asyncDispose]());
 
-  /** As bob does it: his own key and certificate where the agent's are. */
+  /** Replaces the agent's key and certificate with the attacker's. */
   const lay = (role: Role, name: string): X509Certificate => {
     const { pem, publicKey } = newKey();
     const { certificate } = signKey(
@@ -141,7 +141,7 @@ describe('a machine whose owner lays there what he likes', () => {
   };
   const there = (): X509Certificate => new X509Certificate(bench.read('node3', 'var/lib/belt/pki/agent.crt'));
 
-  test('gets nothing for a revoked operator’s key, and is told how the agent comes back', async () => {
+  test('gets no certificate for an operator’s key, and the error names the operator', async () => {
     const machine = bench.machine('node3');
     await bench.bootstrap([machine]);
     const bobs = lay('operator', 'bob');
@@ -151,7 +151,7 @@ describe('a machine whose owner lays there what he likes', () => {
     expect(there().serialNumber).toBe(bobs.serialNumber);
   });
 
-  test('gets a certificate for a new key where the one that lies there is revoked', async () => {
+  test('gets a certificate for a new key if the existing certificate is revoked', async () => {
     const machine = bench.machine('node3');
     const [first] = await bench.bootstrap([machine]);
     const before = there();
@@ -168,7 +168,7 @@ describe('a machine whose owner lays there what he likes', () => {
   });
 });
 
-test('the signer’s words are the caller’s, not the certificate’s', () => {
+test('the signer takes the identity from its caller, not from the certificate', () => {
   const signer = authoritySigner(ca, () => NOW);
   const machine = { name: 'node1', publicIpv4: null, privateIpv4: null } as never;
   const pem = signer.signAgain(laid('operator', 'bob'), { role: 'machine', name: 'node1' }, machine);

@@ -1,7 +1,7 @@
 /**
- * Class: a caller that takes a connection and gives nothing for it. On every port and protocol, and in every state before
- * the caller is known, the socket is gone after the agent's own deadline. Seen to fail on the code before: a handshake
- * that was late was told of and left open.
+ * Threat: a caller that holds a connection without using it. On every port and protocol, and in every state before
+ * authentication, the socket must close at the agent's deadline. Regression: a timed-out handshake was logged but left
+ * open.
  */
 import { once } from 'node:events';
 import { createServer, connect as connectPlain, type Server, type Socket } from 'node:net';
@@ -96,7 +96,7 @@ async function advanceUntil(isDone: () => boolean, limitMs = Number.POSITIVE_INF
   expect(isDone(), `done within ${limitMs} ms of virtual time`).toBe(true);
 }
 
-/** A client that keeps its half open learns of the end by writing. The last writes do not wait for virtual time. */
+/** A half-open client detects the close only by writing. The last writes do not wait for virtual time. */
 async function expectResetWithin(socket: Socket, ms: number): Promise<void> {
   const poke = () => void socket.write(' ');
   const [virtual, real] = [setInterval(poke, 100), realTimers.setInterval(poke, 100)];
@@ -159,7 +159,7 @@ describe.each([2378, 2376] as const)('port %i before the handshake is done', (wh
     expect(told.length).toBe(1);
   });
 
-  test('a hello longer than any there is: none of it is waited for', async () => {
+  test('rejects an oversized hello without waiting for it', async () => {
     useVirtualTime();
     const { port, close } = await PORTS[which]();
     open.push({ close });
@@ -169,7 +169,7 @@ describe.each([2378, 2376] as const)('port %i before the handshake is done', (wh
     await expectClosedWithin(socket, HANDSHAKE_MS);
   });
 
-  test('who only looks whether the port is open makes no line in the log', async () => {
+  test('does not log a port check', async () => {
     useVirtualTime();
     const { port, told, close } = await PORTS[which]();
     open.push({ close });
@@ -179,7 +179,7 @@ describe.each([2378, 2376] as const)('port %i before the handshake is done', (wh
     expect(told).toEqual([]);
   });
 
-  test('more handshakes than there is room for: the oldest ends, and a caller that is meant comes through', async () => {
+  test('closes the oldest handshakes at the limit, and admits a legitimate caller', async () => {
     const { port, close } = await PORTS[which]({ handshakeMs: NEVER_MS, handshakes: 8, handshakesPerAddress: 8 });
     open.push({ close });
     const silent = await Promise.all(Array.from({ length: 40 }, () => plain(port)));
@@ -202,28 +202,25 @@ describe.each([2378, 2376] as const)('port %i before the handshake is done', (wh
 });
 
 describe('after the handshake, without a certificate', () => {
-  test.each([ALPN.raft, ALPN.call])(
-    '%s: refused, and gone although the client keeps its half open',
-    async (protocol) => {
-      useVirtualTime();
-      const { port, told, close } = await agentPort({ handshakeMs: NEVER_MS });
-      open.push({ close });
-      const socket = connect({
-        host: HOST,
-        port,
-        ca: [...server.ca],
-        checkServerIdentity: () => undefined,
-        ALPNProtocols: [protocol],
-        allowHalfOpen: true,
-      } as never);
-      socket.on('error', () => undefined);
-      socket.resume();
-      await Promise.all([once(socket, 'secureConnect'), advanceUntil(() => told.length > 0)]);
-      await expectResetWithin(socket, HANDSHAKE_MS * 5);
-    },
-  );
+  test.each([ALPN.raft, ALPN.call])('%s: refused and closed even if the client stays half-open', async (protocol) => {
+    useVirtualTime();
+    const { port, told, close } = await agentPort({ handshakeMs: NEVER_MS });
+    open.push({ close });
+    const socket = connect({
+      host: HOST,
+      port,
+      ca: [...server.ca],
+      checkServerIdentity: () => undefined,
+      ALPNProtocols: [protocol],
+      allowHalfOpen: true,
+    } as never);
+    socket.on('error', () => undefined);
+    socket.resume();
+    await Promise.all([once(socket, 'secureConnect'), advanceUntil(() => told.length > 0)]);
+    await expectResetWithin(socket, HANDSHAKE_MS * 5);
+  });
 
-  test('strangers have a number of their own', async () => {
+  test('anonymous callers have a separate connection limit', async () => {
     const { port, close } = await agentPort({ handshakeMs: NEVER_MS, strangers: 5 });
     open.push({ close });
     const sockets = await Promise.all(
@@ -247,7 +244,7 @@ describe('after the handshake, without a certificate', () => {
 });
 
 describe('with a certificate', () => {
-  test('one holder has so many connections, and a manager comes in although workers fill their share', async () => {
+  test('limits connections per caller, and admits a manager when workers have used their share', async () => {
     const perCaller = { operator: 4, reader: 4, manager: 4, worker: 3, machine: 1 };
     const { port, close } = await agentPort({ handshakeMs: NEVER_MS, connections: 10, reserved: 4, perCaller });
     open.push({ close });
@@ -277,7 +274,7 @@ describe('with a certificate', () => {
   });
 });
 
-describe('the SSH port of a machine on this computer, which all its users reach', () => {
+describe('a local machine’s SSH port, which every user of this computer can reach', () => {
   const sshPort = async (loginMs: number): Promise<number> => {
     const one = await startSshServer({
       address: HOST,
@@ -296,7 +293,7 @@ describe('the SSH port of a machine on this computer, which all its users reach'
   test.each([
     ['no byte', ''],
     ['a name and no more', 'SSH-2.0-x\r\n'],
-  ])('%s: the connection ends, although the client keeps its half open', async (_, said) => {
+  ])('%s: the connection closes even if the client stays half-open', async (_, said) => {
     useVirtualTime();
     const socket = connectPlain({ port: await sshPort(HANDSHAKE_MS), host: HOST, allowHalfOpen: true });
     socket.on('error', () => undefined).resume();
@@ -304,7 +301,7 @@ describe('the SSH port of a machine on this computer, which all its users reach'
     await expectResetWithin(socket, HANDSHAKE_MS * 4);
   });
 
-  test('more silent callers than there is room for: who comes is answered', async () => {
+  test('serves a new caller when idle connections exceed the limit', async () => {
     const port = await sshPort(NEVER_MS);
     const silent = await Promise.all(Array.from({ length: 70 }, () => plain(port)));
     open.push({ close: () => silent.map((socket) => socket.destroy()) });

@@ -1,4 +1,4 @@
-/** What is not done is not said to be done, whoever holds it up: the phase is named, and the exit code is not 0. */
+/** An incomplete operation never reports success. It names the blocked phase and exits with a non-zero code. */
 import { expect, test, vi } from 'vitest';
 
 import { command as rotate } from '../../src/cli/commands/certs-rotate.ts';
@@ -19,19 +19,19 @@ test.each([
   ['trust', 'have not received the new CA'],
   ['reissue', 'the old CA is still trusted'],
   ['retire', 'some nodes still trust the old CA'],
-] as const)('a rotation that is held up in phase %s says so', (phase, text) => {
+] as const)('reports a rotation that is blocked in phase %s', (phase, text) => {
   const left = rotationLeft({ phase, renewed: 3, total: 6, waiting: ['node3', 'node1', 'node2'] });
   expect(left).toMatchObject({ exit: 3, message: expect.stringContaining(text) as string });
   expect(left?.message).toMatch(/: node\[1:3\]$/);
 });
 
-test('and `belt certs rotate` ends with it', async () => {
+test('`belt certs rotate` exits with 3 if it is blocked', async () => {
   const ctx = { ui: { report: () => undefined }, cluster: () => ({ state: { machines: {} } }) };
   const args = { timeout: '1m', 'dry-run': false };
   await expect(rotate.run(ctx as never, args as never)).rejects.toMatchObject({ exit: 3 });
 });
 
-test('one that is over is over', () => {
+test('reports no error for a completed rotation', () => {
   expect(rotationLeft({ phase: 'none', renewed: 6, total: 6, waiting: [] })).toBeNull();
 });
 
@@ -41,7 +41,7 @@ test.each([
   ['all are back', [], true, null],
   ['Docker’s swarm is not', [], false, 'Docker Swarm has not yet'],
   ['a node is not', [{ ok: true, name: 'node2', value: 'worker' }, LOST], true, 'node1: no answer'],
-] as const)('a rebuild after which %s ends so', (_what, rejoined, enginesBack, text) => {
+] as const)('the exit code of a rebuild after which %s', (_what, rejoined, enginesBack, text) => {
   const left = rebuildFailure({ rejoined, replaced: [], enginesBack });
   expect(left?.exit ?? 0).toBe(text === null ? 0 : 3);
   if (text !== null) expect(left?.message).toContain(text);
