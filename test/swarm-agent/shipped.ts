@@ -1,11 +1,11 @@
-/** How machines start an agent, read from its unit, so that tests and benches start it alike. */
+/** The agent's launch settings from its systemd unit, so that tests and benchmarks start it the same way. */
 import { readFileSync } from 'node:fs';
 
 const unit = readFileSync(new URL('../../templates/belt-agent.service', import.meta.url), 'utf8');
 const wordsOf = (key: string): string[] =>
   unit.split('\n').flatMap((line) => (line.startsWith(`${key}=`) ? line.slice(key.length + 1).split(' ') : []));
 
-/** The options of Node.js, and the variables but the folder of the compile cache. */
+/** The Node.js options, and the environment variables except the compile cache folder. */
 export const SHIPPED = {
   options: wordsOf('ExecStart').filter((word) => word.startsWith('--')),
   variables: Object.fromEntries(

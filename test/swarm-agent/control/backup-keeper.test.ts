@@ -1,4 +1,4 @@
-/** When managers back the cluster up by themselves, which of them does, and what is left of older ones. */
+/** Scheduled backups: their timing, the choice of manager, and retention. */
 import { beforeEach, describe, expect, test } from 'vitest';
 
 import { BeltError } from '../../../src/errors.ts';
@@ -23,7 +23,7 @@ let clock: HandClock;
 let tokens: Map<string, { role: string; version: number }>;
 let state: { index: number; tables: Tables };
 let asked: { by: string; order: CallParams<'member.backup'> }[];
-/** What managers answer: `done`, `failed`, `working`, or nothing. */
+/** The managers' response: `done`, `failed`, `working`, or an empty string for unreachable. */
 let answer: (by: string) => string;
 let keeper: BackupKeeper;
 
@@ -63,7 +63,7 @@ beforeEach(async () => {
   await keeper.schedule({ schedule: SCHEDULE, key: null }, { request: 'r', deadline: 0, actor: 'operator a' });
 });
 
-/** Lets that much time pass, looked at each second. */
+/** Advances time by `ms`, and runs the scheduler every second. */
 async function pass(ms: number): Promise<void> {
   for (let left = ms; left > 0; left -= 1_000) {
     await keeper.work();
@@ -73,14 +73,14 @@ async function pass(ms: number): Promise<void> {
 const makers = (): string[] => asked.map(({ by }) => by);
 
 describe('a schedule', () => {
-  test('begins at once, and goes on every hour, by a follower and by each in turn', async () => {
+  test('starts immediately and runs hourly, rotating among the followers', async () => {
     await pass(2 * HOUR + 30_000);
     expect(makers()).toEqual(['mg1', 'mg2', 'mg1']);
     expect(backupStatus(state.tables)).toMatchObject({ kept: 2, outdated: 0, problem: null, last: { by: 'mg1' } });
     expect(asked.at(-1)?.order.drop).toEqual([asked[0]?.order.name]);
   });
 
-  test('has another made when a token was changed, and says that the older one is of before', async () => {
+  test('runs again after a token rotation, and marks the older backup as outdated', async () => {
     await pass(20_000);
     tokens.set('worker', { role: 'worker', version: 2 });
     await pass(30_000);
@@ -88,7 +88,7 @@ describe('a schedule', () => {
     expect(backupStatus(state.tables)).toMatchObject({ kept: 2, outdated: 1 });
   });
 
-  test('keeps what is good while a store answers 503, tries others ever more rarely, and goes on when it is back', async () => {
+  test('keeps the last good backup during a store outage, and retries other managers with backoff', async () => {
     await pass(20_000);
     const [good] = asked;
     answer = () => 'failed';
@@ -105,7 +105,7 @@ describe('a schedule', () => {
     expect(backupStatus(state.tables)).toMatchObject({ kept: 2, problem: null });
   });
 
-  test('waits for a manager that is at it, and gives up one that died over it', async () => {
+  test('waits for a running backup, and moves on if its manager dies', async () => {
     answer = () => 'working';
     await pass(10_000);
     expect(new Set(asked.map(({ order }) => order.name)).size).toBe(1);
@@ -115,7 +115,7 @@ describe('a schedule', () => {
     expect(backupStatus(state.tables)).toMatchObject({ kept: 1, last: { by: 'mg2' } });
   });
 
-  test('that is set anew has a backup made at once, and says nothing of the one before', async () => {
+  test('runs immediately after a change, and clears the previous problem', async () => {
     await pass(20_000);
     answer = () => 'failed';
     await pass(HOUR);
@@ -129,7 +129,7 @@ describe('a schedule', () => {
     expect([asked.length, backupStatus(state.tables)]).toEqual([1, expect.objectContaining({ first: false })]);
   });
 
-  test('names what failed to the next that is made, until one is good', async () => {
+  test('passes the names of failed backups to later runs until one succeeds', async () => {
     answer = (by) => (by === 'mg1' ? 'failed' : 'done');
     await pass(HOUR + 60_000);
     const [failed, good, later] = asked;
@@ -137,7 +137,7 @@ describe('a schedule', () => {
     expect(later?.order.stray).toEqual([]);
   });
 
-  test('gives the newest the last name, also once a clock that was a day ahead is right again', async () => {
+  test('keeps names in chronological order after a clock that was a day ahead is corrected', async () => {
     const right = clock.now.bind(clock);
     clock.now = () => right() + 24 * HOUR;
     await pass(HOUR + 30_000);
@@ -148,7 +148,7 @@ describe('a schedule', () => {
     expect(names).toEqual(names.toSorted());
   });
 
-  test('ends', async () => {
+  test('stops when it is removed', async () => {
     await keeper.schedule({ schedule: null, key: null }, { request: 's', deadline: 0, actor: 'operator a' });
     await pass(HOUR);
     expect([asked, backupStatus(state.tables)]).toEqual([[], null]);

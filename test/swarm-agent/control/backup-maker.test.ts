@@ -1,4 +1,4 @@
-/** What a manager leaves in a store that takes a backup, and then fails. */
+/** What a manager leaves in an object store that accepts the upload and then fails. */
 import { generateKeyPairSync } from 'node:crypto';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -65,18 +65,18 @@ async function make(): Promise<{ state: string; says: string }> {
 }
 const names = (): string[] => [...kept.keys()].map((path) => path.slice('/backups/c1/'.length, -'.age'.length));
 
-test('a good backup has those removed that the schedule lets go, and what tries that failed have left', async () => {
+test('a successful backup deletes expired backups and the leftovers of failed attempts', async () => {
   expect(await make()).toMatchObject({ state: 'done', says: '' });
   expect(names()).toEqual([NEW]);
 });
 
-test('a backup that cannot be read back does not stay, and takes none of the older ones with it', async () => {
+test('deletes a backup that cannot be read back, and keeps the older ones', async () => {
   denied = ['GET'];
   expect(await make()).toMatchObject({ state: 'failed', says: expect.stringContaining('Access Denied') as string });
   expect(names()).toEqual([OLD, STRAY]);
 });
 
-test('a backup is good where older ones cannot be removed, and says so', async () => {
+test('succeeds with a warning if older backups cannot be deleted', async () => {
   denied = ['DELETE'];
   expect(await make()).toMatchObject({
     state: 'done',

@@ -5,10 +5,10 @@ import type { Sight } from '../../../src/swarm-agent/control/view.ts';
 import type { NodeRecord } from '../../../src/swarm-agent/store/records.ts';
 import { HandClock } from '../../clock.ts';
 
-test('a leader that was just elected hears the others before it refuses to let one go', async () => {
+test('a new leader waits for the other managers before it refuses a demotion', async () => {
   const clock = new HandClock();
   const nodes = new Map(['a', 'b', 'c'].map((id) => [id, { id, name: id, role: 'manager' } as NodeRecord]));
-  /** `c` is far away, and answers after a while. */
+  /** `c` has high latency and first responds at `answersAt`. */
   const sight = (answersAt: number): Sight =>
     ({
       self: 'a',

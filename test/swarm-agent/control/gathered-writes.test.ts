@@ -6,7 +6,7 @@ import type { Change } from '../../../src/swarm-agent/store/commands.ts';
 import { HandClock } from '../../clock.ts';
 
 const keyOf = (node: string): Change => ({ type: 'mesh.key', node, key: node });
-/** What was written, a list of nodes for each write. */
+/** The nodes of each write. */
 let written: string[][];
 let clock: HandClock;
 let writes: GatheredWrites;
@@ -33,7 +33,7 @@ const write = (node: string): Promise<string> =>
     (error: BeltError) => error.code,
   );
 
-test('the first change is written at once, what comes soon after together', async () => {
+test('writes the first change immediately, and batches those that follow soon after', async () => {
   expect(await write('a')).toBe('written');
   const others = Promise.all(['b', 'c', 'd'].map(write));
   await clock.pass(99);
@@ -43,13 +43,13 @@ test('the first change is written at once, what comes soon after together', asyn
   expect(await others).toEqual(['written', 'written', 'written']);
 });
 
-test('who is refused takes nobody along', async () => {
+test('a refused change does not fail the rest of its batch', async () => {
   const all = Promise.all(['a', 'thief', 'b'].map(write));
   expect(await all).toEqual(['written', 'refused', 'written']);
   expect(written).toEqual([['a', 'thief', 'b'], ['a'], ['thief'], ['b']]);
 });
 
-test('without a quorum all hear so, and the next change is tried again', async () => {
+test('fails the whole batch without quorum, and still attempts the next change', async () => {
   failure = new BeltError('no_quorum', 'nobody answers', { retryable: true });
   expect(await Promise.all(['a', 'b'].map(write))).toEqual(['no_quorum', 'no_quorum']);
   failure = null;
@@ -59,7 +59,7 @@ test('without a quorum all hear so, and the next change is tried again', async (
   expect(written).toEqual([['a', 'b'], ['a']]);
 });
 
-test('what one write cannot take is written by itself', async () => {
+test('writes changes beyond the batch limit individually', async () => {
   await Promise.all(Array.from({ length: 258 }, (_, at) => write(`n${at}`)));
   expect(written.map(({ length }) => length).sort((a, b) => a - b)).toEqual([1, 1, 256]);
 });

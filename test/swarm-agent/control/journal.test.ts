@@ -1,4 +1,4 @@
-/** The journal as it is told, and what a run that died has left open in it. */
+/** Listing the journal, and closing entries that a killed run left open. */
 import { expect, test } from 'vitest';
 
 import { detailText, journalEntries, leftOpen, readDetail } from '../../../src/swarm-agent/control/journal.ts';
@@ -17,7 +17,7 @@ const begin = (operation: string, kind: string, subject: string): Change => {
   return { type: 'operation.intend', operation, kind, subject, detail };
 };
 
-test('entries are told with who began them and what they keep, the newest first', () => {
+test('lists entries newest first, with their actor and saved state', () => {
   const state = journalOf([begin('a', 'drain', 'node1'), begin('b', 'swarm remove', 'mg1')]);
   expect(journalEntries(state, 1)).toEqual([
     {
@@ -35,13 +35,13 @@ test('entries are told with who began them and what they keep, the newest first'
   ]);
 });
 
-test('a node that has left is told by the name that it had', () => {
+test('reports a removed node by its former name', () => {
   const detail = detailText({ actor: null, name: 'mg3' });
   const state = journalOf([{ type: 'operation.intend', operation: 'a', kind: 'promote', subject: 'eae13b', detail }]);
   expect(journalEntries(state, 1)).toMatchObject([{ action: 'promote', subject: 'mg3' }]);
 });
 
-test('the same line again ends what its last run has left open, and nothing else', () => {
+test('a rerun closes only the entries that its previous run left open', () => {
   const state = journalOf([begin('a', 'drain', 'node1'), begin('b', 'drain', 'node2'), begin('c', 'reboot', 'node1')]);
   const [end, ...more] = leftOpen(state, 'drain', 'node1');
   expect(more).toEqual([]);
@@ -54,7 +54,7 @@ test('the same line again ends what its last run has left open, and nothing else
   expect(leftOpen(state, 'drain', 'node1')).toEqual([]);
 });
 
-test('a detail of another release is no hindrance', () => {
+test('tolerates entry details from another release', () => {
   const nothing = { why: '', says: '', keeps: '', name: '' };
   expect(readDetail('{"actor":"operator bob"}')).toEqual({ actor: 'operator bob', ...nothing });
   for (const text of ['', '{', '7', '{"actor":7}']) expect(readDetail(text).actor).toBeNull();

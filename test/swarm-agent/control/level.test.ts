@@ -5,7 +5,7 @@ import { raiseLevel } from '../../../src/swarm-agent/control/level.ts';
 import type { RaftGroup } from '../../../src/swarm-agent/member/group.ts';
 import type { Change } from '../../../src/swarm-agent/store/commands.ts';
 
-/** Managers by name with the level they know; null: silent. mg0 leads a cluster of level 1. */
+/** `levels` maps each manager to its supported level, or null if unreachable. mg0 leads a level 1 cluster. */
 async function raise(levels: Record<string, number | null>, level = 2): Promise<unknown> {
   const written: Change[] = [];
   const nodes = new Map(
@@ -44,10 +44,10 @@ test.each([
     { mg0: 2, mg1: null },
     ['This feature requires support on every manager: no response from mg1', 'belt swarm status'],
   ],
-])('the level rises once every manager knows it: %s', async (_case, levels, expected) => {
+])('raises the level only if every manager supports it: %s', async (_case, levels, expected) => {
   expect(await raise(levels)).toEqual(expected);
 });
 
-test('a level that the cluster has is not asked after', async () => {
+test('does not query managers if the cluster already has the level', async () => {
   expect(await raise({ mg0: 2, mg1: null }, 1)).toEqual([]);
 });

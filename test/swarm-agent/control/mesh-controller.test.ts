@@ -1,4 +1,4 @@
-/** What the leader tells thousands of nodes of each other. */
+/** How the leader distributes mesh membership to thousands of nodes. */
 import { expect, test } from 'vitest';
 
 import { MeshController } from '../../../src/swarm-agent/control/mesh-controller.ts';
@@ -18,7 +18,7 @@ const apply = (change: Change): void => {
   expect(state.apply(at, command(`c${at}`, at, change))).toMatchObject({ ok: true });
 };
 
-test('a node hears of thousands in parts, and later of what has changed', async () => {
+test('a node receives thousands of members in pages, and later only changes', async () => {
   apply({ type: 'cluster.init', clusterId: 'c', name: 'c' });
   apply({ type: 'cluster.level', level: COMMAND_LEVEL });
   apply({ type: 'mesh.begin', subnet: '100.71.0.0/16' });
@@ -46,12 +46,12 @@ test('a node hears of thousands in parts, and later of what has changed', async 
   const all = await hear(0, await hear(0, await hear(0, 0)));
   expect(parts).toEqual([1000, 1000, 500]);
   expect(peers.size).toBe(NODES - 1);
-  // Nobody counts on what is not on its interface yet.
+  // A node is not ready until it has applied the members to its interface.
   expect(controller.carries('n7')).toBe(false);
   expect(await hear(all, all)).toBe(all);
   expect(controller.carries('n7')).toBe(true);
 
-  // One that comes meanwhile hears of it too, after what was put in order for all.
+  // A node that starts paging later also receives the change, after the shared sorted list.
   apply({ type: 'node.remove', node: 'n3' });
   await hear(all, all);
   expect(parts.slice(3)).toEqual([0, 1]);
@@ -70,7 +70,7 @@ test('a node hears of thousands in parts, and later of what has changed', async 
   }
   expect([late.upTo, late.size]).toEqual([state.index, NODES - 2]);
 
-  // Workers are told what changed, each the same; of too much, or while engines turn, they ask.
+  // All workers get the same delta. They must fetch it if it is too large or engines are migrating.
   const { upTo } = peers;
   expect(controller.change(all, upTo)?.networks).toEqual([
     { network: null, packed: expect.stringMatching(/^ZEcABAAA/) },

@@ -13,7 +13,7 @@ let folder: string;
 beforeEach(() => void (folder = mkdtempSync(path.join(tmpdir(), 'belt-pending-'))));
 afterEach(() => rmSync(folder, { recursive: true }));
 
-test('certificates are written down some at once; what the managers cannot take yet comes again, the rest is told', async () => {
+test('records certificates concurrently, retries transient failures, and logs permanent ones', async () => {
   const clock = new HandClock();
   const pending = new PendingCertificates(path.join(folder, 'pending'));
   const ending = new AbortController();

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { seldom } from '../../../src/swarm-agent/control/seldom.ts';
 import { HandClock } from '../../clock.ts';
 
-test('work that takes long and finds nothing to do is done seldom', async () => {
+test('throttles slow work that finds nothing to do', async () => {
   const clock = new HandClock();
   let more = true;
   let done = 0;
@@ -21,7 +21,7 @@ test('work that takes long and finds nothing to do is done seldom', async () => 
   expect([await work(), done]).toEqual([false, 4]);
 });
 
-test('work that takes no time is done as often as it is asked for', async () => {
+test('does not throttle work that takes no time', async () => {
   let done = 0;
   const work = seldom(new HandClock(), () => Promise.resolve((done += 1) === 0));
   expect([await work(), await work(), done]).toEqual([false, false, 2]);

@@ -1,4 +1,4 @@
-/** When a leader asks the other managers before it decides. */
+/** When a leader performs a quorum read before it decides. */
 import { expect, test } from 'vitest';
 
 import { toWrite } from '../../../src/swarm-agent/control/to-write.ts';
@@ -8,7 +8,7 @@ type Status = Pick<RaftStatus, 'role' | 'term' | 'appliedTerm'>;
 
 const LEADS = { role: 'leader', term: 7, appliedTerm: 7 } as const;
 
-/** A group whose state is what it was until the others were asked. */
+/** A Raft group whose state is stale until a quorum read. */
 class Group {
   reads = 0;
   readonly #status: Status;
@@ -36,7 +36,7 @@ test.each<[string, Status, () => string | null, number]>([
   expect(group.reads).toBe(reads);
 });
 
-test('what an old state refuses is decided again', async () => {
+test('repeats a decision that stale state refused', async () => {
   const group = new Group(LEADS);
   const decide = (): string => {
     if (group.reads === 0) throw new Error('the token was rotated');

@@ -1,4 +1,4 @@
-/** What a leader says of the other managers. */
+/** The status that a leader reports for the other managers. */
 import { expect, test } from 'vitest';
 
 import { nodeRows } from '../../../src/swarm-agent/control/view.ts';

@@ -1,11 +1,11 @@
-/** What changes of Docker's nodes tell of its leader. */
+/** Measures the commit latency of Docker's leader from node updates. */
 import { expect, test } from 'vitest';
 
 import { changeDockerNodes } from '../../../src/swarm-agent/engine/change-nodes.ts';
 import type { EngineAction } from '../../../src/swarm-agent/engine/reconcile.ts';
 import { HandClock } from '../../clock.ts';
 
-test('what a commit takes is told without the wait for those before it', async () => {
+test('reports commit latency without the time spent in the queue', async () => {
   const clock = new HandClock();
   let last = Promise.resolve();
   const commit = (): Promise<void> => new Promise((resolve) => void clock.after(20, resolve));

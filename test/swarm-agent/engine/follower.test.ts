@@ -7,7 +7,7 @@ import type { Assignment, EngineReport } from '../../../src/swarm-agent/protocol
 import { HandClock } from '../../clock.ts';
 import { EngineWorld } from '../../fakes/engine-swarm.ts';
 
-/** Follows an engine, and brings its reports to `report`. */
+/** Starts a follower that sends the engine's reports to `report`. */
 function following(
   clock: HandClock,
   engine: Engine,
@@ -17,7 +17,7 @@ function following(
   return new EngineFollower({ engine, advertise: () => '10.0.0.1', clock, log: () => undefined, self, report });
 }
 
-test('is asked how it stands every few seconds while it waits, and at once when it was told to do something', async () => {
+test('polls the engine every few seconds while waiting, and immediately after an assignment', async () => {
   const clock = new HandClock();
   const engine = new EngineWorld().engine('node1');
   let looks = 0;
@@ -44,7 +44,7 @@ test('is asked how it stands every few seconds while it waits, and at once when 
   await follower.stop();
 });
 
-test('ends at once while the leader holds its answer, and then does nothing that it is told', async () => {
+test('stops immediately during a pending report, and ignores the late assignment', async () => {
   const clock = new HandClock();
   const engine = new EngineWorld().engine('node1');
   const answers: ((assignment: Assignment) => void)[] = [];

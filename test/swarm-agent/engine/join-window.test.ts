@@ -1,4 +1,4 @@
-/** How many engines are let into Docker's swarm at once, and how they wait for it. */
+/** Limits concurrent joins to Docker's swarm, and queues the rest. */
 import { expect, test } from 'vitest';
 
 import { JoinTurns } from '../../../src/swarm-agent/engine/join-turns.ts';
@@ -7,16 +7,16 @@ import type { RaftGroup } from '../../../src/swarm-agent/member/group.ts';
 import { HandClock } from '../../clock.ts';
 
 test.each([
-  // A commit of the leader takes so many ms, engines at once.
+  // The leader's commit latency in ms, and the number of concurrent joins.
   [5, 500],
   [25, 100],
   [250, 10],
   [5000, 4],
-])('a leader that commits in %d ms takes %d at once', (commitMs, engines) => {
+])('a leader that commits in %d ms admits %d concurrent joins', (commitMs, engines) => {
   expect(windowFor(commitMs)).toBe(engines);
 });
 
-test('the quickest of the last commits counts, for the others waited for those of joins', () => {
+test('uses the fastest recent commit, because the others queued behind joins', () => {
   const joins = new JoinWindow();
   let last = 0;
   const admitted = (): number => {
@@ -30,14 +30,14 @@ test('the quickest of the last commits counts, for the others waited for those o
 });
 
 /**
- * Joins of `nodes` engines: until when all are in, and what the slowest took, ms, where the leader makes three commits
- * for each, one after another, as it was measured (a hundred at once take five times as long as twenty).
+ * Simulates `nodes` joins, and returns the total time and the slowest join in ms. Each join takes three sequential
+ * commits, which matches measurements: 100 concurrent joins take five times as long as 20.
  */
 function joinsOf(nodes: number, commitMs: number, joins: JoinWindow | null): { allMs: number; slowestMs: number } {
-  // When each was let in.
+  // The admission time of each join.
   const began: number[] = [];
   let [now, slowestMs] = [0, 0];
-  // The leader’s own node was labelled before.
+  // Labeling the leader's own node provides the first sample.
   joins?.committed(commitMs);
   for (let done = 0; done < nodes; done += 1) {
     while (began.length < nodes && (joins?.admits(`n${began.length}`, now) ?? true)) began.push(now);
@@ -49,7 +49,7 @@ function joinsOf(nodes: number, commitMs: number, joins: JoinWindow | null): { a
   return { allMs: now, slowestMs };
 }
 
-test.each([1, 10, 100, 1000])('a leader that commits in %d ms is never idle, and Docker gives up on no join', (ms) => {
+test.each([1, 10, 100, 1000])('a leader that commits in %d ms is never idle, and no join times out in Docker', (ms) => {
   const atOnce = joinsOf(10_000, ms, null);
   expect(atOnce.slowestMs).toBeGreaterThan(20_000);
   const governed = joinsOf(10_000, ms, new JoinWindow());
@@ -57,7 +57,7 @@ test.each([1, 10, 100, 1000])('a leader that commits in %d ms is never idle, and
   expect(governed.slowestMs).toBeLessThan(15_000);
 });
 
-test('each waits for its turn and is told, one that fails lets others go first, one never heard of again goes', async () => {
+test('admits waiting engines in turn, requeues a failed one, and expires an unresponsive one', async () => {
   const clock = new HandClock();
   const tables = { swarm: {}, nodes: { has: (node: string) => node !== 'gone' } };
   const group = { state: { tables } } as unknown as RaftGroup;

@@ -1,4 +1,4 @@
-/** Calls to managers that are gone come to the one that is left: with the real iptables, in a namespace of its own. */
+/** Redirects connections for lost managers to the survivor, with real iptables in a network namespace. */
 import { spawnSync } from 'node:child_process';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
@@ -22,7 +22,7 @@ describe.skipIf(!canMake)('a worker’s engine', () => {
     inside('iptables-save', ['-t', 'nat'])
       .replace(/^#.*$/gm, '')
       .replace(/\[.*\]/g, '');
-  /** Whether somebody takes a call to that address. */
+  /** Whether a manager accepts a connection to the address. */
   const answers = (address: string): boolean => {
     const call = `exec 3<>/dev/tcp/${address}/2377 && read -t 2 -r line <&3 && [ "$line" = manager ]`;
     return (
@@ -42,7 +42,7 @@ describe.skipIf(!canMake)('a worker’s engine', () => {
     spawnSync('sh', ['-c', `kill $(cat /tmp/${SPACE}); rm /tmp/${SPACE}; ip netns del ${SPACE}`]);
   });
 
-  test('reaches the one that is left by the addresses of all, and no rule stays', async () => {
+  test('reaches the surviving manager at every manager address, and leaves no rule behind', async () => {
     const before = rules();
     expect([answers('198.18.251.1'), answers('198.18.251.2')]).toEqual([false, true]);
     await leadTo('198.18.251.9', run);

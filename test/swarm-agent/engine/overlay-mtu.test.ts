@@ -1,4 +1,4 @@
-/** Docker's own networks and the mesh: what is asked of Docker, and what is left as somebody has it. */
+/** Adapts the MTU of Docker's built-in networks to the mesh, unless they are in use. */
 import { beforeEach, expect, test } from 'vitest';
 
 import { type NetworkCall, sizeBridge, sizeIngress } from '../../../src/swarm-agent/engine/overlay-mtu.ts';
@@ -18,14 +18,14 @@ beforeEach(() => {
   asked = [];
 });
 
-test('the bridge is made for smaller packets, once', async () => {
+test('creates the bridge with a smaller MTU, once', async () => {
   await sizeBridge(call, 1370);
   await sizeBridge(call, 1370);
   expect(there['/networks/docker_gwbridge']).toMatchObject({ Driver: 'bridge', Options: { [MTU]: '1370' } });
   expect(asked.filter((one) => !one.startsWith('GET'))).toEqual(['POST /networks/create']);
 });
 
-test('a bridge of other packets is made anew where no container uses it', async () => {
+test('recreates a bridge with another MTU only if no container uses it', async () => {
   there['/networks/docker_gwbridge'] = { Options: {}, Containers: { c1: {} } };
   await sizeBridge(call, 1370);
   expect(asked).toEqual(['GET /networks/docker_gwbridge']);
@@ -34,7 +34,7 @@ test('a bridge of other packets is made anew where no container uses it', async 
   expect(asked.slice(-2)).toEqual(['DELETE /networks/docker_gwbridge', 'POST /networks/create']);
 });
 
-test('ingress keeps its addresses, and stays where services publish ports by it', async () => {
+test('recreates ingress with the same subnet, unless services publish ports through it', async () => {
   const IPAM = { Config: [{ Subnet: '10.50.0.0/20' }] };
   const ingress = { Options: {}, IPAM };
   there = { '/networks/ingress': ingress, '/services': [{ Endpoint: { Ports: [{ PublishMode: 'ingress' }] } }] };
@@ -43,14 +43,14 @@ test('ingress keeps its addresses, and stays where services publish ports by it'
   there['/services'] = [{ Endpoint: { Ports: [{ PublishMode: 'host' }] } }, {}];
   await sizeIngress(call, 1370);
   expect(there['/networks/ingress']).toMatchObject({ Ingress: true, IPAM, Options: { [MTU]: '1370' } });
-  // Docker refuses another while the former one is going.
+  // Docker refuses a new ingress network while the old one is being removed.
   there['/networks/ingress'] = ingress;
   let refusals = 2;
   const slow: NetworkCall = (method, path, body) =>
     method === 'POST' && refusals-- > 0 ? Promise.reject(new Error('already exists')) : call(method, path, body);
   await sizeIngress(slow, 1370, () => Promise.resolve());
   expect(there['/networks/ingress']).toMatchObject({ IPAM, Options: { [MTU]: '1370' } });
-  // A leader that died between the two: the next makes it.
+  // If a leader died between the delete and the create, the next leader creates the network.
   delete there['/networks/ingress'];
   await sizeIngress(call, 1370);
   expect(there['/networks/ingress']).toMatchObject({ Ingress: true });

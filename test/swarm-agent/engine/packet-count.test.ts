@@ -1,4 +1,4 @@
-/** What is counted of packets: real ones between two network namespaces, one with a firewall of its own. */
+/** Counts real packets between two network namespaces, one of which has a firewall. */
 import { spawnSync } from 'node:child_process';
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -30,7 +30,7 @@ describe.skipIf(!canMake)('between two machines', () => {
   });
   afterAll(() => [FROM, TO].forEach((name) => void spawnSync('ip', ['netns', 'del', name])));
 
-  test('tells what arrives from what the firewall lets in, and leaves no rule', async () => {
+  test('counts arrived and admitted packets separately, and leaves no rule behind', async () => {
     const there: RunProgram = async (program, args, stdin) => run('ip', ['netns', 'exec', TO, program, ...args], stdin);
     await there('iptables', '-A INPUT -p udp --dport 7946 -j DROP'.split(' '), '');
     await there('iptables', '-A INPUT -p tcp --dport 7946 -j REJECT --reject-with icmp-host-prohibited'.split(' '), '');
@@ -44,7 +44,7 @@ describe.skipIf(!canMake)('between two machines', () => {
     ] as const;
     const watched = { from: ['198.18.250.1', '198.18.250.9'], ports: [...ports] };
     expect(await count.begin(watched)).toBeNull();
-    // A count that nobody ended is replaced.
+    // A count that was never ended is replaced.
     expect(await count.begin(watched)).toBeNull();
     const tries = [
       { kind: 'udp', address: '198.18.250.2:4789', sizes: [64, 1472] },

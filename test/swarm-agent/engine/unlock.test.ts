@@ -1,4 +1,4 @@
-/** Managers unlock their own engines where the cluster keeps the keys of Docker's autolock. */
+/** Managers unlock their own engines if the cluster stores Docker's autolock keys. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 
 import { EngineUnlocker, keepsKeys } from '../../../src/swarm-agent/engine/unlock.ts';
@@ -44,7 +44,7 @@ async function restart(key: string): Promise<void> {
 }
 
 describe('autolock', () => {
-  test('waits for its user until the keys are kept; a changed key is followed, and the one before still opens', async () => {
+  test('unlocks only while keys are stored, follows a key rotation, and still tries the previous key', async () => {
     await restart('first');
     expect(engine.locked).toBe(true);
     engine.locked = false;
@@ -58,7 +58,7 @@ describe('autolock', () => {
     await time.pass(10_000);
     await restart('second');
     expect(engine.locked).toBe(false);
-    // It was off while the key changed.
+    // The engine was off during the key rotation.
     await restart('first');
     expect(engine.locked).toBe(false);
     expect(await unlocker.keep(false, 'forget')).toEqual({ changed: true, locks: true });

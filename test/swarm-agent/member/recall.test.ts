@@ -4,10 +4,10 @@ import { Recall } from '../../../src/swarm-agent/member/recall.ts';
 import { REQUESTS_REMEMBERED } from '../../../src/swarm-agent/store/requests.ts';
 import { HandClock } from '../../clock.ts';
 
-test('a repeat is judged by the clock of leaders only where its first try may be forgotten', () => {
+test('a retry relies on the leader’s clock only if its first attempt may have been forgotten', () => {
   const clock = new HandClock();
   const recall = new Recall(clock);
-  /** What is left of a repeat's first time, sent so long ago. */
+  /** Returns the timestamp that is kept for a retry first sent `ms` ago, if any. */
   const ago = (ms: number): number | undefined => recall.needed(clock.now() - ms);
   const write = (count: number): void => {
     for (let at = 0; at < count; at += 1) recall.applied();
@@ -15,7 +15,7 @@ test('a repeat is judged by the clock of leaders only where its first try may be
   expect([recall.needed(undefined), ago(5000)]).toEqual([undefined, clock.now() - 5000]);
   clock.time += 60_000;
   expect([ago(5000), ago(50_000)]).toEqual([undefined, clock.now() - 50_000]);
-  // Who knows for how long that many writes were remembered.
+  // After this many writes, it is unknown how far back requests are remembered.
   write(REQUESTS_REMEMBERED);
   expect(ago(5000)).toBe(clock.now() - 5000);
   clock.time += 60_000;

@@ -11,12 +11,12 @@ const NEWS = { ...PLACE, epoch: 1, after: 0, upTo: 5, members: [] };
 
 interface Following extends Pick<MeshFollowerOptions, 'link' | 'clock'> {
   readonly nodes: number;
-  /** The revision of the members that the node was told of. */
+  /** The membership revision that the node was notified of. */
   readonly mesh?: number;
   readonly report?: MeshFollowerOptions['report'];
 }
 
-/** A worker's follower, whose leader has no news unless `report` tells some. */
+/** A worker's follower. Its leader has no updates unless `report` returns some. */
 function following({ nodes, mesh = 5, report = () => Promise.resolve(NEWS), ...ports }: Following): MeshFollower {
   return new MeshFollower({
     ...ports,
@@ -33,7 +33,7 @@ function following({ nodes, mesh = 5, report = () => Promise.resolve(NEWS), ...p
   });
 }
 
-test('a leader that tells of one change after another has the interface made anew four times a second', async () => {
+test('reconfigures the interface four times per second during a stream of changes', async () => {
   const clock = new HandClock();
   const link = new LinkMemory('node0');
   let made = 0;
@@ -51,13 +51,13 @@ test('a leader that tells of one change after another has the interface made ane
     await turn();
     if (upTo % 10 === 0) await clock.pass(10);
   }
-  // In a second; it hears of each at once all the same, and not only when its turn of thousands has come.
+  // One second has passed. The node applies pushed changes without waiting for its turn among thousands.
   expect(made - before).toBeGreaterThan(2);
   expect(made - before).toBeLessThanOrEqual(5);
   void follower.stop();
 });
 
-test('a leader that tells of the members in parts without end is not asked without end', async () => {
+test('stops paging if the leader’s member list never ends', async () => {
   const clock = new HandClock();
   let asked = 0;
   const report: MeshFollowerOptions['report'] = ({ heard = 0 }) => {
@@ -74,7 +74,7 @@ test('a leader that tells of the members in parts without end is not asked witho
 test.each([
   [5, 'at every look after the first', (looks: number) => looks - 1],
   [5000, 'every five minutes', () => 2],
-])('a resting node of %i reads its peers %s', async (nodes, _when, wanted) => {
+])('an idle node in a cluster of %i reads its peers %s', async (nodes, _when, wanted) => {
   const clock = new HandClock();
   const link = new LinkMemory('node0');
   const looks: boolean[] = [];

@@ -2,7 +2,7 @@ import type { MeshLink, MeshPeer, MeshSetup } from '../../../src/swarm-agent/mes
 
 export const keyOf = (text: string): string => Buffer.alloc(32, text).toString('base64');
 
-/** An end of the mesh that only remembers. */
+/** An in-memory mesh link that only records its configuration. */
 export class LinkMemory implements MeshLink {
   setup: (Omit<MeshSetup, 'peers'> & { readonly peers: readonly MeshPeer[] }) | null = null;
   secret = 0;

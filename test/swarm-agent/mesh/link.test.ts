@@ -1,4 +1,4 @@
-/** The mesh of agents in one process: who gets which address, who is told of whom, and what a liar gains. */
+/** The mesh with in-process agents: address assignment, peer distribution and malicious reports. */
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import { EngineWorld } from '../../fakes/engine-swarm.ts';
@@ -27,14 +27,14 @@ beforeAll(async () => {
 
 afterAll(() => harness.close());
 
-test('engines join by addresses of the mesh, and everybody knows everybody', async () => {
+test('engines join with mesh addresses, and every node has all peers', async () => {
   expect((await harness.nodes(mg0)).map(({ name, nodeAddress }) => `${name} ${nodeAddress}`)).toEqual([
     'mg0 100.71.0.1',
     'mg1 100.71.0.2',
     'node0 100.71.0.3',
   ]);
   expect(linkOf('node0').peers).toEqual(['100.71.0.1', '100.71.0.2']);
-  // The managers had the joiner before its engine came.
+  // The managers added the new peer before its engine joined.
   expect(linkOf('mg0').peers).toEqual(['100.71.0.2', '100.71.0.3']);
   expect(linkOf('mg1').peers).toEqual(['100.71.0.1', '100.71.0.3']);
   expect((await harness.client.cluster([mg0.endpoint], 'cluster.status', {})).network).toEqual({
@@ -44,7 +44,7 @@ test('engines join by addresses of the mesh, and everybody knows everybody', asy
   });
 });
 
-test('a worker hears of a new member by its session, and asks nothing', async () => {
+test('a worker receives a new member through its session, without polling', async () => {
   const asked = vi.spyOn(worker.agent!.session!, 'call');
   await harness.join(await harness.machine('node9'), 'worker', mg0);
   await until(() => linkOf('node0').peers.includes('100.71.0.4'), 'the worker has the new one');
@@ -55,7 +55,7 @@ test('a worker hears of a new member by its session, and asks nothing', async ()
   expect(asked).not.toHaveBeenCalledWith('mesh.report', expect.anything());
 });
 
-test('a worker gains nothing by another’s key, an endpoint of its own, or a thousand keys', async () => {
+test('a worker cannot take another node’s key, choose its endpoint or flood new keys', async () => {
   const { agent } = worker;
   const managers = agent!.managers();
   const report = (key: string, more = {}) =>
@@ -71,11 +71,11 @@ test('a worker gains nothing by another’s key, an endpoint of its own, or a th
     ),
   );
   expect((await Promise.all(tries)).reduce<number>((sum, one) => sum + one, 0)).toBeLessThanOrEqual(5);
-  // Its own agent reports its true key again when it may; the others have lost nobody.
+  // The agent reports its real key again when the rate limit allows. The other nodes keep all their peers.
   expect(linkOf('mg1').peers).toEqual(['100.71.0.1', '100.71.0.3']);
 });
 
-test('an engine that left is let in again by a leader who has heard nothing of the mesh', async () => {
+test('a new leader without mesh reports readmits an engine that left', async () => {
   const next = leaderOf([mg0, mg1]) === mg0 ? mg1 : mg0;
   await harness.stop(worker);
   await harness.client.cluster([mg0.endpoint], 'nodes.lead', { node: next.name });
@@ -88,7 +88,7 @@ test('an engine that left is let in again by a leader who has heard nothing of t
   await until(async () => (await engine.info())?.swarm === 'active', 'the engine is back');
 });
 
-test('who leaves is gone from all peers, and has its address again when it comes back', async () => {
+test('a departed node is removed from all peers, and its successor inherits the address', async () => {
   await harness.client.cluster([mg0.endpoint], 'nodes.remove', { node: 'node0', leaving: true });
   await harness.client.call(worker.endpoint, 'node.leave', {});
   await until(() => !linkOf('mg0').peers.concat(linkOf('mg1').peers).includes('100.71.0.3'), 'gone from all peers');
@@ -101,7 +101,7 @@ test('who leaves is gone from all peers, and has its address again when it comes
   expect(linkOf('node2').setup?.address).toBe('100.71.0.3');
 });
 
-test('a node whose key another has taken before it came makes itself another', async () => {
+test('a joining node generates a new key if its key is already in use', async () => {
   const thief = linkOf('node1');
   thief.key = () => Promise.resolve(keyOf('node30'));
   thief.dropKey = () => Promise.resolve();

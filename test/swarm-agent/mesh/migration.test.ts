@@ -1,4 +1,4 @@
-/** Engines of a living swarm go over to the mesh one after another, and back; nodes stay the nodes that they are. */
+/** Migrates a running swarm's engines to the mesh and back, one at a time. The nodes keep their IDs in belt. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 
 import type { MeshPhase } from '../../../src/swarm-agent/protocol/mesh-phase.ts';
@@ -26,7 +26,7 @@ beforeAll(async () => {
 });
 afterAll(() => harness.close());
 
-/** The leader's own engine is moved after it has handed over. */
+/** The leader's engine is moved only after a leadership transfer. */
 async function move(name: string): Promise<void> {
   const before = world.engines.get(name)!.dockerId;
   const told = () => harness.client.cluster([mg0.endpoint], 'nodes.move', { node: name }, { timeoutMs: 20_000 });
@@ -42,7 +42,7 @@ async function move(name: string): Promise<void> {
   );
 }
 
-test('over to the mesh and back', async () => {
+test('migrates to the mesh and back', async () => {
   const ids = (await harness.nodes(mg0)).map(({ id }) => id);
   const before = NAMES.map((name) => world.engines.get(name)!.advertised);
   expect(await turn('entering', '100.71.0.0/16')).toEqual({ changed: true });
@@ -54,7 +54,7 @@ test('over to the mesh and back', async () => {
   );
   await turn('used');
   await until(() => NAMES.every((name) => linkOf(name).setup?.isOpen === false), 'Docker’s ports are closed', 60_000);
-  // No node of Docker's is left over, and belt's nodes are the same.
+  // Docker has no stale nodes, and belt's node IDs are unchanged.
   const engine = world.engines.get('mg1')!;
   await until(async () => (await engine.nodes()).length === NAMES.length, 'the former nodes are gone', 60_000);
   expect((await harness.nodes(mg0)).map(({ id }) => id)).toEqual(ids);

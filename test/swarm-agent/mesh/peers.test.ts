@@ -39,7 +39,7 @@ test.each([
   ]);
 });
 
-test('what was known of an address is replaced, and all of it by a first answer', () => {
+test('a delta replaces the entries of its addresses, and a full list replaces everything', () => {
   const peers = told([member(1), member(2), member(3)]);
   peers.take(change(5, 7, [member(2, { key: null }), member(3, { key: keyOf('new'), network: 'ec2:b' })]), OWN, here);
   expect([...peers]).toMatchObject([{ key: keyOf('new') }]);
@@ -47,7 +47,7 @@ test('what was known of an address is replaced, and all of it by a first answer'
   expect([...peers]).toMatchObject([{ address: '100.71.0.4' }]);
 });
 
-test('of thousands of changes the last of each address counts', () => {
+test('keeps the last of many changes to each address', () => {
   const peers = told([member(2), member(3)]);
   for (let at = 6; at < 1000; at += 1) {
     const near = member(2 + (at % 3), { key: at % 7 === 0 ? null : keyOf(`key ${at}`) });
@@ -67,13 +67,13 @@ test.each<[string, MeshChange, boolean]>([
   ['what was known already', change(2, 5, [member(3)]), false],
   ['what others come before', change(6, 7, [member(3)]), false],
   ['what managers of another epoch say', change(5, 7, [member(3)], 2), false],
-])('a node that hears %s', (_what, heard, isTaken) => {
+])('a node that receives %s', (_what, heard, isTaken) => {
   const peers = told([member(2)]);
   peers.hear(heard, OWN, here);
   expect([peers.size, peers.upTo]).toEqual(isTaken ? [2, 7] : [1, 5]);
 });
 
-test('the text is what wg reads', () => {
+test('renders the configuration in the format of wg', () => {
   const peers = told([member(2)], { networks: [], publicIpv4: null });
   expect(wireguardText('secret', peers)).toBe(
     '[Interface]\nPrivateKey = secret\nListenPort = 51820\n\n' +

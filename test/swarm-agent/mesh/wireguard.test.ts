@@ -8,7 +8,7 @@ import { wireguardText } from '../../../src/swarm-agent/mesh/peers.ts';
 import { rulesText } from '../../../src/swarm-agent/mesh/wireguard.ts';
 import { readTemplate } from '../../../src/files/template.ts';
 
-test('Docker’s ports are for the mesh alone, but while engines go over to it', () => {
+test('restricts Docker’s ports to the mesh, except during a migration', () => {
   const closed = rulesText(4789, null);
   expect(closed).toContain('iifname != "belt0" tcp dport { 2377, 7946 } drop');
   expect(closed).toContain('iifname != "belt0" udp dport { 7946, 4789 } drop');
@@ -16,11 +16,11 @@ test('Docker’s ports are for the mesh alone, but while engines go over to it',
   const open = rulesText(4789, '100.71.0.3');
   expect(open).not.toContain('iifname != "belt0" tcp dport');
   expect(open).toContain('oifname "belt0" ip saddr != 100.71.0.3 snat ip to 100.71.0.3');
-  // Over the mesh the machine itself answers on no other port, then as always.
+  // In both cases, no other port of the machine is reachable over the mesh.
   for (const rules of [closed, open]) expect(rules).toMatch(/udp dport \{ 7946, 4789 \} accept\n {4}drop\n/);
 });
 
-/** The program on the machine runs where the own `lo` of a network stands for `belt0`. */
+/** The machine's script runs in a network namespace, with `lo` in place of `belt0`. */
 const hasNamespaces = spawnSync('unshare', ['-rn', 'ip', 'link', 'show', 'lo']).status === 0;
 
 test.runIf(hasNamespaces)(

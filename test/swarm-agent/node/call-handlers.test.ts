@@ -5,7 +5,7 @@ import { Harness, leaderOf, until } from './harness.ts';
 const harness = new Harness();
 afterAll(() => harness.close());
 
-test('a manager that was off follows one that leads now and was a worker to it, or nobody', async () => {
+test('a restarted manager follows a leader that it last knew as a worker or not at all', async () => {
   const { managers, workers } = await harness.cluster(3, 1);
   const [first, second, late] = managers as [(typeof managers)[0], (typeof managers)[0], (typeof managers)[0]];
   const worker = workers[0]!;

@@ -1,4 +1,4 @@
-/** A cloud gave all machines other addresses: told where its managers are now, the cluster comes back. */
+/** After a cloud changes all addresses, the cluster recovers once it is given the managers' new addresses. */
 import { afterAll, expect, test } from 'vitest';
 
 import { readText, writeText } from '../../../src/swarm-agent/identity/files.ts';
@@ -8,7 +8,7 @@ import { freePort } from './ports.ts';
 const harness = new Harness();
 afterAll(() => harness.close());
 
-/** The machine comes back at another address, and knows of none of the new ones. */
+/** Restarts the machine at another address, without the new addresses of the others. */
 async function move(machine: TestMachine, to?: string): Promise<TestMachine> {
   const { config } = machine.files.paths;
   const listen = to ?? `127.0.0.1:${await freePort()}`;
@@ -19,7 +19,7 @@ async function move(machine: TestMachine, to?: string): Promise<TestMachine> {
   return moved;
 }
 
-test('managers and workers find each other at the addresses that the operator tells', async () => {
+test('managers and workers reconnect at the addresses that the operator provides', async () => {
   const { managers, workers } = await harness.cluster(3, 1);
   const ids = new Map(managers.map(({ name, files }) => [name, files.node()?.id ?? '']));
   for (const machine of [...managers, ...workers]) await harness.stop(machine);
@@ -55,14 +55,14 @@ test('managers and workers find each other at the addresses that the operator te
   expect(nodes).toHaveLength(4);
   const { raft } = await harness.client.call(now[1]!.endpoint, 'node.health', {});
   expect(raft?.members.map(({ address }) => address).sort()).toEqual(told.map(({ address }) => address).sort());
-  // An agent that starts again still knows.
+  // The new addresses survive an agent restart.
   const [again] = now as [TestMachine];
   await harness.stop(again);
   await harness.start(again);
   await until(() => again.agent?.manager?.group.status().leader, 'the restarted manager hears its leader');
 });
 
-test('a worker finds its manager at a new private address, where the public one stays', async () => {
+test('a worker finds its manager at a new private address if the public one is unchanged', async () => {
   const place = { network: 'generic:office', privateIpv4: '127.0.0.1' };
   const [first, worker] = [await harness.machine('office0', place), await harness.machine('office1', place)];
   await harness.init(first);
@@ -76,7 +76,7 @@ test('a worker finds its manager at a new private address, where the public one 
   const near = (): string | undefined => worker.agent?.identity.managers[0]?.near?.address;
   expect(near()).toBe(manager.endpoint.address);
   await until(() => worker.agent?.session?.current(), 'the worker has a session again');
-  // What the cluster says later counts over what was told.
+  // Later updates from the cluster override the operator's addresses.
   const later = { node: 'office0', address, publicIpv4: '127.0.0.1', privateIpv4: '127.0.0.3' };
   await harness.client.cluster([manager.endpoint], 'nodes.place', later);
   await until(() => near()?.startsWith('127.0.0.3:'), 'the worker follows the cluster');
@@ -84,8 +84,8 @@ test('a worker finds its manager at a new private address, where the public one 
   await until(() => worker.agent?.identity.managers[0]?.near?.network === 'generic:lab', 'it hears of the network');
   const index = (): number | undefined => manager.agent?.manager?.group.state.index;
   const written = index();
-  // An operator of the release before names none.
+  // The CLI of the previous release sends no network.
   expect(await harness.client.cluster([manager.endpoint], 'nodes.place', later)).toEqual({ changed: false });
-  // `network apply` tells of every node: one that has not moved costs no write.
+  // `network apply` sends every node's address, so an unchanged address must not cause a write.
   expect([typeof written, index()]).toEqual(['number', written]);
 });

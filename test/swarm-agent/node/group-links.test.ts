@@ -12,7 +12,7 @@ import { testPki } from '../transport/pki.ts';
 
 const pki = testPki();
 
-/** What is told of manager `b`, on whose machine nothing listens, until that is in the log. */
+/** Returns the events for manager `b`, whose port is closed, until the failed connection is logged. */
 async function toldOf(isConnected: boolean): Promise<string[]> {
   const told: string[] = [];
   const lines: string[] = [];
@@ -43,7 +43,7 @@ async function toldOf(isConnected: boolean): Promise<string[]> {
   return told;
 }
 
-test('a manager has ended where nothing listens any more, unless its own connection to this one stands', async () => {
+test('treats a manager with a closed port as stopped, unless its inbound connection is open', async () => {
   expect(await toldOf(false)).toEqual(['b ended']);
   expect(await toldOf(true)).toEqual([]);
 });

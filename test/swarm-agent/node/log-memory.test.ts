@@ -1,4 +1,4 @@
-/** Managers whose disks were put back to an older state have forgotten what they promised: the others remember. */
+/** A manager whose disk was rolled back has lost entries that it acknowledged. The other managers detect this. */
 import { cpSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,12 +9,12 @@ import { HandClock } from '../../clock.ts';
 import { Harness, until, type TestMachine } from './harness.ts';
 import { readText } from '../../../src/swarm-agent/identity/files.ts';
 
-describe('the memory of a manager', () => {
+describe('a manager’s record of other logs', () => {
   const folder = mkdtempSync(join(tmpdir(), 'belt-memory-'));
   afterEach(() => rmSync(folder, { recursive: true, force: true }));
   const open = (epoch = 0): LogMemory => new LogMemory(folder, epoch, new HandClock());
 
-  test('knows a log that ends before what it had for certain, over restarts; another log of that manager is new', () => {
+  test('detects a log that ends before its commit index, across restarts, and accepts a log with a new ID', () => {
     const memory = open();
     expect(memory.hear('b', { log: 'x', last: 9, committed: 7 })).toBeNull();
     expect(memory.hear('b', { log: 'x', last: 7, committed: 0 })).toBeNull();
@@ -26,7 +26,7 @@ describe('the memory of a manager', () => {
     expect(again.hear('b', { log: 'y', last: 0, committed: 0 })).toBeNull();
   });
 
-  test('is of one epoch, and a damaged file is none', () => {
+  test('resets for a new epoch or a corrupt file', () => {
     const { log, write } = { log: open().log, write: () => open().write(5) };
     write();
     expect(open(1).committed).toBe(0);
@@ -35,7 +35,7 @@ describe('the memory of a manager', () => {
   });
 });
 
-describe('a disk that was put back', () => {
+describe('a disk rollback', () => {
   let harness: Harness;
   beforeEach(() => {
     harness = new Harness();
@@ -49,7 +49,7 @@ describe('a disk that was put back', () => {
   };
   const all = (via: TestMachine, count: number) =>
     until(async () => (await reachable(via)).length === count, `${count} managers`);
-  /** Writes, and waits until each manager has told the others how far it is: once a second. */
+  /** Writes, and waits until the managers have exchanged their log positions, which happens once per second. */
   const write = async (via: TestMachine, times = 5): Promise<void> => {
     for (let i = 0; i < times; i += 1)
       await harness.client.cluster([via.endpoint], 'nodes.label', { node: 'mg0', set: { n: `${times} ${i}` } });
@@ -77,7 +77,7 @@ describe('a disk that was put back', () => {
     return until(told, `it says: ${what}`);
   };
 
-  test.each(['older', 'emptied'])('(%s) keeps its manager from voting and counting, whoever leads now', async (how) => {
+  test.each(['older', 'emptied'])('(%s) excludes the manager from voting and quorum under any leader', async (how) => {
     const {
       managers: [mg0, mg1, mg2],
     } = await harness.cluster(3);
@@ -86,7 +86,7 @@ describe('a disk that was put back', () => {
     await write(mg0!);
     await harness.stop(mg2!);
     putBack(mg2!);
-    // The leader that knew how far mg2 was has forgotten it too.
+    // Restart the leader, so that it loses its in-memory position of mg2.
     await harness.stop(mg0!);
     await harness.start(mg0!);
     await all(mg0!, 2);
@@ -94,14 +94,14 @@ describe('a disk that was put back', () => {
     expect(await says(mg2!, 'its disk was rolled back')).toContain('belt swarm replace mg2 mg2');
     await write(mg1!, 2);
     expect(await reachable(mg1!)).toEqual(['mg0', 'mg1']);
-    // It is dialed for as long as it is there, and turns everybody away.
+    // The others keep dialing mg2 while it is a member, and it refuses every connection.
     const told = mg1!.lines.filter((line) =>
       line.includes('refused the connection: this manager has stopped participating'),
     );
     expect(told.filter((line) => line.includes(mg2!.agent!.identity.certificate.name))).toHaveLength(1);
   });
 
-  test('of a majority takes nothing from the one that still has all', async () => {
+  test('of a majority does not truncate the log of the intact manager', async () => {
     const {
       managers: [mg0, mg1, mg2],
     } = await harness.cluster(3);

@@ -17,7 +17,7 @@ test.each([
   expect(looks.map((look) => isTime(look)).indexOf(true)).toBe(when);
 });
 
-test('is not asked for again while it gives nothing back, and is after another rush', () => {
+test('does not retry while no memory is released, but does after another load spike', () => {
   const isTime = spareMemory();
   const tells = (looks: readonly Parameters<typeof isTime>[0][]): boolean[] => looks.map((look) => isTime(look));
   expect(tells([grown, grown, grown, grown, grown, grown])).toEqual([false, true, false, false, false, false]);

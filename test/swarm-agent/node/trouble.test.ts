@@ -11,7 +11,7 @@ beforeEach(() => {
 });
 afterEach(() => harness.close());
 
-test('a manager whose log is damaged says so with the line that makes it anew', async () => {
+test('a manager reports a corrupt log with the command that replaces it', async () => {
   const {
     managers: [mg0],
   } = await harness.cluster(1);

@@ -19,7 +19,7 @@ test.each([
   expect(memberAddress(networks, managers, { id: 'b', address: PUBLIC }, node)).toBe(dialed);
 });
 
-test('a manager that is named by its private address is the one in the network of who asks', () => {
+test('resolves a private address to the manager in the caller’s network', () => {
   const known = ['a', 'b', 'c'].map((network, at) => ({
     id: `id${at}`,
     name: `mg${at}`,

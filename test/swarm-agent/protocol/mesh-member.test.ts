@@ -20,7 +20,7 @@ const members: MeshMember[] = [
   { address: '100.71.0.4', key: null, network: null, privateIpv4: null, publicIpv4: null },
 ];
 
-test('members are packed by their networks', () => {
+test('packs members by network', () => {
   const networks = byNetwork(members.map(packMember));
   expect(v.parse(PackedByNetwork, JSON.parse(JSON.stringify(networks)))).toEqual(networks);
   expect(networks.map(({ network }) => network)).toEqual(['ec2:a', 'an office', null]);
@@ -40,12 +40,12 @@ test.each([
   ['half a member', Buffer.alloc(21).toString('base64')],
   ['a byte more', Buffer.alloc(MEMBER_BYTES + 1).toString('base64')],
   ['no text', null],
-])('no list: %s', (_what, packed) => {
+])('rejects an invalid list: %s', (_what, packed) => {
   expect(v.is(PackedByNetwork, [{ network: null, packed }])).toBe(false);
 });
 
 test.each([['\nEndpoint = 198.51.100.1:1'], [`${'A'.repeat(58)}==`], ['AAAA=AAA']])(
-  'whatever a text holds, it is whole members: %j',
+  'decodes any text to complete members: %j',
   (text) => {
     const packed = text.padEnd(60, '=');
     expect(v.is(PackedByNetwork, [{ network: null, packed }])).toBe(true);

@@ -1,4 +1,4 @@
-/** What a member does by itself as it starts, and by what it remembers. */
+/** A Raft member's behavior at startup and with a persisted commit index. */
 import { expect, test } from 'vitest';
 
 import { checkConfig } from '../../../src/swarm-agent/raft/config.ts';
@@ -14,11 +14,11 @@ const nodeOf = (members: readonly string[]): RaftNode =>
     now: 100,
   });
 
-test('the only voter stands for election at once, others wait whether there is a leader', () => {
+test('a sole voter starts an election immediately, and other voters wait for a leader', () => {
   expect([nodeOf(['a']).wakeAt(), nodeOf(['a', 'b']).wakeAt()]).toEqual([100, 12_100]);
 });
 
-test('what was committed is neither missing at a start nor given up for a leader that has lost it', () => {
+test('refuses to start without committed entries, or to drop them for a leader that lost them', () => {
   const founding = foundingState({ members: ['a', 'b', 'c'].map((id) => ({ id, address: `${id}:1`, voter: true })) });
   const more = [2, 3].map((index): Entry => ({ index, term: 1, kind: 'command', data: Buffer.from('x') }));
   const start = (committed: number): RaftNode =>

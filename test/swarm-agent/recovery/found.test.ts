@@ -5,7 +5,7 @@ import { Harness } from '../node/harness.ts';
 const harness = new Harness();
 afterAll(() => harness.close());
 
-test('a cluster that could not begin so begins with what is mended', async () => {
+test('init succeeds after an attempt with invalid options', async () => {
   const mg0 = await harness.machine('mg0');
   await expect(harness.init(mg0, { mesh: '100.71.0.0/32' })).rejects.toMatchObject({ code: 'bad_request' });
   await harness.init(mg0, { mesh: '100.71.0.0/16' });

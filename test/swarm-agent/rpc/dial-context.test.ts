@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { createAuthority } from '../../../src/certs/authority.ts';
 import { DialContext } from '../../../src/swarm-agent/rpc/dial-context.ts';
 
-test('one TLS context serves all connections that show and trust the same', () => {
+test('reuses one TLS context for connections with the same identity and roots', () => {
   const [one, other] = [1, 2].map((serial) => createAuthority('a'.repeat(32), Date.now(), serial).certificate);
   const context = new DialContext();
   const first = context.of({ identity: null, roots: [one!] });

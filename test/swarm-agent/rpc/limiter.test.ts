@@ -1,9 +1,9 @@
-/** How many may join at a time. */
+/** Rate limits for joins and other calls. */
 import { expect, test } from 'vitest';
 
 import { CallerLimiter, isPaced } from '../../../src/swarm-agent/rpc/limiter.ts';
 
-test('joins: a burst, then so many a second, and the wait is what it takes', () => {
+test('allows a burst of joins, then a steady rate, and returns the required wait', () => {
   const limiter = new CallerLimiter({ burst: 2, perSecond: 10 }, 0);
   expect([limiter.take(0), limiter.take(0), limiter.take(0)]).toEqual([0, 0, 100]);
   expect(limiter.take(100)).toBe(0);
@@ -17,8 +17,8 @@ test.each([
   [{ role: 'manager', name: 'm1', known: false }, true],
   [{ role: 'worker', name: 'w1' }, true],
   [{ role: 'reader', name: 'eve' }, true],
-  // Thousands that join at once have this name in common.
+  // Thousands of concurrently joining machines share this name.
   [{ role: 'none', name: '' }, false],
-] as const)('of %j the messages are counted: %j', (caller, is) => {
+] as const)('%j is rate-limited: %j', (caller, is) => {
   expect(isPaced(caller)).toBe(is);
 });

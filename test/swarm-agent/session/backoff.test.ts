@@ -1,4 +1,4 @@
-/** When a worker dials again. */
+/** A worker's reconnect backoff. */
 import { describe, expect, test } from 'vitest';
 
 import { BACKOFF, backoffMs } from '../../../src/swarm-agent/session/backoff.ts';
@@ -12,7 +12,7 @@ describe('backoff', () => {
     [50, 1, 1, BACKOFF.lastMs],
     [50, 5000, 1, 20_000],
     [0, 100, 0, 0],
-  ])('round %d of %d nodes at chance %d: %d ms', (rounds, nodes, chance, ms) => {
+  ])('round %d with %d nodes and random value %d: %d ms', (rounds, nodes, chance, ms) => {
     expect(backoffMs(rounds, nodes, chance)).toBe(ms);
   });
 });

@@ -1,4 +1,4 @@
-/** How long a worker stays with a leader that says nothing. */
+/** How long a worker stays connected to an unresponsive leader. */
 import { expect, test } from 'vitest';
 
 import { startBeating } from '../../../src/swarm-agent/session/beating.ts';
@@ -7,7 +7,7 @@ import { HandClock } from '../../clock.ts';
 
 const { beatMs, leaveMs, settleMs } = LIVENESS;
 
-/** Beats until the leader is left; what was done, and when. */
+/** Sends heartbeats until the worker disconnects. Returns a live log of events with their times. */
 function beating(clock: HandClock, heardAt: () => number, everyMs: number = beatMs): string[] {
   const done: string[] = [];
   const note = (what: string) => (): void => void done.push(`${what} ${clock.time}`);
@@ -15,7 +15,7 @@ function beating(clock: HandClock, heardAt: () => number, everyMs: number = beat
   return done;
 }
 
-test('a leader that is silent too long is left, before the next one calls any node down', () => {
+test('leaves an unresponsive leader before the next leader marks any node as down', () => {
   const clock = new HandClock();
   const done = beating(clock, () => 0);
   while (clock.step());
@@ -23,14 +23,14 @@ test('a leader that is silent too long is left, before the next one calls any no
   expect(leaveMs).toBeLessThan(settleMs);
 });
 
-test('one that is told to beat half as often gives its leader twice the time', () => {
+test('doubles the timeout when the heartbeat interval doubles', () => {
   const clock = new HandClock();
   const done = beating(clock, () => 0, 2 * beatMs);
   while (clock.step());
   expect(done).toEqual([2, 4, 6].map((at) => `beat ${at * beatMs}`).concat(`leave ${2 * leaveMs}`));
 });
 
-test('a worker that was held up itself reads first what has come meanwhile', () => {
+test('a stalled worker reads pending messages before it times out', () => {
   const clock = new HandClock();
   let heard = 0;
   const done = beating(clock, () => heard);
@@ -41,7 +41,7 @@ test('a worker that was held up itself reads first what has come meanwhile', () 
   expect(done).toEqual(['beat 30000', `beat ${30_000 + beatMs}`]);
 });
 
-test('one that is held up again and again leaves a silent leader all the same', () => {
+test('a worker that stalls repeatedly still leaves an unresponsive leader', () => {
   const clock = new HandClock();
   const done = beating(clock, () => 0);
   do clock.time += 2 * beatMs;
@@ -49,7 +49,7 @@ test('one that is held up again and again leaves a silent leader all the same', 
   expect(done).toEqual([`beat ${2 * beatMs}`, `beat ${4 * beatMs}`, `leave ${6 * beatMs}`]);
 });
 
-test('nothing is done after the end', () => {
+test('does nothing after it is stopped', () => {
   const clock = new HandClock();
   const never = (): never => expect.unreachable();
   startBeating({ clock, heardAt: () => 0, beatMs: () => beatMs, beat: never, leave: never })();

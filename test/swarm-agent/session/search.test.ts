@@ -13,13 +13,13 @@ const search = (leader: ManagerAddress | null = null): LeaderSearch =>
   );
 const round = (found: LeaderSearch): string => [1, 2, 3].map(() => found.next().id).join('');
 
-test('all managers are tried in each round, the one that the join named first', () => {
+test('tries all managers in each round, starting with the one from the join', () => {
   const found = search(b);
   expect([round(found), found.isRoundOver, found.rounds]).toEqual(['bac', true, 1]);
   expect([round(found), found.rounds]).toEqual(['abc', 2]);
 });
 
-test('a leader that a manager names is tried next, once in a round', () => {
+test('follows a redirect to the leader, once per round', () => {
   const found = search();
   found.next();
   found.follow(c);
@@ -38,7 +38,7 @@ test('the manager whose session broke is tried last, unless it is preferred', ()
   expect(round(found)).toBe('abc');
 });
 
-test('what was no session does not shorten the pauses of the search', () => {
+test('a failed session attempt does not reset the backoff', () => {
   const found = search();
   round(found);
   round(found);
@@ -48,7 +48,7 @@ test('what was no session does not shorten the pauses of the search', () => {
   expect(found.rounds).toBe(2);
 });
 
-test('without managers there is none to try', () => {
+test('throws if no manager is known', () => {
   expect(() =>
     new LeaderSearch(
       () => [],

@@ -1,4 +1,4 @@
-/** What the leader tells thousands of workers, how often it looks that up, and how many bytes it is. */
+/** The leader's membership updates to thousands of workers: their content, lookups and size. */
 import { expect, test } from 'vitest';
 
 import { changesOf, withChanges } from '../../../src/swarm-agent/protocol/membership-changes.ts';
@@ -27,14 +27,14 @@ test.each<[string, Partial<Membership>, string[]]>([
   ['a manager has another address', { managers: [{ ...manager, address: '10.0.0.2:2378' }] }, ['managers']],
   ['a node was revoked', { revoked: { after: 5, upTo: 8, entries: [['bb', 1]] } }, ['revoked']],
   ['the mesh began', { mesh: 12 }, ['mesh']],
-])('%s: no more is told than that', (_what, change, fields) => {
+])('%s: sends only the changed fields', (_what, change, fields) => {
   const next = { ...BEFORE, revoked: { after: 5, upTo: 5, entries: [] }, ...change };
   const changes = changesOf(BEFORE, next);
   expect(Object.keys(changes)).toEqual(fields);
   expect(withChanges(BEFORE, changes)).toEqual(next);
 });
 
-test('a change is looked up once for all workers, and a few bytes to each that takes changes', () => {
+test('looks up a change once for all workers, and sends a small delta to those that support it', () => {
   const clock = new HandClock();
   let membership = BEFORE;
   let lookedUp = 0;
@@ -69,7 +69,7 @@ test('a change is looked up once for all workers, and a few bytes to each that t
   }
   const told = (): number => [...sent.values()].filter(({ length }) => length > 1).length;
   clock.step();
-  // To tell all in one turn would hold up the leader's heartbeats.
+  // Notifying all workers in one turn of the event loop would delay the leader's heartbeats.
   expect(told()).toBeLessThan(100);
   while (clock.step());
   expect(told()).toBe(1000);
@@ -77,11 +77,11 @@ test('a change is looked up once for all workers, and a few bytes to each that t
   expect(sent.get('w1')!.slice(1)).toEqual([
     '{"changes":{"version":19,"mesh":19},"mesh":{"epoch":0,"after":6,"upTo":19,"members":[]}}',
   ]);
-  // An agent of 0.2 is told all of it, as ever.
+  // A 0.2 agent still receives the full membership.
   expect(JSON.parse(sent.get('w0')![1]!)).toEqual({ membership });
 });
 
-test('members of the mesh are gathered while they come, and told soon after the last', () => {
+test('batches mesh changes while they arrive, and sends them soon after the last', () => {
   const clock = new HandClock();
   let mesh = 6;
   const sessions = new Sessions({
@@ -104,7 +104,7 @@ test('members of the mesh are gathered while they come, and told soon after the 
     });
   }
   while (clock.step());
-  // At once, then each two milliseconds for each worker, and a second after the last.
+  // Immediately, then at an interval of 2 ms per worker, and one second after the last change.
   expect(toldAt.map((at) => Math.round(at / 500) * 500)).toEqual([0, 2000, 3500]);
 });
 
@@ -114,11 +114,11 @@ test.each([
   [50, 450],
   [200, 1800],
   [5000, 2000],
-])('after a round of %d ms all workers are left alone for %d ms', (took, rest) => {
+])('after a round of %d ms, updates pause for %d ms', (took, rest) => {
   expect(restAfter(took)).toBe(rest);
 });
 
-/** Sessions whose membership never changes, and a worker that opens one: what it was sent, and its beat. */
+/** Sessions with a fixed membership. `open` returns the messages sent to a worker and its heartbeat function. */
 function unchanging(clock: HandClock): {
   sessions: Sessions;
   open: (name: string, takesChanges?: boolean) => { sent: object[]; beat(): void };
@@ -145,7 +145,7 @@ function unchanging(clock: HandClock): {
   return { sessions, open };
 }
 
-test('every other beat is answered, and a worker hears in time that its leader lives', () => {
+test('answers every second heartbeat, which is within the worker’s timeout', () => {
   const clock = new HandClock();
   const { sent, beat } = unchanging(clock).open('w');
   const heardAt: number[] = [];
@@ -158,7 +158,7 @@ test('every other beat is answered, and a worker hears in time that its leader l
   expect(2 * LIVENESS.beatMs).toBeLessThan(LIVENESS.leaveMs);
 });
 
-test('thousands are told to beat less often, and are given more time', () => {
+test('lengthens the heartbeat interval and the timeout for thousands of workers', () => {
   const clock = new HandClock();
   const { sessions, open } = unchanging(clock);
   const [worker] = Array.from({ length: 4200 }, (_, number) => open(`w${number}`));
@@ -176,7 +176,7 @@ test('thousands are told to beat less often, and are given more time', () => {
   ]);
 });
 
-test('among thousands an agent of 0.2, which beats as ever, hears from its leader as often as ever', () => {
+test('keeps the original interval and timeout for a 0.2 agent in a large cluster', () => {
   const clock = new HandClock();
   const { sessions, open } = unchanging(clock);
   const { sent, beat } = open('old', false);
@@ -187,7 +187,7 @@ test('among thousands an agent of 0.2, which beats as ever, hears from its leade
   expect([silent, silent + 1].map((now) => sessions.liveness.status('old', now))).toEqual(['ready', 'down']);
 });
 
-test('thousands are sent to the next leader in turn, and hear from this one until then', () => {
+test('redirects thousands of workers to the next leader in batches, and answers heartbeats meanwhile', () => {
   const clock = new HandClock();
   const { sessions, open } = unchanging(clock);
   const workers = Array.from({ length: 2000 }, (_, number) => open(`w${number}`));

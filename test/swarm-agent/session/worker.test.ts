@@ -12,7 +12,7 @@ import { HandClock } from '../../clock.ts';
 
 const leader = { id: 'a', name: 'mg0', address: 'mg0:2378' } as ManagerAddress;
 
-/** A session whose connections open when the test says so. */
+/** A session whose connection attempts the test completes manually. */
 function begin() {
   const said: string[] = [];
   const dials: Array<{ timeoutMs: number; open: () => void; fail: () => void }> = [];
@@ -53,7 +53,7 @@ function begin() {
   return { clock, session, dials, said };
 }
 
-test('a renewed certificate is shown on a connection that stands before the old one ends', async () => {
+test('connects with a renewed certificate before closing the old connection', async () => {
   const { session, dials, said } = begin();
   dials[0]!.open();
   await turn();
@@ -70,7 +70,7 @@ test('a renewed certificate is shown on a connection that stands before the old 
   await session.stop();
 });
 
-test('where the leader takes no new connection the session goes on', async () => {
+test('keeps the session if the new connection fails', async () => {
   const { session, dials, said } = begin();
   dials[0]!.open();
   await turn();
@@ -81,14 +81,14 @@ test('where the leader takes no new connection the session goes on', async () =>
   await session.stop();
 });
 
-test('few nodes pass soon over a manager that is off, and wait longer where none answers', async () => {
+test('a small cluster skips an offline manager quickly, and waits longer if none responds', async () => {
   const { clock, session, dials } = begin();
   dials[0]!.fail();
   await turn();
   clock.step();
   await turn();
   const [first, second] = dials.map(({ timeoutMs }) => timeoutMs);
-  // The next leader was elected in 0.3 s at the soonest, and dialing goes on where one of the others is off as well.
+  // An election takes at least 0.3 s, and the worker may first dial another manager that is also offline.
   expect(LIVENESS.leaveMs + first! + 100).toBeLessThan(300 + LIVENESS.settleMs);
   expect(second).toBe(4000);
   void session.stop();

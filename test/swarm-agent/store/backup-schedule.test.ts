@@ -1,11 +1,11 @@
-/** What the state keeps of scheduled backups. */
+/** How the replicated state stores scheduled backups. */
 import { expect, test } from 'vitest';
 
 import { keepMade, madeBackups, nextName, surplus } from '../../../src/swarm-agent/store/backup-schedule.ts';
 import { applyChange } from '../../../src/swarm-agent/store/changes.ts';
 import { Tables } from '../../../src/swarm-agent/store/tables.ts';
 
-test('as many as a schedule may keep fit into it, and the oldest goes for the next', () => {
+test('stores the maximum number of retained backups, and expires the oldest first', () => {
   const tables = new Tables();
   const backup = (hoursAgo: number) => {
     const at = 1_800_000_000_000 - hoursAgo * 3_600_000;

@@ -1,4 +1,4 @@
-/** What a state that goes on from a backup knows of the one that the backup is of. */
+/** What a restored state preserves from the backed-up state. */
 import * as v from 'valibot';
 import { expect, test } from 'vitest';
 
@@ -30,7 +30,7 @@ function restored(before: readonly Change[], after: readonly Change[]): Replicat
   return stateOf([...restoreChanges(backup, { id: SELF, name: 'mg9' }), ...after]).tables;
 }
 
-test('a worker that is removed afterwards loses its machine certificate, and its key lets it in no more', () => {
+test('removing a worker after a restore revokes its machine certificate and its key', () => {
   const certificate = {
     serial: 'f1',
     name: 'web1',

@@ -17,7 +17,7 @@ class Cluster {
     const result = this.state.apply(index, command(`r${index}`, index, change));
     return result.ok ? 'done' : `${result.code}: ${result.message}`;
   }
-  /** `name address` of those that have one, in order. */
+  /** Sorted `name address` pairs of the nodes that have a mesh address. */
   get addresses(): string[] {
     return [...this.state.tables.meshAddresses.values()]
       .filter((one) => one.node !== null)
@@ -32,7 +32,7 @@ test('a cluster whose managers are of an older release has no mesh', () => {
   );
 });
 
-test('an address stays with its name, a key with its node', () => {
+test('an address belongs to a name, and a key to a node', () => {
   const cluster = new Cluster();
   const key = (id: string, text = id): string => cluster.says({ type: 'mesh.key', node: id, key: text });
   for (const id of ['a', 'b', 'c']) cluster.says({ type: 'node.add', node: newNode(id, { name: `node-${id}` }) });
@@ -43,7 +43,7 @@ test('an address stays with its name, a key with its node', () => {
   expect(key('x')).toBe('unknown_machine: No such node: x');
   expect(cluster.addresses).toEqual(['node-a 100.71.0.1', 'node-b 100.71.0.2']);
 
-  // A machine made anew under its old name, and one that takes over from another.
+  // One machine is recreated with its old name, and another inherits an address.
   cluster.says({ type: 'node.remove', node: 'a' });
   expect([...cluster.state.tables.meshAddresses.values()][0]).toMatchObject({ key: null, node: null });
   cluster.says({ type: 'node.add', node: newNode('a2', { name: 'node-a' }) });
@@ -57,12 +57,12 @@ test('an address stays with its name, a key with its node', () => {
   expect(key('d')).toBe('done');
   expect(cluster.addresses).toEqual(['node-a 100.71.0.1', 'node-c 100.71.0.3', 'node-d 100.71.0.2']);
 
-  // Revoked: no peer has its key any more, and a certificate that counts no more brings no other.
+  // Revocation removes the key from all peers, and a revoked certificate cannot register another.
   cluster.says({ type: 'node.revoke', node: 'd' });
   expect(cluster.addresses).toEqual(['node-a 100.71.0.1', 'node-c 100.71.0.3']);
 });
 
-test('a restored cluster goes on past every address that was given out', () => {
+test('a restored cluster allocates after the highest assigned address', () => {
   const cluster = new Cluster();
   cluster.says({ type: 'mesh.begin', subnet: SUBNET, kept: [['100.71.0.9', 'mg0']] });
   for (const name of ['mg0', 'mg1']) {
@@ -72,7 +72,7 @@ test('a restored cluster goes on past every address that was given out', () => {
   expect(cluster.addresses).toEqual(['mg0 100.71.0.9', 'mg1 100.71.0.10']);
 });
 
-test('whatever happens, no address has two names in its life but by keep, and snapshots hold all', () => {
+test('an address never changes its owner without mesh.keep, and snapshots preserve all mesh state', () => {
   const step = fc.record({ do: fc.constantFrom('add', 'remove', 'key', 'facts'), who: fc.integer({ min: 0, max: 5 }) });
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
@@ -92,7 +92,7 @@ test('whatever happens, no address has two names in its life but by keep, and sn
         if (act === 'facts') cluster.says({ type: 'node.facts', node: id, facts: { publicIpv4: `192.0.2.${life}` } });
         for (const { address, name: owner } of cluster.state.tables.meshAddresses.values())
           expect(owners.set(address, owners.get(address) ?? owner).get(address)).toBe(owner);
-        // One that comes from a snapshot decides the same from here on.
+        // A state restored from a snapshot must make the same decisions from here on.
         const restored = decodeSnapshot(encodeSnapshot(cluster.state));
         expect(stateHash(restored)).toBe(stateHash(cluster.state));
         expect(restored.tables.meshAddressOf).toEqual(cluster.state.tables.meshAddressOf);

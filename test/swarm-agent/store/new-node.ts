@@ -1,6 +1,6 @@
 import type { NewNode } from '../../../src/swarm-agent/store/commands.ts';
 
-/** A worker that joins, called as its id, of which nothing else is known. */
+/** A minimal joining worker whose name is its ID. */
 export const newNode = (id: string, more: Partial<NewNode> = {}): NewNode => ({
   id,
   name: id,

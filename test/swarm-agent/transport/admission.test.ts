@@ -1,4 +1,4 @@
-/** How long a caller may take before its handshake is done, by a clock that the test turns. */
+/** Handshake timeouts, tested with fake timers. */
 import type { Socket } from 'node:net';
 import { PassThrough } from 'node:stream';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
@@ -8,7 +8,7 @@ import { Admission, ADMISSION } from '../../../src/swarm-agent/transport/admissi
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-test('a caller that has said hello may wait for its turn longer than its handshake may take, and not for ever', () => {
+test('a queued caller may wait longer than the handshake timeout, but not forever', () => {
   const said: string[] = [];
   const admission = new Admission(ADMISSION, (address, { message }) => said.push(`${address}: ${message}`));
   const [silent, patient, dripping] = ['10.0.0.1', '10.0.0.2', '10.0.0.3'].map((remoteAddress) => {

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 
 import { mtuFrom, readLearned } from '../../../src/swarm-agent/transport/packet-size.ts';
 
-test('sizes that routers told of are read from the kernel’s list', () => {
+test('reads learned path MTUs from the kernel’s route cache', () => {
   // As iproute2 6.1 prints it.
   const text =
     '198.51.100.7 via 172.31.0.1 dev eth0 \n    cache expires 585sec mtu 1400 \n' +
@@ -15,7 +15,7 @@ test('sizes that routers told of are read from the kernel’s list', () => {
   expect(readLearned('').size).toBe(0);
 });
 
-test('an interface is known by its address', () => {
+test('finds an interface’s MTU by its address', () => {
   expect(mtuFrom('127.0.0.1')).toBeGreaterThan(1500);
   expect(mtuFrom('192.0.2.1')).toBeNull();
 });

@@ -7,7 +7,7 @@ import { SharedPort } from '../../../src/swarm-agent/transport/shared-port.ts';
 
 const HOST = '127.0.0.1';
 
-test('a port that an agent has is refused to another, and free again when it has closed', async () => {
+test('a second agent cannot open the port until the first closes it', async () => {
   const first = await SharedPort.open({ host: HOST, port: 0 }, () => createServer());
   await first.expectMany();
   const again = { host: HOST, port: first.number };
@@ -18,7 +18,7 @@ test('a port that an agent has is refused to another, and free again when it has
   await second.close();
 });
 
-test('callers are spread over the sockets, and all are taken', async () => {
+test('accepts all connections and spreads them over the sockets', async () => {
   const taken = new Map<Server, number>();
   const port = await SharedPort.open({ host: HOST, port: 0 }, () => {
     const server = createServer((socket) => {

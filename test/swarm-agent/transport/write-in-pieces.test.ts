@@ -16,7 +16,7 @@ function recorder(failsAt = Infinity): { readonly socket: Duplex; readonly writt
   return { socket, written };
 }
 
-test('all bytes leave in their order, none with more than a small record holds', async () => {
+test('writes all bytes in order, in pieces that fit a small TLS record', async () => {
   const { socket, written } = recorder();
   const sent = [100, 50_000, 0, 4_096, 3, 40_000].map((length) => randomBytes(length));
   for (const bytes of sent) socket.write(bytes);
@@ -25,7 +25,7 @@ test('all bytes leave in their order, none with more than a small record holds',
   expect(Math.max(...written.map(({ length }) => length))).toBe(2_560);
 });
 
-test('a connection that breaks takes the rest with it', async () => {
+test('stops writing after a connection error', async () => {
   const { socket, written } = recorder(2);
   const broken = new Promise((resolve) => socket.once('error', resolve));
   socket.write(randomBytes(100_000));

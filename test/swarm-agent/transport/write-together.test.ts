@@ -1,10 +1,10 @@
-/** Small messages of one turn: one write to the socket, in order, each told when it has left. */
+/** Coalesces the small messages of one event loop turn into one ordered write, and calls each callback. */
 import { Writable } from 'node:stream';
 import { expect, test } from 'vitest';
 
 import { writeTogether } from '../../../src/swarm-agent/transport/write-together.ts';
 
-/** A socket that notes what each of its writes carried. */
+/** A socket that records each write. */
 function noted() {
   const writes: string[] = [];
   const socket = new Writable({
@@ -16,7 +16,7 @@ function noted() {
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-test('what is written in one turn leaves in one write, also from promises that were waited for', async () => {
+test('coalesces the writes of one turn, including those after an await', async () => {
   const { socket, writes } = noted();
   const left: string[] = [];
   const answer = async (text: string): Promise<void> => {
@@ -34,7 +34,7 @@ test('what is written in one turn leaves in one write, also from promises that w
   expect(writes).toEqual(['abc', 'd']);
 });
 
-test('the end of a connection takes what was written before it along', async () => {
+test('flushes pending writes when the connection ends', async () => {
   const { socket, writes } = noted();
   writeTogether(socket, Buffer.from('answer '));
   (socket as Writable).end(Buffer.from('goodbye'));
