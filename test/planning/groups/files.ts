@@ -1,10 +1,10 @@
-/** Cluster files that follow each other: groups get other names, sizes and regions, and so do their machines. */
+/** Generates successive cluster files that change the names, sizes and regions of groups and their machines. */
 import type { Group } from '../../../src/planning/groups/group.ts';
 import type { DesiredState } from '../../../src/planning/groups/observed-state.ts';
 import type { Pick } from './keepers.ts';
 import { wishOf } from './worlds.ts';
 
-/** The second of two now and then. */
+/** Returns the second value one time in four. */
 const seldom = (pick: Pick, [usual, other]: readonly [string, string]): string => (pick(4) === 0 ? other : usual);
 
 function shuffled(pick: Pick): DesiredState {
@@ -33,17 +33,17 @@ function shuffled(pick: Pick): DesiredState {
     x: { count: pick(3), regions: ['a'], size: '1gb', names: 'x[1:4]', update },
   });
   const groups = wish.groups.map((group) => ({ ...group, pricePerHour: group.mark === '1gb' ? 1 : 2 }));
-  // One or two managers are exchanged by one more.
+  // Replacing one or two managers requires an extra machine.
   const spare = topology.startsWith('1/') ? 2 : pick(2);
   const price = groups.reduce((sum, { count, pricePerHour }) => sum + count * pricePerHour, spare);
   return { ...wish, groups, priceMax: pick(3) === 0 ? price : null };
 }
 
 export class Files {
-  /** Every name that machines of a group had, by group, with the group as it was last. */
+  /** For each group, its last definition and every machine name that it has used. */
   readonly #former = new Map<string, { readonly group: Group; readonly names: Set<string> }>();
 
-  /** The next file as belt works with it, beside what those before it have left. */
+  /** Returns the next desired state, including the groups and names left over from earlier files. */
   next(pick: Pick): DesiredState {
     const wish = shuffled(pick);
     const owned = new Set(wish.groups.flatMap(({ names }) => names));
@@ -61,7 +61,7 @@ export class Files {
       ...({ role: 'worker', count: 0, layout: null, regions: [], mark: '' } as const),
     }));
     const machinesMax = ended.reduce((sum, [, { group }]) => sum + group.count, wish.machinesMax);
-    // Both groups of managers must have room at once.
+    // The limits must allow both manager groups at once.
     return { ...wish, groups: [...groups, ...left], machinesMax, priceMax: ended.length > 0 ? null : wish.priceMax };
   }
 }

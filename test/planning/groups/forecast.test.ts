@@ -1,4 +1,4 @@
-/** Whole plans for a declared cluster: what they do, in which order, and that the checker of all plans has nothing to say. */
+/** Complete plans for a declared cluster: their steps and order, and that they pass the plan checker. */
 import { expect, test } from 'vitest';
 
 import { forecast } from '../../../src/planning/groups/forecast.ts';
@@ -19,7 +19,7 @@ import { NOTHING, RULES, wishOf } from './worlds.ts';
 const MANAGERS = { role: 'manager', topology: '3/3', regions: ['a', 'b', 'c'], size: '1gb', names: 'mg[0:9]' };
 const WEB = { count: 4, regions: ['a', 'b'], size: '1gb', names: 'web[1:9]', labels: { tier: 'web' } };
 
-/** `create web[1:4]`, … and the world after it, where the checker finds nothing wrong. */
+/** Checks the plan, and returns its steps (such as `create web[1:4]`) and the resulting state. */
 function plan(
   groups: Record<string, object>,
   from: ObservedState = NOTHING,
@@ -36,7 +36,7 @@ function plan(
   return { steps: steps.map((step) => `${step.do} ${compressNames(step.on)}`), world };
 }
 
-test('goes from nothing to everything', () => {
+test('creates a cluster from scratch', () => {
   const { steps, world } = plan({ managers: MANAGERS, web: WEB });
   expect(steps).toEqual([
     'create mg[0:2]',
@@ -57,7 +57,7 @@ test('goes from nothing to everything', () => {
   ]);
 });
 
-test('changes number, topology and labels of what is there', () => {
+test('changes the count, topology and labels of existing groups', () => {
   const { world } = plan({ managers: MANAGERS, web: WEB });
   const five = plan(
     { managers: { ...MANAGERS, topology: '5/3' }, web: { ...WEB, count: 2, labels: { tier: 'x' } } },
@@ -84,7 +84,7 @@ test('changes number, topology and labels of what is there', () => {
   ]);
 });
 
-test('exchanges machines in waves, and managers one by one under their names, the leader last', () => {
+test('replaces workers in waves, and managers one by one with the same names, the leader last', () => {
   const { world } = plan({ managers: MANAGERS, web: WEB });
   const update = { canary: 1, parallel: 2, surge: 2 };
   const { steps } = plan({ managers: { ...MANAGERS, size: '2gb' }, web: { ...WEB, size: '2gb', update } }, world);
@@ -101,7 +101,7 @@ test('exchanges machines in waves, and managers one by one under their names, th
   ]);
 });
 
-test('exchanges machines whose names the file has no more', () => {
+test('replaces machines whose names are no longer in the file', () => {
   const { world } = plan({ managers: MANAGERS, web: { ...WEB, count: 1 } });
   const groups = { managers: { ...MANAGERS, names: 'mg[1:9]' }, web: { ...WEB, count: 1, names: 'w[1:9]' } };
   const {
@@ -120,7 +120,7 @@ test('exchanges machines whose names the file has no more', () => {
   ]);
 });
 
-test('replaces one or two managers by others first', () => {
+test('adds the replacement first if there are only one or two managers', () => {
   const one = { ...MANAGERS, topology: '1/1', regions: ['a'] };
   const { world } = plan({ managers: one });
   const { steps } = plan({ managers: { ...one, size: '2gb' } }, world);
@@ -130,7 +130,7 @@ test('replaces one or two managers by others first', () => {
   expect(moved.steps.filter((step) => step.startsWith('destroy'))).toEqual(['destroy mg1', 'destroy mg0']);
 });
 
-test('ends where a run died before it destroyed what comes back under its name', () => {
+test('resumes a run that was killed before it destroyed a machine to be recreated', () => {
   const wish = wishOf({ managers: { ...MANAGERS, size: '2gb' } });
   const { world } = plan({ managers: MANAGERS });
   const history = { ...NO_HISTORY, removals: [{ at: 0, names: 'mg1' }] };
@@ -153,7 +153,7 @@ test('moves machines to other regions', () => {
   expect([...moved.world.members.values()].filter(({ place }) => place === 'c')).toHaveLength(2);
 });
 
-test('takes out what belongs to a group that is declared no more', () => {
+test('removes the machines of a group that is no longer declared', () => {
   const { world } = plan({ managers: MANAGERS, web: WEB });
   expect(plan({ managers: MANAGERS, web: { ...WEB, count: 0 } }, world).steps).toEqual([
     'drain web[1:4]',
@@ -162,7 +162,7 @@ test('takes out what belongs to a group that is declared no more', () => {
   ]);
 });
 
-test('brings engines to a newer version in place, and goes on where a run died', () => {
+test('upgrades engines in place, and resumes a killed run', () => {
   const wish = wishOf({ managers: MANAGERS, web: WEB });
   const { world } = plan({ managers: MANAGERS, web: WEB });
   const older = (names: RegExp, drained?: string): ObservedState => {
@@ -207,14 +207,14 @@ test('brings engines to a newer version in place, and goes on where a run died',
     steps: [],
     waits: [{ group: 'web', why: 'engine upgrade skipped: nobody offers it', forMs: null }],
   });
-  // Only what this run empties gets work again from the next one.
+  // The next run reactivates only the nodes that this run drains.
   const from = older(/web/, 'web3');
   const begun = recordRoundStart(NO_HISTORY, nextRound(wish, from, NO_HISTORY, RULES), 0, 'here');
   expect([begun.renewing, recordObservation(begun, older(/web4/, 'web2'), new Set(), 0).renewing]).toEqual([
     ['web[1:2,4]'],
     ['web2'],
   ]);
-  // What an operator has emptied stays so; what the run that died has, does not.
+  // A node that an operator drained stays drained. A node that the killed run drained is reactivated.
   expect(said(older(/web4/, 'web3'))).toEqual(workers.slice(-2));
   expect(said(older(/web4/, 'web3'), { ...NO_HISTORY, renewing: ['web[1:4]'] })).toEqual([
     'activate web3',
@@ -222,7 +222,7 @@ test('brings engines to a newer version in place, and goes on where a run died',
   ]);
 });
 
-test('pauses an update whose first machine does not become a node, with what kept it', () => {
+test('pauses an update whose first machine fails to join, and reports the cause', () => {
   const { world } = plan({ managers: MANAGERS, web: WEB });
   const late = { name: 'web5', place: 'a', machine: 'there', ageMs: 1e6, mark: '2gb', node: null } as const;
   const history = { ...NO_HISTORY, troubles: { web5: { why: 'the disk is full', at: 0, times: 1 } } };
@@ -237,7 +237,7 @@ test('pauses an update whose first machine does not become a node, with what kep
   });
 });
 
-test('a keeper follows machines that vanish before they are nodes within its budget', () => {
+test('the controller replaces machines that vanish before joining, within its budget', () => {
   const groups = { managers: MANAGERS, web: { ...WEB, heal: { budget: '3/1h' } } };
   const { world } = plan({ ...groups, web: { ...WEB, count: 2 } });
   const lost = new Map([['web4', 60_000]]);
@@ -252,7 +252,7 @@ test('a keeper follows machines that vanish before they are nodes within its bud
   expect(round(3, { ...world, lost }, true)).toEqual([['web3', 'web4'], undefined, []]);
 });
 
-test('an apply makes anew what is lost, and what then vanishes within the budget', () => {
+test('apply recreates lost machines, and uses the budget for those that vanish during the run', () => {
   const groups = { managers: MANAGERS, web: { ...WEB, heal: { budget: '3/1h' } } };
   const { world } = plan({ ...groups, web: { ...WEB, count: 3 } });
   const round = (lostMs: number, heals: number) => {
@@ -268,7 +268,7 @@ test('an apply makes anew what is lost, and what then vanishes within the budget
   expect(round(30_000, 3)).toEqual([[], [[null, 'belt group resume web']]]);
 });
 
-test('an exchange leaves workers spread over their regions', () => {
+test('a replacement keeps workers spread across their regions', () => {
   for (const count of [2, 4, 5]) {
     const web = { ...WEB, count };
     const { world } = plan({ managers: MANAGERS, web });
@@ -278,7 +278,7 @@ test('an exchange leaves workers spread over their regions', () => {
   }
 });
 
-test('the limit of the price counts what other groups get in the same round', () => {
+test('the price limit includes the machines that other groups create in the same round', () => {
   const wish = wishOf({ managers: MANAGERS, web: { ...WEB, count: 9 } });
   const groups = wish.groups.map((group) => ({ ...group, pricePerHour: group.role === 'manager' ? 0.5 : 0.1 }));
   const { observed: world, waits } = forecast({ ...wish, groups, priceMax: 2 }, NOTHING, NO_HISTORY, RULES);
@@ -288,7 +288,7 @@ test('the limit of the price counts what other groups get in the same round', ()
   ]);
 });
 
-test('an apply tries again what was refused before it, and once', () => {
+test('apply retries a previously refused create once', () => {
   const { world } = plan({ managers: MANAGERS });
   const failure = { why: 'the quota is used up', at: 0, times: 9 };
   const history = { ...NO_HISTORY, refusals: { 'web a': failure, 'web b': failure } };
@@ -299,7 +299,7 @@ test('an apply tries again what was refused before it, and once', () => {
     expect(waits({ now: 2, ...rules }).steps).toEqual([]);
 });
 
-test('managers of a group of another name come beside the old ones, and none beside a dead one', () => {
+test('promotes the managers of a renamed group alongside the old ones, but adds no extras while one is dead', () => {
   const five = { ...MANAGERS, topology: '5/3' };
   const wish = wishOf({ masters: { ...five, names: 'ma[0:9]' }, web: WEB });
   const old = { ...wishOf({ managers: five }).groups[0], role: 'worker', count: 0, layout: null, regions: [] };

@@ -1,10 +1,10 @@
-/** Lives of declared clusters in virtual time; `npm run sim:groups` goes on for as long as it is told. */
+/** Simulates declared clusters in virtual time. `npm run sim:groups` runs for a specified duration. */
 import { expect, test } from 'vitest';
 
 import { live } from './lives.ts';
 import { PLANTED, SHOWN_BY } from './planted.ts';
 
-test('keepers, a lagging cloud, dying nodes and meddling operators end as declared, and break no promise', () => {
+test('controllers converge and keep all invariants despite cloud lag, node failures and manual changes', () => {
   const wrong = Array.from({ length: 12 }, (_, at) => [at + 1, live(at + 1)] as const);
   expect(wrong.filter(([, why]) => why !== null)).toEqual([]);
 });

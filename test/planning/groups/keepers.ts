@@ -1,6 +1,6 @@
 /**
- * Keepers and operators at a declared cluster, in virtual time: rounds are decided by the real code and carried out on a
- * model, step by step, by the holder of the lease.
+ * Simulates controllers and operators of a declared cluster in virtual time. The real planner decides each round, and
+ * the lease holder applies its steps to a model.
  */
 import {
   recordRoundStart,
@@ -21,25 +21,25 @@ import type {
 } from '../../../src/planning/groups/observed-state.ts';
 import type { Actor, Model } from './model.ts';
 
-/** A fault of the keepers, planted to see that it is caught. */
+/** A controller bug that is injected to check that the simulation catches it. */
 export interface Bug {
-  /** What a keeper believes to see. */
+  /** Distorts the state that a controller observes. */
   readonly sight?: (world: ObservedState) => ObservedState;
   readonly history?: (history: History) => History;
   readonly wish?: (wish: DesiredState) => DesiredState;
   readonly round?: (round: Round, world: ObservedState) => Round;
-  /** Keepers go on without the lease. */
+  /** Controllers run without the lease. */
   readonly lawless?: boolean;
 }
 
-/** A whole number from 0 on, below that. */
+/** Returns a random integer in [0, below). */
 export type Pick = (below: number) => number;
 const MINUTE = 60_000;
 const AGAIN: Left = { isDone: false, restMs: 0 };
-/** How long a lease outlives the last sign of its holder, and the longest a list may lag, ms. */
+/** Lease lifetime after the holder's last renewal, and the maximum lag of a machine list, in ms. */
 const [LEASE_MS, LAG_MS] = [90_000, 45_000];
 
-/** Everything that keepers share: the book and the lease stand in the cluster plane. */
+/** State shared by the controllers. A real cluster stores the history and the lease in belt's state. */
 export interface Shared {
   readonly model: Model;
   readonly pick: Pick;
@@ -47,7 +47,7 @@ export interface Shared {
   history: History;
   revision: number;
   lease: { holder: number; seenAt: number } | null;
-  /** Names that were ordered, with the time, by folder: what is young is there although no list has it. */
+  /** Creation times by folder and machine name. A recent machine counts as existing even if it is not listed. */
   readonly ordered: Map<string, number>[];
 }
 
@@ -58,12 +58,12 @@ function listed({ model }: Shared): Set<string> {
   return new Set(model.machines.filter((one) => one.goneAt === null && isListed(model, one)).map(({ name }) => name));
 }
 
-/** What one look shows to a folder; null where the managers cannot say. */
+/** Returns the state as observed from a folder, or null if the managers have no leader. */
 function look({ model, ordered, history }: Shared, folder: number): ObservedState | null {
   model.elect();
   if (model.nodes.size > 0 && model.leader === null) return null;
   const members = new Map<string, ObservedMember>();
-  // Nodes have yet to find it.
+  // Nodes have not reconnected to a new leader yet.
   const isNewLeader = model.now - model.leadsSince < 5_000;
   const isSilent = (region: string): boolean => (model.silent.get(region) ?? 0) > model.now;
   for (const name of model.wish.groups.flatMap(({ names }) => names)) {
@@ -112,14 +112,14 @@ function look({ model, ordered, history }: Shared, folder: number): ObservedStat
   return { voters, reachable: voters.filter((name) => model.isWhole(name)), leader, members };
 }
 
-/** What a round has left. */
+/** The result of a round. */
 export interface Left {
   readonly isDone: boolean;
-  /** Before this long, ms, a look shows nothing else, unless something happens: then there is nothing to wait for. */
+  /** Time in ms until an observation can differ without an external event. Infinity if there is no timed wait. */
   readonly restMs: number;
 }
 
-/** One round by one actor; it yields the time that each thing takes, ms, and may be ended at any of them. */
+/** Runs one round for one actor. Yields each action's duration in ms, and can be killed at any yield. */
 export function* oneRound(shared: Shared, me: number, actor: Actor): Generator<number, Left> {
   const { model, pick, bug } = shared;
   const holds = (): boolean => {
@@ -158,7 +158,7 @@ export function* oneRound(shared: Shared, me: number, actor: Actor): Generator<n
         const region = round.places[name] ?? '';
         shared.ordered[me]?.set(name, model.now);
         const mark = wish.groups.find(({ names }) => names.includes(name))?.mark ?? '';
-        // A reply that was lost is looked up by its order: it counts as taken.
+        // After a lost response, the machine is found by its order, so the request counts as accepted.
         if (model.create(name, region, mark, 20_000 + pick(40_000)))
           results.taken.push(`${model.groupOf(name)?.name} ${region}`);
         else {

@@ -1,5 +1,5 @@
 /**
- * Lives of declared clusters by seed: clouds that lag, are full and lie still, nodes that die, and operators who meddle.
+ * Seeded simulations of declared clusters with cloud lag, capacity limits, outages, node failures and manual changes.
  */
 import { resume } from '../../../src/planning/groups/history.ts';
 import { NO_HISTORY } from '../../../src/planning/groups/observed-state.ts';
@@ -9,10 +9,10 @@ import { Files } from './files.ts';
 import { Model } from './model.ts';
 
 const MINUTE = 60_000;
-/** How long a keeper rests between two looks, as `belt keep` does, ms. */
+/** The controller's polling interval in ms, as in `belt keep`. */
 const EVERY_MS = 30_000;
 
-/** What is not as declared; null where all is. */
+/** Returns the first difference from the declared state, or null. */
 export function whatIsLeft(model: Model): string | null {
   for (const group of model.wish.groups) {
     const members = model.membersOf(group);
@@ -35,7 +35,7 @@ export function whatIsLeft(model: Model): string | null {
   return stray === undefined ? null : `${stray.name} is paid for, and is no node`;
 }
 
-/** Something that happens to the cluster, or is done to it beside belt; never what loses the quorum by itself. */
+/** Applies a random failure or manual change. No single event causes a loss of quorum. */
 function meddle({ model, pick }: Shared): void {
   const names = [...model.nodes.keys()];
   const name = names[pick(Math.max(1, names.length))] ?? '';
@@ -46,7 +46,7 @@ function meddle({ model, pick }: Shared): void {
   const kind = pick(10);
   if (kind <= 1 && mayLose && machine?.power === true) Object.assign(machine, { power: false, changedAt: model.now });
   if (kind === 2 && mayLose) model.destroy(name);
-  // Those that come back by themselves.
+  // Some machines recover on their own.
   if (kind >= 3)
     for (const one of model.machines)
       if (!(one.power && one.engine) && pick(3) === 0)
@@ -64,7 +64,7 @@ function meddle({ model, pick }: Shared): void {
     node.voter = false;
     model.demotedAt = model.now;
   }
-  // One that fails again at once was never seen to be back.
+  // If an engine failed again immediately, no controller would have observed its recovery.
   if (kind === 8 && mayLose && machine?.engine === true && model.now - machine.changedAt > 5 * MINUTE)
     Object.assign(machine, { engine: false, changedAt: model.now });
   if (kind === 9 && node !== undefined) node.dataAt = node.dataAt === null ? model.now : null;
@@ -82,7 +82,7 @@ function* keeper(shared: Shared, me: number): Generator<number, void> {
   }
 }
 
-/** An operator has looked at what was paused, and lets it go on. */
+/** An operator resumes all paused groups. */
 function resumeAll(shared: Shared): void {
   const { model } = shared;
   for (const { name, names } of model.wish.groups)
@@ -90,12 +90,12 @@ function resumeAll(shared: Shared): void {
       shared.history = resume(shared.history, name, names, model.now);
       shared.revision += 1;
       model.resumedAt.set(name, model.now);
-      // With a new budget.
+      // Resuming resets the budget.
       model.healed.delete(name);
     }
 }
 
-/** Keepers in two folders, and what happens to them and to the cluster meanwhile. */
+/** Runs controllers in two folders, and injects faults into them and the cluster. */
 class Life {
   readonly #shared: Shared;
   readonly #files: Files;
@@ -113,7 +113,7 @@ class Life {
     this.#trouble = model.now + pick(5 * MINUTE);
   }
 
-  /** Goes on for so long, ms; without trouble until the keepers see nothing more to do. */
+  /** Runs for `ms`. Without faults, stops early once the controllers have nothing to do. */
   live(ms: number, isTroubled: boolean): void {
     const { model } = this.#shared;
     const end = model.now + ms;
@@ -137,11 +137,11 @@ class Life {
     model.now = Math.max(model.now, this.#trouble);
     this.#trouble = model.now + MINUTE + pick(12 * MINUTE);
     const what = pick(10);
-    // An operator who applies another file holds the lease for it.
+    // An operator needs the lease to apply another file.
     if (what === 0 && shared.lease === null) model.wish = this.#files.next(pick);
     else if (what === 2) resumeAll(shared);
     else if (what === 1) {
-      // A keeper dies where it stands, and another begins later; or it lies still for a while.
+      // A controller either stalls for a while, or crashes and is restarted later.
       const at = pick(2);
       const old = this.#keepers[at];
       if (old !== undefined && pick(2) === 0) old.at = model.now + pick(10 * MINUTE);
@@ -150,14 +150,14 @@ class Life {
     this.#wake();
   }
 
-  /** Who saw nothing more to do looks again. */
+  /** Wakes the idle controllers. */
   #wake(): void {
     const { model, pick } = this.#shared;
     for (const one of this.#keepers) if (one.at === Infinity) one.at = model.now + pick(80_000);
   }
 }
 
-/** An operator applies the file until all is as declared. Null, or what went wrong. */
+/** An operator applies the file until the cluster converges. Returns the failure, or null. */
 function settle(shared: Shared): string | null {
   const { model } = shared;
   for (let round = 0; round < 600 && model.wrong.length === 0; round += 1) {
@@ -166,7 +166,7 @@ function settle(shared: Shared): string | null {
       const { done, value } = run.next();
       if (done === true) {
         if (value.isDone) return whatIsLeft(model);
-        // The operator resumes what was paused, gives up data, and what failed is tried again.
+        // The operator resumes paused groups, accepts data loss and retries failures.
         model.isForced = value.restMs === Infinity;
         if (model.isForced) shared.history = { ...NO_HISTORY, orders: shared.history.orders };
         model.now += Math.min(MINUTE, Math.max(10_000, value.restMs));
@@ -179,10 +179,10 @@ function settle(shared: Shared): string | null {
   return model.wrong[0] ?? `it never ends: ${whatIsLeft(model)}`;
 }
 
-/** The longest that keepers take to mend what is not more than their bounds allow, ms: budgets come back by the hour. */
+/** Maximum time for controllers to repair damage within their limits, in ms. Budgets refill hourly. */
 const MENDED_MS = 240 * MINUTE;
 
-/** When nothing happens any more all is mended in time, unless a group is paused again for an operator. */
+/** Once faults stop, everything must be repaired in time, unless a group is paused again. */
 function calm(shared: Shared, life: Life): string | null {
   const { model } = shared;
   model.silent.clear();
@@ -195,8 +195,8 @@ function calm(shared: Shared, life: Life): string | null {
 }
 
 /**
- * Lives a few hours by the seed: with trouble, then in peace, and at last an operator makes it as declared. Null, or
- * what went wrong.
+ * Simulates a few hours for a seed: first with faults, then without, and finally an operator applies the file. Returns
+ * the failure, or null.
  */
 export function live(seed: number, bug: Bug = {}): string | null {
   const pick = chance(seed);

@@ -1,7 +1,7 @@
 /**
- * `npm run sim:groups [SECONDS] [FIRST SEED] [LAST SEED]`: lives of declared clusters, judged at every step. Every thousand
- * of them is told, so that a run that was ended is gone on with. `--planted` looks for a seed that shows each planted
- * fault.
+ * `npm run sim:groups [SECONDS] [FIRST SEED] [LAST SEED]` simulates declared clusters and checks every step. It prints
+ * every thousandth seed, so that an interrupted run can be resumed. `--planted` searches for a seed that exposes each
+ * injected bug.
  */
 import { live } from './lives.ts';
 import { PLANTED } from './planted.ts';

@@ -1,6 +1,6 @@
 /**
- * A cloud and a swarm small enough to live through a day in a moment: what each step does to them, and what must hold
- * when it does. It knows nothing of how rounds are decided.
+ * A model of a cloud and a swarm, small enough to simulate a day almost instantly. It defines each step's effects and
+ * invariants, and is independent of the round planner.
  */
 import type { Group } from '../../../src/planning/groups/group.ts';
 import type { DesiredState } from '../../../src/planning/groups/observed-state.ts';
@@ -12,12 +12,12 @@ export interface CloudMachine {
   readonly region: string;
   readonly mark: string;
   readonly madeAt: number;
-  /** Up from then on, where it has power. */
+  /** The time when the machine finishes booting, if it has power. */
   readonly upAt: number;
   power: boolean;
   /** Its engine is in Docker's swarm. */
   engine: boolean;
-  /** Of its last change of power or engine. */
+  /** The time of the last change to `power` or `engine`. */
   changedAt: number;
   goneAt: number | null;
 }
@@ -29,14 +29,14 @@ export interface SwarmNode {
   voter: boolean;
   drained: boolean;
   labels: Record<string, string>;
-  /** Since when it keeps a service's only data; null: it does not. */
+  /** The time since which the node holds the only copy of a service's data, or null. */
   dataAt: number | null;
 }
 
-/** Who does it: a keeper is unattended, and what it replaces counts. */
+/** Who runs a step. A keeper is unattended, and its replacements count against the budget. */
 export type Actor = 'keeper' | 'operator';
 
-/** How long a return may be younger than the decision that it overtook, ms. */
+/** The window in which a recovery may race with an earlier decision, in ms. */
 const RACE_MS = 120_000;
 const majority = (voters: number): number => Math.trunc(voters / 2 + 1);
 
@@ -45,22 +45,22 @@ export class Model {
   wish: DesiredState;
   leader: string | null = null;
   leadsSince = 0;
-  /** By their ids, in the order in which they were made. */
+  /** Indexed by ID, in creation order. */
   readonly machines: CloudMachine[] = [];
   readonly #called = new Map<string, CloudMachine[]>();
   readonly nodes = new Map<string, SwarmNode>();
-  /** Regions whose cloud does not answer, or has no room, until then. */
+  /** Regions that are unreachable or out of capacity, with the end time. */
   readonly silent = new Map<string, number>();
   readonly full = new Map<string, number>();
   readonly healed = new Map<string, number[]>();
-  /** Nodes that were taken out, and whose machines go next. */
+  /** Removed nodes whose machines are destroyed next. */
   readonly #released = new Set<string>();
-  /** What went wrong, a sentence each. */
+  /** Invariant violations, one message each. */
   readonly wrong: string[] = [];
   created = 0;
-  /** When an operator last let a group go on. */
+  /** When an operator last resumed each group. */
   readonly resumedAt = new Map<string, number>();
-  /** An operator gives up data that is nowhere else. */
+  /** The operator accepts losing the only copy of data. */
   isForced = false;
   /** When an operator last demoted a node by hand. */
   demotedAt = Number.NEGATIVE_INFINITY;
@@ -73,7 +73,7 @@ export class Model {
     return this.called(name).findLast(({ goneAt }) => goneAt === null);
   }
 
-  /** All that ever had the name, the last one last. */
+  /** Returns all machines that ever had the name, oldest first. */
   called(name: string): readonly CloudMachine[] {
     return this.#called.get(name) ?? [];
   }
@@ -84,7 +84,7 @@ export class Model {
     return machine?.goneAt === null && machine.power && machine.upAt <= this.now;
   }
 
-  /** A node in both planes: its agent answers, and Docker reaches its engine. */
+  /** Whether the node's agent responds and Docker reaches its engine. */
   isWhole(name: string): boolean {
     return this.isUp(name) && this.machines[this.nodes.get(name)?.machine ?? -1]?.engine === true;
   }
@@ -98,7 +98,7 @@ export class Model {
     return voters.filter((name) => this.isWhole(name)).length >= majority(voters.length);
   }
 
-  /** Who leads now: an election follows where the leader is gone. */
+  /** Elects a new leader if the current one is gone. */
   elect(): void {
     if (this.leader !== null && this.voters.includes(this.leader) && this.isUp(this.leader)) return;
     this.leader = this.hasQuorum ? (this.voters.find((name) => this.isUp(name)) ?? null) : null;
@@ -118,7 +118,7 @@ export class Model {
     if (this.wrong.length < 5) this.wrong.push(`${Math.round(this.now / 1000)} s: ${what}`);
   }
 
-  /** Makes a machine; false where the region has no room. */
+  /** Creates a machine. Returns false if the region has no capacity. */
   create(name: string, region: string, mark: string, bootMs: number): boolean {
     const group = this.groupOf(name);
     if ((this.full.get(region) ?? 0) > this.now) return false;
@@ -163,7 +163,7 @@ export class Model {
     machine.goneAt = this.now;
   }
 
-  /** One step on one node or machine. False where it could not be done. */
+  /** Applies one step to one node or machine. Returns false if the step fails. */
   perform(act: Act, name: string, as: 'manager' | 'worker' | undefined, actor: Actor): boolean {
     const node = this.nodes.get(name);
     if (act === 'init' || act === 'join') return this.#join(name, act === 'init' || as === 'manager');
@@ -227,7 +227,7 @@ export class Model {
     if (node.voter) {
       const left = this.voters.filter((one) => one !== name);
       if (left.filter((one) => this.isWhole(one)).length < majority(left.length)) {
-        // The agents refuse it: it is no loss, and no good plan either, unless another has died just now.
+        // The agents refuse this step, so nothing is lost. The plan is still wrong, unless a manager just died.
         if (!this.voters.some((one) => !this.isWhole(one) && this.#downMs(one) < RACE_MS))
           this.fail(`${act} ${name} would leave no quorum`);
         return false;
@@ -248,7 +248,7 @@ export class Model {
     return true;
   }
 
-  /** Whether there is a reason for a node or a machine to go. */
+  /** Checks that removing a node or machine is justified. */
   #judgeLoss(name: string, actor: Actor): void {
     const group = this.groupOf(name);
     const machine = this.machine(name) ?? this.called(name).at(-1);
@@ -273,7 +273,7 @@ export class Model {
     if (isOver || isOld) {
       if (isOld && !isOver && node !== undefined && group.role === 'worker' && group.update.surge > 0 && !isIll)
         if (group.names.length > members.length && this.#allowsMore(group) && this.#downMs(name) > RACE_MS)
-          // One that came back a moment ago was decided about before.
+          // A machine that just recovered is exempt, because the decision came earlier.
           this.fail(`${name} goes before another has come in its place`);
       const young = members.find((one) => {
         const other = this.nodes.get(one);
@@ -294,12 +294,12 @@ export class Model {
       return;
     }
     if (actor === 'operator') return;
-    // One that is gone is replaced at once, and one that came back a moment ago was decided about before.
+    // Exempt a deleted machine, which is replaced immediately, and one that recovered after the decision.
     const isThere = node !== undefined && this.machine(name) !== undefined && isIll;
     if (isThere && this.#downMs(name) < group.heal.afterMs - RACE_MS / 2)
       this.fail(`${name} is replaced after ${this.#downMs(name) / 1000} s`);
     const times = [...(this.healed.get(group.name) ?? []), this.now].filter(
-      // It is written down when its round begins.
+      // A replacement is recorded at the start of its round.
       (at) => this.now - at < group.heal.windowMs - RACE_MS,
     );
     this.healed.set(group.name, times);

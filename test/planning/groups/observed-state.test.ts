@@ -1,4 +1,4 @@
-/** What counts as ill, and what is only not known yet. */
+/** Distinguishes unhealthy machines from those whose health is not known yet. */
 import { expect, test } from 'vitest';
 
 import { assessHealth, type ObservedMember, type ObservedNode } from '../../../src/planning/groups/observed-state.ts';
@@ -24,7 +24,7 @@ const seen = (machine: ObservedMember['machine'], node: Partial<ObservedNode> | 
 
 test.each([
   ['there', {}, 'well'],
-  // Its machine was destroyed a moment ago, or its cloud's list is late: neither as declared nor to be replaced.
+  // The machine was just destroyed, or the cloud's list lags. It is neither healthy nor due for replacement.
   ['gone', {}, 'unknown'],
   ['gone', { status: 'down', silentMs: 5_000 }, 'ill'],
   ['gone', { status: 'unknown' }, 'unknown'],

@@ -1,4 +1,4 @@
-/** Faults of keepers that the simulation must catch. */
+/** Controller bugs that the simulation must catch. */
 import type { Group } from '../../../src/planning/groups/group.ts';
 import type {
   ObservedMember,
@@ -83,7 +83,7 @@ export const PLANTED: Readonly<Record<string, Bug>> = {
   'machines are made of what the file said before': wants(() => ({ mark: '1gb' })),
 };
 
-/** Seeds whose lives show faults that not every life shows; the first shows the others. */
+/** Seeds that expose the rarer bugs. Seed 1 exposes the others. */
 export const SHOWN_BY: Readonly<Record<string, number>> = {
   'the budget is forgotten': 31,
   'what is replaced is not written down': 31,

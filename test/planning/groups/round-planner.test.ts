@@ -1,4 +1,4 @@
-/** A keeper's budget is spent on what it does, not on what it finds at each look and has to leave. */
+/** The healing budget counts actual replacements, not failures that the controller observes and cannot repair. */
 import { expect, test } from 'vitest';
 
 import { forecast } from '../../../src/planning/groups/forecast.ts';
@@ -40,13 +40,13 @@ test('a machine that is left in place counts against a declared limit', () => {
   expect(afterDeath('web1', true, KEEPER, limited)).toMatchObject({ destroyed: [], created: [] });
 });
 
-test('a machine that has vanished takes nothing of it while no other can be ordered', () => {
+test('a vanished machine uses no budget while no replacement can be created', () => {
   const history = { ...NO_HISTORY, refusals: { 'web a': { why: 'it is full', at: 0, times: 1 } } };
   const { steps, heals } = nextRound(wishFor(11), { ...world, lost: new Map([['web11', 1]]) }, history, KEEPER);
   expect([steps, heals['web'] ?? []]).toEqual([[], []]);
 });
 
-test('an agent that is silent right after a round gets time to reconnect', () => {
+test('an agent that is unreachable right after a round gets time to reconnect', () => {
   const seen = world.members.get('web1');
   const node = { ...seen.node, status: 'down', engine: 'ready' };
   const silent = { ...world, members: new Map(world.members).set('web1', { ...seen, node }) };

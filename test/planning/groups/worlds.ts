@@ -1,4 +1,4 @@
-/** Declared groups and the worlds they are decided in. */
+/** Desired and observed states for planner tests. */
 import * as v from 'valibot';
 
 import { toGroup } from '../../../src/planning/groups/group.ts';
@@ -8,7 +8,7 @@ import type { RoundPolicy, DesiredState, ObservedState } from '../../../src/plan
 export const NOTHING: ObservedState = { voters: [], reachable: [], leader: null, members: new Map() };
 export const RULES: RoundPolicy = { now: 0, attended: true, force: false };
 
-/** The groups as a file declares them; the mark of a machine is its size. `outdated`: names that they had before. */
+/** Builds the desired state from declared groups. A machine's mark is its size. `outdated` lists former names. */
 export function wishOf(groups: Record<string, object>, outdated: Record<string, string[]> = {}): DesiredState {
   const entries = Object.entries(v.parse(Groups, groups));
   const made = entries.map(([name, entry]) =>

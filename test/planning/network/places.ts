@@ -1,4 +1,4 @@
-/** Machines of the kinds that the tables of paths are about. */
+/** Machine fixtures for the network path tests. */
 import type { Place, PlaceRole } from '../../../src/planning/network/place.ts';
 
 const NETWORK: Readonly<Record<string, string>> = {
@@ -9,7 +9,7 @@ const NETWORK: Readonly<Record<string, string>> = {
   'digitalocean:nyc3': 'digitalocean:bbbb',
 };
 
-/** `n` tells addresses apart. `over` replaces what the kind does not say. */
+/** `n` makes the addresses unique. `over` overrides the defaults. */
 export function placed(where: string, n: number, role: PlaceRole = 'worker', over: Partial<Place> = {}): Place {
   const [driver = '', region = ''] = where.split(':');
   return {

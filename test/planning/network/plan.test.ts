@@ -21,7 +21,7 @@ const MEMBERS = [
 ];
 const OFFICE = { ...DEFAULT_RULES, allowFrom: ['203.0.113.7'] };
 
-describe('rules in front of every machine', () => {
+describe('firewall rules for every machine', () => {
   test.each([
     [['203.0.113.7'], ['22', '2376', '2378'].map((port) => `members tcp ${port} 203.0.113.7/32`)],
     [
@@ -34,12 +34,12 @@ describe('rules in front of every machine', () => {
     expect(baseRules({ ...DEFAULT_RULES, allowFrom }).map(line)).toEqual([...operators, ...MEMBERS]);
   });
 
-  test('2378 of workers is open to operators only', () => {
+  test('port 2378 on workers is open to operators only', () => {
     const to2378 = baseRules(OFFICE).filter(({ first }) => first === 2378);
     expect(to2378.map(line)).toEqual(['members tcp 2378 203.0.113.7/32', 'managers tcp 2378 members']);
   });
 
-  test('services are open to whom open_from names', () => {
+  test('service ports are open to the sources in open_from', () => {
     const open = ['80', '443/tcp', '5000:5010/udp'].map((text) => parsePorts(text));
     const services = (openFrom: readonly string[]): string[] =>
       baseRules({ ...DEFAULT_RULES, open, openFrom })
@@ -53,7 +53,7 @@ describe('rules in front of every machine', () => {
     expect(services(['192.0.2.0/24'])[0]).toBe('members tcp 80 192.0.2.0/24');
   });
 
-  test('services are open on nodes of a label alone where open_on names one', () => {
+  test('open_on limits service ports to nodes with the label', () => {
     const settings = { ...DEFAULT_RULES, open: [parsePorts('80')], openOn: 'tier=web' };
     expect(baseRules(settings).map(line)).toEqual(MEMBERS);
     const rules = rulesOf('docker:one', [placed('docker:one', 1)], settings, []);
@@ -89,7 +89,7 @@ describe('open', () => {
     expect(() => parsePorts(text)).toThrow(`'${text}'`);
   });
 
-  test('the port of overlay networks is for members alone, whichever it is', () => {
+  test('reserves a custom overlay port for members', () => {
     expect(() => parsePorts('5000:5010/udp', 5005)).toThrow('5005/udp is reserved');
     expect(parsePorts('5000:5010/tcp', 5005)).toMatchObject({ first: 5000, last: 5010 });
   });
@@ -108,7 +108,7 @@ describe('rules for other networks', () => {
       .map(line)
       .slice(3 + MEMBERS.length);
 
-  test('managers let in managers and members of elsewhere by their addresses', () => {
+  test('managers allow managers and members in other networks by address', () => {
     expect(extra('ec2:vpc-1')).toEqual([
       'managers tcp 2378 198.51.100.2/32',
       'managers tcp 2378 198.51.100.4/32 198.51.100.5/32',
@@ -119,7 +119,7 @@ describe('rules for other networks', () => {
     ]);
   });
 
-  test('a network without managers lets nobody in', () => {
+  test('a network without managers needs no extra rules', () => {
     expect(extra('azure:/subscriptions/s/virtualnetworks/swarm-westeurope')).toEqual([]);
   });
 
@@ -127,19 +127,19 @@ describe('rules for other networks', () => {
     expect(extra('ec2:vpc-1', { membersFrom: 'anywhere' })).toEqual(['managers tcp 2378 0.0.0.0/0']);
   });
 
-  test('one network needs no more, whatever members_from says', () => {
+  test('a single network needs no extra rules, regardless of members_from', () => {
     const alone = [placed('ec2:eu-west-1', 1, 'manager'), placed('ec2:eu-west-1', 3)];
     const rules = rulesOf('ec2:vpc-1', alone, { ...OFFICE, membersFrom: 'anywhere' }, []);
     expect(rules).toEqual(baseRules(OFFICE));
   });
 
-  test('a NAT gateway’s address stands for those behind it', () => {
+  test('allows members behind NAT by the gateway’s address', () => {
     const behind = [...places, placed('generic:office', 6, 'worker', PRIVATE_ONLY)];
     const rules = rulesOf('ec2:vpc-1', behind, { ...OFFICE, memberBlocks: ['192.0.2.1'] }, []).map(line);
     expect(rules.at(-1)).toBe('managers tcp 2378 198.51.100.4/32 198.51.100.5/32 192.0.2.1/32');
   });
 
-  test('members of peered networks come by private addresses', () => {
+  test('allows members of peered networks by private address', () => {
     expect(extra('ec2:vpc-1', {}, [['ec2:vpc-1', 'ec2:vpc-2']])).toEqual([
       ...['tcp 2377', 'tcp 7946', 'udp 7946', 'udp 4789', 'esp 0'].map(
         (port) => `members ${port} 10.0.0.2/32 10.0.0.4/32`,
@@ -167,18 +167,18 @@ describe('limits', () => {
     expect(overflows(rulesFor(workers), EC2)).toEqual(expected);
   });
 
-  test('where a rule takes many sources they count once', () => {
+  test('counts a rule with many sources once if the cloud supports that', () => {
     expect(countRules(rulesFor(1000), DIGITALOCEAN) - countRules(rulesFor(0), DIGITALOCEAN)).toBe(1);
     expect(countRules(rulesFor(1001), DIGITALOCEAN) - countRules(rulesFor(0), DIGITALOCEAN)).toBe(2);
   });
 
-  test('room for the next create is told', () => {
+  test('reports the remaining rule capacity', () => {
     expect(roomForRules(rulesFor(20), EC2)).toBe(39);
     expect(overflows(rulesFor(20 + 39), EC2)).toEqual([]);
     expect(overflows(rulesFor(20 + 40), EC2)).toHaveLength(1);
   });
 
-  test('the plan says the whole line to type', () => {
+  test('suggests a complete command if the limit is exceeded', () => {
     const input: PlanInput = { places: spread(100), kind: 'mesh', rules: OFFICE, peerings: [], limits: { ec2: EC2 } };
     expect(planNetwork(input).refusals).toMatchObject([
       { code: 'rule_limit', next: expect.stringContaining('belt cluster update members_from=anywhere') },
@@ -191,7 +191,7 @@ describe('the whole plan', () => {
   const plan = (places: readonly Place[]): ReturnType<typeof planNetwork> =>
     planNetwork({ places, kind: 'private', rules: OFFICE, peerings: [], limits: {} });
 
-  test('of one network on EC2: operators by public addresses, everything else by private ones', () => {
+  test('one EC2 network: operators use public addresses, and all other traffic uses private ones', () => {
     const { flows } = plan([
       placed('ec2:eu-west-1', 1, 'manager'),
       placed('ec2:eu-west-1', 2, 'manager'),
@@ -215,7 +215,7 @@ describe('the whole plan', () => {
     ]);
   });
 
-  test('is linear in the machines', () => {
+  test('grows linearly with the number of machines', () => {
     const places = [
       placed('ec2:eu-west-1', 1, 'manager'),
       ...Array.from({ length: 5000 }, (_, n) => placed('ec2:eu-west-1', n + 2)),

@@ -1,4 +1,4 @@
-/** Which paths are tried, and who is said to close one. */
+/** Which paths are probed, and how a closed path is diagnosed. */
 import { expect, test } from 'vitest';
 
 import {
@@ -14,7 +14,7 @@ import {
 } from '../../../src/planning/network/probes.ts';
 import { placed } from './places.ts';
 
-test('each planned path is tried from its own end, workers’ agents by nobody', () => {
+test('probes each planned path from its source, and never a worker’s agent', () => {
   const [mg0, mg1, node2] = [
     placed('ec2:eu-west-1', 0, 'manager'),
     placed('ec2:eu-west-1', 1, 'manager'),
@@ -28,14 +28,14 @@ test('each planned path is tried from its own end, workers’ agents by nobody',
   expect(trials.every(({ address, source }) => address.startsWith('10.0.0.') && source?.startsWith('10.0.0.'))).toBe(
     true,
   );
-  // Over networks agents meet by public addresses, and engines do not.
+  // Across networks, agents connect by public address and engines do not connect.
   const far = planProbes([mg0, placed('ec2:us-east-1', 3)], [], 4789, 1500);
   expect(far.map(({ from, address, source }) => [from, address, source])).toEqual([
     ['node3', '198.51.100.0:2378', '198.51.100.3'],
   ]);
 });
 
-test('payloads end at the path’s own size', () => {
+test('payload sizes end at the path MTU', () => {
   expect(payloads(1500)).toEqual([64, 1252, 1372, 1392, 1422, 1472]);
   expect(payloads(64)).toEqual([64]);
 });
@@ -63,7 +63,7 @@ test.each<[Probe['kind'], number, ProbeOutcome, Counted | null, string | null]>(
   expect(diagnoseProbe(trial, outcome, counted).closedBy).toBe(closedBy);
 });
 
-test('the largest packet that passes is named', () => {
+test('reports the largest packet that passes', () => {
   const trial = {
     from: 'a',
     to: 'b',
@@ -85,7 +85,7 @@ test('the largest packet that passes is named', () => {
   });
 });
 
-test('a packet that the sender’s own interface does not take is no sign of the way', () => {
+test('does not blame the path for a packet that exceeds the sender’s MTU', () => {
   const trial = planProbes([placed('ec2:eu-west-1', 0), placed('ec2:eu-west-1', 1)], [], 4789, 9001).find(
     ({ port }) => port === 4789,
   ) as Probe;
@@ -97,7 +97,7 @@ test('a packet that the sender’s own interface does not take is no sign of the
   });
 });
 
-test('a mesh is tried from outside and within, and what is closed outside is told once', () => {
+test('probes the underlay and the mesh, and reports a closed underlay path once', () => {
   const places = [placed('ec2:eu-west-1', 0), placed('ec2:us-east-1', 1)];
   const within = new Map([
     ['node0', '100.70.0.1'],
@@ -120,7 +120,7 @@ test('a mesh is tried from outside and within, and what is closed outside is tol
   expect([told(), told(0, 1, 3), told(1)]).toEqual([[], ['51820 cloud rule'], ['4789 mesh']]);
 });
 
-test('a machine whose firewall drops the mesh explains what is closed in the mesh to and from it', () => {
+test('omits closed mesh paths to and from a machine whose firewall drops the mesh port', () => {
   const path = (
     from: string,
     to: string,
@@ -130,7 +130,7 @@ test('a machine whose firewall drops the mesh explains what is closed in the mes
     trial: { from, to, kind: 'udp', port, source: null, address: '', sizes: [], isInner: port === 4789 },
     verdict: { open: false, closedBy, largest: null },
   });
-  // node1 is behind NAT: nobody of another network dials it.
+  // node1 is behind NAT, so no machine in another network connects to it.
   const tried = [path('mg0', 'node1', 51_820, 'host firewall'), path('mg1', 'node1', 4789, 'mesh')];
   expect(withoutEchoes(tried)).toEqual(tried.slice(0, 1));
   const elsewhere = path('mg1', 'mg2', 4789, 'mesh');

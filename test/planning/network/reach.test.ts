@@ -13,7 +13,7 @@ import { placed, PRIVATE_ONLY } from './places.ts';
 const NAMED = { publicIpv4: null, privateIpv4: null, hostName: 'host.example' };
 const ALONE = { network: null, privateIpv4: null };
 
-/** From, to, and the reach: `via address` or why there is none. Addresses of `to` are 10.0.0.2 and 198.51.100.2. */
+/** Source, target and expected result: `via address` or a reason. `to` has 10.0.0.2 and 198.51.100.2. */
 const PAIRS: readonly (readonly [what: string, from: Place, to: Place, expected: string])[] = [
   ['one VPC', placed('ec2:eu-west-1', 1), placed('ec2:eu-west-1', 2), 'private 10.0.0.2'],
   [
@@ -114,7 +114,7 @@ describe('reach', () => {
     expect(told(a, b, [['ec2:vpc-1', 'ec2:vpc-3']])).toBe('public 198.51.100.2');
   });
 
-  test('a public address inside one network is never dialed where there is a private one', () => {
+  test('always prefers the private address within a network', () => {
     for (const [, from, to] of PAIRS)
       if (from.network !== null && from.network === to.network && to.privateIpv4 !== null)
         expect(told(from, to)).toBe(`private ${to.privateIpv4}`);
@@ -122,13 +122,13 @@ describe('reach', () => {
 });
 
 describe('networks', () => {
-  test('none meets none', () => {
+  test('machines without a network are not connected', () => {
     expect(areConnected(null, null, [])).toBe(false);
     expect(areConnected('a', 'a', [])).toBe(true);
   });
 
   test.each<[Peerings]>([[[['ec2:vpc-1', 'ec2:vpc-2']]], [[['ec2:vpc-*']]]])(
-    'an agent that is older than a network of %j dials its managers as the rules there expect',
+    'an agent that predates a network in %j dials its managers at the address that the rules allow',
     (peerings) => {
       const [from, to] = [placed('ec2:eu-west-1', 1), placed('ec2:us-east-1', 2, 'manager')];
       const networks = [from.network ?? '', ...peersOf(from.network ?? '', peerings)];
@@ -139,7 +139,7 @@ describe('networks', () => {
     },
   );
 
-  test('are groups, the peered together, each lone machine alone', () => {
+  test('groups peered networks together, and each machine without a network alone', () => {
     const places = ['ec2:eu-west-1', 'ec2:us-east-1', 'azure:westeurope', 'ec2:eu-west-1'].map((where, n) =>
       placed(where, n),
     );

@@ -71,11 +71,11 @@ describe('refusals', () => {
     expect({ private: told(places, 'private'), mesh: told(places, 'mesh') }).toEqual({ private: privately, mesh });
   });
 
-  test('peered networks are one', () => {
+  test('treats peered networks as one', () => {
     expect(told([ec2(0, 'manager'), far(1, 'worker')], 'private', [['ec2:vpc-1', 'ec2:vpc-2']])).toEqual([]);
   });
 
-  test('two networks that are peered with a third one do not meet through it, whoever comes first', () => {
+  test('peering is not transitive, regardless of machine order', () => {
     const [a, b, c] = [ec2(0, 'manager'), far(1, 'worker'), placed('azure:westeurope', 2)] as const;
     const peerings: Peerings = [
       ['ec2:vpc-1', 'ec2:vpc-2'],
@@ -93,7 +93,7 @@ describe('refusals', () => {
     }
   });
 
-  test('names the pair, where both stand, and a way out that can be typed', () => {
+  test('reports both machines, their networks and a command that fixes the problem', () => {
     const [one] = refusals([ec2(0, 'manager'), far(1, 'worker')], 'private', []);
     expect(one?.message).toContain('mg0 (ec2:vpc-1) and node1 (ec2:vpc-2)');
     expect(one?.hint).toHaveProperty('commands.0', [
@@ -104,7 +104,7 @@ describe('refusals', () => {
     ]);
   });
 
-  test('thousands of machines give one refusal for each pair of networks, at once', () => {
+  test('reports one refusal per pair of networks, even for thousands of machines', () => {
     const places = [ec2(0, 'manager'), ...Array.from({ length: 10_000 }, (_, n) => far(n + 1, 'worker'))];
     expect(told(places, 'private')).toEqual(['spans_networks mg0 node1']);
   });

@@ -1,4 +1,4 @@
-/** Every kind of mistake that a planner can make is found by the checker, and sound plans pass. */
+/** The plan checker finds every kind of planner error and accepts valid plans. */
 import { describe, expect, test } from 'vitest';
 import { checkSteps, type ManagersBefore } from '../../../src/planning/steps/check.ts';
 import { type Act, type ManagerChange, StepList } from '../../../src/planning/steps/step.ts';

@@ -1,4 +1,4 @@
-/** Random swarms and commands on them: planned, checked, and ended at every place, until the same line again is done. */
+/** Random swarms and commands. Each plan is checked, interrupted at every step, and completed by a rerun. */
 import { isBeltError } from '../../../src/errors.ts';
 import { checkSteps } from '../../../src/planning/steps/check.ts';
 import type { ManagerPlanner, Fleet, FleetMember } from '../../../src/planning/steps/fleet.ts';
@@ -7,13 +7,13 @@ import { planRoll } from '../../../src/planning/steps/roll.ts';
 import type { Step } from '../../../src/planning/steps/step.ts';
 import { copy, managersOf, type Model, type Node, play } from './living-model.ts';
 
-/** What is typed, and what the run that began it has written down. */
+/** A command, and the state that its first run recorded. */
 export type Command =
   | { readonly verb: 'remove'; readonly names: readonly string[]; readonly promote: boolean; readonly managers: number }
   | { readonly verb: 'replace'; readonly old: string; readonly next: string; readonly manages: boolean }
   | {
       readonly verb: 'roll';
-      /** `back`: to an older engine; `image`: each machine is made anew. */
+      /** `back` downgrades the engine. `image` recreates each machine. */
       readonly way: 'on' | 'back' | 'image';
       readonly names: readonly string[];
       readonly parallel: number;
@@ -25,7 +25,7 @@ export interface Case {
   readonly command: Command;
 }
 
-/** xorshift: the same seed, the same cases, on every machine. */
+/** A xorshift generator, so that a seed produces the same cases on every machine. */
 export function chance(seed: number): (below: number) => number {
   let state = (seed * 2_654_435_761 + 1) >>> 0 || 1;
   return (below) => {
@@ -87,7 +87,7 @@ export function fleetOf(model: Model): Fleet {
   return { managers: of('manager'), workers: of('worker'), leader: model.leader };
 }
 
-/** The steps as the operations ask for them, or why the planner refuses. */
+/** Calls the planner as the operations do. Returns the steps, or the reason for a refusal. */
 function ask(model: Model, command: Command): readonly Step[] | string {
   const fleet = fleetOf(model);
   const members = [...fleet.managers, ...fleet.workers];
@@ -151,23 +151,23 @@ function askRoll(model: Model, fleet: Fleet, command: Extract<Command, { verb: '
   });
 }
 
-/** How many plans were asked for. */
+/** Counts the requested plans. */
 export const asked = { plans: 0 };
 
-/** The steps; null where the planner refuses. */
+/** Returns the steps, or null if the planner refuses. */
 export function planOf(model: Model, command: Command): readonly Step[] | null {
   asked.plans += 1;
   const steps = ask(model, command);
   return typeof steps === 'string' ? null : steps;
 }
 
-/** Why the planner refuses; null where it does not. */
+/** Returns the reason for the planner's refusal, or null. */
 export function reason({ model, command }: Case): string | null {
   const steps = ask(model, command);
   return typeof steps === 'string' ? steps : null;
 }
 
-/** What is missing at the end; null where it is as asked. */
+/** Returns how the final state differs from the requested one, or null. */
 export function unmet(before: Model, after: Model, command: Command): string | null {
   const managers = managersOf(after).map(({ name }) => name);
   const count = managersOf(before).length;
@@ -188,7 +188,7 @@ export function unmet(before: Model, after: Model, command: Command): string | n
   const gone = command.names.filter((name) => after.nodes.get(name)?.role === 'machine');
   if (gone.length > 0) return `${gone.join(' ')} did not come back`;
   if (command.crew.some((name) => !managers.includes(name))) return `${managers.join(' ')} manage`;
-  // A stand-in stays where the others have no majority without it.
+  // A temporary manager stays if quorum depends on it.
   const idle = managers.filter((name) => !command.crew.includes(name) && canDoWithout(after, name));
   return idle.length === 0 ? null : `${idle.join(' ')} manage still`;
 }
@@ -200,7 +200,7 @@ function canDoWithout(model: Model, name: string): boolean {
 
 const isManager = (model: Model, name: string): boolean => model.nodes.get(name)?.role === 'manager';
 
-/** Plays `steps`; null, or the first thing wrong. */
+/** Applies `steps`. Returns the first violation, or null. */
 function run(model: Model, steps: readonly Step[]): string | null {
   for (const step of steps) {
     const why = play(model, step);
@@ -209,7 +209,7 @@ function run(model: Model, steps: readonly Step[]): string | null {
   return null;
 }
 
-/** The same line again, on what a run has left; `maybe`: it may be refused, since more has happened than its end. */
+/** Reruns the command after an interruption. `maybe` permits a refusal, because another failure has occurred. */
 function goOn(before: Model, left: Model, command: Command, maybe: boolean): string | null {
   const now = copy(left);
   const again = planOf(now, command);
@@ -217,7 +217,7 @@ function goOn(before: Model, left: Model, command: Command, maybe: boolean): str
   return run(now, again) ?? unmet(before, now, command);
 }
 
-/** One more manager dies, where the others can do without it; another leads where it did. */
+/** Kills one more manager if quorum survives that, and elects a new leader if necessary. */
 function bereaved(model: Model): Model {
   const after = copy(model);
   const managers = managersOf(after);
@@ -232,8 +232,8 @@ function bereaved(model: Model): Model {
 export type Bug = (steps: readonly Step[], model: Model) => readonly Step[];
 
 /**
- * What is wrong with the plan of a case: in the checker's eyes, when it is carried out, or after it has ended at any
- * place and the same line was typed again; null where all is well, `refused` where there is no plan. `bug` spoils it.
+ * Validates a case's plan with the checker, by applying it, and by interrupting it at every step and rerunning the
+ * command. Returns the violation, null on success, or `refused` if there is no plan. `bug` corrupts the plan.
  */
 export function judge({ model, command }: Case, bug: Bug = (steps) => steps): string | null {
   const plan = planOf(model, command);

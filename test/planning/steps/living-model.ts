@@ -1,6 +1,6 @@
 /**
- * A swarm small enough to be played through at every place where a run may end: what each step does to it, what must
- * hold at every moment, and what the end has to be. It knows nothing of how plans are made or checked.
+ * A swarm model small enough to test every interruption point. It defines each step's effects, the invariants and the
+ * required final state, and is independent of the planners and the checker.
  */
 import type { Step } from '../../../src/planning/steps/step.ts';
 
@@ -11,14 +11,14 @@ export interface Node {
   up: boolean;
   drained: boolean;
   upgraded: boolean;
-  /** The one that it was, none, or a new one under its name. */
+  /** The node has its original machine, no machine, or a new one with the same name. */
   machine: 'old' | 'none' | 'new';
 }
 
 export interface Model {
   readonly nodes: Map<string, Node>;
   leader: string;
-  /** Whether engines get older: none may read what a newer one wrote as a manager. */
+  /** Whether engines are downgraded. An older engine must not read a newer one's manager state. */
   readonly goesBack: boolean;
 }
 
@@ -28,14 +28,14 @@ export function copy({ nodes, ...rest }: Model): Model {
 
 export const managersOf = ({ nodes }: Model): Node[] => [...nodes.values()].filter(({ role }) => role === 'manager');
 
-/** Why the managers cannot decide anything now; null where they can. `away`: names that are gone for the moment. */
+/** Returns why the managers have no quorum, or null. `away` lists temporarily unavailable managers. */
 function broken(model: Model, away: readonly string[] = []): string | null {
   const managers = managersOf(model);
   const here = managers.filter(({ name, up }) => up && !away.includes(name)).length;
   return here * 2 > managers.length ? null : `${here} of ${managers.length} managers are there`;
 }
 
-/** Carries out a step on the first `most` of its nodes. Returns what was wrong with it, or null. */
+/** Applies a step to the first `most` of its nodes. Returns the violation, or null. */
 export function play(model: Model, step: Step, most: number = step.on.length): string | null {
   const nodes = step.on.slice(0, most).map((name) => model.nodes.get(name));
   if (nodes.includes(undefined)) return `${step.do} of an unknown machine`;
@@ -52,7 +52,7 @@ export function play(model: Model, step: Step, most: number = step.on.length): s
 }
 
 function one(model: Model, node: Node, step: Step): string | null {
-  // A bootstrap is what brings a dead agent back, where its machine still answers.
+  // Bootstrap recovers a dead agent if its machine is still reachable.
   const mustBeUp = !['forget', 'leave', 'bootstrap', 'destroy', 'create'].includes(step.do);
   if (mustBeUp && !node.up) return 'it is down';
   switch (step.do) {

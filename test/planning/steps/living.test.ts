@@ -1,4 +1,4 @@
-/** Plans for a living swarm, ended at every place; `npm run sim:plans` does a million. */
+/** Plans for a running swarm, interrupted at every step. `npm run sim:plans` runs a million cases. */
 import { expect, test } from 'vitest';
 
 import { judge, randomCase } from './living-cases.ts';
@@ -6,7 +6,7 @@ import { PLANTED, recounted } from './planted.ts';
 
 const SEEDS = Array.from({ length: 3_000 }, (_, at) => at + 1);
 
-test('a plan keeps the quorum wherever it ends, and the same line again ends as wanted', () => {
+test('a plan keeps quorum when interrupted at any step, and a rerun completes it', () => {
   const wrong = SEEDS.map((seed) => [seed, judge(randomCase(seed))] as const);
   expect(wrong.filter(([, why]) => why !== null && why !== 'refused')).toEqual([]);
   expect(wrong.filter(([, why]) => why === null).length).toBeGreaterThan(SEEDS.length / 2);

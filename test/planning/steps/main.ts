@@ -1,12 +1,12 @@
-/** `npm run sim:plans [COUNT] [FIRST SEED]`: random swarms and commands, judged at every place where a run may end. */
+/** `npm run sim:plans [COUNT] [FIRST SEED]` checks random swarms and commands at every interruption point. */
 import { asked, judge, randomCase } from './living-cases.ts';
 
-/** Commands between two lines that say how far it is. */
+/** The number of commands between progress reports. */
 const PART = 50_000;
 
 const [count = 1_000_000, first = 1] = process.argv.slice(2).map(Number);
 const started = performance.now();
-// Planners refuse by throwing, many times a command, and nobody reads where.
+// Planners throw many refusals per command, and their stack traces are never used.
 Error.stackTraceLimit = 0;
 const refused = { count: 0 };
 const wrong: string[] = [];

@@ -16,7 +16,7 @@ const plan = (fleet: Fleet, more: Partial<Parameters<typeof planMigration>[1]> =
   return planMigration(fleet, { to: 'mesh', names, due: names, ...left, ...more });
 };
 
-test('both ways are open while nodes go over one group after another, the leader last of the managers', () => {
+test('keeps both networks open while nodes migrate in batches, the leader last among the managers', () => {
   const steps = plan(fleetOf(3, 3), { bare: ['mg0'] }).filter(({ do: act }) => !['drain', 'activate'].includes(act));
   expect(steps.map(({ do: act, on }) => `${act} ${on.join()}`)).toEqual([
     'bootstrap mg0',
@@ -43,7 +43,7 @@ test.each([
   expect(checkSteps({ managers: names, reachable: names, leader: 'mg0' }, plan(fleet))).toEqual([]);
 });
 
-test('a run that died before the old way was closed is ended; one that had ended is left alone', () => {
+test('completes a run that was killed before closing the old network, and does nothing after a finished run', () => {
   expect(plan(fleetOf(3, 1), { due: [], isSettled: false }).map(({ do: act }) => act)).toEqual(['open', 'close']);
   expect(plan(fleetOf(3, 1), { due: [] })).toEqual([]);
 });

@@ -1,4 +1,4 @@
-/** Bugs that planners could have, each as what it makes of a sound plan. The checker or the model must catch them all. */
+/** Possible planner bugs, each as a mutation of a valid plan. The checker or the model must catch them all. */
 import type { Act, Step } from '../../../src/planning/steps/step.ts';
 import type { Bug } from './living-cases.ts';
 import type { Model } from './living-model.ts';
@@ -9,7 +9,7 @@ const without =
   (steps) =>
     steps.filter((step) => !acts.includes(step.do));
 
-/** Puts every first step of `late` that follows one of `early` before it. */
+/** Swaps each `early` step with a directly following `late` step. */
 const swapped =
   (early: Act, late: Act): Bug =>
   (steps) => {
@@ -21,7 +21,7 @@ const swapped =
     return list;
   };
 
-/** All steps of that act become one, where the first stands. */
+/** Merges all steps of this kind into the first one. */
 const merged =
   (act: Act): Bug =>
   (steps) => {
@@ -104,7 +104,7 @@ export const PLANTED: Readonly<Record<string, Bug>> = {
 
 const ENDS: readonly Act[] = ['demote', 'leave', 'forget'];
 
-/** The same steps with arithmetic that is true, so that a bug is not caught by its figures alone. */
+/** Recomputes the steps' quorum counts, so that wrong counts alone do not expose a bug. */
 export function recounted(steps: readonly Step[], { nodes }: Model): Step[] {
   const voters = new Set([...nodes.values()].filter(({ role }) => role === 'manager').map(({ name }) => name));
   const up = new Set([...nodes.values()].filter((node) => node.up).map(({ name }) => name));

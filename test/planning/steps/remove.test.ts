@@ -1,4 +1,4 @@
-/** What is refused before nodes go. */
+/** Validation before nodes are removed. */
 import { expect, test } from 'vitest';
 
 import { requireWorkers, planRemoval } from '../../../src/planning/steps/remove.ts';
@@ -6,12 +6,12 @@ import { requireWorkers, planRemoval } from '../../../src/planning/steps/remove.
 const member = (name: string) => ({ name, datacenter: 'a', alive: true });
 const fleet = { managers: ['mg0', 'mg1'].map(member), workers: [member('node1')], leader: 'mg0' };
 
-test('a manager takes no other manager’s place', () => {
+test('rejects an existing manager as a manager’s replacement', () => {
   expect(() => requireWorkers(fleet, ['node1', 'mg1'])).toThrow('mg1 is already a manager');
   expect(requireWorkers(fleet, ['node1'])).toBeUndefined();
 });
 
-test('all managers go by no removal', () => {
+test('refuses to remove all managers', () => {
   const removal = { names: ['mg0', 'mg1', 'node1'], promote: null, drain: () => undefined, destroy: [] };
   expect(() => planRemoval(fleet, removal)).toThrow('all managers (mg1, mg0)');
 });

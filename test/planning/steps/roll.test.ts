@@ -1,4 +1,4 @@
-/** What stands in the steps of an upgrade; living.test.ts judges the plans themselves. */
+/** The descriptions of upgrade steps. living.test.ts checks the plans themselves. */
 import { expect, test } from 'vitest';
 
 import type { FleetMember } from '../../../src/planning/steps/fleet.ts';
@@ -6,7 +6,7 @@ import { planRoll } from '../../../src/planning/steps/roll.ts';
 
 const member = (name: string): FleetMember => ({ name, datacenter: 'ec2:eu', alive: true });
 
-test('an engine from another source gets a step of its own, which says what goes for it', () => {
+test('an engine from another package source gets its own step, which names the removed package', () => {
   const names = ['node1', 'node2', 'node3'];
   const none = { idle: [], standIns: [], stepsDown: [], absent: [] };
   const steps = planRoll(

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import type { FleetMember } from '../../../src/planning/steps/fleet.ts';
 import { planRotation } from '../../../src/planning/steps/rotate.ts';
 
-test('nodes that are off keep no other from a new key', () => {
+test('offline nodes do not block key rotation on the others', () => {
   const member = (name: string): FleetMember => ({
     name,
     datacenter: 'ec2:eu',

@@ -1,4 +1,4 @@
-/** What is lost with a machine: data of services, and containers that nobody starts elsewhere. */
+/** What is lost with a machine: service data, and standalone containers that are not rescheduled. */
 import { expect, test } from 'vitest';
 
 import { readStrays, strayWarnings } from '../../../src/swarm/tasks/stray-containers.ts';
@@ -7,7 +7,7 @@ import { storageWarnings } from '../../../src/swarm-agent/engine/storage-watch.t
 
 const TASK = { 'com.docker.swarm.task.id': 't1' };
 
-test('containers beside Docker’s swarm are named', () => {
+test('reports standalone containers', () => {
   const strays = readStrays('node1', [
     { Names: ['/web.1.x'], Labels: TASK, Mounts: [] },
     { Names: ['/client'], Labels: {}, Mounts: [{ Type: 'volume', Name: 'data' }, { Type: 'bind' }] },
@@ -27,7 +27,7 @@ test.each([
   ['old 3\nrestart yes\n', { old: 3, restart: true }],
   ['old 0\n', { old: 0, restart: false }],
   ['packager other\n', null],
-])('a machine that says %j', (text, state) => expect(readSystem(text)).toEqual(state));
+])('parses the machine output %j', (text, state) => expect(readSystem(text)).toEqual(state));
 
 const GB = 1024 ** 3;
 const WELL = { free: 20 * GB, size: 40 * GB, swarm: GB / 100, grown: 0, snapshots: 1 };

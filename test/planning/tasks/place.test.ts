@@ -102,7 +102,7 @@ describe('a task is placed', () => {
   });
 });
 
-test('room is counted task by task, with why there is no more', () => {
+test('counts capacity task by task, and explains why no more fit', () => {
   const service = { ...SERVICE, hostPorts: ['tcp/80'] as const };
   const nodes = [NODE, { ...NODE, id: 'n2' }, { ...NODE, id: 'n3', availability: 'drain' as const }];
   const task: DockerTask = { service: 's1', node: 'n1', wanted: true, state: 'running', reason: '', at: 0 };

@@ -1,11 +1,11 @@
-/** Which services lie unevenly, and which are left as they are. */
+/** Which services are unbalanced, and which of them are not rebalanced. */
 import { expect, test } from 'vitest';
 
 import { readWorkload } from '../../../src/swarm/tasks/read-workload.ts';
 import { skewedServices } from '../../../src/planning/tasks/skew.ts';
 import { DockerServices } from '../../fakes/docker-services.ts';
 
-/** Two nodes with all tasks, then a third. */
+/** Schedules all tasks on two nodes, then adds a third. */
 async function grown(options: Parameters<DockerServices['service']>[2] = {}) {
   const docker = new DockerServices().node('a').node('b').service('web', 6, options).node('c');
   return readWorkload(docker);
@@ -21,7 +21,7 @@ test.each([
   expect([skew?.service.name, skew?.most, skew?.fewest, skew?.why]).toEqual(['web', 3, 0, why]);
 });
 
-test('even ones, others than asked for, and nodes that may not run it are no reason', async () => {
+test('ignores balanced services, unselected services and ineligible nodes', async () => {
   expect(skewedServices(await grown(), ['api'])).toEqual([]);
   const even = new DockerServices().node('a').node('b').service('web', 5);
   expect(skewedServices(await readWorkload(even))).toEqual([]);

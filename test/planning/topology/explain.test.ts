@@ -1,11 +1,11 @@
-/** What a topology is and survives, in words. */
+/** Explains a topology and the failures that it tolerates. */
 import { describe, expect, test } from 'vitest';
 import { describePlacement, explainPlacement, explainTopology } from '../../../src/planning/topology/explain.ts';
 import { parseTopology } from '../../../src/planning/topology/parse.ts';
 import { caught } from '../../thrown.ts';
 
 describe('explainTopology', () => {
-  test('5/3 has nothing to warn of', () => {
+  test('5/3 has no warnings', () => {
     expect(explainTopology(parseTopology('5/3'), ['a', 'b', 'c'])).toEqual({
       managers: 5,
       datacenters: ['a', 'b', 'c'],
@@ -51,7 +51,7 @@ describe('explainTopology', () => {
     expect(explainTopology(parseTopology(spec)).warnings).toEqual(warnings);
   });
 
-  test('a third datacenter with one manager mends two equal ones, as the warning says', () => {
+  test('a third datacenter with one manager fixes an even split, as the warning suggests', () => {
     for (const half of [1, 2, 3, 4])
       expect(explainTopology({ managers: 2 * half + 1, layout: [half, half, 1] }).tolerates.datacenters).toEqual([
         'dc1',

@@ -1,4 +1,4 @@
-/** Topologies as they are written. */
+/** Topology notation. */
 import fc from '../../property.ts';
 import { describe, expect, test } from 'vitest';
 import { formatTopology, parseTopology } from '../../../src/planning/topology/parse.ts';
@@ -56,7 +56,7 @@ describe('parseTopology', () => {
     expect(error.next).toBeTruthy();
   });
 
-  test('is written back so that it parses to the same', () => {
+  test('formatting and parsing round-trips', () => {
     fc.assert(
       fc.property(fc.array(fc.integer({ min: 1, max: 9 }), { minLength: 2, maxLength: 8 }), (layout) => {
         expect(parseTopology(formatTopology({ managers: sum(layout), layout }))).toEqual({

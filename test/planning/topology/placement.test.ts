@@ -1,4 +1,4 @@
-/** Which machines manage in which datacenter. */
+/** Assigns managers to datacenters. */
 import fc from '../../property.ts';
 import { describe, expect, test } from 'vitest';
 import { parseTopology } from '../../../src/planning/topology/parse.ts';
@@ -52,7 +52,7 @@ describe('assignManagers', () => {
     expect([error.code, error.message, error.next]).toEqual(['does_not_fit', message, next]);
   });
 
-  test('fits exactly when some matching of parts and datacenters does (all tried), takes nobody twice, and what it offers instead fits', () => {
+  test('matches an exhaustive search, uses each machine once, and suggests only topologies that fit', () => {
     const permutations = (items: readonly string[]): string[][] =>
       items.length === 0
         ? [[]]
@@ -92,7 +92,7 @@ describe('assignManagers', () => {
 });
 
 describe('dealOut', () => {
-  test('deals in turn, and passes over what is full', () => {
+  test('assigns round-robin and skips full datacenters', () => {
     expect(dealOut(5, ['a', 'b', 'c']).join('')).toBe('abcab');
     expect(dealOut(6, ['a', 'b', 'c', 'd'], parseTopology('6/4')).join('')).toBe('abcdaa');
     expect(caught(() => dealOut(5, ['a', 'b', 'c', 'd'], parseTopology('6/4'))).message).toBe(

@@ -8,8 +8,8 @@ import { needHostPort } from '../../../src/net/addresses.ts';
 import { createAgentClient } from '../../../src/swarm/client/agent-client.ts';
 import { Harness, until } from '../../swarm-agent/node/harness.ts';
 
-test('an agent behind a firewall is told of by its port', async () => {
-  // As a firewall that drops: connected here, and never a word.
+test('reports the port of an agent behind a firewall', async () => {
+  // Simulates a firewall that drops packets: the server accepts and never responds.
   const silent = createServer(() => undefined);
   await new Promise<void>((resolve) => silent.listen(0, '127.0.0.1', resolve));
   const { port } = silent.address() as { port: number };
@@ -56,13 +56,13 @@ test('a connection is kept for the next call, and closed after the last', async 
   await harness.close();
 });
 
-test('an agent that turns the operator away for a clock says so, and its own certificate is not renewed for that', async () => {
+test('reports clock skew when an agent rejects the operator, and does not suggest renewing the agent', async () => {
   const harness = new Harness();
   const { endpoint } = await harness.machine('node0');
   const HOURS = 5 * 3_600_000;
   const ask = (options: { nowMs?: number } = {}) =>
     harness.clientAs('operator', 'alice', options).call(endpoint, 'node.health', {});
-  // Of an operator whose clock is ahead of the machine's.
+  // The operator's clock is ahead of the machine's.
   await expect(ask({ nowMs: Date.now() + HOURS })).rejects.toMatchObject({
     code: 'certificate',
     message: expect.stringMatching(/is not valid before .* UTC \(the time on this computer is .* UTC/) as string,
@@ -71,7 +71,7 @@ test('an agent that turns the operator away for a clock says so, and its own cer
   await harness.close();
 });
 
-test('a rotation that died before the operator had a certificate of the new CA is what is told, not a clock', async () => {
+test('reports an unfinished rotation, not clock skew, for an operator certificate from the old CA', async () => {
   const harness = new Harness();
   const { endpoint } = await harness.machine('node0');
   const before = createAuthority(harness.clusterId, Date.now());

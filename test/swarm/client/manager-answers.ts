@@ -1,4 +1,4 @@
-/** What managers answer when they are asked how they are. */
+/** Fixtures for the managers' health responses. */
 import type { Answer, RaftView } from '../../../src/swarm/client/survey.ts';
 
 export const id = (name: string): string => name.padEnd(32, '0');

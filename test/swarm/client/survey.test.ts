@@ -1,11 +1,11 @@
-/** What the answers of managers say together. */
+/** Combines the managers' health responses into a survey. */
 import { describe, expect, test } from 'vitest';
 
 import { compareViews, hasQuorum, isAllOf, judgeSurvey, quorumError } from '../../../src/swarm/client/survey.ts';
 import { answer, id, members, silent, view } from './manager-answers.ts';
 
 describe('a survey', () => {
-  test('counts those that answer and belong to the latest group', () => {
+  test('counts the responding managers of the latest epoch', () => {
     const old = view({ epoch: 0, state: 'leader', term: 9 });
     const now = view({ epoch: 1, term: 4, members: members(['mg3', 'mg4']) });
     const survey = judgeSurvey(
@@ -15,7 +15,7 @@ describe('a survey', () => {
     expect(survey).toMatchObject({ reachable: ['mg3', 'mg4'], leader: 'mg3', epoch: 1 });
     expect(hasQuorum(survey)).toBe(true);
   });
-  test('two of five are no quorum, and the words are the same everywhere', () => {
+  test('reports two of five managers with the standard quorum error', () => {
     const survey = judgeSurvey(
       [answer('mg0', view()), answer('mg1', view()), silent('mg2'), silent('mg3'), silent('mg4')],
       [],
@@ -26,12 +26,12 @@ describe('a survey', () => {
       message: 'No quorum: 2 of 5 managers reachable, 3 needed',
       next: expect.stringContaining("belt start 'mg[2:4]'; belt swarm rebuild --create --dry-run;") as string,
     });
-    // Nobody starts what was destroyed.
+    // The hint does not suggest starting destroyed machines.
     const machines = { driverOf: () => 'local', isThere: ({ name }: { name: string }) => name === 'mg4' };
     expect(quorumError(survey, machines).next).toMatch(/^belt start mg4; belt swarm rebuild/);
     expect(quorumError(survey, { ...machines, isThere: () => false }).next).toMatch(/^belt swarm rebuild/);
   });
-  test('one that was off while the others left has no quorum to wait for', () => {
+  test('does not wait for quorum if the other managers left while one was off', () => {
     const alone = view({ members: members(['mg0', 'mg1', 'mg2']) });
     const survey = judgeSurvey([answer('mg0', null), answer('mg1', alone), answer('mg2', null)], []);
     expect([survey.left, isAllOf(survey, ['mg1']), isAllOf(survey, ['mg0'])]).toEqual([['mg0', 'mg2'], true, false]);
@@ -43,7 +43,7 @@ describe('a survey', () => {
     });
   });
 
-  test('managers that were all off at once are known by their names before they have caught up', () => {
+  test('resolves manager names after a full outage, before the managers have caught up', () => {
     const blank = view({ members: members(['mg0', 'mg1', 'mg2']).map((one) => ({ ...one, name: one.id })) });
     const known = [{ name: 'mg2', id: id('mg2'), address: 'mg2:2378' }];
     const survey = judgeSurvey([answer('mg0', blank), answer('mg1', { ...blank, state: 'leader' })], known);
@@ -53,7 +53,7 @@ describe('a survey', () => {
     ]);
     expect(survey.voters.map(({ name }) => name)).not.toContain(id('mg0'));
   });
-  test('where nobody answers, those remembered are all that is known', () => {
+  test('falls back to the cached managers if none responds', () => {
     const known = [{ name: 'mg0', id: id('mg0'), address: 'a:1' }];
     expect(judgeSurvey([silent('mg0')], known)).toMatchObject({
       voters: [{ name: 'mg0' }],
@@ -70,15 +70,15 @@ describe('a survey', () => {
     ],
     ['then the length of the log', { lastIndex: 11 }, { commitIndex: 11 }],
     ['then what is known to be committed', { commitIndex: 11 }, {}],
-    // It voted for a leader of term 4 who died before it sent anything: ten acknowledged entries are in the other's log
-    // alone.
+    // In the last case, one member voted for a leader of term 4 that died before sending anything. Ten acknowledged
+    // entries exist only in the other member's log.
     [
       'not the terms that were begun after a disk was put back',
       { lastIndex: 20, commitIndex: 20 },
       { state: 'stopped' as const, lastTerm: 9, lastIndex: 15 },
     ],
     ['not the term a member is in', { term: 3, lastIndex: 20, commitIndex: 20 }, { term: 4, lastIndex: 10 }],
-  ])('knows more: %s', (_name, more, less) => {
+  ])('ranks the more recent view higher: %s', (_name, more, less) => {
     expect(compareViews(view(more), view(less))).toBeGreaterThan(0);
     expect(compareViews(view(less), view(more))).toBeLessThan(0);
   });

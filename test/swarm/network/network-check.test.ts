@@ -1,4 +1,4 @@
-/** `belt network --check` of a large cluster: real attempts of one machine at all others, the rest answers as it would. */
+/** `belt network --check` on a large cluster. One machine really probes all others, and the rest are simulated. */
 import { expect, test } from 'vitest';
 
 import type { Place } from '../../../src/planning/network/place.ts';
@@ -27,7 +27,7 @@ const places = Array.from({ length: MACHINES }, (_, at): Place => {
   };
 });
 
-test('a datagram that is lost closes no path', async () => {
+test('one lost datagram does not mark a path as closed', async () => {
   const trials = planProbes(places.slice(0, 2), [], 4789, 1500).filter(
     ({ kind, port }) => kind === 'udp' && port === 7946,
   );
@@ -50,7 +50,7 @@ test('a datagram that is lost closes no path', async () => {
   expect(tried.map(({ verdict }) => verdict.closedBy)).toEqual(trials.map(() => null));
 });
 
-test('a hundred machines try thirty thousand paths, and who closes one is named', async () => {
+test('probes 30,000 paths among 100 machines, and reports what closes a path', async () => {
   const calls = new Map<string, number>();
   const asked = new Map<string, number>();
   const node = async (name: string, call: string, params: { tries?: Try[] }): Promise<unknown> => {
@@ -59,11 +59,11 @@ test('a hundred machines try thirty thousand paths, and who closes one is named'
     if (call === 'node.watched') return { seen: everythingAt(name) };
     const tries = params.tries ?? [];
     asked.set(name, tries.length);
-    // Nobody listens on these addresses: what is tried for real is refused.
+    // Nothing listens on these addresses, so real probes are refused.
     if (name === 'm0') return attemptAll(tries, { tcp: 4_000, udp: 20 });
     return { outcomes: tries.map(({ kind }): AttemptOutcome => (kind === 'udp' ? 'silent' : 'open')) };
   };
-  /** Counted at a machine; nothing at all comes to m7. */
+  /** Returns a machine's packet counters. No packet reaches m7. */
   const everythingAt = (to: string): Seen[] =>
     places
       .filter((place) => place.name !== to)
@@ -92,7 +92,7 @@ test('a hundred machines try thirty thousand paths, and who closes one is named'
   );
   expect(report.tried.length).toBeGreaterThan(29_000);
   expect([...calls]).toEqual([
-    // What seems closed at m7 is tried by all others once more.
+    // All other machines retry the paths to m7 that appear closed.
     ['node.watch', MACHINES + 1],
     ['node.try', MACHINES + MACHINES - 1],
     ['node.watched', MACHINES + 1],

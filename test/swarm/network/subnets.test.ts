@@ -1,4 +1,4 @@
-/** A machine that joins later may have routes that nobody had when the swarm's addresses were chosen. */
+/** A machine that joins later may have routes that conflict with the swarm's existing address ranges. */
 import { expect, test } from 'vitest';
 
 import { BeltError } from '../../../src/errors.ts';
@@ -8,13 +8,13 @@ import { checkRoutes, chooseBlocks, chooseMesh, readSwarmBlocks } from '../../..
 
 const network = (Name: string, Subnet: string) => ({ Name, IPAM: { Config: [{ Subnet, Gateway: '' }] } });
 
-/** What Docker's API says of a swarm whose first members had no route into 10.0.0.0/8. */
+/** Docker's API responses for a swarm whose first members had no route into 10.0.0.0/8. */
 const docker = async ({ path }: EngineRequest): Promise<unknown> =>
   path === '/swarm'
     ? { ID: 'x', DefaultAddrPool: ['10.0.0.0/8'], SubnetSize: 24 }
     : [network('ingress', '10.0.0.0/24'), network('back', '10.0.1.0/24'), { Name: 'none', IPAM: { Config: null } }];
 
-/** A machine with a private address, Docker's own bridge and these routes besides. */
+/** A machine with a private address, Docker's bridge and these additional routes. */
 function having(...routes: string[]): Pick<Swarm, 'node'> {
   const interfaces = [
     { name: 'eth0', address: '172.31.0.7', prefix: 20, mtu: 9001 },
@@ -32,7 +32,7 @@ test.each<[string, string[], string]>([
   ['a route to what Docker may give out later', ['10.8.0.0/24'], 'warned of 10.8.0.0/24'],
   ['a route that the managers have too', ['10.1.0.0/16'], 'joins'],
   ['a route into the mesh', ['100.70.3.0/24'], "refused: the cluster's mesh (100.70.0.0/16)"],
-])('a joiner with %s', async (_what, routes, expected) => {
+])('a joining machine with %s', async (_what, routes, expected) => {
   const blocks = await readSwarmBlocks({ ...having('10.1.0.0/16'), engine: docker }, 'mg0', '100.70.0.0/16');
   const said = await checkRoutes(having(...routes), 'node9', blocks).then(
     ([warning]) => (warning === undefined ? 'joins' : `warned of ${/ route to (\S+),/.exec(warning)?.[1]}`),
@@ -41,7 +41,7 @@ test.each<[string, string[], string]>([
   expect(said).toBe(expected);
 });
 
-test('where Docker does not answer the mesh’s addresses are held against routes alone', async () => {
+test('checks routes only against the mesh subnet if Docker does not respond', async () => {
   const silent = async (): Promise<never> => Promise.reject(new BeltError('engine', 'no leader'));
   const odd = async (): Promise<unknown> => ({ message: 'page not found' });
   for (const engine of [silent, odd])
@@ -53,7 +53,7 @@ test('where Docker does not answer the mesh’s addresses are held against route
   expect(await checkRoutes(having('10.0.0.0/8'), 'node9', { used: [], pools: [], usual: [] })).toEqual([]);
 });
 
-test('the configuration’s own pool is held against every machine’s routes, else one is chosen that nobody has', async () => {
+test('checks a configured pool against every machine’s routes, or chooses a free pool', async () => {
   const choose = (route: string, pools?: string[]) =>
     chooseBlocks({
       swarm: { ...having(route), cache: { bootstrapped: ['mg0'] }, privateAddresses: () => ['172.31.0.7'] } as never,
@@ -63,11 +63,11 @@ test('the configuration’s own pool is held against every machine’s routes, e
     });
   await expect(choose('10.210.8.0/24', ['10.210.0.0/16 26'])).rejects.toMatchObject({ code: 'config', machine: 'mg0' });
   expect(await choose('10.211.0.0/16', ['10.210.0.0/16 26'])).toEqual({ pools: [], mesh: undefined });
-  // 10.0.1.0/24 is of the machine's own bridge, the other a route of its company's.
+  // 10.0.1.0/24 belongs to the machine's bridge, and the other block is a corporate route.
   expect(await choose('10.16.0.0/12')).toEqual({ pools: ['10.32.0.0/12'], mesh: undefined });
 });
 
-test('a joiner whose own Docker has the addresses of a manager is told so, and none on a bridge of its LAN', async () => {
+test('refuses a machine whose Docker bridge overlaps a manager’s address, but accepts a LAN bridge', async () => {
   const check = (name: string) => {
     const interfaces = [{ name, address: '172.17.0.1', prefix: 16, mtu: 1500 }];
     const joiner = { node: async () => ({ interfaces, routes: ['172.17.0.0/16'] }) } as unknown as Pick<Swarm, 'node'>;
@@ -81,7 +81,7 @@ test('a joiner whose own Docker has the addresses of a manager is told so, and n
   expect(await check('br-lan')).toEqual([]);
 });
 
-test('a joiner with Tailscale would hear nothing of a mesh in 100.64.0.0/10, and of another all', async () => {
+test('refuses a machine with Tailscale only if the mesh is in 100.64.0.0/10', async () => {
   const interfaces = [{ name: 'tailscale0', address: '100.101.0.9', prefix: 32, mtu: 1280 }];
   const joiner = { node: async () => ({ interfaces, routes: [] }) } as unknown as Pick<Swarm, 'node'>;
   const check = (block: string) =>
@@ -93,7 +93,7 @@ test('a joiner with Tailscale would hear nothing of a mesh in 100.64.0.0/10, and
   expect(await check('10.82.0.0/16')).toEqual([]);
 });
 
-test('a mesh beside another VPN has no addresses that overlay networks have, or may have', async () => {
+test('a mesh next to another VPN avoids overlay subnets and address pools', async () => {
   const access = (engine: typeof docker, pools?: string[]) => ({
     swarm: {
       ...having('100.101.0.9/32'),

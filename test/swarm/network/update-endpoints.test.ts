@@ -13,7 +13,7 @@ const place = (node: string, publicIpv4: string, privateIpv4: string, network = 
 });
 type Place = ReturnType<typeof place>;
 
-test('the cluster hears of a new private address or network as of a new public one, and of no machine that is no node', async () => {
+test('records a changed public address, private address or network, for nodes only', async () => {
   const before = [1, 2, 3, 4].map((n) => place(`h${n}`, `203.0.113.${n}`, `10.0.0.${n}`));
   const written = new Map(before.map((one) => [one.node, one]));
   const renewed: string[] = [];

@@ -1,4 +1,4 @@
-/** Belt taken away from a host that is a folder, with no program in reach that removes or stops anything. */
+/** Uninstalls belt from a host simulated by a folder. No program on the PATH can delete or stop anything. */
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -13,7 +13,7 @@ test.each([
   ['a line', 'read answer', true, { debug: true }],
   ['nothing, but prints at its end,', "trap 'echo Bye' EXIT", true, { debug: true }],
   ['all', 'cat >/dev/null', false, { debug: true, mtu: 1400 }],
-])('a profile that reads %s takes nothing out of the host’s own daemon.json', async (_what, profile, ok, left) => {
+])('a login profile that reads %s does not damage the host’s daemon.json', async (_what, profile, ok, left) => {
   const root = mkdtempSync(path.join(tmpdir(), 'belt-clear-'));
   onTestFinished(() => rmSync(root, { recursive: true }));
   for (const folder of ['bin', 'etc/docker', 'var/lib/belt']) mkdirSync(path.join(root, folder), { recursive: true });

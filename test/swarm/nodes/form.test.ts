@@ -40,7 +40,7 @@ describe('form', () => {
     agreed: true,
   });
 
-  test('takes the machines by their datacenters, in the order they are named', () => {
+  test('selects machines by datacenter, in the specified order', () => {
     const plan = planForm(parseTopology('5/3'), five, none);
     expect({
       managers: plan.managers.map(({ name }) => name),
@@ -49,10 +49,10 @@ describe('form', () => {
       left: plan.left.length,
     }).toEqual({ managers: NAMES, first: 'mg0', begun: false, left: 0 });
   });
-  test('leaves what the layout has no place for', () => {
+  test('leaves out machines that the topology does not need', () => {
     expect(planForm(parseTopology('3/3'), five, none).left.map(({ name }) => name)).toEqual(['mg3', 'mg4']);
   });
-  test('goes on with a swarm that a run before has begun, whoever leads it', () => {
+  test('resumes a partly formed swarm under any leader', () => {
     const plan = planForm(parseTopology('3/3'), five, there('mg3', 'mg1'));
     expect({ managers: plan.managers.map(({ name }) => name), first: plan.first.name, begun: plan.begun }).toEqual({
       managers: ['mg1', 'mg2', 'mg3'],

@@ -1,4 +1,4 @@
-/** What counts as well after a node was changed, in both planes. */
+/** A node's health after a change, in both belt's state and Docker's Swarm state. */
 import { expect, test } from 'vitest';
 
 import { ailment } from '../../../src/swarm/nodes/health.ts';

@@ -1,4 +1,4 @@
-/** What a join of many machines asks for, and whom it tries again. */
+/** The calls and retries of a join of many machines. */
 import { describe, expect, test } from 'vitest';
 
 import { BeltError } from '../../../src/errors.ts';
@@ -9,7 +9,7 @@ import type { SwarmAccess } from '../../../src/swarm/client/operations.ts';
 const machines = Array.from({ length: 40 }, (_, index) => ({ name: `node${index}`, driver: 'local' }) as Machine);
 const silent = (machine: string): BeltError => new BeltError('unreachable', `${machine} does not answer`, { machine });
 
-/** Machines with agents that answer none of the first `silences` calls, and with no SSH. */
+/** Machines without SSH whose agents fail the first `silences` calls. */
 function fleet(silences: number, listed: readonly string[] = []) {
   const asked = new Map<string, number>();
   const calls: string[] = [];
@@ -47,19 +47,19 @@ function fleet(silences: number, listed: readonly string[] = []) {
 }
 
 describe('a join of many machines', () => {
-  test('an agent that was busy is asked again, and needs no SSH', async () => {
+  test('retries a busy agent without SSH', async () => {
     const { join, calls, reports } = fleet(1);
     const outcomes = await join();
     expect(outcomes.map(({ name, ok }) => (ok ? name : ''))).toEqual(machines.map(({ name }) => name));
     expect(calls).toEqual(['token.show', 'cluster.nodes']);
     expect(reports.at(-1)).toMatchObject({ done: 40, failed: 0 });
   });
-  test('of a machine that forgot the swarm while that counts on it the way out is said', async () => {
+  test('suggests a fix for a machine that lost its swarm state but is still a member', async () => {
     const [first, second] = await fleet(0, ['node0']).join();
     expect(first).toMatchObject({ ok: false, error: { next: 'belt swarm leave --force node0 --dry-run' } });
     expect(second).toMatchObject({ ok: true });
   });
-  test('lists of the whole cluster are asked for once, however many agents are gone', async () => {
+  test('does not refetch cluster-wide lists for each unreachable agent', async () => {
     const { join, calls, reports } = fleet(Number.POSITIVE_INFINITY);
     const outcomes = await join();
     expect(outcomes.every((one) => !one.ok && one.error.message.startsWith(`${one.name} does not answer`))).toBe(true);

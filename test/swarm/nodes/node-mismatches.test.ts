@@ -1,4 +1,4 @@
-/** Machines, agents' nodes and Docker's nodes side by side: every way in which they may differ, and none where all fits. */
+/** Compares machines, belt's nodes and Docker's nodes: every kind of mismatch, and no finding if all agree. */
 import { expect, test } from 'vitest';
 
 import type { NodeRow } from '../../../src/swarm/client/nodes.ts';

@@ -1,4 +1,4 @@
-/** What `--dry-run` shows of the operations on a swarm; each plan is played through by the checker too. */
+/** The steps that `--dry-run` shows for swarm operations. The plan checker also validates each plan. */
 import { describe, expect, test } from 'vitest';
 import type { Machine } from '../../../src/machines/machine.ts';
 import { checkSteps } from '../../../src/planning/steps/check.ts';
@@ -36,7 +36,7 @@ const problemsOf = ({ voters, reachable, leader }: Survey, steps: readonly Step[
   checkSteps({ managers: voters.map(({ name }) => name), reachable, leader }, steps);
 
 describe('plans', () => {
-  test('form makes the swarm on one machine, and the others join', () => {
+  test('form initializes the swarm on one machine, and the others join', () => {
     const none = seen([], [], null);
     const plan = planForm(parseTopology('3/3'), [machine('m0'), machine('m1', 'b'), machine('m2', 'c')], none);
     const steps = formSteps(plan, none, { leaving: ['m3'], drains: true });
@@ -51,7 +51,7 @@ describe('plans', () => {
     expect(problemsOf(none, steps)).toEqual([]);
   });
 
-  test('form that goes on leaves out what is done', () => {
+  test('a resumed form skips completed steps', () => {
     const half = seen(['m0'], ['m0'], 'm0');
     const plan = planForm(parseTopology('3/3'), [machine('m0'), machine('m1', 'b'), machine('m2', 'c')], half);
     const asks = { leaving: [], drains: false };
@@ -62,7 +62,7 @@ describe('plans', () => {
     expect(problemsOf(most, steps)).toEqual([]);
   });
 
-  test('join drains managers first and bootstraps what is bare', () => {
+  test('join drains managers first and bootstraps bare machines', () => {
     const three = seen(['m0', 'm1', 'm2'], ['m0', 'm1', 'm2'], 'm1');
     const steps = joinSteps({ names: ['n1', 'n2'], bare: ['n2'], role: 'worker', drains: ['m0', 'm1', 'm2'] }, three);
     expect(brief(steps)).toEqual(['open: n1 n2', 'drain: m0 m1 m2', 'bootstrap: n2', 'join as worker: n1 n2']);
@@ -72,7 +72,7 @@ describe('plans', () => {
     expect(problemsOf(three, [...steps, ...heir])).toEqual([]);
   });
 
-  test('a rebuild goes on from one, and the others come back', () => {
+  test('a rebuild starts from one survivor, and the others rejoin', () => {
     const lost = seen(NAMES, ['m0', 'm1'], null);
     const survivor = { machine: 'm1', raft: { members: NAMES.map(member) } } as unknown as RebuildPlan['survivor'];
     const plan = {
@@ -97,7 +97,7 @@ describe('plans', () => {
     expect(problemsOf(lost, steps)).toEqual([]);
   });
 
-  test('a restore tells the nodes of the backup from those that came later', () => {
+  test('a restore distinguishes the backup’s nodes from newer ones', () => {
     const workers = [
       { name: 'w0', id: '1' },
       { name: 'w1', id: '2' },
@@ -117,7 +117,7 @@ describe('plans', () => {
     expect(problemsOf(seen([], [], null), steps)).toEqual([]);
   });
 
-  test('whatever may leave leaves in an order that keeps the quorum', () => {
+  test('every permitted leave is ordered to keep quorum', () => {
     const world = fc.record({
       voters: fc.subarray(NAMES, { minLength: 1 }),
       up: fc.subarray(NAMES),

@@ -1,4 +1,4 @@
-/** What is written down of operations on thousands of nodes fits into the calls that carry it. */
+/** Journal entries for operations on thousands of nodes stay within the size limits of their calls. */
 import * as v from 'valibot';
 import { expect, test } from 'vitest';
 
@@ -29,13 +29,13 @@ function stage() {
   return { entries, cluster: cluster as never };
 }
 
-test('a reason that names all of them is cut', async () => {
+test('truncates a reason that lists all nodes', async () => {
   const on = stage();
   await journalDecision(on, { action: 'pause', on: NAMES, why: NAMES.join() });
   expect(on.entries).toMatchObject([{ subject: 'web[1:5000]', why: expect.stringMatching(/^web1,web2,/) as string }]);
 });
 
-test('a drain keeps of each node whether it had work, where every other had none', async () => {
+test('a drain records each node’s availability, even if every second node was paused', async () => {
   const on = stage();
   const own = new Map(NAMES.map((name, at) => [name, at % 2 === 0 ? 'pause' : 'active'] as const));
   const { steps } = new StepList([], []).add('drain', NAMES, '');
@@ -46,7 +46,7 @@ test('a drain keeps of each node whether it had work, where every other had none
   );
 });
 
-test('a surge is written down, however many nodes it is for', async () => {
+test('records a surge for any number of nodes', async () => {
   const docker = new DockerServices().node('a').service('web', 1);
   const swarm = { ...stage(), engine: docker.engine.bind(docker) };
   await beginSurge(swarm, { id: 'web', name: 'web', from: 1, to: 2 }, expandRanges(['web[1:500]-eu']));
@@ -57,7 +57,7 @@ test.each([
   ['two runs that died', ['reboot c', 'run failed', 'reboot b', 'run failed', 'reboot a', 'run done'], ['c', 'b']],
   ['a run that came to its end', ['reboot a', 'run done'], []],
   ['another line’s steps before the first run', ['reboot b', 'run intended', 'reboot a'], ['b']],
-])('the journal tells what a line has done: %s', async (_, newestFirst, done) => {
+])('reads a command’s completed steps from the journal: %s', async (_, newestFirst, done) => {
   const entries = newestFirst.map((text) => {
     const [what, word] = text.split(' ');
     const entry = what === 'run' ? { action: 'line', subject: 'web[1:5000]', state: word } : { subject: word };

@@ -1,11 +1,11 @@
-/** The lease of a cluster, on a note in memory and a clock that passes as it is told. */
+/** The cluster lease, tested with an in-memory note and a manual clock. */
 import { hostname } from 'node:os';
 import { expect, test } from 'vitest';
 
 import { BeltError } from '../../../src/errors.ts';
 import { LEASE, type LeaseOptions, acquireLease } from '../../../src/swarm/records/lease.ts';
 
-/** A cluster with one note, and time that passes by sleeping alone. */
+/** A cluster with one note, and virtual time. */
 function cluster() {
   const note = { text: null as string | null, revision: 0 };
   const time = {
@@ -14,7 +14,7 @@ function cluster() {
     deaf: false,
     demoted: false,
   };
-  /** Those that were asked first are gone for good, and others have taken their place. */
+  /** Whether the original managers have all been replaced. */
   const isGone = { first: false };
   const call = (name: string, params: { text?: string; revision?: number }): Promise<unknown> => {
     if (time.deaf) return Promise.reject(new BeltError('no_quorum', 'nobody answers'));
@@ -62,7 +62,7 @@ function cluster() {
   return { note, time, pass, take, isGone };
 }
 
-test('one has it at a time, and the next when it is given back', async () => {
+test('has one holder at a time, and passes to the next after release', async () => {
   const { take } = cluster();
   const first = await take();
   await expect(take()).rejects.toMatchObject({
@@ -75,7 +75,7 @@ test('one has it at a time, and the next when it is given back', async () => {
   await second?.release();
 });
 
-test('is renewed while it is held, and lost when it cannot be', async () => {
+test('is renewed while held, and lost if renewal fails', async () => {
   const { take, pass, time, note } = cluster();
   const lease = await take();
   await pass(3 * LEASE.takeMs);
@@ -85,7 +85,7 @@ test('is renewed while it is held, and lost when it cannot be', async () => {
   expect(lease?.lost.aborted).toBe(true);
 });
 
-test('goes to another when a holder elsewhere has not renewed it for long enough, by the own clock', async () => {
+test('is taken over when a remote holder has not renewed it in time, measured by the local clock', async () => {
   const { take, pass, note } = cluster();
   const dead = { who: 'ann', command: 'keep', since: '', hostname: 'elsewhere', pid: 1, startTime: '1', free: false };
   Object.assign(note, { text: JSON.stringify(dead), revision: 7 });
@@ -116,7 +116,7 @@ test('a command that waits only briefly for a live holder takes over from one th
   expect(note.text).not.toBe(dead);
 });
 
-test('is renewed by the managers that there are, when all are others than those who gave it', async () => {
+test('is renewed after all managers that granted it have been replaced', async () => {
   const { take, pass, note, isGone } = cluster();
   const lease = await take();
   isGone.first = true;
@@ -126,7 +126,7 @@ test('is renewed by the managers that there are, when all are others than those 
   expect(JSON.parse(note.text ?? '{}')).toMatchObject({ free: true });
 });
 
-test('is given back though the manager that gave it is none any more', async () => {
+test('is released even if the manager that granted it was demoted', async () => {
   const { note, time, take } = cluster();
   const lease = await take();
   time.demoted = true;
@@ -134,7 +134,7 @@ test('is given back though the manager that gave it is none any more', async () 
   expect(JSON.parse(note.text ?? '{}')).toMatchObject({ free: true });
 });
 
-test('managers of an older release know no notes: nothing is held', async () => {
+test('is skipped if the managers are too old to support notes', async () => {
   const old = { cluster: () => Promise.reject(new BeltError('bad_request', 'unknown call')) };
   const by = { who: 'bob', folder: 'b' };
   const { signal } = new AbortController();
@@ -149,14 +149,14 @@ test('managers of an older release know no notes: nothing is held', async () => 
   expect(await acquireLease(old as never, wish)).toBeNull();
 });
 
-test('is not taken from somebody whose computer has the name of ours', async () => {
+test('is not taken from another computer with the same host name', async () => {
   const { note, take } = cluster();
   const held = { who: 'bob', command: 'apply', since: '', hostname: hostname(), pid: 4_000_000, startTime: '1' };
   Object.assign(note, { text: JSON.stringify({ ...held, computer: 'another one', free: false }), revision: 1 });
   await expect(take()).rejects.toMatchObject({ code: 'locked', message: expect.stringContaining('bob') as string });
 });
 
-test('managers that call it free and never give it are not asked without end', async () => {
+test('stops retrying if the managers report it as free but never grant it', async () => {
   let writes = 0;
   const call = (name: string): Promise<unknown> => {
     if (name === 'notes.read') return Promise.resolve({ text: null, revision: writes });

@@ -1,4 +1,4 @@
-/** Which machines take the places of managers that are gone, so that the topology is what it was. */
+/** Selects replacements for lost managers so that the topology is preserved. */
 import { describe, expect, test } from 'vitest';
 
 import { selectSuccessors, stillLost } from '../../../src/swarm/records/lost-managers.ts';
@@ -10,7 +10,7 @@ const machines = (names: string) =>
     .filter((name) => name !== '')
     .map((name) => ({ name, datacenter: name.slice(0, 1) }));
 
-describe('heirs', () => {
+describe('successors', () => {
   test.each([
     ['all where there are no more than places', 'a5 a6', 'c0', 'a0 b0 b1', 'a5 a6'],
     ['those in the lost ones’ datacenters', 'a5 a6 a7 b5 b6', 'a0 c0 c1', 'a1 b0', 'a5 b5'],

@@ -1,4 +1,4 @@
-/** What a run that died owes to nodes, as the journal has it after what operators did since. */
+/** The changes that a killed run has yet to revert, derived from the journal and later operator actions. */
 import { expect, test } from 'vitest';
 
 import { idleBefore } from '../../../src/operations/upgrade/upgrade-actions.ts';
@@ -39,13 +39,13 @@ function stage(managers: readonly string[], workers: readonly string[]) {
   const set = (names: readonly string[], availability: Availability): void => {
     for (const row of rows) if (names.includes(row.name)) row.availability = availability;
   };
-  /** The node leaves, of which the journal hears nothing, and its machine joins as a new one. */
+  /** The node leaves without a journal entry, and its machine joins as a new node. */
   const rejoin = (name: string): void =>
     void Object.assign(rows.find((row) => row.name === name) ?? {}, { availability: 'active', joinedAt: stamp() });
   const loans = (now = time) => pendingRevertsIn(entries, rows, now);
-  /** As an operator's own line, and as the managers write roles down. */
+  /** Writes an entry as an operator's command does, or as the managers do for a role change. */
   const write = (action: string, on: readonly string[]) => journalDecision(swarm, { action, on, why: '' });
-  /** Upgrades until the first step that `fails` names. */
+  /** Runs an upgrade until the first step that `fails` matches. */
   const roll = async (wish: Partial<Roll>, fails: (step: Step) => boolean = () => false): Promise<void> => {
     const none = { names: [], idle: [], standIns: [], stepsDown: [], absent: [] };
     const steps = planRoll(fleet, {
@@ -73,10 +73,10 @@ function stage(managers: readonly string[], workers: readonly string[]) {
 }
 const atUpgrade = (step: Step): boolean => step.do === 'upgrade';
 
-test('a node that was drained is owed work by a line about other nodes, for a day and until it has it', async () => {
+test('a command for other nodes reactivates a node that was left drained within the last day', async () => {
   const on = stage(['mg0'], ['a', 'b']);
   await on.roll({ names: ['a'] }, atUpgrade);
-  // A declared group is paused under the same word, which says nothing of its nodes' work.
+  // Pausing a group uses the same action name, but does not affect node availability.
   await on.write('pause', ['a']);
   expect(on.idle(['b'])).toEqual(['a']);
   expect(on.loans(2 * DAY).availability.size).toBe(0);
@@ -87,14 +87,14 @@ test('a node that was drained is owed work by a line about other nodes, for a da
   ]);
 });
 
-test('one that does not answer holds up no line about others', async () => {
+test('an unreachable drained node does not block a command for other nodes', async () => {
   const on = stage(['mg0'], ['a', 'b']);
   await on.roll({ names: ['a'] }, atUpgrade);
   Object.assign(on.fleet.workers[0] ?? {}, { alive: false });
   expect([on.idle(['b']), on.idle(['a']), leftIdle(on.loans(), on.rows)]).toEqual([[], ['a'], ['a']]);
 });
 
-test('what an operator has drained or paused, before or since, stays so', async () => {
+test('keeps nodes drained or paused if an operator did that before or after the run', async () => {
   const on = stage(['mg0'], ['a', 'b', 'c', 'd', 'e']);
   on.set(['b'], 'drain');
   on.set(['c'], 'pause');
@@ -114,14 +114,14 @@ test('what an operator has drained or paused, before or since, stays so', async 
   ]);
 });
 
-test('a step about more names than one entry takes is owed to all of them', async () => {
+test('reverts a step for all its nodes, even if they exceed one journal entry', async () => {
   const workers = Array.from({ length: 400 }, (_, at) => `node${at * 2 + 1000}`);
   const on = stage(['mg0'], workers);
   await on.roll({ names: workers }, (step) => atUpgrade(step) && step.on.length > 1);
   expect(on.idle()).toEqual(workers.slice(1));
 });
 
-test('stand-ins are those that a roll has promoted, until their role is changed again', async () => {
+test('a worker that an upgrade promoted is a temporary manager until its role changes again', async () => {
   const on = stage(['mg0'], ['a', 'b', 'c']);
   await on.roll({ names: ['mg0'] }, atUpgrade);
   await on.write('promote', ['c']);
@@ -131,14 +131,14 @@ test('stand-ins are those that a roll has promoted, until their role is changed 
   expect(on.loans().standIns).toEqual(['b']);
 });
 
-test('a worker that a roll failed to promote is no stand-in when an operator promotes it', async () => {
+test('a worker that an operator promotes after a failed upgrade is not a temporary manager', async () => {
   const on = stage(['mg0'], ['a', 'b']);
   await on.roll({ names: ['mg0'] }, (step) => step.do === 'promote');
   await on.write('promote', ['a']);
   expect(on.loans().standIns).toEqual([]);
 });
 
-test('a manager that a roll has demoted is owed its role, and one that an operator has is not', async () => {
+test('restores a manager that an upgrade demoted, but not one that an operator demoted', async () => {
   const names = ['mg0', 'mg1', 'mg2', 'mg3', 'mg4'];
   const on = stage(names, []);
   await on.roll({ names, stepsDown: names }, atUpgrade);
@@ -148,7 +148,7 @@ test('a manager that a roll has demoted is owed its role, and one that an operat
   expect(on.loans().steppedDown).toEqual([]);
 });
 
-test('an operator’s own drain ends a loan, also among more names than one entry holds', async () => {
+test('an operator’s drain cancels a pending revert, even if its nodes exceed one journal entry', async () => {
   const many = Array.from({ length: 400 }, (_, at) => `node${2 * at}`);
   const on = stage(['mg0'], many);
   await on.roll({ names: ['node798'] }, atUpgrade);
@@ -157,7 +157,7 @@ test('an operator’s own drain ends a loan, also among more names than one entr
   expect(on.idle()).toEqual([]);
 });
 
-test('a node that has left and joined again is owed nothing, and owes nothing', async () => {
+test('a node that left and rejoined has no pending reverts', async () => {
   const on = stage(['mg0'], ['a', 'b', 'c']);
   on.set(['c'], 'drain');
   await on.roll({ names: ['c'] }, atUpgrade);
@@ -168,7 +168,7 @@ test('a node that has left and joined again is owed nothing, and owes nothing', 
   expect([on.rows.at(-1)?.availability, on.loans().standIns]).toEqual(['active', ['b']]);
 });
 
-test('a node that the roll itself makes anew is owed what it had', async () => {
+test('a node that the upgrade recreates gets its previous availability', async () => {
   const on = stage(['mg0'], ['a']);
   on.set(['a'], 'pause');
   await on.roll({ names: ['a'], act: 'create' }, (step) => step.do === 'label');
@@ -176,7 +176,7 @@ test('a node that the roll itself makes anew is owed what it had', async () => {
   expect(ownAvailability(on.loans(), on.rows).get('a')).toBe('pause');
 });
 
-test('a step is for a while whatever words it is told in', () => {
+test('recognizes a temporary step regardless of its description', () => {
   const { fleet } = stage(['mg0'], ['a', 'b']);
   const wish = { names: ['mg0'], act: 'upgrade', why: '', parallel: 1, drains: false, force: false } as const;
   const planned = planRoll(fleet, { ...wish, idle: [], standIns: [], stepsDown: ['mg0'], absent: [] });

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { savePlacements, readPlacements, type Placement } from '../../../src/swarm/records/placements.ts';
 import { notesInMemory } from './notes-in-memory.ts';
 
-test('a tenth of 5,000 nodes is made anew at once', async () => {
+test('stores the placements for recreating 500 of 5,000 nodes at once', async () => {
   const seatOf = (at: number): Placement => ({
     id: createHash('md5').update(String(at)).digest('hex'),
     ...{ driver: 'ec2', size: 't3.large', spot: false, region: 'eu-west-1', datacenter: 'ec2:eu-west-1/a' },

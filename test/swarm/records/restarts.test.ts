@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { recordRestarts, readRestarts } from '../../../src/swarm/records/restarts.ts';
 import { notesInMemory } from './notes-in-memory.ts';
 
-test('a line keeps its restarts while it goes on, for days too, and for a day after the last', async () => {
+test('keeps a command’s restart records during a run of several days, and for a day after the last', async () => {
   const clock = { now: 0 };
   const swarm = notesInMemory(clock);
   const line = ['a', 'b', 'c'];

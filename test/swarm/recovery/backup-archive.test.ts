@@ -1,4 +1,4 @@
-/** A sealed backup of both planes: what comes back, who opens it, and what is not believed. */
+/** Encrypted backups of belt's state and Docker's Swarm state: round trip, decryption keys and trust checks. */
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -92,7 +92,7 @@ async function failure(act: () => unknown): Promise<[string, string]> {
   return ['none', ''];
 }
 
-/** The backup with its members changed, sealed again: whoever knows the public key can do that. */
+/** Modifies the archive's files and encrypts it again, as anyone with the public key can. */
 async function resealed(change: (name: string, text: Uint8Array) => Uint8Array | null): Promise<Uint8Array> {
   const members = await unpackTar(await decrypt(sealed, own, 'b.age'));
   const changed = members.flatMap(({ header, data = new Uint8Array() }) => {
@@ -102,15 +102,15 @@ async function resealed(change: (name: string, text: Uint8Array) => Uint8Array |
   return seal(await packTar(changed), await recipientsOf(own));
 }
 
-describe('a backup of both planes', () => {
-  test('comes back as it was', async () => {
+describe('a full backup', () => {
+  test('round-trips unchanged', async () => {
     const back = await open(sealed);
     expect(back.agents).toEqual(BACKUP.agents);
     expect(back.docker?.facts).toEqual(BACKUP.docker?.facts);
     expect(Buffer.from(back.docker?.folder ?? [])).toEqual(Buffer.from(BACKUP.docker?.folder ?? []));
   });
 
-  test('of belt 0.2 is read still, where the operator says that it is his: it has no signature', async () => {
+  test('from belt 0.2 is unsigned, so it is read only if the operator trusts it explicitly', async () => {
     const old = Buffer.from(encodeBackup(BACKUP.agents));
     expect(await open(old, null)).toEqual({ agents: BACKUP.agents, docker: null, machines: [] });
     expect(await failure(() => open(old))).toEqual([
@@ -119,7 +119,7 @@ describe('a backup of both planes', () => {
     ]);
   });
 
-  test('keeps its secrets from whoever has no key', async () => {
+  test('cannot be decrypted with another key', async () => {
     const other = await ownIdentities(path.join(folder, 'other.key'));
     expect(await failure(() => open(sealed, null, other))).toEqual([
       'config',
@@ -183,7 +183,7 @@ describe('a backup of both planes', () => {
     expect(await failure(() => open(bytes))).toEqual([code, expect.stringContaining(message)]);
   });
 
-  test('is refused where its certificate had run out, and so was not revoked, when its signer was shut out', async () => {
+  test('is refused if its certificate had expired, and so was not revoked, when its signer was removed', async () => {
     const { notAfter } = factsOf(readPem(operator.cert));
     const outcomeAfter = (shutOut: Readonly<Record<string, number>>) =>
       failure(() =>
@@ -198,12 +198,12 @@ describe('a backup of both planes', () => {
       'refused',
       expect.stringContaining('operator alice was revoked'),
     ]);
-    // One that held then and was left in force, and those of others.
+    // Still accepted: a certificate that was valid then and not revoked, and those of other signers.
     expect(await outcomeAfter({ 'operator alice': notAfter - 1 })).toEqual(['none', '']);
     expect(await outcomeAfter({ 'operator bob': notAfter, 'manager alice': notAfter })).toEqual(['none', '']);
   });
 
-  test('that has the name of a later one is refused: the newest is found by its name', async () => {
+  test('is refused if its name has a later date, because the newest backup is selected by name', async () => {
     const named = (name: string, roots: string[] | null = [ca.certificate]) =>
       readArchive(sealed, name, { identities: () => Promise.resolve(own), roots, revoked });
     const later = 's3://backups/2026-01-09T00-00-00-000Z.age';
@@ -216,14 +216,14 @@ describe('a backup of both planes', () => {
     expect((await named(later, null)).agents).toEqual(BACKUP.agents);
   });
 
-  test('is told from one whose Docker half is nothing', async () => {
+  test('is reported as corrupt if its Swarm state is invalid', async () => {
     await checkFolder(BACKUP.docker?.folder ?? new Uint8Array(), 'b.age');
     for (const wrong of [Buffer.from('no gzip'), await files('state.json')])
       expect((await failure(() => checkFolder(wrong, 'b.age')))[0]).toBe('state_damaged');
   });
 });
 
-describe('a backup that a manager has made', () => {
+describe('a backup created by a manager', () => {
   const text = (value: unknown): Uint8Array => Buffer.from(JSON.stringify(value));
   const made = async (by: BackupSigner, wrong: Readonly<Record<string, string>> = {}): Promise<Uint8Array> => {
     const { agents, docker } = BACKUP;
@@ -241,7 +241,7 @@ describe('a backup that a manager has made', () => {
   };
   const trust = { identities: () => Promise.resolve(own), roots: [ca.certificate], revoked };
 
-  test('holds what an operator has left for it, and is believed where managers write to', async () => {
+  test('includes the operator’s data, and is trusted only at a scheduled destination', async () => {
     const bytes = await made(signer(ca, 'manager'));
     const back = await readArchive(bytes, 'b.age', { ...trust, scheduled: true });
     expect(back).toMatchObject({ agents: BACKUP.agents, docker: { facts: BACKUP.docker?.facts } });
@@ -251,7 +251,7 @@ describe('a backup that a manager has made', () => {
     expect((await failure(() => readArchive(worker, 'b.age', { ...trust, scheduled: true })))[0]).toBe('refused');
   });
 
-  test.each([MEMBER.packed, MEMBER.docker, MEMBER.left])('with a %s that cannot be read is damaged', async (name) => {
+  test.each([MEMBER.packed, MEMBER.docker, MEMBER.left])('is corrupt if %s is unreadable', async (name) => {
     const bytes = await made(operator, { [name]: '{' });
     const [code, message] = await failure(() => readArchive(bytes, 'b.age', trust));
     expect([code, message]).toEqual(['state_damaged', expect.stringContaining('b.age is not a usable backup')]);
@@ -259,7 +259,7 @@ describe('a backup that a manager has made', () => {
 });
 
 describe('keys', () => {
-  test('the cluster’s own is made once, for this user alone, as age-keygen writes it', async () => {
+  test('creates the cluster’s key once, with mode 0600 and in age-keygen format', async () => {
     const file = path.join(folder, 'twice.key');
     const [one, two] = await Promise.all([ownIdentities(file), ownIdentities(file)]);
     expect(one).toEqual(two);
@@ -267,18 +267,18 @@ describe('keys', () => {
     expect(readFileSync(file, 'utf8')).toMatch(/^# public key: age1[0-9a-z]+\nAGE-SECRET-KEY-1[0-9A-Z]+\n$/);
   });
 
-  test('a secret key with a letter that is wrong opens nothing', async () => {
+  test('rejects a mistyped secret key', async () => {
     const [key = ''] = own.keys;
     const keys = [`${key.slice(0, -1)}${key.endsWith('Q') ? 'P' : 'Q'}`];
     expect((await failure(() => decrypt(sealed, { file: 'k', keys }, 'b.age')))[0]).toBe('config');
   });
 
   const CUT = 'AGE-SECRET-KEY-14QT0DZG66S6HUA00TT2FR9CG';
-  test.each(['', '# nothing', CUT, '-----BEGIN OPENSSH PRIVATE KEY-----\n'])('%j is no identity', async (text) =>
+  test.each(['', '# nothing', CUT, '-----BEGIN OPENSSH PRIVATE KEY-----\n'])('rejects the identity %j', async (text) =>
     expect((await failure(() => readIdentities(text, 'k')))[0]).toBe('config'),
   );
 
-  test('a secret key is no public one, nor is one that was cut off or mistyped', async () => {
+  test('rejects a secret, truncated or mistyped key as a recipient', async () => {
     const [key = ''] = await recipientsOf(own);
     for (const wrong of [own.keys[0] ?? '', key.slice(0, 30), `${key.slice(0, -1)}${key.endsWith('q') ? 'p' : 'q'}`])
       expect((await failure(() => validateRecipients([wrong])))[0]).toBe('usage');
@@ -286,7 +286,7 @@ describe('keys', () => {
   });
 
   const AGE = ['/usr/bin/age', '/usr/local/bin/age'].find(existsSync);
-  test.skipIf(AGE === undefined)('age itself opens a backup, and what it writes is opened here', async () => {
+  test.skipIf(AGE === undefined)('interoperates with the age CLI in both directions', async () => {
     const [file, key] = [path.join(folder, 'b.age'), path.join(folder, 'backup.key')];
     writeFileSync(file, sealed);
     const said = spawnSync(AGE ?? '', ['-d', '-i', key, file], { maxBuffer: 1e8 });

@@ -19,7 +19,7 @@ const manager = (machine: string, more: Partial<DockerManager> = {}): DockerMana
 });
 const [mg0, mg1, mg2] = [manager('mg0', { leads: true }), manager('mg1'), manager('mg2')];
 
-describe('the manager that is copied', () => {
+describe('the source manager', () => {
   test.each<[string, DockerManager[], string | null, string | null, string[]]>([
     ['a follower of both planes', [mg0, mg1, mg2], 'mg1', null, ['mg2', 'mg1', 'mg0']],
     ['not the last one again', [mg0, mg1, mg2], 'mg0', 'mg1', ['mg2', 'mg1', 'mg0']],
@@ -30,7 +30,7 @@ describe('the manager that is copied', () => {
     expect(rankSources({ managers, leader, last }).map(({ machine }) => machine)).toEqual(ranked),
   );
 
-  test('is never the last one while another that leads nothing can', () =>
+  test('is never the previous source while another follower is available', () =>
     fc.assert(
       fc.property(fc.integer({ min: 3, max: 9 }), fc.nat(), fc.nat(), fc.nat(), (count, lead, agents, last) => {
         const managers = Array.from({ length: count }, (_, at) => manager(`m${at}`, { leads: at === lead % count }));
@@ -40,7 +40,7 @@ describe('the manager that is copied', () => {
       }),
     ));
 
-  test('is to spare where the others are a quorum without it', () =>
+  test('can be stopped if the others have quorum without it', () =>
     expect([[mg0], [mg0, mg1], [mg0, mg1, mg2], [mg0, mg1, { ...mg2, reachable: false }]].map(canSpare)).toEqual([
       false,
       false,
@@ -48,7 +48,7 @@ describe('the manager that is copied', () => {
       false,
     ]));
 
-  test('is read from Docker’s list, workers and strangers left out', () => {
+  test('is read from Docker’s node list, without workers and unknown nodes', () => {
     const list = [
       { ID: 'a', ManagerStatus: { Addr: '10.0.0.5:2377', Reachability: 'reachable', Leader: true } },
       { ID: 'b' },

@@ -1,4 +1,4 @@
-/** What a restore makes again, and where each half goes. */
+/** Which machines a restore recreates, and where it restores belt's state and Docker's Swarm state. */
 import { describe, expect, test } from 'vitest';
 
 import { isBeltError } from '../../../src/errors.ts';
@@ -22,21 +22,21 @@ const question = {
   givesAddress: () => true,
 };
 
-describe('what is made again', () => {
+describe('recreating machines', () => {
   const made = (change: Partial<typeof question> | { workers: string } | { managers: string }): string[] =>
     planRecreate({ ...question, ...change }).flatMap(({ size, machines }) =>
       machines.map(({ name, region, zone, privateIpv4 }) => [name, size, region, zone, privateIpv4 ?? '?'].join(' ')),
     );
 
-  test('is every lost node, where it stood, with its address', () =>
+  test('recreates every lost node with its location and address', () =>
     expect(made({})).toEqual(['mg0 1gb a z1 10.0.0.1', 'mg1 1gb b z1 10.0.0.2', 'node1 1gb a z1 10.0.0.3']));
 
-  test('leaves alone what is there, takes sizes as said, and no address that another has', () => {
+  test('skips existing machines, applies the specified sizes, and avoids addresses in use', () => {
     expect(made({ there: new Set(['mg0', 'node1']), taken: new Set(['10.0.0.2']) })).toEqual(['mg1 1gb b z1 ?']);
     expect(made({ managers: '8gb', workers: 'none' }).map((line) => line.slice(0, 7))).toEqual(['mg0 8gb', 'mg1 8gb']);
   });
 
-  test('is interruptible again where it was', () => {
+  test('recreates spot machines as spot machines', () => {
     const machines = [{ name: 'node1', image: 'ami-1', spot: true }] as unknown as FullBackup['machines'];
     const batches = planRecreate({ ...question, backup: { ...question.backup, machines } });
     expect(batches.map(({ spot, machines: all }) => [spot, all.map(({ name }) => name)])).toEqual([
@@ -45,14 +45,14 @@ describe('what is made again', () => {
     ]);
   });
 
-  test('is refused where nobody knows how', () => {
+  test('is refused if the backup lacks the machine’s settings', () => {
     const nodes = [{ ...NODES[0], driver: null }] as BackupNode[];
     const backup = { ...question.backup, agents: { nodes } as unknown as FullBackup['agents'] };
     expect(() => planRecreate({ ...question, backup })).toThrow('Cannot recreate mg0: no region or size');
   });
 });
 
-describe('addresses of the mesh', () => {
+describe('mesh addresses', () => {
   const kept: [string, string][] = [
     ['100.64.0.1', 'mg0'],
     ['100.64.0.2', 'mg1'],
@@ -75,7 +75,7 @@ describe('addresses of the mesh', () => {
   );
 });
 
-describe('the machine that Docker’s half goes to', () => {
+describe('the machine that receives Docker’s Swarm state', () => {
   const docker = { facts: { address: '10.0.0.2', machine: 'mg1', locked: false } } as unknown as NonNullable<
     FullBackup['docker']
   >;
@@ -96,7 +96,7 @@ describe('the machine that Docker’s half goes to', () => {
       { docker: { ...docker, facts: { ...docker.facts, locked: true } }, managers, making: true },
       'autolock',
     ],
-  ])('is refused where %s', (_what, wish, message) => {
+  ])('is refused if %s', (_what, wish, message) => {
     try {
       orderManagers(wish);
       expect.unreachable();

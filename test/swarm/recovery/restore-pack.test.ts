@@ -1,4 +1,4 @@
-/** A backup of a large cluster with its past fits into the calls that fetch and restore it. */
+/** A backup of a large cluster and its history fits the size limits of the backup and restore calls. */
 import { randomBytes } from 'node:crypto';
 import * as v from 'valibot';
 import { expect, test } from 'vitest';
@@ -13,7 +13,7 @@ const noise = randomBytes(3_000_000).toString('hex');
 let used = 0;
 const hex = (digits: number): string => noise.slice(used, (used += digits));
 
-/** A worker that has renewed once; `revokedAt`: when it was removed. */
+/** A worker that has renewed its certificate once. `revokedAt` is the time of its removal. */
 function worker(name: string, revokedAt: number | null) {
   const id = hex(32);
   const issued = (name: string, role: 'machine' | 'worker') => {
@@ -26,7 +26,7 @@ function worker(name: string, revokedAt: number | null) {
   return { node: { ...facts, availability: 'active', labels: {}, joinedWith } as const, certificates };
 }
 
-test('5,000 nodes that were all exchanged within a month: nothing that is revoked is left out', async () => {
+test('keeps every revocation of 5,000 nodes that were all replaced within a month', async () => {
   const all = Array.from({ length: 10_000 }, (_, at) => worker(`web${at % 5000}`, at < 5000 ? null : 1));
   const backup: Backup = {
     ...{

@@ -1,4 +1,4 @@
-/** The scripts that freeze an engine and seat another, run with commands of our own in place of the machine's. */
+/** The scripts that copy and restore an engine's Swarm directory, run with stubs for the machine's commands. */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
@@ -29,7 +29,7 @@ const FROZEN = { cold: false, signal: SIGNAL };
 let root: string;
 let daemon: ChildProcess;
 
-/** A command that the scripts find before the machine's own. */
+/** Creates a stub that precedes the real command on the PATH. */
 function stub(name: string, script: string): void {
   writeFileSync(path.join(root, 'bin', name), `#!/bin/sh\n${script}\n`);
   chmodSync(path.join(root, 'bin', name), 0o755);
@@ -38,7 +38,7 @@ function stub(name: string, script: string): void {
 const connection = {
   exec: async (command: string, { stdin }: { stdin?: Buffer }) => {
     const env = { PATH: `${root}/bin:${process.env['PATH']}`, ROOT: root };
-    // Some logins have a profile that prints, and reads.
+    // Some login profiles print output and read stdin.
     const child = spawn('sh', ['-c', `trap 'echo Bye' EXIT; echo 'Welcome!'; read answer; ${command}`], {
       env,
       stdio: ['pipe', 'pipe', 'pipe'],
@@ -84,7 +84,7 @@ afterEach(() => {
 });
 
 describe('a copy', () => {
-  test('is whole, the engine runs on, and nothing is left behind', async () => {
+  test('is complete, resumes the engine, and leaves no temporary files', async () => {
     const { folder, frozenMs, locked } = await copySwarm(connection, MACHINE, FROZEN);
     await checkFolder(folder, 'copy');
     expect(frozenMs).toBeLessThan(2_900);
@@ -93,7 +93,7 @@ describe('a copy', () => {
     expect(readdirSync(root).filter((name) => name.startsWith('swarm.copy.d'))).toEqual([]);
   });
 
-  test('holds the last write, which followers count only with the next ones, and nothing that is empty', async () => {
+  test('includes the last write, which followers commit only with later ones, and omits empty files', async () => {
     writeFileSync(path.join(root, 'swarm/raft/wal-v3-encrypted/0.tmp'), Buffer.alloc(1000));
     const { folder } = await copySwarm(connection, MACHINE, FROZEN);
     writeFileSync(path.join(root, 'copy.tgz'), folder);
@@ -109,24 +109,24 @@ describe('a copy', () => {
     expect(readdirSync(root).filter((name) => name.startsWith('swarm.copy.d'))).toEqual([]);
   });
 
-  test('says that autolock seals it', async () => {
+  test('reports that autolock encrypts it', async () => {
     writeFileSync(path.join(root, 'swarm/certificates/swarm-node.key'), 'Proc-Type: 4,ENCRYPTED');
     expect((await copySwarm(connection, MACHINE, FROZEN)).locked).toBe(true);
   });
 
-  test('that takes too long is none, and the engine runs on', async () => {
+  test('fails if it takes too long, and resumes the engine', async () => {
     stub('cp', 'exec sleep 10');
     await expect(copySwarm(connection, MACHINE, FROZEN)).rejects.toThrow('can only be paused for 2.5s');
     expect(stateOf(daemon.pid ?? 0)).toBe('S');
   });
 
-  test('whose shell is killed leaves no engine frozen', async () => {
+  test('leaves no engine frozen if its shell is killed', async () => {
     stub('cp', 'kill -9 $PPID $(ps -o ppid= -p $PPID); exec sleep 4 >/dev/null 2>&1');
     await expect(copySwarm(connection, MACHINE, FROZEN)).rejects.toThrow('Failed to copy');
     await expect.poll(() => stateOf(daemon.pid ?? 0), { timeout: 60_000 }).toBe('S');
   });
 
-  test('of a directory that is too large for that is offered, and the engine is stopped for it alone', async () => {
+  test('suggests --cold for a large directory, which stops the engine only during the copy', async () => {
     stub('cp', 'exec sleep 10');
     await expect(copySwarm(connection, MACHINE, FROZEN)).rejects.toMatchObject({ next: 'belt swarm backup --cold' });
     rmSync(path.join(root, 'bin/cp'));
@@ -135,21 +135,21 @@ describe('a copy', () => {
     const units = (): string => readFileSync(path.join(root, 'units'), 'utf8');
     expect(units()).toMatch(/^stop docker.socket docker\nstart docker.socket docker\n/);
 
-    // Whoever is killed while the engine is off leaves it running.
+    // The engine is started again even if the script is killed while the engine is stopped.
     rmSync(path.join(root, 'units'));
     stub('cp', 'kill -9 $PPID $(ps -o ppid= -p $PPID); exec sleep 4 >/dev/null 2>&1');
     await expect(copySwarm(connection, MACHINE, { cold: true, signal: SIGNAL })).rejects.toThrow('Failed to copy');
     await expect.poll(units, { timeout: 60_000 }).toContain('start docker.socket docker');
   });
 
-  test('is refused where the engine manages nothing', async () => {
+  test('is refused if the engine is not a manager', async () => {
     rmSync(path.join(root, 'swarm/raft'), { recursive: true });
     await expect(copySwarm(connection, MACHINE, FROZEN)).rejects.toThrow('Docker is not a Swarm manager');
   });
 });
 
-describe('a seat', () => {
-  test('has the directory, no other manager and new tokens; a second time nothing is done', async () => {
+describe('a restore', () => {
+  test('installs the directory, removes other managers, rotates the tokens, and is idempotent', async () => {
     const { folder } = await copySwarm(connection, MACHINE, FROZEN);
     rmSync(path.join(root, 'swarm'), { recursive: true });
     const seating = { folder, address: '10.0.0.2', gone: ['w1', 'w2'] };
@@ -182,7 +182,7 @@ describe('a seat', () => {
     expect([/swarm init/g, /drain/g, /--rotate/g].map((command) => said.match(command)?.length)).toEqual([1, 2, 4]);
   });
 
-  test('has its address on the mesh before the engine takes it up, and listens there alone', async () => {
+  test('assigns the mesh address before the swarm starts, and listens only on it', async () => {
     const { folder } = await copySwarm(connection, MACHINE, FROZEN);
     for (const program of ['ip', 'systemctl']) stub(program, `echo "${program} $*" >>"$ROOT/said"`);
     const seating = { folder, address: '100.64.0.2', subnet: '100.64.0.0/16', gone: [] };
@@ -195,7 +195,7 @@ describe('a seat', () => {
     ]);
   });
 
-  test('is put where a first try died by an engine that began anew, and never by one that started on it', async () => {
+  test('resumes a killed attempt by restarting the engine without the directory', async () => {
     const { folder } = await copySwarm(connection, MACHINE, FROZEN);
     const name = createHash('sha256').update(folder).digest('hex').slice(0, 32);
     writeFileSync(path.join(root, 'swarm/belt-restored'), `begun ${name}\n`);
@@ -210,7 +210,7 @@ describe('a seat', () => {
     expect(existsSync(path.join(root, 'swarm/raft/wal-v3-encrypted/0.wal'))).toBe(true);
   });
 
-  test('is refused to an engine in another swarm, which keeps its own', async () => {
+  test('is refused for an engine in another swarm, whose state is kept', async () => {
     writeFileSync(path.join(root, 'state'), 'active');
     const seating = { folder: Buffer.from(''), address: '10.0.0.2', gone: [] };
     await expect(putSwarm(connection, MACHINE, seating, SIGNAL)).rejects.toThrow('already part of a swarm (active)');
@@ -218,8 +218,8 @@ describe('a seat', () => {
   });
 });
 
-describe('an engine that was off until its certificate ran out', () => {
-  /** An engine that fails on the directory where it finds one when it starts, and forces only what it did not try. */
+describe('an engine whose certificate expired while it was off', () => {
+  /** An engine that fails if the directory exists at startup, and accepts a forced init only after a clean start. */
   function late(): void {
     const swarm = '[ -d "$ROOT/swarm" ]';
     const starts = `{ ${swarm} && echo error || echo inactive; } >"$ROOT/state"; echo start >>"$ROOT/said"`;
@@ -241,7 +241,7 @@ describe('an engine that was off until its certificate ran out', () => {
       .split('\n')
       .filter((line) => /^(start|swarm)/.test(line));
 
-  test('goes on from its own directory, once', async () => {
+  test('recovers from its own directory, once', async () => {
     late();
     await reviveSwarm(connection, MACHINE, SIGNAL);
     await reviveSwarm(connection, MACHINE, SIGNAL);
@@ -249,7 +249,7 @@ describe('an engine that was off until its certificate ran out', () => {
     expect(existsSync(path.join(root, 'swarm/raft/wal-v3-encrypted/0.wal'))).toBe(true);
   });
 
-  test.each(['mv', 'rm'])('goes on from it where the first try died at its %s', async (program) => {
+  test.each(['mv', 'rm'])('recovers after an attempt that was killed during %s', async (program) => {
     late();
     stub(program, 'kill -9 $PPID');
     await expect(reviveSwarm(connection, MACHINE, SIGNAL)).rejects.toThrow('Failed to recover');

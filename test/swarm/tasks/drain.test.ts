@@ -1,4 +1,4 @@
-/** Nodes are drained on Docker's manners in memory: what moves, in which order, and how it ends where nothing can. */
+/** Drains nodes on an in-memory Docker: which tasks move, in which order, and what happens if they cannot. */
 import { describe, expect, test } from 'vitest';
 
 import type { Pace } from '../../../src/concurrency/clock.ts';
@@ -14,11 +14,11 @@ interface Stage {
   readonly docker: DockerServices;
   readonly swarm: DrainSwarm;
   readonly pace: Pace;
-  /** What was written into the journal: `drain a done`. */
+  /** The journal entries, such as `drain a done`. */
   readonly journal: string[];
 }
 
-/** The agents' cluster beside it follows at once; node ids are names. */
+/** Adds a fake agent cluster that mirrors Docker immediately. Node IDs equal names. */
 function stage(docker: DockerServices): Stage {
   const journal: string[] = [];
   const entries = new Map<string, Record<string, string>>();
@@ -70,7 +70,7 @@ async function drain(
 const four = (): DockerServices => new DockerServices().node('a').node('b').node('c').node('d');
 
 describe('a drain', () => {
-  test('ends when nothing runs there and all of it runs elsewhere', async () => {
+  test('completes when the node is empty and its tasks run elsewhere', async () => {
     const on = stage(four().service('web', 4).service('everywhere', null));
     await drain(on, ['a']);
     expect(on.docker.on('a')).toEqual([]);
@@ -78,17 +78,17 @@ describe('a drain', () => {
     expect(on.journal).toEqual(['drain a done']);
   });
 
-  test('of several nodes takes one task of a service at a time, and moves nothing twice', async () => {
+  test('of several nodes stops one task of a service at a time, and moves no task twice', async () => {
     const on = stage(four().service('web', 4));
     await drain(on, ['a', 'b', 'c']);
     expect(on.docker.fewest.get('web')).toBe(3);
     expect(on.docker.on('d')).toEqual(['web', 'web', 'web', 'web']);
-    // Four that ran first, and one anew for each that had to go.
+    // The four original tasks, plus one replacement for each drained task.
     expect(on.docker.tasks).toHaveLength(7);
     expect(on.journal).toEqual(['pause b,c done', 'drain a done', 'drain b done', 'drain c done']);
   });
 
-  test('ends no service of several tasks that are all in one place', async () => {
+  test('keeps a service available if all its replicas are on one node', async () => {
     const docker = new DockerServices().node('a').service('web', 4).node('b').node('c');
     const on = stage(docker);
     const { warnings } = await readDrainPlan(on.swarm, ['a']);
@@ -98,7 +98,7 @@ describe('a drain', () => {
     expect(on.journal).toEqual(['drain a done']);
   });
 
-  test('ends it all the same where more tasks do not start', async () => {
+  test('still drains the node if the extra tasks do not start', async () => {
     const docker = new DockerServices().node('a').service('web', 2).node('b');
     docker.broken.add('web');
     await expect(drain(stage(docker), ['a'])).rejects.toMatchObject({ code: 'timeout' });
@@ -129,7 +129,7 @@ describe('a drain', () => {
     expect(notes).toContain('a: waiting for 1 task of job batch to stop');
   });
 
-  test('takes idle nodes together', async () => {
+  test('handles idle nodes in one batch', async () => {
     const on = stage(four().service('web', 1));
     const [busy = ''] = [...on.docker.nodes.keys()].filter((id) => on.docker.on(id).length > 0);
     const { waves } = await readDrainPlan(on.swarm, ['a', 'b', 'c']);
@@ -137,7 +137,7 @@ describe('a drain', () => {
     expect(waves[0]?.names).toContain(busy);
   });
 
-  test('names the service that can go nowhere, stops there, and gives the other nodes their work back', async () => {
+  test('stops at an unschedulable service, reports it, and reactivates the other nodes', async () => {
     const docker = new DockerServices().node('a', { disk: 'ssd' }).node('b').node('c');
     docker.service('db', 1, { constraint: { key: 'disk', value: 'ssd' } }).service('web', 3);
     const on = stage(docker);
@@ -152,13 +152,13 @@ describe('a drain', () => {
       next: 'belt swarm activate a',
     });
     expect([...docker.nodes.values()].map(({ availability }) => availability)).toEqual(['drain', 'active', 'active']);
-    // The same line again leaves alone what cannot be helped, and goes on.
+    // A rerun skips the unschedulable service and continues.
     await drain(on, ['a', 'b']);
     expect(docker.nodes.get('b')?.availability).toBe('drain');
     expect(on.docker.running('web')).toBe(3);
   });
 
-  test('has an end where new tasks fail, with Docker’s reason', async () => {
+  test('times out with Docker’s error if new tasks fail', async () => {
     const on = stage(four().service('web', 2));
     on.docker.broken.add('web');
     const [busy = ''] = [...on.docker.nodes.keys()].filter((id) => on.docker.on(id).length > 0);
@@ -170,7 +170,7 @@ describe('a drain', () => {
     });
   });
 
-  test('does not wait for what was short before, nor for a service that is removed meanwhile', async () => {
+  test('does not wait for replicas that were already missing, or for a service that is removed meanwhile', async () => {
     const on = stage(four().service('web', 4).service('gone', 4));
     on.docker.scale('web', 6);
     on.docker.startMs = 1e9;
@@ -200,7 +200,7 @@ describe('a drain with --surge', () => {
   const surge = (on: Stage, names: readonly string[], timeoutMs = 60_000): Promise<void> =>
     drain(on, names, timeoutMs, true);
 
-  test('leaves no service with fewer tasks than it wants, and each with its own number', async () => {
+  test('keeps every service at its desired replicas, and restores the replica counts', async () => {
     const on = stage(four().service('web', 4).service('api', 2));
     await surge(on, ['a', 'b']);
     expect([on.docker.fewest.get('web'), on.docker.fewest.get('api')]).toEqual([4, 2]);
@@ -221,7 +221,7 @@ describe('a drain with --surge', () => {
     expect(on.docker.services.get('db')?.replicas).toBe(replicas);
   });
 
-  test('begins nothing where the new tasks have no room', async () => {
+  test('changes nothing if the extra tasks do not fit', async () => {
     const on = stage(four().service('web', 4, { hostPort: 80 }));
     await expect(surge(on, ['a'])).rejects.toMatchObject({
       code: 'unplaced',
@@ -233,7 +233,7 @@ describe('a drain with --surge', () => {
     expect(on.docker.nodes.get('a')?.availability).toBe('active');
   });
 
-  test('takes all of it back where the new tasks are not healthy in time, and stops no old one', async () => {
+  test('rolls back without stopping old tasks if the new tasks are not healthy in time', async () => {
     const on = stage(four().service('web', 4).service('api', 4));
     on.docker.broken.add('web');
     await expect(surge(on, ['a'], 20_000)).rejects.toMatchObject({
@@ -248,7 +248,7 @@ describe('a drain with --surge', () => {
     expect(on.docker.nodes.get('a')?.availability).toBe('active');
   });
 
-  test('leaves the number of tasks that a user sets meanwhile', async () => {
+  test('keeps a replica count that a user sets meanwhile', async () => {
     const on = stage(four().service('web', 4));
     const { sleep } = on.pace;
     let looks = 0;
@@ -273,7 +273,7 @@ const HANDS: readonly ((docker: DockerServices, number: number) => void)[] = [
   (docker, number) => docker.scale('api', number),
 ];
 
-test('users who scale, roll back and remove services, and runs that are killed: each number stays its owner’s', async () => {
+test('keeps the user’s replica counts despite scaling, rollbacks, removals and killed runs', async () => {
   for (let seed = 1; seed <= 300; seed += 1) {
     const pick = chance(seed);
     const on = stage(
@@ -289,7 +289,7 @@ test('users who scale, roll back and remove services, and runs that are killed: 
       looks += 1;
       if (looks === handAt) {
         const before = new Map([...on.docker.services].map(([name, { version }]) => [name, version]));
-        // Numbers that no surge comes to: the same one as belt's would count as belt's.
+        // Use counts that no surge reaches, because a count equal to the surge's would be mistaken for belt's own.
         HANDS[pick(HANDS.length)]?.(on.docker, 10 + pick(6));
         for (const [name, { version, replicas }] of on.docker.services)
           if (version !== before.get(name)) own.set(name, replicas);
@@ -298,7 +298,7 @@ test('users who scale, roll back and remove services, and runs that are killed: 
       return isKilled ? Promise.reject(new Error('killed')) : Promise.resolve(on.docker.advance(ms));
     };
     const names = ['a', 'b'].slice(0, 1 + pick(2));
-    // A killed run takes nothing back: nobody is left to do it.
+    // A killed run cannot revert anything.
     const dying = (act: DrainSwarm['cluster']): DrainSwarm['cluster'] =>
       ((...args: Parameters<typeof act>) =>
         isKilled ? Promise.reject(new Error('killed')) : act(...args)) as typeof act;

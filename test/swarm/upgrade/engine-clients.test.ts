@@ -1,4 +1,4 @@
-/** Who is told that an engine's new version is not understood. */
+/** Warnings about Docker clients that are incompatible with a new engine version. */
 import { expect, test } from 'vitest';
 
 import { areIncompatible, clientWarnings } from '../../../src/swarm/upgrade/engine-clients.ts';
@@ -18,7 +18,7 @@ test.each([
   expect([areIncompatible(client, engine), areIncompatible(engine, client)]).toEqual([apart, apart]);
 });
 
-test('nothing is said where no engine changes, or nobody would notice', () => {
+test('does not warn unless an upgraded engine is incompatible with a client', () => {
   expect(clientWarnings([], '20.10.24', null)).toEqual([]);
   expect(clientWarnings(['26.1.5'], '20.10.24', null)).toEqual([]);
   expect(clientWarnings(['29.0.1'], null, null)).toEqual([]);

@@ -1,4 +1,4 @@
-/** What the scripts that change packages ask apt for, with programs that answer as apt does. */
+/** The apt commands of the package upgrade scripts, tested with stubs that mimic apt. */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -19,7 +19,7 @@ afterAll(() => rmSync(folder, { recursive: true }));
 const program = (name: string, text: string): void =>
   writeFileSync(path.join(folder, name), `#!/bin/sh\n${text}\n`, { mode: 0o755 });
 
-/** The line of the installation; `removes`: what apt would have to take away for it, `goes` what may go. */
+/** Returns the install command. `removes` lists the packages that apt would remove, `goes` those that it may. */
 function installs(removes: readonly string[], goes = ''): string {
   const calls = path.join(folder, 'calls');
   const says = removes.map((name) => `Remv ${name} [26.1.5]`).join('\n');
@@ -38,7 +38,7 @@ function installs(removes: readonly string[], goes = ''): string {
   return readFileSync(calls, 'utf8');
 }
 
-test('the way back to an engine that has its client inside takes the other client away', () => {
+test('a downgrade to an engine with a bundled client removes the separate client package', () => {
   expect(installs(['docker-cli'])).toMatch(/^-q -y(?!.*--no-remove).* docker\.io=20\.10\.24$/m);
 });
 
@@ -46,7 +46,7 @@ test.each([[[]], [['docker-cli', 'docker-compose']], [['docker.io']]])('nothing 
   expect(installs(removes)).toContain('--no-remove');
 });
 
-test('another source takes the place of the former, and of nothing else', () => {
+test('switching the package source removes only the former engine’s packages', () => {
   const former = 'docker-ce docker-ce-cli containerd.io';
   expect(installs(former.split(' '), former)).toMatch(
     /^-q -y(?!.*--no-remove).* docker\.io=20\.10\.24 docker-ce- docker-ce-cli- containerd\.io-$/m,
@@ -54,7 +54,7 @@ test('another source takes the place of the former, and of nothing else', () => 
   expect(installs([...former.split(' '), 'podman'], former)).toContain('--no-remove');
 });
 
-/** What a machine offers whose engine is of Debian's packages, and that has no source of Docker's own. */
+/** Returns the available versions on a machine with Debian's engine and without Docker's repository. */
 function offers(source: EngineSource | null): Promise<EngineOffer> {
   program('apt-get', `echo "$*" >>${path.join(folder, 'lists')}`);
   program('apt-mark', '');
@@ -81,7 +81,7 @@ function offers(source: EngineSource | null): Promise<EngineOffer> {
   return engineOffer(access as unknown as SwarmAccess, { name: 'node1', sshUser: 'root' } as Machine, source);
 }
 
-test('what Docker’s own repository offers is read before the machine has it', async () => {
+test('lists the versions in Docker’s repository before it is added to the machine', async () => {
   expect(await offers('docker-ce')).toMatchObject({
     package: 'docker-ce',
     installed: '20.10.24',
@@ -91,7 +91,7 @@ test('what Docker’s own repository offers is read before the machine has it', 
   expect(await offers(null)).toMatchObject({ package: 'docker.io', installed: '20.10.24', goes: [], offered: [] });
 });
 
-test('a line that is typed again reads no list of packages again', async () => {
+test('a rerun does not refresh the package lists again', async () => {
   const lists = path.join(folder, 'lists');
   const stamp = path.join(folder, 'lists-read');
   const readAnew = async (): Promise<boolean> => {
@@ -105,7 +105,7 @@ test('a line that is typed again reads no list of packages again', async () => {
   expect(await readAnew()).toBe(true);
 });
 
-test('packages that only a newer engine wants are not old', () => {
+test('does not count new dependencies of a newer engine as outdated packages', () => {
   program(
     'apt-get',
     `case " $* " in *" -s "*) printf 'Inst docker.io [20.10.24] (26.1.5 deb)\\nInst libpam-systemd (252 deb)\\nInst perl [5.36.0-7] (5.36.1 deb)\\n' ;; esac`,
@@ -119,7 +119,7 @@ test.each([
   ['that wants a restart', '*--help*) exit 0 ;; *needs-restarting*) exit 1', ['old 0', 'restart yes']],
   ['that wants none', '*needs-restarting*) exit 0', ['old 0']],
   ['that cannot say', '*needs-restarting*) exit 1', ['old 0']],
-])('a system of dnf %s', (_what, answers, said) => {
+])('a dnf system %s', (_what, answers, said) => {
   const bin = mkdtempSync(path.join(folder, 'dnf-'));
   for (const name of ['sh', 'awk', 'grep', 'wc', 'tail']) symlinkSync(`/usr/bin/${name}`, path.join(bin, name));
   program(`${path.basename(bin)}/dnf`, `case "$*" in ${answers} ;; esac`);
@@ -128,7 +128,7 @@ test.each([
   expect(stdout.trim().split('\n')).toEqual(said);
 });
 
-test('what a login’s profile prints is no part of the version', async () => {
+test('ignores login profile output when it reads the version', async () => {
   const exec = () => Promise.resolve({ code: 0, stdout: 'Welcome!\n26.1.5\n', stderr: '' });
   const connection = { exec, [Symbol.asyncDispose]: () => Promise.resolve() };
   const access = { signal: new AbortController().signal, connections: { connect: () => Promise.resolve(connection) } };
@@ -136,7 +136,7 @@ test('what a login’s profile prints is no part of the version', async () => {
   expect(await installEngine(access as unknown as SwarmAccess, { name: 'node1' } as Machine, wanted)).toBe('26.1.5');
 });
 
-test('an update that failed names the log by a line that may read it', async () => {
+test('a failed update suggests a command with permission to read the log', async () => {
   const exec = () => Promise.resolve({ code: 1, stdout: '', stderr: 'E: no' });
   const connection = { exec, [Symbol.asyncDispose]: () => Promise.resolve() };
   const access = { signal: new AbortController().signal, connections: { connect: () => Promise.resolve(connection) } };

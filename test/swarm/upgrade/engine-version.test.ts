@@ -1,4 +1,4 @@
-/** Which package is meant by a version as people write it. */
+/** Resolves a user-specified engine version to a package version. */
 import { expect, test } from 'vitest';
 
 import { chooseVersion, compareEngines, isOlderThan, readOffer } from '../../../src/swarm/upgrade/engine-version.ts';
@@ -12,7 +12,7 @@ offered 5:26.1.3-1~debian.12~bookworm
 offered 5:2.6.1-1
 `;
 
-test('an offer is read as it was said', () => {
+test('parses the available versions', () => {
   const offer = readOffer(SAID);
   expect([offer.package, offer.running, offer.held, offer.offered.length]).toEqual(['docker-ce', '25.0.5', false, 4]);
   expect(readOffer('packager other\n')).toMatchObject({ package: null, offered: [] });
@@ -29,7 +29,7 @@ test.each([
   expect(chooseVersion('node1', readOffer(SAID), wanted)).toBe(version);
 });
 
-test('what nobody offers is refused with what is on offer', () => {
+test('rejects an unavailable version and lists the available ones', () => {
   expect(() => chooseVersion('node1', readOffer(SAID), '27')).toThrow(
     'docker-ce 27 not found in the package repositories of node1 (available: 5:28.5.1-1~debian.12~bookworm, 5:26.1.4',
   );
@@ -41,7 +41,7 @@ test.each([
   ['5:26.1.5-1', '26.1.5', 0],
   ['26.1', '26.1.0', 0],
   ['28.0', '26.9.9', 1],
-])('%s beside %s', (a, b, sign) => {
+])('compares %s with %s', (a, b, sign) => {
   expect(Math.sign(compareEngines(a, b))).toBe(sign);
 });
 
