@@ -10,14 +10,14 @@ import { createMachines, formSwarm, type Listener, removeMachines } from '../src
 
 const at = (file: string): string => fileURLToPath(new URL(`../${file}`, import.meta.url));
 
-/** A folder of its own, gone afterwards. */
+/** Creates a temporary folder that is removed after the test. */
 function emptyFolder(): string {
   const folder = mkdtempSync(path.join(tmpdir(), 'belt-library-'));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   return folder;
 }
 
-test('the example makes a swarm and removes it', () => {
+test('the example creates and removes a swarm', () => {
   const line = ['--conditions=source', at('examples/make-swarm.ts')];
   const { stdout, stderr, status } = spawnSync(process.execPath, line, { cwd: emptyFolder(), encoding: 'utf8' });
   expect({ stdout, status }, stderr).toEqual({
@@ -26,7 +26,7 @@ test('the example makes a swarm and removes it', () => {
   });
 });
 
-test('mistakes are rejected with their codes before anything is made', async () => {
+test('rejects invalid input with an error code before creating anything', async () => {
   const here = { folder: emptyFolder(), driver: 'local', env: {} };
   await expect(createMachines(here, { size: '3 parsecs', names: 'node[3:1]' })).rejects.toMatchObject({ exit: 2 });
   await expect(createMachines({ ...here, driver: 'moon' }, { size: '1gb', names: 'a' })).rejects.toMatchObject({
@@ -34,7 +34,7 @@ test('mistakes are rejected with their codes before anything is made', async () 
   });
 });
 
-test('what a signal ends is interrupted, and every mistake is a rejection', async () => {
+test('reports an abort as interrupted, and errors as rejections', async () => {
   const here = { folder: emptyFolder(), driver: 'local', env: process.env };
   const names = 'a[1:2]';
   await expect(
@@ -52,7 +52,7 @@ test('what a signal ends is interrupted, and every mistake is a rejection', asyn
   await expect(formSwarm(here, { topology: '1/1', names: 'a[2:1]' })).rejects.toMatchObject({ code: 'range' });
 });
 
-test('nothing is destroyed where nobody says yes', async () => {
+test('destroys nothing without confirmation', async () => {
   const here = { folder: emptyFolder(), driver: 'local', env: process.env };
   await createMachines(here, { size: '512mb', names: 'a' });
   await expect(removeMachines(here, 'a')).rejects.toMatchObject({ code: 'protected' });

@@ -1,7 +1,7 @@
-/** What is thrown, for tests that say what it must be. */
+/** Helpers for assertions on thrown errors. */
 import { type BeltError, isBeltError } from '../src/errors.ts';
 
-/** The error of `act`. Throws where there is none, and what is none of belt's. */
+/** Returns the `BeltError` that `act` throws. Rethrows other errors, and throws if `act` succeeds. */
 export function caught(act: () => unknown): BeltError {
   try {
     act();
@@ -12,7 +12,7 @@ export function caught(act: () => unknown): BeltError {
   throw new Error('nothing was thrown');
 }
 
-/** What `act` gives, as text, or `code: message` of what it throws. */
+/** Returns the result of `act` as text, or `code: message` if it throws. */
 export function told(act: () => unknown): string {
   try {
     return String(act());

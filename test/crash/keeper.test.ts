@@ -1,7 +1,7 @@
 /**
- * kill -9 of a keeper while it heals and of an operator while he updates, on `local`, with another keeper waiting in
- * another folder: it goes on, and nothing is doubled. BELT_CRASH_KEEPERS says how many moments are tried; `npm run test:crash`
- * tries twenty, and `npm test` none.
+ * Sends kill -9 to `belt keep` during healing and to `belt apply` during an update, on driver `local`. A second keeper
+ * in another folder must resume the work without creating duplicates. BELT_CRASH_KEEPERS sets the number of crash
+ * points: twenty in `npm run test:crash`, none in `npm test`.
  */
 import { cpSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -16,7 +16,7 @@ import { CrashSite, deaths } from './crash.ts';
 const COUNT = Number(process.env['BELT_CRASH_KEEPERS'] ?? 0);
 const SEED = Number(process.env['BELT_CRASH_SEED'] ?? 1);
 const WHOLE = ['mg0', 'web1', 'web2', 'web3'];
-/** Looks until something must have come about, one a second. */
+/** Maximum number of polls, at one per second. */
 const LOOKS_MAX = 300;
 
 const first = new CrashSite();
@@ -44,7 +44,7 @@ const machines = (): Promise<Machine[]> => {
   return driver.list({ cluster: 'shop', clusterId: id }, new AbortController().signal);
 };
 
-/** The machines that there are and the nodes that answer, each `name size` and `name status`. */
+/** Lists machines as `name size` and nodes as `name status`. */
 async function seen(): Promise<{ readonly machines: string[]; readonly nodes: string[] }> {
   const nodes = JSON.parse((await second.quick('swarm nodes --json --cluster shop')).stdout) as {
     name: string;
@@ -83,7 +83,7 @@ test.skipIf(COUNT === 0)(
         second.belt(['keep', '--once', '--every', '60s']),
       ]);
       const where = `${isUpdate ? 'apply' : 'keep'} ${JSON.stringify(death)}, ended by ${dead.signal}, then ${next.code}`;
-      // What died before it had written down what is wanted is typed again.
+      // Rerun `apply`, which may have been killed before it stored the desired state.
       const goOn = () => (isUpdate ? first.quick('apply --yes') : second.quick('keep --once --cluster shop'));
       for (let looks = 0; (await goOn()).code !== 0 || (await seen()).nodes.length !== WHOLE.length; looks += 1) {
         expect([where, looks]).toEqual([where, expect.toSatisfy((many: number) => many < LOOKS_MAX)]);

@@ -1,4 +1,4 @@
-/** Who reads what a line says goes away: a pipe's other end, the terminal. What is under way ends in order. */
+/** A command ends cleanly when its output pipe or its terminal closes. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
@@ -18,10 +18,10 @@ function start(line: string): ChildProcess {
   return spawn(process.execPath, [MAIN, ...line.split(' ')], { cwd: site.folder, env: site.env });
 }
 
-/** Resolves when belt has said something on stderr. */
+/** Resolves on belt's first output to stderr. */
 const heard = (child: ChildProcess): Promise<unknown> => once(child.stderr as NodeJS.ReadableStream, 'data');
 
-test('what changes something is not called done when its reader leaves in between', { timeout: 120_000 }, async () => {
+test('a change does not report success if stdout closes midway', { timeout: 120_000 }, async () => {
   writeFileSync(
     path.join(site.folder, 'belt.cluster.yml'),
     "cluster: default\ngroups:\n  web: { role: manager, topology: 1/1, regions: [a], size: 1gb, names: 'mg[0:0]' }\n",
@@ -36,7 +36,7 @@ test('what changes something is not called done when its reader leaves in betwee
   ]);
 });
 
-test('nobody needs to hear how far it is', { timeout: 120_000 }, async () => {
+test('a command completes after stderr closes', { timeout: 120_000 }, async () => {
   const child = start('--progress json create 512mb node[1:3] --region a');
   await heard(child);
   child.stderr?.destroy();
@@ -44,11 +44,11 @@ test('nobody needs to hear how far it is', { timeout: 120_000 }, async () => {
   expect(await site.done('ls -q')).toBe('node1\nnode2\nnode3\n');
 });
 
-test('the end of a terminal stops a line in order, and is nothing to one that has none', {
+test('SIGHUP stops a command cleanly if its terminal closed, and is ignored without a terminal', {
   timeout: 120_000,
 }, async () => {
   const at = (name: string): string => path.join(site.folder, name);
-  // As a shell does that outlives its terminal long enough to tell its jobs.
+  // Simulates a shell that outlives its terminal long enough to signal its jobs.
   const words = `trap '' HUP; ${process.execPath} ${MAIN} status --wait active=99 & echo $! >pid; wait $!; echo $? >code`;
   const screen = spawn('script', ['-qc', words, '/dev/null'], { cwd: site.folder, env: site.env });
   await once(screen.stdout, 'data');
@@ -59,6 +59,6 @@ test('the end of a terminal stops a line in order, and is nothing to one that ha
   const child = start('status --wait active=99 --timeout 3s');
   await heard(child);
   child.kill('SIGHUP');
-  // It has waited to its end.
+  // The command ran until its timeout.
   expect(await once(child, 'exit')).toEqual([4, null]);
 });

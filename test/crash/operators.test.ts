@@ -1,4 +1,4 @@
-/** Three operators change one cluster of `local` at once, each from a folder that began as a copy of the first. */
+/** Three operators change one `local` cluster concurrently, each from a copy of the same folder. */
 import { cpSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, expect, test } from 'vitest';
@@ -13,7 +13,7 @@ import { CrashSite, type Ended } from './crash.ts';
 
 const first = new CrashSite();
 const all = [first, new CrashSite(first), new CrashSite(first)] as const;
-/** A copy from before there was a machine, which comes back late. */
+/** A stale copy of the folder, taken before any machine existed. */
 const late = new CrashSite(first);
 afterAll(async () => {
   await first.belt(['cluster', 'rm', 'shop', '--yes', '--force']);
@@ -27,7 +27,7 @@ groups:
 `;
 const WHOLE = ['mg0', 'web1', 'web2', 'web3'];
 
-/** Each line is done, or is told who else is at work. */
+/** Runs commands concurrently. Each must succeed or report who holds the lock. */
 async function atOnce(lines: readonly string[]): Promise<void> {
   const ended = await Promise.all(lines.map((line, at) => (all[at] ?? first).belt(line.split(' '))));
   const refused = ended.filter(({ code }) => code !== 0);
@@ -41,7 +41,7 @@ async function atOnce(lines: readonly string[]): Promise<void> {
   expect(refused.length).toBeLessThan(lines.length);
 }
 
-/** What another folder has removed is remembered, and `unknown`. */
+/** Omits machines that another folder removed. They stay cached with the status `unknown`. */
 const named = ({ stdout }: Ended): string[] =>
   (JSON.parse(stdout) as { readonly name: string; readonly status: string }[])
     .flatMap(({ name, status }) => (status === 'unknown' ? [] : [name]))
@@ -52,7 +52,7 @@ async function expectWhole(): Promise<void> {
   expect(named(await all[2].belt(['swarm', 'nodes', '--json']))).toEqual(WHOLE);
 }
 
-test('nothing is lost and nothing doubled', { timeout: 600_000 }, async () => {
+test('concurrent commands neither lose nor duplicate machines', { timeout: 600_000 }, async () => {
   await first.done('cluster new shop');
   writeFileSync(path.join(first.folder, 'belt.cluster.yml'), FILE);
   for (const site of [...all.slice(1), late])
@@ -67,19 +67,19 @@ test('nothing is lost and nothing doubled', { timeout: 600_000 }, async () => {
       stderr: expect.stringContaining('would lose quorum: 0 of 1 managers') as string,
     });
 
-  // The third folder remembers a machine that another has replaced since, and what it removes is the one there is.
+  // The third folder has cached a machine that was replaced since. `rm` must remove the replacement.
   await all[1].done('rm web2 --yes');
   await atOnce(['apply --yes', 'apply --yes', 'keep --once']);
   await expectWhole();
   await all[2].done('rm web2 --yes');
   const rest = WHOLE.filter((name) => name !== 'web2');
   expect(named(await first.belt(['ls', '--json']))).toEqual(rest);
-  // Whoever had joined it.
+  // The node is removed too, regardless of which operator joined it.
   expect(named(await first.belt(['swarm', 'nodes', '--json']))).toEqual(rest);
   await first.done('apply --yes');
 });
 
-test('every line that changes the cluster is told who is at work', { timeout: 120_000 }, async () => {
+test('every command that changes the cluster reports the lease holder', { timeout: 120_000 }, async () => {
   const { signal } = new AbortController();
   const ports = { cwd: all[1].folder, env: all[1].env, now: Date.now, signal };
   const line = async (words: string): Promise<[string, number, string]> => {
@@ -134,7 +134,7 @@ test('every line that changes the cluster is told who is at work', { timeout: 12
   await expectWhole();
 });
 
-test('what is stopped gives the lease back, so that others need not wait', async () => {
+test('an interrupted command releases the lease, so that others need not wait', async () => {
   const place = (signal: AbortSignal): Workspace =>
     new Workspace({ cwd: first.folder, env: first.env, now: Date.now, signal }, SILENT, { cluster: 'shop' }, 'apply');
   const stop = new AbortController();

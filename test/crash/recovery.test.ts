@@ -1,7 +1,7 @@
 /**
- * kill -9 of `belt swarm backup`, `rebuild` and `restore` at seeded moments, then the same line again: every manager and
- * worker is there once, with its labels, and no half backup is believed. BELT_CRASH_RECOVERY (1) is how many moments of
- * each are tried; `npm run test:crash` tries ten.
+ * Sends kill -9 to `belt swarm backup`, `rebuild` and `restore` at seeded points, then reruns the command. Every
+ * manager and worker must exist once, with its labels, and no partial backup may be accepted. BELT_CRASH_RECOVERY sets
+ * the number of crash points per command (default 1; ten in `npm run test:crash`).
  */
 import { existsSync, readdirSync } from 'node:fs';
 import path from 'node:path';
@@ -24,10 +24,10 @@ describe('kill -9', () => {
   const site = new CrashSite();
   afterAll(() => site.end());
   const backups = path.join(site.folder, '.belt/default/backups');
-  /** Backups that were verified once. */
+  /** Backups that are already verified. */
   const good = new Set<string>();
 
-  /** What the next line finds: `lost` are destroyed first. */
+  /** Kills and reruns the command at each crash point. Destroys the `lost` machines before each round. */
   async function killed(line: string, lost: string | null): Promise<void> {
     const words = line.split(' ');
     const lose = async (): Promise<void> => void (lost !== null && (await site.done(`rm --yes --force ${lost}`)));
@@ -59,15 +59,15 @@ describe('kill -9', () => {
   }
 
   const limits = { timeout: 120_000 + COUNT * 120_000 };
-  test(`of a backup at ${COUNT} moments (seed ${SEED})`, limits, async () => {
+  test(`during a backup at ${COUNT} points (seed ${SEED})`, limits, async () => {
     await site.done('create 512mb mg[0:2],node1 --region a,b,c');
     await site.done('swarm form 3/3 mg[0:2]');
     await site.done('swarm join mg0 node1');
     await site.done('swarm label node1 disk=ssd');
     await killed('swarm backup', null);
   });
-  test(`of a rebuild at ${COUNT} moments`, limits, () => killed('swarm rebuild --create --yes', 'mg[0:1]'));
-  test(`of a restore at ${COUNT} moments`, limits, async () => {
+  test(`during a rebuild at ${COUNT} points`, limits, () => killed('swarm rebuild --create --yes', 'mg[0:1]'));
+  test(`during a restore at ${COUNT} points`, limits, async () => {
     await site.done('swarm backup');
     await killed('swarm restore latest --create --yes', 'mg[0:2]');
   });

@@ -1,7 +1,7 @@
 /**
- * kill -9 of `belt swarm upgrade` at seeded moments, every other time with the leader's agent, then the same line again:
- * every node has restarted, is what it was, and has work. BELT_CRASH_UPGRADES (2) is how many moments are tried; `npm run
- * crash` tries twenty.
+ * Sends kill -9 to `belt swarm upgrade` at seeded points, and every second time to the leader's agent too, then reruns
+ * the command. Every node must have restarted, keep its role and be active. BELT_CRASH_UPGRADES sets the number of
+ * crash points (default 2; twenty in `npm run test:crash`).
  */
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
@@ -30,7 +30,7 @@ interface Node {
   readonly availability: string;
 }
 
-/** Runs the line as a process that counts its moments, or dies at one. */
+/** Runs the command in a process that either counts its crash points or dies at one. */
 async function watched(env: Readonly<Record<string, string>>): Promise<number> {
   const all = { NODE_OPTIONS: `--import ${DIE_AT}`, ...env };
   Object.assign(cluster.env, all);
@@ -43,7 +43,7 @@ async function leader(): Promise<string> {
   return (JSON.parse(await cluster.must('swarm', 'status', '--json')) as { leader: string }).leader;
 }
 
-test(`of an upgrade at ${COUNT} moments (seed ${SEED})`, { timeout: 60_000 + COUNT * 60_000 }, async () => {
+test(`resumes an upgrade killed at ${COUNT} points (seed ${SEED})`, { timeout: 60_000 + COUNT * 60_000 }, async () => {
   const count = path.join(cluster.folder, 'moments');
   expect(await watched({ BELT_COUNT_TO: count })).toBe(0);
   const moments = Number(readFileSync(count, 'utf8'));

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 
 import { readBounded } from '../../src/files/object-store.ts';
 
-test('an answer without a length and without an end is given up at the limit', async () => {
+test('aborts an endless response without a length at the size limit', async () => {
   let sent = 0;
   let ended = false;
   const endless = new ReadableStream<Uint8Array>({
@@ -19,7 +19,7 @@ test('an answer without a length and without an end is given up at the limit', a
   expect(ended).toBe(true);
 });
 
-test('an answer as large as the limit is read whole', async () => {
+test('reads a response of exactly the size limit', async () => {
   expect(Buffer.from(await readBounded(new Response('0123456789'), 10)).toString()).toBe('0123456789');
   expect(await readBounded(new Response(null), 10)).toHaveLength(0);
 });

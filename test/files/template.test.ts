@@ -1,4 +1,4 @@
-/** Templates with their values. */
+/** Template rendering. */
 import { describe, expect, test } from 'vitest';
 
 import { renderFile, renderShell } from '../../src/files/template.ts';
@@ -11,7 +11,7 @@ describe('templates', () => {
       'control character',
     );
   });
-  test('values are one word of the shell, whatever they hold', () => {
+  test('quotes any value as a single shell word', () => {
     expect(renderShell('bootstrap/agent-link.sh', { target: "it's; rm -rf /" })).toContain(
       "ln -sfn -- 'it'\\''s; rm -rf /' ",
     );

@@ -24,7 +24,7 @@ test.each([
   expect(readUserText(file)).toBe(TEXT);
 });
 
-test('a file is written where its link leads, and stays readable to whom it was', () => {
+test('writes through a symlink and preserves the file mode', () => {
   const [file, link] = [path.join(folder, 'real'), path.join(folder, 'link')];
   writeFileSync(file, 'old');
   chmodSync(file, 0o664);

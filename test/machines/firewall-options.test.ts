@@ -11,11 +11,11 @@ test.each([
   [['10.0.0.0/8', '198.51.100.1/0'], false],
   [['::/0'], false],
   [[], false],
-])('allow_from %j: taken is %j', (list, isTaken) => {
+])('allow_from %j is valid: %j', (list, isTaken) => {
   expect(v.safeParse(FIREWALL_KEYS.allow_from, list).success).toBe(isTaken);
 });
 
-test('services may be open to the world by its block', () => {
+test('open_from accepts 0.0.0.0/0', () => {
   expect(v.safeParse(FIREWALL_KEYS.open_from, ['0.0.0.0/0']).success).toBe(true);
 });
 
@@ -23,6 +23,6 @@ test.each([
   [4789, true],
   [7946, false],
   [80, false],
-])('overlay networks at %j: taken is %j', (port, isTaken) => {
+])('data_path_port %j is valid: %j', (port, isTaken) => {
   expect(v.safeParse(FIREWALL_KEYS.data_path_port, port).success).toBe(isTaken);
 });

@@ -20,7 +20,7 @@ describe('addresses', () => {
     ['2001:db8::1', 6, 0x20010db8000000000000000000000001n],
     ['::ffff:192.0.2.1', 6, 0xffffc0000201n],
     ['1:2:3:4:5:6:7:8', 6, 0x00010002000300040005000600070008n],
-  ])('%s is read', (text, family, value) => {
+  ])('parses %s', (text, family, value) => {
     expect(parseAddress(text)).toEqual({ family, value });
   });
 
@@ -43,11 +43,11 @@ describe('addresses', () => {
     '[::1]',
     '1:2:3:4:5:6:7::8',
     '192.0.2.1::',
-  ])('%j is no address', (text) => {
+  ])('rejects %j', (text) => {
     expect(parseAddress(text)).toBeNull();
   });
 
-  test('every address reads back from its text', () => {
+  test('formatting and parsing round-trips every address', () => {
     fc.assert(
       fc.property(
         fc.constantFrom(4 as const, 6 as const),
@@ -64,7 +64,7 @@ describe('addresses', () => {
     ['2001:0DB8:0:0:1:0:0:1', '2001:db8::1:0:0:1'],
     ['0:0:0:0:0:0:0:0', '::'],
     ['1:0:2:3:4:5:6:7', '1:0:2:3:4:5:6:7'],
-  ])('%s is written %s', (text, canonical) => {
+  ])('formats %s as %s', (text, canonical) => {
     expect(formatAddress(parseAddress(text) as never)).toBe(canonical);
   });
 });
@@ -99,7 +99,7 @@ describe('host:port', () => {
   });
 });
 
-describe('blocks', () => {
+describe('CIDR blocks', () => {
   test.each([
     ['10.1.2.3/8', '10.0.0.0/8'],
     ['203.0.113.7', '203.0.113.7/32'],
@@ -111,7 +111,7 @@ describe('blocks', () => {
   });
 
   test.each(['10.0.0.0/33', '10.0.0.0/-1', '10.0.0.0/8/8', 'x/8', '10.0.0.0/', '::/129', 'anywhere'])(
-    '%s is none',
+    'rejects %s',
     (text) => {
       expect(parseCidr(text)).toBeNull();
     },
@@ -128,12 +128,12 @@ describe('blocks', () => {
     expect(overlaps(needCidr(a), needCidr(b))).toBe(expected);
   });
 
-  test('contains is one way', () => {
+  test('contains is not symmetric', () => {
     expect(contains(needCidr('10.0.0.0/8'), needCidr('10.1.0.0/16'))).toBe(true);
     expect(contains(needCidr('10.1.0.0/16'), needCidr('10.0.0.0/8'))).toBe(false);
   });
 
-  test('free blocks pass over what is taken, larger or smaller', () => {
+  test('freeBlocks skips used blocks of any size', () => {
     const taken = ['10.0.0.0/10', '10.65.3.0/24', '10.67.0.0/16'].map(needCidr);
     const free = freeBlocks(needCidr('10.0.0.0/8'), 16, taken);
     expect([free.next().value, free.next().value, free.next().value].map((one) => formatCidr(one as never))).toEqual([
@@ -145,7 +145,7 @@ describe('blocks', () => {
   });
 });
 
-describe('a block has one spelling', () => {
+describe('canonical CIDR notation', () => {
   test.each([
     ['203.0.113.7', '203.0.113.7/32'],
     ['203.0.113.7/24', '203.0.113.0/24'],

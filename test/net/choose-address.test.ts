@@ -1,4 +1,4 @@
-/** What the words for an address mean on a machine. */
+/** Resolves address selectors on a machine. */
 import { expect, test } from 'vitest';
 
 import { chooseAddress } from '../../src/net/choose-address.ts';
@@ -21,7 +21,7 @@ test.each([
   expect(chooseAddress(chosen, KNOWN, INTERFACES)).toBe(address);
 });
 
-test('Docker is told nothing that was not chosen', () => {
+test('passes only the configured options to Docker', () => {
   expect(addressesOf({ advertise: '10.0.0.5' })).toEqual({ ListenAddr: '0.0.0.0:2377', AdvertiseAddr: '10.0.0.5' });
   expect(poolsOf()).toEqual({});
   const network = { listen: '10.8.0.2', dataPath: '10.8.0.2', dataPathPort: 5789, pools: ['10.210.0.0/16 26'] };

@@ -9,6 +9,6 @@ test.each([
     'firewall-cmd --permanent --add-port=51820/udp && firewall-cmd --permanent --zone=trusted --add-interface=belt0 && firewall-cmd --reload',
   ],
   [null, 'iptables -I INPUT -p udp --dport 51820 -j ACCEPT && iptables -I INPUT -i belt0 -j ACCEPT'],
-] as const)('%s lets the mesh in', (firewall, line) => {
+] as const)('%s: the command that allows mesh traffic', (firewall, line) => {
   expect(openingLine(firewall, ['51820/udp'], 'belt0')).toBe(line);
 });

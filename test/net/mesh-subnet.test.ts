@@ -3,7 +3,7 @@ import fc from '../property.ts';
 import { chooseMeshSubnet, meshAddressAt, meshNumberOf } from '../../src/net/mesh-subnet.ts';
 import { contains, needCidr, overlaps } from '../../src/net/cidr.ts';
 
-test('a cluster has its block by its id, which is nobody’s who is known', () => {
+test('derives the subnet from the cluster ID and avoids well-known ranges', () => {
   const seen = new Set<string>();
   fc.assert(
     fc.property(fc.uuid(), (id) => {
@@ -18,7 +18,7 @@ test('a cluster has its block by its id, which is nobody’s who is known', () =
   expect(seen.size).toBeGreaterThan(55);
 });
 
-test('beside another VPN it lies in 10.0.0.0/8, where no route of a machine is', () => {
+test('falls back to an unrouted part of 10.0.0.0/8 if another VPN is present', () => {
   const tailscale = '100.101.102.103/32';
   fc.assert(
     fc.property(fc.uuid(), fc.array(fc.integer({ min: 0, max: 255 }), { maxLength: 40 }), (id, parts) => {
@@ -31,7 +31,7 @@ test('beside another VPN it lies in 10.0.0.0/8, where no route of a machine is',
   expect(chooseMeshSubnet('a', [tailscale, '10.0.0.0/8'])).toBeNull();
 });
 
-test('addresses are counted from the block’s first', () => {
+test('numbers addresses from the start of the subnet', () => {
   expect([1, 256, 65_534].map((number) => meshAddressAt('100.71.0.0/16', number))).toEqual([
     '100.71.0.1',
     '100.71.1.0',

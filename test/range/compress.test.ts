@@ -1,4 +1,4 @@
-/** Names to the shortest range. */
+/** Compresses names to the shortest range. */
 import { describe, expect, test } from 'vitest';
 import { compressNames } from '../../src/range/compress.ts';
 

@@ -1,4 +1,4 @@
-/** What malformed ranges were meant to say. */
+/** Suggestions for malformed ranges. */
 import { expect, test } from 'vitest';
 
 import { meantRanges } from '../../src/range/meant.ts';
@@ -36,11 +36,11 @@ test.each([
   expect(meantRanges(typed)[0]).toBe(meant);
 });
 
-test('names are tried without what parts them, and hosts by their first label', () => {
+test('suggests names without separators, and the first label of a host name', () => {
   expect(meantRanges('node_1')).toEqual(['node-1', 'node1']);
   expect(meantRanges('node1.example.com')).toEqual(['node1-example-com', 'node1examplecom', 'node1']);
 });
 
-test.each(['10.0.0.1', '***', '', '[', 'node[1:', 'node[a:c]', 'node[1:99999]', '@'])('%j means no range', (typed) => {
+test.each(['10.0.0.1', '***', '', '[', 'node[1:', 'node[a:c]', 'node[1:99999]', '@'])('%j yields no range', (typed) => {
   expect(meantRanges(typed)).toEqual([]);
 });

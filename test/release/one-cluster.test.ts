@@ -1,6 +1,6 @@
 /**
- * Agents of release 0.2.0 and of today form one cluster: it is made by the old ones, and they are replaced one by one
- * while labels are written. What they say to each other, and what they find on their disks, is of both kinds.
+ * Agents of release 0.2.0 and current agents in one cluster. The old agents form it and are upgraded one by one during
+ * label writes, so both messages and stored data mix the two versions.
  */
 import { readFileSync } from 'node:fs';
 
@@ -13,7 +13,7 @@ import { Workspace } from '../../src/workspace/workspace.ts';
 import { CrashSite } from '../crash/crash.ts';
 import { RELEASE, releasedAgent, releasedBelt } from './released-agent.ts';
 
-/** With this one the cluster has managers of both releases; then its leader dies. */
+/** The leader is killed after this node's upgrade, while the cluster has managers of both releases. */
 const HALF_WAY = 'node2';
 const MACHINES = ['node1', 'mg1', 'node2', 'mg0', 'node3', 'mg2'];
 
@@ -25,7 +25,7 @@ interface Node {
 }
 const nodesOf = async (site: CrashSite): Promise<Node[]> => JSON.parse(await site.done('swarm nodes --json')) as Node[];
 
-/** Writes one label after another until `stop`; how many were acknowledged, and what failed. */
+/** Writes labels until `stop`, which returns the last acknowledged count and the failures. */
 function writeLabels(site: CrashSite): { stop: () => Promise<{ last: number; failures: string[] }> } {
   const ports = { cwd: site.folder, env: site.env, now: Date.now, signal: AbortSignal.timeout(300_000) };
   const workspace = new Workspace(ports, SILENT, {}, 'test');
@@ -56,7 +56,7 @@ function newSite(): CrashSite {
   return site;
 }
 
-test(`agents of ${RELEASE} accept certificates of four roles, and a reader is none of them`, {
+test(`agents of ${RELEASE} accept four certificate roles, which do not include reader`, {
   timeout: 60_000,
 }, () => {
   const site = new CrashSite();
@@ -66,7 +66,7 @@ test(`agents of ${RELEASE} accept certificates of four roles, and a reader is no
   expect(released).toMatch(/\.includes\([\w$]+\)\|\|![\w$]+\.test\([\w$]+\)\)throw new [\w$]+\("certificate"/);
 });
 
-test(`agents of ${RELEASE} and of today are one cluster`, { timeout: 300_000 }, async () => {
+test(`agents of ${RELEASE} and current agents form one cluster`, { timeout: 300_000 }, async () => {
   const site = newSite();
   site.env['BELT_TEST_AGENT'] = releasedAgent(site.folder);
   await site.done('create 512mb mg[0:2] node[1:3] --region a,b,c');
@@ -104,7 +104,7 @@ async function upgradeUnderWrites(site: CrashSite): Promise<void> {
   const leaderOf = async (): Promise<string> =>
     (JSON.parse(await site.done('swarm status --json')) as { leader: string }).leader;
   for (const name of MACHINES) {
-    // Both kinds lead in turn, and each takes what the other has written.
+    // Both versions lead in turn, and each accepts the other's writes.
     expect(await site.done(`swarm upgrade --agent --healthy-for 1s ${name}`)).toContain(name);
     expect((await nodes()).map(({ status }) => status)).toEqual(Array(MACHINES.length).fill('ready'));
     if (name !== HALF_WAY) continue;
@@ -115,7 +115,7 @@ async function upgradeUnderWrites(site: CrashSite): Promise<void> {
     while ((await nodes()).some(({ status }) => status !== 'ready'));
   }
   const { last, failures } = await writer.stop();
-  // Nothing was done where the managers had no leader; what they took, they have.
+  // Writes without a leader change nothing, and acknowledged writes are kept.
   expect(failures.filter((one) => !one.startsWith('no_quorum'))).toEqual([]);
   expect(last).toBeGreaterThan(MACHINES.length);
 

@@ -1,4 +1,4 @@
-/** Of two managers one goes: the other alone says who manages from then on, and is believed. */
+/** After one of two managers is removed, the CLI trusts the membership that the remaining one reports. */
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, expect, test } from 'vitest';
@@ -13,7 +13,7 @@ const remembered = (): string[] => {
   return (JSON.parse(text) as { managers: { name: string }[] }).managers.map(({ name }) => name);
 };
 
-test('a manager that left or was demoted is remembered as none', { timeout: 120_000 }, async () => {
+test('removes a departed or demoted manager from the cache', { timeout: 120_000 }, async () => {
   await site.done('create 512mb mg[0:1]');
   await site.done('swarm form 2/1 mg[0:1]');
   expect(remembered()).toEqual(['mg0', 'mg1']);

@@ -1,4 +1,4 @@
-/** A cluster that was off until every certificate ran out comes back by the lines that `belt swarm status` names. */
+/** A cluster whose certificates all expired while it was off recovers with the commands that status suggests. */
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, expect, test } from 'vitest';
@@ -11,16 +11,16 @@ import { CrashSite } from '../crash/crash.ts';
 const site = new CrashSite();
 afterAll(() => site.end());
 
-/** The line after `next:`, without `belt`. */
+/** Returns the command after `next:`, without `belt`. */
 async function named(): Promise<string | null> {
   const { code, stderr } = await site.quick('swarm status');
   return code === 0 ? null : (/^next: belt (.*)$/m.exec(stderr)?.[1]?.replaceAll("'", '') ?? stderr);
 }
 
-/** Without who of the managers leads. */
+/** Returns the node list without the leader status. */
 const nodes = async (): Promise<string> => (await site.done('swarm nodes')).replaceAll(/leader {3}|reachable/g, '');
 
-test('two lines are enough, and labels and nodes are as before', { timeout: 240_000 }, async () => {
+test('recovers with two commands, and keeps labels and nodes', { timeout: 240_000 }, async () => {
   const short = { BELT_TEST_CERTIFICATE_SECONDS: '30' };
   await site.done('create 512mb mg[0:2],node1');
   for (const line of ['swarm form 3/1 mg[0:2]', 'swarm join mg0 node1', 'swarm label node1 disk=ssd'])

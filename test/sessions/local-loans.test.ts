@@ -1,4 +1,4 @@
-/** An upgrade that died with stand-ins in place, and what an operator did before the next one. */
+/** An upgrade is interrupted with temporary managers in place, and an operator makes changes before the next run. */
 import { afterAll, expect, test } from 'vitest';
 
 import { run } from '../../src/cli/run.ts';
@@ -8,7 +8,7 @@ import { CrashSite } from '../crash/crash.ts';
 const site = new CrashSite();
 afterAll(() => site.end());
 
-/** Runs the line until it says that the step begins. */
+/** Runs the command and interrupts it when it reports the start of the step. */
 async function interrupt(line: string, at: RegExp, now = Date.now): Promise<void> {
   const stop = new AbortController();
   const output = { write: (text: string | Uint8Array) => void (at.test(String(text)) && stop.abort()) };
@@ -22,7 +22,7 @@ async function managers(): Promise<string[]> {
   return nodes.filter(({ role }) => role === 'manager').map(({ name }) => name);
 }
 
-test('stand-ins go with the next upgrade, and a worker promoted by hand stays', { timeout: 300_000 }, async () => {
+test('the next upgrade demotes temporary managers, but not a manually promoted one', { timeout: 300_000 }, async () => {
   await site.done('create 512mb mg0 node[1:4]');
   await site.done('swarm init mg0');
   await site.done('swarm join mg0 node[1:4]');
@@ -43,7 +43,7 @@ test('stand-ins go with the next upgrade, and a worker promoted by hand stays', 
   expect(await managers()).toEqual(['mg0', 'node3']);
 });
 
-test('restarts go on where they were, whatever time their operator had', { timeout: 300_000 }, async () => {
+test('resumes reboots regardless of the operator’s clock', { timeout: 300_000 }, async () => {
   const line = 'swarm upgrade --reboot --healthy-for 1ms node[1:2]';
   const due = async (): Promise<string[]> =>
     (JSON.parse(await site.done(`${line} --dry-run --json`)) as { steps: Step[] }).steps.flatMap((step) =>
@@ -55,7 +55,7 @@ test('restarts go on where they were, whatever time their operator had', { timeo
   expect(await due()).toEqual(['node1', 'node2']);
 });
 
-test('a replacement that died after its drain hands on the availability of before', { timeout: 300_000 }, async () => {
+test('a replacement interrupted after its drain keeps the original availability', { timeout: 300_000 }, async () => {
   await site.done('create 512mb node5');
   await site.done('swarm label node4 tier=db belt.volume.shop_data=true');
   await interrupt('swarm replace --yes node4 node5', /"do":"leave"/);
@@ -73,7 +73,7 @@ test('a replacement that died after its drain hands on the availability of befor
   expect(nodes.find(({ name }) => name === 'node5')?.labels).toEqual({ tier: 'db' });
 });
 
-test('a removal that died after its promotion promotes no second worker', { timeout: 300_000 }, async () => {
+test('a removal interrupted after its promotion promotes no second worker', { timeout: 300_000 }, async () => {
   await interrupt('swarm remove --yes node3 --promote auto', /"do":"(demote|leave)"/);
   expect(await managers()).toEqual(['mg0', 'node1', 'node3']);
   const said = 'already promoted a replacement for node3. To finish, run belt swarm remove node3';
@@ -84,7 +84,7 @@ test('a removal that died after its promotion promotes no second worker', { time
   expect(await managers()).toEqual(['mg0', 'node1']);
 });
 
-test('a removal whose promotions change the number of managers says so', { timeout: 300_000 }, async () => {
+test('a removal warns if its promotions change the number of managers', { timeout: 300_000 }, async () => {
   await site.done('swarm join mg0 node3');
   const said = async (line: string): Promise<string> =>
     (await site.belt(`swarm remove ${line} --dry-run`.split(' '))).stderr;

@@ -1,4 +1,4 @@
-/** A folder that was copied before others have exchanged every machine of the cluster. */
+/** A folder that was copied before other operators replaced every machine in the cluster. */
 import { cpSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, expect, test } from 'vitest';
@@ -12,7 +12,7 @@ afterAll(async () => {
   late.remove();
 });
 
-test('finds the managers again, though it knows none of them', { timeout: 120_000 }, async () => {
+test('finds the managers although it has none of them cached', { timeout: 120_000 }, async () => {
   await site.done('create 512mb mg0');
   await site.done('swarm init mg0');
   cpSync(path.join(site.folder, '.belt'), path.join(late.folder, '.belt'), { recursive: true });
@@ -27,13 +27,13 @@ test('finds the managers again, though it knows none of them', { timeout: 120_00
   await late.done('swarm label mg1 a=b');
 });
 
-test('a node that it has never bootstrapped is believed after it has left', { timeout: 120_000 }, async () => {
+test('trusts a node that it never bootstrapped after the node leaves', { timeout: 120_000 }, async () => {
   await site.done('create 512mb node1');
   await site.done('swarm join mg1 node1');
-  // The second time its key is another than the one that was pinned at the first.
+  // In the second round, the node's key differs from the one pinned in the first.
   for (const again of [true, false]) {
     await late.done('swarm leave node1 --yes');
-    // The shared records have told it that mg0 was destroyed, so node1 is the only machine that connects to mg1.
+    // The shared records show that mg0 was destroyed, so node1 is the only machine that connects to mg1.
     expect(await late.done('ls -q')).toBe('mg1\nnode1\n');
     expect((await late.belt(['network', '--check'])).stdout).toContain('from 1 machine: 0 blocked');
     expect(await late.done('certs ls')).toMatch(/node1 +machine .*valid/);

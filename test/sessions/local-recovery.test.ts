@@ -1,4 +1,4 @@
-/** The scripts of `examples/recovery/` and the one that belt prints, each run on the day that it is for. */
+/** Runs the scripts in `examples/recovery/` and the one that belt prints, each after the failure that it covers. */
 import { spawnSync } from 'node:child_process';
 import { copyFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -26,7 +26,7 @@ afterAll(async () => {
   }
 });
 
-/** What the script says, whose every line has to work. */
+/** Runs the script, expects it to succeed, and returns its output. */
 function script(at: CrashSite, file: string, ...words: string[]): string {
   const { status, stdout, stderr } = spawnSync('sh', [file, ...words], {
     cwd: at.folder,
@@ -82,7 +82,7 @@ test('everything is lost, and the folder too', { timeout: 300_000 }, async () =>
   await last.done(`rm --yes --force ${machines.map(({ name }) => name).join(',')}`);
 });
 
-test('everything is lost, and another cloud is left', { timeout: 300_000 }, async () => {
+test('everything is lost, and is restored on another cloud', { timeout: 300_000 }, async () => {
   const backups = path.join(site.folder, '.belt/default/backups');
   const mixed = await abroad.belt(['swarm', 'restore', backups, '--folder-only', '--create']);
   expect(mixed).toMatchObject({ code: 2, stderr: expect.stringContaining('cannot be combined') });

@@ -1,4 +1,4 @@
-/** Managers back the cluster up by themselves, into a store that belt's authors did not write; then all of them are gone. */
+/** Managers write scheduled backups to a third-party S3 implementation. Then all managers are lost. */
 import { execFile } from 'node:child_process';
 import path from 'node:path';
 import { promisify } from 'node:util';
@@ -30,7 +30,7 @@ describe.skipIf(!motoFound)('a schedule', { timeout: 300_000 }, () => {
       await site.done('create 512mb mg[0:3]');
       await site.done('swarm form 3/1 mg[0:2]');
       const line = `swarm backup --every 1h --keep 2 --to s3://backups/prod --to node:mg[0:2] --endpoint ${weary.url} --store-key`;
-      // What answers 503 runs in this process, so nothing here may block.
+      // The proxy that returns 503 runs in this process, so nothing here may block.
       const setting = promisify(execFile)(process.execPath, [MAIN, ...line.split(' ')], {
         cwd: site.folder,
         env: site.env,
@@ -43,7 +43,7 @@ describe.skipIf(!motoFound)('a schedule', { timeout: 300_000 }, () => {
         /Last backup: \w+ ago, \d+ KB, by mg\d; every 60m to s3:\/\/backups\/prod and node/,
       );
 
-      // What was made before counts less once the tokens are others; while the store is down the last good one counts.
+      // Rotating a token outdates earlier backups. The last good backup is kept while the store is down.
       weary.isDown = true;
       await site.done('swarm token --rotate worker');
       const problem = async (): Promise<string | null> =>
@@ -61,14 +61,14 @@ describe.skipIf(!motoFound)('a schedule', { timeout: 300_000 }, () => {
       const { code, stdout } = await site.belt(['swarm', 'restore', '--yes', 'latest', 'mg3'], OWN_KEY);
       const [newest = ''] = (await store.list('prod/')).slice(-1);
       expect([code, stdout]).toEqual([0, expect.stringMatching(`^Restored s3://backups/${newest} .* on mg3`)]);
-      // A run that was killed goes on by the same line, though it has revoked the manager that signed the backup.
+      // A rerun must resume a killed restore, although the restore revoked the manager that signed the backup.
       const again = await site.belt(['swarm', 'restore', '--yes', 'latest', 'mg3'], OWN_KEY);
       expect([again.code, again.stdout, again.stderr]).toEqual([
         0,
         expect.stringContaining('This backup is already restored on mg3'),
         expect.any(String),
       ]);
-      // A restored cluster writes nothing to the places of the one that was.
+      // A restored cluster does not write to the original cluster's backup destinations.
       expect(JSON.parse(await site.done('swarm status --json'))).toMatchObject({ backup: null });
       expect(path.basename(newest)).toMatch(/^\d{4}-/);
     } finally {

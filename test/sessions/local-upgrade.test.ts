@@ -1,6 +1,6 @@
 /**
- * Machines of a living swarm on `local` get another size and another image, also where the line dies half way. Each verb
- * before it fits a narrow terminal, a pipe and a program.
+ * Changes the size and image of a running swarm's machines on `local`, including after a killed command. The first
+ * tests check each command's output on a narrow terminal, in a pipe and as JSON.
  */
 import { cpSync, readFileSync } from 'node:fs';
 import path from 'node:path';
@@ -40,7 +40,7 @@ const AS_BEFORE = [
 const standing = async (): Promise<unknown> =>
   (await nodes()).map(({ name, role, status, labels }) => [name, role, status, labels['at']]);
 
-/** Lines that change nothing that the other tests look at, and what each exits with. */
+/** Commands that do not affect the other tests, with their exit codes. */
 const VERBS: readonly (readonly [line: string, exit: number])[] = [
   ['swarm drain --dry-run node1', 0],
   ['swarm drain --surge node1', 0],
@@ -63,10 +63,10 @@ const VERBS: readonly (readonly [line: string, exit: number])[] = [
   ['swarm journal', 0],
   ['doctor', 0],
 ];
-/** What is typed as it stands may be longer than a terminal is wide; so may one word. */
+/** Suggested commands and single words may exceed the terminal width. */
 const isLong = (line: string): boolean => line.length > 40 && !line.startsWith('next: ') && / /.test(line.trim());
 
-describe('a swarm whose machines are exchanged', { timeout: 600_000 }, () => {
+describe('upgrading a swarm’s machines', { timeout: 600_000 }, () => {
   beforeAll(async () => {
     await site.done('create 512mb mg[0:2] --region a,b,c');
     await site.done('create 512mb node[1:2] --region a,b');
@@ -75,7 +75,7 @@ describe('a swarm whose machines are exchanged', { timeout: 600_000 }, () => {
     for (const [name, , , at] of AS_BEFORE) await site.done(`swarm label ${name} at=${at}`);
   }, 300_000);
 
-  test.each(VERBS)('belt %s fits 40 columns, a pipe and a program', async (line, exit) => {
+  test.each(VERBS)('belt %s supports 40 columns, a pipe and --json', async (line, exit) => {
     const narrow = await site.quick(line, {}, 40);
     const shown = stripVTControlCharacters(`${narrow.stdout}${narrow.stderr}`).split('\n');
     expect([narrow.code, shown.filter(isLong)]).toEqual([exit, []]);
@@ -86,20 +86,20 @@ describe('a swarm whose machines are exchanged', { timeout: 600_000 }, () => {
     expect([code, typeof JSON.parse(exit === 0 ? stdout : stderr)]).toEqual([exit, 'object']);
   });
 
-  test('takes no packages of this computer', async () => {
+  test('refuses to upgrade this computer’s packages', async () => {
     for (const flag of [['--os'], ['--engine', '26.1']]) {
       const { code, stderr } = await site.belt(['swarm', 'upgrade', ALL, ...flag]);
       expect([code, stderr]).toEqual([2, expect.stringMatching(/share this computer.*Nothing was changed/)]);
     }
   });
 
-  test('a machine that was off for its size when the line died runs again by the same line', async () => {
+  test('a rerun starts a machine that a killed resize left stopped', async () => {
     const line = 'swarm upgrade --size 2gb --healthy-for 200ms node1';
     const isMarked = (): boolean =>
       readFileSync(path.join(site.folder, '.belt', 'default', 'state.json'), 'utf8').includes('"resizing":["node1"]');
     for (let time = 1; !isMarked(); time += 1)
       expect((await site.dieOn(line, 'state.json', time)).signal).not.toBe(null);
-    // As a cloud does that resizes only what is off; from a folder of its own, since a stop by the operator is one.
+    // Simulate a cloud that stops machines to resize them. Use another folder, or the stop counts as the operator's.
     const cloud = new CrashSite(site);
     cpSync(path.join(site.folder, '.belt'), path.join(cloud.folder, '.belt'), { recursive: true });
     await cloud.done('stop node1');
@@ -110,14 +110,14 @@ describe('a swarm whose machines are exchanged', { timeout: 600_000 }, () => {
     expect(await site.done(line)).toBe('Nothing to do\n');
   });
 
-  test('all get another size, one after another; a second time nothing is done', async () => {
+  test('resizes all machines one by one, and a rerun does nothing', async () => {
     await site.done(`swarm upgrade --size 1gb --healthy-for 500ms ${ALL}`);
     expect(new Set((await machines()).map(({ size }) => size))).toEqual(new Set(['1gb']));
     expect(await standing()).toEqual(AS_BEFORE);
     expect(await site.done(`swarm upgrade --size 1gb ${ALL}`)).toBe('Nothing to do\n');
   });
 
-  test('all are made anew from an image, under their names, by the line that died and the one after it', async () => {
+  test('recreates all machines from an image with the same names, across killed runs', async () => {
     const before = new Map((await machines()).map(({ name, id }) => [name, id]));
     const line = ['swarm', 'upgrade', '--yes', '--image', 'next', '--healthy-for', '500ms', ALL];
     const plan = JSON.parse(await site.done(`swarm upgrade --dry-run --json --image next ${ALL}`)) as {

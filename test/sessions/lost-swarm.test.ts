@@ -1,4 +1,4 @@
-/** The day after the last manager was removed, and the day when belt looks for its machines in the wrong place. */
+/** Behavior after the last manager was removed, and when belt looks for its machines in the wrong account. */
 import { afterAll, expect, test } from 'vitest';
 
 import { CrashSite } from '../crash/crash.ts';
@@ -7,13 +7,13 @@ const site = new CrashSite();
 
 afterAll(() => site.end());
 
-test('machines that answer are not missing, and a lost swarm makes room for another', {
+test('reachable machines are not reported as missing, and a lost swarm can be reset', {
   timeout: 150_000,
 }, async () => {
   await site.done('create 512mb a[1:3]');
   await site.done('swarm init a1');
   await site.done('swarm join a1 a2');
-  // As from another account: the records are all that leads to the machines.
+  // Simulate another cloud account, where only belt's records refer to the machines.
   const elsewhere = { BELT_LOCAL_HOME: `${site.folder}/other` };
   const found = await site.belt(['doctor', '--remove', '--yes', '--json'], elsewhere);
   expect((JSON.parse(found.stdout) as { finding: string }[]).map(({ finding }) => finding)).toEqual(
@@ -35,7 +35,7 @@ test('machines that answer are not missing, and a lost swarm makes room for anot
         `The swarm has no managers left: a1 was removed\n${ways}belt ${reset}\n`,
       ) as string,
     });
-  // Another machine of the name is no manager that has to be started.
+  // A new machine with the same name is not mistaken for a stopped manager.
   await site.done('create 512mb a1');
   expect((await site.belt(['swarm', 'form', '1/1', 'a1'])).stderr).toContain('no managers left: a1 was removed\n');
   await site.done('swarm init --reset --yes a3');

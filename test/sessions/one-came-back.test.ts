@@ -1,4 +1,4 @@
-/** All managers were off at once and one came back: it has applied nothing, and its log holds all that is needed. */
+/** All managers were off and only one restarted. It has applied no entries, but its log has all required data. */
 import { afterAll, expect, test } from 'vitest';
 
 import { CrashSite } from '../crash/crash.ts';
@@ -12,13 +12,13 @@ interface Node {
   readonly role: string;
   readonly status: string;
 }
-/** Names by role, those that are ready with a mark. */
+/** Lists roles and names, with `!` after the ready nodes. */
 async function nodes(): Promise<string> {
   const rows = JSON.parse(await site.done('swarm nodes --json')) as Node[];
   return rows.map(({ name, role, status }) => `${role} ${name}${status === 'ready' ? '!' : ''}`).join(', ');
 }
 
-test('a manager that was started alone goes on, and those that are gone are made again', {
+test('rebuilds from a manager that restarted alone, and recreates the lost managers', {
   timeout: 300_000,
 }, async () => {
   await site.done('create 512mb mg[0:2],node1');
@@ -36,7 +36,7 @@ test('a manager that was started alone goes on, and those that are gone are made
   expect(await nodes()).toBe('manager mg0!, manager mg1!, manager mg2!, worker node1!');
 });
 
-test('those that the operator has made again under their names are taken in', { timeout: 300_000 }, async () => {
+test('joins managers that the operator recreated with the same names', { timeout: 300_000 }, async () => {
   await site.done('rm --yes --force mg[0,2]');
   await site.done('create 512mb mg[0,2]');
   await site.done('bootstrap mg[0,2]');
@@ -46,7 +46,7 @@ test('those that the operator has made again under their names are taken in', { 
   expect(await nodes()).toBe('manager mg0!, manager mg1!, manager mg2!, worker node1!');
 });
 
-test('so are those that have no agent yet, also after a rebuild without them', { timeout: 300_000 }, async () => {
+test('joins recreated managers without an agent, even after a rebuild without them', { timeout: 300_000 }, async () => {
   await site.done('rm --yes --force mg[0,2]');
   await site.done('create 512mb mg[0,2]');
   expect(await site.done('swarm rebuild --create --dry-run')).toMatch(/join \(manager\) +mg\[0,2\]/);

@@ -1,4 +1,4 @@
-/** Docker keeps the port of overlay networks that its swarm was made with. */
+/** Docker keeps the overlay port that the swarm was created with. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:https';
 import path from 'node:path';
@@ -14,7 +14,7 @@ afterAll(async () => {
   site.remove();
 });
 
-test('another one is refused while the swarm is there', { timeout: 60_000 }, async () => {
+test('refuses to change the port of an existing swarm', { timeout: 60_000 }, async () => {
   await site.done('create 512mb mg0');
   await site.done('cluster update data_path_port=5789');
   await site.done('swarm form 1/1 mg0');
@@ -22,7 +22,7 @@ test('another one is refused while the swarm is there', { timeout: 60_000 }, asy
   const machines = path.join(site.folder, 'm/machines');
   const pki = (name: string): Buffer =>
     readFileSync(path.join(machines, readdirSync(machines)[0] ?? '', 'root/var/lib/belt/pki', name));
-  // What `GET /swarm` of Docker Engine 28.2 says.
+  // The response of Docker Engine 28.2 to `GET /swarm`.
   const engine = createServer({ key: pki('agent.key'), cert: pki('agent.crt') }, (_, answer) =>
     answer.end('{"ID":"x","DataPathPort":5789}'),
   ).listen(ENGINE_PORT, ip);
@@ -34,7 +34,7 @@ test('another one is refused while the swarm is there', { timeout: 60_000 }, asy
     }
     expect(await site.quick('cluster update data_path_port=5789')).toMatchObject({ code: 0 });
     expect(await site.quick('network apply')).toMatchObject({ code: 0 });
-    // As where a file was edited by hand.
+    // Simulate a manually edited configuration file.
     expect(await site.quick('network apply', { BELT_DATA_PATH_PORT: '4789' })).toMatchObject({ code: 5 });
     expect(await site.quick('bootstrap mg0', { BELT_DATA_PATH_PORT: '6789' })).toMatchObject({ code: 5 });
   } finally {

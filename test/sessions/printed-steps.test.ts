@@ -1,4 +1,4 @@
-/** What `--dry-run` prints is what is done: the same steps, in the same order, with the same managers before each. */
+/** A command executes what `--dry-run` prints: the same steps, order and manager counts. */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, expect, test } from 'vitest';
@@ -11,7 +11,7 @@ const declared = new CrashSite();
 
 afterAll(() => Promise.all([site.end(), declared.end()]));
 
-/** Runs the line twice, first without doing it, and gives the acts that both agree on. */
+/** Runs the command as a dry run and for real, checks that the steps match, and returns them. */
 async function acts(line: string, on = site, preview = `${line} --dry-run`): Promise<string[]> {
   const dry = await on.quick(`${preview} --json`);
   expect(dry.code, `${line}: ${dry.stderr}`).toBe(0);
@@ -39,7 +39,7 @@ test('apply executes the steps that plan prints', { timeout: 240_000 }, async ()
   expect(await apply(3, 1)).toContain('destroy web2');
 });
 
-test('the printed steps are those that are done', { timeout: 240_000 }, async () => {
+test('commands execute the steps that --dry-run prints', { timeout: 240_000 }, async () => {
   await site.done('create 512mb mg[1:3],node[1:4]');
   expect(await acts('swarm form 3/1 mg[1:3]')).toContain('init mg1');
   expect(await acts('swarm join mg1 node[1:4]')).toContain('join node1 node2 node3 node4');

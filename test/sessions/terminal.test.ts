@@ -1,4 +1,4 @@
-/** `belt ssh -t`: a command on a machine stands on the operator's terminal, as with ssh(1). */
+/** `belt ssh -t` attaches a remote command to the operator's terminal, like ssh(1). */
 import { spawn } from 'node:child_process';
 import { text } from 'node:stream/consumers';
 
@@ -12,7 +12,7 @@ afterAll(async () => {
   site.remove();
 });
 
-/** What a line prints on a terminal of its own, which script(1) makes. */
+/** Returns a command's output on a pseudo-terminal from script(1). */
 async function typed(line: string): Promise<string> {
   const child = spawn('script', ['-qec', `${process.execPath} ${MAIN} ${line}`, '/dev/null'], {
     cwd: site.folder,
@@ -22,7 +22,7 @@ async function typed(line: string): Promise<string> {
   return (await text(child.stdout)).trim();
 }
 
-test('a command has a terminal where it is asked for', { timeout: 60_000 }, async () => {
+test('allocates a terminal only with -t', { timeout: 60_000 }, async () => {
   await site.done('create 512mb a1');
   await site.done('ssh a1 true');
   expect(await typed('ssh a1 tty')).toBe('not a tty');

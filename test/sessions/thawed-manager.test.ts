@@ -1,4 +1,4 @@
-/** A manager that hears nothing while the CA is replaced, and whose agent was not started anew since. */
+/** A manager is frozen during a CA rotation, and resumes without an agent restart. */
 import { afterAll, expect, test } from 'vitest';
 
 import { CrashSite } from '../crash/crash.ts';
@@ -7,14 +7,14 @@ const site = new CrashSite();
 
 afterAll(() => site.end());
 
-test('a manager that was frozen while the CA was replaced comes to know the new one', {
+test('a manager that was frozen during a CA rotation receives the new CA', {
   timeout: 300_000,
 }, async () => {
   await site.done('create 512mb mg[0:2],node[1:2]');
   await site.done('swarm form 3/1 mg[0:2]');
   await site.done('swarm join mg0 node[1:2]');
   await site.done('pause mg1');
-  // It ends when Raft has given the frozen one up.
+  // The command ends after Raft has marked the frozen manager as unreachable.
   const held = await site.belt('certs rotate --timeout 9s'.split(' '));
   expect(held.code).toBe(3);
   expect(held.stderr).toMatch(/^Rotating the CA: 4\/5, 1 failed \(\w+\)$/m);

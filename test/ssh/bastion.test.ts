@@ -1,4 +1,4 @@
-/** Through real OpenSSH servers on loopback: a login by the user's own files, one hop and two. */
+/** Bastions with real OpenSSH servers on loopback: login with the user's SSH configuration, over one or two hops. */
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -21,7 +21,7 @@ const home = mkdtempSync(path.join(tmpdir(), 'belt-home-'));
 afterAll(() => rmSync(home, { recursive: true, force: true }));
 
 describe('the user’s own configuration', () => {
-  test('is read with what it includes; the target’s own words come first', () => {
+  test('follows Include, and prefers the user and port in the target', () => {
     mkdirSync(path.join(home, '.ssh', 'conf.d'), { recursive: true });
     writeFileSync(path.join(home, '.ssh', 'config'), 'Include conf.d/*\nHost *\n  User me\n  Port 2200\n');
     writeFileSync(
@@ -49,12 +49,12 @@ describe('the user’s own configuration', () => {
     ['/usr/bin/ssh -q  me@near:22 -W [%h]:%p', ['me@near:22'], null],
     ['none', [], null],
     ['aws ssm start-session --target %h', [], 'aws ssm start-session --target %h'],
-  ])('reads the older word for a jump: %s', (command, jumps, left) => {
+  ])('converts ProxyCommand to a jump where possible: %s', (command, jumps, left) => {
     writeFileSync(path.join(home, '.ssh', 'config'), `Host gate\n  ProxyCommand ${command}\n`);
     expect(loginOf('gate', home, {})).toMatchObject({ jumps, command: left });
   });
 
-  test('knows hosts by name, by port, and hashed', () => {
+  test('matches known hosts by name, port and pattern', () => {
     // `ssh-keygen -H` of the line for [127.0.0.1]:2022.
     const text = '# one\n[127.0.0.1]:2022,gate ssh-ed25519 AAAA\n@revoked gate ssh-ed25519 BBBB\n';
     expect([knownKeys(text, '127.0.0.1', 2022), knownKeys(text, 'gate', 22), knownKeys(text, 'other', 22)]).toEqual([
@@ -97,7 +97,7 @@ describe.skipIf(SSHD_MISSING !== false)('a bastion', () => {
     ownKey: null,
   });
 
-  test('leads to a machine’s SSH and to its other ports, by one hop or two', async () => {
+  test('forwards to a machine’s SSH port and other ports, over one or two hops', async () => {
     const server = createServer((socket) => socket.end('hello'));
     server.listen(0, '127.0.0.1');
     await once(server, 'listening');
@@ -122,7 +122,7 @@ describe.skipIf(SSHD_MISSING !== false)('a bastion', () => {
     server.close();
   });
 
-  test('lets go of a connection whose last words nobody reads, so that the login ends too', async () => {
+  test('closes a channel with unread data, so that the SSH session can end', async () => {
     const server = createServer((socket) => {
       const talk = setInterval(() => socket.write('last words'), 1);
       socket.on('error', () => undefined).once('close', () => clearInterval(talk));
@@ -135,7 +135,7 @@ describe.skipIf(SSHD_MISSING !== false)('a bastion', () => {
     await once(way, 'readable');
     way.destroy();
     await once(way, 'close', { signal: AbortSignal.timeout(180_000) });
-    // The same of a port of ours that leads there.
+    // The same holds for a local forwarded port.
     const bridged = Promise.withResolvers<Duplex>();
     await using bridge = await openBridge(async () => {
       const opened = await bastion.forward('127.0.0.1', port);
@@ -149,13 +149,13 @@ describe.skipIf(SSHD_MISSING !== false)('a bastion', () => {
     server.close();
   });
 
-  test('takes what an ssh-agent holds: of many keys the named one, also where its file is encrypted', async () => {
+  test('selects the configured key among many in an ssh-agent, even if its file is encrypted', async () => {
     const socket = path.join(home, 'agent');
     const said = execFileSync('ssh-agent', ['-a', socket], { encoding: 'utf8' });
     const pid = Number(/SSH_AGENT_PID=(\d+)/.exec(said)?.[1]);
     const env = { ...process.env, SSH_AUTH_SOCK: socket };
     try {
-      // A server ends a login after six keys that it does not know.
+      // The server disconnects after six unknown keys.
       for (let other = 0; other < 7; other += 1)
         execFileSync('ssh-add', ['-q', '-'], { env, input: generateSshKeyPair(`other ${other}`).privateKey });
       execFileSync('ssh-add', ['-q', keyFile], { env });
@@ -172,12 +172,12 @@ describe.skipIf(SSHD_MISSING !== false)('a bastion', () => {
     } finally {
       process.kill(pid);
     }
-    // The agent is gone, as that of a login that ended is: files serve all the same.
+    // Key files still work with a stale agent socket, such as one from a closed login session.
     const stale = new Bastion([{ ...hop(gate), agent: socket }]);
     (await stale.forward(machine.host, machine.port)).destroy();
   });
 
-  test('is refused while the user’s ssh does not know it, or with another key', async () => {
+  test('is refused if its host key is unknown or has changed', async () => {
     const unknown = new Bastion([
       { ...hop(gate), hostKeys: readKnownKeys([path.join(home, '.ssh', 'known_hosts')], gate.host, gate.port) },
     ]);
@@ -188,7 +188,7 @@ describe.skipIf(SSHD_MISSING !== false)('a bastion', () => {
     await expect(locked.forward('127.0.0.1', 22)).rejects.toMatchObject({ code: 'ssh_auth' });
   });
 
-  test('a machine of the cluster is believed at first sight, and by its own key from then on', async () => {
+  test('trusts a cluster machine on first use, and then requires its pinned key', async () => {
     const own = { ...hop(gate), identityFiles: [], ownKey: loadPrivateKey(key.privateKey) };
     const fresh = new Bastion([{ ...own, hostKeys: [] }]);
     (await fresh.forward(machine.host, machine.port)).destroy();

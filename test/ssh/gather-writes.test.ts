@@ -5,7 +5,7 @@ import { connectSsh } from '../../src/ssh/client.ts';
 import { generateSshKeyPair } from '../../src/ssh/key-pair.ts';
 import { SSHD_MISSING, startSshd } from './sshd.ts';
 
-test.skipIf(SSHD_MISSING !== false)('a login, a command and the goodbye are a dozen writes', async () => {
+test.skipIf(SSHD_MISSING !== false)('login, one command and disconnect take at most twelve writes', async () => {
   const pair = generateSshKeyPair('test');
   await using sshd = await startSshd({ authorizedKeys: [pair.publicKey] });
   let writes = 0;

@@ -1,4 +1,4 @@
-/** Key pairs, read by ssh-keygen. */
+/** Key pairs and their compatibility with ssh-keygen. */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -11,7 +11,7 @@ import { generateSshKeyPair } from '../../src/ssh/key-pair.ts';
 const hasKeygen = spawnSync('ssh-keygen', ['-?']).error === undefined;
 
 describe('key pairs', () => {
-  test('hundreds of them, so that some begin with a zero byte (1 in 256), are read back as they were made', () => {
+  test('round-trips 600 keys, so that some begin with a zero byte (1 in 256)', () => {
     for (let index = 0; index < 600; index += 1) {
       const pair = generateSshKeyPair('');
       expect(loadPrivateKey(pair.privateKey).publicKey).toBe(pair.publicKey);

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { createCluster, openCluster, viewCluster } from '../../src/state/cluster.ts';
 import type { Home } from '../../src/state/home.ts';
 
-test('a cluster is read once while its file is the same, and again when it is not', async () => {
+test('caches a cluster until its file changes', async () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'belt-cluster-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const home: Home = { folder: path.join(folder, '.belt'), projectFile: null };
@@ -19,7 +19,7 @@ test('a cluster is read once while its file is the same, and again when it is no
   expect([before.openNodes, viewCluster(home, 'shop').openNodes]).toEqual([[], ['node1']]);
 });
 
-test('no cluster is made whose active machine would be forgotten', () => {
+test('rejects a reserved cluster name, whose active machine could not be stored', () => {
   const home: Home = { folder: '/nowhere/.belt', projectFile: null };
   const birth = { id: '0'.repeat(32), sshKey: { privateKey: 'a', publicKey: 'b' }, prepare: () => undefined };
   expect(() => createCluster(home, 'prototype', birth, 'test', 0)).toThrow('reserved name');

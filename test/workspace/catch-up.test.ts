@@ -1,10 +1,10 @@
-/** What lines that only look do where a cloud does not answer. */
+/** How read-only commands behave when a cloud does not respond. */
 import { expect, test } from 'vitest';
 
 import { recordOthersIfPossible } from '../../src/workspace/record-others.ts';
 import type { Workspace } from '../../src/workspace/workspace.ts';
 
-/** A workspace with one machine, whose cloud answers only when the caller gives up. */
+/** A workspace with one machine, whose cloud hangs until the caller aborts. */
 function withSilentCloud(signal: AbortSignal): { readonly ws: Workspace; readonly told: string[] } {
   const told: string[] = [];
   const state = { machines: { a: { name: 'a', driver: 'slow' } }, orders: {}, removals: {}, hostKeys: {} };
@@ -20,19 +20,19 @@ function withSilentCloud(signal: AbortSignal): { readonly ws: Workspace; readonl
   return { ws: ws as unknown as Workspace, told };
 }
 
-test('they go on by what is known, and say so', async () => {
+test('continues with the cached state and prints a warning', async () => {
   const { ws, told } = withSilentCloud(new AbortController().signal);
   await recordOthersIfPossible(ws, 20);
   expect(told).toEqual(['driver_silent']);
 });
 
-test('they end where the user has ended them', async () => {
+test('stops when the user interrupts it', async () => {
   const { ws, told } = withSilentCloud(AbortSignal.abort(new Error('Ctrl-C')));
   await expect(recordOthersIfPossible(ws, 60_000)).rejects.toThrow();
   expect(told).toEqual([]);
 });
 
-test('they say what the cloud lists where nothing can be written down', async () => {
+test('returns the cloud’s machines even if the state is read-only', async () => {
   const { ws } = withSilentCloud(new AbortController().signal);
   const machine = { name: 'b', driver: 'slow', id: 'b-1', tags: {}, publicIpv4: '192.0.2.2', privateIpv4: null };
   const readOnly = {

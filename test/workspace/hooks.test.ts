@@ -1,11 +1,11 @@
-/** The user's own programs around what happens to machines, and whose programs are not run. */
+/** User hooks around machine operations, and which hooks are not trusted to run. */
 import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
 
 import { stage } from '../cli/line.ts';
 
-/** A folder whose hooks write down what they are told; `hooks`: what each does besides. */
+/** A project whose hooks log their input. `hooks` maps each hook to additional shell commands. */
 function project(hooks: Readonly<Record<string, string>>) {
   const on = stage();
   const at = (...parts: string[]): string => path.join(on.folder, ...parts);
@@ -23,7 +23,7 @@ function project(hooks: Readonly<Record<string, string>>) {
   });
 }
 
-test('they run before and after, with names, range and result', async () => {
+test('runs hooks before and after a command, with names, range and result', async () => {
   using on = project({ 'pre-create': 'echo hello; echo hello', 'post-create': '', 'pre-rm': '', 'post-rm': '' });
   await on.trust();
   const made = await on.belt('create', '512mb', 'node[1:2]');
@@ -37,7 +37,7 @@ test('they run before and after, with names, range and result', async () => {
   ]);
 });
 
-test('one that fails before ends the line while nothing is changed, and what came before it hears so', async () => {
+test('a failed pre hook aborts the command before any change', async () => {
   using on = project({ 'pre-create': 'exit 3', 'post-create': '' });
   await on.trust();
   expect(await on.belt('create', '512mb', 'node1')).toMatchObject({
@@ -51,7 +51,7 @@ test('one that fails before ends the line while nothing is changed, and what cam
   ]);
 });
 
-test('one that fails afterwards is told of, and the line ends as partly done', async () => {
+test('a failed post hook prints a warning, and the command exits with a partial failure', async () => {
   using on = project({ 'post-create': 'exit 1' });
   await on.trust();
   expect(await on.belt('create', '512mb', 'node1')).toMatchObject({
@@ -61,7 +61,7 @@ test('one that fails afterwards is told of, and the line ends as partly done', a
   });
 });
 
-test('none takes longer than it may, nor does what it has started', async () => {
+test('the timeout applies to a hook and its child processes', async () => {
   using on = project({ 'pre-create': 'sleep 60 & wait', 'post-create': 'sleep 3 &' });
   on.env['BELT_HOOK_TIMEOUT'] = '1s';
   await on.trust();
@@ -71,7 +71,7 @@ test('none takes longer than it may, nor does what it has started', async () => 
   expect((await on.belt('create', '512mb', 'node1')).exit).toBe(0);
 });
 
-test('nothing runs that came with the folder, or was changed since, without a yes', async () => {
+test('requires consent for a hook that came with the folder or has changed', async () => {
   using on = project({ 'pre-create': '' });
   const refused = {
     exit: 5,
@@ -89,7 +89,7 @@ test('nothing runs that came with the folder, or was changed since, without a ye
 test.each([
   ['that others may change', 0o777, 5, 'world-writable'],
   ['that cannot be run', 0o644, 2, 'not an executable file\nnext: chmod +x '],
-])('nothing runs %s', async (_what, mode, exit, says) => {
+])('refuses a hook %s', async (_what, mode, exit, says) => {
   using on = project({ 'post-create': '' });
   await on.trust();
   chmodSync(on.at('.belt/hooks/post-create'), mode);
@@ -97,7 +97,7 @@ test.each([
   expect([on.log(), on.cloud.machines.size]).toEqual([[], 0]);
 });
 
-test('belt runs none for a hook, and names those that it does not know', async () => {
+test('runs no hooks from within a hook, and warns about unknown hooks', async () => {
   using on = project({ 'pre-create': '', pre_create: '', 'pre-destroy': '', 'post-create.bak': '' });
   await on.trust();
   on.env['BELT_HOOK'] = 'post-rm';

@@ -1,11 +1,11 @@
-/** What a cluster's configuration says against slips of the finger: destroying nothing, and asking before it costs. */
+/** Safeguards in a cluster's configuration: deletion protection, and confirmation of large or costly creates. */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
 
 import { stage } from '../cli/line.ts';
 
-test('a protected cluster loses nothing until that is taken back', async () => {
+test('destroys nothing in a protected cluster until protection is disabled', async () => {
   using on = stage();
   await on.belt('create', '512mb', 'node[1:2]');
   await on.belt('cluster', 'update', 'protected=true');
@@ -25,7 +25,7 @@ test('a protected cluster loses nothing until that is taken back', async () => {
   expect((await on.belt('rm', 'node1', '--yes')).exit).toBe(0);
 });
 
-test('names the line that lifts it where it stands', async () => {
+test('suggests the command that disables protection where it is set', async () => {
   using on = stage();
   await on.belt('create', '512mb', 'node1');
   on.env['BELT_PROTECTED'] = 'true';
@@ -44,11 +44,11 @@ test.each([
   ['ask_above_machines=2', 'node[1:2]', 0, ''],
   ['ask_above_price=0.01', 'node[1:2]', 5, 'for 0.010 per hour? (ask_above_price is 0.01)'],
   ['ask_above_price=0.02', 'node[1:2]', 0, ''],
-])('%s: a create of %s', async (bound, range, exit, asks) => {
+])('%s: create %s', async (bound, range, exit, asks) => {
   using on = stage();
   await on.belt('cluster', 'update', bound);
   expect(await on.belt('create', '512mb', range)).toMatchObject({ exit, stderr: expect.stringContaining(asks) });
   expect(await on.belt('create', '512mb', range, '--yes')).toMatchObject({ exit: 0 });
-  // What is there is not asked about again.
+  // Existing machines need no new confirmation.
   expect(await on.belt('create', '512mb', range)).toMatchObject({ exit: 0 });
 });

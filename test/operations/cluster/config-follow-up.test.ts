@@ -16,6 +16,6 @@ test.each([
   ['generic.network', 1, [], 'belt network apply'],
   ['openstack.network', 1, ['web1'], null],
   ['region', 1, ['web1'], null],
-])('after %s is changed %i machines follow', (key, machines, nodes, line) => {
+])('follow-up command after changing %s with %i machines', (key, machines, nodes, line) => {
   expect(lineToFollow(key, machines, nodes)).toBe(line);
 });

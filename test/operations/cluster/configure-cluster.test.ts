@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 
 import { type Stage, stage } from '../../cli/line.ts';
 
-test('a key of the top that a driver’s own does not follow is not shown as where that comes from', async () => {
+test('shows a top-level key as the source of a driver key only if the driver inherits it', async () => {
   using on = stage();
   on.env['BELT_CONCURRENCY'] = '20';
   on.env['BELT_SSH_USER'] = 'admin';
@@ -21,7 +21,7 @@ const driverOf = async (on: Stage): Promise<unknown> =>
 test.each([
   ['hosts=203.0.113.5', 'generic'],
   ['ec2.disk_gb=40', 'ec2'],
-])('%s takes no cluster from the driver of its machines', async (word, other) => {
+])('%s does not switch the driver of a cluster with machines', async (word, other) => {
   using on = stage();
   await on.belt('create', '512mb', 'node1');
   expect((await on.belt('cluster', 'update', word)).stderr).toBe(
@@ -30,7 +30,7 @@ test.each([
   expect(await driverOf(on)).toBe('local');
 });
 
-test('the first key of a driver chooses it where there are no machines, and a key of another does not', async () => {
+test('only the first driver key selects the driver of a cluster without machines', async () => {
   using on = stage();
   expect((await on.belt('cluster', 'update', 'hosts=203.0.113.5')).stderr).toBe(
     'New machines will use the generic driver\n',
@@ -40,7 +40,7 @@ test('the first key of a driver chooses it where there are no machines, and a ke
   expect(await driverOf(on)).toBe('generic');
 });
 
-test('a block that is written by hand does not send the next machines to another driver', async () => {
+test('a manually added driver block does not switch the driver for new machines', async () => {
   using on = stage();
   await on.belt('create', '512mb', 'node1');
   writeFileSync(path.join(on.folder, '.belt.yml'), 'generic:\n  hosts: [203.0.113.5]\n');
@@ -51,7 +51,7 @@ test('a block that is written by hand does not send the next machines to another
   });
 });
 
-test('a key that is set and does not count is told of, with what wins over it', async () => {
+test('warns about a key that has no effect, and names what overrides it', async () => {
   using on = stage();
   const update = async (...words: string[]): Promise<string> => (await on.belt('cluster', 'update', ...words)).stderr;
   expect(await update('driver=ec2', 'ec2.region=us-east-1')).toBe('');
@@ -69,7 +69,7 @@ test('a key that is set and does not count is told of, with what wins over it', 
   expect(await update('protected=false', 'region=', 'disk_gb=40')).toBe('');
 });
 
-test('a region or image that the driver cannot read is not set, and one in a file is told with its place', async () => {
+test('rejects a region or image that is invalid for the driver, and reports its location in a file', async () => {
   using on = stage();
   for (const word of ['region=sgp1', 'image=debian-13-x64'])
     expect(await on.belt('cluster', 'update', 'driver=ec2', word)).toMatchObject({
@@ -86,7 +86,7 @@ test('a region or image that the driver cannot read is not set, and one in a fil
   expect((await on.belt('cluster', 'config')).exit).toBe(0);
 });
 
-test('the first cluster file has the region of the driver’s block', async () => {
+test('init takes the region from the driver block', async () => {
   using on = stage();
   writeFileSync(path.join(on.folder, '.belt.yml'), 'region: sgp1\ndigitalocean:\n  region: fra1\n  token: x\n');
   on.env['SSH_CLIENT'] = '203.0.113.7 1 22';

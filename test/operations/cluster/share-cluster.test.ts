@@ -1,4 +1,4 @@
-/** A cluster that goes to a colleague: nothing in clear, only what was asked for, and whole on the other side. */
+/** Sharing a cluster with a colleague: the export is encrypted, holds only what was requested and imports intact. */
 import { existsSync, readdirSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import { stage } from '../../cli/line.ts';
 import { CrashSite } from '../../crash/crash.ts';
 
-test('an export is read by its recipient alone, who has the cluster then', async () => {
+test('only the recipient can import an export', async () => {
   using mine = stage();
   using hers = stage(mine.cloud);
   for (const one of [mine, hers]) one.env['HOME'] = path.join(one.folder, 'home');
@@ -37,7 +37,7 @@ test('an export is read by its recipient alone, who has the cluster then', async
   });
   const file = path.join(mine.folder, 'alice.age');
   expect(readFileSync(file, 'latin1')).not.toMatch(/PRIVATE|node1|SECRET/);
-  // The maker has no key that opens it.
+  // The exporter cannot decrypt the file.
   expect((await mine.belt('cluster', 'import', 'alice.age')).exit).not.toBe(0);
 
   expect(await hers.belt('cluster', 'import', file)).toMatchObject({
@@ -61,7 +61,7 @@ test('an export is read by its recipient alone, who has the cluster then', async
   expect(readdirSync(at('.belt')).toSorted()).toEqual(['.gitignore', 'current', 'other', 'prod']);
 });
 
-test('--with-keys gives what cannot be taken back, and a CI job brings its key by stdin', async () => {
+test('--with-keys exports the irrevocable keys, and import reads an identity from stdin', async () => {
   using mine = stage();
   using job = stage(mine.cloud);
   for (const one of [mine, job]) one.env['HOME'] = path.join(one.folder, 'home');
@@ -78,7 +78,7 @@ test('--with-keys gives what cannot be taken back, and a CI job brings its key b
   expect((await job.belt('create', '512mb', 'node2')).exit).toBe(0);
 });
 
-test('keys that a killed import leaves are gone with a later command', async () => {
+test('a later command removes the keys that a killed import left behind', async () => {
   const mine = new CrashSite();
   const hers = new CrashSite(mine);
   const home = path.join(hers.folder, '.belt');
@@ -98,7 +98,7 @@ test('keys that a killed import leaves are gone with a later command', async () 
   for (const site of [mine, hers]) site.remove();
 });
 
-test.each([['a text'], ['age-encryption.org/v1\nbroken']])('%j is no export', async (content) => {
+test.each([['a text'], ['age-encryption.org/v1\nbroken']])('rejects %j as an export', async (content) => {
   using on = stage();
   on.env['HOME'] = path.join(on.folder, 'home');
   writeFileSync(path.join(on.folder, 'file'), content);

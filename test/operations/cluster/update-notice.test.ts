@@ -21,11 +21,11 @@ test.each([
   ['', '0.2.0', false],
   ['9.0.0-beta.1', '0.2.0', false],
   ['\u001b[2J9.9.9', '0.2.0', false],
-])('%j came after %j: %j', (found, own, expected) => {
+])('%j is later than %j: %j', (found, own, expected) => {
   expect(isLater(found, own)).toBe(expected);
 });
 
-test('npm looks once a day in the background, and the next line says what it found', async () => {
+test('checks npm once a day in the background, and the next command prints the result', async () => {
   const npm = path.join(folder, 'npm');
   writeFileSync(npm, '#!/bin/sh\necho "$@" >>"$0.log"; echo 9.9.9\n');
   chmodSync(npm, 0o755);

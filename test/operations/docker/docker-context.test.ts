@@ -1,4 +1,4 @@
-/** Contexts of docker by the cluster that they are of: two folders may each have a cluster `default`. */
+/** Docker contexts belong to a cluster ID, because two folders can each have a cluster named `default`. */
 import { createHash } from 'node:crypto';
 import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 
 import { stage } from '../../cli/line.ts';
 
-test('another folder’s context of the same name is neither led elsewhere nor taken away', async () => {
+test('neither updates nor removes another folder’s context with the same name', async () => {
   using on = stage();
   on.env['HOME'] = on.folder;
   const id = createHash('sha256').update('belt-default').digest('hex');
@@ -31,7 +31,7 @@ test('another folder’s context of the same name is neither led elsewhere nor t
   write(clusterId);
   const config = path.join(on.folder, '.docker/config.json');
   writeFileSync(config, JSON.stringify({ currentContext: 'belt-default', credsStore: 'pass' }));
-  // With the last machine there is nothing that it could lead to.
+  // Removing the last machine leaves the context without an endpoint.
   expect((await on.belt('rm', '--yes', 'node1')).exit).toBe(0);
   expect(existsSync(file)).toBe(false);
   expect(JSON.parse(readFileSync(config, 'utf8'))).toEqual({ credsStore: 'pass' });
@@ -40,7 +40,7 @@ test('another folder’s context of the same name is neither led elsewhere nor t
   expect(existsSync(file)).toBe(false);
 });
 
-test('a context that in another directory’s cluster does not change its end in silence', async () => {
+test('warns when it replaces the context of a cluster in another directory', async () => {
   using on = stage();
   on.env['HOME'] = on.folder;
   expect((await on.belt('create', '512mb', 'mg0')).exit).toBe(0);
@@ -55,7 +55,7 @@ test('a context that in another directory’s cluster does not change its end in
   writeFileSync(file, JSON.stringify({ Name: 'belt-default', Metadata: { ClusterId: 'another' } }));
   expect((await on.belt('context')).stderr).toContain('in another directory');
 
-  // Who may write there would lead docker elsewhere, with the operator's key.
+  // Anyone with write access could redirect docker, which uses the operator's key.
   const open = path.join(on.folder, 'open');
   mkdirSync(open);
   chmodSync(open, 0o777);

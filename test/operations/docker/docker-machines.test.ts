@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 
 import { stage } from '../../cli/line.ts';
 
-test('machines without an engine of their own are refused by the name that was chosen', async () => {
+test('names the selected machine if it has no Docker Engine', async () => {
   using on = stage();
   await on.belt('create', '512mb', 'n[1:3]');
   const why = async (...words: string[]) =>

@@ -13,22 +13,22 @@ afterAll(() => rmSync(folder, { recursive: true }));
 test.each([
   ['stack deploy -c stack.yml web', 'stack deploy -c - web'],
   ['stack deploy --compose-file=stack.yml --prune web', 'stack deploy -c - --prune web'],
-])('%s: the file goes along', async (line, sent) => {
+])('%s: sends the file on stdin', async (line, sent) => {
   const { words, stdin } = withComposeFile(line.split(' '), folder);
   expect([words.join(' '), stdin === null ? null : await text(stdin)]).toEqual([sent, 'services: {}\n']);
 });
 
 test.each(['stack deploy -c over-there.yml web', 'stack deploy -c stack.yml -c stack.yml web', 'stack ls', 'ps'])(
-  '%s: goes as it is',
+  '%s: is passed unchanged',
   (line) => expect(withComposeFile(line.split(' '), folder)).toEqual({ words: line.split(' '), stdin: null }),
 );
 
-test('a Compose file that cannot be read to its end is not sent', () => {
-  // It can be opened, and its first byte cannot be read.
+test('does not send an unreadable Compose file', () => {
+  // Opening this file succeeds, but reading its first byte fails.
   expect(() => withComposeFile(['stack', 'deploy', '-c', '/proc/self/mem', 'web'], folder)).toThrow('EIO');
 });
 
-test('names a file of this computer that a line means', () => {
+test('detects a local file in a command', () => {
   expect(fileHere(['config', 'create', 'web', 'stack.yml'], folder)).toBe('stack.yml');
   expect(fileHere(['run', '--env-file=stack.yml', 'x'], folder)).toBe('stack.yml');
   expect(fileHere(['run', '-v', '/etc:/etc', 'nginx'], folder)).toBeNull();
@@ -39,6 +39,6 @@ test.each([
   'exec web /bin/sh',
   'container run bb /bin/sh',
   'service create bb /bin/sh',
-])('%s: what runs in a container is no file of this computer', (line) =>
+])('%s: does not treat the container’s command as a local file', (line) =>
   expect(fileHere(line.split(' '), folder)).toBeNull(),
 );

@@ -1,4 +1,4 @@
-/** Of several machines of a name none is destroyed that may be the node. */
+/** Among machines with the same name, one that may be the swarm node is never destroyed. */
 import { expect, test } from 'vitest';
 
 import type { Machine } from '../../../src/machines/machine.ts';
@@ -23,7 +23,7 @@ test.each<[string | null, string, string]>([
     'belt doctor --adopt b # if this machine is the node with that name; the node has another address',
   ],
   [null, 'double', 'belt doctor --remove'],
-])('where the node is at %s', (address, about, next) => {
+])('with the node address %s', (address, about, next) => {
   const nodes = new Map(address === null ? [] : [['web1', address]]);
   expect(machineFindings(fleet, nodes)).toMatchObject([{ about, document: { next } }]);
 });

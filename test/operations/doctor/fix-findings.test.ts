@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { ec2Stage } from '../../cli/cloud-stage.ts';
 import { startEc2 } from '../../fakes/ec2/service.ts';
 
-test('a machine that is taken in has the memory of its type', async () => {
+test('an adopted machine reports the memory of its type', async () => {
   const cloud = await startEc2();
   using there = ec2Stage(cloud, ['us-east-1']);
   try {

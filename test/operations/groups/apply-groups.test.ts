@@ -9,7 +9,7 @@ import { SILENT } from '../../../src/workspace/listener.ts';
 import { Workspace } from '../../../src/workspace/workspace.ts';
 import { memoryDriver, MemoryCloud } from '../../provision/memory-driver.ts';
 
-test('a file that was changed while the question waited is not written over', async () => {
+test('does not overwrite a file that changed during the confirmation prompt', async () => {
   const cwd = mkdtempSync(path.join(tmpdir(), 'belt-apply-'));
   try {
     const file = path.join(cwd, 'belt.cluster.yml');

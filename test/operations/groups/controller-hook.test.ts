@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from 'vitest';
 
 import { ControllerHook } from '../../../src/operations/groups/controller-hook.ts';
 
-test('a hook that was away hears later what it missed, once', async () => {
+test('delivers missed events once after the hook recovers', async () => {
   const heard: string[] = [];
   const said: string[] = [];
   let status = 503;

@@ -1,4 +1,4 @@
-/** What a keeper needs beside machines. */
+/** The controller's cloud permissions and backup warning. */
 import { globSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 
@@ -19,7 +19,7 @@ const DEPENDENT_ACTIONS = {
   'elasticloadbalancing:RegisterTargets': ['ec2:DescribeInstances', 'ec2:DescribeInternetGateways'],
 };
 
-test('the policy of EC2 allows the calls that its driver makes, but for snapshots and deleting a load balancer, and no others', () => {
+test('the EC2 policy matches the driver’s calls, except for snapshots and deleting a load balancer', () => {
   const calls = globSync('drivers/ec2/*.ts')
     .filter((file) => !file.endsWith('snapshots.ts'))
     .flatMap((file) => {
@@ -38,7 +38,7 @@ test.each(['azure', 'digitalocean', 'hetzner', 'openstack'])('%s has a policy', 
   expect(() => JSON.parse(controllerPolicy(driver) ?? '') as unknown).not.toThrow();
 });
 
-test('a cluster without a backup of this week is told of', () => {
+test('warns if there is no backup from the last week', () => {
   const day = 86_400_000;
   expect([staleBackup(null, 0), staleBackup(0, 6.9 * day), staleBackup(0, 7.5 * day)]).toEqual([
     'The cluster has no backup. Run belt backup create.',

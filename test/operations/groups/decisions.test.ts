@@ -4,7 +4,7 @@ import { withCost } from '../../../src/operations/groups/decisions.ts';
 import { StepList } from '../../../src/planning/steps/step.ts';
 import { wishOf } from '../../planning/groups/worlds.ts';
 
-test('steps that make or end machines say what that changes an hour, where the cloud tells prices', () => {
+test('create and destroy steps show the change in hourly cost if prices are known', () => {
   const { groups } = wishOf({
     managers: { role: 'manager', topology: '1/1', size: '1gb', names: 'mg0' },
     web: { count: 2, size: '1gb' },

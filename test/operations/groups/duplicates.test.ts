@@ -1,4 +1,4 @@
-/** Which of several machines of a name goes: the same from every folder, and none that may only look doubled. */
+/** Choosing which duplicate to destroy: every folder makes the same choice, and apparent duplicates are kept. */
 import { expect, test } from 'vitest';
 
 import type { Machine } from '../../../src/machines/machine.ts';
@@ -10,20 +10,20 @@ const machine = (id: string, createdAt: string | null, publicIpv4: string): Mach
 const [old, young] = [machine('b', '2026-01-01', '192.0.2.1'), machine('a', '2026-01-02', '192.0.2.2')];
 const ids = (machines: readonly Machine[]): string[] => machines.map(({ id }) => id);
 
-test('the first that was made stays, whichever of them the folder remembers', () => {
+test('keeps the oldest machine, regardless of which one the folder has cached', () => {
   expect(ids(findDuplicates({ machines: [old], doubles: [young] }, []))).toEqual(['a']);
   expect(ids(findDuplicates({ machines: [young], doubles: [old] }, []))).toEqual(['a']);
   expect(findDuplicates({ machines: [old], doubles: [] }, [])).toEqual([]);
 });
 
-test('the one that is the node stays before it', () => {
+test('prefers to keep the machine that is the swarm node', () => {
   const node = { name: 'web1', address: '192.0.2.2:2378' } as NodeRow;
   expect(ids(findDuplicates({ machines: [old], doubles: [young] }, [node]))).toEqual(['b']);
-  // Which of them it is cannot be told after its address has moved.
+  // The node cannot be identified after its address has changed.
   expect(findDuplicates({ machines: [old], doubles: [young] }, [{ ...node, address: '192.0.2.9:2378' }])).toEqual([]);
 });
 
-test('goes when two looks agree, half a minute apart', () => {
+test('destroys a duplicate only after two observations 30 seconds apart', () => {
   const first = checkDuplicates([young], {}, 1_000);
   expect([first.due, first.waits.length]).toEqual([[], 1]);
   expect(checkDuplicates([young], first.since, 30_999).due).toEqual([]);

@@ -11,7 +11,7 @@ import { CALLS } from '../../../src/swarm-agent/protocol/calls.ts';
 
 const entry = (labels: Record<string, string>) => v.parse(GroupEntry, { count: 1, size: '1gb', labels });
 
-test('groups, labels and names of earlier files are known until all is as declared', () => {
+test('remembers the groups, labels and names of earlier files until the cluster converges', () => {
   const book = new GroupState();
   const declare = (groups: Record<string, GroupEntry>) => {
     book.update({ former: everDeclared(book.current), groups });
@@ -27,7 +27,7 @@ test('groups, labels and names of earlier files are known until all is as declar
   expect([web?.names, namesOf('web', web as GroupEntry).slice(-2)]).toEqual(['web[1:999] w[1:3]', ['w2', 'w3']]);
 });
 
-test('what a keeper writes while an operator is asked is gone on with, and other groups are not written over', async () => {
+test('keeps controller writes made during a prompt, and refuses to overwrite changed groups', async () => {
   let [text, revision] = [null as string | null, 0];
   const cluster = (call: string, wanted: { text?: string; revision?: number }) => {
     if (call === 'notes.read') return Promise.resolve({ text, revision });
@@ -70,7 +70,7 @@ test.each([
   ['have lost their engines one after another', { ...NO_HISTORY, engines: ofEach((name) => NOW + minutesOf(name)) }],
   ['were replaced in a week', { ...NO_HISTORY, heals: { web: NAMES.map((name) => NOW + minutesOf(name)) } }],
   ['were ordered under names that make no range', { ...NO_HISTORY, orders: [{ by: '', at: NOW, region: '', names }] }],
-])('the cluster keeps that 5,000 machines %s', async (_what, history) => {
+])('stores the history of 5,000 machines that %s', async (_what, history) => {
   let text: string | null = null;
   const cluster = async (call: string, params: unknown) => {
     if (call === 'notes.write') ({ text } = v.parse(CALLS[call].params, params));

@@ -1,4 +1,4 @@
-/** What a keeper leaves in the cluster and tells its hook, where a round does not end well. */
+/** What the controller stores and sends to its hook when a round fails. */
 import { afterEach, expect, test, vi } from 'vitest';
 
 import { BeltError } from '../../../src/errors.ts';
@@ -60,7 +60,7 @@ vi.mock('../../../src/operations/machines/create-machines.ts', () => ({
 }));
 afterEach(() => void vi.restoreAllMocks());
 
-/** One look, in which db1 cannot be made; the groups that the hook hears of, and those that the cluster has paused. */
+/** Runs one round in which creating db1 fails. Returns the groups reported to the hook and the paused groups. */
 async function keep(change: (seen: ObservedMember) => ObservedMember | []): Promise<string[][]> {
   const members = [...well.members.values()].flatMap((seen) => (seen.name === 'db1' ? [] : change(seen)));
   [world, text] = [
@@ -75,7 +75,7 @@ async function keep(change: (seen: ObservedMember) => ObservedMember | []): Prom
   return [tell.mock.calls.map(([, { group }]) => String(group)), Object.keys(paused)];
 }
 
-test('the breaker of one group is heard of, though a step of another fails', async () => {
+test('reports a group’s circuit breaker even if a step of another group fails', async () => {
   const off = (seen: ObservedMember): ObservedMember => ({
     ...seen,
     machine: 'off',
@@ -84,12 +84,12 @@ test('the breaker of one group is heard of, though a step of another fails', asy
   expect(await keep((seen) => (seen.name.startsWith('web') ? off(seen) : seen))).toEqual([['web'], ['web']]);
 });
 
-test('so is an update that no cloud makes', async () => {
+test('reports a rejected update even if a step of another group fails', async () => {
   const old = (seen: ObservedMember) => (seen.name === 'web3' ? [] : { ...seen, mark: 'old' }) as ObservedMember | [];
   expect(await keep((seen) => (seen.name.startsWith('web') ? old(seen) : seen))).toEqual([['web'], ['web']]);
 });
 
-test('what a keeper writes has the leader’s time, however far its own clock is ahead', async () => {
+test('stores the leader’s time even if the controller’s clock is ahead', async () => {
   await keep((seen) => (seen.name === 'web1' ? [] : seen));
   const { refusals, orders } = (await GroupState.read(swarm)).current.history;
   const hours = [refusals['web a'], ...orders].map((one) => Math.round((Number(one?.at) - LEADERS_NOW) / 3_600_000));

@@ -12,7 +12,7 @@ import { SILENT } from '../../../src/workspace/listener.ts';
 import { Workspace } from '../../../src/workspace/workspace.ts';
 import { memoryDriver, MemoryCloud } from '../../provision/memory-driver.ts';
 
-test('machines that are one too many of their name are in the plan, and those of no group are left alone', async () => {
+test('plans to destroy duplicate machines, and ignores machines outside all groups', async () => {
   const cwd = mkdtempSync(path.join(tmpdir(), 'belt-plan-'));
   onTestFinished(() => rmSync(cwd, { recursive: true }));
   const groups = 'm: { role: manager, topology: 1/1, size: 1gb }, web: { count: 1, size: 1gb }';
@@ -39,7 +39,7 @@ test('machines that are one too many of their name are in the plan, and those of
     ['mine'],
   ]);
 
-  // What a group costs that is declared no more is there until its machines are gone.
+  // A removed group counts toward the cost until its machines are destroyed.
   const [, web] = site.desired.groups;
   const old = { ...(web as Group), name: 'old', count: 0, names: ['mine'], pricePerHour: 0.5 };
   const wish = { ...site.desired, groups: [...site.desired.groups, old] };

@@ -32,7 +32,7 @@ test('only machines that would be destroyed are assessed, until one without data
   expect(members.get('web1').dataRisk).toBe('web1 holds data.');
 });
 
-test('a large group in which every machine holds data takes a few questions', async () => {
+test('assesses a large group in a few requests if every machine holds data', async () => {
   const names = Array.from({ length: 500 }, (_, index) => `web${index}`);
   const { questions, assess } = assessor(names);
   expect((await spare(worldOf(names), [], decide, assess)).steps).toEqual([]);

@@ -1,4 +1,4 @@
-/** Which image and region a create takes, and which it refuses before anything is planned. */
+/** How create selects the image and region, and validates them before planning. */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import path from 'node:path';
@@ -8,7 +8,7 @@ import { cloudStage, ec2Stage } from '../../cli/cloud-stage.ts';
 import { EVERY_CLOUD } from '../../clouds/every-cloud.ts';
 import { startEc2 } from '../../fakes/ec2/service.ts';
 
-test('on docker, from the line or from the configuration', async () => {
+test('docker: validates an image from the command line or the configuration', async () => {
   using on = cloudStage('driver: docker\n');
   const socket = path.join(on.folder, 'docker.sock');
   await using engine = createServer(({ url }, response) => {
@@ -29,7 +29,7 @@ test('on docker, from the line or from the configuration', async () => {
   expect((await on.belt(...create, '--image', 'debian-12')).exit).toBe(0);
 });
 
-test('on EC2 in the regions of the machines, each of which has images of its own', async () => {
+test('EC2: validates the image in each machine’s region, because images are regional', async () => {
   const fake = await startEc2();
   using on = ec2Stage(fake, ['us-east-1', 'eu-west-1']);
   const exitIn = async (regions: string, image: string): Promise<number> =>
@@ -48,7 +48,7 @@ test('on EC2 in the regions of the machines, each of which has images of its own
   }
 });
 
-test('a driver’s block says region and image, unless the top level does in a nearer place', async () => {
+test('the driver block sets region and image, unless a top-level key has higher precedence', async () => {
   const cloud = await EVERY_CLOUD.digitalocean();
   const block = 'digitalocean:\n  region: nyc3\n  image: debian-13-x64\n';
   using on = cloudStage(`region: sgp1,fra1\nimage: debian-12-x64\nallow_from: 203.0.113.7\n${block}`, cloud.env);
@@ -63,7 +63,7 @@ test('a driver’s block says region and image, unless the top level does in a n
   }
 });
 
-test('a cloud’s variable that names one of several regions leaves the others in force', async () => {
+test('a cloud’s region variable keeps all configured regions if it names one of them', async () => {
   const fake = await startEc2();
   const config = 'driver: ec2\nregion: eu-west-1/eu-west-1b,us-east-1\nallow_from: 203.0.113.7\n';
   const env = { AWS_ACCESS_KEY_ID: 'AKIAFAKE', AWS_SECRET_ACCESS_KEY: 'x', AWS_ENDPOINT_URL: fake.url };
@@ -80,7 +80,7 @@ test('a cloud’s variable that names one of several regions leaves the others i
   }
 });
 
-test('a snapshot is image enough where the driver has no default', async () => {
+test('accepts a snapshot as the image if the driver has no default', async () => {
   const cloud = await EVERY_CLOUD.openstack();
   using on = cloudStage('driver: openstack\nallow_from: 203.0.113.7\nimage: node1@golden\n', cloud.env);
   try {

@@ -22,12 +22,12 @@ test.each([
   expect(() => needSize(size, ranges)).toThrow(expect.objectContaining({ code: 'usage', next }));
 });
 
-test('what was typed besides stays in the line', () => {
+test('keeps the other arguments in the suggested command', () => {
   const typed = ['create', '3', 'node1', '--region', 'nyc3', '--dry-run'];
   const next = 'belt create 3gb node1 --region nyc3 --dry-run';
   expect(() => needSize('3', ['node1'], typed)).toThrow(expect.objectContaining({ next }));
 });
 
-test('sizes with a unit, and types of clouds, are left alone', () => {
+test('accepts sizes with a unit and cloud instance types', () => {
   for (const size of ['512mb', 's-1vcpu-1gb', 't3.micro']) expect(() => needSize(size, ['node1'])).not.toThrow();
 });

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 
 import { withEngines } from '../../../src/operations/network/migrate-network.ts';
 
-test('a node whose engine was leaving for the other network when the line died is gone on with', () => {
+test('resumes a node whose engine had left the swarm when the migration was killed', () => {
   const rows = [
     { name: 'mg0', engine: 'docker', dockerId: 'a' },
     { name: 'node1', engine: 'docker', dockerId: null },

@@ -1,4 +1,4 @@
-/** Labels as they are typed. */
+/** Parses label arguments. */
 import { expect, test } from 'vitest';
 
 import { parseLabels } from '../../../src/swarm/nodes/roles.ts';

@@ -1,10 +1,10 @@
-/** A backup that a manager sends part by part. */
+/** Downloads a backup from a manager in parts. */
 import { expect, test } from 'vitest';
 
 import { readParts } from '../../../src/operations/recovery/backup-locations.ts';
 import { PART_BYTES } from '../../../src/swarm-agent/protocol/backup-calls.ts';
 
-/** A manager that answers with so many bytes of those that are left; `asked`: the offsets. */
+/** A fake manager that returns `gives(left)` bytes per request. `asked` records the offsets. */
 function manager(bytes: number, gives: (left: number) => number) {
   const asked: number[] = [];
   const node = (_machine: string, _call: string, { offset }: { readonly offset: number }) => {
@@ -14,13 +14,13 @@ function manager(bytes: number, gives: (left: number) => number) {
   return { asked, read: () => readParts({ node } as never, 'mg0', { name: 'b', bytes }) };
 }
 
-test('is read in whole parts and a rest', async () => {
+test('reads full parts and then the remainder', async () => {
   const { asked, read } = manager(PART_BYTES + 7, (left) => Math.min(PART_BYTES, left));
   expect((await read()).length).toBe(PART_BYTES + 7);
   expect(asked).toEqual([0, PART_BYTES]);
 });
 
-test.each([0, 1, 1001])('is given up where the manager sends %i bytes in place of 1000', async (sent) => {
+test.each([0, 1, 1001])('fails if the manager sends %i bytes instead of 1000', async (sent) => {
   const { asked, read } = manager(1000, () => sent);
   await expect(read()).rejects.toMatchObject({ code: 'failed', machine: 'mg0' });
   expect(asked).toEqual([0]);

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 
 import { rebuildWarnings } from '../../../src/operations/recovery/rebuild-swarm.ts';
 
-test('who was silent has missed a rebuild only where there was one', () => {
+test('warns that an unreachable node missed a rebuild only if one took place', () => {
   const silent = { missing: [], absent: ['mg0'], warnings: [] };
   expect(rebuildWarnings({ ...silent, reformed: true })).toEqual([
     expect.stringMatching(/^mg0 did not respond and missed/),

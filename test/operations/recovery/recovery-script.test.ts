@@ -1,4 +1,4 @@
-/** The recovery script holds words of a backup, which managers write: none of them may become a line of its own. */
+/** The recovery script includes values from a backup, which managers write. No value may inject a command. */
 import { expect, test } from 'vitest';
 
 import { recoveryScript } from '../../../src/operations/recovery/recovery-script.ts';

@@ -1,4 +1,4 @@
-/** Which machines a restore makes again. */
+/** Which machines a restore recreates. */
 import { expect, test } from 'vitest';
 
 import { planRecreation, namesIn } from '../../../src/operations/recovery/recreate-machines.ts';
@@ -7,7 +7,7 @@ import { Workspace } from '../../../src/workspace/workspace.ts';
 import { stage } from '../../cli/line.ts';
 import { memoryDriver } from '../../provision/memory-driver.ts';
 
-test('a machine that was made after the backup, and is gone too, is made again', async () => {
+test('recreates a lost machine that was created after the backup', async () => {
   using on = stage();
   await on.belt('create', '1gb', 'mg0');
   on.cloud.machines.clear();

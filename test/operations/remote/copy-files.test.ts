@@ -1,4 +1,4 @@
-/** Files from a host as people have them, over a real OpenSSH server. */
+/** Copies files to and from a realistic host through a real OpenSSH server. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import { CrashSite } from '../../crash/crash.ts';
 import { SSHD_MISSING, startSshd } from '../../ssh/sshd.ts';
 
-test.skipIf(SSHD_MISSING)('what a login’s profile prints or reads is no part of the file', async () => {
+test.skipIf(SSHD_MISSING)('a login profile that prints or reads does not corrupt the file', async () => {
   const site = new CrashSite();
   await using sshd = await startSshd({
     authorizedKeys: [],

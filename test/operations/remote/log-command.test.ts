@@ -1,4 +1,4 @@
-/** The line that shows a log, as a machine's shell reads it. */
+/** The shell command that prints a machine's log. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -27,14 +27,14 @@ test.each<[Partial<LogWish>, boolean, string]>([
   [{}, true, 'belt: node1 has no agent yet\nnext: belt bootstrap node1\n'],
   [{}, false, 'belt: node1 has no agent yet\nnext: belt bootstrap node1\n'],
   [{ unit: 'sssh' }, false, 'belt: node1 has no unit sssh\nnext: belt logs node1\n'],
-])('a log that is not there: %j, in a folder %s', (change, isFolder, said) => {
+])('reports a missing log: %j, folder-based machine: %s', (change, isFolder, said) => {
   const line = logLine({ ...WISH, ...change }, { isFolder, sudo: false });
   const env = { PATH: process.env['PATH'], BELT_ROOT: '/nowhere' };
   const { status, stdout, stderr } = spawnSync('sh', ['-c', line], { env, encoding: 'utf8' });
   expect([status, stdout, stderr]).toEqual([1, '', said]);
 });
 
-test('a folder’s own file, by number and by time', () => {
+test('filters the log file of a folder-based machine by line count and by time', () => {
   const root = mkdtempSync(path.join(tmpdir(), 'belt-log-'));
   mkdirSync(path.join(root, 'var/log'), { recursive: true });
   const lines = [`${new Date(Date.now() - 3_600_000).toISOString()} old`, `${new Date().toISOString()} new`];

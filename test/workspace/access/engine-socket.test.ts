@@ -27,13 +27,13 @@ function identity(role: 'operator' | 'machine', name: string) {
   return { key: pem, cert: signKey(authority, publicKey, facts, { nowMs: Date.now(), hosts }).certificate };
 }
 
-/** An engine that says who asked, and what. */
+/** A fake engine that echoes the request with the client's name. */
 async function engine(name: string): Promise<number> {
   const options = { ...identity('machine', name), ca: authority.certificate, requestCert: true, allowHalfOpen: true };
   const server = createServer(options, (socket: TLSSocket) => {
     const who = socket.getPeerCertificate().subject.CN;
     socket.on('error', () => undefined);
-    // Read to its end as a stream, the socket would be closed both ways.
+    // Consuming the socket as a plain stream would close both directions.
     void text(socket.iterator({ destroyOnReturn: false })).then((said) => socket.end(`${who}: ${said}`));
   }).listen(0, '127.0.0.1');
   await once(server, 'listening');
@@ -69,25 +69,25 @@ async function ask(
   return { answer, left };
 }
 
-test('what is said comes to the engine in the operator’s name, and the answer after the end of the question', async () => {
+test('forwards a request with the operator’s certificate, and returns the response after a half-close', async () => {
   expect(await ask(await engine('mg0'), 'mg0')).toEqual({ answer: 'alice: hello', left: false });
 });
 
-test('another machine of the cluster in its place is told nothing', async () => {
+test('sends nothing to a different machine of the cluster', async () => {
   expect((await ask(await engine('mg1'), 'mg0')).answer).toBe('');
 });
 
-test('nor is a node that was removed, to which a bastion leads instead', async () => {
+test('sends nothing to a revoked node, even if a bastion forwards to it', async () => {
   expect((await ask(await engine('mg0'), 'mg0', 60_000, () => true)).answer).toBe('');
 });
 
-test('machines with long names that begin the same have sockets of their own', () => {
+test('machines whose long names share a prefix get distinct sockets', () => {
   const names = ['a', 'b'].map((end) => socketName(CLUSTER, `${'web-frontend-production-eu-west-1'}${end}`));
   expect(new Set(names).size).toBe(2);
   expect(names.every(({ length }) => length <= 40)).toBe(true);
   expect(socketName(CLUSTER, 'mg0')).toBe('aaaaaaaa-mg0');
 });
 
-test('it ends by itself when nobody uses it', async () => {
+test('closes the socket when it is idle', async () => {
   expect((await ask(await engine('mg0'), 'mg0', 20)).left).toBe(false);
 });

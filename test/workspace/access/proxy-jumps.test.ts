@@ -14,7 +14,7 @@ write('all', 'Host *\n  User wrong\n');
 write('hosts_work', 'alias ssh-ed25519 AAAA\n');
 afterAll(() => rmSync(home, { recursive: true }));
 
-test('a bastion that only a program of the user’s leads to is refused by name, and not dialed in vain', () => {
+test('rejects a bastion that requires a ProxyCommand by name, without dialing it', () => {
   write('config', 'Host i-*\n  ProxyCommand aws ssm start-session --target %h\n');
   expect(() => hopsTo(own, 'i-0abc')).toThrow('ProxyCommand for i-0abc');
   expect(hopsTo(own, 'gate')).toMatchObject([{ host: 'gate', port: 22 }]);
@@ -36,7 +36,7 @@ test.each([
   expect(hopsTo(own, 'gate')).toMatchObject([{ user: 'me' }]);
 });
 
-test('keys of user and host are looked for where ssh has them', () => {
+test('finds user keys and host keys in the same locations as ssh', () => {
   write(
     'config',
     `User me\nIdentityFile "\${HOME}/my keys/%r@%h"\nIdentityAgent ~/agent.sock
@@ -47,7 +47,7 @@ test('keys of user and host are looked for where ssh has them', () => {
   ]);
 });
 
-test('a name from somebody else’s file brings no command into Match exec', () => {
+test('an untrusted host name cannot inject a command into Match exec', () => {
   write('config', 'Match exec "test %h = %r"');
   for (const name of ['$(id)', 'a;id@gate', '-x'])
     expect(() => hopsTo(own, name)).toThrow('expected [USER@]HOST[:PORT]');
@@ -57,12 +57,12 @@ test.each([
   ['me:prod@b', { user: 'me:prod', host: 'b' }],
   ['CORP\\me@b', { user: 'CORP\\me', host: 'b' }],
   ['me#root@[10.0.0.1]:2222', { user: 'me#root', host: '10.0.0.1', port: 2222 }],
-])('a jump may be written as gateways want it: %s', (jump, hop) => {
+])('accepts gateway-style user names in a jump: %s', (jump, hop) => {
   write('config', `Host gate\n ProxyJump ${jump}`);
   expect(hopsTo(own, 'gate')).toMatchObject([hop, { host: 'gate' }]);
 });
 
-test('who has ssh remember no host keys is left those of the usual file', () => {
+test('falls back to the default known_hosts if UserKnownHostsFile is /dev/null', () => {
   write('config', 'UserKnownHostsFile /dev/null');
   write('known_hosts', 'gate ssh-ed25519 BBBB\n');
   expect(hopsTo(own, 'gate')).toMatchObject([{ hostKeys: ['ssh-ed25519 BBBB'] }]);

@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { stage } from '../../cli/line.ts';
 import { SSHD_MISSING, startSshd } from '../../ssh/sshd.ts';
 
-test.skipIf(SSHD_MISSING !== false)('one host under two addresses is told of, once', async () => {
+test.skipIf(SSHD_MISSING !== false)('warns once about one host with two addresses', async () => {
   using on = stage();
   on.env['HOME'] = path.join(on.folder, 'home');
   const addresses = ['127.0.0.1', '127.0.0.2'];

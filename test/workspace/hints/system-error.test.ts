@@ -1,4 +1,4 @@
-/** What the operator's own computer refuses ends in a line that shows what is in the way. */
+/** A local system error comes with a command that shows the cause. */
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { expect, test } from 'vitest';
@@ -19,7 +19,7 @@ test.each<[Error, string, string, string]>([
   expect(hint).toMatchObject({ text: expect.stringContaining(advice), verbatim: true });
 });
 
-test('a fault of belt stays one', () => {
+test('passes an internal error through unchanged', () => {
   const bug = new TypeError('x is undefined');
   expect(readSystemError(bug)).toBe(bug);
 });

@@ -16,13 +16,13 @@ afterAll(async () => {
   await fake.close();
 });
 
-/** Who is let in to a port, as the cloud has it. */
+/** Returns the sources that the cloud allows for a port. */
 const sources = (port: number): string[] =>
   [...fake.region('us-east-1').groups.values()]
     .flatMap(({ rules }) => rules.filter(({ from }) => from === String(port)))
     .map(({ protocol, source }) => `${protocol} ${source}`);
 
-test('service ports that stand in a cloud’s own block stay open there', async () => {
+test('keeps service ports from a driver block open', async () => {
   expect((await on.belt('cluster', 'update', 'ec2.open=80', 'ec2.open_from=192.0.2.0/24')).exit).toBe(0);
   expect((await on.belt('create', '512mb', 'node1', '--no-wait')).exit).toBe(0);
   expect(sources(80)).toEqual(['tcp 192.0.2.0/24']);
@@ -36,7 +36,7 @@ test('service ports that stand in a cloud’s own block stay open there', async 
 });
 
 test.each([false, true])(
-  'DigitalOcean’s rules have no mark: a service port is closed again, its rules applied before: %j',
+  'closes a service port on DigitalOcean, which cannot tag rules (applied before: %j)',
   async (before) => {
     const cloud = await startDigitalOcean({ token: 'right' });
     const config = 'driver: digitalocean\nallow_from: [203.0.113.7]\nopen: [80]\nopen_from: [192.0.2.7/24]\n';
@@ -68,7 +68,7 @@ test('network apply on DigitalOcean updates a firewall that is listed late', asy
   expect([ports.includes('443'), ports.includes('80')]).toEqual([true, false]);
 });
 
-test('rules that the cloud would not take are told of by form and apply, before any is made', async () => {
+test('form and apply report an exceeded rule limit before creating any rule', async () => {
   const cloud = await startEc2();
   using there = ec2Stage(cloud, ['us-east-1', 'eu-west-1']);
   try {
@@ -89,7 +89,7 @@ test('rules that the cloud would not take are told of by form and apply, before 
   }
 });
 
-test('a dry run over zones tells the network that is made', async () => {
+test('a dry run across zones prints the network that will be created', async () => {
   const cloud = await startEc2();
   using there = ec2Stage(cloud, ['us-east-1']);
   const create = ['create', '512mb', 'a[1:2]', '--region', 'us-east-1/us-east-1a,us-east-1/us-east-1b'];
