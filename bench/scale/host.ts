@@ -7,7 +7,7 @@ import { writeFileSync } from 'node:fs';
 
 import type { Agent } from '../../src/swarm-agent/node/agent.ts';
 import { dockerEngine } from '../../src/swarm-agent/engine/docker.ts';
-import { giveBackMemory } from '../../src/swarm-agent/node/spare-memory.ts';
+import { startReleasingMemory } from '../../src/swarm-agent/node/spare-memory.ts';
 import { AgentFiles } from '../../src/swarm-agent/identity/files.ts';
 import { encodeSnapshot } from '../../src/swarm-agent/store/snapshot.ts';
 import { systemClock } from '../../src/concurrency/clock.ts';
@@ -133,4 +133,4 @@ process.on('message', ({ id, ...order }: Order & { id: number }) => {
     );
 });
 process.on('disconnect', () => process.exit(0));
-giveBackMemory(systemClock);
+startReleasingMemory(systemClock);

@@ -20,7 +20,7 @@ import {
 import { fanOut } from '../../src/concurrency/fan-out.ts';
 import { pollDelayMs } from '../../src/concurrency/poll.ts';
 import { realPace, type Pace } from '../../src/concurrency/clock.ts';
-import { needAnswer } from '../../src/provision/reach.ts';
+import { requireApiReachable } from '../../src/provision/reach.ts';
 import { AzureApi, type AzurePorts, CONCURRENCY } from './api.ts';
 import { powerMachines, resizeMachines } from './changes.ts';
 import { sweepAll } from './clusters.ts';
@@ -88,7 +88,7 @@ class AzureDriver implements Driver {
     const problems = [...optionProblems(o), ...imageProblems(image)];
     if (problems.length > 0) return problems;
     try {
-      await needAnswer('Azure', o.endpoint ?? 'https://management.azure.com', process.env, signal);
+      await requireApiReachable('Azure', o.endpoint ?? 'https://management.azure.com', process.env, signal);
       if ((await this.types(signal)).length === 0) return [noMachinesIn(o.region)];
       const lacking = await regionsLacking((await this.#api()).look(), o.subscription_id, image, regions, signal);
       return lacking.length === 0 ? [] : [noImage(image, lacking)];

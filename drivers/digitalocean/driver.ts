@@ -24,7 +24,7 @@ import {
 } from '../../src/provision/driver.ts';
 import { firewallProblems } from '../../src/provision/firewall.ts';
 import { clearedUp } from '../../src/provision/parts.ts';
-import { askFor, needAnswer } from '../../src/provision/reach.ts';
+import { askFor, requireApiReachable } from '../../src/provision/reach.ts';
 import { Actions } from './actions.ts';
 import type { Droplet } from './answers.ts';
 import { DigitalOceanApi, type ApiPorts } from './api.ts';
@@ -39,7 +39,7 @@ import type { DigitalOceanOptions } from './options.ts';
 import { removeOrderTags } from './order-tags.ts';
 import { RULE_LIMITS } from './rules.ts';
 import { clusterTag, EVERY, isOrderTag, readTags, whoseTag } from './tags.ts';
-import { wholesale } from './wholesale.ts';
+import { bulkActions } from './bulk-actions.ts';
 
 /** A clean stop is given this long before the power is cut, and any change of state this long altogether. */
 const SHUTDOWN_MS = 60_000;
@@ -80,7 +80,7 @@ class DigitalOceanDriver implements Driver {
     if (this.#options.firewall) problems.push(...firewallProblems(this.#options, RULE_LIMITS));
     if (problems.length > 0) return problems;
     try {
-      await needAnswer('DigitalOcean', this.#options.api_url, process.env, signal);
+      await requireApiReachable('DigitalOcean', this.#options.api_url, process.env, signal);
       const api = (await this.#api()).look();
       const account = await api.account(signal);
       if (account.status === 'locked')
@@ -194,7 +194,7 @@ class DigitalOceanDriver implements Driver {
     const actions = new Actions(api, signal);
     const goal = powerGoal(action, statusOf);
     const actOn = (name: string): CloudRequest<Droplet> =>
-      wholesale(
+      bulkActions(
         api,
         (id) => actions.start(id, name),
         action === 'reboot' ? null : (tag) => actions.startByTag(tag, name),
@@ -239,7 +239,7 @@ class DigitalOceanDriver implements Driver {
       api.destroy(id, signal).catch((error: unknown) => {
         if (!isNotFound(failureIn(error))) throw error;
       });
-    const { calls, act } = wholesale(api, one, (tag) => api.destroyByTag(tag, signal), signal);
+    const { calls, act } = bulkActions(api, one, (tag) => api.destroyByTag(tag, signal), signal);
     let untagged: Promise<void> | undefined;
     const change = {
       calls,

@@ -2,7 +2,7 @@
 import { type BeltError, isBeltError } from '../../src/errors.ts';
 import { type Problem, problemOf } from '../../src/provision/driver.ts';
 import { firewallProblems } from '../../src/provision/firewall.ts';
-import { askFor, needAnswer } from '../../src/provision/reach.ts';
+import { askFor, requireApiReachable } from '../../src/provision/reach.ts';
 import { disabledRegion } from './account-limits.ts';
 import { findImage } from './network.ts';
 import type { Ec2Options } from './options.ts';
@@ -37,7 +37,7 @@ export async function cloudProblems(
 ): Promise<Problem[]> {
   try {
     const region = (await regions.open(home)).look();
-    await needAnswer('EC2', region.url, process.env, signal);
+    await requireApiReachable('EC2', region.url, process.env, signal);
     await findImage(region, wanted.includes(home) ? image : undefined, signal);
   } catch (error) {
     const isRejected = isBeltError(error) && error.reason === 'AuthFailure';

@@ -12,7 +12,7 @@ import { isIpv4, parseAddress } from '../../src/net/addresses.ts';
 import { ANYWHERE, byHand, fits, noneLeft, regionOf } from './fit.ts';
 import { greet } from './greeting.ts';
 import { addressesOf, ANY_TYPE, machineOf, typeName } from './machine.ts';
-import { findHost, Met, type Whereabouts } from './where.ts';
+import { findHost, Met, type HostAddress } from './where.ts';
 import { claimsFolder, type GenericOptions, hostId, type HostOptions, SSH_PORT } from './options.ts';
 
 export interface GenericPorts {
@@ -286,7 +286,7 @@ class GenericDriver implements Driver {
   }
 
   /** Where a host was whose name is not known now: clouds would let it in no more if it were nowhere. */
-  #lastSeen(id: string): Whereabouts {
+  #lastSeen(id: string): HostAddress {
     const record = this.#options.recorded?.find((one) => one.id === id);
     return { publicIpv4: record?.publicIpv4 ?? record?.privateIpv4 ?? null, hostName: record?.hostName };
   }

@@ -2,7 +2,7 @@
 import type { Machine, MachineStatus } from '../../src/machines/machine.ts';
 import { isPrivate } from '../../src/net/cidr.ts';
 import type { Claim } from './claims.ts';
-import type { Whereabouts } from './where.ts';
+import type { HostAddress } from './where.ts';
 
 /** The type of hosts whose memory is not known. */
 export const ANY_TYPE = 'any';
@@ -22,7 +22,7 @@ export function machineOf(
   claim: Claim,
   status: MachineStatus,
   id: string,
-  { publicIpv4, hostName }: Whereabouts,
+  { publicIpv4, hostName }: HostAddress,
   hostKey: string | undefined,
 ): Machine {
   return {

@@ -10,7 +10,7 @@ import { BeltError } from '../../src/errors.ts';
 import { exceeds, LIMITS } from '../../src/input/limits.ts';
 
 /** The address used to connect to a host. A host without an IPv4 address uses `hostName`. */
-export interface Whereabouts {
+export interface HostAddress {
   readonly publicIpv4: string | null;
   /** An IPv6 address. */
   readonly hostName: string | undefined;
@@ -39,7 +39,7 @@ export function expandHosts(text: string): string[] {
 const LOOKUP_MS = 5_000;
 
 /** Resolves a name through DNS and the local hosts file. Returns null if it is not found. */
-export async function findHost(address: string): Promise<Whereabouts | null> {
+export async function findHost(address: string): Promise<HostAddress | null> {
   if (isIpv4(address)) return { publicIpv4: address, hostName: undefined };
   if (parseAddress(address) !== null) return { publicIpv4: null, hostName: address };
   let timer: NodeJS.Timeout | undefined;

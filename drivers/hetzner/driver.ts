@@ -2,7 +2,7 @@
 import { realPace } from '../../src/concurrency/clock.ts';
 import { type Driver, type Problem, problemOf } from '../../src/provision/driver.ts';
 import { firewallProblems } from '../../src/provision/firewall.ts';
-import { needAnswer } from '../../src/provision/reach.ts';
+import { requireApiReachable } from '../../src/provision/reach.ts';
 import { cmd } from '../../src/errors.ts';
 import { Api, type ApiPorts, TOKEN_REQUIRED } from './api.ts';
 import { destroy, power, resize } from './changes.ts';
@@ -32,7 +32,7 @@ export function createDriver(options: HetznerOptions, ports: ApiPorts = {}): Dri
       ];
       if (problems.length > 0) return problems;
       try {
-        await needAnswer('Hetzner', options.api_url, process.env, signal);
+        await requireApiReachable('Hetzner', options.api_url, process.env, signal);
         return (await images(image, () => hasImage(open(signal).look(), image))) ? [] : [unknownImage(image)];
       } catch (error) {
         return [problemOf(error, () => 'token')];

@@ -16,7 +16,7 @@ import {
 } from '../../src/provision/driver.ts';
 import { firewallProblems } from '../../src/provision/firewall.ts';
 import { clearedUp } from '../../src/provision/parts.ts';
-import { needAnswer } from '../../src/provision/reach.ts';
+import { requireApiReachable } from '../../src/provision/reach.ts';
 import { regionOfId } from '../../src/machines/regional-id.ts';
 import { removePort } from './addresses.ts';
 import type { OpenStackRegion } from './api.ts';
@@ -60,7 +60,7 @@ class OpenStackDriver implements Driver {
     const problems: Problem[] = [...unread];
     if (this.#options.firewall) problems.push(...firewallProblems(this.#options, RULE_LIMITS));
     if (login === null || unread.length > 0) return problems;
-    await needAnswer('OpenStack', login.authUrl, process.env, signal);
+    await requireApiReachable('OpenStack', login.authUrl, process.env, signal);
     for (const [key, check] of this.#checks(image, regions, signal)) {
       try {
         await check();

@@ -10,7 +10,7 @@ import { engineRemarks, judgeEngine } from './judge-engine.ts';
 import type { DesiredState } from './desired-state.ts';
 
 /** A problem that blocks bootstrap. `why` is a sentence fragment, and `hint` is the command that fixes it. */
-export interface Hindrance {
+export interface BootstrapBlocker {
   readonly why: string;
   readonly hint: HintInput;
 }
@@ -38,7 +38,7 @@ const FILES_MIN = 5_000;
 /** Throws `unfit_host`, listing everything that blocks the planned steps. */
 export function refuseUnfit(facts: Facts, wanted: DesiredState, planned: ReadonlySet<string>): void {
   if (facts.host === null || planned.size === 0) return;
-  const hindrances = hindrancesOf(facts.host, wanted, planned);
+  const hindrances = bootstrapBlockers(facts.host, wanted, planned);
   const [first] = hindrances;
   if (first === undefined) return;
   throw new BeltError(
@@ -49,7 +49,11 @@ export function refuseUnfit(facts: Facts, wanted: DesiredState, planned: Readonl
 }
 
 /** Lists the problems that block the planned steps, most permanent first. */
-export function hindrancesOf(host: HostFacts, wanted: DesiredState, planned: ReadonlySet<string>): Hindrance[] {
+export function bootstrapBlockers(
+  host: HostFacts,
+  wanted: DesiredState,
+  planned: ReadonlySet<string>,
+): BootstrapBlocker[] {
   const { asRoot } = wanted;
   const lasting = systemHindrance(host, asRoot);
   // Other problems are irrelevant on an unsupported system.
@@ -68,7 +72,10 @@ export function hindrancesOf(host: HostFacts, wanted: DesiredState, planned: Rea
   ];
 }
 
-function addressHindrance({ addresses = [] }: HostFacts, { expectedAddress, machine }: DesiredState): Hindrance[] {
+function addressHindrance(
+  { addresses = [] }: HostFacts,
+  { expectedAddress, machine }: DesiredState,
+): BootstrapBlocker[] {
   if (!expectedAddress || addresses.length === 0 || addresses.includes(expectedAddress)) return [];
   const hint: HintInput = { commands: [cmd`belt restart ${machine}`], verbatim: true };
   return [{ why: `its private interface with ${expectedAddress} is not up`, hint }];
@@ -76,7 +83,10 @@ function addressHindrance({ addresses = [] }: HostFacts, { expectedAddress, mach
 
 const PORT_TAKEN = `the mesh requires port ${MESH_PORT}/udp, which is in use (possibly by another WireGuard interface)`;
 
-function systemHindrance({ system, isSystemd, init, glibc, is32Bit }: HostFacts, asRoot: Command): Hindrance | null {
+function systemHindrance(
+  { system, isSystemd, init, glibc, is32Bit }: HostFacts,
+  asRoot: Command,
+): BootstrapBlocker | null {
   const hint = cmd`${asRoot} cat /etc/os-release`;
   if (!isSystemd) return { why: `the agent requires systemd, but this is ${system} with ${init} as PID 1`, hint };
   if (is32Bit) return { why: `the agent requires a 64-bit system, but this is 32-bit ${system}`, hint };
@@ -92,7 +102,7 @@ function systemHindrance({ system, isSystemd, init, glibc, is32Bit }: HostFacts,
 function sourceHindrance(
   { unresolved, unreached, usesProxy }: HostFacts,
   { asRoot, engine }: DesiredState,
-): Hindrance[] {
+): BootstrapBlocker[] {
   if (usesProxy || engine.proxy !== undefined) return [];
   if (unresolved !== null)
     return [
@@ -110,7 +120,7 @@ function sourceHindrance(
   ];
 }
 
-function clockHindrance({ aheadMs }: HostFacts, planned: ReadonlySet<string>, asRoot: Command): Hindrance[] {
+function clockHindrance({ aheadMs }: HostFacts, planned: ReadonlySet<string>, asRoot: Command): BootstrapBlocker[] {
   return aheadMs === null || Math.abs(aheadMs) <= CLOCK_MAX_MS || !planned.has('certificate')
     ? []
     : [{ why: clockText(aheadMs), hint: cmd`${asRoot} timedatectl set-ntp true` }];
@@ -131,7 +141,7 @@ function clockText(aheadMs: number): string {
 }
 
 /** Reports mounts with too little free space. `needs` is the required KB by mount. */
-function fullMounts({ freeKb }: HostFacts, needs: ReadonlyMap<string, number>, asRoot: Command): Hindrance[] {
+function fullMounts({ freeKb }: HostFacts, needs: ReadonlyMap<string, number>, asRoot: Command): BootstrapBlocker[] {
   return [...needs].flatMap(([mount, kb]) => {
     const free = Math.min(...[...freeKb.values()].filter((one) => one.mount === mount).map((one) => one.kb));
     const why = `${mount} has ${Math.floor(free / 1000)} MB free, but ${Math.ceil(kb / 1000)} MB are required`;
@@ -144,13 +154,13 @@ function diskHindrances(
   planned: ReadonlySet<string>,
   installs: boolean,
   asRoot: Command,
-): Hindrance[] {
+): BootstrapBlocker[] {
   const room = new Map<string, number>();
   for (const step of planned) {
     if (step === 'engine' && !installs) continue;
     for (const [folder, kb] of Object.entries(ROOM_KB[step] ?? {})) room.set(folder, (room.get(folder) ?? 0) + kb);
   }
-  const found: Hindrance[] = [];
+  const found: BootstrapBlocker[] = [];
   const needs = new Map<string, number>();
   for (const [folder, kb] of room) {
     const mount = host.freeKb.get(folder)?.mount ?? '/';

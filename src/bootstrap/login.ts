@@ -102,7 +102,7 @@ async function awaitShell(
 }
 
 /** A command's exit code and the tail of its output. */
-export interface LastWords {
+export interface CommandTail {
   /** Null if unknown, or if a signal terminated the command. */
   readonly code: number | null;
   readonly stdout: string;
@@ -137,7 +137,7 @@ function sudoRefusal(login: Login, stderr: string): [message: string, hint: stri
 }
 
 /** Builds the error for a login that exited without starting a shell. Pure. */
-export function loginProblem(login: Login, { code, stdout, stderr }: LastWords): BeltError {
+export function loginProblem(login: Login, { code, stdout, stderr }: CommandTail): BeltError {
   const { name, sshUser } = login;
   const words = endOf(stderr) || endOf(stdout);
   const said = words === '' ? '' : `: "${words}"`;
@@ -164,7 +164,7 @@ export function loginProblem(login: Login, { code, stdout, stderr }: LastWords):
   );
 }
 
-function hangs({ name, sshUser }: Login, { stdout, stderr }: LastWords, patience: Patience): BeltError {
+function hangs({ name, sshUser }: Login, { stdout, stderr }: CommandTail, patience: Patience): BeltError {
   const words = endOf(`${stdout}\n${stderr}`);
   const said = words === '' ? '' : `. ${name} reported: "${words}"`;
   return new BeltError(

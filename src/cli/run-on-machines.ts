@@ -33,7 +33,7 @@ export async function runLine(
   const error = ranError(outcomes, codes);
   if (error !== null && (ctx.ui.json || outcomes.length === 1)) ctx.ui.error(resolveErrorIn(ctx, error));
   else if (outcomes.length > 1) {
-    tellUnreached(ctx, outcomes);
+    warnOfUnreachable(ctx, outcomes);
     const ended = outcomes.flatMap(({ name }, at) => (codes[at] ? `  ${name}: exit ${codes[at]}` : []));
     for (const line of ended.slice(0, NAMED)) ctx.ui.note(line);
   }
@@ -57,7 +57,7 @@ export function byMachine({ ui }: Context, names: readonly string[], isLog = fal
   return (name, stream, output) => tell(stream, names.length === 1 ? output : `${name.padEnd(width)}  ${output}`);
 }
 
-export function tellUnreached(ctx: Context, outcomes: readonly Outcome<unknown>[]): void {
+export function warnOfUnreachable(ctx: Context, outcomes: readonly Outcome<unknown>[]): void {
   const failed = outcomes.filter((outcome) => !outcome.ok).length;
   if (failed === 0) return;
   ctx.ui.note(`belt: ${failed} of ${outcomes.length} machines were unreachable:\n${failureLines(outcomes).join('\n')}`);

@@ -3,6 +3,6 @@ import { BeltError, type HintInput } from '../errors.ts';
 import type { Context } from './command-context.ts';
 
 /** Throws `usage` if `--json` is combined with `flag`. */
-export function needNoEnd({ ui }: Context, flag: string, hint: HintInput): void {
+export function refuseJsonWith({ ui }: Context, flag: string, hint: HintInput): void {
   if (ui.json) throw new BeltError('usage', `--json prints one document and cannot be used with ${flag}`, { hint });
 }

@@ -129,7 +129,7 @@ function nearMiss(problem: ConfigProblem): ConfigProblem {
 }
 
 /** Formats a declaration as a cluster file with all defaults filled in. */
-export function writtenOut(declaration: Omit<Declaration, 'cluster'> & { readonly cluster: string }): string {
+export function formatDeclaration(declaration: Omit<Declaration, 'cluster'> & { readonly cluster: string }): string {
   const { cluster, groups, limits, loadBalancers, config } = declaration;
   const document = new Document({ cluster });
   for (const { block, key, value } of config) document.setIn(block === null ? [key] : [block, key], value);

@@ -5,7 +5,7 @@ import { BeltError } from '../errors.ts';
 import { editYaml } from '../input/yaml-edit.ts';
 import { configData, parseYaml } from './config-file.ts';
 import { closest } from '../input/closest.ts';
-import { driverMeant } from './driver-names.ts';
+import { suggestDriver } from './driver-names.ts';
 import { configError, type ConfigProblem, isSecretKey } from './config-problem.ts';
 import { coerce } from './settings.ts';
 import { currentName } from './variables.ts';
@@ -84,7 +84,7 @@ function unknownKey({ assignment, key, text }: Assignment, blocks: readonly Driv
 function driverProblems({ assignment, key, text }: Assignment, blocks: readonly DriverBlock[]): ConfigProblem[] {
   const names = blocks.map((block) => block.name);
   if (key !== 'driver' || text === '' || names.includes(text)) return [];
-  const meant = driverMeant(text, names);
+  const meant = suggestDriver(text, names);
   const message = `unknown driver '${text}'. Available drivers: ${names.join(', ')}`;
   const slip = meant === undefined ? undefined : { typed: assignment, meant: `driver=${meant}` };
   return [{ place: assignment, message, slip }];

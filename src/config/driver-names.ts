@@ -21,7 +21,7 @@ const OTHERS: Readonly<Record<string, string>> = {
 };
 
 /** Suggests a driver in `known` for an unknown name. Returns undefined if there is no close match. */
-export function driverMeant(name: string, known: readonly string[]): string | undefined {
+export function suggestDriver(name: string, known: readonly string[]): string | undefined {
   const said = name.toLowerCase();
   const other = Object.hasOwn(OTHERS, said) ? OTHERS[said] : undefined;
   return other ?? closest(said, known) ?? undefined;
@@ -29,7 +29,7 @@ export function driverMeant(name: string, known: readonly string[]): string | un
 
 /** Builds the `config` error for an unknown driver. */
 export function unknownDriver(name: string, known: readonly string[]): BeltError {
-  const meant = driverMeant(name, known);
+  const meant = suggestDriver(name, known);
   const near = meant === undefined ? '' : `. Did you mean ${meant}?`;
   return new BeltError('config', `Unknown driver '${name}'${near}`, {
     hint: `Available drivers: ${known.join(', ')}.`,

@@ -25,7 +25,7 @@ export function failureLines(outcomes: readonly Outcome<unknown>[]): string[] {
   const lines = reasons.slice(0, NAMED_MAX).map((those) => {
     const { message, hint } = (those[0] as (typeof failed)[number]).error;
     const names = compressNames(those.map(({ name }) => name));
-    return `  ${withWay(withName(names, message), hint)}`;
+    return `  ${messageWithHint(withName(names, message), hint)}`;
   });
   const left = reasons.slice(NAMED_MAX).flat().length;
   if (left > 0) lines.push(`  … and ${left} more`);
@@ -34,7 +34,7 @@ export function failureLines(outcomes: readonly Outcome<unknown>[]): string[] {
 }
 
 /** One message of a list, followed by its hint. Text from a machine or a file cannot imitate the hint. */
-export function withWay(message: string, hint: HintInput | undefined): string {
+export function messageWithHint(message: string, hint: HintInput | undefined): string {
   const safe = message.replaceAll(/\(\s*next\s*:/gi, '(next');
   if (hint === undefined) return safe;
   const commands = toHint(hint).commands?.map((one) => withoutPlaceholders(withoutDestructive(one)));

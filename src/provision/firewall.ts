@@ -9,7 +9,7 @@ import type { ClusterTag } from '../machines/machine.ts';
 import type { Problem } from './driver.ts';
 
 /** Returns the access settings from a driver's options. Throws `config`. */
-export function letInBy(options: FirewallOptions): AccessSettings {
+export function accessSettingsOf(options: FirewallOptions): AccessSettings {
   return {
     allowFrom: options.allow_from ?? [],
     open: options.open.map((ports) => parsePorts(ports, options.data_path_port)),
@@ -20,7 +20,7 @@ export function letInBy(options: FirewallOptions): AccessSettings {
 
 /** Returns the rules that the options define for every machine. Throws `config`. */
 function rulesOfOptions(options: FirewallOptions): Rule[] {
-  return baseRules({ ...DEFAULT_RULES, ...letInBy(options), dataPathPort: options.data_path_port });
+  return baseRules({ ...DEFAULT_RULES, ...accessSettingsOf(options), dataPathPort: options.data_path_port });
 }
 
 /** The desired rules of the group that contains all machines. */

@@ -11,7 +11,7 @@ export interface Contact {
 }
 
 /** Generates a temporary host key, and user data that installs that key and authorizes the public keys in `logins`. */
-export function makeContact(logins: readonly string[]): Contact {
+export function createFirstContact(logins: readonly string[]): Contact {
   const { privateKey, publicKey } = generateSshKeyPair('throw-away');
   // A JSON string is valid YAML, with line breaks escaped as \n.
   const variables = {

@@ -13,7 +13,12 @@ type Environment = Readonly<Record<string, string | undefined>>;
 const CONNECT_MS = 4_000;
 
 /** Throws `driver_unavailable` if `url`, or its proxy, does not accept a connection within four seconds. */
-export async function needAnswer(cloud: string, url: string, env: Environment, signal: AbortSignal): Promise<void> {
+export async function requireApiReachable(
+  cloud: string,
+  url: string,
+  env: Environment,
+  signal: AbortSignal,
+): Promise<void> {
   const proxy = proxyFor(url, env);
   const { hostname, port, protocol } = proxy ?? new URL(url);
   const host = hostOf(hostname);

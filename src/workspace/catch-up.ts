@@ -11,7 +11,7 @@ function isBlank({ hostKeys, orders }: Readonly<ClusterState>): boolean {
 }
 
 /** Runs {@link catchUp} if the local state may be incomplete, before any decision is based on that state. */
-export async function meetCluster(ws: Workspace): Promise<void> {
+export async function ensureCaughtUp(ws: Workspace): Promise<void> {
   const { exists, files, state } = ws.cluster();
   if (!exists || !isBlank(state) || agentCache(files).managers.length > 0) return;
   await catchUp(ws).catch((error: unknown) => {

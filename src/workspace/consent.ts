@@ -5,7 +5,7 @@ import { resolveSettings, type Settings } from '../config/settings.ts';
 import type { DriverBlock } from '../config/top-level-keys.ts';
 import type { Question } from './listener.ts';
 
-export interface Consenting {
+export interface ConsentContext {
   readonly consents: Consents;
   readonly home: Home;
   tell(code: 'file_effect', message: string): void;
@@ -15,7 +15,7 @@ export interface Consenting {
 }
 
 /** Prompts for dangerous values from files, or throws `protected`. `--yes` does not count: it confirms the command. */
-export async function needConsent(ctx: Consenting, settings: Settings, driver: DriverBlock): Promise<void> {
+export async function needConsent(ctx: ConsentContext, settings: Settings, driver: DriverBlock): Promise<void> {
   await needYes(
     ctx,
     claimsOf(settings, driver, ctx.home.folder).filter(({ first }) => first === 'ask'),
@@ -24,7 +24,7 @@ export async function needConsent(ctx: Consenting, settings: Settings, driver: D
 
 /** Prompts for the claims that are not approved yet. Throws as {@link needConsent} does. */
 export async function needYes(
-  ctx: Pick<Consenting, 'consents' | 'ask'>,
+  ctx: Pick<ConsentContext, 'consents' | 'ask'>,
   claims: readonly FileClaim[],
   instead = 'belt cluster config --trust',
 ): Promise<void> {
@@ -35,7 +35,7 @@ export async function needYes(
 }
 
 /** Reports, once per value, the file settings that affect machines: top-level ones and those of `driver`. */
-export async function tellEffects(ctx: Consenting, driver: string | null): Promise<void> {
+export async function reportOptionEffects(ctx: ConsentContext, driver: string | null): Promise<void> {
   const block = (await ctx.blocks()).find(({ name }) => name === driver) ?? null;
   tellOnce(
     ctx,
@@ -44,18 +44,18 @@ export async function tellEffects(ctx: Consenting, driver: string | null): Promi
 }
 
 /** Reports, once each, the images that the groups of a cluster file specify. */
-export function tellImages(ctx: Consenting, groups: Parameters<typeof imageClaims>[0], file: string): void {
+export function reportGroupImages(ctx: ConsentContext, groups: Parameters<typeof imageClaims>[0], file: string): void {
   tellOnce(ctx, imageClaims(groups, file, ctx.home.folder));
 }
 
-function tellOnce(ctx: Consenting, claims: readonly FileClaim[]): void {
+function tellOnce(ctx: ConsentContext, claims: readonly FileClaim[]): void {
   const open = ctx.consents.without(claims);
   for (const claim of open) ctx.tell('file_effect', sentence(claim));
   ctx.consents.add(open);
 }
 
 /** Approves the values that the user passed as `KEY=VALUE`. `typed` is a configuration with only those values. */
-export async function consentToTyped(ctx: Consenting, typed: string): Promise<void> {
+export async function consentToTyped(ctx: ConsentContext, typed: string): Promise<void> {
   const blocks = await ctx.blocks();
   const sources = { flags: {}, env: {}, clusterFile: { name: 'typed', content: typed }, projectFile: null };
   const settings = resolveSettings(sources, blocks, await import('../config/config-file.ts'));
@@ -63,13 +63,16 @@ export async function consentToTyped(ctx: Consenting, typed: string): Promise<vo
 }
 
 /** Asks once for all values and project programs, and stores the consent. `--yes` counts here. Throws `protected`. */
-export async function trustAll(ctx: Consenting, settings: Settings, programs: readonly FileClaim[]): Promise<void> {
+export async function trustAll(ctx: ConsentContext, settings: Settings, programs: readonly FileClaim[]): Promise<void> {
   const all = (await ctx.blocks()).flatMap((block) => claimsOf(settings, block, ctx.home.folder));
   await approve(ctx, [...all, ...programs]);
 }
 
 /** Asks once for the claims, and stores the consent. `--yes` counts here. Throws `protected`. */
-export async function approve(ctx: Pick<Consenting, 'consents' | 'ask'>, claims: readonly FileClaim[]): Promise<void> {
+export async function approve(
+  ctx: Pick<ConsentContext, 'consents' | 'ask'>,
+  claims: readonly FileClaim[],
+): Promise<void> {
   const open = ctx.consents.without([...new Map(claims.map((claim) => [claim.hash, claim])).values()]);
   if (open.length > 0) await ctx.ask(questionOf(open));
   ctx.consents.add(open);

@@ -28,10 +28,10 @@ const STACK_HOOKS = ['deploy', 'rollback'] as const;
 const HOOKED = [...MACHINE_HOOKS, ...STACK_HOOKS];
 type Hooked = (typeof HOOKED)[number];
 /** The names of the affected machines, by upcoming event. */
-export type Happening = Readonly<Partial<Record<Hooked, readonly string[]>>>;
+export type HookTargets = Readonly<Partial<Record<Hooked, readonly string[]>>>;
 
 /** Returns the events for machines that join. Those without an agent are bootstrapped first. */
-export function joining(ws: WorkspaceView, names: readonly string[]): Happening {
+export function joining(ws: WorkspaceView, names: readonly string[]): HookTargets {
   const cluster = ws.cluster();
   const bootstrapped = new Set(cluster.exists ? agentCacheIn(cluster.files.folder).bootstrapped : []);
   return { bootstrap: names.filter((name) => !bootstrapped.has(name)), join: names };
@@ -94,7 +94,7 @@ function readHook({ folder }: Home, name: string): Hook | null {
  */
 export async function withHooks<T>(
   ws: WorkspaceView,
-  happening: Happening,
+  happening: HookTargets,
   act: () => Promise<T>,
   failureOf: (result: T) => BeltError | null = () => null,
 ): Promise<T> {
@@ -125,7 +125,7 @@ export async function withHooks<T>(
   }
 }
 
-function comingIn(ws: WorkspaceView, happening: Happening): Hooked[] {
+function comingIn(ws: WorkspaceView, happening: HookTargets): Hooked[] {
   // A belt command inside a hook runs no hooks, which prevents endless recursion.
   return ws.ports.env['BELT_HOOK'] ? [] : HOOKED.filter((what) => (happening[what] ?? []).length > 0);
 }
@@ -136,11 +136,11 @@ function readHooks(ws: WorkspaceView, coming: readonly Hooked[]): Hook[] {
 }
 
 /** Throws what {@link withHooks} would throw for a hook that cannot be run. Runs nothing. */
-export function checkHooks(ws: WorkspaceView, happening: Happening): void {
+export function checkHooks(ws: WorkspaceView, happening: HookTargets): void {
   readHooks(ws, comingIn(ws, happening));
 }
 
-export function hookedSteps(steps: readonly Step[]): Happening {
+export function hookedSteps(steps: readonly Step[]): HookTargets {
   const named = (...acts: readonly Step['do'][]): string[] =>
     steps.filter((step) => acts.includes(step.do)).flatMap(({ on }) => on);
   return {

@@ -7,7 +7,7 @@ import type { Home } from '../state/home.ts';
 const LOCKED = { forMs: 2_000, everyMs: 50 } as const;
 
 /** Like {@link openCluster}, but throws `locked` only after the wait times out. */
-export function openPatiently(
+export function openWithWait(
   home: Home,
   name: string,
   command: string,

@@ -16,9 +16,9 @@ import type { ConnectionsOptions } from '../swarm/client/machine-connections.ts'
 import type { SwarmAccess } from '../swarm/client/operations.ts';
 import { Swarm } from '../swarm/client/swarm.ts';
 import { firstSight } from '../ssh/host-key.ts';
-import { type BastionWay, bastionWay } from './access/bastion-route.ts';
+import { type BastionRoute, bastionRoute } from './access/bastion-route.ts';
 import { awaitBooting } from './booting-machines.ts';
-import { tellEffects } from './consent.ts';
+import { reportOptionEffects } from './consent.ts';
 import { certificateLifetime } from './certificate-lifetime.ts';
 import { readAuthority, readCredentials, readRoots } from './cluster-credentials.ts';
 import type { ClusterView, LockedCluster, Workspace, WorkspaceView } from './workspace.ts';
@@ -56,7 +56,7 @@ export async function withSwarm<T>(
 ): Promise<T> {
   if (!cluster.exists) throw noCluster(cluster);
   const { peerings } = networkSettings(await ctx.settings());
-  const way = await bastionWay(ctx);
+  const way = await bastionRoute(ctx);
   const swarm = openSwarm(ctx, cluster.files, cluster.state, peerings, way, met);
   let found: readonly string[] | null = null;
   try {
@@ -122,10 +122,10 @@ export async function withSwarmAccess<T>(
     raft: raftLimits((top.raft?.value ?? []) as string[]) ?? undefined,
   };
   const wish = await engineSpec(ctx);
-  const way = await bastionWay(ctx);
+  const way = await bastionRoute(ctx);
   const asked = ctx.cluster();
   if (!asked.exists) throw noCluster(asked);
-  await tellEffects(ctx, null);
+  await reportOptionEffects(ctx, null);
   // Who only asks managers speaks no SSH, and does not wait until that is loaded.
   const [{ MachineConnections }, { readSshKey }] = await Promise.all([
     import('../swarm/client/machine-connections.ts'),
@@ -167,7 +167,7 @@ export async function withSwarmAccess<T>(
 function waysTo(
   ctx: WorkspaceView,
   { files, store }: OpenCluster,
-  way: BastionWay | null,
+  way: BastionRoute | null,
   readKey: ConnectionsOptions['readKey'],
 ): ConnectionsOptions {
   return {
@@ -203,7 +203,7 @@ function openSwarm(
   files: ClusterFiles,
   state: Readonly<ClusterState>,
   peerings: Peerings,
-  way: BastionWay | null,
+  way: BastionRoute | null,
   met: readonly string[] = Object.keys(state.hostKeys),
 ): Swarm {
   // One that is there tells of others that are lost.

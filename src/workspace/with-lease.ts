@@ -11,7 +11,7 @@ import { clusterExists, type ClusterFiles, clusterFiles } from '../state/cluster
 import { takeLock } from '../state/lock.ts';
 import { type Lease, acquireLease } from '../swarm/records/lease.ts';
 import type { Swarm } from '../swarm/client/swarm.ts';
-import { catchUp, meetCluster } from './catch-up.ts';
+import { catchUp, ensureCaughtUp } from './catch-up.ts';
 import { ownCertificate } from './cluster-credentials.ts';
 import { changeSharer, learnShared } from './shared-state.ts';
 import { agentCache, hasSwarm, withSwarm } from './swarm-session.ts';
@@ -43,7 +43,7 @@ export async function withLease<T>(
   if (ws.choice.leased === true || ws.choice.dryRun === true || !clusterExists(ws.home, ws.clusterName)) return act(ws);
   // A deploy token has no machine records to learn or share.
   const isToken = ws.choice.grant !== undefined;
-  if (!mends && !isToken) await meetCluster(ws);
+  if (!mends && !isToken) await ensureCaughtUp(ws);
   const { files } = ws.cluster();
   const isFormed = mends ? agentCache(files).managers.length > 0 : await hasSwarm(ws);
   if (!isFormed) return withLocalLock(ws, act, { waitMs: patienceMs, allowWithoutQuorum: mends });
@@ -133,7 +133,7 @@ async function withLocalLock<T>(ws: Workspace, act: (ws: Workspace) => Promise<T
   const lock = takeLock(path.join(folder, ws.cluster().state.cluster.id), ws.command, now());
   try {
     // Another command may have formed the swarm meanwhile. Its managers then grant the lease.
-    if (choice.allowWithoutQuorum !== true) await meetCluster(ws);
+    if (choice.allowWithoutQuorum !== true) await ensureCaughtUp(ws);
     if (agentCache(ws.cluster().files).managers.length === 0) return await sharing(held, null, act);
   } finally {
     lock.release();

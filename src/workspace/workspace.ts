@@ -34,7 +34,7 @@ import type { Snapshots } from '../provision/snapshots.ts';
 import type { Report } from '../machines/progress.ts';
 import { noCluster } from './no-cluster.ts';
 import type { SharedLock } from '../state/shared-lock.ts';
-import { openPatiently } from './open-with-wait.ts';
+import { openWithWait } from './open-with-wait.ts';
 import { readSettings } from './read-settings.ts';
 import { type EventCode, EVENTS, type Listener, type Question, type TaskCode } from './listener.ts';
 import type { Step } from '../planning/steps/step.ts';
@@ -205,12 +205,12 @@ export class Workspace {
     return this.change(act);
   }
 
-  /** Runs `act` with the cluster locked for changes, by {@link openPatiently}. Throws `locked`, `unknown_cluster`. */
+  /** Runs `act` with the cluster locked for changes, by {@link openWithWait}. Throws `locked`, `unknown_cluster`. */
   async change<T>(act: (cluster: LockedCluster) => Promise<T>): Promise<T> {
     const name = this.clusterName;
     const { exists, files } = this.cluster();
     if (!exists) throw noCluster({ name, files });
-    const lock = (): Promise<OpenCluster> => openPatiently(this.home, name, this.command, this.ports);
+    const lock = (): Promise<OpenCluster> => openWithWait(this.home, name, this.command, this.ports);
     const open = await (this.choice.sharedLock?.acquire(lock) ?? lock());
     try {
       this.#tellOrigin(name, open.files);

@@ -5,7 +5,7 @@ import path from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
 
-import { type Contact, makeContact } from '../../src/provision/injected-key.ts';
+import { type Contact, createFirstContact } from '../../src/provision/injected-key.ts';
 import { takeOwnKey } from '../../src/bootstrap/first-contact.ts';
 import type { HostKeyRecord } from '../../src/state/state.ts';
 import { loadPrivateKey, type SshConnection } from '../../src/ssh/client.ts';
@@ -23,12 +23,12 @@ interface UserData {
 const LOGINS = ['ssh-ed25519 AAAAcluster belt', 'ssh-rsa AAAAyou# "you" <you@example.com>'];
 
 test('the user data carries one fresh key and all that may log in, in the words of cloud-init, small enough for every cloud', () => {
-  const contact = makeContact(LOGINS);
+  const contact = createFirstContact(LOGINS);
   expect(contact.userData.startsWith('#cloud-config\n')).toBe(true);
   const { ssh_keys: keys, ssh_deletekeys: deleted, ssh_authorized_keys: logins } = parse(contact.userData) as UserData;
   expect([deleted, keys.ed25519_public, logins]).toEqual([true, contact.hostKey, LOGINS]);
   expect(loadPrivateKey(keys.ed25519_private).publicKey).toBe(parseHostKey(contact.hostKey).openssh);
-  expect(makeContact(LOGINS).hostKey).not.toBe(contact.hostKey);
+  expect(createFirstContact(LOGINS).hostKey).not.toBe(contact.hostKey);
   expect(contact.userData.length).toBeLessThan(2_000);
 });
 
@@ -41,7 +41,7 @@ describe.skipIf(SSHD_MISSING !== false)(
     const login = generateSshKeyPair('login');
     beforeEach(async () => {
       folder = mkdtempSync(path.join(tmpdir(), 'belt-etc-ssh-'));
-      contact = makeContact(LOGINS);
+      contact = createFirstContact(LOGINS);
       const { ssh_keys: keys } = parse(contact.userData) as UserData;
       writeFileSync(path.join(folder, 'ssh_host_ed25519_key'), keys.ed25519_private, { mode: 0o600 });
       writeFileSync(path.join(folder, 'ssh_host_ed25519_key.pub'), `${keys.ed25519_public}\n`);

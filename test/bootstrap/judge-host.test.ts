@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest';
 
 import { formatHint } from '../../src/hint.ts';
-import { hindrancesOf, remarksOf } from '../../src/bootstrap/judge-host.ts';
+import { bootstrapBlockers, remarksOf } from '../../src/bootstrap/judge-host.ts';
 import { judgeEngine } from '../../src/bootstrap/judge-engine.ts';
 import type { EngineSpec, DesiredState } from '../../src/bootstrap/desired-state.ts';
 import { DEBIAN, DOCKER_IO, hostFacts, unit } from './host-lines.ts';
@@ -179,7 +179,7 @@ describe('host preflight checks', () => {
   const hindrances = (lines: readonly string[], planned = ALL): string[] => {
     const { host } = hostFacts(lines);
     if (host === null) throw new Error('the lines are of a host');
-    return hindrancesOf(host, WANTED, planned).map(({ why, hint }) => `${why} → ${formatHint(hint)}`);
+    return bootstrapBlockers(host, WANTED, planned).map(({ why, hint }) => `${why} → ${formatHint(hint)}`);
   };
   test('accept a stock host', () => expect(hindrances([])).toEqual([]));
   test.each<[string, readonly string[], string[]]>([

@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest';
 
-import { readClusterFile, writtenOut } from '../../src/config/cluster-file.ts';
+import { readClusterFile, formatDeclaration } from '../../src/config/cluster-file.ts';
 
 const GROUPS = 'groups:\n  mg: { role: manager, topology: 1/1, size: 1gb }\n  web: { count: 2, size: 1gb }\n';
 const read = (balancers) => readClusterFile({ name: 'f', content: `${GROUPS}load_balancers:\n  ${balancers}\n` }, []);
 
 test('a declaration survives being written out', () => {
   const declared = read('edge: { group: web, ports: [80, 443], health: { path: /ping } }');
-  const content = writtenOut({ ...declared, cluster: 'shop' });
+  const content = formatDeclaration({ ...declared, cluster: 'shop' });
   expect(readClusterFile({ name: 'f', content }, []).loadBalancers).toEqual({
     edge: { group: 'web', ports: [80, 443], health: { path: '/ping' }, proxy_protocol: false },
   });

@@ -12,7 +12,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import * as yaml from 'yaml';
 
 import { mergeCloudInit } from '../../src/provision/cloud-init.ts';
-import { makeContact } from '../../src/provision/injected-key.ts';
+import { createFirstContact } from '../../src/provision/injected-key.ts';
 import { takeOwnKey } from '../../src/bootstrap/first-contact.ts';
 import type { HostKeyRecord } from '../../src/state/state.ts';
 import type { Machine } from '../../src/machines/machine.ts';
@@ -38,7 +38,7 @@ describe.skipIf(skipReason !== null)('a machine that cloud-init sets up', () => 
     return said.stdout;
   };
   const other = generateSshKeyPair('another operator');
-  const contact = makeContact([cluster.ssh.publicKey, other.publicKey]);
+  const contact = createFirstContact([cluster.ssh.publicKey, other.publicKey]);
   const mine = '#cloud-config\nusers: [{ name: alice }]\nruncmd: [[touch, /srv/mine]]\n';
   let machine: Machine;
   let keys: readonly string[] = [contact.hostKey];

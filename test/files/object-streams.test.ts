@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { ObjectStore } from '../../src/files/object-store.ts';
 import { getStream, putStream } from '../../src/files/object-streams.ts';
 import { motoFound, startMoto } from '../fakes/moto.ts';
-import { before } from '../fakes/weary-store.ts';
+import { before } from '../fakes/unavailable-store.ts';
 
 describe.skipIf(!motoFound)('large objects on moto', () => {
   const MB = 1024 * 1024;

@@ -3,7 +3,7 @@ import { parse, stringify } from 'yaml';
 
 import { showList } from '../../src/cli/views/list.ts';
 import { readYaml, toData } from '../../src/input/yaml.ts';
-import { scaled, withoutGroups, writtenOut } from '../../src/config/cluster-file.ts';
+import { scaled, withoutGroups, formatDeclaration } from '../../src/config/cluster-file.ts';
 import { withoutTemplates } from '../../src/operations/remote/ansible-inventory.ts';
 import { createUi } from '../../src/cli/output/ui.ts';
 import fc from '../property.ts';
@@ -93,7 +93,7 @@ test('label text survives every output format', async () => {
       const read = declared(
         `${HEAD}  web: ${stringify({ count: 1, size: '1gb', labels: { l } }, { collectionStyle: 'flow', lineWidth: 0 })}`,
       );
-      const { labels } = declared(writtenOut({ ...read, cluster: 'shop' })).groups.web;
+      const { labels } = declared(formatDeclaration({ ...read, cluster: 'shop' })).groups.web;
       expect(labels).toEqual({ l });
       for (const json of [await listed(labels, 'json'), await listed(labels, undefined, true)])
         expect(JSON.parse(json)).toEqual([{ labels }]);

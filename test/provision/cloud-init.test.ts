@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import * as yaml from 'yaml';
 
-import { makeContact } from '../../src/provision/injected-key.ts';
+import { createFirstContact } from '../../src/provision/injected-key.ts';
 import { mergeCloudInit } from '../../src/provision/cloud-init.ts';
 
-const { userData } = makeContact(['ssh-ed25519 AAAA belt']);
+const { userData } = createFirstContact(['ssh-ed25519 AAAA belt']);
 const merged = (theirs: string): Record<string, unknown> =>
   yaml.parse(mergeCloudInit(userData, `#cloud-config\n${theirs}`, 'mine.yaml')) as Record<string, unknown>;
 

@@ -5,7 +5,7 @@ import { failureOf as digitalOceanFailure } from '../../drivers/digitalocean/err
 import { failureOf as ec2Failure } from '../../drivers/ec2/errors.ts';
 import { lostCall } from '../../drivers/openstack/errors.ts';
 import { proxyAgents } from '../../src/http/proxy.ts';
-import { needAnswer } from '../../src/provision/reach.ts';
+import { requireApiReachable } from '../../src/provision/reach.ts';
 import { NoAnswer } from '../../src/http/send.ts';
 
 afterEach(() => void vi.unstubAllEnvs());
@@ -40,7 +40,7 @@ test.each(['socks5://127.0.0.1:1080', 'socks://[::1]:1080'])('bypasses the SOCKS
     next: expect.stringMatching(/only supports HTTP proxies.*ALL_PROXY.*HTTPS_PROXY=/),
   };
   const { signal } = new AbortController();
-  await expect(needAnswer('EC2', silent, { ALL_PROXY }, signal)).rejects.toMatchObject(told);
+  await expect(requireApiReachable('EC2', silent, { ALL_PROXY }, signal)).rejects.toMatchObject(told);
   vi.stubEnv('ALL_PROXY', ALL_PROXY);
   for (const name of ['HTTPS_PROXY', 'https_proxy', 'all_proxy']) vi.stubEnv(name, '');
   const lost = Object.assign(new Error('no answer'), { code: 'ETIMEDOUT' });

@@ -10,7 +10,7 @@ import { createCsr } from '../../src/certs/csr.ts';
 import { readPem } from '../../src/certs/authority.ts';
 import { factsOf } from '../../src/certs/identity.ts';
 import type { EngineReport, EngineProof } from '../../src/swarm-agent/protocol/engine-report.ts';
-import { atItsAddress } from '../../src/swarm-agent/engine/claims.ts';
+import { hasUniqueAddress } from '../../src/swarm-agent/engine/claims.ts';
 import { proofText, signWithEngineKey, whyNoProof } from '../../src/swarm-agent/engine/node-proof.ts';
 import { dial, type CallClient } from '../../src/swarm-agent/rpc/client.ts';
 import { EngineWorld, proofBy, swarmCa, type FakeEngine } from '../fakes/engine-swarm.ts';
@@ -205,6 +205,6 @@ describe('an engine with an encrypted key is identified only by a unique address
       false,
     ],
   ])('%s', (_what, dockerId, from, list, nodes, believed) => {
-    expect(atItsAddress(dockerId, from, list, node, nodes)).toBe(believed);
+    expect(hasUniqueAddress(dockerId, from, list, node, nodes)).toBe(believed);
   });
 });

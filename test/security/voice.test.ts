@@ -5,7 +5,7 @@ import { afterAll, describe, expect, test } from 'vitest';
 import { tellable } from '../../drivers/openstack/errors.ts';
 import { machineOf } from '../../drivers/openstack/machine.ts';
 import type { DesiredState } from '../../src/bootstrap/desired-state.ts';
-import { hindrancesOf } from '../../src/bootstrap/judge-host.ts';
+import { bootstrapBlockers } from '../../src/bootstrap/judge-host.ts';
 import { factsOf } from '../../src/certs/identity.ts';
 import { BeltError, ERROR_CODES, type ErrorCode } from '../../src/errors.ts';
 import { lockWarnings } from '../../src/swarm-agent/engine/autolock.ts';
@@ -13,7 +13,7 @@ import { toEngineNode } from '../../src/swarm-agent/engine/docker-answers.ts';
 import { decide } from '../../src/swarm-agent/engine/reconcile.ts';
 import type { EngineReport } from '../../src/swarm-agent/protocol/engine-report.ts';
 import { createAgentClient } from '../../src/swarm/client/agent-client.ts';
-import { inOurWords, machineSays } from '../../src/swarm/client/agent-errors.ts';
+import { translateAgentError, machineSays } from '../../src/swarm/client/agent-errors.ts';
 import { outcomeError } from '../../src/machines/outcome-error.ts';
 import { type ClusterState, emptyState, StateBody } from '../../src/state/state.ts';
 import { readWorkload } from '../../src/swarm/tasks/read-workload.ts';
@@ -61,7 +61,7 @@ test('quotes an agent’s error, attributes it to the called machine, and uses b
 
 describe('an agent’s error is quoted for every code', () => {
   test.each(Object.keys(ERROR_CODES) as ErrorCode[])('%s', (code) => {
-    const told = inOurWords(new BeltError(code, 'x', { machine: 'mg0', next: EVIL }), 'node3');
+    const told = translateAgentError(new BeltError(code, 'x', { machine: 'mg0', next: EVIL }), 'node3');
     expect(told).toMatchObject({ machine: 'node3', message: 'node3 reported: "x"' });
     expect(told.next ?? '').not.toContain('curl');
     expect(told.next ?? '').not.toMatch(/--force |rebuild|promote|operator/);
@@ -186,7 +186,7 @@ describe('host facts cannot inject shell syntax into a suggested command', () =>
           lines.map((line, index) => (index === at ? line + word : line)),
           DEBIAN,
         );
-        const told = host === null ? [] : hindrancesOf(host, wanted as DesiredState, all);
+        const told = host === null ? [] : bootstrapBlockers(host, wanted as DesiredState, all);
         expect(told.map(({ next }) => next).join('\n')).not.toContain('curl');
       }
     expect(readOffer(`package docker.io${word}\nheld yes`).package).toBeNull();

@@ -7,7 +7,7 @@ import { afterAll, describe, expect, test } from 'vitest';
 import { ObjectStore } from '../../src/files/object-store.ts';
 import { CrashSite } from '../crash/crash.ts';
 import { motoFound, startMoto } from '../fakes/moto.ts';
-import { before } from '../fakes/weary-store.ts';
+import { before } from '../fakes/unavailable-store.ts';
 import { MAIN } from '../program.ts';
 
 const KEY = { id: 'AKIAFAKE', secret: 'x' };

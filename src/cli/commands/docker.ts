@@ -9,7 +9,7 @@ import { fileMissed } from '../../operations/docker/local-files.ts';
 import { combinedExit, exitCodeOf } from '../../ssh/exit-code.ts';
 import { defineCommand } from '../command.ts';
 import type { Context } from '../command-context.ts';
-import { byMachine, exitOf, ownStreams, tellUnreached } from '../run-on-machines.ts';
+import { byMachine, exitOf, ownStreams, warnOfUnreachable } from '../run-on-machines.ts';
 
 export const command = defineCommand({
   examples: [
@@ -25,7 +25,7 @@ export const command = defineCommand({
     const [first, ...others] = machines;
     if (first === undefined || others.length > 0) {
       const outcomes = await dockerOnMany(ctx, words, machines, byMachine(ctx, names));
-      tellUnreached(ctx, outcomes);
+      warnOfUnreachable(ctx, outcomes);
       return combinedExit(outcomes.map((outcome) => (outcome.ok ? exitCodeOf(outcome.value) : null)));
     }
     return exitOf(ctx, async () => {

@@ -5,8 +5,8 @@
 import { EXIT } from '../../errors.ts';
 import { examine, remedy, selectFindings } from '../../operations/doctor/doctor.ts';
 import { adviceFor } from '../../operations/doctor/advice.ts';
-import { calledIn, waysOut } from '../../operations/doctor/fix-commands.ts';
-import { fixNodes, mendFindings } from '../../operations/doctor/fix-findings.ts';
+import { calledIn, fixCommandsOf } from '../../operations/doctor/fix-commands.ts';
+import { fixNodes, fixFindings } from '../../operations/doctor/fix-findings.ts';
 import { counted } from '../../range/counted.ts';
 import { printableLine } from '../output/printable.ts';
 import { defineCommand } from '../command.ts';
@@ -34,7 +34,7 @@ export const command = defineCommand({
     const healthy = strict && advice.length > 0 ? EXIT.failed : EXIT.done;
     const mends = adopt || fix || remove;
     // A dry run prints its steps instead of the findings.
-    if (mends && ctx.choice.dryRun === true) await mendFindings(ctx, findings, remove, fix);
+    if (mends && ctx.choice.dryRun === true) await fixFindings(ctx, findings, remove, fix);
     ctx.ui.report([...rows, ...advice], (ui) => {
       for (const { finding, message, next } of advice) {
         ui.line(printableLine(`${finding}: ${message}`));
@@ -51,11 +51,12 @@ export const command = defineCommand({
       });
       const open = findings.filter((finding) => !mends || remedy(finding, remove) === null);
       if (open.length > 0) ui.line('');
-      for (const [way, of] of waysOut(open.map(({ document }) => document))) ui.text(printableLine(`${of}: ${way}`));
+      for (const [way, of] of fixCommandsOf(open.map(({ document }) => document)))
+        ui.text(printableLine(`${of}: ${way}`));
     });
     if (rows.length === 0) return healthy;
     if (!mends) return EXIT.failed;
-    const { done, left } = await mendFindings(ctx, findings, remove, fix);
+    const { done, left } = await fixFindings(ctx, findings, remove, fix);
     const fixed = fix ? await fixNodes(ctx, names) : 0;
     ctx.ui.note(`Fixed ${done + fixed} of ${counted(rows.length, 'problem')}`);
     if (left > 0)

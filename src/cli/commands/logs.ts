@@ -2,7 +2,7 @@
 import { agentLogs, isReader, type LogRequest, logLines } from '../../operations/remote/machine-logs.ts';
 import { cmd } from '../../hint.ts';
 import { type Command, defineCommand } from '../command.ts';
-import { needNoEnd } from '../until-interrupted.ts';
+import { refuseJsonWith } from '../until-interrupted.ts';
 import { flag, numberOr, text, textOr } from '../options.ts';
 import { byMachine, runLine } from '../run-on-machines.ts';
 import type { Context } from '../command-context.ts';
@@ -26,7 +26,7 @@ export async function showLogs(
   ctx: Context,
   args: LogRequest & { readonly ranges: readonly string[] },
 ): ReturnType<Command['run']> {
-  if (args.follow) needNoEnd(ctx, '--follow', cmd`belt ${ctx.command.split(' ')} --json ${args.ranges}`);
+  if (args.follow) refuseJsonWith(ctx, '--follow', cmd`belt ${ctx.command.split(' ')} --json ${args.ranges}`);
   const names = ctx.names(args.ranges);
   // A read-only operator has no SSH key, so the logs come from the agents.
   if (isReader(ctx)) return agentLogs(ctx, names, args, byMachine(ctx, names, true));

@@ -6,7 +6,7 @@ import { formatMetrics } from '../../planning/metrics/exposition.ts';
 import { defineCommand } from '../command.ts';
 import { flag, text } from '../options.ts';
 import { readListenOptions } from '../requests/listen.ts';
-import { needNoEnd } from '../until-interrupted.ts';
+import { refuseJsonWith } from '../until-interrupted.ts';
 import { reportFailures } from '../views/usage.ts';
 
 export const command = defineCommand({
@@ -30,7 +30,7 @@ export const command = defineCommand({
   async run(ctx, args) {
     const { listen, ranges, relay } = args;
     if (listen !== undefined) {
-      needNoEnd(ctx, '--listen', cmd`belt metrics --json`);
+      refuseJsonWith(ctx, '--listen', cmd`belt metrics --json`);
       if (ranges.length > 0) throw new BeltError('usage', '--listen serves all nodes and cannot be used with a RANGE');
       const onListening = (url: string): void => ctx.ui.line(`Serving ${url}/metrics and ${url}/sd until Ctrl-C`);
       await listenForScrapes(ctx, { ...readListenOptions(ctx.ports.cwd, { ...args, listen }), relay, onListening });

@@ -10,7 +10,7 @@ import { typedNumber } from '../../workspace/parse-number.ts';
 import { defineCommand } from '../command.ts';
 import { flag, numberOr, text } from '../options.ts';
 import { ownStreams } from '../run-on-machines.ts';
-import { needNoEnd } from '../until-interrupted.ts';
+import { refuseJsonWith } from '../until-interrupted.ts';
 import { LIST, showList } from '../views/list.ts';
 import { isJob, modeOf, STACK_LABEL } from '../../planning/docker/objects.ts';
 import { readServiceStates } from '../../swarm/services/read-health.ts';
@@ -98,7 +98,7 @@ export const logs = defineCommand({
   },
   examples: ['belt service logs shop_web', 'belt service logs -f web.2'],
   async run(ctx, { target, follow, lines, since, timestamps }) {
-    if (follow) needNoEnd(ctx, '--follow', cmd`belt service logs --json ${target}`);
+    if (follow) refuseJsonWith(ctx, '--follow', cmd`belt service logs --json ${target}`);
     const request = {
       target,
       follow,

@@ -1,6 +1,6 @@
 /** `belt status`: machines counted by status; `--wait active=N` ends when that many are active and none is new. */
 import { BeltError, cmd } from '../../errors.ts';
-import { awaitMachines, lookAtMachines, parseWait, STATUSES } from '../../operations/machines/await-machines.ts';
+import { awaitMachines, fetchMachines, parseWait, STATUSES } from '../../operations/machines/await-machines.ts';
 import { compressNames } from '../../range/compress.ts';
 import { parseDuration } from '../../workspace/duration.ts';
 import { noCluster } from '../../workspace/no-cluster.ts';
@@ -20,7 +20,7 @@ export const command = defineCommand({
     const asked = ranges.length === 0 ? null : ctx.names(ranges);
     const { machines, arrived } =
       wanted === null
-        ? { machines: await lookAtMachines(ctx, asked), arrived: true }
+        ? { machines: await fetchMachines(ctx, asked), arrived: true }
         : await awaitMachines(ctx, asked, wanted, timeoutMs);
     const rows = STATUSES.map((status) => {
       const names = machines.filter((machine) => machine.status === status).map(({ name }) => name);

@@ -2,7 +2,7 @@
 import { cmd } from '../../errors.ts';
 import { type JournalEntry, readJournal } from '../../operations/nodes/journal.ts';
 import { defineCommand } from '../command.ts';
-import { needNoEnd } from '../until-interrupted.ts';
+import { refuseJsonWith } from '../until-interrupted.ts';
 import { flag, numberOr } from '../options.ts';
 import { entryLine, showJournal } from '../views/journal.ts';
 
@@ -13,7 +13,7 @@ export const command = defineCommand({
   },
   examples: ['belt swarm journal', 'belt swarm journal -f'],
   async run(ctx, { follow, lines }) {
-    if (follow) needNoEnd(ctx, '--follow', cmd`belt swarm journal --json`);
+    if (follow) refuseJsonWith(ctx, '--follow', cmd`belt swarm journal --json`);
     const tell = follow ? (entry: JournalEntry) => ctx.ui.line(entryLine(entry)) : null;
     await readJournal(ctx, lines, (entries) => showJournal(ctx, entries), tell);
   },

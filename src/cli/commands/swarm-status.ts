@@ -6,7 +6,7 @@ import { volumeBackupDocument, volumeBackupLines } from '../../operations/volume
 import { fieldsOf } from '../output/document.ts';
 import type { Ui } from '../output/ui.ts';
 import { defineCommand } from '../command.ts';
-import { needNoEnd } from '../until-interrupted.ts';
+import { refuseJsonWith } from '../until-interrupted.ts';
 import type { Columns } from '../output/table.ts';
 import { flag, oneOf } from '../options.ts';
 import { showServices } from '../views/services.ts';
@@ -26,7 +26,7 @@ export const command = defineCommand({
   },
   examples: ['belt swarm status', 'belt swarm status -o wide', 'belt swarm status --watch'],
   async run(ctx, { watch, output }) {
-    if (watch) needNoEnd(ctx, '--watch', cmd`belt swarm status --json`);
+    if (watch) refuseJsonWith(ctx, '--watch', cmd`belt swarm status --json`);
     const seen = await reportSwarm(ctx);
     const { status, warnings, storage, services } = seen;
     const document = {

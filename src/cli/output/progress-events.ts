@@ -1,6 +1,6 @@
 /** `--progress json` reports progress as JSON lines, for programs that run belt. */
 import type { Report } from '../../machines/progress.ts';
-import { cutShort, endOf, type TaskStanding } from './task-end.ts';
+import { cutShort, endOf, type TaskProgress } from './task-end.ts';
 
 /** One event for the start, progress or end of a task. */
 export interface TaskLine {
@@ -26,7 +26,7 @@ export async function runWithEvents<T>(
   { code, title, total, write }: Pick<TaskLine, 'code' | 'title' | 'total'> & { write: (line: TaskLine) => void },
   act: (report: Report) => Promise<T>,
 ): Promise<T> {
-  let standing: TaskStanding = { done: 0, failed: 0, total, note: '' };
+  let standing: TaskProgress = { done: 0, failed: 0, total, note: '' };
   const startMs = performance.now();
   let lastMs = startMs;
   const say = (event: TaskLine['event']): void =>

@@ -4,7 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { monotonicMs } from '../../concurrency/clock.ts';
 import type { Progress, Report } from '../../machines/progress.ts';
 import { printableLine } from './printable.ts';
-import { cutShort, endOf, type TaskStanding } from './task-end.ts';
+import { cutShort, endOf, type TaskProgress } from './task-end.ts';
 
 export interface ProgressOptions {
   readonly title: string;
@@ -36,7 +36,7 @@ const SPINNER_COLUMNS = 3;
 const COLUMNS = 80;
 
 /** Formats progress as `Title: 12/100, 1 failed, note (1m03s)`. */
-export function progressText(title: string, standing: Readonly<TaskStanding>, elapsedMs: number): string {
+export function progressText(title: string, standing: Readonly<TaskProgress>, elapsedMs: number): string {
   const counted =
     standing.total === null ? (standing.done > 0 ? [`${standing.done}`] : []) : [`${standing.done}/${standing.total}`];
   const failed = standing.failed > 0 ? [`${standing.failed} failed`] : [];
@@ -50,7 +50,7 @@ export function progressText(title: string, standing: Readonly<TaskStanding>, el
 
 /** Runs `act` with progress shown as `options` say; the last line is how it ended. Rejects as `act` does. */
 export async function runWithProgress<T>(options: ProgressOptions, act: (report: Report) => Promise<T>): Promise<T> {
-  let standing: TaskStanding = { done: 0, failed: 0, total: options.total, note: '' };
+  let standing: TaskProgress = { done: 0, failed: 0, total: options.total, note: '' };
   const report = (event: Progress): void => void Object.assign(standing, event);
   if (options.silent) return act(report);
   const startMs = monotonicMs();

@@ -1,7 +1,7 @@
 /** Derives a task's final counts from its result, which takes precedence over earlier progress reports. */
 import { isBeltError, type Outcome } from '../../errors.ts';
 
-export interface TaskStanding {
+export interface TaskProgress {
   done: number;
   failed: number;
   total: number | null;
@@ -9,7 +9,7 @@ export interface TaskStanding {
 }
 
 /** Counts the outcomes in `result`. If it has none, everything except the reported failures counts as done. */
-export function endOf(standing: Readonly<TaskStanding>, result: unknown): TaskStanding {
+export function endOf(standing: Readonly<TaskProgress>, result: unknown): TaskProgress {
   const outcomes = outcomesIn(result);
   if (outcomes.length > 0) {
     const done = outcomes.filter(({ ok }) => ok).length;
@@ -20,7 +20,7 @@ export function endOf(standing: Readonly<TaskStanding>, result: unknown): TaskSt
 }
 
 /** Returns the last progress of a task that threw, marked as interrupted or failed. */
-export function cutShort(standing: Readonly<TaskStanding>, error: unknown): TaskStanding {
+export function cutShort(standing: Readonly<TaskProgress>, error: unknown): TaskProgress {
   return { ...standing, note: isBeltError(error, 'interrupted') ? 'interrupted' : 'failed' };
 }
 

@@ -8,7 +8,7 @@ import { verbatim } from '../../workspace/hints/command-line.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { newBackupFile, readBackup } from '../../operations/recovery/backup-files.ts';
 import { recoveryScript } from '../../operations/recovery/recovery-script.ts';
-import type { ExportWish } from '../../operations/cluster/share-cluster.ts';
+import type { ExportRequest } from '../../operations/cluster/share-cluster.ts';
 import { hasDestination } from '../../operations/backups/destination.ts';
 import { readRestoreInputs } from '../../operations/backups/restore-inputs.ts';
 
@@ -24,7 +24,7 @@ interface Typed {
 export async function readExport(
   ws: WorkspaceView,
   { file: named, to, name, withKeys }: Typed,
-): Promise<{ readonly file: string | null; readonly wish: ExportWish }> {
+): Promise<{ readonly file: string | null; readonly wish: ExportRequest }> {
   if (named === undefined) throw new BeltError('usage', 'Missing argument FILE');
   if (to.length === 0)
     throw new BeltError('usage', '--to is required, because exports are always encrypted', {

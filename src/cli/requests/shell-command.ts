@@ -1,7 +1,7 @@
 /** Reads the command of `belt exec`, which follows `--`. */
 import { BeltError, cmd, type HintInput } from '../../errors.ts';
 import { expandRanges } from '../../range/expand.ts';
-import { meantRanges } from '../../range/meant.ts';
+import { suggestedRanges } from '../../range/suggest.ts';
 import { loginCommand } from '../../quote.ts';
 import { verbatim } from '../../workspace/hints/command-line.ts';
 import { typedNumber } from '../../workspace/parse-number.ts';
@@ -40,7 +40,7 @@ function withDashes(ws: WorkspaceView, words: readonly string[]): HintInput {
     }
   };
   const [first = '', ...more] = words;
-  const meant = isRange(first) ? undefined : meantRanges(first).find(isRange);
+  const meant = isRange(first) ? undefined : suggestedRanges(first).find(isRange);
   if (meant !== undefined) return withDashes(ws, [meant, ...more]);
   const at = words.findIndex((word) => !isRange(word));
   if (at === 0) return cmd`belt exec <range> -- uptime`;

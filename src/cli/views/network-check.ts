@@ -1,6 +1,6 @@
 /** Prints the result of `belt network --check`. */
 import { compressNames } from '../../range/compress.ts';
-import { closedPaths, closedTogether, waysIn } from '../../operations/network/blocked-flows.ts';
+import { closedPaths, closedTogether, blockedFlowAdvice } from '../../operations/network/blocked-flows.ts';
 import { type CheckReport, protocolOf } from '../../swarm/network/network-check.ts';
 import { counted } from '../output/document.ts';
 import type { Columns } from '../output/table.ts';
@@ -34,7 +34,7 @@ export function showCheck(ui: Ui, report: CheckReport & { readonly senders: numb
     const largest = Math.min(...tried.flatMap(({ verdict }) => verdict.largest ?? []));
     if (Number.isFinite(largest)) ui.line(`Packets of up to ${largest} bytes reach every machine`);
   });
-  for (const way of waysIn(closed)) ui.note(way);
+  for (const way of blockedFlowAdvice(closed)) ui.note(way);
   for (const { name, why } of silent) ui.warn(`Failed to run tests from ${name}: ${why}`);
   if (uncounted.length > 0 && tried.some(({ trial }) => trial.kind === 'udp'))
     ui.note(

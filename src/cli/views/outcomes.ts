@@ -9,7 +9,7 @@ export function outcomeDocument(outcome: Outcome<unknown>) {
   return { name: outcome.name, ok: outcome.ok, error: outcome.ok ? null : outcome.error.toJSON() };
 }
 
-export interface OutcomeWords<T> {
+export interface OutcomeFormat<T> {
   /** A past participle for the error message, such as `joined`. */
   readonly act: string;
   /** The text after a machine's name. */
@@ -21,7 +21,7 @@ export interface OutcomeWords<T> {
 type Done<T> = Outcome<T> & { readonly ok: true };
 
 /** Prints the outcomes. Throws a combined error if any failed. */
-export function reportOutcomes<T>(ctx: Context, outcomes: readonly Outcome<T>[], words: OutcomeWords<T>): void {
+export function reportOutcomes<T>(ctx: Context, outcomes: readonly Outcome<T>[], words: OutcomeFormat<T>): void {
   const documents = outcomes.map((outcome) => ({
     ...outcomeDocument(outcome),
     ...words.fields?.(outcome.ok ? outcome.value : null, outcome.ok ? outcome : {}),

@@ -38,7 +38,7 @@ import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { describeBackups, keepSshKey, keepBackups } from '../cluster/keep-backups.ts';
-import { tellMissing, forgetCluster } from '../cluster/remove-cluster.ts';
+import { reportMissingCluster, forgetCluster } from '../cluster/remove-cluster.ts';
 import { uninstallController } from '../controller/install-controller.ts';
 import { removeContext } from '../docker/docker-context.ts';
 import { inspectAll, onHosts, machineShell } from './host-shells.ts';
@@ -261,7 +261,7 @@ async function withdrawKey(ws: Workspace, machines: readonly Machine[]): Promise
 
 /** Detaches the cluster after confirmation. Null if it does not exist. Throws `refused`, `protected` or `partly`. */
 export async function detachCluster(ws: Workspace, choice: DetachChoice): Promise<Detached | null> {
-  if (!clusterExists(ws.home, ws.clusterName)) return tellMissing(ws, ws.clusterName);
+  if (!clusterExists(ws.home, ws.clusterName)) return reportMissingCluster(ws, ws.clusterName);
   await refuseProtected(ws, "belt's state is");
   const { files, state, name, tag } = ws.cluster();
   if (Object.values(state.machines).some(({ driver }) => driver === 'local'))

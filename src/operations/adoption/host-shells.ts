@@ -12,7 +12,7 @@ import { connectSsh } from '../../ssh/client.ts';
 import type { HostKey } from '../../ssh/host-key.ts';
 import { type HostShell, type InspectedHost, inspectHost } from '../../swarm/adoption/inspect-host.ts';
 import { machineSays } from '../../swarm/client/agent-errors.ts';
-import { bastionWay } from '../../workspace/access/bastion-route.ts';
+import { bastionRoute } from '../../workspace/access/bastion-route.ts';
 import { readSshKey } from '../../workspace/access/ssh-key.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 
@@ -80,7 +80,7 @@ export function ownLogin({ signal }: WorkspaceView, route: readonly Hop[]): OwnL
 export function machineShell(ws: WorkspaceView, machine: Machine, signal = ws.signal): HostShell {
   return shellOver(async (command) => {
     const { files, state } = ws.cluster();
-    const way = await bastionWay(ws);
+    const way = await bastionRoute(ws);
     const pinned = state.hostKeys[machine.name]?.keys;
     await using connection = await connectSsh({
       host: operatorAddress(machine) ?? machine.name,

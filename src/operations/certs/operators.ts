@@ -71,7 +71,7 @@ export async function issueCertificate(ws: Workspace, other: Other | null, as?: 
     const { folder } = other;
     const made = mkdirSync(folder, { recursive: true, mode: 0o700 });
     needOwnFolder(folder);
-    const { files, ...issued } = await makeForOther(ws, other).catch((error: unknown) => {
+    const { files, ...issued } = await issueForOperator(ws, other).catch((error: unknown) => {
       if (made !== undefined) rmSync(made, { recursive: true });
       throw error;
     });
@@ -94,7 +94,7 @@ export interface Handover extends Omit<IssuedOperator, 'folder'> {
 }
 
 /** Issues a certificate for another operator, and bundles it with the local cluster state. */
-export async function makeForOther(ws: Workspace, other: Pick<Other, 'name' | 'role'>): Promise<Handover> {
+export async function issueForOperator(ws: Workspace, other: Pick<Other, 'name' | 'role'>): Promise<Handover> {
   const made = await withSwarmAccess(ws, (access) => Promise.resolve(give(ws, access, other)));
   return { ...made, ...(await recorded(ws, made.name, made.files['operator.crt'])) };
 }

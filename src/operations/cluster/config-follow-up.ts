@@ -25,7 +25,7 @@ const OF_A_SWARM: Readonly<Record<string, string>> = {
 };
 
 /** The command to run after `key` (`ec2.open`) has changed, or null. `nodes` counts the machines with an agent. */
-export function lineToFollow(key: string, machines: number, nodes: readonly string[]): string | null {
+export function followUpCommand(key: string, machines: number, nodes: readonly string[]): string | null {
   if (key.split('.')[0] === 'notify') return nodes.length === 0 ? null : 'belt notify enable';
   // In a driver's block, `network` is the machines' network, not the connection mode between engines.
   const word = key.endsWith('.network') ? key : (key.split('.').at(-1) ?? '');

@@ -24,7 +24,7 @@ import { needSwarmsPort } from '../../workspace/network/data-path-port.ts';
 import { SILENT } from '../../workspace/listener.ts';
 import { Workspace, type WorkspaceView } from '../../workspace/workspace.ts';
 import { placeClaims } from '../backups/store-access.ts';
-import { lineToFollow } from './config-follow-up.ts';
+import { followUpCommand } from './config-follow-up.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
 
 /** Creates and selects a cluster (`already` if an identical one exists). Throws `usage` or `config` beforehand. */
@@ -155,7 +155,7 @@ function linesToFollow(ws: WorkspaceView, words: readonly string[]): string[] {
   const { files, state } = ws.cluster();
   const machines = Object.keys(state.machines);
   const nodes = agentCache(files).bootstrapped.filter((name) => machines.includes(name));
-  const next = words.flatMap((word) => lineToFollow(word.split('=')[0] ?? '', machines.length, nodes) ?? []);
+  const next = words.flatMap((word) => followUpCommand(word.split('=')[0] ?? '', machines.length, nodes) ?? []);
   return [...new Set(next)];
 }
 

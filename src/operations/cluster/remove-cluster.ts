@@ -62,7 +62,7 @@ export function removeCluster(ws: Workspace, choice: RemoveClusterChoice): Promi
 async function remove(ws: Workspace, choice: RemoveClusterChoice): Promise<string[] | null> {
   const name = ws.clusterName;
   clusterFolder(ws.home, name);
-  if (!listClusters(ws.home).includes(name)) return tellMissing(ws, name);
+  if (!listClusters(ws.home).includes(name)) return reportMissingCluster(ws, name);
   viewCluster(ws.home, name);
   await refuseProtected(ws, 'it is');
   const found = await look(ws, choice);
@@ -148,7 +148,7 @@ export function forgetCluster({ home }: WorkspaceView, name: string): void {
  * Warns that the cluster is missing. This is normal on a rerun, but after a typo or in the wrong directory its machines
  * are still running.
  */
-export function tellMissing(ws: WorkspaceView, name: string): null {
+export function reportMissingCluster(ws: WorkspaceView, name: string): null {
   if (ws.ports.env['BELT_TOKEN'])
     throw new BeltError('forbidden', `Cluster ${name} is not in this directory, and a deploy token cannot remove it`, {
       hint: cmd`belt cluster ls`,

@@ -23,7 +23,7 @@ import {
 } from '../../swarm/recovery/backup-keys.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { readKeyFile, readNamed } from '../recovery/backup-files.ts';
-import { makeForOther } from '../certs/operators.ts';
+import { issueForOperator } from '../certs/operators.ts';
 
 /** The files of a cluster folder that an export may contain. */
 const MEMBERS: ReadonlySet<string> = new Set([
@@ -35,7 +35,7 @@ const FORMAT = { key: 'comment', prefix: 'belt-export ', version: 1 } as const;
 /** The maximum size of an export, in bytes. A cluster of 10,000 machines needs a tenth of this. */
 const FILE_MAX = 256 << 20;
 
-export interface ExportWish {
+export interface ExportRequest {
   /** The operator that the file's certificate is for. */
   readonly operator: string;
   /** The recipients' age public keys. */
@@ -57,10 +57,10 @@ export interface Exported {
 }
 
 /** Issues a certificate for the operator, and encrypts it together with the local state. Throws `unknown_cluster`. */
-export async function exportCluster(ws: Workspace, wish: ExportWish): Promise<Exported> {
+export async function exportCluster(ws: Workspace, wish: ExportRequest): Promise<Exported> {
   const { files, state } = ws.cluster();
   const { text, leftOut } = await configText(await ws.settings(), wish.withKeys);
-  const { files: own, name, serial, notAfter } = await makeForOther(ws, { name: wish.operator, role: 'operator' });
+  const { files: own, name, serial, notAfter } = await issueForOperator(ws, { name: wish.operator, role: 'operator' });
   const keys = wish.withKeys ? [files.caKey, files.sshKey, files.sshPublicKey, files.backupKey] : [];
   const members = new Map([...Object.entries(own), ['config.yml', text] as const]);
   for (const file of keys.filter(existsSync)) members.set(path.basename(file), readFileSync(file, 'utf8'));

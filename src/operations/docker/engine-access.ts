@@ -4,7 +4,7 @@ import { joinHostPort } from '../../net/addresses.ts';
 import { ENGINE_PORT } from '../../net/ports.ts';
 import { operatorAddress } from '../../planning/network/reach.ts';
 import { needBootstrapped } from '../../swarm/client/operations.ts';
-import { bastionWay } from '../../workspace/access/bastion-route.ts';
+import { bastionRoute } from '../../workspace/access/bastion-route.ts';
 import { dockerFolder, engineSocket, serveEngine, startServing } from '../../workspace/access/engine-route.ts';
 import { requireMachine } from '../../workspace/machines.ts';
 import { agentCache, withSwarmAccess } from '../../workspace/swarm-session.ts';
@@ -43,7 +43,7 @@ export async function reachEngine(
       ws.during('bootstrap', 'bootstrapping', 1, (report) => needBootstrapped(access, [machine], report)),
     );
   if (!serve) await warnOfClient(ws, name);
-  const way = await bastionWay(ws);
+  const way = await bastionRoute(ws);
   if (way?.leadsTo(machine) === true) {
     const socket = engineSocket(ws, cluster, name);
     if (serve) {

@@ -14,7 +14,7 @@ import { ENGINE_PORT } from '../../net/ports.ts';
 import { operatorAddress } from '../../planning/network/reach.ts';
 import type { ExitStatus } from '../../ssh/channel.ts';
 import { localClientVersion } from '../../swarm/upgrade/engine-clients.ts';
-import { bastionWay } from '../../workspace/access/bastion-route.ts';
+import { bastionRoute } from '../../workspace/access/bastion-route.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { composeFiles, isFile } from './local-files.ts';
 
@@ -99,7 +99,7 @@ export async function runLocalDocker(
   const refuse = (why: string, hint: string): BeltError =>
     new BeltError('refused', `The Compose file must be read on this computer because ${reason}, but ${why}.`, { hint });
   const address = operatorAddress(machine);
-  if (address === null || (await bastionWay(ws))?.leadsTo(machine) === true)
+  if (address === null || (await bastionRoute(ws))?.leadsTo(machine) === true)
     throw refuse(
       `the local docker client cannot reach ${machine.name}`,
       'Use a Compose file without variables or file references.',

@@ -17,7 +17,7 @@ import { clusterDrivers } from '../../workspace/machines.ts';
 import { noCluster } from '../../workspace/no-cluster.ts';
 import { type Finding, machineFindings } from './findings.ts';
 import { examineNodes } from './node-findings.ts';
-import { lookingElsewhere } from '../machines/driver-scope.ts';
+import { misconfiguredDrivers } from '../machines/driver-scope.ts';
 import { findOrphans } from '../load-balancers/find-balancers.ts';
 
 /** Clouds asked at once for their parts. */
@@ -44,7 +44,7 @@ export async function examine(ctx: WorkspaceView, cluster: ClusterView): Promise
     partsOf(ctx, cluster, [...drivers.keys()]),
   ]);
   const merged = mergeFleet(cluster.state, sweeps);
-  const elsewhere = await lookingElsewhere(ctx, cluster, merged.missing);
+  const elsewhere = await misconfiguredDrivers(ctx, cluster, merged.missing);
   const [hidden = [], missing = []] = [true, false].map((is) =>
     merged.missing.filter(({ driver }) => elsewhere.has(driver) === is),
   );

@@ -3,7 +3,7 @@ import type { Machine } from '../../machines/machine.ts';
 import type { MachineFleet } from '../../provision/fleet.ts';
 import type { CloudPart } from '../../provision/parts.ts';
 import { nameProblem } from '../../range/names.ts';
-import type { Discord } from '../../swarm/nodes/node-mismatches.ts';
+import type { NodeMismatch } from '../../swarm/nodes/node-mismatches.ts';
 import type { NodesExamined } from './node-findings.ts';
 import type { BalancerKey } from '../../planning/load-balancers/model.ts';
 
@@ -17,7 +17,7 @@ export interface FindingDocument {
     | 'cloud is down'
     | 'orphaned load balancer'
     | `${CloudPart['state']} part`
-    | Discord['finding'];
+    | NodeMismatch['finding'];
   readonly name: string | null;
   readonly driver: string;
   readonly id: string | null;
@@ -26,7 +26,7 @@ export interface FindingDocument {
 }
 
 export type Finding = { readonly document: FindingDocument } & (
-  | { readonly about: 'cloud' | 'node'; readonly mend?: Discord['mend'] }
+  | { readonly about: 'cloud' | 'node'; readonly mend?: NodeMismatch['mend'] }
   /** A `member` is an unknown machine that may be a node created from another directory, so it is never destroyed. */
   | { readonly about: 'stranger' | 'member' | 'double' | 'record'; readonly machine: Machine }
   | { readonly about: 'part'; readonly part: CloudPart }

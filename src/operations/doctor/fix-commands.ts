@@ -7,7 +7,7 @@ import type { FindingDocument } from './findings.ts';
 export const calledIn = ({ name, region }: FindingDocument): string => name ?? region ?? '';
 
 /** Returns each fix command once, with the names that it applies to. */
-export function waysOut(findings: readonly FindingDocument[]): [way: string, of: string][] {
+export function fixCommandsOf(findings: readonly FindingDocument[]): [way: string, of: string][] {
   // Commands that differ only in the machine name are merged into one with a range.
   const general = ({ next, name }: FindingDocument): string =>
     next.endsWith(` ${name}`) ? `${next.slice(0, -String(name).length)}RANGE` : next;

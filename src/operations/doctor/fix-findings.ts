@@ -11,7 +11,7 @@ import type { Finding } from './findings.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
 import type { Step } from '../../planning/steps/step.ts';
 
-export interface Mended {
+export interface AppliedFixes {
   /** The number of findings that were acted on. */
   readonly done: number;
   /** The number of findings that require the other flag, `--adopt` or `--remove`. */
@@ -19,12 +19,12 @@ export interface Mended {
 }
 
 /** Throws `protected` if a destructive fix is not confirmed, or the error of a fix that failed. */
-export async function mendFindings(
+export async function fixFindings(
   ws: Workspace,
   findings: readonly Finding[],
   remove: boolean,
   fixesNodes = false,
-): Promise<Mended> {
+): Promise<AppliedFixes> {
   const doing = findings.filter((finding) => remedy(finding, remove) !== null);
   const stepOf = (finding: Finding): Step[] =>
     stepOn(

@@ -7,7 +7,7 @@ import { machineSays } from '../../swarm/client/agent-errors.ts';
 import type { NodeRow } from '../../swarm/client/nodes.ts';
 import { readFleet } from '../../swarm/nodes/read-fleet.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
-import { compareLists, type Discord } from '../../swarm/nodes/node-mismatches.ts';
+import { compareLists, type NodeMismatch } from '../../swarm/nodes/node-mismatches.ts';
 import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 import type { ClusterView, WorkspaceView } from '../../workspace/workspace.ts';
 import { warnOfEngines } from '../upgrade/engine-warnings.ts';
@@ -16,7 +16,7 @@ import { warnOfEngines } from '../upgrade/engine-warnings.ts';
 const ASK = { atOnce: 50, ms: 1_500 } as const;
 
 export interface NodesExamined {
-  readonly discords: readonly Discord[];
+  readonly discords: readonly NodeMismatch[];
   /** The address of each node by name, or null if unknown. */
   readonly nodes: ReadonlyMap<string, string> | null;
 }

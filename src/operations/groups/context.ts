@@ -14,7 +14,7 @@ import { topInForce } from '../../config/settings.ts';
 import { parseTopology } from '../../planning/topology/parse.ts';
 import type { Driver } from '../../provision/driver.ts';
 import { type ResolvedSize, resolveSize } from '../../provision/sizes.ts';
-import { meetCluster } from '../../workspace/catch-up.ts';
+import { ensureCaughtUp } from '../../workspace/catch-up.ts';
 import { Mistakes } from '../../workspace/hints/problems.ts';
 import { hasSwarm, withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
@@ -88,7 +88,7 @@ export async function openAppliedContext(ws: Workspace): Promise<GroupContext> {
 
 async function readGroupState(ws: Workspace): Promise<GroupState> {
   if (!clusterExists(ws.home, ws.clusterName)) return new GroupState();
-  await meetCluster(ws);
+  await ensureCaughtUp(ws);
   if (!(await hasSwarm(ws))) return new GroupState();
   return withSwarm(ws, ws.cluster(), async (swarm) => {
     const state = await GroupState.read(swarm);

@@ -11,7 +11,7 @@ import {
   placeOfGroup,
   readClusterFile,
 } from '../../config/cluster-file.ts';
-import { tellImages } from '../../workspace/consent.ts';
+import { reportGroupImages } from '../../workspace/consent.ts';
 import { readConfig } from '../../workspace/read-config.ts';
 import { Workspace } from '../../workspace/workspace.ts';
 import { configData } from '../../config/config-file.ts';
@@ -64,7 +64,7 @@ export async function readDeclared(
   const edited = file.content === read.content ? null : { path: found, before: read.content, content: file.content };
   const choice = { ...ws.choice, cluster: cluster ?? ws.clusterName, declared: configOf(file) };
   const there = new Workspace(ws.ports, ws.listener, choice, ws.command);
-  tellImages(there, declaration.groups, file.name);
+  reportGroupImages(there, declaration.groups, file.name);
   return { ...declaration, ws: there, path: found, edited, placeOf: (group) => placeOfGroup(file, group) };
 }
 

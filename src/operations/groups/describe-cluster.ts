@@ -3,7 +3,7 @@ import * as v from 'valibot';
 
 import { BeltError, cmd } from '../../errors.ts';
 import { GroupEntry, Groups } from '../../planning/groups/specification.ts';
-import { writtenOut } from '../../config/cluster-file.ts';
+import { formatDeclaration } from '../../config/cluster-file.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { NodeRow } from '../../swarm/client/nodes.ts';
@@ -23,7 +23,7 @@ import { inForce } from '../../config/settings.ts';
 /** The file with every default written out. */
 export async function showDeclared(ws: Workspace, file?: string): Promise<string> {
   const declared = await readDeclared(ws, file);
-  return writtenOut({ ...declared, cluster: declared.ws.clusterName });
+  return formatDeclaration({ ...declared, cluster: declared.ws.clusterName });
 }
 
 /** The settings without which a file for existing hosts would not find them. */
@@ -74,14 +74,14 @@ export async function describeCluster(ws: Workspace, { nodesOnly = false } = {})
 }
 
 /** The file without default values. */
-function withoutDefaults(declared: Parameters<typeof writtenOut>[0]): string {
+function withoutDefaults(declared: Parameters<typeof formatDeclaration>[0]): string {
   const defaults: Readonly<Record<string, unknown>> = v.parse(GroupEntry, { size: '-' });
   const isSaid = ([key, value]: [string, unknown]): boolean => JSON.stringify(value) !== JSON.stringify(defaults[key]);
   const groups = Object.entries(declared.groups).map(([name, entry]) => [
     name,
     Object.fromEntries(Object.entries(entry).filter(isSaid)) as unknown as GroupEntry,
   ]);
-  return writtenOut({ ...declared, groups: Object.fromEntries(groups) as typeof declared.groups });
+  return formatDeclaration({ ...declared, groups: Object.fromEntries(groups) as typeof declared.groups });
 }
 
 /** The group's name range, widened if no other machine uses the prefix: `web[1:3]` becomes `web[1:99]`. */

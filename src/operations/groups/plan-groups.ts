@@ -8,7 +8,7 @@ import type { Wait } from '../../planning/groups/observed-state.ts';
 import { clusterFiles } from '../../state/cluster.ts';
 import { type ConfigChange, declaredConfig } from '../../config/cluster-file.ts';
 import { type Step, StepList } from '../../planning/steps/step.ts';
-import { lineToFollow } from '../cluster/config-follow-up.ts';
+import { followUpCommand } from '../cluster/config-follow-up.ts';
 import type { Asked } from '../machines/create-request.ts';
 import { estimateOf } from '../machines/create-cost.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
@@ -79,7 +79,7 @@ export async function planObserved(
     steps: [...steps, ...dropped.steps],
     waits,
     configuration: [
-      ...changes.map((change) => ({ ...change, next: lineToFollow(change.key, world.members.size, stay) })),
+      ...changes.map((change) => ({ ...change, next: followUpCommand(change.key, world.members.size, stay) })),
       ...(await declaredScheduleChange(ws, ctx.backup)).map((change) => ({ ...change, next: null })),
     ],
     loadBalancers: balancers.changes,

@@ -6,7 +6,7 @@ import { outdatedReason } from '../../planning/groups/regions.ts';
 import type { Round } from '../../planning/groups/round-planner.ts';
 import type { ObservedState } from '../../planning/groups/observed-state.ts';
 import { runAll } from '../../concurrency/run-all.ts';
-import { outcomeError, withWay } from '../../machines/outcome-error.ts';
+import { outcomeError, messageWithHint } from '../../machines/outcome-error.ts';
 import type { Actions, Step } from '../../planning/steps/step.ts';
 import { destroyMachines } from '../../provision/bulk.ts';
 import { forget } from '../../provision/create.ts';
@@ -154,7 +154,7 @@ async function create(
   for (const { name, error } of refused) {
     // A permanent cloud error pauses the update, and the old machines stay.
     if (isUpdate && error.code === 'driver' && !error.retryable) results.wrong[group.name] = error.message;
-    else results.refused[`${group.name} ${places[name]}`] = withWay(error.message, error.hint);
+    else results.refused[`${group.name} ${places[name]}`] = messageWithHint(error.message, error.hint);
     results.unmade.push(name);
   }
   for (const name of on)

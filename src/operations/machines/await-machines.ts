@@ -39,7 +39,7 @@ export function parseWait(text: string): Wanted {
 }
 
 /** Lists the named machines from the clouds, or all if `names` is null. Throws `unknown_machine`. */
-export async function lookAtMachines(ws: WorkspaceView, names: readonly string[] | null): Promise<Machine[]> {
+export async function fetchMachines(ws: WorkspaceView, names: readonly string[] | null): Promise<Machine[]> {
   const cluster = ws.cluster();
   const { machines } = await currentFleet(ws, cluster);
   if (names !== null) unknownMachines(cluster, names, machines);

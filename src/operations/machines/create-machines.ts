@@ -13,7 +13,7 @@ import { type CreatePlan, planCreate } from '../../provision/create-plan.ts';
 import { driversInPlay, nameOfDown } from '../../provision/fleet.ts';
 import { compressNames } from '../../range/compress.ts';
 import { comingNetwork, warnOfNetwork } from '../../workspace/network/planned-network.ts';
-import { tellEffects } from '../../workspace/consent.ts';
+import { reportOptionEffects } from '../../workspace/consent.ts';
 import { checkHooks, withHooks } from '../../workspace/hooks.ts';
 import { recordRules } from '../../workspace/network/network-plan.ts';
 import { withLease } from '../../workspace/with-lease.ts';
@@ -83,7 +83,7 @@ export async function makeMachines(
   const { names, driver } = asked;
   const deps = await depsOf(ws, asked, open);
   const plan = await look(ws, asked, deps);
-  await tellEffects(ws, driver.name);
+  await reportOptionEffects(ws, driver.name);
   if (plan.orders.length > 0) {
     const network = await comingNetwork(ws, plan);
     warnOfNetwork(ws, network);

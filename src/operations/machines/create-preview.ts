@@ -2,7 +2,7 @@
 import type { Estimate } from '../../concurrency/rate-limit.ts';
 import type { CreatePlan } from '../../provision/create-plan.ts';
 import type { ResolvedSize } from '../../provision/sizes.ts';
-import { type ComingNetwork, comingNetwork, warnOfNetwork } from '../../workspace/network/planned-network.ts';
+import { type PlannedNetwork, comingNetwork, warnOfNetwork } from '../../workspace/network/planned-network.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { warnOfLimits } from './create-quota.ts';
 import type { Asked } from './create-request.ts';
@@ -10,7 +10,7 @@ import { estimateOf, type PriceOf, pricesOf } from './create-cost.ts';
 import { planMachines } from './create-machines.ts';
 
 /** The machines of one order in one location. */
-export interface ComingMachines {
+export interface IncomingMachines {
   readonly order: string;
   /** Whether the order resumes an earlier run. */
   readonly resumed: boolean;
@@ -24,12 +24,12 @@ export interface ComingMachines {
 }
 
 export interface CreatePreview {
-  readonly create: readonly ComingMachines[];
+  readonly create: readonly IncomingMachines[];
   readonly existing: readonly string[];
   /** Null if the driver has no rate limits. */
   readonly estimate: Estimate | null;
   readonly pricePerHour: number | null;
-  readonly network: ComingNetwork;
+  readonly network: PlannedNetwork;
 }
 
 /** Queries the clouds and only updates the local records. Warns about quotas and unsupported network paths. */
@@ -50,7 +50,7 @@ export async function previewCreate(ws: Workspace, asked: Asked): Promise<Create
   return { create, existing: plan.existing.map(({ name }) => name), estimate, pricePerHour, network };
 }
 
-function rowsOf(plan: CreatePlan, size: ResolvedSize, priceOf: PriceOf): ComingMachines[] {
+function rowsOf(plan: CreatePlan, size: ResolvedSize, priceOf: PriceOf): IncomingMachines[] {
   return plan.orders.flatMap(({ id: order, resumed, driver, type, machines: ordered }) => {
     const places = Map.groupBy(ordered, ({ region, zone }) => (zone === null ? region : `${region}/${zone}`));
     return [...places].map(([region, machines]) => {

@@ -16,7 +16,7 @@ import { Mistakes } from '../../workspace/hints/problems.ts';
 import { readRanges } from '../../workspace/ranges.ts';
 import { imageOf } from './snapshots.ts';
 import { corrected, verbatim } from '../../workspace/hints/command-line.ts';
-import { likelyRanges, needOneWordOfRegions, needSize } from './suggest-ranges.ts';
+import { likelyRanges, refuseSplitRegions, needSize } from './suggest-ranges.ts';
 import { refuseNamesake } from './same-name-cluster.ts';
 
 interface Words {
@@ -50,7 +50,7 @@ export interface Asked {
 /** Throws `usage` or `config` with all problems, or `driver_*` if the cloud is unreachable or has no match. */
 export async function readAsk(ctx: WorkspaceView, words: Words, { allowWithdrawn = false } = {}): Promise<Asked> {
   // Check this first, because it changes the meaning of the other arguments.
-  needOneWordOfRegions(ctx.choice.typed ?? []);
+  refuseSplitRegions(ctx.choice.typed ?? []);
   const mistakes = new Mistakes();
   const names = mistakes.of(() => readRanges(ctx, words.ranges)) ?? [];
   const timeoutMs = mistakes.of(() => parseDuration(words.timeout, 'timeout')) ?? 0;
@@ -94,7 +94,7 @@ export async function readAsk(ctx: WorkspaceView, words: Words, { allowWithdrawn
     mistakes.throwAll();
     return driver.types(ctx.signal);
   });
-  needOneWordOfRegions(ctx.choice.typed ?? [], regionsOffering(types) ?? []);
+  refuseSplitRegions(ctx.choice.typed ?? [], regionsOffering(types) ?? []);
   await refuseUnknownRegions(ctx, name, options, types, machines);
   await refuseNamesake(ctx, driver);
   const isListed = regions.every((one) => one === options['region']) && DRIVERS[name]?.listsType?.(words.size) === true;

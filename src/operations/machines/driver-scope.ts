@@ -6,7 +6,7 @@ import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { ClusterView, WorkspaceView } from '../../workspace/workspace.ts';
 
 /** Drivers that list no machines although their agents answer, which means a wrong account, region or directory. */
-export async function lookingElsewhere(
+export async function misconfiguredDrivers(
   ctx: WorkspaceView,
   cluster: ClusterView,
   missing: readonly Machine[],

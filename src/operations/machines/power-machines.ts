@@ -6,7 +6,7 @@ import { onMachines } from '../../provision/bulk.ts';
 import type { PowerAction } from '../../provision/driver.ts';
 import { resolveSize } from '../../provision/sizes.ts';
 import { REBOOT } from '../../swarm/client/machine-script.ts';
-import { meetCluster } from '../../workspace/catch-up.ts';
+import { ensureCaughtUp } from '../../workspace/catch-up.ts';
 import { forgettingDrivers, requireMachines } from '../../workspace/machines.ts';
 import { type GuardedAction, guardQuorum } from '../../workspace/quorum-guard.ts';
 import { withLease } from '../../workspace/with-lease.ts';
@@ -14,7 +14,7 @@ import type { LockedCluster, Workspace, WorkspaceView } from '../../workspace/wo
 import { followAddresses } from '../network/apply-network.ts';
 import { awaitAgents } from './await-agents.ts';
 import { changeSizes, lookAgain, settleResize } from './resize-machines.ts';
-import { keepWork, type TakeAwayChoice, warnOfMovedData, warnOfStoppedWork } from '../tasks/evacuate.ts';
+import { keepWork, type EvacuationOptions, warnOfMovedData, warnOfStoppedWork } from '../tasks/evacuate.ts';
 import { runOnMachines } from '../remote/run-on-machines.ts';
 import { inspectMachines, mayHoldData } from '../volumes/inspect.ts';
 import { releaseHoldsOn, withHolds } from '../volumes/restart-holds.ts';
@@ -52,9 +52,9 @@ export async function powerMachines(
   ws: Workspace,
   action: PowerAction,
   names: readonly string[],
-  { force, drain }: TakeAwayChoice,
+  { force, drain }: EvacuationOptions,
 ): Promise<Outcome[]> {
-  await meetCluster(ws);
+  await ensureCaughtUp(ws);
   const cluster = ws.cluster();
   const known = await requireMachines(ws, cluster, names);
   if (action === 'pause' || action === 'unpause') await requireAbility(ws, known, 'pause', cmd`belt stop --help`);
@@ -135,7 +135,7 @@ export async function resizeMachines(
   names: readonly string[],
   force: boolean,
 ): Promise<Outcome[]> {
-  await meetCluster(ws);
+  await ensureCaughtUp(ws);
   const cluster = ws.cluster();
   const machines = await requireMachines(ws, cluster, names);
   await requireAbility(ws, machines, 'resize', 'Create new machines of the other size instead.');

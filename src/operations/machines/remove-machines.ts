@@ -17,7 +17,7 @@ import {
   refusedWarning,
 } from '../../planning/volumes/guard.ts';
 import { runPlan } from '../../workspace/run-plan.ts';
-import { meetCluster } from '../../workspace/catch-up.ts';
+import { ensureCaughtUp } from '../../workspace/catch-up.ts';
 import { withHooks } from '../../workspace/hooks.ts';
 import { currentFleet, forgettingDrivers, machinesCalled, selectMachines } from '../../workspace/machines.ts';
 import { refuseProtected } from '../../workspace/protection.ts';
@@ -30,7 +30,7 @@ import type { ClusterView, Workspace, WorkspaceView } from '../../workspace/work
 import { clearHosts } from '../nodes/clear-hosts.ts';
 import { drain } from '../tasks/drain.ts';
 import { forgetNodes, rememberedNodes } from '../nodes/forget-nodes.ts';
-import { stepsAround, type TakeAwayChoice, warnOfStoppedWork } from '../tasks/evacuate.ts';
+import { stepsAround, type EvacuationOptions, warnOfStoppedWork } from '../tasks/evacuate.ts';
 import type { Preview } from '../preview.ts';
 import { type Inspection, inspectMachines, mayHoldData } from '../volumes/inspect.ts';
 import { releaseHoldsOn } from '../volumes/restart-holds.ts';
@@ -41,7 +41,7 @@ import { guardForeignSwarm } from '../cluster/foreign-swarm.ts';
 export async function previewRemove(
   ws: WorkspaceView,
   names: readonly string[],
-  choice: TakeAwayChoice,
+  choice: EvacuationOptions,
 ): Promise<Preview> {
   const { machines } = await selectMachines(ws, ws.cluster(), names);
   if (machines.length > 0 && !choice.keep) await guardForeignSwarm(ws, names, choice);
@@ -72,7 +72,11 @@ async function guardData(
   return verdict;
 }
 
-async function planFor(ws: WorkspaceView, machines: readonly MachineRecord[], choice: TakeAwayChoice): Promise<Step[]> {
+async function planFor(
+  ws: WorkspaceView,
+  machines: readonly MachineRecord[],
+  choice: EvacuationOptions,
+): Promise<Step[]> {
   const cluster = ws.cluster();
   const names = machines.map(({ name }) => name);
   const destroyed = await destroyable(ws, machines);
@@ -98,9 +102,9 @@ async function nodesAmong(ws: WorkspaceView, cluster: ClusterView, names: readon
 export async function removeMachines(
   ws: Workspace,
   names: readonly string[],
-  choice: TakeAwayChoice,
+  choice: EvacuationOptions,
 ): Promise<Outcome[]> {
-  await meetCluster(ws);
+  await ensureCaughtUp(ws);
   const present = await agreeToRemove(ws, names, choice);
   const isThere = present.length > 0 && clusterExists(ws.home, ws.clusterName);
   const act = () => withLease(ws, (leased) => remove(leased, present, choice), { allowWithoutQuorum: true });
@@ -123,7 +127,7 @@ async function nodesLeft(ws: WorkspaceView, absent: readonly string[]): Promise<
 }
 
 /** Confirms the removal of the existing machines. Returns only names, to avoid holding thousands of records. */
-async function agreeToRemove(ws: Workspace, names: readonly string[], choice: TakeAwayChoice): Promise<string[]> {
+async function agreeToRemove(ws: Workspace, names: readonly string[], choice: EvacuationOptions): Promise<string[]> {
   const cluster = ws.cluster();
   if (!cluster.exists) ws.tell('no_cluster', noCluster(cluster).message);
   const { machines } = await selectMachines(ws, cluster, names);
@@ -175,7 +179,7 @@ function whatHappens(machines: readonly MachineRecord[], destroyed: readonly str
   return words.charAt(0).toUpperCase() + words.slice(1);
 }
 
-async function remove(ws: Workspace, names: readonly string[], choice: TakeAwayChoice): Promise<Outcome[]> {
+async function remove(ws: Workspace, names: readonly string[], choice: EvacuationOptions): Promise<Outcome[]> {
   const outcomes = new Map<string, Outcome>();
   const hadEngines = mayHoldData(ws.cluster(), names);
   const takeAway = async (on: readonly string[]): Promise<void> => {

@@ -24,12 +24,16 @@ export async function changeSizes(
   const done = await onMachines(machines, ws, (driver, ids) =>
     driver.resize(ids, types.get(driver.name) ?? '', ws.signal),
   );
-  const asleep = await wakeLeft(ws, open, machines);
+  const asleep = await startLeftStopped(ws, open, machines);
   return done.map((outcome) => asleep.find(({ name }) => outcome.ok && name === outcome.name) ?? outcome);
 }
 
 /** Starts machines that an interrupted resize left stopped. Returns the outcomes of those that fail to start. */
-export async function wakeLeft(ws: WorkspaceView, open: Open, machines: readonly Machine[]): Promise<Outcome[]> {
+export async function startLeftStopped(
+  ws: WorkspaceView,
+  open: Open,
+  machines: readonly Machine[],
+): Promise<Outcome[]> {
   const { store } = open;
   const left = machines.filter(({ name }) => store.state.resizing.includes(name));
   await lookAgain(ws, open, machines);

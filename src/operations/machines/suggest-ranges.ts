@@ -54,7 +54,7 @@ const CITY = /^(nyc|sfo|ams|sgp|lon|fra|tor|blr|syd|atl|ric)\d$/;
 const REGION = /^([a-z]{2}(-[a-z]+)+-\d[a-z]?|[a-z]*(north|south|east|west|central)[a-z]*\d?)$/;
 
 /** Throws `usage` for `--region sgp1 nyc3`, which would create a machine named nyc3. `offered`: the known regions. */
-export function needOneWordOfRegions(typed: readonly string[], offered: readonly string[] = []): void {
+export function refuseSplitRegions(typed: readonly string[], offered: readonly string[] = []): void {
   const at = typed.indexOf('--region') + 1;
   const after = typed.slice(at + 1);
   const end = after.findIndex((word, index) => {

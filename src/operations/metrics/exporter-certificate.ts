@@ -15,7 +15,7 @@ import { readRoots } from '../../workspace/cluster-credentials.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import { withLeasedSwarm } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { makeForOther } from '../certs/operators.ts';
+import { issueForOperator } from '../certs/operators.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
 
 /** The labels of the credentials secret. */
@@ -39,7 +39,7 @@ export async function validCredentials(
   const isValid =
     signers === roots && !swarm.cache.isRevoked(serial) && Date.parse(expires) - ws.ports.now() > RENEW_BEFORE_MS;
   if (current !== undefined && isValid && !force) return current;
-  const { files, ...issued } = await makeForOther(ws, { name: 'monitor', role: 'reader' });
+  const { files, ...issued } = await issueForOperator(ws, { name: 'monitor', role: 'reader' });
   const credentials = {
     clusterId: ws.cluster().state.cluster.id,
     key: files['operator.key'],

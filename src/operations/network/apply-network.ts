@@ -11,7 +11,7 @@ import { record } from '../../provision/create.ts';
 import type { RuleChange } from '../../provision/firewall.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { SwarmAccess } from '../../swarm/client/operations.ts';
-import { tellEndpoints, writeDownPlaces } from '../../swarm/network/update-endpoints.ts';
+import { pushEndpoints, recordNodePlaces } from '../../swarm/network/update-endpoints.ts';
 import { currentFleet } from '../../workspace/machines.ts';
 import { applyRules, moveLabelled, openPaths, planCluster, refusePlan } from '../../workspace/network/network-plan.ts';
 import { networkSettings } from '../../workspace/network/network-settings.ts';
@@ -60,7 +60,7 @@ function tellAgents(ws: Workspace, bootMs?: number): Promise<Pick<AppliedNetwork
   return withSwarmAccess(ws, async (access, { store }) => {
     const machines = runningNodes(access, store);
     const all = await ws.during('tell', 'updating agents', machines.length, (report) =>
-      tellEndpoints(access, machines, report, bootMs),
+      pushEndpoints(access, machines, report, bootMs),
     );
     ws.signal.throwIfAborted();
     const told = await withoutLeft(access.swarm, all);
@@ -74,7 +74,7 @@ function tellAgents(ws: Workspace, bootMs?: number): Promise<Pick<AppliedNetwork
       });
     if (failure !== null) ws.tell('agent_problem', failure.message);
     const untold = told.filter(({ ok }) => !ok).map(({ name }) => name);
-    const moved = await writeDownPlaces(access, machines);
+    const moved = await recordNodePlaces(access, machines);
     // An agent reads its own private address and network from a file that only a bootstrap writes.
     const hosts = compressNames(moved.filter((name) => store.state.machines[name]?.driver === 'generic'));
     if (hosts !== '')
@@ -119,9 +119,9 @@ export async function followWithin(
   if (![...before].some(isMoved)) return;
   await openPaths(ws, store, {});
   const there = runningNodes(access, store);
-  const failure = outcomeError(await tellEndpoints(access, there, () => undefined, BOOT_MS), 'updated');
+  const failure = outcomeError(await pushEndpoints(access, there, () => undefined, BOOT_MS), 'updated');
   if (failure !== null) throw failure;
-  await writeDownPlaces(access, there);
+  await recordNodePlaces(access, there);
 }
 
 /**

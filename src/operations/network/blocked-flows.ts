@@ -15,7 +15,7 @@ const WAYS_IN: Readonly<Record<NonNullable<Verdict['closedBy']>, string>> = {
 };
 
 /** One sentence of advice for each cause that blocks some of these flows. */
-export function waysIn(closed: readonly Tried[]): string[] {
+export function blockedFlowAdvice(closed: readonly Tried[]): string[] {
   return [...Map.groupBy(closed, ({ verdict }) => verdict.closedBy)].flatMap(([closedBy, its]) => {
     if (closedBy === null) return [];
     if (closedBy !== 'host firewall') return [`${closedBy}: ${WAYS_IN[closedBy]}`];

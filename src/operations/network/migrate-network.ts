@@ -42,7 +42,7 @@ const SAID_MS = 10_000;
 /** How long all nodes may take to configure the mesh, ms. */
 const TOLD_MS = 90_000;
 
-export interface MigrationWish {
+export interface MigrationRequest {
   /** A {@link NetworkKind}, not yet validated. */
   readonly to: string;
   /** How many workers move at once after the first: a number or a percentage. */
@@ -52,7 +52,7 @@ export interface MigrationWish {
 /** Moves the remaining engines, and stops at the first that is unhealthy afterwards. Throws `usage`. */
 export async function migrateNetwork(
   ws: Workspace,
-  { to, parallel }: MigrationWish,
+  { to, parallel }: MigrationRequest,
   options: ChangeOptions,
 ): Promise<Changed> {
   if (to !== 'mesh' && to !== 'private')

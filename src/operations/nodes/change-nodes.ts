@@ -28,7 +28,7 @@ import type { JournalEntry } from '../../swarm-agent/protocol/journal-calls.ts';
 import { withoutPinConstraints } from '../../planning/volumes/evacuate.ts';
 import { dataRefusal, refusedWarning } from '../../planning/volumes/guard.ts';
 import { checkPlan, runPlan } from '../../workspace/run-plan.ts';
-import { type Happening, withHooks } from '../../workspace/hooks.ts';
+import { type HookTargets, withHooks } from '../../workspace/hooks.ts';
 import { clearHosts } from './clear-hosts.ts';
 import { BalancerMaintenance } from '../load-balancers/maintenance.ts';
 import { type EvacuationChoice, planEvacuation } from '../volumes/evacuation.ts';
@@ -211,7 +211,7 @@ function stillIdle({ loans, rows }: NodeChangeContext, { steps }: Prepared): str
 }
 
 /** The hook events that these steps cause. */
-function happeningIn(steps: readonly Step[]): Happening {
+function happeningIn(steps: readonly Step[]): HookTargets {
   const named = (...acts: readonly Step['do'][]): string[] => [
     ...new Set(steps.filter((step) => acts.includes(step.do)).flatMap(({ on }) => on)),
   ];
@@ -219,7 +219,7 @@ function happeningIn(steps: readonly Step[]): Happening {
 }
 
 /** Plans the drain of the reachable nodes among `names`. Swarm has already rescheduled the tasks of a dead node. */
-export function drainLiving({ fleet, rows, work }: FleetView, names: readonly string[]): DrainPlan {
+export function planReachableDrain({ fleet, rows, work }: FleetView, names: readonly string[]): DrainPlan {
   const alive = new Set([...fleet.managers, ...fleet.workers].filter((one) => one.alive).map(({ name }) => name));
   return planDrain(
     names.filter((name) => alive.has(name)),

@@ -1,5 +1,5 @@
 /** Returns hosts that belt did not create to their previous state. */
-import { takeBeltAway as clearAll } from '../../swarm/nodes/clear-host.ts';
+import { uninstallFromHosts as clearAll } from '../../swarm/nodes/clear-host.ts';
 import type { SwarmAccess } from '../../swarm/client/operations.ts';
 import { forgettingDrivers, requireMachines } from '../../workspace/machines.ts';
 import { agentCache, withSwarmAccess } from '../../workspace/swarm-session.ts';

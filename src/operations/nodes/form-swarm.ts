@@ -22,8 +22,8 @@ import { runPlan } from '../../workspace/run-plan.ts';
 import { withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { LockedCluster, Workspace, WorkspaceView } from '../../workspace/workspace.ts';
-import { askAnew, giveUp, planAnew } from './reset-swarm.ts';
-import { keepManagersIdle, tellSmallManagers } from '../tasks/drain-managers.ts';
+import { confirmReset, giveUp, planReset } from './reset-swarm.ts';
+import { keepManagersIdle, warnOfSmallManagers } from '../tasks/drain-managers.ts';
 import { warnAfterJoin } from '../upgrade/engine-warnings.ts';
 import type { Preview } from '../preview.ts';
 import { guardFirstManagers } from '../adoption/notice-swarm.ts';
@@ -67,7 +67,7 @@ function form(ws: Workspace, request: FormRequest, round?: readonly Step[]): Pro
       throw new BeltError('locked', `${plan.first.name} became a manager after the plan was made`, {
         hint: { rerun: true },
       });
-    if (leaving !== null) await askAnew(ws);
+    if (leaving !== null) await confirmReset(ws);
     // If no machine is left in the old swarm, no step discards it, but its managers are still cached.
     if (leaving?.length === 0) await giveUp(ws, swarm, leaving);
     if (!plan.begun && hasEngines(access, plan.managers))
@@ -93,7 +93,7 @@ function form(ws: Workspace, request: FormRequest, round?: readonly Step[]): Pro
       await runPlan(ws, { steps: round ?? steps, actions, managers: null, journal });
       return end();
     });
-    await tellSmallManagers(ws, swarm, Object.keys(store.state.machines).length);
+    await warnOfSmallManagers(ws, swarm, Object.keys(store.state.machines).length);
     if (hasEngines(access, plan.managers)) await warnAfterJoin(ws, swarm, request.names);
     return formed;
   };
@@ -109,7 +109,7 @@ async function planFor(
   store: StateStore,
   request: FormRequest,
 ): Promise<Planned> {
-  const leaving = await planAnew(ws, access.swarm, request.anew ?? false);
+  const leaving = await planReset(ws, access.swarm, request.anew ?? false);
   const machines = await requireMachines(ws, ws.cluster(store), request.names);
   const survey = leaving === null ? await access.swarm.survey() : NONE;
   // A manager that was off when its swarm was dissolved still considers itself a member. Continuing would result in two

@@ -9,7 +9,7 @@ import { openPaths } from '../../workspace/network/network-plan.ts';
 import { withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { askAnew, giveUp, planAnew } from './reset-swarm.ts';
+import { confirmReset, giveUp, planReset } from './reset-swarm.ts';
 import { warnAfterJoin } from '../upgrade/engine-warnings.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
 import { guardFirstManagers } from '../adoption/notice-swarm.ts';
@@ -32,9 +32,9 @@ async function makeFirst(ws: Workspace, name: string, anew: boolean): Promise<{ 
     ws,
     async (access, { store }) => {
       const [machine] = await requireMachines(ws, ws.cluster(store), [name]);
-      const left = await planAnew(ws, access.swarm, anew);
+      const left = await planReset(ws, access.swarm, anew);
       if (left !== null) {
-        await askAnew(ws);
+        await confirmReset(ws);
         await giveUp(ws, access.swarm, left);
       }
       const { voters } = await access.swarm.survey();

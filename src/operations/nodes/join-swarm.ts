@@ -23,7 +23,7 @@ import { withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { corrected } from '../../workspace/hints/command-line.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { LockedCluster, Workspace, WorkspaceView } from '../../workspace/workspace.ts';
-import { keepManagersIdle, tellSmallManagers } from '../tasks/drain-managers.ts';
+import { keepManagersIdle, warnOfSmallManagers } from '../tasks/drain-managers.ts';
 import { warnAfterJoin } from '../upgrade/engine-warnings.ts';
 import type { Preview } from '../preview.ts';
 import { guardJoiners } from '../adoption/foreign-joiners.ts';
@@ -150,7 +150,7 @@ async function planFor(
   const { workers } = await swarm.cluster('cluster.status', {});
   const coming = role === 'manager' || !hasEngines(access, machines) ? 0 : machines.length;
   const before = survey.voters.length + workers.total;
-  await tellSmallManagers(ws, swarm, before + machines.length, before);
+  await warnOfSmallManagers(ws, swarm, before + machines.length, before);
   const isLarge = drainsManagers(request.drain, workers.total, workers.total + coming);
   const drains = isLarge ? survey.voters.map(({ name }) => name) : [];
   const bare = joinersToBootstrap(access, machines).map(({ name }) => name);

@@ -15,7 +15,7 @@ import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { clearHosts } from './clear-hosts.ts';
 import { drain } from '../tasks/drain.ts';
-import { stepsAround, type TakeAwayChoice, warnOfMovedData, warnOfStoppedWork } from '../tasks/evacuate.ts';
+import { stepsAround, type EvacuationOptions, warnOfMovedData, warnOfStoppedWork } from '../tasks/evacuate.ts';
 import type { Preview } from '../preview.ts';
 import { inspectMachines } from '../volumes/inspect.ts';
 import { withdrawIfPossible } from '../load-balancers/maintenance.ts';
@@ -23,7 +23,7 @@ import { holdServices } from '../volumes/restart-holds.ts';
 import { guardForeignSwarm } from '../cluster/foreign-swarm.ts';
 
 /** Throws `unknown_machine` if a name is neither a machine nor a node. */
-export function previewLeave(ws: Workspace, names: readonly string[], choice: TakeAwayChoice): Promise<Preview> {
+export function previewLeave(ws: Workspace, names: readonly string[], choice: EvacuationOptions): Promise<Preview> {
   return withSwarmAccess(readOnly(ws), async ({ swarm }, { store }) => {
     await requireKnown(swarm, Object.keys(store.state.machines), names);
     await guardForeignSwarm(ws, names, choice);
@@ -35,7 +35,7 @@ export function previewLeave(ws: Workspace, names: readonly string[], choice: Ta
 export async function leaveSwarm(
   ws: Workspace,
   names: readonly string[],
-  choice: TakeAwayChoice,
+  choice: EvacuationOptions,
 ): Promise<Outcome<Left>[]> {
   const cluster = ws.cluster();
   await withSwarm(ws, cluster, async (swarm) => {
@@ -56,7 +56,7 @@ export async function leaveSwarm(
   return withHooks(ws, { leave: names }, act, (outcomes) => outcomeError(outcomes, 'removed from the swarm'));
 }
 
-function leave(ws: Workspace, names: readonly string[], choice: TakeAwayChoice): Promise<Outcome<Left>[]> {
+function leave(ws: Workspace, names: readonly string[], choice: EvacuationOptions): Promise<Outcome<Left>[]> {
   const { force } = choice;
   return withSwarmAccess(ws, async (access, open) => {
     const { swarm } = access;

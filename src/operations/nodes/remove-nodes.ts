@@ -21,13 +21,13 @@ import {
   changeNodes,
   type Changed,
   type ChangeOptions,
-  drainLiving,
+  planReachableDrain,
   type InheritedSettings,
   type Prepared,
   type NodeChangeContext,
 } from './change-nodes.ts';
 
-export interface RemoveWish {
+export interface NodeRemovalRequest {
   readonly names: readonly string[];
   /** Workers to promote in place of removed managers. `auto` lets belt choose, and null promotes none. */
   readonly promote: readonly string[] | 'auto' | null;
@@ -39,7 +39,7 @@ export interface RemoveWish {
 }
 
 /** Drains nodes and removes them from the swarm. */
-export async function removeNodes(ws: Workspace, wish: RemoveWish, options: ChangeOptions): Promise<Changed> {
+export async function removeNodes(ws: Workspace, wish: NodeRemovalRequest, options: ChangeOptions): Promise<Changed> {
   const changed = await changeNodes(ws, (sight) => prepareRemoval(ws, wish, sight), {
     ...options,
     force: wish.force === true,
@@ -50,7 +50,7 @@ export async function removeNodes(ws: Workspace, wish: RemoveWish, options: Chan
 
 async function prepareRemoval(
   ws: WorkspaceView,
-  { names, promote, destroy }: RemoveWish,
+  { names, promote, destroy }: NodeRemovalRequest,
   sight: NodeChangeContext,
 ): Promise<Prepared> {
   const { fleet, access, open } = sight;
@@ -67,7 +67,7 @@ async function prepareRemoval(
   if (kept === null && typeof promote === 'object') requireWorkers(fleet, promote ?? []);
   const isSettled = sight.succeeded.some((name) => names.includes(name));
   const managers = Number(kept?.['managers'] ?? fleet.managers.length - Number(isSettled));
-  const drain = drainLiving(sight, nodes);
+  const drain = planReachableDrain(sight, nodes);
   const steps = planRemoval(fleet, {
     names: nodes,
     promote: promote === 'auto' ? managers : promote,
@@ -114,14 +114,18 @@ function oneTooMany(sight: NodeChangeContext, steps: readonly Step[]): string[] 
   return [`An interrupted command has already promoted a replacement for ${range}. To finish, run ${line}.`];
 }
 
-export interface ReplaceWish {
+export interface NodeReplacementRequest {
   readonly old: string;
   /** The replacement. Null chooses a worker to replace a manager. The old name rejoins the machine with empty state. */
   readonly next: string | null;
 }
 
 /** Replaces a node with another, which inherits its role, labels and availability. */
-export async function replaceNode(ws: Workspace, wish: ReplaceWish, options: ChangeOptions): Promise<Changed> {
+export async function replaceNode(
+  ws: Workspace,
+  wish: NodeReplacementRequest,
+  options: ChangeOptions,
+): Promise<Changed> {
   if (wish.next !== null) await awaitMachinesUp(ws, [wish.next]);
   const recreated =
     wish.next === null
@@ -130,7 +134,11 @@ export async function replaceNode(ws: Workspace, wish: ReplaceWish, options: Cha
   return recreated ?? changeNodes(ws, (sight) => prepareReplacement(ws, wish, sight), options);
 }
 
-async function prepareReplacement(ws: WorkspaceView, wish: ReplaceWish, sight: NodeChangeContext): Promise<Prepared> {
+async function prepareReplacement(
+  ws: WorkspaceView,
+  wish: NodeReplacementRequest,
+  sight: NodeChangeContext,
+): Promise<Prepared> {
   const { fleet, access, open } = sight;
   const members = [...fleet.managers, ...fleet.workers];
   const old = members.find(({ name }) => name === wish.old) ?? null;
@@ -156,7 +164,7 @@ async function prepareReplacement(ws: WorkspaceView, wish: ReplaceWish, sight: N
   if (!next.alive && name !== wish.old)
     throw new BeltError('unreachable', `${name} is unreachable, so it cannot replace ${wish.old}`, { machine: name });
   if (name === wish.old) await needReach(ws, sight, name);
-  const drain = drainLiving(sight, old === null ? [] : [wish.old]);
+  const drain = planReachableDrain(sight, old === null ? [] : [wish.old]);
   const steps = planReplacement(fleet, {
     old,
     manages,
@@ -214,7 +222,7 @@ const HeritageShape = v.object({
 /** Returns the old node's settings from before an interrupted run drained it or rejoined it without labels. */
 function heritageOf(
   { rows, loans }: NodeChangeContext,
-  { old, next }: ReplaceWish,
+  { old, next }: NodeReplacementRequest,
   kept: unknown,
 ): InheritedSettings | undefined {
   const read = v.safeParse(HeritageShape, kept);

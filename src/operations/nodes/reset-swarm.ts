@@ -1,13 +1,13 @@
 /** Handles a swarm whose last manager was removed. Reports its remains, or discards them to form a new swarm. */
 import { cmd } from '../../errors.ts';
 import { compressNames } from '../../range/compress.ts';
-import { giveUpSwarm, leftOfSwarm, lostFor } from '../../swarm/nodes/reset.ts';
+import { wipeLostSwarm, leftOfSwarm, lostFor } from '../../swarm/nodes/reset.ts';
 import { lostSwarm } from '../../swarm/client/survey.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 
 /** The machines to reset, or null. Throws `no_quorum` for a lost swarm without a reset, `refused` if it is not lost. */
-export async function planAnew(
+export async function planReset(
   { choice: { typed } }: WorkspaceView,
   swarm: Swarm,
   isAsked: boolean,
@@ -18,14 +18,14 @@ export async function planAnew(
   return null;
 }
 
-export function askAnew(ws: WorkspaceView): Promise<void> {
+export function confirmReset(ws: WorkspaceView): Promise<void> {
   const message = 'Discard what is left of the old swarm? Its services will stop on all machines.';
   return ws.ask({ code: 'leave', message, default: false });
 }
 
 /** Discards the swarm state on the machines, and warns about unreachable ones. */
 export async function giveUp(ws: WorkspaceView, swarm: Swarm, machines: readonly string[]): Promise<void> {
-  const silent = await giveUpSwarm(swarm, machines);
+  const silent = await wipeLostSwarm(swarm, machines);
   if (silent.length > 0)
     ws.tell(
       'left_behind',

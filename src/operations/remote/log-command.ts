@@ -1,7 +1,7 @@
 /** Builds the shell command that prints a log on a machine. Pure. */
 import { quoteWord } from '../../quote.ts';
 
-export interface LogWish {
+export interface LogQuery {
   readonly machine: string;
   /** `agent`, `engine`, or the name of a unit. */
   readonly unit: string;
@@ -17,7 +17,7 @@ const logFile = (unit: string): string => `"$BELT_ROOT/var/log/belt-${unit === '
 
 /** The command that prints a log from journald, or the agent's file on `local`. It prints a hint if there is none. */
 export function logLine(
-  wish: LogWish,
+  wish: LogQuery,
   { isFolder, sudo }: { readonly isFolder: boolean; readonly sudo: boolean },
 ): string {
   const { unit, machine } = wish;
@@ -30,14 +30,14 @@ export function logLine(
   return `${found} || { ${told}; exit 1; }; ${isFolder ? fileLine(wish) : journalLine(wish, sudo)}`;
 }
 
-function journalLine({ unit, lines, follow, sinceSeconds }: LogWish, sudo: boolean): string {
+function journalLine({ unit, lines, follow, sinceSeconds }: LogQuery, sudo: boolean): string {
   const part = sinceSeconds === null ? `-n ${lines}` : `--since '${sinceSeconds} seconds ago'`;
   const line = `journalctl --no-pager -o short-iso -u ${quoteWord(unitOf(unit))} ${part}${follow ? ' -f' : ''}`;
   return `exec ${sudo ? 'sudo -n ' : ''}${line}`;
 }
 
 /** Builds the command for a log file, whose lines start with a sortable timestamp. */
-function fileLine({ unit, lines, follow, sinceSeconds }: LogWish): string {
+function fileLine({ unit, lines, follow, sinceSeconds }: LogQuery): string {
   const tail = `tail -n ${sinceSeconds === null ? lines : '+1'}${follow ? ' -f' : ''} ${logFile(unit)}`;
   if (sinceSeconds === null) return `exec ${tail}`;
   const from = `$(date -u -d '${sinceSeconds} seconds ago' +%Y-%m-%dT%H:%M:%S)`;

@@ -7,7 +7,7 @@ import { isUnwritable, replaceFileSync } from '../../files/atomic-file.ts';
 import { cacheFolder } from '../../files/user-folders.ts';
 import type { MachineRecord } from '../../state/state.ts';
 import { operatorAddress } from '../../planning/network/reach.ts';
-import { bastionWay } from '../../workspace/access/bastion-route.ts';
+import { bastionRoute } from '../../workspace/access/bastion-route.ts';
 import { learnShared } from '../../workspace/shared-state.ts';
 import { recordOthersIfPossible } from '../../workspace/record-others.ts';
 import { requireMachines } from '../../workspace/machines.ts';
@@ -94,7 +94,7 @@ export async function sshConfig(ws: Workspace, names: readonly string[] | null):
     throw new BeltError('failed', `Cannot use the directory ${files.folder}, because OpenSSH expands \${…} in paths`, {
       hint: cmd`belt help ssh`,
     });
-  const way = await bastionWay(ws);
+  const way = await bastionRoute(ws);
   const proxy = String((await ws.settings()).top.ssh_proxy?.value ?? '');
   needCluster(ws);
   const jump = state.machines[proxy] === undefined ? proxy : hostAlias(cluster.name, proxy);

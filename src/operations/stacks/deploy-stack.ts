@@ -15,7 +15,7 @@ import { buildStack } from './stack-file.ts';
 import { resolveImages } from './stack-images.ts';
 import { readLiveServices } from '../../swarm/stacks/read-stack.ts';
 import { readDockerNodes } from '../../swarm/tasks/read-workload.ts';
-import { checkHooks, type Happening, withHooks } from '../../workspace/hooks.ts';
+import { checkHooks, type HookTargets, withHooks } from '../../workspace/hooks.ts';
 import { prepareImages } from './build-images.ts';
 import { withinTimeout } from './deadline.ts';
 import { renderFiles } from './render-stack.ts';
@@ -36,7 +36,7 @@ export interface ProjectOptions {
 }
 
 /** Hooks run outside the lease, so that they can run belt themselves. */
-function hooked<T>(ws: Workspace, happening: Happening, dryRun: boolean, act: () => Promise<T>): Promise<T> {
+function hooked<T>(ws: Workspace, happening: HookTargets, dryRun: boolean, act: () => Promise<T>): Promise<T> {
   if (!dryRun) return withHooks(ws, happening, act);
   checkHooks(ws, happening);
   return act();

@@ -13,7 +13,7 @@ import { drain } from './drain.ts';
 import { type Inspection, inspectMachines } from '../volumes/inspect.ts';
 import { holdServices } from '../volumes/restart-holds.ts';
 
-export interface TakeAwayChoice {
+export interface EvacuationOptions {
   /** Continue even if quorum is lost. */
   readonly force: boolean;
   /** Whether to move the tasks to other nodes first. */
@@ -56,7 +56,7 @@ async function nodesAmong(ws: WorkspaceView, names: readonly string[]): Promise<
 export async function stepsAround(
   ws: WorkspaceView,
   names: readonly string[],
-  { drain: moves, keep = false }: Pick<TakeAwayChoice, 'drain' | 'keep'>,
+  { drain: moves, keep = false }: Pick<EvacuationOptions, 'drain' | 'keep'>,
 ): Promise<Around> {
   const cluster = ws.cluster();
   const isSwarm = cluster.exists && agentCache(cluster.files).managers.length > 0;

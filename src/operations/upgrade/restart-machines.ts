@@ -6,7 +6,7 @@ import { guardQuorum } from '../../workspace/quorum-guard.ts';
 import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import type { Changed } from '../nodes/change-nodes.ts';
-import type { TakeAwayChoice } from '../tasks/evacuate.ts';
+import type { EvacuationOptions } from '../tasks/evacuate.ts';
 import { powerMachines } from '../machines/power-machines.ts';
 import { restartNodes } from './upgrade-nodes.ts';
 import { inspectMachines } from '../volumes/inspect.ts';
@@ -16,7 +16,7 @@ import { restartWarnings } from '../volumes/restart-holds.ts';
 export function restartMachines(
   ws: Workspace,
   names: readonly string[],
-  { force, drain, dryRun = false }: TakeAwayChoice & { readonly dryRun?: boolean },
+  { force, drain, dryRun = false }: EvacuationOptions & { readonly dryRun?: boolean },
 ): Promise<Changed | Outcome[]> {
   const cluster = ws.cluster();
   const known = cluster.exists ? agentCache(cluster.files).managers : [];

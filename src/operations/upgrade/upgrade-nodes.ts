@@ -17,7 +17,7 @@ import { lossesOn } from '../../planning/tasks/drain.ts';
 import { requireMachines } from '../../workspace/machines.ts';
 import { refuseProtected } from '../../workspace/protection.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
-import { wakeLeft } from '../machines/resize-machines.ts';
+import { startLeftStopped } from '../machines/resize-machines.ts';
 import {
   changeNodes,
   type Changed,
@@ -93,7 +93,7 @@ async function startInterruptedResizes(
 ): Promise<void> {
   const { machines, resizing } = open.store.state;
   const left = names.flatMap((name) => (resizing.includes(name) ? (machines[name] ?? []) : []));
-  if (left.length > 0) throwFailure(await wakeLeft(ws, open, left));
+  if (left.length > 0) throwFailure(await startLeftStopped(ws, open, left));
 }
 
 /** Restarts the nodes' machines: one canary first, then the managers one by one, then the other workers together. */

@@ -9,7 +9,7 @@ import { factsOf, signedByOne } from '../../certs/identity.ts';
 import { caDigest, formatToken, newSecret, parseToken, sameSecret } from '../../certs/join-token.ts';
 import type { CertifiedPlace } from '../../certs/place.ts';
 import { BeltError, cmd } from '../../errors.ts';
-import { revokedText, sayAsCa, type WordPurpose } from '../identity/ca-word.ts';
+import { revokedText, sayAsCa, type SignaturePurpose } from '../identity/ca-signature.ts';
 import { nodeIdOf } from '../identity/certificates.ts';
 import { REVOKED_MAX } from '../identity/identity.ts';
 import type { Clock } from '../../concurrency/clock.ts';
@@ -208,8 +208,8 @@ export class Enrolment {
       });
   }
 
-  /** The CA's signature over `text`, base64 (identity/ca-word.ts). */
-  sayAsCa(purpose: WordPurpose, text: string): string {
+  /** The CA's signature over `text`, base64 (identity/ca-signature.ts). */
+  sayAsCa(purpose: SignaturePurpose, text: string): string {
     return sayAsCa(this.#signer().key, purpose, text);
   }
 

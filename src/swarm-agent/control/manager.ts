@@ -25,7 +25,7 @@ import { type Clock, within } from '../../concurrency/clock.ts';
 import type { Log } from '../ports.ts';
 import { Reconciler } from './raft-reconciler.ts';
 import { ScheduledBackups } from './scheduled-backups.ts';
-import { seldom } from './seldom.ts';
+import { throttleScan } from './throttle-scan.ts';
 import type { ManagerConnections } from '../rpc/manager-connections.ts';
 import { Sessions } from '../session/sessions.ts';
 import { Succession } from './succession.ts';
@@ -127,7 +127,7 @@ export class Manager {
     const rotating = { turned: () => this.#sessions.changed(), following: () => this.#following() };
     this.#rotation = new AuthorityRotation({ clock, group, sealer, wake, ...rotating });
     const looks = { clock, group, log };
-    const further = seldom(clock, () => this.#rotation.further());
+    const further = throttleScan(clock, () => this.#rotation.further());
     this.#reconciler = new Reconciler({ ...looks, steps: true, also: [further] });
     this.#engineReconciler = new Reconciler({
       ...looks,

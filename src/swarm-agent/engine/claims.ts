@@ -74,7 +74,7 @@ export class EngineClaims {
   ): Promise<string | null> {
     const { group, clock, list } = this.#options;
     if (proof === null)
-      return atItsAddress(dockerId, from, list.nodes, node, [...group.state.tables.nodes.values()])
+      return hasUniqueAddress(dockerId, from, list.nodes, node, [...group.state.tables.nodes.values()])
         ? null
         : 'it sent no proof, and its address does not identify it';
     const claim = {
@@ -102,7 +102,7 @@ export class EngineClaims {
 const OWN = /^(127\.|::1$|0\.0\.0\.0$|$)/;
 
 /** Whether the agent's address belongs to this node alone, in both Docker and belt. Behind NAT it does not. Pure. */
-export function atItsAddress(
+export function hasUniqueAddress(
   dockerId: string,
   from: string | null,
   docker: readonly Pick<EngineNode, 'id' | 'address'>[],

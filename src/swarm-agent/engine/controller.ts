@@ -18,8 +18,8 @@ import type { Assignment, EngineReport } from '../protocol/engine-report.ts';
 import { lockWarnings, SEALED } from './autolock.ts';
 import { changeDockerNodes } from './change-nodes.ts';
 import { EngineClaims } from './claims.ts';
-import { handOver } from './heir.ts';
-import { type Bringing, JoinTurns } from './join-turns.ts';
+import { handOver } from './transfer-lead.ts';
+import { type ReportOrigin, JoinTurns } from './join-turns.ts';
 import { EngineList } from './list.ts';
 import { type EngineAction, type BeltNode, decide, mayDemote } from './reconcile.ts';
 import { type OwnEngine, Reform } from './reform.ts';
@@ -99,7 +99,7 @@ export class EngineController {
   }
 
   /** Answers a node's report. Only the leader is asked. */
-  async report(id: string, report: EngineReport, { from, passedOnBy }: Bringing): Promise<Assignment> {
+  async report(id: string, report: EngineReport, { from, passedOnBy }: ReportOrigin): Promise<Assignment> {
     const { group } = this.#options;
     const node = group.state.tables.nodes.get(id);
     if (node === undefined) throw new BeltError('unknown_machine', 'The caller is not a node of this cluster');

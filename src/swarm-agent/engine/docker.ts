@@ -17,7 +17,7 @@ import { askEngine } from './call.ts';
 import { type ApiInfo, type ApiNode, type ApiSwarm, hasExpired, toEngineInfo, toEngineNode } from './docker-answers.ts';
 import { addressesOf, poolsOf } from './docker-network.ts';
 import type { Engine, EngineInfo, EngineNetwork, EngineNode, EngineTokens } from './engine.ts';
-import { leadNowhere, leadTo } from './manager-detour.ts';
+import { removeDetours, leadTo } from './manager-detour.ts';
 import { type NetworkCall, sizeBridge, sizeIngress } from './overlay-mtu.ts';
 import { proveByFiles } from './own-key.ts';
 import { runProgram } from './run-program.ts';
@@ -219,7 +219,7 @@ class DockerEngine implements Engine {
   }
 
   leadTo(manager: string | null): Promise<void> {
-    const led = manager === null ? leadNowhere(runProgram) : leadTo(manager, runProgram);
+    const led = manager === null ? removeDetours(runProgram) : leadTo(manager, runProgram);
     return led.catch((error: unknown) => {
       throw engineError(error, 'Failed to redirect Docker Engine to a manager');
     });

@@ -7,7 +7,7 @@ import { JoinWindow } from './join-window.ts';
 const WAIT_MS = 3_000;
 
 /** The origin of a node's report. */
-export interface Bringing {
+export interface ReportOrigin {
   /** The source address of the node's agent. */
   readonly from: string | null;
   /** The manager that forwarded the report. Its connection also carries other calls, so the report does not wait. */

@@ -12,14 +12,14 @@ const HOOK = `OUTPUT -p tcp -m tcp --dport ${SWARM_PORT} -j ${CHAIN}`;
 
 /** Redirects this machine's outgoing Swarm manager connections to `manager`. Replaces any earlier redirect. */
 export async function leadTo(manager: string, run: RunProgram): Promise<void> {
-  await leadNowhere(run);
+  await removeDetours(run);
   const rule = `-A ${CHAIN} ! -d ${manager}/32 -p tcp -j DNAT --to-destination ${manager}:${SWARM_PORT}`;
   const lines = ['*nat', `:${CHAIN} - [0:0]`, rule, `-I ${HOOK}`, 'COMMIT', ''];
   await run('iptables-restore', ['--wait', '5', '--noflush'], lines.join('\n'));
 }
 
 /** Removes the redirect. Established connections keep their destination. */
-export async function leadNowhere(run: RunProgram): Promise<void> {
+export async function removeDetours(run: RunProgram): Promise<void> {
   const there = await run('iptables-save', ['-t', 'nat'], '');
   if (!there.includes(`:${CHAIN} `)) return;
   const hooks = there.split('\n').filter((line) => line === `-A ${HOOK}`);

@@ -14,7 +14,7 @@ import type { MeshChange } from '../protocol/mesh-report.ts';
 import type { MeshPeer } from './link.ts';
 
 /** What determines how a node reaches others: its privately connected networks, and its own public address. */
-export interface Standpoint {
+export interface NetworkPosition {
   readonly networks: readonly string[];
   readonly publicIpv4: string | null;
 }
@@ -56,7 +56,7 @@ export class MeshPeers implements Iterable<MeshPeer> {
   take(
     { epoch, after, upTo, members, networks = byNetwork(members.map(packMember)) }: MeshChange,
     own: string,
-    from: Standpoint,
+    from: NetworkPosition,
   ): void {
     if (after === 0) this.#told = [];
     this.#own = Buffer.from(own.split('.').map(Number)).readUInt32BE();
@@ -73,7 +73,7 @@ export class MeshPeers implements Iterable<MeshPeer> {
   }
 
   /** Applies a change pushed by the leader. Returns false if the change is stale or an earlier one is missing. */
-  hear(change: MeshChange, own: string, from: Standpoint): boolean {
+  hear(change: MeshChange, own: string, from: NetworkPosition): boolean {
     const isNext = change.epoch === this.epoch && change.after <= this.upTo && change.upTo > this.upTo;
     if (isNext) this.take(change, own, from);
     return isNext;

@@ -25,7 +25,7 @@ import { pause } from '../../concurrency/clock.ts';
 import { ManagerConnections } from '../rpc/manager-connections.ts';
 import { WorkerSession } from '../session/worker.ts';
 import { listen, type AgentListener } from '../transport/listener.ts';
-import { troubleOf } from './trouble.ts';
+import { describeRoleFailure } from './role-failure.ts';
 import { ImageService } from './image-service.ts';
 import { MetricsService } from './metrics-service.ts';
 
@@ -171,7 +171,7 @@ export class Agent implements AgentHandle {
       if (this.identity.role !== 'machine') this.attachment.follow();
       this.ports.log(`role: ${this.#playing.role}`);
     } catch (error) {
-      this.#trouble = troubleOf(error, this.identity.config.machine);
+      this.#trouble = describeRoleFailure(error, this.identity.config.machine);
       this.ports.log(`role ${this.identity.role}: ${this.#trouble}`);
       if (isBeltError(error) && error.retryable) this.ports.clock.after(1000, () => void this.takeRole());
     }

@@ -8,7 +8,7 @@ import { recall, rejoin } from '../recovery/rejoin.ts';
 import { createSealer } from '../store/sealer.ts';
 import type { AgentListener } from '../transport/listener.ts';
 import { isKnownManager } from './call-handlers.ts';
-import { troubleOf } from './trouble.ts';
+import { describeRoleFailure } from './role-failure.ts';
 
 /**
  * In ms. `enterMs`: between a new manager's requests to join Raft. `lostMs`: without a leader, until a manager checks
@@ -80,7 +80,7 @@ export class ManagerRole {
       log,
       onChange: () => agent.manager?.changed(),
       onFailure: (error) => {
-        const why = troubleOf(error, identity.config.machine);
+        const why = describeRoleFailure(error, identity.config.machine);
         this.#onTrouble(why);
         log(`raft: ${why}`);
         // Disconnects this manager's workers, so that they search for the new leader.

@@ -4,7 +4,7 @@ import { BeltError, cmd } from '../../errors.ts';
 import { staleManager } from '../recovery/epoch-file.ts';
 import { initCluster } from '../recovery/found.ts';
 import { recalled } from '../recovery/rejoin.ts';
-import { revokedSaid } from '../identity/ca-word.ts';
+import { verifiedRevocations } from '../identity/ca-signature.ts';
 import { mayRestore, restoreCluster } from '../recovery/restore.ts';
 import { takeBackup } from '../store/backup.ts';
 import { COMMAND_LEVEL } from '../store/commands.ts';
@@ -45,7 +45,7 @@ export function nodeHandlers(agent: AgentHandle): Handlers<NodeCall> {
     },
     'node.revoked': async (said) => {
       const { identity } = agent;
-      const entries = revokedSaid(identity.roots, identity.config.clusterId, said);
+      const entries = verifiedRevocations(identity.roots, identity.config.clusterId, said);
       return { changed: identity.role === 'machine' && identity.refuse(entries) };
     },
     'node.renew': () => agent.renewer.renew().then(() => ({ notAfter: isoTime(agent.identity.certificate.notAfter) })),

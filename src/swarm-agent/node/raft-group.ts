@@ -13,7 +13,7 @@ import { RaftRunner } from '../member/member.ts';
 import type { Clock, Random } from '../../concurrency/clock.ts';
 import { decodeMembership, encodeMembership } from '../raft/membership.ts';
 import type { RaftMembership } from '../raft/types.ts';
-import { wentBack } from '../raft/went-back.ts';
+import { logRollbackError } from '../raft/log-rollback.ts';
 import { GroupLinks, noPeer } from './group-links.ts';
 import { LogMemory } from './log-memory.ts';
 
@@ -39,7 +39,7 @@ function start(options: GroupOptions, clock: Clock, random: Random): RunningGrou
         memory.writeSoon(() => member.status().applied);
         return memory.hear(from, holding);
       },
-      forgotten: (once) => member.abandon(wentBack(member.status().lastIndex, once)),
+      forgotten: (once) => member.abandon(logRollbackError(member.status().lastIndex, once)),
     },
   });
   const disk = new NodeDisk(join(options.folder, 'log'));
@@ -78,7 +78,7 @@ function start(options: GroupOptions, clock: Clock, random: Random): RunningGrou
   });
   // Every voter holds the first entry at least: whatever emptied the folder, its promises went with it.
   const isVoter = options.managers().some(({ id }) => id === options.id);
-  if (isVoter && !options.founding && member.status().lastIndex === 0) member.abandon(wentBack(0, 1));
+  if (isVoter && !options.founding && member.status().lastIndex === 0) member.abandon(logRollbackError(0, 1));
   const problem = (): string | null => snapshots.says(member.status().snapshotIndex);
   return running(options, { epoch, epochs, links, isPeer, disk, member, memory, problem });
 }

@@ -40,7 +40,7 @@ export function spareMemory(): (look: Look) => boolean {
 /** Tunes the process for the manager role. Call once. */
 export function managing(clock: Clock): void {
   compile(true);
-  giveBackMemory(clock);
+  startReleasingMemory(clock);
 }
 
 /** Enables or disables V8's optimizing compilers. They cost 7 MB, and a mostly idle worker does not need them. */
@@ -56,7 +56,7 @@ export function rest(clock: Clock): void {
 }
 
 /** Starts sampling the heap, and frees the memory that a burst leaves behind. */
-export function giveBackMemory(clock: Clock): void {
+export function startReleasingMemory(clock: Clock): void {
   const isTime = spareMemory();
   let before: EventLoopUtilization = performance.eventLoopUtilization();
   const look = (): void => {

@@ -78,7 +78,7 @@ export const MEMBER_CALLS = {
     params: v.object({
       epoch: Epoch,
       managers: v.pipe(v.array(Address), v.minLength(1), v.maxLength(64)),
-      /** The CA's signature over both fields (identity/ca-word.ts), for recipients that do not know the caller. */
+      /** The CA's signature over both fields (identity/ca-signature.ts), for recipients that do not know the caller. */
       word: v.optional(ShortText),
     }),
     result: changedReply,

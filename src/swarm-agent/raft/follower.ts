@@ -1,7 +1,7 @@
 /** The follower's half of log replication: AppendEntries (paper, figure 2 and section 5.3). */
 import type { Core } from './core.ts';
 import type { Append, Entry, LogIndex } from './types.ts';
-import { leaderWentBack } from './went-back.ts';
+import { leaderRollbackError } from './log-rollback.ts';
 
 /** Checks that the logs meet, takes what is new, and acknowledges what the message proved equal, once it is durable. */
 export function onAppend(core: Core, append: Append): void {
@@ -62,7 +62,7 @@ function takeEntries(core: Core, entries: readonly Entry[]): void {
 }
 
 function cut(core: Core, from: LogIndex): void {
-  if (from <= core.commit) throw leaderWentBack(from, core.commit);
+  if (from <= core.commit) throw leaderRollbackError(from, core.commit);
   core.event({ what: 'truncated', from, to: core.log.lastIndex });
   core.log.truncate(from);
   for (const write of core.writes) write.last = Math.min(write.last, from - 1);

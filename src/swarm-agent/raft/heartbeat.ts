@@ -4,7 +4,7 @@
  */
 import type { Core } from './core.ts';
 import type { Heartbeat, HeartbeatReply } from './types.ts';
-import { wentBack } from './went-back.ts';
+import { logRollbackError } from './log-rollback.ts';
 
 /** To every member: I lead, so much is committed, answer to the newest read round. */
 export function broadcastHeartbeat(core: Core): void {
@@ -28,7 +28,7 @@ export function broadcastHeartbeat(core: Core): void {
 export function onHeartbeat(core: Core, heartbeat: Heartbeat): void {
   core.timing.told(heartbeat.electionMs);
   // The leader tells of nothing that this member has not acknowledged.
-  if (heartbeat.commit > core.log.lastIndex) throw wentBack(core.log.lastIndex, heartbeat.commit);
+  if (heartbeat.commit > core.log.lastIndex) throw logRollbackError(core.log.lastIndex, heartbeat.commit);
   core.commitTo(heartbeat.commit);
   core.send({
     type: 'heartbeat-reply',

@@ -44,7 +44,7 @@ import type {
   Refused,
   SnapshotMeta,
 } from './types.ts';
-import { wentBack } from './went-back.ts';
+import { logRollbackError } from './log-rollback.ts';
 
 export interface RaftOptions {
   readonly id: MemberId;
@@ -68,7 +68,7 @@ export class RaftNode {
   constructor({ id, config, state, random, now, committed = 0 }: RaftOptions) {
     this.core = new Core(id, config, this.rules(), random, state, now);
     const { lastIndex } = this.core.log;
-    if (committed > lastIndex) throw wentBack(lastIndex, committed);
+    if (committed > lastIndex) throw logRollbackError(lastIndex, committed);
     this.core.commitTo(committed);
   }
 

@@ -13,7 +13,7 @@ import type { Membership } from '../protocol/shapes.ts';
 import { managerAddresses } from '../control/view.ts';
 import { isCredible } from '../protocol/credible-epoch.ts';
 import { staleManager } from './epoch-file.ts';
-import { recallText, saidByCa } from '../identity/ca-word.ts';
+import { recallText, isSignedByCa } from '../identity/ca-signature.ts';
 import type { Manager } from '../control/manager.ts';
 import type { ManagerConnections } from '../rpc/manager-connections.ts';
 
@@ -101,7 +101,7 @@ export function recalled(
 ): { changed: boolean } {
   const { roots, config } = agent.identity;
   const text = recallText(config.clusterId, epoch, managers);
-  if (known === false && (word === undefined || !saidByCa(roots, 'recall', text, word))) throw notKnown(name);
+  if (known === false && (word === undefined || !isSignedByCa(roots, 'recall', text, word))) throw notKnown(name);
   const group = agent.manager?.group;
   if (group === undefined || epoch <= group.epoch || !isCredible(group.epoch, epoch)) return { changed: false };
   agent.hint(managers);

@@ -13,7 +13,7 @@ import { pause } from '../../concurrency/clock.ts';
 import { Waiters } from '../../concurrency/waiters.ts';
 import { withChanges } from '../protocol/membership-changes.ts';
 import { backoffMs, patience } from './backoff.ts';
-import { startBeating } from './beating.ts';
+import { startHeartbeats } from './heartbeats.ts';
 import { LIVENESS } from './liveness.ts';
 import { LeaderSearch } from './search.ts';
 import { StandbyConnections } from './standby.ts';
@@ -254,7 +254,7 @@ export class WorkerSession {
     const { clock } = this.#options;
     this.#heard = clock.monotonic();
     this.#beatMs = LIVENESS.beatMs;
-    return startBeating({
+    return startHeartbeats({
       clock,
       beatMs: () => this.#beatMs,
       heardAt: () => this.#heard,

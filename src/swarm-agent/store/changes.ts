@@ -2,7 +2,7 @@
 import { type Change, type NewNode, COMMAND_LIMITS } from './commands.ts';
 import type { CertificateRecord, NodeCertificate, NodeRecord, OperationRecord } from './records.ts';
 import { forgetMachine } from './machine-keys.ts';
-import { beginMesh, isMoved, keepMeshAddress, setMeshKey, tellMeshOf, vacateMeshAddress } from './mesh.ts';
+import { beginMesh, isMoved, keepMeshAddress, setMeshKey, markMeshChange, vacateMeshAddress } from './mesh.ts';
 import { type Moment, Refusal } from './refusal.ts';
 import { revokeNode, revokeUntil } from './revocations.ts';
 import type { Tables } from './tables.ts';
@@ -41,7 +41,7 @@ const HANDLERS: Handlers = {
     if (holder !== undefined && holder.id !== node)
       throw new Refusal('refused', `Swarm node ${String(dockerId)} already belongs to ${holder.name}`);
     putNode(tables, nodeRecord({ ...nodeOf(tables, node), ...facts, revision: index }));
-    if (isMoved(facts)) tellMeshOf(tables, index, node);
+    if (isMoved(facts)) markMeshChange(tables, index, node);
   },
   'node.label': labelNode,
   'node.availability': (tables, { index }, { node, availability }) =>
@@ -130,7 +130,7 @@ function addNode(tables: Tables, { index, at }: Moment, { node }: { node: NewNod
     }),
   );
   tables.put(tables.nodeIds, node.name, node.id);
-  tellMeshOf(tables, index, node.id);
+  markMeshChange(tables, index, node.id);
   if (node.certificate !== null) recordCertificate(tables, at, node, node.certificate);
 }
 

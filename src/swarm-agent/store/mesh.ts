@@ -75,7 +75,7 @@ export function isMoved(facts: NodeFacts): boolean {
 }
 
 /** Raises the revision of a node's record, so that the other members receive its new endpoint. */
-export function tellMeshOf(tables: Tables, index: number, node: string): void {
+export function markMeshChange(tables: Tables, index: number, node: string): void {
   const record = tables.meshAddresses.get(tables.meshAddressOf.get(node) ?? '');
   if (record !== undefined) putAddress(tables, { ...record, revision: index });
 }

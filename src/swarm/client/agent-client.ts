@@ -7,7 +7,7 @@ import { X509Certificate } from 'node:crypto';
 import { assert, BeltError, isBeltError, cmd } from '../../errors.ts';
 import type { CALLS, CallName, CallParams, CallResult } from '../../swarm-agent/protocol/calls.ts';
 import { dial, DialContext, type CallClient, type CallOptions } from '../../swarm-agent/rpc/client.ts';
-import { inOurWords, turnedAway } from './agent-errors.ts';
+import { translateAgentError, certificateRejection } from './agent-errors.ts';
 import type { IdleConnections } from './idle-connections.ts';
 import {
   type AgentChecks,
@@ -225,7 +225,11 @@ class Connections {
       context: this.#context,
       timeoutMs: connectTimeoutMs,
       hear: (error, isGoodbye) =>
-        (isGoodbye && error.code === 'certificate' ? turnedAway : inOurWords)(error, agent.machine, this.#credentials),
+        (isGoodbye && error.code === 'certificate' ? certificateRejection : translateAgentError)(
+          error,
+          agent.machine,
+          this.#credentials,
+        ),
       verify: (socket) => {
         identity = judgeAgent(socket, agent, clusterId, this.#options);
       },

@@ -41,7 +41,7 @@ const HINTS: Partial<Record<ErrorCode, (machine: string) => HintInput | undefine
 const SAID_MAX = 600;
 
 /** Converts an error returned by the agent on `machine`. */
-export function inOurWords(error: BeltError, machine: string): BeltError {
+export function translateAgentError(error: BeltError, machine: string): BeltError {
   const code: ErrorCode = Object.hasOwn(HINTS, error.code) ? error.code : 'failed';
   return new BeltError(code, machineSays(machine, error.message), {
     machine,
@@ -58,8 +58,8 @@ interface Shown {
   readonly roots: readonly string[];
 }
 
-/** Like {@link inOurWords}, for an agent that rejects the operator's certificate. */
-export function turnedAway(error: BeltError, machine: string, { cert, roots }: Shown): BeltError {
+/** Like {@link translateAgentError}, for an agent that rejects the operator's certificate. */
+export function certificateRejection(error: BeltError, machine: string, { cert, roots }: Shown): BeltError {
   const own = new X509Certificate(cert);
   if (own.validToDate.getTime() <= Date.now())
     return new BeltError('certificate', `Your operator certificate expired on ${own.validTo}`, {

@@ -5,7 +5,7 @@ import { BeltError, type HintInput } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
 import type { SwarmAccess } from './operations.ts';
 
-export interface ScriptWish {
+export interface ScriptRequest {
   readonly script: string;
   /** The timeout in ms. */
   readonly ms: number;
@@ -18,7 +18,7 @@ export interface ScriptWish {
 export async function runScript(
   { connections, signal: stop }: Pick<SwarmAccess, 'connections' | 'signal'>,
   machine: Machine,
-  { script, ms, action, hint }: ScriptWish,
+  { script, ms, action, hint }: ScriptRequest,
 ): Promise<string> {
   const signal = within(ms, stop);
   await using connection = await connections.connect(machine, signal);

@@ -27,7 +27,7 @@ import { Detours } from './tunnels.ts';
 import { callEngine, type EngineCaller, engineOf, openAgentPort, type EngineRequest } from './engine-call.ts';
 import { addressesFor } from './member-paths.ts';
 import { type Answer, hasQuorum, isLost, lostSwarm, noSwarm, notAgreed, quorumError, type Survey } from './survey.ts';
-import { needFitting } from './call-compatibility.ts';
+import { requireValidParams } from './call-compatibility.ts';
 import { Surveyor, type SurveyorOptions } from './surveyor.ts';
 import type { TLSSocket } from 'node:tls';
 import { IMAGE_PROTOCOL } from '../../swarm-agent/protocol/images.ts';
@@ -220,7 +220,7 @@ export class Swarm {
       return answer;
     } catch (error) {
       this.forgetSurvey();
-      await needFitting(error, call, params);
+      await requireValidParams(error, call, params);
       if (!isBeltError(error, 'outcome_unknown') || !error.retryable || this.#options.signal.aborted) throw error;
       return await attempt(Math.ceil(performance.now() - began)).catch((again: unknown) => {
         // That nothing was done the second time says nothing of the first.

@@ -23,7 +23,7 @@ const AGENT_LOOK_MS = 500;
 const PLACES_AT_ONCE = 32;
 
 /** Sends the current addresses to each agent. Returns outcomes in input order. `bootMs` is the SSH login timeout. */
-export function tellEndpoints(
+export function pushEndpoints(
   access: SwarmAccess,
   machines: readonly Machine[],
   report: Report,
@@ -92,7 +92,7 @@ async function awaitLeader({ swarm, signal }: SwarmAccess): Promise<void> {
 }
 
 /** Waits for quorum, then records the nodes' addresses. Returns the names of the nodes whose addresses changed. */
-export async function writeDownPlaces(access: SwarmAccess, machines: readonly Machine[]): Promise<string[]> {
+export async function recordNodePlaces(access: SwarmAccess, machines: readonly Machine[]): Promise<string[]> {
   const { swarm } = access;
   await awaitLeader(access);
   const { nodes } = await swarm.cluster('cluster.nodes', {});

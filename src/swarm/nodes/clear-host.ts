@@ -12,7 +12,7 @@ import type { SwarmAccess } from '../client/operations.ts';
 const PACE = { forget: 15_000, reach: 10_000, clear: 120_000 } as const;
 
 /** Uninstalls belt and returns outcomes in input order. A host that is still a node leaves the swarm first. */
-export function takeBeltAway(access: SwarmAccess, hosts: readonly Machine[]): Promise<Outcome[]> {
+export function uninstallFromHosts(access: SwarmAccess, hosts: readonly Machine[]): Promise<Outcome[]> {
   const { limit, signal } = access;
   return runAll(hosts, (host) => clearHost(access, host), { limit, signal, nameOf: ({ name }) => name });
 }

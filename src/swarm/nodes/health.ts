@@ -16,7 +16,7 @@ type Ignored = ReadonlyMap<string, ReadonlySet<string>>;
 const WORDS = { active: 'active', pause: 'paused', drain: 'drained' } as const;
 
 /** Describes a node's problem briefly, or returns null if it is healthy. `work` is null without an engine. Pure. */
-export function ailment(
+export function healthProblem(
   name: string,
   rows: readonly NodeRow[],
   work: Workload | null,
@@ -101,7 +101,7 @@ async function look(
     const hasEngine = nodes.some(({ name, dockerId }) => dockerId !== null && names.includes(name));
     const work = hasEngine ? await readWorkload(swarm) : null;
     for (const name of names) {
-      const wrong = ailment(name, nodes, work, ignored);
+      const wrong = healthProblem(name, nodes, work, ignored);
       if (wrong !== null) return `${name} ${wrong}`;
     }
     return null;

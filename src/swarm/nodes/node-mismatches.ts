@@ -2,7 +2,7 @@
 import type { DockerNode } from '../../planning/tasks/workload.ts';
 import type { NodeRow } from '../client/nodes.ts';
 
-export interface Discord {
+export interface NodeMismatch {
   readonly finding:
     | 'node without machine'
     | 'half a manager'
@@ -31,18 +31,18 @@ export interface Lists {
   readonly silent: ReadonlyMap<string, string>;
 }
 
-export function compareLists({ machines, nodes, docker, lost, silent }: Lists): Discord[] {
+export function compareLists({ machines, nodes, docker, lost, silent }: Lists): NodeMismatch[] {
   const byId = new Map(docker?.map((node) => [node.id, node]));
   const known = new Set(nodes.flatMap(({ dockerId }) => dockerId ?? []));
   const strangers = (docker ?? []).filter(({ id, hostname }) => !known.has(id) && hostname !== '');
   return [
     ...nodes.flatMap((node) => discordOf(node, machines, docker === null ? null : byId)),
-    ...nodes.flatMap(({ name, id }): Discord[] => {
+    ...nodes.flatMap(({ name, id }): NodeMismatch[] => {
       const next = silent.get(name);
       return next === undefined ? [] : [{ finding: 'silent node', name, id, next }];
     }),
     ...strangers.map(
-      ({ id, hostname, ready }): Discord => ({
+      ({ id, hostname, ready }): NodeMismatch => ({
         finding: 'engine without node',
         name: hostname,
         id,
@@ -53,7 +53,7 @@ export function compareLists({ machines, nodes, docker, lost, silent }: Lists): 
       }),
     ),
     ...lost.map(
-      (name): Discord => ({
+      (name): NodeMismatch => ({
         finding: 'lost node',
         name,
         id: null,
@@ -67,7 +67,7 @@ function discordOf(
   { name, id, role, status, engine, dockerId, becoming }: NodeRow,
   machines: ReadonlySet<string>,
   docker: ReadonlyMap<string, DockerNode> | null,
-): Discord[] {
+): NodeMismatch[] {
   if (!machines.has(name) && status !== 'ready') {
     const next = role === 'manager' ? `belt swarm remove ${name} --promote auto` : `belt swarm remove ${name}`;
     return [{ finding: 'node without machine', name, id, next, mend: 'forget' }];

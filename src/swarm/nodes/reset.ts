@@ -24,7 +24,7 @@ export async function leftOfSwarm(swarm: Swarm): Promise<string[]> {
 }
 
 /** Wipes a lost swarm from its machines, which stops their tasks. Returns the machines that did not answer. */
-export async function giveUpSwarm(swarm: Swarm, machines: readonly string[]): Promise<string[]> {
+export async function wipeLostSwarm(swarm: Swarm, machines: readonly string[]): Promise<string[]> {
   const silent: string[] = [];
   for (const name of machines)
     await swarm.forget(name).catch((error: unknown) => {

@@ -19,7 +19,7 @@ export function managersOf({ voters, reachable, leader }: Seen): ManagersBefore 
   return reachable.length < quorumOf(voters.length) ? null : { managers: namesOf(voters), reachable, leader };
 }
 
-export interface FormWish {
+export interface FormStepsInput {
   /** Machines with leftover state from a swarm whose managers are all gone. */
   readonly leaving: readonly string[];
   /** Whether to drain the managers once all have joined. */
@@ -27,7 +27,11 @@ export interface FormWish {
 }
 
 /** `belt swarm form`: bootstraps all machines, creates the first manager, then joins the others. */
-export function formSteps({ managers, first, begun }: FormPlan, seen: Seen, { leaving, drains }: FormWish): Step[] {
+export function formSteps(
+  { managers, first, begun }: FormPlan,
+  seen: Seen,
+  { leaving, drains }: FormStepsInput,
+): Step[] {
   const voting = new Set(namesOf(seen.voters));
   const others = namesOf(managers).filter((name) => name !== first.name);
   const coming = others.filter((name) => !voting.has(name));
@@ -43,7 +47,7 @@ export function formSteps({ managers, first, begun }: FormPlan, seen: Seen, { le
     .add('drain', drains ? namesOf(managers) : [], IDLE).steps;
 }
 
-export interface JoinWish {
+export interface JoinStepsInput {
   readonly names: readonly string[];
   /** The machines that must be bootstrapped first. */
   readonly bare: readonly string[];
@@ -57,7 +61,7 @@ export interface JoinWish {
 }
 
 /** `belt swarm join`. */
-export function joinSteps({ names, bare, role, drains, heirOf, why }: JoinWish, seen: Seen): Step[] {
+export function joinSteps({ names, bare, role, drains, heirOf, why }: JoinStepsInput, seen: Seen): Step[] {
   return begin(seen)
     .add('open', names, OPEN)
     .add('forget', heirOf === undefined ? [] : [heirOf], `${names[0]} takes over its mesh address`)
@@ -168,7 +172,7 @@ export function rotateSteps(nodes: readonly string[], seen: Seen): Step[] {
     .add('rotate', nodes, 'stop trusting the old CA, and change the join tokens').steps;
 }
 
-export interface RestoreWish {
+export interface RestoreStepsInput {
   /** Node IDs by name, from the backup or from the managers that an earlier run restored. */
   readonly known: ReadonlyMap<string, string>;
   /** Whether Docker's Swarm state is restored too. */
@@ -180,7 +184,7 @@ export interface RestoreWish {
 }
 
 /** `belt swarm restore`. */
-export function restoreSteps(plan: RestorePlan, { known, services, made, bare }: RestoreWish): Step[] {
+export function restoreSteps(plan: RestorePlan, { known, services, made, bare }: RestoreStepsInput): Step[] {
   const { target, others, workers } = plan;
   const back = workers.filter(({ name, id }) => known.get(name) === id);
   const strangers = namesOf(workers.filter((one) => !back.includes(one)));

@@ -6,34 +6,37 @@ import type { ClusterState } from '../../state/state.ts';
 import type { Machine } from '../../machines/machine.ts';
 import type { Dial } from '../../provision/driver.ts';
 import type { Bastion, Hop } from '../../ssh/bastion.ts';
-import type { Consenting } from '../consent.ts';
+import type { ConsentContext } from '../consent.ts';
 import type { OwnSsh } from './proxy-jumps.ts';
 
-type Standing = Consenting &
+type Standing = ConsentContext &
   OwnSsh & { cluster(): { readonly files: ClusterFiles; readonly state: Readonly<ClusterState> } };
 
-export interface BastionWay {
+export interface BastionRoute {
   readonly bastion: Bastion;
   /** Whether the machine is reached through the bastion. One with a public address is not, unless it is `generic`. */
   readonly leadsTo: (machine: Pick<Machine, 'name' | 'driver' | 'publicIpv4'>) => boolean;
 }
 
-const ways = new WeakMap<Standing, Promise<BastionWay | null>>();
+const ways = new WeakMap<Standing, Promise<BastionRoute | null>>();
 
 /** Returns the bastion route, created once per command. Null if `ssh_proxy` is not set. Throws `config`. */
-export function bastionWay(ctx: Standing): Promise<BastionWay | null> {
+export function bastionRoute(ctx: Standing): Promise<BastionRoute | null> {
   const way = ways.get(ctx) ?? makeWay(ctx);
   ways.set(ctx, way);
   return way;
 }
 
-async function makeWay(ctx: Standing): Promise<BastionWay | null> {
+async function makeWay(ctx: Standing): Promise<BastionRoute | null> {
   const proxy = (await ctx.settings()).top.ssh_proxy?.value;
   // The controller on a manager is already behind the bastion.
   if (proxy === undefined || ctx.ports.env['BELT_CONTROLLER']) return null;
   // Imported lazily, because most clusters have no bastion and the SSH client takes 0.1 s to load.
-  const [{ Bastion }, { tellEffects }] = await Promise.all([import('../../ssh/bastion.ts'), import('../consent.ts')]);
-  await tellEffects(ctx, null);
+  const [{ Bastion }, { reportOptionEffects }] = await Promise.all([
+    import('../../ssh/bastion.ts'),
+    import('../consent.ts'),
+  ]);
+  await reportOptionEffects(ctx, null);
   const cluster = ctx.cluster();
   const machine = cluster.state.machines[String(proxy)];
   if (machine === undefined)
@@ -67,6 +70,6 @@ async function makeWay(ctx: Standing): Promise<BastionWay | null> {
 
 /** Returns the dialer for a machine that may have no public address, or null for a direct connection. */
 export async function dialThrough(ctx: Standing, name: string, driver: string): Promise<Dial | null> {
-  const way = await bastionWay(ctx);
+  const way = await bastionRoute(ctx);
   return way?.leadsTo({ name, driver, publicIpv4: null }) === true ? way.bastion.forward : null;
 }

@@ -13,7 +13,7 @@ import { needOwnFolder } from '../../files/own-folder.ts';
 import type { MachineRecord } from '../../state/state.ts';
 import { ENGINE_PORT } from '../../net/ports.ts';
 import { operatorAddress } from '../../planning/network/reach.ts';
-import type { BastionWay } from './bastion-route.ts';
+import type { BastionRoute } from './bastion-route.ts';
 import { agentCacheIn } from '../../swarm/client/agent-cache.ts';
 import { readCredentials } from '../cluster-credentials.ts';
 import { serveEngineSocket } from './engine-socket.ts';
@@ -56,7 +56,7 @@ export function engineSocket({ ports }: Workspace, { state }: ClusterView, name:
 export async function serveEngine(
   ctx: WorkspaceView,
   { files, state }: ClusterView,
-  { bastion }: BastionWay,
+  { bastion }: BastionRoute,
   machine: MachineRecord,
   socket: string,
 ): Promise<void> {

@@ -10,7 +10,7 @@ import { compressNames } from '../../range/compress.ts';
 import { firstSight, type HostKey } from '../../ssh/host-key.ts';
 import { operatorAddress } from '../../planning/network/reach.ts';
 import { openMachine } from '../../swarm/client/machine-connections.ts';
-import { bastionWay } from './bastion-route.ts';
+import { bastionRoute } from './bastion-route.ts';
 import { agentCacheIn } from '../../swarm/client/agent-cache.ts';
 import { recordOthersIfPossible } from '../record-others.ts';
 import { learnShared } from '../shared-state.ts';
@@ -86,7 +86,7 @@ export class RemoteAccess {
 
   async #connect(machine: MachineRecord, signal: AbortSignal, bootMs: number): Promise<SshConnection> {
     const known = this.#cluster.state.hostKeys[machine.name] ?? null;
-    const way = await bastionWay(this.#ctx);
+    const way = await bastionRoute(this.#ctx);
     const connection = await openMachine(machine, {
       key: this.#key,
       keyFile: this.#cluster.files.sshKey,

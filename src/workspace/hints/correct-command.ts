@@ -3,7 +3,7 @@ import type { BeltError } from '../../errors.ts';
 import { closest } from '../../input/closest.ts';
 import { compressNames } from '../../range/compress.ts';
 import { expandRanges } from '../../range/expand.ts';
-import { meantRanges } from '../../range/meant.ts';
+import { suggestedRanges } from '../../range/suggest.ts';
 import type { Command } from '../../hint.ts';
 import { corrected } from './command-line.ts';
 import { type KnownCluster, topologyOf } from './placeholders.ts';
@@ -62,7 +62,7 @@ function unjoinedMachine(words: readonly string[], { machines, managers }: Known
 function suggestRange(typed: string, path: string, { machines, addresses = {} }: KnownCluster): string | null {
   const address = typed.replace(/^[\w.-]+@|:\d+$/g, '');
   if (Object.hasOwn(addresses, address)) return addresses[address] ?? null;
-  const ranges = meantRanges(typed);
+  const ranges = suggestedRanges(typed);
   const isThere = (range: string): boolean => expandRanges([range]).every((name) => machines.includes(name));
   return (path === 'create' ? ranges[0] : ranges.find(isThere)) ?? null;
 }

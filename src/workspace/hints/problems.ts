@@ -1,6 +1,6 @@
 /** Collects validation errors, so that a command reports all of them at once. */
 import { BeltError, isBeltError } from '../../errors.ts';
-import { withWay } from '../../machines/outcome-error.ts';
+import { messageWithHint } from '../../machines/outcome-error.ts';
 import type { Problem } from '../../provision/driver.ts';
 
 export class Mistakes {
@@ -42,7 +42,7 @@ export class Mistakes {
     const [first, ...more] = this.#found;
     if (first === undefined) return;
     if (more.length === 0) throw first;
-    const lines = this.#found.map(({ message, hint }) => withWay(message, hint).replaceAll('\n', '\n    '));
+    const lines = this.#found.map(({ message, hint }) => messageWithHint(message, hint).replaceAll('\n', '\n    '));
     throw new BeltError(
       first.code,
       `Found ${this.#found.length} problems. Nothing was changed.\n${lines.map((line) => `  ${line}`).join('\n')}`,

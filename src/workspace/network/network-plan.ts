@@ -14,7 +14,7 @@ import type { Rule } from '../../planning/network/rules.ts';
 import type { Settings } from '../../config/settings.ts';
 import type { Machine } from '../../machines/machine.ts';
 import type { FirewallOptions } from '../../machines/firewall-options.ts';
-import { type Firewalls, letInBy, type PlannedPlace, type RuleChange } from '../../provision/firewall.ts';
+import { type Firewalls, accessSettingsOf, type PlannedPlace, type RuleChange } from '../../provision/firewall.ts';
 import type { Workspace, WorkspaceView } from '../workspace.ts';
 import { openLabels, openNodes } from './open-nodes.ts';
 import { networkSettings } from './network-settings.ts';
@@ -22,7 +22,7 @@ import { agentCache, engineOf, engineSpec, networkKind } from '../swarm-session.
 import { needConfiguredPort } from './data-path-port.ts';
 
 /** The roles that the cluster will have after the operation. */
-export interface RoleWish {
+export interface PlannedRoles {
   /** Machines that are promoted or demoted. */
   readonly managers?: readonly string[];
   readonly leaving?: readonly string[];
@@ -55,7 +55,7 @@ async function firewallsOf(ctx: WorkspaceView, settings: Settings, machines: rea
     if (made === null || options['firewall'] !== true) continue;
     firewalls.set(driver, made);
     limits[driver] = made.limits;
-    letIn[driver] = letInBy(options as unknown as FirewallOptions);
+    letIn[driver] = accessSettingsOf(options as unknown as FirewallOptions);
   }
   return { firewalls, letIn, limits };
 }
@@ -64,7 +64,7 @@ async function firewallsOf(ctx: WorkspaceView, settings: Settings, machines: rea
 export async function planCluster(
   ctx: WorkspaceView,
   state: Readonly<ClusterState>,
-  wish: RoleWish = {},
+  wish: PlannedRoles = {},
 ): Promise<ClusterPlan> {
   const settings = await ctx.settings();
   const network = networkSettings(settings);
@@ -106,21 +106,21 @@ export function refusePlan({ refusals }: NetworkPlan): void {
 }
 
 /** Plans the network after an operation, without changing anything. Throws `config` if nodes could not connect. */
-export async function planPaths(ctx: WorkspaceView, store: StateStore, wish: RoleWish): Promise<ClusterPlan> {
+export async function planPaths(ctx: WorkspaceView, store: StateStore, wish: PlannedRoles): Promise<ClusterPlan> {
   const planned = await planCluster(ctx, store.state, wish);
   refusePlan(planned.plan);
   return planned;
 }
 
 /** Refuses machines without a network path, then applies firewall rules, if any, before agents or engines connect. */
-export async function openPaths(ctx: WorkspaceView, store: StateStore, wish: RoleWish): Promise<RuleChange[]> {
+export async function openPaths(ctx: WorkspaceView, store: StateStore, wish: PlannedRoles): Promise<RuleChange[]> {
   const planned = await planCluster(ctx, store.state, wish);
   refusePlan(planned.plan);
   return applyRules(ctx, store, planned);
 }
 
 /** Like {@link openPaths}, for a command that holds no lock. Takes the lock only if there are rules to change. */
-export async function movePaths(ctx: Workspace, wish: RoleWish): Promise<void> {
+export async function movePaths(ctx: Workspace, wish: PlannedRoles): Promise<void> {
   const planned = await planCluster(ctx, ctx.cluster().state, wish);
   refusePlan(planned.plan);
   if (planned.firewalls.size > 0) await ctx.change(({ store }) => applyRules(ctx, store, planned));

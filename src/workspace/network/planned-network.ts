@@ -11,7 +11,7 @@ import { agentCache } from '../swarm-session.ts';
 import { planCluster } from './network-plan.ts';
 
 /** The plan that includes the new machines, and the drivers whose firewalls belt manages. */
-export interface ComingNetwork {
+export interface PlannedNetwork {
   readonly plan: NetworkPlan;
   readonly hasRules: (driver: string) => boolean;
   /** Machines that will get no public address. */
@@ -29,7 +29,7 @@ export interface ComingNetwork {
 export async function comingNetwork(
   ctx: WorkspaceView,
   { orders }: Pick<CreatePlan, 'orders'>,
-): Promise<ComingNetwork> {
+): Promise<PlannedNetwork> {
   const ordered = orders.flatMap(({ driver, machines }) => machines.map((machine) => ({ ...machine, driver })));
   const cluster = ctx.cluster();
   const known = Object.values(cluster.state.machines);
@@ -79,14 +79,14 @@ function likelyManager(machines: readonly Machine[]): string[] {
 }
 
 /** Warns about missing connectivity before any machine is billed. */
-export function warnOfNetwork(ctx: WorkspaceView, network: ComingNetwork): void {
+export function warnOfNetwork(ctx: WorkspaceView, network: PlannedNetwork): void {
   const [first] = network.plan.refusals;
   if (first !== undefined) ctx.tell('network_refusal', `These machines cannot form a swarm: ${first.message}`);
   if (network.hidden.length > 0) ctx.tell('no_public_address', hiddenWarning(network));
 }
 
 /** The warning for machines without a public address. */
-function hiddenWarning({ hidden, hasWayOut, proxies }: ComingNetwork): string {
+function hiddenWarning({ hidden, hasWayOut, proxies }: PlannedNetwork): string {
   const need =
     'To download packages and images they require a NAT gateway, machine_proxy=http://HOST:PORT, or an image that includes Docker Engine. ';
   const out = proxies.machine ? 'They download packages and images through machine_proxy. ' : hasWayOut ? '' : need;

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 
-import { lineToFollow } from '../../../src/operations/cluster/config-follow-up.ts';
+import { followUpCommand } from '../../../src/operations/cluster/config-follow-up.ts';
 
 test.each([
   ['ec2.open', 2, [], 'belt network apply'],
@@ -17,5 +17,5 @@ test.each([
   ['openstack.network', 1, ['web1'], null],
   ['region', 1, ['web1'], null],
 ])('follow-up command after changing %s with %i machines', (key, machines, nodes, line) => {
-  expect(lineToFollow(key, machines, nodes)).toBe(line);
+  expect(followUpCommand(key, machines, nodes)).toBe(line);
 });

@@ -5,11 +5,11 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { expect, test } from 'vitest';
 
-import { logLine, type LogWish } from '../../../src/operations/remote/log-command.ts';
+import { logLine, type LogQuery } from '../../../src/operations/remote/log-command.ts';
 
-const WISH: LogWish = { machine: 'node1', unit: 'agent', lines: 5, follow: false, sinceSeconds: null };
+const WISH: LogQuery = { machine: 'node1', unit: 'agent', lines: 5, follow: false, sinceSeconds: null };
 
-test.each<[Partial<LogWish>, boolean, string]>([
+test.each<[Partial<LogQuery>, boolean, string]>([
   [{}, false, 'exec journalctl --no-pager -o short-iso -u belt-agent -n 5'],
   [{ unit: 'engine', follow: true }, true, 'exec sudo -n journalctl --no-pager -o short-iso -u docker -n 5 -f'],
   [
@@ -23,7 +23,7 @@ test.each<[Partial<LogWish>, boolean, string]>([
   expect(shown).toBe(line);
 });
 
-test.each<[Partial<LogWish>, boolean, string]>([
+test.each<[Partial<LogQuery>, boolean, string]>([
   [{}, true, 'belt: node1 has no agent yet\nnext: belt bootstrap node1\n'],
   [{}, false, 'belt: node1 has no agent yet\nnext: belt bootstrap node1\n'],
   [{ unit: 'sssh' }, false, 'belt: node1 has no unit sssh\nnext: belt logs node1\n'],
@@ -39,7 +39,7 @@ test('filters the log file of a folder-based machine by line count and by time',
   mkdirSync(path.join(root, 'var/log'), { recursive: true });
   const lines = [`${new Date(Date.now() - 3_600_000).toISOString()} old`, `${new Date().toISOString()} new`];
   writeFileSync(path.join(root, 'var/log/belt-agent.log'), `${lines.join('\n')}\n`);
-  const run = (wish: Partial<LogWish>): string =>
+  const run = (wish: Partial<LogQuery>): string =>
     execFileSync('sh', ['-c', logLine({ ...WISH, ...wish }, { isFolder: true, sudo: false })], {
       env: { ...process.env, BELT_ROOT: root },
     }).toString();

@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
-import { leadNowhere, leadTo } from '../../../src/swarm-agent/engine/manager-detour.ts';
+import { removeDetours, leadTo } from '../../../src/swarm-agent/engine/manager-detour.ts';
 import type { RunProgram } from '../../../src/swarm-agent/engine/run-program.ts';
 
 const SPACE = `belt-detour${process.pid}`;
@@ -48,9 +48,9 @@ describe.skipIf(!canMake)('a worker’s engine', () => {
     await leadTo('198.18.251.9', run);
     await leadTo('198.18.251.2', run);
     expect([answers('198.18.251.1'), answers('198.18.251.2')]).toEqual([true, true]);
-    await leadNowhere(run);
+    await removeDetours(run);
     expect(answers('198.18.251.1')).toBe(false);
     expect(rules()).toBe(before);
-    await leadNowhere(run);
+    await removeDetours(run);
   });
 });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { MeshPeers, type Standpoint, wireguardText } from '../../../src/swarm-agent/mesh/peers.ts';
+import { MeshPeers, type NetworkPosition, wireguardText } from '../../../src/swarm-agent/mesh/peers.ts';
 import type { MeshMember } from '../../../src/swarm-agent/protocol/mesh-member.ts';
 import type { MeshChange } from '../../../src/swarm-agent/protocol/mesh-report.ts';
 import { keyOf } from './link-memory.ts';
@@ -20,7 +20,7 @@ const change = (after: number, upTo: number, members: MeshMember[], epoch = 1): 
   upTo,
   members,
 });
-const told = (members: MeshMember[], from: Standpoint = here): MeshPeers => {
+const told = (members: MeshMember[], from: NetworkPosition = here): MeshPeers => {
   const peers = new MeshPeers();
   peers.take(change(0, 5, members), OWN, from);
   return peers;

@@ -6,7 +6,7 @@ import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 
 import type { Machine } from '../../../src/machines/machine.ts';
-import { takeBeltAway } from '../../../src/swarm/nodes/clear-host.ts';
+import { uninstallFromHosts } from '../../../src/swarm/nodes/clear-host.ts';
 import type { SwarmAccess } from '../../../src/swarm/client/operations.ts';
 
 test.each([
@@ -32,7 +32,7 @@ test.each([
     swarm: { forget: async () => undefined, cache: { forget: () => undefined } },
     connections: { connect: async () => ({ exec, [Symbol.asyncDispose]: async () => undefined }) },
   } as unknown as SwarmAccess;
-  const outcomes = await takeBeltAway(access, [{ name: 'h1', driver: 'generic', sshUser: 'root' } as Machine]);
+  const outcomes = await uninstallFromHosts(access, [{ name: 'h1', driver: 'generic', sshUser: 'root' } as Machine]);
   expect(JSON.parse(readFileSync(path.join(root, 'etc/docker/daemon.json'), 'utf8'))).toEqual(left);
   expect(outcomes).toMatchObject([{ ok }]);
 });

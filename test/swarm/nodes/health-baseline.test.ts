@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 
 import { failingBefore, keptBaseline, unverifiedNodes } from '../../../src/swarm/nodes/health-baseline.ts';
-import { ailment } from '../../../src/swarm/nodes/health.ts';
+import { healthProblem } from '../../../src/swarm/nodes/health.ts';
 import { node, service, task } from '../../planning/volumes/builders.ts';
 
 const NOW = Date.parse('2026-12-26T12:00:00Z');
@@ -33,9 +33,9 @@ const monitorOn = (...nodes) => ({
 test('a global service that failed before the change is not waited for, but only on that node', () => {
   const failing = failingBefore(ROWS, monitorOn('a'), [], []);
   expect(keptBaseline(failing)).toEqual({ failing: { mon: 'b' } });
-  expect(ailment('b', ROWS, monitorOn(), failing)).toBeNull();
-  expect(ailment('a', ROWS, monitorOn(), failing)).toMatch(/global service mon/);
-  expect(ailment('b', ROWS, monitorOn('a'))).toMatch(/mon.*No such image/);
+  expect(healthProblem('b', ROWS, monitorOn(), failing)).toBeNull();
+  expect(healthProblem('a', ROWS, monitorOn(), failing)).toMatch(/global service mon/);
+  expect(healthProblem('b', ROWS, monitorOn('a'))).toMatch(/mon.*No such image/);
 });
 
 test('a node whose last check did not pass is checked again', () => {

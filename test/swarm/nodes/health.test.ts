@@ -1,7 +1,7 @@
 /** A node's health after a change, in both belt's state and Docker's Swarm state. */
 import { expect, test } from 'vitest';
 
-import { ailment } from '../../../src/swarm/nodes/health.ts';
+import { healthProblem } from '../../../src/swarm/nodes/health.ts';
 import type { NodeRow } from '../../../src/swarm/client/nodes.ts';
 import { DockerServices } from '../../fakes/docker-services.ts';
 import { readWorkload } from '../../../src/swarm/tasks/read-workload.ts';
@@ -77,9 +77,9 @@ test.each<[string, Partial<NodeRow>, (docker: DockerServices) => void, string | 
   const docker = new DockerServices().node('a').service('everywhere', null);
   harm(docker);
   const work = await readWorkload(docker);
-  expect(ailment('a', [{ ...WELL, ...change }], work)).toBe(why);
+  expect(healthProblem('a', [{ ...WELL, ...change }], work)).toBe(why);
 });
 
 test('a node that is gone', () => {
-  expect(ailment('b', [WELL], null)).toBe('is not a node of the swarm');
+  expect(healthProblem('b', [WELL], null)).toBe('is not a node of the swarm');
 });

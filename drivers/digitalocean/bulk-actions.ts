@@ -10,7 +10,7 @@ import { clusterTag, readTags } from './tags.ts';
  * Makes one call per droplet, or a single call if the droplets are exactly those with a cluster's tag. `byTag` is null
  * if the API has no bulk call.
  */
-export function wholesale(
+export function bulkActions(
   api: DigitalOceanApi,
   one: (id: string) => Promise<unknown>,
   byTag: ((tag: string) => Promise<unknown>) | null,

@@ -3,7 +3,7 @@ import { BeltError } from '../../errors.ts';
 import type { LogIndex } from './types.ts';
 
 /** This member's own log ends at `last`, and once held everything up to `once`. */
-export function wentBack(last: LogIndex, once: LogIndex): BeltError {
+export function logRollbackError(last: LogIndex, once: LogIndex): BeltError {
   return new BeltError(
     'log_corrupt',
     `This manager's log ends at entry ${last}, but it had acknowledged entry ${once}: its disk was rolled back to an older state`,
@@ -11,7 +11,7 @@ export function wentBack(last: LogIndex, once: LogIndex): BeltError {
 }
 
 /** The leader's log lacks what is committed here, from `from` up to `commit`: a quorum has lost it. */
-export function leaderWentBack(from: LogIndex, commit: LogIndex): BeltError {
+export function leaderRollbackError(from: LogIndex, commit: LogIndex): BeltError {
   return new BeltError(
     'failed',
     `The other managers have lost acknowledged entries: ${from} to ${commit} exist only in this manager's log`,

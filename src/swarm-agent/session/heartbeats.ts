@@ -16,7 +16,7 @@ export interface Beating {
 const UNANSWERED_MAX = 2;
 
 /** Starts a worker's heartbeats, and returns a function that stops them. */
-export function startBeating({ clock, heardAt, beat, beatMs, leave }: Beating): () => void {
+export function startHeartbeats({ clock, heardAt, beat, beatMs, leave }: Beating): () => void {
   let heard = heardAt();
   let unanswered = 0;
   let cancel = (): void => undefined;

@@ -1,7 +1,7 @@
 /** Suggestions for malformed ranges. */
 import { expect, test } from 'vitest';
 
-import { meantRanges } from '../../src/range/meant.ts';
+import { suggestedRanges } from '../../src/range/suggest.ts';
 
 test.each([
   ['node[1-3]', 'node[1:3]'],
@@ -33,14 +33,14 @@ test.each([
   ['node_1', 'node-1'],
   ['node1-', 'node1'],
 ])('%s → %s', (typed, meant) => {
-  expect(meantRanges(typed)[0]).toBe(meant);
+  expect(suggestedRanges(typed)[0]).toBe(meant);
 });
 
 test('suggests names without separators, and the first label of a host name', () => {
-  expect(meantRanges('node_1')).toEqual(['node-1', 'node1']);
-  expect(meantRanges('node1.example.com')).toEqual(['node1-example-com', 'node1examplecom', 'node1']);
+  expect(suggestedRanges('node_1')).toEqual(['node-1', 'node1']);
+  expect(suggestedRanges('node1.example.com')).toEqual(['node1-example-com', 'node1examplecom', 'node1']);
 });
 
 test.each(['10.0.0.1', '***', '', '[', 'node[1:', 'node[a:c]', 'node[1:99999]', '@'])('%j yields no range', (typed) => {
-  expect(meantRanges(typed)).toEqual([]);
+  expect(suggestedRanges(typed)).toEqual([]);
 });

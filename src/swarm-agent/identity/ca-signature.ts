@@ -8,17 +8,22 @@ import { Revoked } from '../protocol/revoked.ts';
 import type { RevokedWord } from '../protocol/shapes.ts';
 
 /** `recall` announces that the managers moved to a newer epoch. `revoked` lists revocations. */
-export type WordPurpose = 'recall' | 'revoked';
+export type SignaturePurpose = 'recall' | 'revoked';
 
-const message = (purpose: WordPurpose, text: string): Buffer => Buffer.from(`belt: ${purpose}\n${text}`);
+const message = (purpose: SignaturePurpose, text: string): Buffer => Buffer.from(`belt: ${purpose}\n${text}`);
 
 /** The signature of the CA's key (PKCS #8) over `text`, base64. */
-export function sayAsCa(key: KeyObject, purpose: WordPurpose, text: string): string {
+export function sayAsCa(key: KeyObject, purpose: SignaturePurpose, text: string): string {
   return sign('sha256', message(purpose, text), key).toString('base64');
 }
 
 /** Whether one of the roots (PEM) signed `text`. */
-export function saidByCa(roots: readonly string[], purpose: WordPurpose, text: string, signature: string): boolean {
+export function isSignedByCa(
+  roots: readonly string[],
+  purpose: SignaturePurpose,
+  text: string,
+  signature: string,
+): boolean {
   const bytes = Buffer.from(signature, 'base64');
   return roots.some((root) => verify('sha256', message(purpose, text), readPem(root).publicKey, bytes));
 }
@@ -31,10 +36,10 @@ export function revokedText(cluster: string, entries: readonly Revoked[]): strin
 }
 
 /** Returns the revocations of `cluster`. Throws `certificate` unless one of the roots signed them. */
-export function revokedSaid(roots: readonly string[], cluster: string, { text, word }: RevokedWord): Revoked[] {
+export function verifiedRevocations(roots: readonly string[], cluster: string, { text, word }: RevokedWord): Revoked[] {
   const refuse = (): BeltError =>
     new BeltError('certificate', "The certificate revocation list is not signed by this cluster's CA");
-  if (!saidByCa(roots, 'revoked', text, word)) throw refuse();
+  if (!isSignedByCa(roots, 'revoked', text, word)) throw refuse();
   const [of, entries] = v.parse(SignedRevocations, JSON.parse(text));
   if (of !== cluster) throw refuse();
   return entries;

@@ -1,7 +1,7 @@
 /** How long a worker stays connected to an unresponsive leader. */
 import { expect, test } from 'vitest';
 
-import { startBeating } from '../../../src/swarm-agent/session/beating.ts';
+import { startHeartbeats } from '../../../src/swarm-agent/session/heartbeats.ts';
 import { LIVENESS } from '../../../src/swarm-agent/session/liveness.ts';
 import { HandClock } from '../../clock.ts';
 
@@ -11,7 +11,7 @@ const { beatMs, leaveMs, settleMs } = LIVENESS;
 function beating(clock: HandClock, heardAt: () => number, everyMs: number = beatMs): string[] {
   const done: string[] = [];
   const note = (what: string) => (): void => void done.push(`${what} ${clock.time}`);
-  startBeating({ clock, heardAt, beatMs: () => everyMs, beat: note('beat'), leave: note('leave') });
+  startHeartbeats({ clock, heardAt, beatMs: () => everyMs, beat: note('beat'), leave: note('leave') });
   return done;
 }
 
@@ -52,6 +52,6 @@ test('a worker that stalls repeatedly still leaves an unresponsive leader', () =
 test('does nothing after it is stopped', () => {
   const clock = new HandClock();
   const never = (): never => expect.unreachable();
-  startBeating({ clock, heardAt: () => 0, beatMs: () => beatMs, beat: never, leave: never })();
+  startHeartbeats({ clock, heardAt: () => 0, beatMs: () => beatMs, beat: never, leave: never })();
   expect(clock.step()).toBe(false);
 });

@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest';
 
-import { seldom } from '../../../src/swarm-agent/control/seldom.ts';
+import { throttleScan } from '../../../src/swarm-agent/control/throttle-scan.ts';
 import { HandClock } from '../../clock.ts';
 
 test('throttles slow work that finds nothing to do', async () => {
   const clock = new HandClock();
   let more = true;
   let done = 0;
-  const work = seldom(clock, () => {
+  const work = throttleScan(clock, () => {
     clock.time += 20;
     done += 1;
     return Promise.resolve(more);
@@ -23,6 +23,6 @@ test('throttles slow work that finds nothing to do', async () => {
 
 test('does not throttle work that takes no time', async () => {
   let done = 0;
-  const work = seldom(new HandClock(), () => Promise.resolve((done += 1) === 0));
+  const work = throttleScan(new HandClock(), () => Promise.resolve((done += 1) === 0));
   expect([await work(), await work(), done]).toEqual([false, false, 2]);
 });

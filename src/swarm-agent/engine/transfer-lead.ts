@@ -4,7 +4,7 @@ import type { Log } from '../ports.ts';
 import type { EngineReport } from '../protocol/engine-report.ts';
 import type { NodeRecord } from '../store/records.ts';
 
-export interface HeirOptions {
+export interface LeadTransferOptions {
   readonly group: RaftGroup;
   /** Each node's latest engine report. */
   readonly reports: ReadonlyMap<string, EngineReport>;
@@ -15,7 +15,7 @@ export interface HeirOptions {
 
 /** Transfers leadership to a reachable voter whose latest report satisfies `isFit`. Returns false if there is none. */
 export async function handOver(
-  { group, reports, ready, log }: HeirOptions,
+  { group, reports, ready, log }: LeadTransferOptions,
   isFit: (report: EngineReport, node: NodeRecord) => boolean,
 ): Promise<boolean> {
   const heir = group.status().membership.members.find(({ id, voter }) => {

@@ -2,7 +2,7 @@
 import { asBeltError } from '../../errors.ts';
 
 /** Returns why `machine` cannot act as a manager, with a recovery command if its or the others' files are damaged. */
-export function troubleOf(error: unknown, machine: string): string {
+export function describeRoleFailure(error: unknown, machine: string): string {
   const { code, message, reason } = asBeltError(error);
   if (reason === 'others_went_back')
     return `${message}. To recover these entries, run belt swarm rebuild --from ${machine} --force. To discard them, run belt swarm replace ${machine} ${machine}`;

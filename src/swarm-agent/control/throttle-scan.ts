@@ -4,7 +4,7 @@ import type { Clock } from '../../concurrency/clock.ts';
 const SHARE = 10;
 
 /** Throttles a scan of all nodes. After an idle scan, returns false until its cost is a small share of the time. */
-export function seldom(clock: Clock, work: () => Promise<boolean>): () => Promise<boolean> {
+export function throttleScan(clock: Clock, work: () => Promise<boolean>): () => Promise<boolean> {
   let restsUntil = 0;
   return async () => {
     const began = clock.monotonic();

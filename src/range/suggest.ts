@@ -34,7 +34,7 @@ function inBrackets(text: string): string {
 }
 
 /** Returns valid ranges to suggest, the most likely first. Empty if `text` is an address or cannot be corrected. */
-export function meantRanges(text: string): string[] {
+export function suggestedRanges(text: string): string[] {
   const plain = SLIPS.reduce(
     (said, [wrong, right]) => said.replace(wrong, right),
     text.normalize('NFKD').toLowerCase(),
