@@ -1,6 +1,6 @@
 /** Every kind of data on one machine without a cluster file: killed backups, no restic, a drill, and a total loss. */
 import { once } from 'node:events';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 
 import { startMinio } from './minio.ts';
 import { Session } from './session.ts';
@@ -57,7 +57,9 @@ describe.skipIf(skipReason !== null)('backups of one machine', { timeout: 900_00
     await inside(
       'printf "#!/bin/sh\\necho restic 0.12.1 compiled" >/usr/local/bin/restic; chmod +x /usr/local/bin/restic',
     );
-    const { data, warnings } = await json('backup create --to safe').finally(() => inside('rm /usr/local/bin/restic'));
+    onTestFinished(() => inside('rm -f /usr/local/bin/restic'));
+    const { data, warnings } = await json('backup create --to safe');
+    await inside('rm /usr/local/bin/restic');
     expect([data.map(({ format }) => format), warnings]).toEqual([
       Array(5).fill('archive'),
       [expect.stringContaining('0.12.1')],

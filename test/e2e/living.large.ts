@@ -144,7 +144,9 @@ describe.skipIf(skipReason !== null)(`a running swarm of ${TOPOLOGY}+${COUNT}`, 
     const said = await session.tried('swarm drain node1');
     console.log(`$ belt swarm drain node1\n${said.stderr}→ ${said.code}`);
     expect(said).toMatchObject({ code: 4 });
-    expect(said.stderr).toMatch(/node1 is drained, and db runs 0 of 1 tasks: Docker says: "no suitable node/);
+    expect(said.stderr).toMatch(
+      /node1 is drained, but service db has 0\/1 tasks running \(Docker reported: "no suitable node/,
+    );
     await belt('swarm activate node1');
     await session.docker('mg0', 'service rm db');
   });
@@ -225,7 +227,10 @@ describe.skipIf(skipReason !== null)(`a running swarm of ${TOPOLOGY}+${COUNT}`, 
 
   test('rejects an unavailable engine version and lists the available ones', async () => {
     const said = await session.tried(`swarm upgrade --engine 27 ${ALL}`);
-    expect(said).toMatchObject({ code: 2, stderr: expect.stringMatching(/no docker.io 27, but 26\.1\S+, 20\.10/) });
+    expect(said).toMatchObject({
+      code: 2,
+      stderr: expect.stringMatching(/docker.io 27 not found .*available: 26\.1\S+, 20\.10/),
+    });
   });
 
   test('all engines become newer, whoever is killed on the way', async () => {
