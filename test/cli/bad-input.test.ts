@@ -491,7 +491,7 @@ describe('wrong configurations', () => {
     ],
     [
       '',
-      { BELT_CONCURRENCY: 'x', BELT_LOCAL_SSH_PORT: '99999', AWS_REGION: 'mars' },
+      { BELT_DRIVER: 'ec2', BELT_CONCURRENCY: 'x', BELT_LOCAL_SSH_PORT: '99999', AWS_REGION: 'mars' },
       ['cluster', 'config'],
       2,
       'Found 3 errors … $BELT_LOCAL_SSH_PORT: ssh_port: must be <=65535 … $AWS_REGION: region: must be a region such as eu-west-1 … $BELT_CONCURRENCY: concurrency: must be number',
