@@ -26,7 +26,7 @@ const planned = (facts: Facts, wish: DesiredState = wanted): string =>
 describe('steps', () => {
   test.each<[string, Partial<Facts>, Partial<DesiredState>, string]>([
     ['as wanted', {}, {}, ''],
-    ['bare', bare, {}, 'runtime hostname kernel engine agent configuration service certificate'],
+    ['bare', bare, {}, 'runtime hostname kernel engine-config engine agent configuration service certificate'],
     ['another runtime', { runtime: { sha256: '0'.repeat(64) } }, {}, 'runtime start'],
     [
       'another agent',
