@@ -60,7 +60,8 @@ describe('on DigitalOcean', () => {
       expect.stringMatching(/cloud-init-per, instance, .*\/var\/lib\/belt/),
     ]);
     const elsewhere = await belt('create 1gb copy2 --image node2@before --region fra1');
-    expect([elsewhere.exit, elsewhere.stderr]).toEqual([
+    // A slow machine prints progress first.
+    expect([elsewhere.exit, elsewhere.stderr.replace(/^(Querying digitalocean \(.*\)\n)+/, '')]).toEqual([
       1,
       'belt: Snapshot node2@before is in nyc3, not in fra1\nnext: belt create 1gb copy2 --image node2@before --region nyc3\n',
     ]);

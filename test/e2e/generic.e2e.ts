@@ -120,8 +120,9 @@ describe.skipIf(skipReason !== null)('hosts that exist already', () => {
     expect(said.stderr).toContain(`ssh-copy-id -f -i ${folder}/.belt/site/ssh_key.pub -p 22 root@${address(0)}`);
     // Of all units: the journal does not learn whose a line is where its process has ended before it looks.
     const refusals = () => on(0, "journalctl -o cat | grep -c 'authenticating user root .*preauth' || true");
-    await until('the refusal is in the journal', 20_000, async () => (await refusals()) !== '0');
-    expect(await refusals()).toBe('1');
+    // One login each: create looked for an existing swarm, and bootstrap did not retry.
+    await until('the refusals are in the journal', 20_000, async () => Number(await refusals()) >= 2);
+    expect(await refusals()).toBe('2');
     for (const host of hosts.keys()) await letIn(host);
     expect(await belt('bootstrap mg0')).toMatch(/^mg0: done: /);
   });

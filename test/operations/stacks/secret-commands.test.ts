@@ -41,7 +41,7 @@ test.each(['./get', 'sh get'])('%s runs only with consent, which ends when the s
 
 test.each([
   ["sh -c 'echo hunter2; exit 3'", 'exited with 3'],
-  ['no-such-program', 'ENOENT'],
+  ['/no/such/program', 'ENOENT'],
   ['yes hunter2', 'printed more than'],
 ])('%s fails without showing its output', async (command, cause) => {
   using here = stage();
