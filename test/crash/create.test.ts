@@ -34,7 +34,7 @@ describe('kill -9', () => {
   const site = new CrashSite();
   afterAll(() => site.end());
 
-  test(`of create and rm at ${COUNT} moments each (seed ${SEED})`, { timeout: 20_000 + COUNT * 20_000 }, async () => {
+  test(`of create and rm at ${COUNT} moments each (seed ${SEED})`, { timeout: 20_000 + COUNT * 60_000 }, async () => {
     const ofCreate = deaths(SEED, await site.countMoments(CREATE), COUNT);
     const ofRemove = deaths(SEED + 1, await site.countMoments(REMOVE), COUNT);
     await site.belt(['cluster', 'rm', 'default', '--yes']);

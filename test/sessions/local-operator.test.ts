@@ -40,7 +40,10 @@ test('dry runs work while another command holds the cluster', async () => {
     const acts = async (line) => (await json(`${line} --dry-run`)).steps.map((step) => step.do);
     expect(await acts('swarm replace mg1')).toEqual(expect.arrayContaining(['promote', 'leave']));
     expect([await acts('swarm promote node1'), await acts('restart node1')]).toEqual([['promote'], ['reboot']]);
-    expect(await acts('restart node1 --drain --force')).toEqual(expect.arrayContaining(['drain', 'reboot']));
+    // Without engines there is nothing to drain, but the plan must be the rolling one.
+    const { steps } = await json('restart node1 --drain --force --dry-run');
+    expect(steps).toEqual((await json('restart node1 --drain --dry-run')).steps);
+    expect(steps[0].why).not.toBe('all at once');
     expect(await acts('node promote node1')).toEqual(['promote']);
     for (const verb of ['stop', 'kill', 'rm']) {
       expect([verb, (await site.quick(`${verb} mg[0:1] --dry-run`)).code]).toEqual([verb, 5]);
@@ -49,7 +52,7 @@ test('dry runs work while another command holds the cluster', async () => {
   } finally {
     lock.release();
   }
-}, 60_000);
+});
 
 test('a rotation of the CA asks for a new backup, and doctor and status report the old one until then', async () => {
   await site.done('swarm availability drain mg2');
