@@ -45,13 +45,18 @@ test('dry runs work while another command holds the cluster', async () => {
     expect(steps).toEqual((await json('restart node1 --drain --dry-run')).steps);
     expect(steps[0].why).not.toBe('all at once');
     expect(await acts('node promote node1')).toEqual(['promote']);
-    for (const verb of ['stop', 'kill', 'rm']) {
+    for (const verb of ['stop', 'kill']) {
       expect([verb, (await site.quick(`${verb} mg[0:1] --dry-run`)).code]).toEqual([verb, 5]);
       expect([verb, (await site.quick(`${verb} mg[0:1] --dry-run --allow-quorum-loss`)).code]).toEqual([verb, 0]);
     }
   } finally {
     lock.release();
   }
+});
+
+test('rm gets to its confirmation only with consent to the loss of quorum', async () => {
+  const codeOf = async (flags) => (await site.quick(`rm mg[0:1] ${flags}`)).stderr.match(/"code":"(\w+)"/)[1];
+  expect([await codeOf('--json'), await codeOf('--json --allow-quorum-loss')]).toEqual(['refused', 'protected']);
 });
 
 test('a rotation of the CA asks for a new backup, and doctor and status report the old one until then', async () => {
