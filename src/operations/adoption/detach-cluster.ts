@@ -102,7 +102,7 @@ async function readDependencies(ws: Workspace, swarm: Swarm, force: boolean): Pr
   };
 }
 
-/** Inspects the machines and the swarm. Throws `refused` with everything that stands in the way. */
+/** Inspects the machines and the swarm. Throws `refused` with every reason that prevents a detach. */
 async function examine(ws: Workspace, machines: readonly Machine[], { force }: DetachChoice) {
   const { files, state } = ws.cluster();
   const outcomes = await ws.during('look', 'checking the machines', null, () => inspectAll(ws, machines));

@@ -7,7 +7,7 @@ import type { Grant } from '../../planning/tokens/grant.ts';
 export interface ReleaseRequest {
   readonly stack: string;
   readonly file: StackFile;
-  /** Set if `file` comes from a deploy token, whose limits then apply to whoever deploys it. */
+  /** Set if `file` comes from a deploy token, whose limits then apply to every deployment of it. */
   readonly grant?: Grant | undefined;
   readonly objects: readonly StackObject[];
   /** The `VOLUME` paths of the images on this computer, by service. */

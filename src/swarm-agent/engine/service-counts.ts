@@ -68,7 +68,7 @@ export async function countServices(
   const counted = services.map((service) => {
     const running = Math.max(0, service.ServiceStatus.RunningTasks - (lost.get(service.ID)?.length ?? 0));
     const { Labels, Mode } = service.Spec;
-    // Whoever starts such a task reports how it ends.
+    // The command or controller that starts such a task reports its result.
     const isOnDemand =
       isCronjob(Labels) || (Mode.ReplicatedJob !== undefined && (RUN_LABEL in Labels || SCHEDULE_LABEL in Labels));
     const desired = isOnDemand ? running : desiredTasks(service) + (delayed.get(service.ID)?.length ?? 0);
