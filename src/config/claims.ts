@@ -23,12 +23,21 @@ export function claimsOf(settings: Settings, driver: DriverBlock | null, project
   });
 }
 
-type Images = Readonly<Record<string, { readonly image?: string | number | undefined }>>;
+type Images = Readonly<Record<string, { readonly image?: string | number | object | undefined }>>;
 
 /** Returns a claim for each image that a group in the cluster file specifies. */
 export function imageClaims(groups: Images, file: string, project: string): FileClaim[] {
   return Object.entries(groups).flatMap(([name, { image }]) =>
-    image === undefined ? [] : [claim(`groups.${name}.image`, STARTS, { value: String(image), source: file }, project)],
+    image === undefined
+      ? []
+      : [
+          claim(
+            `groups.${name}.image`,
+            STARTS,
+            { value: typeof image === 'object' ? image : String(image), source: file },
+            project,
+          ),
+        ],
   );
 }
 

@@ -119,7 +119,7 @@ function secretProblem({ block, key, place, value }: ConfigValue): ConfigProblem
 }
 
 const GROUP_KEYS =
-  'role topology count size regions names image spot labels spread move_volumes packages files setup setup_timeout source content mode owner run update heal canary parallel surge healthy_for on_failure after budget breaker machines price group ports health port path proxy_protocol to every keep last daily weekly monthly endpoint instance_role recipients';
+  'role topology count autoscale min max cpu memory driver size regions names image spot labels spread move_volumes packages files setup setup_timeout source content mode owner run update heal canary parallel surge healthy_for on_failure after budget breaker machines price group ports health port path proxy_protocol to every keep last daily weekly monthly endpoint instance_role recipients';
 
 /** Adds a suggestion to an unknown-key error. */
 function nearMiss(problem: ConfigProblem): ConfigProblem {
@@ -182,7 +182,10 @@ export function withoutGroups(content: string, names: readonly string[]): string
 }
 
 /** The machine settings of a group that a rollback reverts. */
-export const MADE_OF = ['size', 'image', 'spot', 'regions'] as const;
+export const MADE_OF = ['driver', 'size', 'image', 'spot', 'regions'] as const;
+
+const textOf = (value: unknown): string =>
+  typeof value === 'object' && !Array.isArray(value) ? JSON.stringify(value) : String(value);
 
 /** Reverts a group's machine settings in the file to those of `before`. Throws `usage` for an unknown group. */
 export function rolledBack(
@@ -194,7 +197,7 @@ export function rolledBack(
   const now = groupIn(content, name);
   if (now === undefined) throw noGroup(name);
   const isSame = (key: (typeof MADE_OF)[number]): boolean =>
-    String(valueAt(now, [key]) ?? (key === 'spot' ? false : undefined)) === String(before[key]);
+    textOf(valueAt(now, [key]) ?? (key === 'spot' ? false : undefined)) === textOf(before[key]);
   return [...MADE_OF.filter((key) => !isSame(key)), ...others].reduce(
     (text, key) => editYaml(text, ['groups', name, key], before[key]),
     content,

@@ -31,6 +31,7 @@ import { PLAIN_MARK } from '../../planning/groups/setup-state.ts';
 import { setupClaims, withInlineSetup, backupClaims } from './setup-files.ts';
 import type { BackupEntry } from '../../planning/backups/specification.ts';
 import { learnShared } from '../../workspace/shared-state.ts';
+import { sizesOn } from '../../planning/groups/providers.ts';
 
 export interface GroupContext {
   readonly ws: Workspace;
@@ -118,7 +119,8 @@ async function buildContext(
   const isWhole = placeOf === null && groupState.current.isWhole;
   const whole: Record<string, GroupEntry> = {};
   for (const [name, entry] of Object.entries(entries)) {
-    const { size, spot, topology } = entry;
+    const { spot, topology } = entry;
+    const [size = ''] = sizesOn(entry, settings.driver);
     const parts = topology === undefined ? undefined : parseTopology(topology).layout.length;
     const regions = entry.regions === undefined ? home.slice(0, parts) : [entry.regions].flat();
     const configured = entry.image ?? (isWhole ? undefined : topInForce(settings, settings.driver, 'image'));
@@ -136,6 +138,10 @@ async function buildContext(
       mark: markOf([asked.driver.name, size, image ?? null, spot], entry),
       pricePerHour: await highestPrice(ws, asked.driver, asked.size, entry.spot, asked.ask.machines),
       withdrawn: asked.withdrawn,
+      capacity:
+        asked.vcpus && asked.size.memoryMb
+          ? { cpus: asked.vcpus, memoryBytes: asked.size.memoryMb * 2 ** 20, architecture: 'x86_64' as const }
+          : null,
       unlabels: Object.keys(before[name]?.labels ?? {}).filter((label) => !Object.hasOwn(entry.labels, label)),
       outdated: namesOf(name, before[name] ?? entry).filter((one) => !owned.has(one)),
     };
@@ -174,7 +180,8 @@ function limitsOf(
 ): Omit<DesiredState, 'groups'> {
   return {
     machinesMax: limits.machines ?? defaultMachineLimit(groups, removed),
-    priceMax: limits.price ?? null,
+    priceMax: typeof limits.price === 'number' ? limits.price : null,
+    priceLimits: typeof limits.price === 'object' ? limits.price : undefined,
     hasMachineLimit: limits.machines !== undefined,
   };
 }
@@ -198,7 +205,13 @@ async function lastPrice(ws: Workspace, driver: Driver, { size, spot, regions = 
   const places = [regions].flat().map((place) => ({ region: place.split('/')[0] ?? '' }));
   const types = await driver.types(ws.signal);
   try {
-    return await highestPrice(ws, driver, resolveSize(types, size, []), spot, places);
+    return await highestPrice(
+      ws,
+      driver,
+      resolveSize(types, sizesOn({ size }, driver.name)[0] ?? '', []),
+      spot,
+      places,
+    );
   } catch (error) {
     // The cloud may no longer offer the size.
     if (isBeltError(error) && !ws.signal.aborted) return null;
@@ -209,7 +222,15 @@ async function lastPrice(ws: Workspace, driver: Driver, { size, spot, regions = 
 /** A removed group. If it was only renamed, its machines belong to the new group and are left out. */
 const emptied = (group: Group, owners: ReadonlyMap<string, Group>): Group => {
   const names = group.names.filter((name) => !owners.has(name));
-  return { ...group, role: group.role === 'none' ? 'none' : 'worker', count: 0, layout: null, regions: [], names };
+  return {
+    ...group,
+    role: group.role === 'none' ? 'none' : 'worker',
+    count: 0,
+    autoscale: null,
+    layout: null,
+    regions: [],
+    names,
+  };
 };
 
 /** Throws `config` if the group has fewer regions than its topology requires, or two that overlap. */

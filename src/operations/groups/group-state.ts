@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from 'node:util';
 import * as v from 'valibot';
 
 import { BeltError, cmd, isBeltError } from '../../errors.ts';
-import { defaultNames, GroupEntry, Limits } from '../../planning/groups/specification.ts';
+import { defaultNames, GroupEntry, Limits, requiresFormat2 } from '../../planning/groups/specification.ts';
 import { type History, NO_HISTORY } from '../../planning/groups/observed-state.ts';
 import { compressNames } from '../../range/compress.ts';
 import { expandRanges } from '../../range/expand.ts';
@@ -73,6 +73,7 @@ const EMPTY: StoredGroups = {
   surplus: {},
 };
 const record = new ClusterRecord<StoredGroups>('groups', StoredGroups, {
+  version: 2,
   empty: EMPTY,
   tooLarge: () =>
     new BeltError('config', 'The groups are too large to store in the cluster', {
@@ -137,12 +138,22 @@ export class GroupState {
     const { history } = this.#page;
     const ranged = { ...history, troubles: byRanges(history.troubles), engines: byRanges(history.engines) };
     try {
-      this.#version = await record.write(swarm, { ...this.#page, history: ranged }, this.#version);
+      this.#version = await record.write(
+        swarm,
+        { ...formatOf(this.#page), ...this.#page, history: ranged },
+        this.#version,
+      );
     } catch (error) {
       if (isBeltError(error, 'bad_request')) managersTooOld('groups');
       throw isBeltError(error, 'refused') ? conflict(error) : error;
     }
   }
+}
+
+/** Format 2 is only written when it is required, so that earlier releases can still manage other clusters. */
+function formatOf({ groups, earlier, former, limits }: StoredGroups): { readonly version?: 2 } {
+  const entries = [groups, earlier, former].flatMap((all) => Object.values(all));
+  return entries.some(requiresFormat2) || typeof limits.price === 'object' ? { version: 2 } : {};
 }
 
 /** Stores equal values once, under the range of their machines, because a record holds only 60,000 characters. */

@@ -13,7 +13,7 @@ export function wasApplied(
   image: string | undefined,
 ): boolean {
   const applied = groups[name];
-  return applied?.size === entry.size && applied.image === (isWhole ? image : entry.image);
+  return applied?.size === entry.size && applied?.image === (isWhole ? image : entry.image);
 }
 
 /** The controller rereads its groups at every interval, but warns only once. */

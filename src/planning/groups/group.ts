@@ -1,8 +1,31 @@
 /** A resolved group, with defaults applied, percentages converted to counts, and names expanded. Pure. */
 import { parseTopology } from '../topology/parse.ts';
-import { countOf, type GroupEntry, namesOf } from './specification.ts';
+import { countOf, type GroupEntry, maxCountOf, namesOf } from './specification.ts';
 import { durationMs } from '../../input/duration.ts';
 import { SETUP_KEYS } from './setup-specification.ts';
+
+/** The hourly price of one machine. `perHour` is null if it is unknown. */
+export interface Price {
+  readonly currency: string;
+  readonly perHour: number | null;
+}
+
+/** What a new machine offers to tasks. `architecture` is spelled as Docker reports it for nodes. */
+export interface Capacity {
+  readonly cpus: number;
+  readonly memoryBytes: number;
+  readonly architecture: 'x86_64' | 'aarch64';
+}
+
+/** The bounds of a group that scales itself, and the usage in percent above which it grows. */
+export interface Autoscale {
+  readonly min: number;
+  readonly max: number;
+  readonly cpu: number;
+  readonly memory: number;
+}
+
+const AUTOSCALE_DEFAULTS = { cpu: 70, memory: 80 } as const;
 
 export interface Group {
   readonly name: string;
@@ -12,7 +35,11 @@ export interface Group {
   readonly hasSetup?: boolean | undefined;
   /** The desired number of machines. */
   readonly count: number;
-  /** `region` or `region/zone`, in file order. */
+  readonly autoscale: Autoscale | null;
+  /** The capacity of the smallest listed size. Null if unknown. */
+  readonly capacity: Capacity | null;
+  readonly spot: boolean;
+  /** `region` or `region/zone`, in file order. Each starts with `driver:` if the group selects a driver. */
   readonly regions: readonly string[];
   /** The number of managers per region. Null for workers. */
   readonly layout: readonly number[] | null;
@@ -42,14 +69,18 @@ export interface Group {
     /** How many machines may be unhealthy at once before automatic replacement stops. */
     readonly illMax: number;
   };
-  /** The price of one machine. Null if unknown. */
+  /** The price of one machine of the dearest size. Null if it is unknown, or if the currency depends on the region. */
   readonly pricePerHour: number | null;
+  /** The price of the dearest size, by driver. */
+  readonly prices?: Readonly<Record<string, Price>> | undefined;
+  /** Why no machine can be created in a region now, for regions whose provider is unavailable. */
+  readonly unavailable?: Readonly<Record<string, string>> | undefined;
   /** Why the cloud cannot create more machines of this size or image. */
   readonly withdrawn?: string | undefined;
 }
 
 /** The properties of a group that do not come from its entry in the file. */
-export interface GroupContext {
+export interface GroupContext extends Partial<Pick<Group, 'capacity' | 'prices' | 'unavailable'>> {
   /** The default regions. */
   readonly regions: readonly string[];
   readonly mark: string;
@@ -69,7 +100,7 @@ function shareOf(value: number | string, whole: number): number {
 
 /** Resolves `entry` to a group. Throws `topology` if its topology is invalid. */
 export function toGroup(name: string, entry: GroupEntry, made: GroupContext): Group {
-  const { role, topology, regions, labels, spread, update, heal } = entry;
+  const { role, topology, regions, labels, spread, update, heal, autoscale } = entry;
   const { outdated = [] } = made;
   const count = countOf(entry);
   const [most = '0', window = '1h'] = heal.budget.split('/');
@@ -78,6 +109,16 @@ export function toGroup(name: string, entry: GroupEntry, made: GroupContext): Gr
     role,
     hasSetup: SETUP_KEYS.some((key) => Object.keys(entry[key] ?? {}).length > 0),
     count,
+    autoscale:
+      autoscale === undefined
+        ? null
+        : {
+            ...autoscale,
+            cpu: Number.parseFloat(String(autoscale.cpu ?? AUTOSCALE_DEFAULTS.cpu)),
+            memory: Number.parseFloat(String(autoscale.memory ?? AUTOSCALE_DEFAULTS.memory)),
+          },
+    capacity: made.capacity ?? null,
+    spot: entry.spot,
     regions: regions === undefined ? made.regions : [regions].flat(),
     layout: topology === undefined ? null : parseTopology(topology).layout,
     names: [...namesOf(name, entry), ...outdated],
@@ -100,6 +141,8 @@ export function toGroup(name: string, entry: GroupEntry, made: GroupContext): Gr
       illMax: shareOf(heal.breaker, count),
     },
     pricePerHour: made.pricePerHour,
+    prices: made.prices,
+    unavailable: made.unavailable,
     withdrawn: made.withdrawn,
   };
 }
@@ -113,6 +156,9 @@ export const ownersOf = (groups: readonly Group[]): Map<string, Group> =>
  * replacements exist.
  */
 export function defaultMachineLimit(groups: readonly Group[], ended: Readonly<Record<string, GroupEntry>>): number {
-  const left = Object.values(ended).reduce((sum, entry) => sum + countOf(entry), 0);
-  return groups.reduce((sum, { count, update }) => sum + count + Math.max(1, update.surge), left);
+  const left = Object.values(ended).reduce((sum, entry) => sum + maxCountOf(entry), 0);
+  return groups.reduce(
+    (sum, { count, autoscale, update }) => sum + (autoscale?.max ?? count) + Math.max(1, update.surge),
+    left,
+  );
 }

@@ -143,6 +143,8 @@ export interface DesiredState {
   /** The limits on the machine count and the hourly price of all groups together. */
   readonly machinesMax: number;
   readonly priceMax: number | null;
+  /** The price limit of each currency, in place of `priceMax`. */
+  readonly priceLimits?: Readonly<Record<string, number>> | undefined;
   /** Whether `machinesMax` is declared. The default only bounds the members of groups, not retained machines. */
   readonly hasMachineLimit?: boolean;
 }

@@ -6,6 +6,7 @@ import { durationMs, storedDuration } from '../../input/duration.ts';
 import { expandRanges } from '../../range/expand.ts';
 import { parseTopology } from '../topology/parse.ts';
 import { SETUP_ENTRIES } from './setup-specification.ts';
+import { driverIn, groupDrivers, HOSTS_DRIVER, namesDriver } from './providers.ts';
 
 /** The maximum size of a group, which is the size of the largest range. */
 const MACHINES_MAX = 10_000;
@@ -33,10 +34,38 @@ const Budget = v.pipe(
 );
 const Region = v.pipe(
   v.string(),
-  v.regex(/^[A-Za-z0-9][A-Za-z0-9_.-]*(\/[A-Za-z0-9-]+)?$/, 'must be a region such as sgp1, or region/zone'),
+  v.regex(
+    /^([a-z][a-z0-9-]*:)?[A-Za-z0-9][A-Za-z0-9_.-]*(\/[A-Za-z0-9-]+)?$/,
+    'must be a region such as sgp1, or region/zone, or driver:region',
+  ),
 );
 const NonEmpty = v.pipe(v.string(), v.minLength(1, 'must not be empty'));
 const LabelValue = v.union([v.pipe(v.string(), v.maxLength(256)), v.number(), v.boolean()], 'must be a string');
+
+const DriverName = v.pipe(v.string(), v.regex(/^[a-z][a-z0-9-]*$/, 'must be the name of a driver, such as ec2'));
+const SIZES_MAX = 20;
+const Sizes = v.pipe(
+  v.array(NonEmpty),
+  v.minLength(1, 'must list at least one size'),
+  v.maxLength(SIZES_MAX, `must list at most ${SIZES_MAX} sizes`),
+  v.check((sizes) => new Set(sizes).size === sizes.length, 'must not list a size twice'),
+);
+const Image = v.union([NonEmpty, v.number()]);
+const PERCENT = 'must be a percentage from 1 to 100, such as 70';
+const Percent = v.union(
+  [
+    v.pipe(v.number(), v.minValue(1, PERCENT), v.maxValue(100, PERCENT)),
+    v.pipe(v.string(), v.regex(/^(100|[1-9]\d?)%$/, PERCENT)),
+  ],
+  PERCENT,
+);
+
+const Autoscale = v.strictObject({
+  min: v.pipe(Count, v.description('Minimum number of workers')),
+  max: v.pipe(Count, v.minValue(1, 'must be 1 or more'), v.description('Maximum number of workers')),
+  cpu: v.pipe(v.optional(Percent), v.description('CPU usage, in percent, above which the group grows')),
+  memory: v.pipe(v.optional(Percent), v.description('Memory usage, in percent, above which the group grows')),
+});
 
 const Update = v.strictObject({
   canary: v.pipe(
@@ -85,7 +114,17 @@ export const GroupEntry = v.strictObject({
   ),
   topology: v.pipe(v.optional(NonEmpty), v.description('Managers/regions for the manager group, such as 3/3 or 5/3')),
   count: v.pipe(v.optional(Count), v.description('Number of workers')),
-  size: v.pipe(NonEmpty, v.description("Machine size: an amount of memory such as 2gb, or the cloud's instance type")),
+  autoscale: v.optional(Autoscale),
+  driver: v.pipe(
+    v.optional(DriverName),
+    v.description("Driver of the group's machines (default: the configured driver)"),
+  ),
+  size: v.pipe(
+    v.optional(v.union([NonEmpty, Sizes], 'must be a size such as 2gb, or a list of sizes')),
+    v.description(
+      "Machine size: an amount of memory such as 2gb, the cloud's instance type, or a list to try in order. Required unless the group has driver: generic.",
+    ),
+  ),
   regions: v.pipe(
     v.optional(
       v.union(
@@ -93,7 +132,7 @@ export const GroupEntry = v.strictObject({
         'must be a list of regions such as [sgp1, nyc3]',
       ),
     ),
-    v.description('Regions for the machines (default: the configured region)'),
+    v.description('Regions for the machines, each as [DRIVER:]REGION[/ZONE] (default: the configured region)'),
   ),
   names: v.pipe(
     v.optional(NonEmpty),
@@ -102,8 +141,10 @@ export const GroupEntry = v.strictObject({
     ),
   ),
   image: v.pipe(
-    v.optional(v.union([NonEmpty, v.number()])),
-    v.description('Machine image (default: the configured image)'),
+    v.optional(
+      v.union([...Image.options, v.record(DriverName, Image)], 'must be an image, or an image for each driver'),
+    ),
+    v.description('Machine image, or a mapping of drivers to images (default: the configured image)'),
   ),
   spot: v.pipe(v.optional(v.boolean(), false), v.description('Use spot (interruptible) instances')),
   labels: v.pipe(
@@ -162,12 +203,17 @@ export const Groups = v.pipe(
   }),
 );
 
+const Amount = v.pipe(v.number('must be a number'), v.minValue(0, 'must be 0 or more'));
+const Currency = v.pipe(v.string(), v.regex(/^([A-Z]{3}|[a-z][a-z0-9-]*)$/, 'must be a currency such as EUR'));
+
 /** `limits:` of a cluster file. */
 export const Limits = v.strictObject({
   machines: v.pipe(v.optional(Count), v.description('Maximum number of machines in all groups')),
   price: v.pipe(
-    v.optional(v.pipe(v.number('must be a number'), v.minValue(0, 'must be 0 or more'))),
-    v.description("Maximum hourly price of all groups, in the cloud's currency"),
+    v.optional(v.union([Amount, v.record(Currency, Amount)], 'must be a number, or a number for each currency')),
+    v.description(
+      "Maximum hourly price of all groups, in the cloud's currency, or a mapping such as { EUR: 1, USD: 2 }",
+    ),
   ),
 });
 export type Limits = v.InferOutput<typeof Limits>;
@@ -217,14 +263,45 @@ function plainIssues({ role, labels = {}, move_volumes: moves }: ValidFields): S
   return role === 'none' ? keys.map((key) => ({ at: [key], message })) : [];
 }
 
+function autoscaleIssues({ role, count, autoscale }: ValidFields): SpecIssue[] {
+  if (autoscale === undefined) return [];
+  const { min, max } = autoscale;
+  const found: SpecIssue[] = [];
+  if (role === 'manager' || role === 'none')
+    found.push({ at: ['autoscale'], message: `is only valid for workers, but the group has role ${role}` });
+  else if (count !== undefined)
+    found.push({ at: ['count'], message: 'is not allowed with autoscale, which sets the number of workers' });
+  if (min > max) found.push({ at: ['autoscale', 'min'], message: `${min} is greater than max (${max})` });
+  return found;
+}
+
+function machineIssues(fields: ValidFields): SpecIssue[] {
+  const { driver, size, wrong } = fields;
+  const drivers = groupDrivers(fields, '');
+  const found: SpecIssue[] = [];
+  if (size === undefined && !wrong.includes('size') && drivers.some((one) => one !== HOSTS_DRIVER))
+    found.push({ at: ['size'], message: 'is required' });
+  if (driver !== undefined && !drivers.includes(driver))
+    found.push({ at: ['driver'], message: `is ${driver}, but all regions are on ${drivers.join(', ')}` });
+  if (typeof size === 'string' && drivers.includes(driverIn(size) ?? '-'))
+    found.push({ at: ['size'], message: `a size with a driver must be in a list, such as ['${size}']` });
+  return found;
+}
+
+/** Whether the group uses a form that format 1 of the stored groups does not have. */
+export function requiresFormat2(entry: GroupEntry): boolean {
+  const { autoscale, size, image } = entry;
+  return namesDriver(entry) || autoscale !== undefined || typeof size !== 'string' || typeof image === 'object';
+}
+
 function entryIssues(fields: ValidFields): SpecIssue[] {
   const { role, topology, count, regions, names, wrong } = fields;
-  const found = plainIssues(fields);
+  const found = [...plainIssues(fields), ...autoscaleIssues(fields), ...machineIssues(fields)];
+  const hasNumber = (['count', 'autoscale'] as const).some((key) => fields[key] !== undefined || wrong.includes(key));
   const add = (message: string, ...at: string[]): void => void found.push({ at, message });
   if (role === 'worker' || role === 'none') {
     if (topology !== undefined) add('is only valid for managers; use count for workers', 'topology');
-    else if (count === undefined && !wrong.includes('count'))
-      add(`count is required for ${role === 'none' ? 'a group with role none' : 'a worker group'}`);
+    else if (!hasNumber) add(`count is required for ${role === 'none' ? 'a group with role none' : 'a worker group'}`);
   } else if (role === 'manager' && topology === undefined && !wrong.includes('topology'))
     add('topology is required for the manager group, such as 3/3 (managers/regions)');
   if (role === 'manager' && count !== undefined)
@@ -247,20 +324,29 @@ function entryIssues(fields: ValidFields): SpecIssue[] {
 }
 
 /** Returns the default name range of a group. */
-export function defaultNames(group: string, { role }: Partial<Pick<GroupEntry, 'role'>>): string {
-  return role === 'manager' ? `${group}[1:9]` : `${group}[1:999]`;
+export function defaultNames(
+  group: string,
+  { role, autoscale }: Partial<Pick<GroupEntry, 'role' | 'autoscale'>>,
+): string {
+  if (role === 'manager') return `${group}[1:9]`;
+  return `${group}[1:${(autoscale?.max ?? 0) > 999 ? MACHINES_MAX : 999}]`;
 }
 
 /** Returns every name that the group's machines may have. Ranges from several files are separated by spaces. */
-export function namesOf(group: string, entry: Pick<GroupEntry, 'names' | 'role'>): string[] {
+export function namesOf(group: string, entry: Pick<GroupEntry, 'names' | 'role' | 'autoscale'>): string[] {
   const ranges = (entry.names ?? defaultNames(group, entry)).split(' ');
   return [...new Set(ranges.flatMap((range) => expandRanges([range])))];
 }
 
-/** Returns the desired number of machines. */
-export function countOf({ topology, count }: Partial<Pick<GroupEntry, 'topology' | 'count'>>): number {
-  return topology === undefined ? (count ?? 0) : parseTopology(topology).managers;
+type Numbers = Partial<Pick<GroupEntry, 'topology' | 'count' | 'autoscale'>>;
+
+/** Returns the desired number of machines, which is the minimum of a group that scales itself. */
+export function countOf({ topology, count, autoscale }: Numbers): number {
+  return topology === undefined ? (count ?? autoscale?.min ?? 0) : parseTopology(topology).managers;
 }
+
+/** Returns the highest number of machines, apart from the surge of an update. */
+export const maxCountOf = (entry: Numbers): number => entry.autoscale?.max ?? countOf(entry);
 
 function groupIssues(groups: Readonly<Record<string, unknown>>): SpecIssue[] {
   const found: SpecIssue[] = [];
@@ -281,10 +367,10 @@ function groupIssues(groups: Readonly<Record<string, unknown>>): SpecIssue[] {
     const range = entry.names ?? defaultNames(group, entry);
     if (errorMessageOf(() => [expandRanges([range]), countOf(entry)]) !== null) continue;
     const names = expandRanges([range]);
-    if (names.length < countOf(entry))
+    if (names.length < maxCountOf(entry))
       found.push({
         at: [group, 'names'],
-        message: `${range} has only ${names.length} names for ${countOf(entry)} machines`,
+        message: `${range} has only ${names.length} names for ${maxCountOf(entry)} machines`,
       });
     const taken = names.find((name) => owners.has(name));
     if (taken !== undefined)
