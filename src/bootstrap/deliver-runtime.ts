@@ -39,6 +39,7 @@ export async function deliverRuntime(conversation: Conversation, seeds: Seeds, d
       path: source.seed.path,
       archive_sha256: archive.archiveSha256,
       sha256: archive.sha256,
+      size: archive.size,
       format: archive.format,
     });
     const download = conversation.send(script).then(() => until(conversation, ['done', 'unfetched'], signal));
@@ -47,18 +48,32 @@ export async function deliverRuntime(conversation: Conversation, seeds: Seeds, d
   }
   let seed: Seed | null = null;
   try {
-    await upload(conversation, archive, signal);
-    if (source.share && delivery.address !== null) seed = await serve(conversation, archive, delivery.address, signal);
+    const address = source.share ? delivery.address : null;
+    await upload(conversation, archive, signal, address !== null);
+    if (address !== null) seed = await serve(conversation, archive, address, signal);
     return seed !== null;
   } finally {
     seeds.opened(place, seed);
   }
 }
 
-async function upload(conversation: Conversation, archive: RuntimeArchive, signal: AbortSignal): Promise<void> {
-  const { bytes, archiveSha256, sha256, format } = archive;
+async function upload(
+  conversation: Conversation,
+  archive: RuntimeArchive,
+  signal: AbortSignal,
+  isSeed = false,
+): Promise<void> {
+  const { bytes, archiveSha256, sha256, format, size } = archive;
+  const seeds = isSeed ? 'yes' : '';
   await conversation.send(
-    renderShell('bootstrap/runtime-upload.sh', { length: bytes, archive_sha256: archiveSha256, sha256, format }),
+    renderShell('bootstrap/runtime-upload.sh', {
+      length: bytes,
+      archive_sha256: archiveSha256,
+      sha256,
+      format,
+      size,
+      seeds,
+    }),
   );
   for await (const chunk of createReadStream(archive.path, { highWaterMark: 262_144 })) {
     signal.throwIfAborted();

@@ -24,6 +24,8 @@ export interface RuntimeArchive {
   readonly format: ArchiveFormat;
   readonly path: string;
   readonly bytes: number;
+  /** The size of the program in it, bytes. */
+  readonly size: number;
   /** SHA-256 of the archive: what a transfer is checked by. */
   readonly archiveSha256: string;
   /** SHA-256 of the program in it: what a machine's runtime is compared by. */

@@ -64,6 +64,10 @@ END
 
 # same FILE SHA256
 same() { [ "$(sha256sum <"$1" | cut -c1-64)" = "$2" ]; }
+# same_large FILE SHA256: OpenSSL uses the CPU's SHA instructions, which many builds of sha256sum do not.
+same_large() {
+  if sum=$(openssl dgst -sha256 -r 2>/dev/null <"$1"); then [ "${sum%% *}" = "$2" ]; else same "$@"; fi
+}
 
 systemd() { [ -z "$R" ] && [ -d /run/systemd/system ]; }
 
@@ -121,10 +125,12 @@ decompress() {
   else /usr/lib/apt/apt-helper cat-file "$1"; fi
 }
 
-# unpack_runtime SHA256 ARCHIVE: the archive becomes the runtime, which is known by its checksum from then on.
+# unpack_runtime SHA256 ARCHIVE BYTES: installs the runtime, and records its checksum. The caller has verified the
+# archive, which determines the content, so only an incomplete extraction is left to detect.
 unpack_runtime() {
   fresh "$R/opt/belt/node.new" decompress "$2" || { rm -f "$R/opt/belt/node.new" "$2"; return 1; }
-  same "$R/opt/belt/node.new" "$1" || { echo 'checksum mismatch in the extracted Node.js' >&2; return 1; }
+  [ "$(wc -c <"$R/opt/belt/node.new")" -eq "$3" ] ||
+    { rm -f "$R/opt/belt/node.new" "$2"; echo 'the extracted Node.js is incomplete' >&2; return 1; }
   chmod 0755 "$R/opt/belt/node.new"
   # Where SELinux is in force a service may run what is labelled as a program, and what lies in /opt is not.
   [ ! -e /sys/fs/selinux/enforce ] || chcon -t bin_t "$R/opt/belt/node.new" 2>/dev/null || :

@@ -16,8 +16,8 @@ fetch() (
   else return 1; fi
 )
 gone "$archive"
-if fetch {{seed}} {{path}} "$archive" && same "$archive" {{archive_sha256}}; then
-  unpack_runtime {{sha256}} "$archive"
+if fetch {{seed}} {{path}} "$archive" && same_large "$archive" {{archive_sha256}}; then
+  unpack_runtime {{sha256}} "$archive" {{size}}
   rm -f "$archive"
   finish
 else

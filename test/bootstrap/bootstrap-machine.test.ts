@@ -215,8 +215,24 @@ test.each(['gz', 'zst'] as const)(
         .sort(),
     ).toEqual(['a', 'b']);
     for (const name of names) expect(bench.read(name, 'opt/belt/node.sha256').trim()).toBe(archive.sha256);
+    expect(names.filter((name) => bench.has(name, `opt/belt/node.${format}`))).toEqual([]);
   },
 );
+
+test.each([
+  ['OpenSSL', null, { archiveSha256: '0'.repeat(64) }, /checksum mismatch/],
+  ['sha256sum', 'none', { archiveSha256: '0'.repeat(64) }, /checksum mismatch/],
+  ['its size', null, { size: 1 }, /incomplete/],
+])('rejects a damaged runtime by %s, and keeps none of it', async (_, tool, damage, message) => {
+  const archive = { ...bench.archive(50_000), ...damage };
+  bench.onlyTool = tool;
+  const [outcome] = await bench.bootstrap([bench.machine('a1')], {
+    archiveOf: async () => archive,
+    linked: () => false,
+  });
+  expect(summary(outcome)).toMatch(message);
+  expect(['node', 'node.new', 'node.gz'].filter((file) => bench.has('a1', `opt/belt/${file}`))).toEqual([]);
+});
 
 test.each(['curl', 'wget', 'bash'])('a machine fetches the runtime with %s', async (tool) => {
   const archive = bench.archive(50_000);
@@ -239,4 +255,5 @@ test('where no neighbour can be reached the operator sends it to each', async ()
   );
   expect(outcomes.map(summary)).toEqual([ALL, ALL]);
   expect(bench.read('a2', 'opt/belt/node.sha256')).toBe(bench.read('a1', 'opt/belt/node.sha256'));
+  expect(['a1', 'a2'].filter((name) => bench.has(name, 'opt/belt/node.gz'))).toEqual([]);
 });

@@ -182,7 +182,14 @@ export class Workbench {
     const path = join(this.folder, `node.${format}`);
     writeFileSync(path, bytes);
     const sha256 = (data: Buffer): string => createHash('sha256').update(data).digest('hex');
-    return { format, path, bytes: bytes.length, archiveSha256: sha256(bytes), sha256: sha256(program) };
+    return {
+      format,
+      path,
+      bytes: bytes.length,
+      size: program.length,
+      archiveSha256: sha256(bytes),
+      sha256: sha256(program),
+    };
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -25,7 +25,7 @@ test('curl, wget and bash give up within seconds on a seed whose firewall drops 
   // These connections fill the listen backlog, so later ones get no response.
   const waiting = [1, 2, 3, 4].map(() => connect(port, '127.0.0.1').on('error', () => undefined));
   await Promise.all(waiting.slice(0, 2).map((socket) => once(socket, 'connect')));
-  const words = { seed: `127.0.0.1:${port}`, path: 'x', archive_sha256: 'x', sha256: 'x', format: 'gz' };
+  const words = { seed: `127.0.0.1:${port}`, path: 'x', archive_sha256: 'x', sha256: 'x', format: 'gz', size: 1 };
   const script = `R=${folder}\nsay() { echo "$*"; }\n${renderShell('bootstrap/act.sh')}${renderShell('bootstrap/runtime-fetch.sh', words)}`;
   const fetchWith = async (tool: string): Promise<string> => {
     const bin = path.join(folder, tool);
@@ -51,7 +51,7 @@ test('formats the address of an IPv6-only seed with brackets, as in URLs', async
     raw: async () => undefined,
     until: async () => ({ word: said.shift(), rest: '2377' }),
   } as unknown as Conversation;
-  const archive = { format: 'gz', path: import.meta.filename, bytes: 1, archiveSha256: 'x', sha256: 'x' };
+  const archive = { format: 'gz', path: import.meta.filename, bytes: 1, size: 1, archiveSha256: 'x', sha256: 'x' };
   const signal = AbortSignal.timeout(180_000);
   await deliverRuntime(conversation, seeds, { archive, place: 'a', address: '2001:db8::7', signal });
   expect(await seeds.claim('a')).toMatchObject({ from: 'seed', seed: { address: '[2001:db8::7]:2377' } });
