@@ -119,7 +119,7 @@ function secretProblem({ block, key, place, value }: ConfigValue): ConfigProblem
 }
 
 const GROUP_KEYS =
-  'role topology count autoscale min max cpu memory driver size regions names image spot labels spread move_volumes packages files setup setup_timeout source content mode owner run update heal canary parallel surge healthy_for on_failure after budget breaker machines price group ports health port path proxy_protocol to every keep last daily weekly monthly endpoint instance_role recipients';
+  'role topology count autoscale min max cpu memory down_after driver size regions names image spot labels spread move_volumes packages files setup setup_timeout source content mode owner run update heal canary parallel surge healthy_for on_failure after budget breaker machines price group ports health port path proxy_protocol to every keep last daily weekly monthly endpoint instance_role recipients';
 
 /** Adds a suggestion to an unknown-key error. */
 function nearMiss(problem: ConfigProblem): ConfigProblem {

@@ -14,6 +14,7 @@ import { showJournal } from '../views/journal.ts';
 import { LIST, showList } from '../views/list.ts';
 import { controllerWarnings } from '../../swarm/controller/status.ts';
 import { controllerLine } from '../views/controller.ts';
+import { NO_AUTOSCALER } from '../../operations/autoscaling/group-sizes.ts';
 
 export const ls = defineCommand({
   options: LIST,
@@ -24,7 +25,8 @@ export const ls = defineCommand({
       columns: {
         GROUP: ({ group }) => group,
         ROLE: ({ role }) => role,
-        READY: ({ ready, wanted }) => `${ready} / ${wanted}`,
+        READY: ({ ready, wanted, autoscale }) =>
+          `${ready} / ${wanted}${autoscale ? ` (${autoscale.min} to ${autoscale.max})` : ''}`,
         OLD: { figure: ({ old }) => old },
         NODES: ({ names }) => compressNames(names),
         PAUSED: ({ paused }) => paused,
@@ -33,6 +35,8 @@ export const ls = defineCommand({
     const controller = rows[0]?.controller ?? null;
     if (controller !== null) ctx.ui.note(controllerLine(controller, ctx.ports.now()));
     for (const warning of controllerWarnings(controller)) ctx.ui.warn(warning);
+    for (const { autoscale } of rows) if (autoscale?.problem) ctx.ui.warn(autoscale.problem);
+    if (controller?.heals !== true && rows.some(({ autoscale }) => autoscale)) ctx.ui.warn(NO_AUTOSCALER);
   },
 });
 

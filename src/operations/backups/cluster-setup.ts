@@ -29,7 +29,7 @@ import { setupOf } from '../../planning/groups/setup-specification.ts';
 import type { GroupEntry } from '../../planning/groups/specification.ts';
 
 /** Declarations that are copied as they are. Other records describe machines or operations that no longer exist. */
-const COPIED_RECORDS = ['load-balancers', 'deploy-tokens', 'deploy-tokens-0'];
+const COPIED_RECORDS = ['load-balancers', 'deploy-tokens', 'deploy-tokens-0', 'autoscaling'];
 
 const ClusterSetup = v.object({
   version: v.literal(1),

@@ -115,9 +115,10 @@ export class ActiveController {
     await keepGroups(this.#ws, { once: false, everyMs, drainMs, hook: this.#own.hook, onManager });
   }
 
-  /** The checks of a controller that does not heal. They take the lease hourly, and when nodes come or go. */
+  /** The checks of a controller that does not heal. They take the lease hourly, when nodes come or go, and to scale. */
   async #maintain(everyMs: number): Promise<void> {
     let seen = '';
+    const autoscaler = new (await import('../autoscaling/autoscaler.ts')).Autoscaler(everyMs);
     const check = async (ws: Workspace): Promise<null> => {
       const { managers, workers } = await withSwarm(this.#base, ws.cluster(), (swarm) =>
         swarm.cluster('cluster.status', {}),
@@ -135,7 +136,8 @@ export class ActiveController {
       return null;
     };
     for (;;) {
-      await this.#afterCheck(await check(this.#open()).catch(failureIn));
+      const failure = await check(this.#open()).catch(failureIn);
+      await this.#afterCheck(failure ?? (await autoscaler.scaleServices(this.#open()).catch(failureIn)) ?? null);
       await realPace.sleep(everyMs, this.#ws.signal);
     }
   }

@@ -33,6 +33,7 @@ import { applyDeclaredSchedule } from '../backups/schedule.ts';
 import { storeAccess } from '../backups/store-access.ts';
 import { resealSchedule } from '../recovery/schedule-backups.ts';
 import { applyNotifySettings } from '../notify/notify-settings.ts';
+import { warnWithoutAutoscaler } from '../autoscaling/group-sizes.ts';
 
 export interface ApplyOptions {
   readonly file?: string | undefined;
@@ -99,6 +100,7 @@ export async function applyGroups(
   const outdated = isChanged ? await resealSchedule(ctx.ws) : null;
   if (outdated !== null) ws.tell('old_backup', outdated);
   await applyNotifySettings(ctx.ws);
+  await warnWithoutAutoscaler(ctx);
   return plan;
 }
 

@@ -42,8 +42,8 @@ export class ApplyPipeline implements AsyncDisposable {
    * Records finished machines, starts those that are up, and returns `observed` with the unfinished ones marked.
    * Throws if a manager fails before the swarm exists.
    */
-  async advance(observed: ObservedState, rules: RoundPolicy): Promise<ObservedState> {
-    const { ws, desired, groupState } = this.#ctx;
+  async advance(observed: ObservedState, rules: RoundPolicy, desired = this.#ctx.desired): Promise<ObservedState> {
+    const { ws, groupState } = this.#ctx;
     await this.#release(observed.voters.length > 0, rules.now);
     const { files, state } = ws.cluster();
     const bootstrapped = new Set(agentCache(files).bootstrapped);

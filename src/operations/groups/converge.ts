@@ -21,6 +21,7 @@ import type { GroupContext } from './context.ts';
 import { sparingData } from './spare-data.ts';
 import { followGroups } from './round-balancers.ts';
 import { WaitProgress } from './wait-progress.ts';
+import { withSizes } from '../autoscaling/group-sizes.ts';
 
 /** Consecutive rounds that may fail because the cluster changed after they were planned. */
 const STALE_ROUNDS_MAX = 5;
@@ -36,7 +37,7 @@ export async function converge(
 ): Promise<void> {
   const { ws, groupState } = ctx;
   const since = groupState.now(ws.ports);
-  const { force, replaces, pipeline } = options;
+  const { force, replaces, grows, pipeline } = options;
   await using progress = new WaitProgress(ws);
   let settledAt = 0;
   for (let staleRounds = 0; ; ) {
@@ -49,6 +50,7 @@ export async function converge(
       force,
       allowDataLoss: ws.choice.allowDataLoss,
       replaces,
+      grows,
       settlingMs,
     };
     try {
@@ -77,15 +79,17 @@ export async function converge(
  * `onChange` before its first change.
  */
 export async function reconcileOnce(
-  ctx: GroupContext,
+  declared: GroupContext,
   options: RoundOptions,
   rules: RoundPolicy,
   onChange?: () => Promise<void>,
 ): Promise<readonly Wait[] | null> {
+  const observation = await observe(declared);
+  const { world: seen, listed, surplus } = observation;
+  const ctx = await withSizes(declared, seen, await options.autoscale?.(observation));
   const { ws, desired, groupState } = ctx;
-  const { world: seen, listed, surplus } = await observe(ctx);
   const settled = unsettled(seen, surplus);
-  const world = (await options.pipeline?.advance(settled, rules)) ?? settled;
+  const world = (await options.pipeline?.advance(settled, rules, desired)) ?? settled;
   const duplicates = checkDuplicates(surplus, groupState.current.surplus, rules.now);
   groupState.update({
     history: recordObservation(groupState.current.history, world, listed, rules.now),
@@ -103,7 +107,7 @@ export async function reconcileOnce(
     await options.beforeRound?.(ws, round.steps);
   }
   groupState.update({ history: recordRoundStart(groupState.current.history, round, rules.now, folderId(ws)) });
-  if (round.steps.length === 0 && rules.replaces === undefined)
+  if (round.steps.length === 0 && rules.replaces === undefined && rules.grows === undefined)
     groupState.update({ former: openOf(groupState.current.former, round.waits) });
   const write = async (pauses: Round['pauses']): Promise<void> => {
     if (world.voters.length > 0) await withSwarm(ws, ws.cluster(), (swarm) => groupState.write(swarm));

@@ -1,6 +1,6 @@
 /** The controller (`belt keep`): heals and updates the last applied groups, within their limits. */
 import { realPace } from '../../concurrency/clock.ts';
-import { BeltError, isBeltError } from '../../errors.ts';
+import { BeltError, failureIn, isBeltError } from '../../errors.ts';
 import type { Wait } from '../../planning/groups/observed-state.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import { Workspace } from '../../workspace/workspace.ts';
@@ -16,6 +16,7 @@ import { followData } from '../volumes/sync-data.ts';
 import { SharedLock } from '../../state/shared-lock.ts';
 import { runDuties, runDutiesOnce } from '../controller/run-duties.ts';
 import { completeListener, type Listener } from '../../workspace/listener.ts';
+import { Autoscaler, type Scaled, UNSCALED } from '../autoscaling/autoscaler.ts';
 
 export interface ControllerOptions {
   /** Exit when there is nothing left to do. */
@@ -72,9 +73,10 @@ async function heal(open: () => Workspace, options: ControllerOptions, hook: Con
   let checkedAt = Number.NEGATIVE_INFINITY;
   let hasStarted = false;
   let failures = 0;
+  const autoscaler = new Autoscaler(options.everyMs);
   const check = async (leased: Workspace): Promise<readonly Wait[]> => {
     try {
-      return await checkOnce(leased, options, hook, () => {
+      return await checkOnce(leased, options, hook, autoscaler, () => {
         hasStarted = true;
       });
     } finally {
@@ -131,6 +133,7 @@ async function checkOnce(
   ws: Workspace,
   { drainMs, once, onManager }: ControllerOptions,
   hook: ControllerHook,
+  autoscaler: Autoscaler,
   begun: () => void,
 ): Promise<readonly Wait[]> {
   await onManager?.beforeCheck(ws);
@@ -140,11 +143,22 @@ async function checkOnce(
   const onPause = (group: string, why: string) =>
     hook.notify(ws, { event: 'paused', cluster: ws.clusterName, group, why });
   const beforeRound = onManager?.beforeRound;
-  const options = { action: 'keep', drainMs, force: false, awaitsBoot: once, onPause, beforeRound } as const;
+  let scaled: Scaled | BeltError | undefined;
+  // One decision for each check. If it fails, the rounds still heal.
+  const autoscale: RoundOptions['autoscale'] = async ({ world, view }) => {
+    scaled ??= view ? await autoscaler.scale(ws, view, { ctx, world }).catch(failureIn) : UNSCALED;
+    return isBeltError(scaled) ? [] : scaled.leaving;
+  };
+  const options = { action: 'keep', drainMs, force: false, awaitsBoot: once, onPause, beforeRound, autoscale } as const;
   let waits: readonly Wait[] | null = null;
-  for (let round = 0; waits === null && round < ROUNDS_MAX; round += 1)
+  let rounds = 0;
+  for (; waits === null && rounds < ROUNDS_MAX; rounds += 1)
     waits = await reconcileOnce(ctx, options, { now: ctx.groupState.now(ws.ports), attended: false, force: false });
-  return waits ?? [];
+  if (isBeltError(scaled)) throw scaled;
+  const { moves, problems } = scaled ?? UNSCALED;
+  // After a round with changes, the measurements are outdated.
+  if (rounds === 1) await autoscaler.move(ws, moves);
+  return [...(waits ?? []), ...problems.map((why) => ({ group: null, why, forMs: null, next: 'belt group ls' }))];
 }
 
 /** Reports the problems that require an operator, and notifies the hook once of each. */

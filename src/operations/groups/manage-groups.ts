@@ -23,11 +23,15 @@ import { SETUP_KEYS } from '../../planning/groups/setup-specification.ts';
 import { isPlain, plainHealth } from '../../planning/groups/setup-state.ts';
 import { type ControllerStatus, readControllerStatus } from '../../swarm/controller/status.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
+import { withSizes } from '../autoscaling/group-sizes.ts';
+import { readScaling } from '../../swarm/autoscaling/record.ts';
 
 export interface GroupRow {
   readonly group: string;
   readonly role: GroupEntry['role'];
   readonly wanted: number;
+  /** Only for a group that scales itself. `problem` is why it cannot grow as required. */
+  readonly autoscale?: { readonly min: number; readonly max: number; readonly problem: string | null };
   /** Nodes that are ready, or plain machines that are running and set up. */
   readonly ready: number;
   /** Machines with an outdated specification. */
@@ -43,12 +47,20 @@ export async function listGroups(ws: Workspace): Promise<GroupRow[]> {
   const ctx = await openAppliedContext(onDeclared(ws));
   const { world } = await observe(ctx);
   const controller = await withSwarm(ctx.ws, ctx.ws.cluster(), readControllerStatus);
-  return ctx.desired.groups.map((group) => {
+  const { problems } = await withSwarm(ctx.ws, ctx.ws.cluster(), readScaling);
+  return (await withSizes(ctx, world)).desired.groups.map((group) => {
     const members = group.names.flatMap((name) => world.members.get(name) ?? []);
     return {
       group: group.name,
       role: group.role,
       wanted: group.count,
+      ...(group.autoscale && {
+        autoscale: {
+          min: group.autoscale.min,
+          max: group.autoscale.max,
+          problem: problems[`group/${group.name}`] ?? null,
+        },
+      }),
       ready: members.filter((seen) =>
         isPlain(group, seen) ? plainHealth(group, seen).state === 'well' : seen.node?.status === 'ready',
       ).length,

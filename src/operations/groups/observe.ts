@@ -28,6 +28,8 @@ export interface Observation {
   readonly listed: ReadonlySet<string>;
   /** Duplicate machines in groups that are not paused. */
   readonly surplus: readonly Machine[];
+  /** The nodes and their tasks, once the swarm exists. */
+  readonly view?: FleetView | null;
 }
 
 /** Rejects with `no_quorum` if the managers have none. */
@@ -95,7 +97,7 @@ export async function observe({
   const missing = new Set(fleet.missing.map(({ name }) => name));
   const listed = new Set(fleet.machines.map(({ name }) => name).filter((name) => !missing.has(name)));
   const kept = new Set(desired.groups.flatMap(({ name, names }) => (Object.hasOwn(history.paused, name) ? [] : names)));
-  return { world, listed, surplus: findDuplicates(fleet, view?.rows ?? []).filter(({ name }) => kept.has(name)) };
+  return { world, view, listed, surplus: findDuplicates(fleet, view?.rows ?? []).filter(({ name }) => kept.has(name)) };
 }
 
 /** Adds each member's setup, and protects the data of plain machines. */

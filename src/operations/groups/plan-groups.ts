@@ -20,6 +20,7 @@ import { checkHooks, hookedSteps } from '../../workspace/hooks.ts';
 import { checkUserData } from '../machines/user-data.ts';
 import { type BalancersPlan, planLoadBalancers } from '../load-balancers/reconcile.ts';
 import { declaredScheduleChange } from '../backups/schedule.ts';
+import { withSizes } from '../autoscaling/group-sizes.ts';
 
 export interface GroupsPlan {
   readonly cluster: string;
@@ -54,7 +55,7 @@ export async function planObserved(
   { world, surplus }: Pick<Observation, 'world' | 'surplus'>,
   force: boolean,
 ): Promise<GroupsPlan> {
-  const { ws, desired, requests, groupState } = ctx;
+  const { ws, desired, requests, groupState } = await withSizes(ctx, world);
   const rules = { now: groupState.now(ws.ports), attended: true, force, allowDataLoss: ws.choice.allowDataLoss };
   const { history } = groupState.current;
   const planned = await sparingData(ws, world, { ...desired, history }, (seen) =>

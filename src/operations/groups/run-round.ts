@@ -28,7 +28,7 @@ import { formSwarm } from '../nodes/form-swarm.ts';
 import { joinSwarm } from '../nodes/join-swarm.ts';
 import { upgradeNodes } from '../upgrade/upgrade-nodes.ts';
 import type { ApplyPipeline } from './apply-pipeline.ts';
-import { SPEC_TAG } from './observe.ts';
+import { type Observation, SPEC_TAG } from './observe.ts';
 import { movingAmong } from './spare-data.ts';
 import type { GroupContext } from './context.ts';
 import { replacementFailure } from './round-balancers.ts';
@@ -47,6 +47,10 @@ export interface RoundOptions {
   readonly force: boolean;
   /** Only replace this dead manager. */
   readonly replaces?: string;
+  /** Only add the missing machines of these groups. */
+  readonly grows?: readonly string[];
+  /** Called with each observation. Returns the nodes that autoscaling removes. */
+  readonly autoscale?: (observation: Observation) => Promise<readonly string[]>;
   /** Wait for new machines to boot, because no later run will check them soon. */
   readonly awaitsBoot?: boolean;
   /** Bootstraps new machines in the background. Without it, the step that joins a machine bootstraps it. */

@@ -7,6 +7,7 @@ import { beltLine } from '../../workspace/hints/command-line.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { GroupState } from '../groups/group-state.ts';
 import { reportSwarm, type SwarmReport } from '../nodes/swarm-report.ts';
+import { readScaling } from '../../swarm/autoscaling/record.ts';
 
 /** Docker's managers have lost their quorum, or do not answer. */
 export const ENGINE_PROBLEM = 'docker';
@@ -28,6 +29,10 @@ export async function observeProblems(ws: WorkspaceView, swarm: Swarm): Promise<
         id: `group/${name}`,
         message: `Healing and updates of group ${name} are paused: ${why}`,
         command: beltLine(['group', 'show', name]),
+      })),
+      ...Object.entries((await readScaling(swarm)).problems).map(([id, message]) => ({
+        id: `autoscale/${id}`,
+        message,
       })),
       ...serviceProblems(report),
       ...down.map(({ name }) => ({

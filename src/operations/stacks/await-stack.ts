@@ -22,6 +22,7 @@ import { succeeding } from '../../planning/stacks/specification.ts';
 import { planRollouts, rollOut } from './balanced-rollout.ts';
 import type { Deadline } from './deadline.ts';
 import { LONG_JOB_MS, runningJobs } from './long-jobs.ts';
+import { autoscaleLabels, withLiveReplicas } from '../../planning/autoscaling/labels.ts';
 
 const POLL_MS = 200;
 /** How often the list of nodes is read again. It is large in a large cluster. */
@@ -36,6 +37,8 @@ export interface StackResult {
   readonly problems: readonly string[];
   /** The jobs of `needs` that take long. There is no verdict then. */
   readonly running?: readonly string[];
+  /** The only problem is that Docker finds no node for some tasks. */
+  readonly lacksRoom?: boolean;
 }
 
 interface Wait {
@@ -79,7 +82,12 @@ export function awaitStack(
         const verdict = watch.observe(await checkExits(observed, nodes.names), ws.ports.now(), needs);
         if (verdict.state === 'healthy') return { services: observed.services, problems: [] };
         last = { services: observed.services, problems: verdict.problems };
-        if (verdict.state === 'failed') return { ...last, problems: await explain(ws, swarm, last, nodes.names) };
+        if (verdict.state === 'failed') {
+          const lacksRoom = verdict.problems.every(
+            ({ task }) => task?.NodeID === '' && task.Status.State === 'pending',
+          );
+          return { ...last, lacksRoom, problems: await explain(ws, swarm, last, nodes.names) };
+        }
         const running = performance.now() < longFrom ? [] : runningJobs(observed, [...(needs?.keys() ?? [])]);
         if (running.length > 0) return { ...last, problems: [], running };
         report({ done: verdict.ready, total: verdict.ready + verdict.problems.length, note: verdict.note });
@@ -141,7 +149,10 @@ export async function undoRelease(
       ws.tell('stack_warning', `Job ${Spec.Name} keeps running, because a rollback would stop it halfway`);
     else if (earlier !== null && !isJob(earlier)) {
       const isHeld = (await planRollouts(ws, swarm, [[service, earlier]], before)).get(name)?.isHeld;
-      await updateService(swarm, ID, () => (isHeld ? heldBack(earlier) : withOwnUpdateConfig(earlier)));
+      // Unless the release changed the bounds, the live replica count is the controller's latest decision.
+      const hasBounds = canonical(autoscaleLabels(earlier.Labels)) === canonical(autoscaleLabels(Spec.Labels));
+      const spec = withLiveReplicas(earlier, hasBounds ? Spec : null);
+      await updateService(swarm, ID, () => (isHeld ? heldBack(spec) : withOwnUpdateConfig(spec)));
       if (isHeld) await rollOut(ws, swarm, ID, { deadline, by: 'endBy', isUndo: true });
       if (!isCronjob(earlier.Labels)) restored.set(name, earlier.Labels[DEFINITION_LABEL]);
     } else if (earlier !== null && (SCHEDULE_LABEL in earlier.Labels || (isIdle(earlier) && !hasCompleted(service))))

@@ -69,9 +69,13 @@ export async function planRelease(
     readList(swarm, filtered('/networks', { label: [`${STACK_LABEL}=${stack}`] }), LiveNetwork),
   ]);
   if (resumed !== null && releases.at(-1)?.id !== resumed)
-    throw new BeltError('locked', `Another command changed stack ${stack} while this one waited for a job`, {
-      hint: cmd`belt stack history ${stack}`,
-    });
+    throw new BeltError(
+      'locked',
+      `Another command changed stack ${stack} while this one waited for a job or for machines`,
+      {
+        hint: cmd`belt stack history ${stack}`,
+      },
+    );
   const { services: live } = before;
   for (const { Spec } of live) refuseStopped(Spec, ws.choice.allowDataLoss === true);
   const [other] = modeChanges(file, live);

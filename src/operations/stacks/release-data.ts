@@ -2,7 +2,7 @@
  * Keeps a stack's data through a release. The volumes and pins that are added here depend on the cluster, so they are
  * not part of a service's definition: they never restart an unchanged service, and a rollback gets them too.
  */
-import { isBeltError } from '../../errors.ts';
+import { BeltError, isBeltError } from '../../errors.ts';
 import {
   anonymousTargets,
   keptTargets,
@@ -30,6 +30,8 @@ import { type Carry, carryData, findAnonymous, imageVolumesOn } from './anonymou
 import { observeStack } from '../../swarm/stacks/read-stack.ts';
 import { isJob } from '../../planning/docker/objects.ts';
 import { awaitPins, setHome } from '../../swarm/volumes/volume-services.ts';
+import { validPolicy } from '../../planning/autoscaling/labels.ts';
+import { dataRefusal } from '../../planning/stacks/autoscaled.ts';
 
 export interface DataRequest {
   readonly stack: string;
@@ -177,6 +179,7 @@ async function keepAnonymous(
       if (ws.choice.allowDataLoss && isBeltError(error, 'refused')) return [];
       throw error;
     });
+    const isAutoscaled = validPolicy(service?.deploy.labels ?? {}) !== null;
     const isScaled = (service?.deploy.replicas ?? 1) > 1;
     const declared =
       imageVolumes.get(name) ??
@@ -186,12 +189,13 @@ async function keepAnonymous(
             swarm,
             pullers,
             extensionOf(service).resolved?.reference ?? service.image,
-            !dryRun && !isScaled,
+            !dryRun && (isAutoscaled || !isScaled),
           )
         : []);
     const wanted = service
       ? anonymousTargets(service, [...kept, ...declared, ...found.map(({ target }) => target)])
       : [];
+    if (isAutoscaled && wanted.length > 0) throw new BeltError('config', dataRefusal(name, wanted));
     const unkept = sample ? found.map(({ target }) => target) : [];
     if (!sample) carries.push(...found);
     if (isScaled) unkept.push(...wanted);

@@ -48,6 +48,7 @@ import { ensureScheduler } from './ensure-scheduler.ts';
 import { awaitJobs, JobsRunning, runningJobs } from './long-jobs.ts';
 import type { ReleaseRequest } from './release-request.ts';
 import { isDeepStrictEqual } from 'node:util';
+import { awaitRoom, hasScalingGroups, ROOM_WAITS_MAX, RoomNeeded } from './need-room.ts';
 
 export interface ReleaseOptions {
   readonly dryRun: boolean;
@@ -70,6 +71,10 @@ export interface Deployment extends StackPlan {
   }[];
 }
 
+/** Why a release gives up the lease for a while. */
+type Pause = JobsRunning | RoomNeeded;
+const isPause = (error: unknown): error is Pause => error instanceof JobsRunning || error instanceof RoomNeeded;
+
 /**
  * Takes the lease, has `prepare` describe the release, and deploys it. Throws `failed` with the causes if a service does
  * not become healthy.
@@ -82,6 +87,7 @@ export async function runRelease(
   const { dryRun, deadline } = options;
   let request: ReleaseRequest | undefined;
   let shown: StackPlan | undefined;
+  let roomWaits = ROOM_WAITS_MAX;
   const pass = (ws: Workspace, resumed: string | null): Promise<Deployment> =>
     withSwarm(ws, ws.cluster(), async (swarm) => {
       request ??= await prepare(ws, swarm);
@@ -96,18 +102,23 @@ export async function runRelease(
       }
       shown ??= planned.plan;
       if (dryRun) return { ...shown, release: null, ports: [] };
-      return { ...shown, ...(await new ReleaseRun(ws, swarm, options, planned).run(resumed !== null)) };
+      return { ...shown, ...(await new ReleaseRun(ws, swarm, options, planned).run(resumed !== null, roomWaits > 0)) };
     });
   if (dryRun) return pass(unleased, null);
-  for (let waited: JobsRunning | undefined; ; ) {
+  for (let waited: Pause | undefined; ; ) {
     try {
       const lease = waited && { waitMs: deadline.verdictBy - performance.now() };
       return await withLease(unleased, (ws) => pass(ws, waited?.release ?? null), lease);
     } catch (error) {
-      if (!(error instanceof JobsRunning)) throw error;
+      if (!isPause(error)) throw error;
       waited = error;
     }
     const stack = request?.stack ?? '';
+    if (waited instanceof RoomNeeded) {
+      // Without room, the next pass fails with Docker's reason and rolls back.
+      roomWaits = (await awaitRoom(unleased, stack, deadline, options.healthyMs)) ? roomWaits - 1 : 0;
+      continue;
+    }
     if (await awaitJobs(unleased, stack, waited.jobs, deadline)) continue;
     const job = `${stack}_${waited.jobs[0]}`;
     throw new BeltError(
@@ -153,6 +164,7 @@ class ReleaseRun {
   /** The last successful release. */
   #current: Release | undefined;
   #services: readonly LiveService[] = [];
+  #mayGrow = false;
 
   constructor(ws: Workspace, swarm: Swarm, options: ReleaseOptions, planned: PlannedRelease) {
     [this.#ws, this.#swarm, this.#request, this.#options, this.#planned] = [
@@ -165,8 +177,9 @@ class ReleaseRun {
     this.#current = planned.releases.findLast(({ status }) => status === 'deployed');
   }
 
-  /** `continues`: the last release is this command's own. */
-  async run(continues: boolean): Promise<Pick<Deployment, 'release' | 'ports'>> {
+  /** `continues`: the last release is this command's own. `mayGrow`: it may still wait for machines. */
+  async run(continues: boolean, mayGrow: boolean): Promise<Pick<Deployment, 'release' | 'ports'>> {
+    this.#mayGrow = mayGrow;
     const [swarm, { plan, data, releases }, { healthyMs, deadline }] = [this.#swarm, this.#planned, this.#options];
     const isChange = named(plan, 'create', 'update', 'remove').length > 0;
     if (isChange && performance.now() + healthyMs > deadline.verdictBy)
@@ -188,7 +201,7 @@ class ReleaseRun {
     const release = isSettled ? null : isCovered && last ? last : await this.#begin(last);
     const command = `release ${release?.number ?? current?.number}: ${release?.description ?? 'pin volumes'}`;
     const entry = { action: 'stack deploy', subject: [plan.stack], keeps: {}, command };
-    const execute = (): Promise<JobsRunning | null> => this.#execute(release);
+    const execute = (): Promise<Pause | null> => this.#execute(release);
     const waiting = await (release === null && plan.pins.length === 0
       ? execute()
       : withJournalEntry(swarm, entry, execute));
@@ -206,8 +219,8 @@ class ReleaseRun {
     return { release: (release ?? current)?.number ?? null, ports };
   }
 
-  /** A wait for a job is returned, so that the journal does not record it as a failure. */
-  async #execute(release: Release | null): Promise<JobsRunning | null> {
+  /** A pause is returned, so that the journal does not record it as a failure. */
+  async #execute(release: Release | null): Promise<Pause | null> {
     const { plan, rollouts, before } = this.#planned;
     // A rollout that was killed may have left a node out of its balancer.
     let mayLackMembers = before.services.some(({ Spec }) => isHeldBack(Spec));
@@ -220,7 +233,7 @@ class ReleaseRun {
       });
       return null;
     } catch (error) {
-      if (error instanceof JobsRunning) return error;
+      if (isPause(error)) return error;
       mayLackMembers ||= [...rollouts.values()].some(({ isHeld }) => isHeld);
       throw error;
     } finally {
@@ -325,14 +338,14 @@ class ReleaseRun {
     const awaitNeeds = async (needs: ReadonlyMap<string, Need>): Promise<void> => {
       if (needs.size === 0) return;
       const title = `waiting for ${[...needs.keys()].join(', ')}`;
-      const { services, problems, running } = await awaitStack(ws, swarm, stack, watch, {
+      const { services, problems, running, lacksRoom } = await awaitStack(ws, swarm, stack, watch, {
         deadline: deadline.verdictBy,
         title,
         needs,
         isResumed,
       });
       if (running !== undefined) throw new JobsRunning(running, release?.id ?? null);
-      if (problems.length > 0) throw await this.#fail(release, problems);
+      if (problems.length > 0) throw await this.#fail(release, problems, lacksRoom);
       // Swarm would run a completed job again if its task left the history, for example with its node.
       for (const { ID, Spec } of services)
         if (
@@ -369,7 +382,7 @@ class ReleaseRun {
       verify: async () => {
         await awaitNeeds(new Map([...migrations].map((name) => [name, 'completed'])));
         const mounted = before.services.flatMap(({ Spec }) => referencesOf(Spec).map(({ name }) => name));
-        const [{ services, problems }] = await Promise.all([
+        const [{ services, problems, lacksRoom }] = await Promise.all([
           awaitStack(ws, swarm, stack, watch, {
             deadline: deadline.verdictBy,
             title: 'waiting for services',
@@ -384,7 +397,7 @@ class ReleaseRun {
               objects.filter(({ name }) => mounted.includes(name)),
             ),
         ]);
-        if (problems.length > 0) throw await this.#fail(release, problems);
+        if (problems.length > 0) throw await this.#fail(release, problems, lacksRoom);
         await labelOneTime(ws, swarm, watch.finished, [
           ...named(plan, 'create', 'update'),
           ...Object.keys(release?.undo ?? {}),
@@ -398,8 +411,13 @@ class ReleaseRun {
     };
   }
 
-  /** Rolls back if that is wanted, and returns the error that ends the command. */
-  async #fail(release: Release | null, problems: readonly string[]): Promise<BeltError> {
+  /** Rolls back if that is wanted, and returns the error that ends the command, unless a group may grow. */
+  async #fail(
+    release: Release | null,
+    problems: readonly string[],
+    lacksRoom = false,
+  ): Promise<BeltError | RoomNeeded> {
+    if (lacksRoom && this.#mayGrow && (await hasScalingGroups(this.#swarm))) return new RoomNeeded(release?.id ?? null);
     const { stack } = this.#request;
     const outcome =
       release === null

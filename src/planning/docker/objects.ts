@@ -64,7 +64,7 @@ const TaskTemplate = v.looseObject({
       Platforms: v.nullish(v.array(Platform)),
     }),
   ),
-  Resources: v.nullish(v.looseObject({ Reservations: v.nullish(Amount) })),
+  Resources: v.nullish(v.looseObject({ Limits: v.nullish(Amount), Reservations: v.nullish(Amount) })),
   RestartPolicy: v.nullish(v.looseObject({ Condition: word })),
 });
 

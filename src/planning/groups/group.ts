@@ -17,15 +17,16 @@ export interface Capacity {
   readonly architecture: 'x86_64' | 'aarch64';
 }
 
-/** The bounds of a group that scales itself, and the usage in percent above which it grows. */
+/** The bounds of a group that scales itself, and its targets for usage in percent. */
 export interface Autoscale {
   readonly min: number;
   readonly max: number;
   readonly cpu: number;
   readonly memory: number;
+  readonly downAfterMs: number;
 }
 
-const AUTOSCALE_DEFAULTS = { cpu: 70, memory: 80 } as const;
+const AUTOSCALE_DEFAULTS = { cpu: 70, memory: 80, downAfter: '10m' } as const;
 
 export interface Group {
   readonly name: string;
@@ -36,6 +37,8 @@ export interface Group {
   /** The desired number of machines. */
   readonly count: number;
   readonly autoscale: Autoscale | null;
+  /** The nodes that autoscaling has chosen to remove. `count` does not include them. */
+  readonly leaving?: readonly string[];
   /** The capacity of the smallest listed size. Null if unknown. */
   readonly capacity: Capacity | null;
   readonly spot: boolean;
@@ -116,6 +119,7 @@ export function toGroup(name: string, entry: GroupEntry, made: GroupContext): Gr
             ...autoscale,
             cpu: Number.parseFloat(String(autoscale.cpu ?? AUTOSCALE_DEFAULTS.cpu)),
             memory: Number.parseFloat(String(autoscale.memory ?? AUTOSCALE_DEFAULTS.memory)),
+            downAfterMs: durationMs(autoscale.down_after ?? AUTOSCALE_DEFAULTS.downAfter),
           },
     capacity: made.capacity ?? null,
     spot: entry.spot,
@@ -144,6 +148,17 @@ export function toGroup(name: string, entry: GroupEntry, made: GroupContext): Gr
     prices: made.prices,
     unavailable: made.unavailable,
     withdrawn: made.withdrawn,
+  };
+}
+
+/** The group with another number of machines, which its percentages follow. */
+export function withCount(group: Group, { update, heal }: GroupEntry, count: number): Group {
+  const [parallel, surge] = [Math.max(1, shareOf(update.parallel, count)), shareOf(update.surge, count)];
+  return {
+    ...group,
+    count,
+    update: { ...group.update, parallel, surge },
+    heal: { ...group.heal, illMax: shareOf(heal.breaker, count) },
   };
 }
 

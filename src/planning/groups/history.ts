@@ -4,6 +4,7 @@ import { expandRanges } from '../../range/expand.ts';
 import type { Round } from './round-planner.ts';
 import type { Failure, History, Order, ObservedMember, ObservedState } from './observed-state.ts';
 import { setupsOf } from './setup-state.ts';
+import { evictionKey } from './evictions.ts';
 
 /** How long history is kept. Longer than any budget window. */
 const RETENTION_MS = 7 * 86_400_000;
@@ -162,7 +163,7 @@ export function resume(history: History, group: string, names: readonly string[]
     ...history,
     paused,
     resumed: { ...history.resumed, [group]: now },
-    heals: other(history.heals, (key) => key === group),
+    heals: other(history.heals, (key) => key === group || key === evictionKey(group)),
     refusals: other(history.refusals, (key) => key.startsWith(`${group} `)),
     troubles: other(history.troubles, (key) => mine.has(key)),
   };

@@ -5,6 +5,7 @@ import { outdatedReason, nextRegions } from './regions.ts';
 import type { RoundPlanner } from './round-planner.ts';
 import type { Failure, RoundPolicy, ObservedMember } from './observed-state.ts';
 import { isPlain, lacksSetup } from './setup-state.ts';
+import { evictionBudget, evictionsOf } from './evictions.ts';
 
 /** The retry backoff in ms. It starts at `first` and doubles up to `most`. */
 const BACKOFF_MS = { first: 60_000, most: 3_600_000 } as const;
@@ -31,7 +32,11 @@ export function createMissing(planner: RoundPlanner): void {
 }
 
 /** Returns the group's remaining backoff for a region without capacity or an unavailable engine version. */
-export function refusedMs({ history, rules }: RoundPlanner, group: Group, region: string): number {
+export function refusedMs(
+  { history, rules }: Pick<RoundPlanner, 'history' | 'rules'>,
+  group: Group,
+  region: string,
+): number {
   const refusal = history.refusals[`${group.name} ${region}`];
   return refusal === undefined ? 0 : backoffMs(refusal, rules);
 }
@@ -86,7 +91,11 @@ export function planMachines(
   // Lost machines use the budget. Otherwise a cloud that keeps reclaiming them would be asked endlessly.
   const lost = recentlyLost(planner, group).slice(0, wanted);
   const others = wanted - lost.length;
-  const more = others + (lost.length === 0 ? 0 : Math.min(lost.length, planner.budget(group)));
+  const more =
+    others +
+    (lost.length === 0
+      ? 0
+      : Math.min(lost.length, group.spot ? evictionBudget(planner, group) : planner.budget(group)));
   if (more === 0 || pauseIfWithdrawn(planner, group)) return;
   const isFull = (region: string): boolean => reportNoCapacity(planner, group, region);
   const free = freeNames(planner, group, more);
@@ -99,7 +108,8 @@ export function planMachines(
   const regions = nextRegions(group, members, free.length, isFull);
   const names = free.slice(0, regions.length);
   for (const [at, name] of names.entries()) planner.places[name] = regions[at] ?? '';
-  if (lost.length > 0) planner.spend(group, lost.slice(0, Math.max(0, names.length - others)));
+  if (lost.length > 0)
+    planner.spend(group.spot ? evictionsOf(group) : group, lost.slice(0, Math.max(0, names.length - others)));
   planner.spending += names.length * (group.pricePerHour ?? 0);
   const where = [...new Set(regions)].join(', ');
   planner.list.add('create', names, `${why}; create in ${where}`);

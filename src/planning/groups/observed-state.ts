@@ -134,6 +134,8 @@ export interface RoundPolicy {
   readonly allowDataLoss?: boolean | undefined;
   /** Only replace this dead manager, and do not wait for it to return. */
   readonly replaces?: string | undefined;
+  /** Only add the missing machines of these groups. */
+  readonly grows?: readonly string[] | undefined;
   /** How much longer agents may be unreachable because of the previous round, such as after a demotion. */
   readonly settlingMs?: number;
 }

@@ -13,11 +13,13 @@ import { outdatedReason } from './regions.ts';
 import { healPlainMachines, setUpMachines } from './setup.ts';
 import { destroyUnjoined, healWorkers, trimWorkers, updateWorkers } from './workers.ts';
 import type { History, RoundPolicy, DesiredState, ObservedState } from './observed-state.ts';
+import { removeEvicted } from './evictions.ts';
 
 /** Order: replace failed and missing machines, scale down, then update. */
 const STAGES: readonly ((planner: RoundPlanner) => void)[] = [
   healManagers,
   destroyUnjoined,
+  removeEvicted,
   healWorkers,
   healPlainMachines,
   createMissing,
@@ -43,6 +45,9 @@ const REPLACEMENT_STAGES: typeof STAGES = [
   promoteManagers,
   setUpMachines,
 ];
+
+/** The stages that add workers for a deployment and change nothing else. */
+const GROWTH_STAGES: typeof STAGES = [createMissing, joinWorkers, syncLabels, setUpMachines];
 
 /** Reports members whose health is unknown, and manually resized machines, which are left to the operator. */
 function reportUnresolved(planner: RoundPlanner): void {
@@ -94,9 +99,12 @@ export function nextRound(desired: DesiredState, observed: ObservedState, histor
     };
   }
   const planner = new RoundPlanner(desired, observed, history, rules);
-  for (const stage of rules.replaces === undefined ? STAGES : REPLACEMENT_STAGES) {
+  const { grows, replaces } = rules;
+  for (const stage of grows ? GROWTH_STAGES : replaces === undefined ? STAGES : REPLACEMENT_STAGES) {
     stage(planner);
     if (planner.list.steps.length > 0) break;
   }
-  return planner.round();
+  const round = planner.round();
+  if (grows === undefined) return round;
+  return { ...round, waits: round.waits.filter(({ group, isNotice }) => !isNotice && grows.includes(group ?? '')) };
 }

@@ -105,6 +105,7 @@ export class RoundPlanner {
       ({ name, role }) =>
         this.history.paused[name] === undefined &&
         this.pauses[name] === undefined &&
+        (this.rules.grows?.includes(name) ?? true) &&
         (this.rules.replaces === undefined || role === 'manager'),
     );
   }
@@ -166,7 +167,7 @@ export class RoundPlanner {
   }
 
   /** Charges automatic replacements to the group's budget. */
-  spend({ name }: Group, names: readonly string[]): void {
+  spend({ name }: Pick<Group, 'name'>, names: readonly string[]): void {
     this.heals[name] ??= [];
     this.heals[name].push(...names);
   }

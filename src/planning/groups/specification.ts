@@ -63,8 +63,12 @@ const Percent = v.union(
 const Autoscale = v.strictObject({
   min: v.pipe(Count, v.description('Minimum number of workers')),
   max: v.pipe(Count, v.minValue(1, 'must be 1 or more'), v.description('Maximum number of workers')),
-  cpu: v.pipe(v.optional(Percent), v.description('CPU usage, in percent, above which the group grows')),
-  memory: v.pipe(v.optional(Percent), v.description('Memory usage, in percent, above which the group grows')),
+  cpu: v.pipe(v.optional(Percent), v.description('Target for the average CPU usage, in percent (default: 70)')),
+  memory: v.pipe(v.optional(Percent), v.description('Target for the average memory usage, in percent (default: 80)')),
+  down_after: v.pipe(
+    v.optional(Duration),
+    v.description('How long nodes must be unneeded before the group shrinks (default: 10m)'),
+  ),
 });
 
 const Update = v.strictObject({

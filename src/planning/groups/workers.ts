@@ -7,6 +7,7 @@ import { outdatedReason, chooseForRemoval } from './regions.ts';
 import { bySeverity, type RoundPlanner } from './round-planner.ts';
 import type { ObservedMember } from './observed-state.ts';
 import { isPlain } from './setup-state.ts';
+import { isEvicted, mayBeEvicted } from './evictions.ts';
 
 const namesOf = (members: readonly ObservedMember[]): string[] => members.map(({ name }) => name);
 
@@ -28,7 +29,7 @@ export function healWorkers(planner: RoundPlanner): void {
   const { attended, settlingMs = 0 } = planner.rules;
   for (const group of planner.groups.filter(({ count }) => count > 0)) {
     const unhealthy = workersOf(planner, group).flatMap((member) => {
-      if (isPlain(group, member)) return [];
+      if (isPlain(group, member) || isEvicted(group, member)) return [];
       const health = planner.health(member, group);
       return health.state === 'ill' ? [{ seen: member, ...health }] : [];
     });
@@ -36,6 +37,10 @@ export function healWorkers(planner: RoundPlanner): void {
     const most = Math.max(1, group.heal.illMax);
     const names = compressNames(unhealthy.map(({ seen }) => seen.name));
     const news = unhealthy.filter(({ seen }) => !wasResumedSince(planner, group, seen)).length;
+    if (!attended && news > most && unhealthy.some(({ seen }) => mayBeEvicted(group, seen))) {
+      planner.wait(group.name, `${names}: waiting for the cloud to report evictions`, 30_000);
+      continue;
+    }
     if (!attended && news > most) {
       planner.pause(
         group,
@@ -111,6 +116,12 @@ export function trimWorkers(planner: RoundPlanner): void {
     const members = planner.of(group).filter(({ machine }) => machine !== 'ordered');
     const over = members.length - group.count;
     if (group.role === 'manager' || over <= 0) continue;
+    if (group.leaving !== undefined) {
+      // A node that has got data since the decision stays, and no other node goes in its place.
+      const chosen = members.filter(({ name, dataRisk }) => group.leaving?.includes(name) && dataRisk === undefined);
+      planner.remove(group, chosen.slice(0, over), `scale ${group.name} down to ${group.count}`);
+      continue;
+    }
     const old = members.filter((member) => outdatedReason(group, member) !== null);
     const fresh = members.filter((member) => outdatedReason(group, member) === null);
     const young = fresh.filter((member) => !planner.isSettled(member, group));

@@ -7,6 +7,7 @@ import { EXTENSION, escaped, type StackFile, type StackService } from './compose
 import { shortImage } from './diff.ts';
 import { canonical, DEFINITION_LABEL, EXTRAS_LABEL, type LiveSpec, referencesOf, shortName } from './live.ts';
 import { isCronjob } from '../docker/jobs.ts';
+import { validPolicy } from '../autoscaling/labels.ts';
 
 /** Values by the Compose key that sets them. */
 export type Fields = ReadonlyMap<string, string>;
@@ -88,7 +89,8 @@ export function fieldsOf(spec: LiveSpec, nameOf: (kind: string, name: string) =>
   set('deploy.placement', { ...placement, constraints });
   set('deploy.update_config', spec['UpdateConfig']);
   set('deploy.rollback_config', spec['RollbackConfig']);
-  if (!isCronjob(spec.Labels))
+  if (spec.Mode.Replicated?.Replicas && validPolicy(spec.Labels) !== null) fields.set('replicas', 'autoscaled');
+  else if (!isCronjob(spec.Labels))
     fields.set('replicas', String(spec.Mode.Replicated?.Replicas ?? (spec.Mode.ReplicatedJob?.TotalCompletions || 1)));
   return fields;
 }

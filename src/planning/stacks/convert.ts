@@ -17,6 +17,7 @@ import {
 import { convertService, ignoredValues } from './convert-service.ts';
 import { expandPreStart } from './pre-start.ts';
 import { type Section, screen, settingAt } from './settings.ts';
+import { withAutoscaling } from './autoscaled.ts';
 
 /** Swarm's limits. */
 export const CONTENT_BYTES_MAX = { config: 1000 * 1024 - 1, secret: 500 * 1024 - 1 } as const;
@@ -112,7 +113,7 @@ class Conversion {
       configs: this.#named.config,
       secrets: this.#named.secret,
     };
-    return { file, objects: [...this.#objects.values()], ...this.#findings };
+    return { file: withAutoscaling(file, this.#findings), objects: [...this.#objects.values()], ...this.#findings };
   }
 
   /** Reports the keys that Swarm does not get, and returns the value without them. */

@@ -5,6 +5,7 @@ import { canonical, DEFINITION_LABEL, EXTRAS_LABEL, type LiveService, type LiveS
 import { modeOf } from '../docker/objects.ts';
 import { isIdle } from '../docker/jobs.ts';
 import { isPin } from '../volumes/pin-label.ts';
+import { clamp, validPolicy } from '../autoscaling/labels.ts';
 
 export interface ServiceChange {
   readonly service: string;
@@ -34,7 +35,7 @@ export function definitionOf(file: StackFile, service: StackService): Record<str
 }
 
 /** The settings that people change by hand with `docker service update` or `scale`. */
-export function settingsOf({ Mode, TaskTemplate, EndpointSpec }: LiveSpec): string {
+export function settingsOf({ Mode, TaskTemplate, EndpointSpec, Labels }: LiveSpec): string {
   const container = pick(TaskTemplate.ContainerSpec, [
     'Image',
     'Env',
@@ -50,7 +51,7 @@ export function settingsOf({ Mode, TaskTemplate, EndpointSpec }: LiveSpec): stri
   return canonical({
     container,
     constraints,
-    replicas: Mode.Replicated?.Replicas,
+    replicas: Mode.Replicated?.Replicas && validPolicy(Labels) !== null ? 'autoscaled' : Mode.Replicated?.Replicas,
     resources: TaskTemplate['Resources'],
     EndpointSpec,
   });
@@ -104,8 +105,18 @@ function changesSince(previous: StackFile | null, file: StackFile, spec: LiveSpe
           ...(before.image === wanted.image ? moved : []),
         ]
       : [];
-  if (details.length > 0) return [...new Set(details)];
+  if (details.length > 0) return withReplicaChange([...new Set(details)], spec, wanted);
   return [owner === undefined ? 'last changed outside a successful release' : `${owner} changed`];
+}
+
+/** With autoscaling, a deployment starts from the live replica count instead of the one in the last file. */
+function withReplicaChange(details: string[], { Mode, Labels }: LiveSpec, { deploy }: StackService): string[] {
+  const [policy, live, { replicas = 1 }] = [validPolicy(deploy.labels), Mode.Replicated?.Replicas, deploy];
+  if (!live || (policy ?? validPolicy(Labels)) === null) return details;
+  const next = policy === null || replicas === 0 ? replicas : clamp(live, policy);
+  const others = details.filter((detail) => !detail.startsWith('replicas '));
+  if (next !== live) return [...others, `replicas ${live} → ${next}`];
+  return others.length > 0 ? others : ['initial replicas changed'];
 }
 
 /** The deployed services whose mode differs from the file. Docker cannot change a mode. */

@@ -10,6 +10,7 @@ import {
 import type { ApiMount, ApiSpec } from '../docker/objects.ts';
 import { type Extras, extensionOf, mapValues, type StackFile, type StackService, unescaped } from './compose.ts';
 import { EXTRAS_LABEL, type LiveSpec } from './live.ts';
+import { withLiveReplicas } from '../autoscaling/labels.ts';
 
 type Container = LiveSpec['TaskTemplate']['ContainerSpec'];
 
@@ -132,7 +133,7 @@ export function asSingleRun(job: LiveSpec): LiveSpec {
 /** Carries over what belongs to the deployed service rather than to its definition. `now` is in ms since 1970. */
 export function succeeding(wanted: LiveSpec, live: ApiSpec | null, now: number): LiveSpec {
   const ForceUpdate = live?.TaskTemplate.ForceUpdate ?? 0;
-  const spec = { ...wanted, TaskTemplate: { ...wanted.TaskTemplate, ForceUpdate } };
+  const spec = { ...withLiveReplicas(wanted, live), TaskTemplate: { ...wanted.TaskTemplate, ForceUpdate } };
   const schedule = spec.Labels[SCHEDULE_LABEL];
   if (schedule === undefined || isCronjob(spec.Labels)) return spec;
   const state = (live && scheduleStateOf(live)) ?? { after: now };

@@ -56,6 +56,10 @@ export interface Service {
   readonly hostPorts: readonly HostPort[];
   /** What each task reserves. */
   readonly reserves: Resources;
+  /** Each task's CPU limit in nano-CPUs, if it has one. */
+  readonly cpuLimit?: number | undefined;
+  /** Whether tasks require generic resources, such as GPUs, or cluster volumes. */
+  readonly needsDevices?: true | undefined;
   /** Named volumes and writable bind mounts that may hold node-local data. */
   readonly mounts: readonly ServiceMount[];
   /** Whether the service or its containers have the label `belt.data=disposable`. */

@@ -64,10 +64,11 @@ async function servicesOf({ ports }: AgentHandle): ReturnType<typeof listService
 }
 
 const READABLE = ['lease', 'data', 'load-balancers'];
-/** A token learns whether a controller is active, but not its configuration or problems. */
+/** A token learns whether a controller is active and adds machines, but not its configuration or problems. */
 const REDACTED = new Map<string, { readonly kept: readonly string[]; readonly blank: object }>([
   ['controller', { kept: ['revision', 'version', 'everyMs', 'drainMs', 'managers'], blank: { config: '' } }],
   ['controller-activity', { kept: ['active', 'heartbeatAt', 'checkedAt'], blank: { problem: null } }],
+  ['autoscaling', { kept: ['version', 'hasGroups', 'unplaceable'], blank: {} }],
   ['controller-health', { kept: ['version', 'revision', 'heals', 'succeededAt'], blank: { duties: {} } }],
 ]);
 /** A deployment reads these but works without them, so they look empty. */

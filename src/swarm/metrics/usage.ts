@@ -17,10 +17,11 @@ const TIMEOUT_MS = 5_000;
 
 export class UsageReader {
   readonly #swarm: Pick<Swarm, 'node'>;
-  readonly #previous = new Map<string, UsageCounters>();
+  readonly #previous: Map<string, UsageCounters>;
 
-  constructor(swarm: Pick<Swarm, 'node'>) {
-    this.#swarm = swarm;
+  /** `previous` has the counters of an earlier reader, and is updated. */
+  constructor(swarm: Pick<Swarm, 'node'>, previous = new Map<string, UsageCounters>()) {
+    [this.#swarm, this.#previous] = [swarm, previous];
   }
 
   /** Rates cover the time since the previous read of each node, and are null on the first. Never rejects. */

@@ -78,6 +78,11 @@ export function toService({ ID, Spec, Endpoint, UpdateStatus }: ApiService): Ser
       .filter(({ PublishMode, PublishedPort = 0 }) => PublishMode === 'host' && PublishedPort > 0)
       .map(({ Protocol, PublishedPort = 0 }): HostPort => `${Protocol}/${PublishedPort}`),
     reserves: resources(TaskTemplate.Resources?.Reservations),
+    cpuLimit: TaskTemplate.Resources?.Limits?.NanoCPUs,
+    needsDevices:
+      TaskTemplate.Resources?.Reservations?.['GenericResources'] != null ||
+      mounts.some(({ Type }) => Type === 'cluster') ||
+      undefined,
     mounts: mounts.flatMap(localMount),
     disposable: isDisposable(Spec.Labels) || isDisposable(TaskTemplate.ContainerSpec?.Labels),
     writes: mounts.some(({ ReadOnly, Type = '' }) => !ReadOnly && ['volume', 'bind', 'cluster'].includes(Type)),

@@ -15,7 +15,12 @@ import type { Swarm } from '../client/swarm.ts';
  * Scales a service to `to` if its replica count is still `from`. Returns false, and changes nothing, if another client
  * has scaled or removed the service.
  */
-async function scaleService(swarm: Pick<Swarm, 'engine'>, id: string, from: number, to: number): Promise<boolean> {
+export async function scaleService(
+  swarm: Pick<Swarm, 'engine'>,
+  id: string,
+  from: number,
+  to: number,
+): Promise<boolean> {
   let replicas: number | undefined;
   const exists = await updateService(swarm, id, (spec) => {
     replicas = spec.Mode.Replicated?.Replicas;
@@ -45,10 +50,15 @@ function rangeOf(nodes: readonly string[]): string {
 type SurgeSwarm = Pick<Swarm, 'cluster' | 'engine'>;
 
 /** Journals a surge and then scales the service up, so the next run can revert it if this one is interrupted. */
-export async function beginSurge(swarm: SurgeSwarm, surge: Surge, nodes: readonly string[]): Promise<ActiveSurge> {
+export async function beginSurge(
+  swarm: SurgeSwarm,
+  surge: Surge,
+  nodes: readonly string[],
+  purpose: 'drained' | 'rebalanced' = 'drained',
+): Promise<ActiveSurge> {
   const { id, name, from, to } = surge;
   const raised = { ...surge, entry: randomBytes(16).toString('hex'), nodes: rangeOf(nodes) };
-  const why = `scaled from ${from} to ${to} replicas while ${raised.nodes} is drained`;
+  const why = `scaled from ${from} to ${to} replicas while ${raised.nodes} is ${purpose}`;
   const keeps = JSON.stringify({ id, name, from, to, nodes: raised.nodes });
   // Each surge has its own entry, even if another run surges the same service.
   const entry = { id: raised.entry, action: ACTION, subject: name, why, keeps, again: false };

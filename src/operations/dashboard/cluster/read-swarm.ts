@@ -18,6 +18,7 @@ import { hasCompleted, isUpdating, ONE_TIME_LABEL } from '../../../planning/dock
 import { mayHaveDataProblems, readDataProblems, type ServiceDataProblem } from '../../volumes/data-problems.ts';
 import { type BackupState, visibleBackups } from '../../../swarm/backups/record.ts';
 import { NamedNetwork, type ServiceSettings, serviceSettings } from '../view/service-settings.ts';
+import { readScaling } from '../../../swarm/autoscaling/record.ts';
 
 /** A frozen leader must not hide an election. Docker blocks for 20 s without quorum. */
 const TIMEOUT_MS = { status: 2_000, engine: 10_000 } as const;
@@ -137,11 +138,12 @@ export interface Groups {
 export async function readGroups(swarm: Swarm): Promise<Groups> {
   const { groups, history } = (await GroupState.read(swarm)).current;
   const entries = Object.entries(groups);
+  const sizes = entries.some(([, { autoscale }]) => autoscale) ? (await readScaling(swarm)).groups : {};
   return {
     groups: entries.map(([name, entry]) => ({
       name,
       role: entry.role,
-      desired: countOf(entry),
+      desired: sizes[name]?.target ?? countOf(entry),
       paused: history.paused[name]?.why ?? null,
     })),
     owners: new Map(entries.flatMap(([group, entry]) => namesOf(group, entry).map((name) => [name, group] as const))),

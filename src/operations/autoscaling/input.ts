@@ -1,0 +1,38 @@
+/** Collects the input of an autoscaling decision. */
+import type { ScalingInput } from '../../planning/autoscaling/decide.ts';
+import { settleSizes } from '../../planning/autoscaling/sizes.ts';
+import { snapshotOf } from '../../planning/autoscaling/snapshot.ts';
+import type { ScalingState } from '../../planning/autoscaling/state.ts';
+import { NO_HISTORY, type ObservedState } from '../../planning/groups/observed-state.ts';
+import type { NodeUsage } from '../../planning/metrics/usage.ts';
+import type { GroupContext } from '../groups/context.ts';
+import type { ClusterWorkload } from '../volumes/inspect.ts';
+
+export interface ObservedGroups {
+  readonly ctx: GroupContext;
+  readonly world: ObservedState;
+}
+
+/** Without `groups`, the decision covers only services. */
+export function scalingInput(
+  groups: ObservedGroups | null,
+  { rows, work }: ClusterWorkload,
+  usage: readonly NodeUsage[],
+  stored: ScalingState,
+  now: number,
+): ScalingInput {
+  const desired = groups?.ctx.desired ?? { groups: [], machinesMax: 0, priceMax: null };
+  const world = groups?.world ?? { voters: [], reachable: [], leader: null, members: new Map() };
+  const history = groups?.ctx.groupState.current.history ?? NO_HISTORY;
+  const names = new Map(rows.map(({ dockerId, name }) => [dockerId ?? '', name]));
+  return {
+    desired,
+    world,
+    history,
+    snapshot: snapshotOf(work ?? { nodes: [], services: [], tasks: [] }, names, usage),
+    state: groups === null ? stored : settleSizes(stored, desired, world, history),
+    now,
+    everyMs: 0,
+    kept: new Set(),
+  };
+}
