@@ -104,7 +104,9 @@ async function look(
       const wrong = healthProblem(name, nodes, work, ignored);
       if (wrong !== null) return `${name} ${wrong}`;
     }
-    return null;
+    // A worker that has not found the new leader would not learn the addresses of the managers that are replaced next.
+    const searching = nodes.filter(({ status }) => status === 'unknown').map(({ name }) => name);
+    return searching.length === 0 ? null : `the new leader has no session with ${compressNames(searching)} yet`;
   } catch (error) {
     if (!isBeltError(error) || !error.retryable) throw error;
     return error.message;
