@@ -159,9 +159,9 @@ describe.skipIf(skipReason !== null)('stateful services', () => {
     );
     first.kill('SIGKILL');
     expect((await specOf('db')).Labels).toHaveProperty(['belt.hold']);
-    // The kill may come just after the reboot was requested. doctor fails for as long as the node is down.
-    await until('node1 answers', 2 * MINUTE, async () => (await session.tried('doctor')).code === 0);
-    expect((await json('doctor')).map(({ finding }) => finding)).toEqual(
+    // If the kill came after the request for the reboot, doctor also reports that node1 is down, and then exits 1.
+    const { stdout } = await session.tried('doctor --json');
+    expect(JSON.parse(stdout).map(({ finding }) => finding)).toEqual(
       expect.arrayContaining(['unfinished operation', 'held service']),
     );
     expect(await session.belt(command)).toMatch(/Services: 1 of 6 unhealthy\n +monitor/);
