@@ -164,7 +164,7 @@ interface RawGroup {
 }
 
 /** Lists show new resources late, so a resource that is about to be overwritten is read by name. */
-async function unlessNotFound<T>(read: Promise<T>): Promise<T | undefined> {
+export async function unlessNotFound<T>(read: Promise<T>): Promise<T | undefined> {
   try {
     return await read;
   } catch (error) {

@@ -15,6 +15,7 @@ import { compareRules, type RuleDifference } from './rules.ts';
 import { othersIn } from './remove.ts';
 import { isBare } from './snapshots.ts';
 import { removeGroup, unlessNoGroup } from './sweep.ts';
+import { isBalancerName } from './load-balancer-body.ts';
 
 export function createParts(options: AzureOptions, ports: AzurePorts = {}): Parts {
   return partsOf(
@@ -60,7 +61,7 @@ async function findParts(
   const inMaking = sets.some(
     ({ provisioningState }) => provisioningState === 'Creating' || provisioningState === 'Updating',
   );
-  if (machines.length === 0) return inMaking ? [] : [await emptyGroup(api, group, signal)];
+  if (machines.length === 0) return inMaking ? [] : emptyGroup(api, group, signal);
   const setsInUse = new Set(machines.map((vm) => lower(vm.virtualMachineScaleSet?.id)));
   return [
     ...(await missingRules(api, group, machines, options, signal)),
@@ -70,12 +71,14 @@ async function findParts(
   ];
 }
 
-async function emptyGroup(api: AzureApi, group: string, signal: AbortSignal): Promise<CloudPart> {
+async function emptyGroup(api: AzureApi, group: string, signal: AbortSignal): Promise<CloudPart[]> {
   const part = { kind: 'resource group', name: group, id: group, region: null };
   const others = await othersIn(api, group, signal);
-  return others.length === 0
-    ? { ...part, state: 'unused', why: 'contains no machines' }
-    : { ...part, state: 'altered', why: `contains resources not created by belt: ${others.join(', ')}` };
+  if (others.length === 0) return [{ ...part, state: 'unused', why: 'contains no machines' }];
+  // A load balancer keeps the group in use. doctor reports it separately if it is not declared.
+  const foreign = others.filter((name) => !isBalancerName(name));
+  const why = `contains resources not created by belt: ${foreign.join(', ')}`;
+  return foreign.length === 0 ? [] : [{ ...part, state: 'altered', why }];
 }
 
 async function unusedDisks(

@@ -4,12 +4,15 @@ import { canonicalCidr, contains, formatCidr, needCidr } from '../../src/net/cid
 import type { Protocol } from '../../src/net/ports.ts';
 import type { RuleLimits } from '../../src/planning/network/limits.ts';
 import type { Rule } from '../../src/planning/network/rules.ts';
+import type { BalancerSettings } from '../../src/planning/load-balancers/model.ts';
 
 /** Azure's limit on rules per group. Addresses and networks stay below their own limit of 4,000 per group. */
 export const RULE_LIMITS: RuleLimits = { rules: 1000, sources: null };
 
 /** The names that belt gives its rules. */
 const OWN = /^belt-(close-members|(base|managers|peers|services)-(tcp|udp|esp|icmp)-(all|\d+)(-\d+){0,2})$/;
+/** The rules of a load balancer, with its name. */
+const OF_BALANCER = /^belt-lb-([a-z0-9-]+)_(?:clients|probe)$/;
 /** Rules of early versions. Users choose such names too, so the priority and the protocol must match as well. */
 const LEGACY = new Set([
   'operators 100 Tcp',
@@ -92,6 +95,23 @@ export function securityRules(
   return [...allowed.map((rule, at): DesiredRule => ({ ...rule, priority: FIRST_PRIORITY + at })), CLOSE_MEMBERS];
 }
 
+/** The rules for a balancer's members. Its probes belong to the tag `VirtualNetwork`, which the last rule denies. */
+export function balancerRules(name: string, settings: BalancerSettings, members: readonly string[]): DesiredRule[] {
+  const rule = (kind: string, source: string, ports: readonly number[]): DesiredRule => ({
+    name: `belt-lb-${name}_${kind}`,
+    priority: FIRST_PRIORITY,
+    protocol: 'Tcp',
+    access: 'Allow',
+    direction: 'Inbound',
+    sourceAddressPrefix: source,
+    sourcePortRange: '*',
+    destinationAddressPrefixes: [...members],
+    destinationPortRanges: ports.map(String),
+  });
+  if (members.length === 0) return [];
+  return [rule('clients', '*', settings.ports), rule('probe', 'AzureLoadBalancer', [settings.health.port])];
+}
+
 function chunks(blocks: readonly string[]): string[][] {
   return Array.from({ length: Math.ceil(blocks.length / SOURCES_PER_RULE) }, (_, at) =>
     blocks.slice(at * SOURCES_PER_RULE, (at + 1) * SOURCES_PER_RULE),
@@ -115,12 +135,14 @@ export interface RuleDifference {
 export interface Judgement {
   readonly all: boolean;
   readonly keepOperators: boolean;
+  /** Compare only the rules of this load balancer. Without it, no balancer's rules are compared. */
+  readonly balancer?: string;
 }
 
 function isOurs(rule: SecurityRule): boolean {
   const { name = '', direction, access, priority, protocol, destinationPortRanges: ports = [] } = rule;
   if (direction === 'Outbound') return false;
-  if (OWN.test(name)) return true;
+  if (OWN.test(name) || OF_BALANCER.test(name)) return true;
   const hasOwnPorts = protocol === 'Esp' || ports.some((port) => ['2376', '2378', '7946'].includes(port));
   return access === 'Allow' && hasOwnPorts && LEGACY.has(`${name} ${priority} ${protocol}`);
 }
@@ -128,11 +150,13 @@ function isOurs(rule: SecurityRule): boolean {
 export function compareRules(
   have: readonly SecurityRule[],
   planned: readonly DesiredRule[],
-  { all, keepOperators }: Judgement,
+  { all, keepOperators, balancer }: Judgement,
 ): RuleDifference {
   const inbound = have.filter(({ direction }) => direction !== 'Outbound');
   const isCompared = ({ name = '' }: SecurityRule): boolean =>
-    (all || !/^belt-(managers|peers|services)-/.test(name)) && !(keepOperators && OPERATOR_RULES.test(name));
+    OF_BALANCER.exec(name)?.[1] === balancer &&
+    (all || !/^belt-(managers|peers|services)-/.test(name)) &&
+    !(keepOperators && OPERATOR_RULES.test(name));
   const foreign = have.filter((rule) => !isOurs(rule));
   const kept = inbound.filter((rule) => isOurs(rule) && !isCompared(rule));
   const wanted = assignPriorities(planned, inbound, [...foreign, ...kept]);

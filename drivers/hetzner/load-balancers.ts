@@ -6,7 +6,12 @@ import { pollUntil } from '../../src/concurrency/poll.ts';
 import { BeltError, cmd } from '../../src/errors.ts';
 import type { ClusterTag, Machine } from '../../src/machines/machine.ts';
 import { type BalancerKey, type BalancerSettings, memberPorts } from '../../src/planning/load-balancers/model.ts';
-import { CONNECTION_DRAIN_S, type LoadBalancers, PROVISIONING_MS } from '../../src/provision/load-balancers.ts';
+import {
+  CONNECTION_DRAIN_S,
+  type LoadBalancers,
+  PROVISIONING_MS,
+  provisioningTimeout,
+} from '../../src/provision/load-balancers.ts';
 import { partName } from '../../src/provision/parts.ts';
 import { Api, type ApiPorts } from './api.ts';
 import { ignoring } from './errors.ts';
@@ -47,10 +52,7 @@ class Operations {
       return current?.public_net.ipv4?.ip == null ? null : current;
     };
     const balancer = await pollUntil(ready, PROVISIONING_MS, this.#api.pace, this.#api.signal);
-    if (balancer === null)
-      throw new BeltError('timeout', `Timed out waiting for load balancer ${this.#key.name} in ${this.#key.region}`, {
-        hint: { rerun: true },
-      });
+    if (balancer === null) throw provisioningTimeout(this.#key);
     if (found !== undefined) await this.#update(balancer, settings);
   }
 

@@ -1,6 +1,6 @@
 /**
- * The client for one region's Nova, Neutron, Glance and Cinder. It takes endpoints from the token's catalog, shares one
- * rate limiter and retry policy across all calls, and validates every response.
+ * The client for one region's Nova, Neutron, Glance, Cinder and Octavia. It takes endpoints from the token's catalog,
+ * shares one rate limiter and retry policy across all calls, and validates every response.
  */
 import * as v from 'valibot';
 import { BeltError, cmd } from '../../src/errors.ts';
@@ -19,6 +19,7 @@ const SERVICES = {
   neutron: { name: 'Neutron', types: ['network'], version: '/v2.0' },
   glance: { name: 'Glance', types: ['image'], version: '/v2' },
   cinder: { name: 'Cinder', types: ['volumev3', 'block-storage'], version: '' },
+  octavia: { name: 'Octavia', types: ['load-balancer'], version: '/v2' },
 } as const;
 export type Service = keyof typeof SERVICES;
 
@@ -61,6 +62,12 @@ export class OpenStackRegion {
   /** Returns a client for the same region that fails sooner when the region is down. */
   look(): OpenStackRegion {
     return new OpenStackRegion(this.name, { ...this.ports, retry: LOOK_RETRY });
+  }
+
+  /** Whether the catalog lists the service in this region. */
+  async has(service: Service, signal: AbortSignal): Promise<boolean> {
+    const token = await this.ports.session.token(signal, this.ports.retry);
+    return this.#endpoints(service, token).some(({ region_id: region }) => region === this.name);
   }
 
   /**
@@ -114,7 +121,11 @@ export class OpenStackRegion {
     signal: AbortSignal,
     query: Request['query'] = {},
   ): Promise<v.InferOutput<S>[]> {
-    const key = path.split('/')[1]?.replaceAll('-', '_') ?? '';
+    const key =
+      path
+        .split('/')
+        .at(service === 'octavia' ? -1 : 1)
+        ?.replaceAll('-', '_') ?? '';
     const Links = v.optional(v.array(v.object({ rel: v.string(), href: v.optional(v.string(), '') })));
     // Glance returns `next`. The other services return links.
     const Page = v.object({ [key]: v.array(item), [`${key}_links`]: Links, next: v.optional(v.string()) });
@@ -179,11 +190,15 @@ export class OpenStackRegion {
     });
   }
 
+  #endpoints(service: Service, { catalog }: Token): Token['catalog'][number]['endpoints'] {
+    const listed = catalog.filter(({ type }) => (SERVICES[service].types as readonly string[]).includes(type));
+    return listed.flatMap(({ endpoints }) => endpoints.filter((one) => one.interface === this.ports.interface));
+  }
+
   /** Returns the service's URL. Throws `config` if the catalog does not list the service in this region. */
-  #endpoint(service: Service, { catalog }: Token): string {
-    const { name, types, version } = SERVICES[service];
-    const listed = catalog.filter(({ type }) => (types as readonly string[]).includes(type));
-    const all = listed.flatMap(({ endpoints }) => endpoints.filter((one) => one.interface === this.ports.interface));
+  #endpoint(service: Service, token: Token): string {
+    const { name, version } = SERVICES[service];
+    const all = this.#endpoints(service, token);
     const found = all.find(({ region_id: region }) => region === this.name);
     if (found === undefined) {
       const regions = tellable(all.map(({ region_id: region }) => region)).filter((one) => !one.includes(' '));

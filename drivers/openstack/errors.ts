@@ -59,13 +59,13 @@ export function refusalOf(service: string, answer: HttpAnswer): OpenStackFailure
   const wait = Number(headers['retry-after']);
   const retryAfterMs = Number.isFinite(wait) && wait > 0 ? wait * 1000 : undefined;
   if (status === 429 || status === 413) return new OpenStackFailure('driver_throttled', text, { status, retryAfterMs });
-  if (status >= 500) {
+  if (status >= 500 && status !== 501) {
     // A proxy returns 503 if it has no backend. Any other status may follow a call that took effect.
     const effect = status === 503 ? 'nothing' : 'unknown';
     return new OpenStackFailure('driver_unavailable', text, { status, effect, retryAfterMs });
   }
   // The resource is temporarily busy, so a retry will succeed.
-  if (status === 409 && /in task_state|is immutable/i.test(detail))
+  if (status === 409 && /in task_state|is immutable|Invalid state PENDING/i.test(detail))
     return new OpenStackFailure('driver_unavailable', text, { status, retryAfterMs: 1_000 });
   const [code, hint] = meaningOf(status, detail);
   return new OpenStackFailure(code, text, { status, hint, reason: reasonOf(detail) });
@@ -124,6 +124,8 @@ function quotaKinds(detail: string): string | null {
   if (neutron !== undefined) return neutron.replace(/['"]/g, '');
   const [cinder] = /(?<=exceeded for quota ')\w+|(?<=exceeds allowed )\w+(?= quota)/i.exec(detail) ?? [];
   if (cinder !== undefined) return cinder;
+  const [, octavia] = /quota has been met for resources: ([\w ]+)/i.exec(detail) ?? [];
+  if (octavia !== undefined) return octavia;
   const [, maximum] = /maximum number of ([a-z ]+) exceeded/i.exec(detail) ?? [];
   return maximum ?? (/quota exceeded/i.test(detail) ? 'the project' : null);
 }
@@ -150,10 +152,10 @@ export function messageIn(body: string): string | null {
   } catch {
     return null;
   }
-  // Glance does not wrap the message, and ends it with HTML line breaks.
+  // Glance does not wrap the message, and ends it with HTML line breaks. Octavia calls it `faultstring`.
   const outer = typeof parsed === 'object' && parsed !== null ? [parsed, ...Object.values(parsed)] : [];
   const message = outer
-    .map((one) => (one as { message?: unknown } | null)?.message)
+    .map((one: { message?: unknown; faultstring?: unknown } | null) => one?.message ?? one?.faultstring)
     .find((one) => typeof one === 'string');
   return typeof message === 'string' ? message.split(/\n|<br/)[0]?.slice(0, TEXT_MAX) || null : null;
 }

@@ -23,7 +23,15 @@ export function needGroup(
   set: RuleSet,
   signal: AbortSignal,
 ): Promise<SecurityGroup> {
-  const name = partName(clusterId, set);
+  return ensureNamedGroup(region, clusterId, partName(clusterId, set), signal);
+}
+
+export function ensureNamedGroup(
+  region: OpenStackRegion,
+  clusterId: string,
+  name: string,
+  signal: AbortSignal,
+): Promise<SecurityGroup> {
   const wanted = {
     find: async () => (await ownGroups(region, clusterId, signal)).find((group) => group.name === name),
     service: 'neutron',

@@ -36,6 +36,9 @@ const PATHS = {
 } as const;
 type Kind = keyof typeof PATHS;
 
+/** The names of the ports that Octavia creates. */
+const OF_BALANCER = /^(octavia|ovn)-lb-/;
+
 export function createParts(options: OpenStackOptions, ports: OpenStackPorts = {}): Parts {
   const cloud = new Cloud(options, ports);
   return {
@@ -118,7 +121,7 @@ async function unattachedResources(
   const inside =
     network === undefined ? [] : await region.all('neutron', '/ports', Port, signal, { network_id: network.id });
   const known = new Set(ports.map(({ id }) => id));
-  const foreign = inside.filter((port) => !known.has(port.id) && isMachines(port));
+  const foreign = inside.filter((port) => !known.has(port.id) && isMachines(port) && !OF_BALANCER.test(port.name));
   return [
     ...floating.map(({ id, floating_ip_address: name }) =>
       part('floating IP', { id, name }, 'not used by any machine'),

@@ -58,7 +58,7 @@ test('the plan has a balancer for each region, with its price and the ports that
   expect((await belt('plan')).stdout).toMatch(/edge in fra1: create.*0\.018 per hour.*443, 80/);
 });
 
-test.each(['local', 'azure', 'openstack'])('driver %s refuses load_balancers before anything else', async (driver) => {
+test.each(['local', 'generic'])('driver %s refuses load_balancers before anything else', async (driver) => {
   const { exit, stderr } = await belt(`apply --yes -d ${driver}`);
   expect([exit, stderr]).toEqual([2, expect.stringMatching(`${driver} does not support load_balancers`)]);
 });

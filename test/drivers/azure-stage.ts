@@ -42,6 +42,8 @@ export async function azureStage(subscription: Parameters<typeof startAzure>[0] 
   return {
     fake,
     pace,
+    options,
+    ports,
     driver,
     create,
     firewalls: (more = {}) => createFirewalls(options(more), ports),

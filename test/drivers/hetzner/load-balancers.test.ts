@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { hetznerPasses } from '../../clouds/flow-models.ts';
 import { CLUSTER, never } from '../order.ts';
 import { hetznerStage, range } from './stage.ts';
+import { checkBalancers } from '../../conformance/load-balancers.ts';
 
 const KEY = { name: 'edge', region: 'fsn1' };
 const SETTINGS = { ports: [80, 443], health: { port: 80, path: '/ping' }, proxyProtocol: false };
@@ -67,4 +68,9 @@ test('members outside its network admit only the balancer, and removal leaves no
 test('the price is that of the dearest location', async () => {
   const { balancers } = await hetznerStage();
   expect(await balancers.priceIn(['fsn1', 'sin'], never)).toBe(0.024);
+});
+
+test('conforms to the interface', async () => {
+  const on = await withBalancer(2);
+  await checkBalancers(on.balancers, CLUSTER, on.machines);
 });

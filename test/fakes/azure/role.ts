@@ -31,6 +31,7 @@ const LINKS: readonly (readonly [RegExp, string])[] = [
   [/\/publicIPAddresses\/[^/]+$/i, 'Microsoft.Network/publicIPAddresses/join/action'],
   [/\/subnets\/[^/]+$/i, 'Microsoft.Network/virtualNetworks/subnets/join/action'],
   [/\/userAssignedIdentities\/[^/]+$/i, 'Microsoft.ManagedIdentity/userAssignedIdentities/assign/action'],
+  [/\/virtualNetworks\/[^/]+$/i, 'Microsoft.Network/virtualNetworks/joinLoadBalancer/action'],
   [/\/images\/[^/]+$/i, 'Microsoft.Compute/images/read'],
   [/\/snapshots\/[^/]+$/i, 'Microsoft.Compute/snapshots/read'],
 ];

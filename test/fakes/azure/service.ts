@@ -30,6 +30,7 @@ import { authorize, grants } from './role.ts';
 import { checkPriorities, checkSources } from './rules.ts';
 import { PutSchemas } from './schemas.ts';
 import { ArmError, type Size, Subscription, type Body, type Resource, type SubscriptionOptions } from './state.ts';
+import { BALANCER, probeResults, putPool, releaseAddress, settleBalancer } from './load-balancers.ts';
 
 export const FAKE_SUBSCRIPTION = '00000000-1111-2222-3333-444444444444';
 export const FAKE_TENANT = '99999999-8888-7777-6666-555555555555';
@@ -74,6 +75,8 @@ export interface Settings {
   role: readonly string[];
   /** Operations that Azure accepts and then fails: `start`, `deallocate`, `poweroff`, `restart`, `resize`. */
   readonly failing: Set<string>;
+  /** Addresses that fail a load balancer's probe. */
+  readonly unhealthy: Set<string>;
 }
 
 /** Starts a fake subscription; the client secret is `fake-secret` unless told otherwise. */
@@ -110,6 +113,8 @@ class AzureService implements FakeService {
   readonly sub: Subscription;
   /** The size that a machine really runs with, while its model lists another. */
   readonly #placedSizes = new WeakMap<Resource, string>();
+  /** The results of operations that return no resource. */
+  readonly #results = new Map<string, unknown>();
   readonly #schemas = new PutSchemas();
   readonly settings: Settings;
 
@@ -121,6 +126,7 @@ class AzureService implements FakeService {
       readsMarketplace: true,
       role: ['*'],
       failing: new Set(),
+      unhealthy: new Set(),
     };
     this.sub = new Subscription(FAKE_SUBSCRIPTION, {
       clock: scaledClock(1),
@@ -249,7 +255,7 @@ class AzureService implements FakeService {
     const made = this.sub.resources.get(op.result?.toLowerCase() ?? '');
     if (kind === 'operationResults')
       return over
-        ? json(200, made === undefined ? {} : renderResource(this.sub, made, false))
+        ? json(200, made === undefined ? (this.#results.get(id) ?? {}) : renderResource(this.sub, made, false))
         : json(202, {}, { location: `${this.base}${request.path}` });
     if (!over) return json(200, { status: 'InProgress', name: id });
     const failure = op.failure();
@@ -384,6 +390,7 @@ class AzureService implements FakeService {
   #resource(request: FakeRequest, group: string, type: string, name: string, action: string | null): FakeReply {
     const found = this.sub.get(group, type, name);
     const network = type.startsWith('Microsoft.Network');
+    if (type === BALANCER && action !== null && found !== undefined) return this.#inBalancer(request, found);
     if (request.method === 'PUT') return this.#put(request, group, type, name);
     if (found === undefined) {
       if (request.method === 'DELETE') return { status: 204 };
@@ -405,6 +412,16 @@ class AzureService implements FakeService {
     }
     if (request.method === 'DELETE') return this.#delete(found);
     return this.#patch(request, found);
+  }
+
+  /** Reads or writes the pool, or reports a rule's health. */
+  #inBalancer({ method, body }: FakeRequest, balancer: Resource): FakeReply {
+    const pool = { properties: { provisioningState: method === 'PUT' ? 'Updating' : 'Succeeded' } };
+    if (method === 'GET') return json(200, pool);
+    const id = this.sub.operation(this.sub.now() + this.sub.options.bootMs / 5, () => null, null);
+    if (method === 'PUT') putPool(this.sub, balancer, JSON.parse(body.toString('utf8')));
+    else this.#results.set(id, probeResults(this.sub, balancer, this.settings.unhealthy));
+    return method === 'PUT' ? this.#accepted(BALANCER, 201, pool, id) : this.#accepted(BALANCER, 202, undefined, id);
   }
 
   #put(request: FakeRequest, group: string, type: string, name: string): FakeReply {
@@ -433,6 +450,7 @@ class AzureService implements FakeService {
     if (type === SNAPSHOT || type === IMAGE) settleDisk(sub, type, name, body);
     if (type === SET) this.#checkSet(body, before === undefined);
     if (type === VM && before === undefined) this.#checkMachine(body);
+    if (type === BALANCER) settleBalancer(sub, sub.idOf(group, type, name), body, before);
     if (type === NIC) settleInterface(sub, body);
     if (type === NSG) {
       checkSources(body);
@@ -552,6 +570,9 @@ class AzureService implements FakeService {
         'NicReservedForAnotherVm',
         'Nic(s) in request is reserved for another Virtual Machine for 180 seconds. Please provide another nic(s) or retry after 180 seconds.',
       );
+    if (found.type === BALANCER) releaseAddress(this.sub, found);
+    if (found.type === PIP && JSON.stringify(found.body).includes('/loadBalancers/'))
+      throw new ArmError(400, 'PublicIPAddressCannotBeDeleted', 'The address is still allocated to a load balancer.');
     if (found.type === SET)
       for (const vm of this.sub.list(found.group, VM)) if (belongsTo(vm, found)) this.#removeMachine(vm);
     const doneMs = this.sub.now() + this.sub.options.bootMs;

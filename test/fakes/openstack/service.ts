@@ -101,7 +101,7 @@ class OpenStackService implements FakeService {
   /** `POST servers`, `GET servers`, `POST servers/action`, `DELETE ports`. */
   nameOf({ method, path }: Omit<FakeRequest, 'name'>): string {
     const [service, ...rest] = path.split('/').slice(1);
-    const [kind = '', , sub] = service === 'identity' ? rest.slice(2) : rest.slice(2);
+    const [kind = '', , sub] = rest.slice(service === 'load-balancer' ? 3 : 2);
     return `${method} ${kind}${sub === undefined ? '' : `/${sub}`}`;
   }
 
@@ -124,10 +124,14 @@ class OpenStackService implements FakeService {
         return json(this.#nova.get(place)?.handle(method, path, query, body));
       }
       if (service === 'network') return json(this.#neutron.get(place)?.handle(method, path, query, body));
+      if (service === 'load-balancer')
+        return json(this.regions.get(place)?.octavia.handle(method, path, query, body, this.settings.pageSize));
       if (service === 'volumev3') return json(this.regions.get(place)?.cinder.handle(method, path, query));
       return json(this.#images(place, method, path, query));
     } catch (error) {
       if (!(error instanceof Refusal)) throw error;
+      if (service === 'load-balancer')
+        return json({ status: error.status, body: { faultcode: error.kind, faultstring: error.message } });
       // Glance returns errors in WebOb's format.
       if (service === 'image')
         return json({
@@ -186,12 +190,14 @@ class OpenStackService implements FakeService {
     const now = this.#clock();
     this.tokens.set(id, now + this.settings.tokenMs);
     const endpoints = (service: string): object[] =>
-      REGIONS.map((region) => ({
-        interface: 'public',
-        region_id: region,
-        url: `${this.base}/${service}/${region}/v2.1`,
-      }));
-    const catalog = ['compute', 'network', 'image', 'volumev3'].map((type) => ({
+      REGIONS.filter((name) => service !== 'load-balancer' || this.regions.get(name).octavia.providers.length > 0).map(
+        (region) => ({
+          interface: 'public',
+          region_id: region,
+          url: `${this.base}/${service}/${region}/v2.1`,
+        }),
+      );
+    const catalog = ['compute', 'network', 'image', 'volumev3', 'load-balancer'].map((type) => ({
       type,
       name: type,
       endpoints: endpoints(type),
