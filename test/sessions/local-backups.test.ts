@@ -78,10 +78,14 @@ describe('belt backup', { timeout: 300_000 }, () => {
       expect(await belt.checkBackup(place, { readData })).toMatchObject({ failure: { code: 'state_damaged' } });
       expect(await statuses()).toEqual(['damaged', 'complete']);
     }
+    expect(await site.done('swarm status --json')).toContain(first.id);
     expect(await codeOf(belt.removeBackups(place, { ids: first.id }))).toBe('refused');
     writeFileSync(file, intact);
     expect(await belt.checkBackup(place, { readData: true })).toMatchObject({ failure: null });
     expect(await statuses()).toEqual(['complete', 'complete']);
+    expect(await site.done('swarm status --json')).not.toContain(first.id);
+    writeFileSync(stored(`catalog/${id}.json`), '{');
+    expect(await codeOf(belt.removeBackups(place, { ids: id }))).toBe('refused');
     await site.done(`backup rm ${id} --allow-data-loss --yes`);
   });
 

@@ -31,6 +31,8 @@ import type { OpenBackup } from '../recovery/backup-files.ts';
 import { rotatedAt, signatureTrust } from '../recovery/backup-trust.ts';
 import { type ClusterSetup, setupOfBackup } from './cluster-setup.ts';
 import { type DestinationChoice, noBackups, openDestination, type OpenDestination } from './destination.ts';
+import { resultsOf, updateBackupState, visibleBackups } from '../../swarm/backups/record.ts';
+import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 
 export interface ChosenBackup {
   readonly destination: OpenDestination;
@@ -240,7 +242,8 @@ export async function verifyEntry(ws: WorkspaceView, choice: BackupChoice, reads
       `Failed to record the result in ${destination.to}, so listings and later backups ignore it: ${failureIn(error).message}`,
     );
   }
-  const { entries } = isRepaired ? await readBackupCatalog(destination) : catalog;
+  const { entries } = isRepaired || damage.length > 0 ? await readBackupCatalog(destination) : catalog;
+  if (isRepaired || damage.length > 0 || entry.damage.size > 0) await updateStatus(ws, destination.to, entries);
   const listed = entries.find(({ manifest }) => manifest.id === id) ?? entry;
   const found = new Map([...damage.map(({ place, why }) => [place, why] as const), ...listed.damage]);
   if (state !== null && !found.has(state.file)) await openState(ws, chosen, choice.force);
@@ -249,4 +252,14 @@ export async function verifyEntry(ws: WorkspaceView, choice: BackupChoice, reads
     readBytes,
     totalBytes: bytesIn(files),
   };
+}
+
+/** Corrects what the cluster's status shows of this destination. Without quorum, the next backup does that. */
+async function updateStatus(ws: WorkspaceView, to: string, entries: readonly CatalogEntry[]): Promise<void> {
+  if (!clusterExists(ws.home, ws.clusterName) || agentCache(ws.cluster().files).managers.length === 0) return;
+  await withSwarm(ws, ws.cluster(), async (swarm) => {
+    const shown = await visibleBackups(swarm);
+    if (shown?.last?.to === to || shown?.lastComplete?.to === to)
+      await updateBackupState(swarm, (state) => resultsOf(to, entries, state));
+  }).catch(failureIn);
 }

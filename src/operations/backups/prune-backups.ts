@@ -64,13 +64,15 @@ export function removeBackupsById(
   ids: readonly string[],
 ): Promise<PruneResult> {
   for (const id of ids) requireBackupId(id);
-  return removeSelected(ws, choice, ({ entries, files }, record) => {
+  return removeSelected(ws, choice, ({ entries, files, unreadable }, record) => {
     const unknown = ids.find((id) => !files.has(manifestFile(id)));
     if (unknown !== undefined)
       throw new BeltError('usage', `Backup ${unknown} not found`, { hint: cmd`belt backup ls` });
     const reasons = [...irreplaceableBackups(entries, record)].flatMap(([id, why]) =>
       ids.includes(id) ? `Backup ${id} is ${why}` : [],
     );
+    for (const { id } of unreadable)
+      if (ids.includes(id)) reasons.push(`Backup ${id} is unreadable, so it may be the last backup of some data`);
     if (reasons.length > 0 && !ws.choice.allowDataLoss)
       throw new BeltError('refused', reasons.join('\n'), { hint: 'To remove it anyway, pass --allow-data-loss.' });
     return [...ids];
@@ -118,7 +120,7 @@ export async function pruneIn(run: BackupRun, select: Selection, compacts: boole
     return {
       ...result,
       warnings: [
-        `No space was freed, because the files of the unreadable backup ${unknown.id} are unknown. Run: belt backup rm ${unknown.id}`,
+        `No space was freed, because the files of the unreadable backup ${unknown.id} are unknown. To give up its data, run: belt backup rm --allow-data-loss ${unknown.id}`,
       ],
     };
   const warnings: string[] = [];
