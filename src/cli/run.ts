@@ -92,6 +92,12 @@ async function runParsed(command: Command, parsed: ParsedLine, { ports, ui, path
     proposed: [],
   };
   const context = new Context(ports, ui, flags, path, argv);
+  // CI systems pass a missing secret as an empty value.
+  if (ports.env['BELT_TOKEN'] === '' && TAKES_TOKEN.test(path))
+    context.tell(
+      'stack_warning',
+      'BELT_TOKEN is set but empty, so it is ignored. Check that this job can read the secret.',
+    );
   if (ports.env['BELT_TOKEN'] && TAKES_TOKEN.test(path)) {
     const { withToken } = await import('../operations/tokens/use-token.ts');
     return withToken(context, (inner, choice) =>
