@@ -139,8 +139,7 @@ export const DRIVERS: Readonly<Record<string, Registered>> = {
     hasSpot: true,
     variables: 'AZURE_',
     userDataMax: 65_535,
-    // A `p` among a size's features marks an Arm processor. The list omits those.
-    listsType: (name) => /^Standard_[A-Z]+\d+[a-oq-z]*(_v\d+)?$/.test(name),
+    listsType: (name) => /^Standard_[A-Z]+\d+[a-z]*(_v\d+)?$/.test(name),
     block: async () => {
       const { AzureOptions, ENVIRONMENT } = await import('./azure/options.ts');
       return block('azure', AzureOptions, ENVIRONMENT);

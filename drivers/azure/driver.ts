@@ -45,7 +45,7 @@ import {
   unlessNoGroup,
   withNew,
 } from './sweep.ts';
-import { listTypes } from './types.ts';
+import { isArmType, listTypes } from './types.ts';
 import { imageProblems, noImage, noMachinesIn, optionProblems } from './validate.ts';
 import { requireWrite } from './permissions.ts';
 
@@ -110,7 +110,10 @@ class AzureDriver implements Driver {
     const known = namesMadeBy(order.id, there);
     let before = { known, promised };
     let missing = order.machines.filter((machine) => !known.has(machine.name) && !promised.has(machine.name));
-    const types = [order.type, ...this.#options.fallback_types];
+    const types = [
+      order.type,
+      ...this.#options.fallback_types.filter((one) => isArmType(one) === isArmType(order.type)),
+    ];
     // What there is no room for is tried in the next type, as far as the configuration names one.
     for (const [at, type] of types.entries()) {
       const noRoom = new Set<string>();

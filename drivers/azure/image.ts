@@ -5,6 +5,7 @@
 import type { ImageReference, VirtualMachine } from '@azure/arm-compute';
 import { failureIn } from '../../src/errors.ts';
 import type { AzureApi } from './api.ts';
+import { isArmType } from './types.ts';
 
 /** Group and name of a resource of a group. */
 export function resourceOf(id: string): { group: string; name: string } {
@@ -16,6 +17,12 @@ export function imageReference(image: string): ImageReference {
   if (image.startsWith('/')) return { id: image };
   const [publisher = '', offer = '', sku = '', version = ''] = image.split(':');
   return { publisher, offer, sku, version };
+}
+
+/** For an Arm size, the Arm variant of an Ubuntu or Debian image. Every other image is used as it is. */
+export function imageFor(image: string, type: string): string {
+  const known = /^((?:canonical|debian):[^:]+:(?:server|minimal|\d+|\d+_\d+-lts))(?:-gen[12])?:/i;
+  return isArmType(type) ? image.replace(known, '$1-arm64:') : image;
 }
 
 /** What Azure says of an image, or of the group of one, that it has not. */

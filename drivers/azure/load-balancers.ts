@@ -58,7 +58,9 @@ class ClusterBalancers {
     const own = (await this.#listed()).filter(({ location }) => (region ?? location) === location);
     if (own.length === 0) return [];
     const idOf = await this.#memberIds();
-    return Promise.all(own.map((balancer) => this.#describe(balancer, idOf)));
+    const found: Balancer[] = [];
+    for (const balancer of own) found.push(await this.#describe(balancer, idOf));
+    return found;
   }
 
   async isListed(key: BalancerKey): Promise<boolean> {

@@ -4,7 +4,7 @@ import { BeltError, failureIn } from '../../src/errors.ts';
 import type { CreateOrder } from '../../src/provision/driver.ts';
 import { encodeNames } from '../../src/machines/name-runs.ts';
 import { DEFAULT_REGION_TAG } from './default-region.ts';
-import { imageReference } from './image.ts';
+import { imageFor, imageReference } from './image.ts';
 import { ownTags } from './network.ts';
 import type { AzureOptions } from './options.ts';
 
@@ -66,7 +66,7 @@ function osProfile(
 
 function storageProfile(order: CreateOrder, options: AzureOptions): NonNullable<VirtualMachine['storageProfile']> {
   return {
-    imageReference: imageReference(order.image ?? options.image),
+    imageReference: imageReference(imageFor(order.image ?? options.image, order.type)),
     osDisk: { createOption: 'FromImage', deleteOption: 'Delete' },
   };
 }

@@ -6,7 +6,10 @@ import type { AzureApi } from './api.ts';
 import { UnregisteredProvider } from './errors.ts';
 
 /** What an amount of memory means: prices are not in this API, and the burstable B family is the cheapest. */
-const PLAIN = /^Standard_(B\d|D\d+s_v5$)/;
+const PLAIN = /^Standard_(B\d|D\d+p?s_v5$)/;
+
+/** A `p` among a size's features marks an Arm processor. */
+export const isArmType = (name: string): boolean => /^Standard_[a-z]+[\d-]+[a-z]*p/i.test(name);
 
 /** The first B series. Azure grants it no new quota, so new subscriptions cannot use it. */
 export const RETIRING_FAMILY = 'standardbsfamily';
@@ -44,8 +47,7 @@ export async function listTypes(api: AzureApi, location: string, signal: AbortSi
       sku.name === undefined ||
       barred ||
       // What the filter does with a location that there is not is published nowhere.
-      sku.locations?.some((one) => one.toLowerCase() === location) === false ||
-      (capability('CpuArchitectureType') ?? 'x64') !== 'x64'
+      sku.locations?.some((one) => one.toLowerCase() === location) === false
     )
       continue;
     table.push({
@@ -55,6 +57,8 @@ export async function listTypes(api: AzureApi, location: string, signal: AbortSi
       pricePerHour: null,
       regions: null,
       isSpecial: !PLAIN.test(sku.name),
+      ...(capability('CpuArchitectureType') === 'Arm64' ? { isArm: true } : {}),
+      ...(capability('LowPriorityCapable') === 'False' ? { isOnDemandOnly: true } : {}),
       ...(closed.has(sku.family?.toLowerCase() ?? '') ? { isClosed: true } : {}),
     });
   }

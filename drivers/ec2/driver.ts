@@ -37,7 +37,7 @@ import { Naming } from './naming.ts';
 import type { Ec2Options } from './options.ts';
 import { CONCURRENCY, Regions, type Found } from './regions.ts';
 import { cloudProblems, optionProblems } from './validate.ts';
-import { type Ec2Type, listTypes } from './types.ts';
+import { type Ec2Type, isArmType, listTypes } from './types.ts';
 import { DEFAULT_REGION_TAG } from './default-region.ts';
 
 const SETTLE_MS = 300_000;
@@ -156,7 +156,7 @@ class Ec2Driver implements Driver {
   }
 
   async #place(order: CreateOrder, region: Ec2Region, signal: AbortSignal): Promise<Place> {
-    const image = await findImage(region, order.image ?? this.#options.image, signal);
+    const image = await findImage(region, order.image ?? this.#options.image, signal, isArmType(order.type));
     const keyName = await ensureKeyPair(region, order.clusterId, order.sshPublicKeys, this.#options, signal);
     const groups = this.#options.firewall ? [await ensureGroup(region, order.clusterId, this.#options, signal)] : [];
     const choose = order.machines.some((one) => one.region === region.name && one.privateIpv4 !== undefined);

@@ -15,6 +15,7 @@ import { contains, needCidr } from '../../src/net/cidr.ts';
 import { Ec2Failure, type Ec2Region, OURS } from './api.ts';
 import { ENDING_MS, type Image, type Subnet } from './network.ts';
 import type { Ec2Options } from './options.ts';
+import { isArmType } from './types.ts';
 
 /** Machines asked for in one call: EC2 advises several calls of 100 over one of 500. */
 export const BATCH = 100;
@@ -258,7 +259,8 @@ export function* alternatives(
     ? ['a', 'b', 'c'].map((letter) => batch.region + letter).filter((zone) => zone !== batch.zone)
     : [];
   for (const zone of zones) yield { type, zone };
-  for (const other of options.fallback_types) for (const zone of [batch.zone, ...zones]) yield { type: other, zone };
+  for (const other of options.fallback_types.filter((one) => isArmType(one) === isArmType(type)))
+    for (const zone of [batch.zone, ...zones]) yield { type: other, zone };
 }
 
 /** What of an order is not there yet. */

@@ -19,7 +19,8 @@ import type { Ec2Options } from './options.ts';
  */
 const canonicalIn = (region: string): string =>
   region.startsWith('cn-') ? '837727238323' : region.startsWith('us-gov-') ? '513442679011' : '099720109477';
-const UBUNTU = 'ubuntu/images/hvm-ssd*/ubuntu-*-24.04-amd64-server-*';
+const ubuntuFor = (isArm: boolean): string =>
+  `ubuntu/images/hvm-ssd*/ubuntu-*-24.04-${isArm ? 'arm64' : 'amd64'}-server-*`;
 
 /** An ending instance holds its group and its address for about a minute. */
 export const ENDING_MS = 180_000;
@@ -38,13 +39,18 @@ export interface Image {
 }
 
 /** The image to start: the given one, or Canonical's newest Ubuntu 24.04. */
-export async function findImage(region: Ec2Region, image: string | undefined, signal: AbortSignal): Promise<Image> {
+export async function findImage(
+  region: Ec2Region,
+  image: string | undefined,
+  signal: AbortSignal,
+  isArm = false,
+): Promise<Image> {
   const input =
     image === undefined
       ? {
           Owners: [canonicalIn(region.name)],
           Filters: [
-            { Name: 'name', Values: [UBUNTU] },
+            { Name: 'name', Values: [ubuntuFor(isArm)] },
             { Name: 'state', Values: ['available'] },
           ],
         }

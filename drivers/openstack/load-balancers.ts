@@ -199,14 +199,15 @@ export function createLoadBalancers(options: OpenStackOptions, ports: OpenStackP
       const { found, down } = await cloud.ask(
         only === undefined ? await cloud.searched(signal) : [only],
         async (region) => {
-          const own = [...(await ownBalancers(region.look(), cluster.clusterId, signal))];
-          return Promise.all(
-            own.map(([name, all]) => on(cluster, { name, region: region.name }, signal).describe(all)),
-          );
+          const own: Balancer[] = [];
+          for (const [name, all] of await ownBalancers(region.look(), cluster.clusterId, signal))
+            own.push(await on(cluster, { name, region: region.name }, signal).describe(all));
+          return own;
         },
       );
-      const [failure] = down.values();
-      if (failure !== undefined) throw failure;
+      // The catalog can list unreachable regions that the cluster does not use.
+      const used = [only, cloud.access.region, ...(options.regions ?? [])];
+      for (const [region, error] of down) if (used.includes(region)) throw error;
       return [...found];
     },
     put: async (cluster, wanted, _machines, signal) => on(cluster, wanted, signal).put(wanted.settings),

@@ -38,11 +38,12 @@ export class Octavia {
   }
 
   async read(): Promise<Tree> {
-    const pools = (await this.#pools()).map(async (pool) => ({
-      ...pool,
-      members: await this.#region.all('octavia', `/lbaas/pools/${pool.id}/members`, Member, this.#signal),
-    }));
-    return { pools: await Promise.all(pools), listeners: await this.#listeners() };
+    const pools: Tree['pools'][number][] = [];
+    for (const pool of await this.#pools()) {
+      const members = await this.#region.all('octavia', `/lbaas/pools/${pool.id}/members`, Member, this.#signal);
+      pools.push({ ...pool, members });
+    }
+    return { pools, listeners: await this.#listeners() };
   }
 
   /** A listener switches to a new pool only when that pool has its monitor and members. */

@@ -23,6 +23,8 @@ export interface BootstrapCluster {
   readonly peers?: ((network: string) => readonly string[]) | undefined;
   /** What engines' swarms use of the network where it is not the default. */
   readonly docker?: AgentConfig['docker'];
+  /** The URL of the metadata service on a driver's spot machines. */
+  readonly metadataOf?: ((driver: string) => string | null) | undefined;
   /** Whether its engines meet over a mesh. */
   readonly mesh?: boolean | undefined;
   /** Raft's limits on managers where they are not the defaults. */
@@ -106,6 +108,7 @@ export function agentConfig(machine: Machine, cluster: BootstrapCluster): Wanted
         docker: cluster.docker,
         certificateLifetimeMs: cluster.certificateLifetimeMs,
         raft: cluster.raft,
+        spot: machine.spot === true ? { metadata: cluster.metadataOf?.(driver) ?? null } : undefined,
       },
       null,
       1,

@@ -2,9 +2,11 @@
 import { createHash, createHmac, type Hash, type Hmac } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 
-import { within, interruption, type Pace } from '../concurrency/clock.ts';
+import { interruption, type Pace } from '../concurrency/clock.ts';
 import { BeltError } from '../errors.ts';
 import { type HttpReply, NoAnswer, openHttp, sendHttp, withHttpRetries } from '../http/send.ts';
+import { readEc2Metadata } from '../http/metadata.ts';
+import { METADATA_ORIGIN } from '../net/addresses.ts';
 
 export interface StoreKey {
   readonly id: string;
@@ -324,22 +326,16 @@ export function parseStoreUrl(text: string): { readonly bucket: string; readonly
   return { bucket, prefix: prefix.replace(/^\/+|\/+$/g, '') };
 }
 
-/** The EC2 instance metadata service. */
-const INSTANCE = 'http://169.254.169.254/latest/';
-
 /** Fetches credentials for the EC2 instance role, valid for a few hours. Rejects with `failed` if there is no role. */
-export async function instanceKey(signal: AbortSignal): Promise<StoreKey> {
-  const ask = async (path: string, init: RequestInit = {}): Promise<string> => {
-    const answer = await fetch(`${INSTANCE}${path}`, { ...init, signal: within(2_000, signal) });
-    if (!answer.ok) throw new Error(`the metadata service returned status ${answer.status}`);
-    return answer.text();
-  };
+export async function instanceKey(signal: AbortSignal, origin: string = METADATA_ORIGIN): Promise<StoreKey> {
   try {
-    const ttl = { 'X-aws-ec2-metadata-token-ttl-seconds': '300' };
-    const headers = { 'X-aws-ec2-metadata-token': await ask('api/token', { method: 'PUT', headers: ttl }) };
-    const roles = 'meta-data/iam/security-credentials/';
-    const [role = ''] = (await ask(roles, { headers })).split('\n');
-    const key = JSON.parse(await ask(roles + role, { headers })) as Record<string, string | undefined>;
+    const roles = 'iam/security-credentials/';
+    const role = (await readEc2Metadata(origin, roles, signal))?.split('\n')[0];
+    if (role === undefined) throw new Error('the machine has no role');
+    const key = JSON.parse((await readEc2Metadata(origin, roles + role, signal)) ?? '{}') as Record<
+      string,
+      string | undefined
+    >;
     const { AccessKeyId: id, SecretAccessKey: secret, Token: token } = key;
     if (id === undefined || secret === undefined) throw new Error('the role has no access key');
     return { id, secret, token };

@@ -61,6 +61,8 @@ export interface MachineType {
   readonly isSpecial?: boolean | undefined;
   /** Listed, but this account cannot launch it. An amount of memory resolves to it only when no other type fits. */
   readonly isClosed?: boolean | undefined;
+  /** The cloud has no spot machines of this type. */
+  readonly isOnDemandOnly?: boolean | undefined;
 }
 
 /** The tags every machine of a cluster carries, whatever characters the cloud allows for them. */

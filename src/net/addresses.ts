@@ -98,3 +98,6 @@ export function joinHostPort(host: string, port: number): string {
 export function hostOf(text: string): string {
   return splitHostPort(text)?.host ?? text.replace(/^\[([^[\]]+)\]$/, '$1');
 }
+
+/** The instance metadata service of EC2 and Azure. */
+export const METADATA_ORIGIN = 'http://169.254.169.254';

@@ -4,7 +4,7 @@
  */
 import { BeltError, isBeltError, cmd } from '../errors.ts';
 import { closest } from '../input/closest.ts';
-import type { MachineType } from '../machines/machine.ts';
+import type { Machine, MachineType } from '../machines/machine.ts';
 import { regionsOffering } from './places.ts';
 
 const MEMORY = /^(\d+(?:\.\d+)?)\s*(m|mb|mi|mib|g|gb|gi|gib|t|tb|ti|tib)$/i;
@@ -131,6 +131,29 @@ export function resolveSize(listed: readonly MachineType[], size: string, region
   const best = everywhere.filter((type) => type.memoryMb >= memoryMb).sort((a, b) => compareTypes(a, b, regions))[0];
   if (best !== undefined) return { type: best.name, memoryMb: best.memoryMb, pricePerHour: best.pricePerHour };
   throw tooSmall(everywhere, size, memoryMb, regions.length === 0 ? '' : ` in ${regions.join(', ')}`);
+}
+
+/** Resolves the new size of existing machines, whose disks boot on one architecture only. Throws `usage` otherwise. */
+export function resolveResize(
+  types: readonly MachineType[],
+  size: string,
+  machines: readonly Pick<Machine, 'name' | 'size' | 'region'>[],
+): ResolvedSize {
+  const isArm = new Map(types.map((type) => [type.name, type.isArm === true]));
+  const known = machines.filter((machine) => isArm.has(machine.size));
+  const staysArm = memoryOfSize(size) !== null && known.some((machine) => isArm.get(machine.size));
+  const regions = [...new Set(machines.map(({ region }) => region))];
+  const resolved = resolveSize(staysArm ? types.filter((type) => type.isArm) : types, size, regions);
+  const other = known.find((machine) => isArm.get(resolved.type) === !isArm.get(machine.size));
+  if (other === undefined) return resolved;
+  throw new BeltError(
+    'usage',
+    `Cannot resize ${other.name} from ${other.size} to ${resolved.type}, which has another CPU architecture`,
+    {
+      machine: other.name,
+      hint: { commands: [cmd`belt sizes`], text: 'Resize Arm and x86 machines separately, or create new machines.' },
+    },
+  );
 }
 
 /**

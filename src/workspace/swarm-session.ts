@@ -26,6 +26,7 @@ import { CA_PASSPHRASE, ensureAuthority } from './new-cluster.ts';
 import { dockerNetwork, type NetworkSettings, networkSettings } from './network/network-settings.ts';
 import { noCluster } from './no-cluster.ts';
 import { operatorAddress } from '../planning/network/reach.ts';
+import { metadataOrigin } from '../planning/nodes/spot.ts';
 
 /** Machines worked on at once over SSH or TLS, where the configuration says nothing. */
 const CONCURRENCY = 50;
@@ -97,6 +98,7 @@ function accessedCluster(
     ...limits,
     docker: dockerNetwork(settings),
     peers: (own) => peersOf(own, network.peerings),
+    metadataOf: (driver) => metadataOrigin(settings.blocks[driver]?.['endpoint']?.value),
     // Asked when it is needed: an operator who is new here hears of the mesh from the managers.
     get mesh() {
       return networkKind(network, files, Object.values(store.state.machines), wish).kind === 'mesh';

@@ -8,7 +8,7 @@ nodes=$(docker node ls -q)
 for node in $nodes; do
   labels=$(docker node inspect --format {{labels}} "$node")
   set --
-  for label in belt.driver belt.datacenter belt.region belt.size; do
+  for label in belt.driver belt.datacenter belt.region belt.size belt.spot; do
     case $specs in *"labels.$label"*) continue ;; esac
     case $labels in *"\"$label\":"*) set -- "$@" --label-rm "$label" ;; esac
   done

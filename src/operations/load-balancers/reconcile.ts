@@ -9,6 +9,7 @@ import {
   undeclaredBalancers,
   wantedBalancers,
 } from '../../planning/load-balancers/plan.ts';
+import { requireSupported } from './supported.ts';
 import { clusterExists } from '../../state/cluster.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { hasSwarm, withSwarm } from '../../workspace/swarm-session.ts';
@@ -30,6 +31,7 @@ export async function planLoadBalancers(ws: WorkspaceView, declared: DeclaredBal
   const plan = async (swarm: Agents | null): Promise<BalancersPlan> => {
     const before = swarm === null ? NO_BALANCERS : await readStored(swarm);
     const set = new BalancerSet({ ws, swarm }, { declared, former: driversOf(before) });
+    await requireSupported(set);
     const prices = new Map<string, number>();
     for (const [name, { driver, regions }] of Object.entries(declared)) {
       const cloud = await set.cloud(driver);

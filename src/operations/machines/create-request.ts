@@ -92,7 +92,9 @@ export async function readAsk(ctx: WorkspaceView, words: Words, { allowWithdrawn
       problems.filter((problem) => !tolerated.includes(problem)),
     );
     mistakes.throwAll();
-    return driver.types(ctx.signal);
+    return (await driver.types(ctx.signal)).map((type) =>
+      words.spot && type.isOnDemandOnly ? { ...type, isClosed: true } : type,
+    );
   });
   refuseSplitRegions(ctx.choice.typed ?? [], regionsOffering(types) ?? []);
   await refuseUnknownRegions(ctx, name, options, types, machines);

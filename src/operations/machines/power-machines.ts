@@ -4,7 +4,7 @@ import { BeltError, type Outcome, cmd, failureIn, type HintInput } from '../../e
 import type { Machine } from '../../machines/machine.ts';
 import { onMachines } from '../../provision/bulk.ts';
 import type { PowerAction } from '../../provision/driver.ts';
-import { resolveSize } from '../../provision/sizes.ts';
+import { resolveResize } from '../../provision/sizes.ts';
 import { REBOOT } from '../../swarm/client/machine-script.ts';
 import { ensureCaughtUp } from '../../workspace/catch-up.ts';
 import { forgettingDrivers, requireMachines } from '../../workspace/machines.ts';
@@ -141,8 +141,7 @@ export async function resizeMachines(
   await requireAbility(ws, machines, 'resize', 'Create new machines of the other size instead.');
   const types = new Map<string, string>();
   for (const [name, group] of Map.groupBy(machines, ({ driver }) => driver)) {
-    const regions = [...new Set(group.map(({ region }) => region))];
-    types.set(name, resolveSize(await (await ws.driver(name)).types(ws.signal), size, regions).type);
+    types.set(name, resolveResize(await (await ws.driver(name)).types(ws.signal), size, group).type);
   }
   const act = async (open: LockedCluster): Promise<Outcome[]> => {
     await guardQuorum(ws, cluster, names, 'resize', force);

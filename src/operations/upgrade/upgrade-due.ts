@@ -2,7 +2,7 @@
 import { runAll } from '../../concurrency/run-all.ts';
 import { BeltError, cmd } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
-import { memoryOfSize, resolveSize } from '../../provision/sizes.ts';
+import { memoryOfSize, resolveResize, resolveSize } from '../../provision/sizes.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { EngineSource } from '../../swarm/upgrade/engine-packages.ts';
 import { bootstrapAll } from '../../swarm/client/operations.ts';
@@ -71,7 +71,7 @@ export async function requireSupported(ws: WorkspaceView, wish: UpgradeOptions):
     if (image !== null && !abilities.destroys) throw refuse(name, 'belt cannot recreate hosts that it did not create');
     if (size !== null && !abilities.resize) throw refuse(name, 'belt cannot resize hosts that it did not create');
   }
-  if (size !== null) await typesFor(ws, size, machines);
+  if (size !== null) await typesFor(ws, size, machines, image !== null);
 }
 
 function whose(machines: readonly Machine[], driver: string): string {
@@ -83,11 +83,15 @@ async function typesFor(
   ws: WorkspaceView,
   size: string,
   machines: readonly Machine[],
+  isRecreated: boolean,
 ): Promise<ReadonlyMap<string, string>> {
   const types = new Map<string, string>();
   for (const [name, group] of Map.groupBy(machines, ({ driver }) => driver)) {
+    const listed = await (await ws.driver(name)).types(ws.signal);
     const regions = [...new Set(group.map(({ region }) => region))];
-    const { type, pricePerHour } = resolveSize(await (await ws.driver(name)).types(ws.signal), size, regions);
+    const { type, pricePerHour } = isRecreated
+      ? resolveSize(listed, size, regions)
+      : resolveResize(listed, size, group);
     // The cheapest type changes with prices and stock, which is no reason to resize a machine of that size.
     const hasSize = ({ memoryMb }: Machine): boolean =>
       pricePerHour !== null && memoryMb !== null && memoryMb === memoryOfSize(size);
@@ -103,7 +107,7 @@ export async function pendingChanges(
   context: NodeChangeContext,
   machines: readonly Machine[],
 ): Promise<PendingChanges> {
-  const types = size === null ? new Map<string, string>() : await typesFor(ws, size, machines);
+  const types = size === null ? new Map<string, string>() : await typesFor(ws, size, machines, image !== null);
   return {
     agents: agent ? await olderAgents(context, machines) : [],
     engines: engine === null ? new Map() : await engineChanges(context, machines, engine, await sourceOf(ws)),

@@ -19,6 +19,8 @@ import {
 import { isPin, requiresPin } from '../volumes/pin-label.ts';
 import { type DataProblem, labelCommand, startRefusal, whyNoHome, whyNotOn } from '../volumes/rules.ts';
 import type { DataUse } from './pins.ts';
+import { SPOT_LABEL } from '../nodes/spot.ts';
+import { spotProblem } from '../volumes/move.ts';
 
 export interface HomeRequest {
   readonly stack: string;
@@ -184,6 +186,10 @@ class HomePlanner {
       const what = `${describeData(volume)} of service ${services}`;
       if (holders.some((name) => name !== node.name))
         this.#warnings.push(`The ${what} has files on ${compressNames(holders)}. The service stays on ${node.name}.`);
+      if (node.isSpot && !holders.includes(node.name)) {
+        const message = `The ${what} would be created on ${node.name}. ${spotProblem(node)} Add another node, mark the data belt.data=disposable, or label the node to accept the risk.`;
+        this.#problems.push({ kind: 'misplaced', volume, message, next: labelCommand(node.name, volume) });
+      }
       if (unknown.length === 0) continue;
       const message = `Cannot check whether ${compressNames(unknown)} has data in ${what}. Label the node that has the data, or any node for new data.`;
       this.#problems.push({ kind: 'undecided', volume, message, next: labelCommand(node.name, volume) });
@@ -207,6 +213,10 @@ class HomePlanner {
     const hadHome = entry?.perNode === false && (self.length > 0 || deployed.length === 0);
     const problem = (hadHome ? whyNoHome(name, view) : null) ?? whyNotOn(name, holders, constraints, view);
     const startsEmpty = others.some((host) => !isBindPath(name) || !hasData(host, name));
+    if (!use.isGlobal && others.some(({ isSpot }) => isSpot))
+      this.#warnings.push(
+        `Service ${use.service} can put its ${describeData(name)} on a spot machine. To prevent that, add the constraint node.labels.${SPOT_LABEL}!=true.`,
+      );
     if (problem !== null) this.#problems.push(problem);
     else if (hadHome && !use.isSingle && holders[0] !== undefined && startsEmpty) {
       const message = `Service ${use.service} would run tasks on other nodes, without the data that ${describeData(name)} has on ${holders[0].name}. Keep one replica, or use shared storage.`;

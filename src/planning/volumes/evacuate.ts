@@ -35,6 +35,7 @@ export function chooseTargets(names: readonly string[], policy: TargetPolicy, vi
     // An interrupted move is finished on the node that already has the data.
     (volumes.some((volume) => hasData(host, volume)) ? -1e9 : 0) +
     (policy.preferred.includes(host.name) ? -1e6 : 0) +
+    (host.isSpot ? 1e4 : 0) +
     (policy.avoided.includes(host.name) ? 1e3 : 0) +
     (work.nodes.find(({ id }) => id === host.dockerId)?.role === 'manager' ? 100 : 0) +
     Object.keys(host.labels).filter((key) => key.startsWith(pinLabel(''))).length +

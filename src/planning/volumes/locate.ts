@@ -11,6 +11,8 @@ import { wantedReplicas } from './stopped.ts';
 
 export interface VolumeHost extends DataHost, CopyHost {
   readonly labels: Readonly<Record<string, string>>;
+  /** The cloud can delete a spot machine's disk at any time, so it gets no new data. */
+  readonly isSpot?: boolean;
 }
 
 /** The nodes with their data, what Swarm runs on them, and the up-to-date data record. */
@@ -130,7 +132,10 @@ export function currentHome(volume: string, view: VolumeView): VolumeHost | unde
   return home?.state === 'current' ? hostOf(home, view) : undefined;
 }
 
-/** The available nodes that meet `constraints`. Those with fewer pins come first, and workers before managers. */
+/**
+ * The available nodes that meet `constraints`. Those with fewer pins come first, workers before managers, and spot
+ * machines last.
+ */
 export function eligibleHosts(
   constraints: readonly string[],
   view: VolumeView,
@@ -142,5 +147,7 @@ export function eligibleHosts(
     const pins = Object.keys(host.labels).filter(isPinLabel).length + planned.filter((one) => one === host.name).length;
     return { host, load: pins + (node.role === 'manager' ? 0.5 : 0) };
   });
-  return ranked.toSorted((a, b) => a.load - b.load).map(({ host }) => host);
+  return ranked
+    .toSorted((a, b) => Number(a.host.isSpot === true) - Number(b.host.isSpot === true) || a.load - b.load)
+    .map(({ host }) => host);
 }

@@ -165,9 +165,13 @@ export function targetProblems(set: VolumeSet, source: VolumeHost, target: Volum
   const taken = isCurrent ? set.volumes.filter((volume) => hasData(target, volume)) : [];
   return [
     ...taken.map((volume) => `${target.name} already has data in volume ${volume}. Remove it with belt volume rm.`),
+    ...(target.isSpot && !source.isSpot && !holds(target, set) ? [spotProblem(target)] : []),
     ...placementProblems(set.services, target, view),
   ];
 }
+
+export const spotProblem = ({ name }: VolumeHost): string =>
+  `${name} is a spot machine, whose disk the cloud can delete at any time.`;
 
 /** Why `services` could not run on `target` once they are pinned to it. */
 export function placementProblems(services: readonly Service[], target: VolumeHost, { work }: VolumeView): string[] {

@@ -1,4 +1,5 @@
 /** The node labels that keep a service with its volume. They describe one disk, so a successor never gets them. Pure. */
+import { isSpotLabel } from '../nodes/spot.ts';
 
 const PREFIX = 'belt.volume.';
 
@@ -15,8 +16,9 @@ export const pinLabel = (volume: string): string =>
 
 export const isPinLabel = (key: string): boolean => key.startsWith(PREFIX);
 
+/** The labels that another machine can inherit. Pins and spot labels describe one machine. */
 export function withoutPins(labels: Readonly<Record<string, string>>): Record<string, string> {
-  return Object.fromEntries(Object.entries(labels).filter(([key]) => !isPinLabel(key)));
+  return Object.fromEntries(Object.entries(labels).filter(([key]) => !isPinLabel(key) && !isSpotLabel(key)));
 }
 
 /** The placement constraint that keeps a service on the node that holds `volume`. */

@@ -12,7 +12,7 @@ import {
   volumesOf,
   type VolumeView,
 } from './locate.ts';
-import { placementProblems } from './move.ts';
+import { placementProblems, spotProblem } from './move.ts';
 import { pinConstraint } from './pin-label.ts';
 import { stoppedIn } from './stopped.ts';
 
@@ -62,7 +62,13 @@ export function planRestore({ volume, node: named, origin, overwrite }: RestoreR
   );
   const isStopped = replaces && services.some(({ labels }) => stoppedIn(labels) !== null);
   const resume = isStopped ? ` To start its services with that data, run belt volume move ${volume} ${node}.` : '';
+  // A recovery is never blocked if only spot machines can run the services.
+  const durable =
+    host.isSpot && pins && node !== origin && !isCurrent(host)
+      ? view.hosts.find((one) => !one.isSpot && placementProblems(services, one, view).length === 0)
+      : undefined;
   const problems = [
+    ...(durable === undefined ? [] : [`${spotProblem(host)} Pass --node ${durable.name}.`]),
     ...(replaces && !overwrite ? [`The volume has data there. Pass --overwrite to replace it.${resume}`] : []),
     ...(others.length > 0
       ? [

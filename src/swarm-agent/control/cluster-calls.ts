@@ -16,6 +16,7 @@ import { detailText, journalEntries, leftOpen, readDetail } from './journal.ts';
 import { nodeRow, nodeRows, swarmStatus, type Sight } from './view.ts';
 import { isAdopted } from '../engine/swarm-record.ts';
 import { pinLabel } from '../../planning/volumes/pin-label.ts';
+import { EVICTED_LABEL, SPOT_LABEL } from '../../planning/nodes/spot.ts';
 
 export interface ClusterCallsOptions {
   readonly group: RaftGroup;
@@ -167,6 +168,18 @@ export class ClusterCalls {
     return this.#change(ref, write, (node) =>
       node.availability === availability ? null : { type: 'node.availability', node: node.id, availability },
     );
+  }
+
+  /** A node can only add these labels, so repeated calls cannot fill the log. */
+  spot(caller: string, { evicted }: CheckedParams<'member.spot'>, write: Write): Promise<Done> {
+    return this.#change(caller, write, ({ id, labels }) => {
+      if (id !== caller || Object.hasOwn(labels, evicted ? EVICTED_LABEL : SPOT_LABEL)) return null;
+      const notice = evicted ? { [EVICTED_LABEL]: new Date(this.#options.now()).toISOString() } : {};
+      const label: Change = { type: 'node.label', node: id, set: { [SPOT_LABEL]: 'true', ...notice }, remove: [] };
+      return evicted
+        ? { type: 'all', changes: [label, { type: 'node.availability', node: id, availability: 'drain' }] }
+        : label;
+    });
   }
 
   /** Raft dials a manager by its address: that follows too. */

@@ -85,6 +85,7 @@ export function clusterHandlers({
     join: onLeader((params, context) => enrolment.join(params, writeOf(context))),
     'member.enter': onLeader(({ address }, { caller }) => enrolment.enter(address, caller)),
     'member.issued': onLeader(({ certificate }, context) => enrolment.issued(certificate, writeOf(context))),
+    'member.spot': onLeader((params, context) => calls.spot(context.caller.name, params, writeOf(context))),
     'engine.report': onLeader(async (report, context) => {
       const { caller } = context;
       const now = clock.monotonic();

@@ -43,6 +43,8 @@ export const AgentConfig = v.object({
   ),
   /** How long certificates live that this agent signs as a manager, ms; not there: 30 days. Seconds only in drills. */
   certificateLifetimeMs: v.optional(v.pipe(v.number(), v.integer(), v.minValue(2_000), v.maxValue(90 * 86_400_000))),
+  /** Set on a spot machine. `metadata` is the URL of the service that announces its eviction. */
+  spot: v.optional(v.object({ metadata: v.nullable(text) })),
   /** Raft's limits where they are not the defaults; a manager checks them when it starts. */
   raft: v.optional(v.record(v.string(), v.number())),
 });

@@ -48,6 +48,7 @@ export class Agent implements AgentHandle {
   readonly #stop = new AbortController();
   readonly #metrics = new MetricsService(this, this.#stop.signal);
   #listener: AgentListener | null = null;
+  #evictionWatcher: Promise<void> | null = null;
   #playing: Playing = { role: 'machine' };
   /** What keeps a role from being played; shown by `node.health`. */
   #trouble: string | null = null;
@@ -157,7 +158,23 @@ export class Agent implements AgentHandle {
 
   /** Plays the role the certificate gives; a role already played goes on. */
   takeRole(): Promise<void> {
+    if (this.identity.config.spot !== undefined) this.#evictionWatcher ??= this.#watchEviction();
     return this.exclusively(() => this.playRole());
+  }
+
+  async #watchEviction(): Promise<void> {
+    const { watchEviction } = await import('./eviction-watcher.ts');
+    const { identity, ports } = this;
+    await watchEviction(
+      {
+        clock: ports.clock,
+        log: ports.log,
+        config: () => identity.config,
+        nodeId: () => (identity.role === 'machine' ? null : identity.certificate.name),
+        report: (evicted) => this.#tellLeader('member.spot', { evicted }),
+      },
+      this.#stop.signal,
+    );
   }
 
   /** {@link takeRole} for those who hold the turn already. `leader`: the manager that a worker turns to first. */
@@ -272,7 +289,7 @@ export class Agent implements AgentHandle {
     await this.attachment.settled(deadline, this.#stop.signal);
   }
 
-  async #tellLeader<N extends 'engine.report' | 'mesh.report'>(call: N, report: CheckedParams<N>) {
+  async #tellLeader<N extends 'engine.report' | 'mesh.report' | 'member.spot'>(call: N, report: CheckedParams<N>) {
     const { manager, session, attachment } = this;
     if (session !== null) return session.call(call, report);
     if (manager === null)

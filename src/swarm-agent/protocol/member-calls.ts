@@ -69,6 +69,14 @@ export const MEMBER_CALLS = {
     result: v.object({ voter: v.boolean(), epoch: Epoch }),
     does: 'add a manager to Raft',
   },
+  'member.spot': {
+    plane: 'cluster',
+    roles: ['manager', 'worker'],
+    write: true,
+    params: v.object({ evicted: v.boolean() }),
+    result: changedReply,
+    does: "label the caller's own node as spot, and drain it before its eviction",
+  },
   /** After a rebuild, the leader tells a manager that was offline to stop and rejoin these managers. */
   'member.recall': {
     plane: 'node',

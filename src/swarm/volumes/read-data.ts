@@ -8,6 +8,7 @@ import type { NodeData } from '../../planning/volumes/model.ts';
 import type { Workload } from '../../planning/tasks/workload.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { isPinLabel, pinLabel } from '../../planning/volumes/pin-label.ts';
+import { isSpotLabel } from '../../planning/nodes/spot.ts';
 
 export type DataSwarm = Pick<Swarm, 'node' | 'former' | 'engineOn' | 'endpoint' | 'survey' | 'machine'>;
 
@@ -55,7 +56,9 @@ export async function withOwnPins(
 ): Promise<Record<string, string>> {
   const data = Object.keys(labels).some(isPinLabel) ? await askNode(swarm, { name, isNode: true }, []) : null;
   const own = new Set(data?.source === 'live' ? data.items.map((item) => pinLabel(item.name)) : []);
-  return Object.fromEntries(Object.entries(labels).filter(([key]) => !isPinLabel(key) || own.has(key)));
+  return Object.fromEntries(
+    Object.entries(labels).filter(([key]) => (isPinLabel(key) ? own.has(key) : !isSpotLabel(key))),
+  );
 }
 
 async function askNode(swarm: DataSwarm, { name, isNode }: DataTarget, paths: string[]): Promise<NodeData> {

@@ -14,6 +14,7 @@ import { readWorkload } from '../tasks/read-workload.ts';
 import { readVolumeBackups } from './backup-record.ts';
 import { readDataRecord } from './data-record.ts';
 import { readData, readReportedData } from './read-data.ts';
+import { SPOT_LABEL } from '../../planning/nodes/spot.ts';
 
 export interface ViewOptions {
   /** Selects the nodes that are scanned. The others are judged by their last reports. Default: all. */
@@ -80,6 +81,7 @@ export function viewOf(
     ...copyHostOf(swarm, row),
     dockerId: row.dockerId,
     labels: row.labels,
+    isSpot: SPOT_LABEL in row.labels || swarm.machine(row.name)?.spot === true,
     data: data.get(row.name) ?? ({ source: 'none' } as const),
   }));
   const machineExists = ({ node, machine }: DataCopy): boolean =>

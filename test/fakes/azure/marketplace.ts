@@ -11,6 +11,7 @@ export const isLocation = (name: string): boolean =>
 /** Versions by `publisher:offer:sku`, which is case-insensitive in Azure. */
 const VERSIONS: Readonly<Record<string, readonly string[]>> = {
   'canonical:ubuntu-24_04-lts:server': ['24.04.202409120'],
+  'canonical:ubuntu-24_04-lts:server-arm64': ['24.04.202409120'],
   'debian:debian-12:12-gen2': ['0.20240901.1857'],
 };
 

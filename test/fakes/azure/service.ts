@@ -369,7 +369,8 @@ class AzureService implements FakeService {
       capabilities: [
         { name: 'MemoryGB', value: String(s.memoryMb / 1024) },
         { name: 'vCPUs', value: String(s.vcpus) },
-        { name: 'CpuArchitectureType', value: 'x64' },
+        { name: 'CpuArchitectureType', value: s.family === 'standardBpsv2Family' ? 'Arm64' : 'x64' },
+        { name: 'LowPriorityCapable', value: s.family === 'standardBSFamily' ? 'False' : 'True' },
       ],
     }));
     return this.#pageOfValues(request, value);

@@ -1,7 +1,7 @@
 /** Images and snapshots of disks: Canonical's one, and those made of instances. */
 import { filtered, tagSet, texts, type Action } from './query.ts';
 import { tagsOf } from './run-instances.ts';
-import { Ec2Error, type OwnImage, type Region } from './state.ts';
+import { ARM_IMAGE, Ec2Error, type OwnImage, type Region } from './state.ts';
 import { textOf, type Xml } from './xml.ts';
 
 /** The image every region of the fake has, owned by Canonical. */
@@ -9,12 +9,12 @@ export const FAKE_IMAGE = 'ami-0fa4e0000000000ff';
 const canonicalIn = ({ name }: Region): string =>
   name.startsWith('cn-') ? '837727238323' : name.startsWith('us-gov-') ? '513442679011' : '099720109477';
 
-const publicImage = (region: Region): Xml => ({
-  imageId: FAKE_IMAGE,
+const publicImage = (region: Region, isArm: boolean): Xml => ({
+  imageId: isArm ? ARM_IMAGE : FAKE_IMAGE,
   imageOwnerId: canonicalIn(region),
-  name: 'ubuntu/images/hvm-ssd-gp3/ubuntu-noble-24.04-amd64-server-20261101',
+  name: `ubuntu/images/hvm-ssd-gp3/ubuntu-noble-24.04-${isArm ? 'arm64' : 'amd64'}-server-20261101`,
   creationDate: '2026-11-01T00:00:00.000Z',
-  architecture: 'x86_64',
+  architecture: isArm ? 'arm64' : 'x86_64',
   rootDeviceName: '/dev/sda1',
   imageState: 'available',
   isPublic: true,
@@ -55,10 +55,13 @@ export const IMAGE_ACTIONS: Readonly<Record<string, Action>> = {
     const [wanted] = texts(p['ImageId']);
     const found = own.find(({ id }) => id === wanted);
     if (found !== undefined) return { imagesSet: [renderImage(region, found)] };
-    if (wanted !== undefined && wanted !== FAKE_IMAGE)
+    if (wanted !== undefined && wanted !== FAKE_IMAGE && wanted !== ARM_IMAGE)
       throw new Ec2Error('InvalidAMIID.NotFound', `The image id '[${wanted}]' does not exist`);
+    const isArm = wanted === ARM_IMAGE || JSON.stringify(p).includes('-arm64-');
     const owners = texts(p['Owner']);
-    return { imagesSet: owners.length === 0 || owners.includes(canonicalIn(region)) ? [publicImage(region)] : [] };
+    return {
+      imagesSet: owners.length === 0 || owners.includes(canonicalIn(region)) ? [publicImage(region, isArm)] : [],
+    };
   },
   CreateImage: (region, p) => {
     region.spend('mutate');

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { profileOf } from './iam.ts';
 import { listOf, textOf, type Form } from './xml.ts';
-import { Ec2Error, TYPES, type Instance, type Region } from './state.ts';
+import { ARM_IMAGE, architectureOf, Ec2Error, TYPES, type Instance, type Region } from './state.ts';
 
 type Params = { [key: string]: Form };
 
@@ -74,6 +74,8 @@ function check(region: Region, p: Params, images: ReadonlySet<string>, min: numb
   checkAccount(region, type, max);
   const image = textOf(p, 'ImageId') ?? '';
   if (!images.has(image)) throw new Ec2Error('InvalidAMIID.NotFound', `The image id '[${image}]' does not exist`);
+  if ((image === ARM_IMAGE) !== (architectureOf(type) === 'arm64'))
+    throw new Ec2Error('InvalidParameterValue', 'The architecture of the instance type does not match that of the AMI');
   const key = textOf(p, 'KeyName');
   if (key !== undefined && !region.knows(region.keys.get(key)))
     throw new Ec2Error('InvalidKeyPair.NotFound', `The key pair '${key}' does not exist`);

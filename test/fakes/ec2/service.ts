@@ -10,7 +10,17 @@ import { FAKE_IMAGE, IMAGE_ACTIONS } from './images.ts';
 import { pageOf } from './pages.ts';
 import { filtered, texts, tagSet, type Action, type Params } from './query.ts';
 import { DEFAULT_SUBNET, runInstances, tagsOf } from './run-instances.ts';
-import { Ec2Error, Region, TYPES, type Instance, isSameRule, type RegionOptions, type Rule } from './state.ts';
+import {
+  ARM_IMAGE,
+  architectureOf,
+  Ec2Error,
+  Region,
+  TYPES,
+  type Instance,
+  isSameRule,
+  type RegionOptions,
+  type Rule,
+} from './state.ts';
 import { listOf, parseForm, textOf, toXml, type Form, type Xml } from './xml.ts';
 
 export interface Ec2Fake extends RunningFake {
@@ -346,7 +356,7 @@ const ACTIONS: Record<string, Action> = {
           403,
         );
     }
-    const made = runInstances(region, p, new Set([FAKE_IMAGE, ...region.images.keys()]));
+    const made = runInstances(region, p, new Set([FAKE_IMAGE, ARM_IMAGE, ...region.images.keys()]));
     return {
       reservationId: made[0]?.reservation,
       ownerId: '123456789012',
@@ -475,7 +485,7 @@ const ACTIONS: Record<string, Action> = {
         currentGeneration: true,
         memoryInfo: { sizeInMiB: t.memoryMb },
         vCpuInfo: { defaultVCpus: t.vcpus },
-        processorInfo: { supportedArchitectures: ['x86_64'] },
+        processorInfo: { supportedArchitectures: [architectureOf(t.name)] },
         bareMetal: false,
         freeTierEligible: t.isFree === true,
       })),

@@ -121,6 +121,8 @@ export const TYPES: readonly { name: string; memoryMb: number; vcpus: number; is
   { name: 't3.micro', memoryMb: 1024, vcpus: 2, isFree: true },
   { name: 't3.small', memoryMb: 2048, vcpus: 2, isFree: true },
   { name: 't3.medium', memoryMb: 4096, vcpus: 2 },
+  { name: 't4g.medium', memoryMb: 4096, vcpus: 2 },
+  { name: 'm7g.medium', memoryMb: 4096, vcpus: 1 },
   { name: 'c7i-flex.large', memoryMb: 4096, vcpus: 2, isFree: true },
   { name: 't3.large', memoryMb: 8192, vcpus: 2 },
   { name: 'm7i-flex.large', memoryMb: 8192, vcpus: 2, isFree: true },
@@ -128,6 +130,9 @@ export const TYPES: readonly { name: string; memoryMb: number; vcpus: number; is
   { name: 't3.2xlarge', memoryMb: 32768, vcpus: 8 },
   { name: 'm6i.4xlarge', memoryMb: 65536, vcpus: 16 },
 ];
+
+export const ARM_IMAGE = 'ami-0fa4e0000000000aa';
+export const architectureOf = (type: string) => (type.includes('g.') ? 'arm64' : 'x86_64');
 
 /** The request and resource buckets of EC2, per account and region (its throttling page). */
 function buckets(clock: FakeClock, scale: number): Record<string, Bucket> {

@@ -96,3 +96,11 @@ test.each([
 ])('the choice of a node %s', (_what, state, expected) => {
   expect(told(() => [...plan(state).labels.values()])).toMatch(expected);
 });
+
+test('new data avoids spot machines, and existing or labelled data stays on them', () => {
+  const spot = { isSpot: true };
+  expect(plan({ a: spot }).labels.get('shop_data')).toBe('b');
+  expect(() => plan({ a: spot, b: spot })).toThrow(/a is a spot machine/);
+  expect(plan({ a: { ...spot, ...home }, b: spot })).toEqual(plan({ a: home }));
+  expect(plan({ a: { ...spot, labels: home.labels }, b: spot })).toEqual(plan({ a: { labels: home.labels } }));
+});
