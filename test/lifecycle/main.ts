@@ -80,7 +80,7 @@ async function search(patches) {
       violation.rule === 'exit' || options.year || options.unattended
         ? history
         : await shrink(history, async (candidate) => (await simulate(candidate)).violation?.rule === violation.rule);
-    const result = await simulate(short);
+    const result = short === history ? { violation, trace } : await simulate(short);
     const report = `${name}: ${result.violation.rule}: ${result.violation.message}\n${result.trace.map(format).join('\n')}`;
     print(`${report}\n${JSON.stringify({ [name]: short })}\n`);
     if (summary.failures.push({ name, ...result.violation, report }) >= count('failures')) break;

@@ -208,7 +208,8 @@ class Simulation {
     Object.assign(entry, { name, exit, output: process.stdout + process.stderr });
 
     const { error, restored } = process;
-    if (exit !== (expected ?? exit)) ledger.fail('exit', `belt ${line} exited with ${exit}, not ${expected}`);
+    if (exit !== (expected ?? exit))
+      ledger.fail('exit', `belt ${line} exited with ${exit}, not ${expected}:\n${entry.output.slice(-1_500)}`);
     if (exit === 'hung') ledger.fail('hung', `belt ${line} did not end`);
     if (error && !(error instanceof BeltError)) ledger.fail('crash', `belt ${line} threw ${error.stack}`);
     if (exit === 0 && restored?.dataset?.accepted.includes(restored.data.rows))

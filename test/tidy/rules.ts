@@ -100,6 +100,8 @@ const FLOORS = (
         'src/files/',
         'src/net/',
         'src/planning/docker/',
+        'src/http/metadata.ts',
+        'src/planning/nodes/',
         'src/planning/metrics/',
         'src/planning/images/reference.ts',
         'src/planning/tokens/',
@@ -120,7 +122,7 @@ const LAYERS: readonly (readonly [folder: string, allowed: readonly string[]])[]
   ['src/quote.ts', ['src/errors.ts']],
   ['src/concurrency/', ['src/errors.ts']],
   ['src/input/', ['src/errors.ts']],
-  ['src/files/', ['src/errors.ts', 'src/concurrency/', 'src/input/limits.ts', 'src/http/', 'src/quote.ts']],
+  ['src/files/', ['src/errors.ts', 'src/concurrency/', 'src/input/limits.ts', 'src/http/', 'src/net/', 'src/quote.ts']],
   ['src/planning/problems/', []],
   ['src/range/', ['src/errors.ts']],
   ['src/planning/topology/', ['src/errors.ts']],
@@ -143,6 +145,7 @@ const LAYERS: readonly (readonly [folder: string, allowed: readonly string[]])[]
   [
     'src/planning/volumes/',
     [
+      'src/planning/nodes/',
       'src/errors.ts',
       'src/planning/steps/',
       'src/quote.ts',
@@ -154,7 +157,7 @@ const LAYERS: readonly (readonly [folder: string, allowed: readonly string[]])[]
   ],
   ['src/planning/backups/', ['src/input/duration.ts', 'src/planning/volumes/']],
   ['src/planning/docker/', []],
-  ['src/planning/nodes/', []],
+  ['src/planning/nodes/', ['src/net/']],
   ['src/planning/autoscaling/', ['src/input/duration.ts', 'src/range/', 'src/planning/']],
   ['src/planning/tokens/', ['src/planning/docker/', 'src/planning/volumes/model.ts']],
   ['src/planning/adoption/', ['src/errors.ts', 'src/range/', 'src/planning/']],
@@ -164,6 +167,7 @@ const LAYERS: readonly (readonly [folder: string, allowed: readonly string[]])[]
   [
     'src/planning/stacks/',
     [
+      'src/planning/nodes/',
       'src/errors.ts',
       'src/planning/autoscaling/labels.ts',
       'src/planning/docker/',
