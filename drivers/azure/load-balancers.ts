@@ -4,7 +4,7 @@
  */
 import type { LoadBalancer, LoadBalancerBackendAddress } from '@azure/arm-network';
 import { realPace } from '../../src/concurrency/clock.ts';
-import { pollUntil } from '../../src/concurrency/poll.ts';
+import { lookFor } from '../../src/concurrency/poll.ts';
 import { BeltError, cmd, failureIn } from '../../src/errors.ts';
 import type { ClusterTag, Machine } from '../../src/machines/machine.ts';
 import type { Balancer, BalancerKey, BalancerSettings } from '../../src/planning/load-balancers/model.ts';
@@ -251,8 +251,11 @@ export function createLoadBalancers(options: AzureOptions, ports: AzurePorts = {
       await balancers.put(wanted, wanted.settings);
       // Lists show a new resource late.
       if (
-        (await pollUntil(async () => (await balancers.isListed(wanted)) || null, PROVISIONING_MS, pace, signal)) ===
-        null
+        (await lookFor(
+          async () => (await balancers.isListed(wanted)) || null,
+          { forMs: PROVISIONING_MS, pace },
+          signal,
+        )) === null
       )
         throw provisioningTimeout(wanted);
     },

@@ -1,6 +1,6 @@
 /** Registers resource providers. A new subscription has none, and the JavaScript SDKs do not register them. */
 import type { Pace } from '../../src/concurrency/clock.ts';
-import { pollDelayMs } from '../../src/concurrency/poll.ts';
+import { pollUntil } from '../../src/concurrency/poll.ts';
 import { BeltError, failureIn } from '../../src/errors.ts';
 import { REGISTER_PROVIDERS } from './errors.ts';
 
@@ -19,17 +19,14 @@ export async function registerProvider(
   pace: Pace,
   signal: AbortSignal,
 ): Promise<void> {
-  let provider = await calls.register().catch((thrown: unknown) => {
+  const provider = await calls.register().catch((thrown: unknown) => {
     const cause = failureIn(thrown);
     if (cause.reason !== 'AuthorizationFailed') throw cause;
     const message = `The Azure subscription is not registered for ${namespace}, and this role is not allowed to register it`;
     throw new BeltError('driver_auth', message, { cause, hint: REGISTER_PROVIDERS });
   });
-  const deadline = pace.now() + TIMEOUT_MS;
-  for (let poll = 0; provider.registrationState !== 'Registered'; poll += 1) {
-    if (pace.now() > deadline)
-      throw new BeltError('timeout', `Timed out registering ${namespace} with Azure`, { hint: REGISTER_PROVIDERS });
-    await pace.sleep(pollDelayMs(poll, 1), signal);
-    provider = await calls.read();
-  }
+  const isRegistered = ({ registrationState }: typeof provider): boolean => registrationState === 'Registered';
+  if (isRegistered(provider)) return;
+  if (!isRegistered(await pollUntil(calls.read, isRegistered, { forMs: TIMEOUT_MS, pace }, signal)))
+    throw new BeltError('timeout', `Timed out registering ${namespace} with Azure`, { hint: REGISTER_PROVIDERS });
 }

@@ -5,7 +5,7 @@ import { BeltError, isBeltError, cmd } from '../../src/errors.ts';
 import type { ClusterTag } from '../../src/machines/machine.ts';
 import { fanOut } from '../../src/concurrency/fan-out.ts';
 import { decodeNames } from '../../src/machines/name-runs.ts';
-import { pollDelayMs } from '../../src/concurrency/poll.ts';
+import { pollUntil } from '../../src/concurrency/poll.ts';
 import type { Pace } from '../../src/concurrency/clock.ts';
 import { type Addresses, addressesOf } from './addresses.ts';
 import { type AzureApi, CONCURRENCY } from './api.ts';
@@ -176,14 +176,10 @@ export async function removeGroup(api: AzureApi, group: string, pace: Pace, sign
       ),
     undefined,
   );
-  const start = pace.now();
-  for (let poll = 0; await exists(); poll += 1) {
-    if (pace.now() - start > REMOVAL_MS)
-      throw new BeltError('timeout', `Timed out waiting for Azure to delete resource group ${group}`, {
-        hint: cmd`belt doctor`,
-      });
-    await pace.sleep(pollDelayMs(poll, 1), signal);
-  }
+  if (await pollUntil(exists, (isLeft) => !isLeft, { forMs: REMOVAL_MS, pace }, signal))
+    throw new BeltError('timeout', `Timed out waiting for Azure to delete resource group ${group}`, {
+      hint: cmd`belt doctor`,
+    });
 }
 
 /** Writes belt's name onto members of scale sets, `most` of them; gives each that has it. */

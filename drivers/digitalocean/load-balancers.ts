@@ -1,7 +1,7 @@
 /** Regional load balancers in the cluster's VPCs. Each has a firewall of the same name that admits it to the droplets. */
 import * as v from 'valibot';
 
-import { pollUntil } from '../../src/concurrency/poll.ts';
+import { lookFor } from '../../src/concurrency/poll.ts';
 import { BeltError, cmd, failureIn } from '../../src/errors.ts';
 import type { ClusterTag, Machine } from '../../src/machines/machine.ts';
 import type { Balancer, BalancerKey, BalancerSettings } from '../../src/planning/load-balancers/model.ts';
@@ -111,7 +111,7 @@ class DigitalOceanBalancers implements LoadBalancers {
       .catch(unlessGone);
     const hasLeft = async (): Promise<true | null> =>
       (await this.#api.vpcMembers(found.vpc_uuid ?? '', signal)).every(({ urn }) => !urn.endsWith(found.id)) || null;
-    await pollUntil(hasLeft, LEAVING_MS, this.#api.pace, signal);
+    await lookFor(hasLeft, { forMs: LEAVING_MS, pace: this.#api.pace }, signal);
   }
 
   async #find(cluster: ClusterTag, key: BalancerKey, signal: AbortSignal): Promise<LoadBalancer | undefined> {
@@ -138,7 +138,7 @@ class DigitalOceanBalancers implements LoadBalancers {
         });
       return now?.status === 'active' && now.ip ? now : null;
     };
-    const active = await pollUntil(look, PROVISIONING_MS, this.#api.pace, signal);
+    const active = await lookFor(look, { forMs: PROVISIONING_MS, pace: this.#api.pace }, signal);
     if (active !== null) return active;
     throw new BeltError('timeout', `Timed out waiting for load balancer ${name} in ${region}`, {
       hint: { rerun: true },

@@ -16,6 +16,7 @@ import { type Problem, problemOf } from '../../src/provision/driver.ts';
 import { hasStatus, sentence } from './engine-errors.ts';
 import { addEngine } from './engine-image.ts';
 import type { DockerOptions } from './options.ts';
+import { tryProgram } from '../../src/concurrency/subprocess.ts';
 
 const TEMPLATES = fileURLToPath(new URL('../../templates/machine-image/', import.meta.url));
 const FILES = ['Dockerfile', 'boot', 'debootstrap.sh', 'packages'] as const;
@@ -71,18 +72,12 @@ async function run(
   env: NodeJS.ProcessEnv,
   signal: AbortSignal,
 ): Promise<void> {
-  const child = spawn(command, args, { stdio: ['ignore', 'ignore', 'pipe'], env, signal });
-  let tail = '';
-  child.stderr.setEncoding('utf8').on('data', (text: string) => {
-    tail = (tail + text).slice(-2000);
-  });
-  const code = await new Promise<number | null>((resolve, reject) =>
-    child.once('error', reject).once('close', resolve),
-  );
+  const { code, stderr, failure } = await tryProgram(command, args, { env, signal });
+  signal.throwIfAborted();
   if (code !== 0)
     throw new BeltError(
       'driver',
-      `${path.basename(command)} failed with ${code}: ${tail.trim().split('\n').slice(-3).join(' | ')}`,
+      `${path.basename(command)} failed with ${code}: ${stderr.trim().split('\n').slice(-3).join(' | ') || failure}`,
     );
 }
 

@@ -3,8 +3,8 @@
  */
 import { createHash } from 'node:crypto';
 import type * as Sdk from '@aws-sdk/client-ec2';
-import { BeltError, isBeltError } from '../../src/errors.ts';
-import { pollDelayMs } from '../../src/concurrency/poll.ts';
+import { BeltError } from '../../src/errors.ts';
+import { whileFailing } from '../../src/concurrency/poll.ts';
 import type { Pace } from '../../src/concurrency/clock.ts';
 import { baseRulesOf } from '../../src/provision/firewall.ts';
 import { partName, usedByOthers } from '../../src/provision/parts.ts';
@@ -231,19 +231,13 @@ export async function usersOf(region: Ec2Region, id: string, signal: AbortSignal
 
 /** Removes a group once its last instance has ended. Throws `driver` at once where others use it. */
 export async function removeGroup(region: Ec2Region, id: string, pace: Pace, signal: AbortSignal): Promise<void> {
-  const start = pace.now();
-  for (let poll = 0; ; poll += 1) {
-    try {
-      return await region.callUnless(
-        ['InvalidGroup.NotFound'],
-        new region.sdk.DeleteSecurityGroupCommand({ GroupId: id }),
-        signal,
-      );
-    } catch (error) {
-      if (!isBeltError(error) || error.reason !== 'DependencyViolation' || pace.now() - start > ENDING_MS) throw error;
-      const others = await usersOf(region, id, signal);
-      if (others.length > 0) throw usedByOthers(`security group ${id}`, others);
-      await pace.sleep(pollDelayMs(poll, 1), signal);
-    }
-  }
+  const remove = (): Promise<void> =>
+    region.callUnless(['InvalidGroup.NotFound'], new region.sdk.DeleteSecurityGroupCommand({ GroupId: id }), signal);
+  const isHeldByOwn = async ({ reason }: BeltError): Promise<boolean> => {
+    if (reason !== 'DependencyViolation') return false;
+    const others = await usersOf(region, id, signal);
+    if (others.length > 0) throw usedByOthers(`security group ${id}`, others);
+    return true;
+  };
+  await whileFailing(isHeldByOwn, remove, { forMs: ENDING_MS, pace }, signal);
 }

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import type * as Elb from '@aws-sdk/client-elastic-load-balancing-v2';
 
 import type { Pace } from '../../src/concurrency/clock.ts';
-import { pollUntil } from '../../src/concurrency/poll.ts';
+import { lookFor } from '../../src/concurrency/poll.ts';
 import { BeltError, isBeltError } from '../../src/errors.ts';
 import type { BalancerSettings } from '../../src/planning/load-balancers/model.ts';
 import { CONNECTION_DRAIN_S, PROVISIONING_MS } from '../../src/provision/load-balancers.ts';
@@ -98,7 +98,7 @@ export class Nlb {
       (await this.#groups()).every(({ targets }) =>
         instances.every((id) => (targets.get(id) ?? 'unused') === 'unused'),
       ) || null;
-    await pollUntil(isDrained, DEREGISTRATION_MS, this.#ports.pace, this.#ports.signal);
+    await lookFor(isDrained, { forMs: DEREGISTRATION_MS, pace: this.#ports.pace }, this.#ports.signal);
   }
 
   async remove(): Promise<void> {
@@ -174,7 +174,7 @@ export class Nlb {
         });
       return isActive(balancer) || null;
     };
-    if ((await pollUntil(look, PROVISIONING_MS, pace, signal)) === null)
+    if ((await lookFor(look, { forMs: PROVISIONING_MS, pace }, signal)) === null)
       throw new BeltError('timeout', `Timed out waiting for ${subject}`, { hint: { rerun: true } });
   }
 

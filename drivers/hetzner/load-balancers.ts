@@ -2,7 +2,7 @@
  * Load balancers. Members in the balancer's network are reached privately, which requires no rule. Other members are
  * reached at their public addresses, through a firewall that has the balancer's name.
  */
-import { pollUntil } from '../../src/concurrency/poll.ts';
+import { lookFor } from '../../src/concurrency/poll.ts';
 import { BeltError, cmd } from '../../src/errors.ts';
 import type { ClusterTag, Machine } from '../../src/machines/machine.ts';
 import { type BalancerKey, type BalancerSettings, memberPorts } from '../../src/planning/load-balancers/model.ts';
@@ -51,7 +51,7 @@ class Operations {
       const current = await this.#find();
       return current?.public_net.ipv4?.ip == null ? null : current;
     };
-    const balancer = await pollUntil(ready, PROVISIONING_MS, this.#api.pace, this.#api.signal);
+    const balancer = await lookFor(ready, { forMs: PROVISIONING_MS, pace: this.#api.pace }, this.#api.signal);
     if (balancer === null) throw provisioningTimeout(this.#key);
     if (found !== undefined) await this.#update(balancer, settings);
   }

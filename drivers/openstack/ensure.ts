@@ -1,6 +1,6 @@
 /** Creates resources idempotently, and removes them once they are no longer in use. */
 import type * as v from 'valibot';
-import { pollDelayMs } from '../../src/concurrency/poll.ts';
+import { whileFailing } from '../../src/concurrency/poll.ts';
 import { withRetry } from '../../src/concurrency/retry.ts';
 import type { OpenStackRegion, Service } from './api.ts';
 import { hasStatus } from './errors.ts';
@@ -52,13 +52,5 @@ export async function removeHeld(
 /** Retries `act` while it is rejected because a dependent resource still exists. */
 export async function whileHeld(region: OpenStackRegion, act: () => Promise<void>, signal: AbortSignal): Promise<void> {
   const { pace } = region.ports;
-  const start = pace.now();
-  for (let poll = 0; ; poll += 1) {
-    try {
-      return await act();
-    } catch (error) {
-      if (!hasStatus(error, 409) || pace.now() - start > HELD_MS) throw error;
-      await pace.sleep(pollDelayMs(poll, 1), signal);
-    }
-  }
+  await whileFailing((error) => hasStatus(error, 409), act, { forMs: HELD_MS, pace }, signal);
 }

@@ -1,6 +1,6 @@
 /** Reads and changes the listeners, pools and members of one Octavia load balancer, which accepts one change at a time. */
 import * as v from 'valibot';
-import { pollUntil } from '../../src/concurrency/poll.ts';
+import { lookFor } from '../../src/concurrency/poll.ts';
 import { BeltError, cmd } from '../../src/errors.ts';
 import type { BalancerSettings } from '../../src/planning/load-balancers/model.ts';
 import { PROVISIONING_MS, provisioningTimeout } from '../../src/provision/load-balancers.ts';
@@ -103,7 +103,7 @@ export class Octavia {
         throw error;
       }
     };
-    const found = await pollUntil(look, PROVISIONING_MS, this.#region.ports.pace, this.#signal);
+    const found = await lookFor(look, { forMs: PROVISIONING_MS, pace: this.#region.ports.pace }, this.#signal);
     if (found === null) throw provisioningTimeout({ name, region: this.#region.name });
     return found;
   }

@@ -4,7 +4,7 @@
  * so the image is deleted last.
  */
 import * as v from 'valibot';
-import { pollDelayMs } from '../../src/concurrency/poll.ts';
+import { pollUntil } from '../../src/concurrency/poll.ts';
 import { BeltError, cmd } from '../../src/errors.ts';
 import { Id, type Image } from './answers.ts';
 import type { OpenStackRegion } from './api.ts';
@@ -88,19 +88,17 @@ async function removeWhole(
 ): Promise<void> {
   const { pace } = region.ports;
   await region.remove('cinder', `/${kind}s/${id}${how}`, signal);
-  const start = pace.now();
-  for (let poll = 0; ; poll += 1) {
-    const left = await look(region, kind, id, Volume, signal);
-    if (left === undefined) return;
-    const hint = cmd`openstack volume ${kind === 'volume' ? [] : ['snapshot']} show ${id}`;
-    if (left.status !== 'deleting')
-      throw new BeltError('driver', `Cinder left ${kind} ${id} in state ${left.status}`, { hint });
-    if (pace.now() - start > GONE_MS)
-      throw new BeltError(
-        'timeout',
-        `Timed out after ${GONE_MS / 60_000}m waiting for Cinder to delete ${kind} ${id}`,
-        { hint },
-      );
-    await pace.sleep(pollDelayMs(poll, 1), signal);
-  }
+  const left = await pollUntil(
+    () => look(region, kind, id, Volume, signal),
+    (seen) => seen?.status !== 'deleting',
+    { forMs: GONE_MS, pace },
+    signal,
+  );
+  if (left === undefined) return;
+  const hint = cmd`openstack volume ${kind === 'volume' ? [] : ['snapshot']} show ${id}`;
+  throw left.status === 'deleting'
+    ? new BeltError('timeout', `Timed out after ${GONE_MS / 60_000}m waiting for Cinder to delete ${kind} ${id}`, {
+        hint,
+      })
+    : new BeltError('driver', `Cinder left ${kind} ${id} in state ${left.status}`, { hint });
 }

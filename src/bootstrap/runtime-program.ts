@@ -2,13 +2,11 @@
  * Finds the agents' Node.js on this computer: the npm package next to belt, belt's own runtime if it is new enough, or
  * a cached download. npm downloads it, so the user's registry, proxy and certificates apply. Its SHA-512 is pinned.
  */
-import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { machine } from 'node:os';
 import { basename, dirname, join } from 'node:path';
-import { promisify } from 'node:util';
 import { gunzipSync } from 'node:zlib';
 
 import { BeltError, cmd } from '../errors.ts';
@@ -16,6 +14,7 @@ import { clearTemporaries, temporaryName } from '../files/atomic-file.ts';
 import { cacheFolder } from '../files/user-folders.ts';
 import { isOwn, needOwnFolder, thisUser } from '../files/own-folder.ts';
 import { packageRoot } from '../swarm-agent/bundle.ts';
+import { programOutput } from '../concurrency/subprocess.ts';
 
 /** The release of Node.js that agents are built for. */
 const AGENT_NODE = 24;
@@ -126,13 +125,11 @@ async function fetchProgram(wanted: RuntimePackage): Promise<string> {
   const spec = `${wanted.name}@${wanted.version}`;
   try {
     const words = ['pack', spec, '--ignore-scripts', '--silent', '--pack-destination', folder];
-    await promisify(execFile)('npm', words, { cwd: folder, timeout: FETCH_MS });
+    await programOutput('npm', words, { cwd: folder, timeoutMs: FETCH_MS });
     const [file = ''] = await readdir(folder);
     return await unpack(await readFile(join(folder, file)), wanted);
   } catch (error) {
-    const { code, stderr = '' } = error as { code?: unknown; stderr?: string };
-    const why =
-      code === 'ENOENT' ? 'npm not found in PATH' : (stderr.trim() || (error as Error).message.trim()).split('\n')[0];
+    const [why] = (error as Error).message.trim().split('\n');
     throw new BeltError('config', `Failed to download Node.js for the agents (${spec}): ${why}`, {
       cause: error,
       // The first command must run on a computer with network access.

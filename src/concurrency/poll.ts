@@ -1,5 +1,5 @@
 /** Looking again and again, and never without an end. */
-import { type ErrorCode, isBeltError } from '../errors.ts';
+import { type BeltError, type ErrorCode, isBeltError } from '../errors.ts';
 import { monotonicMs, type Pace, realPace } from './clock.ts';
 
 /**
@@ -11,47 +11,51 @@ export function pollDelayMs(poll: number, machines: number, slowestMs = machines
   return Math.min(slowestMs, Math.round(250 * Math.max(1, machines / 100) * 1.5 ** poll));
 }
 
-/** How long something is looked for, and how often, ms. */
 export interface Looks {
+  /** The time limit, ms. */
   readonly forMs: number;
-  readonly everyMs: number;
+  /** The interval, ms. By default it grows, as suits a cloud's API. */
+  readonly everyMs?: number;
+  readonly pace?: Pace | undefined;
 }
 
-/** What `look` finds; null where it has found nothing (null) in all that time. */
-export async function lookFor<T>(look: () => Promise<T | null>, looks: Looks, signal: AbortSignal): Promise<T | null> {
-  for (const end = monotonicMs() + looks.forMs; ; await realPace.sleep(looks.everyMs, signal)) {
-    const found = await look();
-    if (found !== null || monotonicMs() > end) return found;
-  }
-}
-
-/** Like {@link lookFor}, for a cloud: by its `pace`, and less often the longer it takes. */
+/** Repeats `look` until `isDone` accepts its result or the time is up. Returns the last result in either case. */
 export async function pollUntil<T>(
-  look: () => Promise<T | null>,
-  forMs: number,
-  pace: Pace,
+  look: () => T | Promise<T>,
+  isDone: (seen: T) => boolean,
+  { forMs, everyMs, pace }: Looks,
   signal: AbortSignal,
-): Promise<T | null> {
-  const end = pace.now() + forMs;
+): Promise<T> {
+  const now = (): number => pace?.now() ?? monotonicMs();
+  const end = now() + forMs;
   for (let poll = 0; ; poll += 1) {
-    const found = await look();
-    if (found !== null || pace.now() > end) return found;
-    await pace.sleep(pollDelayMs(poll, 1), signal);
+    const seen = await look();
+    if (isDone(seen) || now() > end) return seen;
+    await (pace ?? realPace).sleep(everyMs ?? pollDelayMs(poll, 1), signal);
   }
 }
 
-/** What `act` comes to, which is done again while it fails with `code`; the last failure is thrown. */
+/** The first result of `look` that is not null. Returns null if the time is up. */
+export function lookFor<T>(look: () => Promise<T | null>, looks: Looks, signal: AbortSignal): Promise<T | null> {
+  return pollUntil(look, (found) => found !== null, looks, signal);
+}
+
+/** Repeats `act` while it fails with the code `when`, or with an error that `when` accepts. Throws the last failure. */
 export async function whileFailing<T>(
-  code: ErrorCode,
+  when: ErrorCode | ((error: BeltError) => boolean | Promise<boolean>),
   act: () => T | Promise<T>,
   looks: Looks,
   signal: AbortSignal,
 ): Promise<T> {
-  for (const end = monotonicMs() + looks.forMs; ; await realPace.sleep(looks.everyMs, signal)) {
+  const attempt = async (): Promise<{ readonly value: T } | BeltError> => {
     try {
-      return await act();
+      return { value: await act() };
     } catch (error) {
-      if (!isBeltError(error, code) || monotonicMs() > end) throw error;
+      if (isBeltError(error) && (typeof when === 'string' ? error.code === when : await when(error))) return error;
+      throw error;
     }
-  }
+  };
+  const last = await pollUntil(attempt, (result) => !isBeltError(result), looks, signal);
+  if (isBeltError(last)) throw last;
+  return last.value;
 }

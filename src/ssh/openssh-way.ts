@@ -2,7 +2,7 @@
  * Connections through bastions by the installed `ssh`, for host and user certificates and key revocation lists, which
  * ssh2 does not support. One control master holds the login, and each connection is an `ssh -W` through it.
  */
-import { execFile, spawn } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { Duplex } from 'node:stream';
@@ -11,6 +11,7 @@ import { BeltError, cmd } from '../errors.ts';
 import { isExecutable } from '../files/is-executable.ts';
 import { joinHostPort } from '../net/addresses.ts';
 import type { KeySources } from './agent-keys.ts';
+import { tryProgram } from '../concurrency/subprocess.ts';
 
 /** What `ssh` needs for one hop besides its address and keys. Paths are absolute. */
 export interface OpenSshLogin {
@@ -125,7 +126,7 @@ export class OpenSshWay {
   }
 
   /** Runs a command on the last hop. Throws like {@link forward} if the login fails. */
-  exec(
+  async exec(
     command: string,
     {
       signal,
@@ -135,19 +136,11 @@ export class OpenSshWay {
   ): Promise<{ code: number; stdout: string; stderr: string }> {
     this.#options ??= this.#writeConfig();
     const words = ['-S', 'none', ...this.#options, `hop${this.#hops.length - 1}`, command];
-    return new Promise((resolve, reject) => {
-      execFile(
-        this.#program,
-        words,
-        { signal, timeout: timeoutMs, maxBuffer: maxOutputBytes },
-        (error, stdout, stderr) => {
-          const code = error === null ? 0 : error.code;
-          // ssh reserves 255 for its own failures.
-          if (typeof code === 'number' && code !== 255) resolve({ code, stdout, stderr });
-          else reject(this.#errorOf(stderr));
-        },
-      ).stdin?.end();
-    });
+    const limits = { signal, timeoutMs, maxBytes: maxOutputBytes };
+    const { code, stdout, stderr } = await tryProgram(this.#program, words, limits);
+    // ssh reserves 255 for its own failures.
+    if (code === null || code === 255) throw this.#errorOf(stderr);
+    return { code, stdout, stderr };
   }
 
   /** Resolves when the login is done. The master then runs in the background until it is idle. */

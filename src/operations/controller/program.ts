@@ -1,14 +1,13 @@
 /** Packs this belt, as the managers run it, with the controller's encrypted secrets. */
-import { execFile } from 'node:child_process';
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { promisify } from 'node:util';
 import { gzipSync } from 'node:zlib';
 
 import { BeltError, cmd } from '../../errors.ts';
 import { readTemplate, templateFolder } from '../../files/template.ts';
 import { agentBundle, packageRoot } from '../../swarm-agent/bundle.ts';
+import { programOutput } from '../../concurrency/subprocess.ts';
 
 /** File content by path in the controller's directory. */
 export type Program = ReadonlyMap<string, Buffer>;
@@ -39,7 +38,7 @@ export async function readProgram(): Promise<Program> {
   const built = await mkdtemp(path.join(tmpdir(), 'belt-build-'));
   try {
     const args = [path.join(root, 'scripts/build.ts'), built];
-    await promisify(execFile)(process.execPath, args, { timeout: BUILD_MS }).catch((cause: unknown) => {
+    await programOutput(process.execPath, args, { timeoutMs: BUILD_MS }).catch((cause: unknown) => {
       throw new BeltError('failed', 'Failed to build belt for the managers', { cause, hint: cmd`npm run build` });
     });
     await add(path.join(built, 'dist'), 'dist', code);

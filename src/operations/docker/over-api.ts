@@ -1,6 +1,4 @@
 /** `belt docker` for an operator without the cluster's SSH key: this computer's client uses the Docker API. */
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { engineSocket, runDockerOn } from '../stacks/docker-stack.ts';
 import { runAll } from '../../concurrency/run-all.ts';
@@ -10,6 +8,7 @@ import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { OnOutput } from '../remote/run-on-machines.ts';
 import { runDocker } from './run-docker.ts';
+import { runAttached } from '../../concurrency/subprocess.ts';
 
 export const hasSshKey = (ws: WorkspaceView): boolean => existsSync(ws.cluster().files.sshKey);
 
@@ -26,9 +25,7 @@ export function dockerOverApi(ws: WorkspaceView, words: readonly string[], machi
       DOCKER_TLS: undefined,
       DOCKER_TLS_VERIFY: undefined,
     };
-    const child = spawn('docker', words, { cwd, env: plain, signal, stdio: 'inherit' });
-    const [code, ended] = (await once(child, 'close')) as [number | null, string | null];
-    return { code, signal: ended?.replace(/^SIG/, '') ?? null };
+    return await runAttached('docker', words, { cwd, env: plain, signal });
   });
 }
 

@@ -2,8 +2,6 @@
  * `belt docker stack deploy` and `stack config`. The docker client resolves variables and file references where it
  * runs, so a Compose file that has any is deployed by the client on this computer, never by the one on the manager.
  */
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 
@@ -17,6 +15,7 @@ import { localClientVersion } from '../../swarm/upgrade/engine-clients.ts';
 import { bastionRoute } from '../../workspace/access/bastion-route.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { composeFiles, isFile } from './local-files.ts';
+import { runAttached } from '../../concurrency/subprocess.ts';
 
 const STDIN_BYTES_MAX = 16 * 1024 * 1024;
 
@@ -111,13 +110,5 @@ export async function runLocalDocker(
     ...['--host', `tcp://${joinHostPort(address, ENGINE_PORT)}`, '--tlsverify'],
     ...['--tlscacert', caCertificate, '--tlscert', operatorCertificate, '--tlskey', operatorKey],
   ];
-  const child = spawn('docker', [...connection, ...words], {
-    cwd,
-    env,
-    signal,
-    stdio: [stdin === null ? 'inherit' : 'pipe', 'inherit', 'inherit'],
-  });
-  child.stdin?.on('error', () => undefined).end(stdin);
-  const [code, ended] = (await once(child, 'close')) as [number | null, string | null];
-  return { code, signal: ended?.replace(/^SIG/, '') ?? null };
+  return runAttached('docker', [...connection, ...words], { cwd, env, signal, input: stdin ?? undefined });
 }

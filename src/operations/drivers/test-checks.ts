@@ -1,5 +1,4 @@
 /** The checks of `belt driver test`. Each runs the same operation as the corresponding command. */
-import { realPace } from '../../concurrency/clock.ts';
 import { BeltError, type Outcome } from '../../errors.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
 import { parseTopology } from '../../planning/topology/parse.ts';
@@ -15,6 +14,7 @@ import { closedPaths } from '../network/blocked-flows.ts';
 import { tryPaths } from '../network/check-flows.ts';
 import { formSwarm } from '../nodes/form-swarm.ts';
 import { joinSwarm } from '../nodes/join-swarm.ts';
+import { pollUntil } from '../../concurrency/poll.ts';
 
 /** Returns what it found, or throws. The first machine of `asked` is the manager, and the second is the worker. */
 export type Check = (ws: Workspace, asked: Asked) => Promise<string>;
@@ -28,18 +28,19 @@ function requireAll(outcomes: readonly Outcome<unknown>[], done: string): void {
 }
 
 async function awaitReady(ws: Workspace, count: number): Promise<string> {
-  const deadline = realPace.now() + READY_MS;
-  for (;;) {
+  const look = async (): Promise<{ readonly engine: string }[]> => {
     const { nodes } = await withSwarm(ws, ws.cluster(), (swarm) => swarm.cluster('cluster.nodes', {}));
-    const ready = nodes.filter(
-      ({ status, engine, dockerId }) => status === 'ready' && (engine !== 'docker' || dockerId),
-    );
-    if (ready.length === count)
-      return `${count} nodes ready, ${ready.every(({ engine }) => engine === 'docker') ? 'with' : 'without'} Docker Engine`;
-    if (realPace.now() > deadline)
-      throw new BeltError('timeout', `Timed out waiting for the nodes: ${ready.length} of ${count} are ready`);
-    await realPace.sleep(POLL_MS, ws.signal);
-  }
+    return nodes.filter(({ status, engine, dockerId }) => status === 'ready' && (engine !== 'docker' || dockerId));
+  };
+  const ready = await pollUntil(
+    look,
+    ({ length }) => length === count,
+    { forMs: READY_MS, everyMs: POLL_MS },
+    ws.signal,
+  );
+  if (ready.length !== count)
+    throw new BeltError('timeout', `Timed out waiting for the nodes: ${ready.length} of ${count} are ready`);
+  return `${count} nodes ready, ${ready.every(({ engine }) => engine === 'docker') ? 'with' : 'without'} Docker Engine`;
 }
 
 const create: Check = async (ws, asked) => {

@@ -1,11 +1,10 @@
 /** The program or URL that the controller notifies of problems that require an operator. */
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 
 import { BeltError } from '../../errors.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { Alert } from './controller-checks.ts';
 import { callWebhook } from '../../http/webhook.ts';
+import { runAttached } from '../../concurrency/subprocess.ts';
 
 /** An event, sent as JSON on a program's stdin or in the body of a POST request. */
 interface HookEvent {
@@ -66,10 +65,7 @@ async function callHook(hook: string, event: HookEvent): Promise<void> {
     await callWebhook(hook, event, signal);
     return;
   }
-  const child = spawn(hook, { stdio: ['pipe', 'ignore', 'inherit'], signal });
-  child.stdin.on('error', () => undefined);
-  child.stdin.end(body);
-  const [code] = (await once(child, 'exit')) as [number | null];
+  const { code } = await runAttached(hook, [], { input: body, stdout: 'ignore', signal });
   if (code !== 0)
     throw new BeltError('failed', `${hook} ${code === null ? 'was killed by a signal' : `exited with code ${code}`}`);
 }

@@ -1,5 +1,4 @@
 /** The health of the cluster's services, for status reports and the end of long operations. */
-import { realPace } from '../../concurrency/clock.ts';
 import { failureIn } from '../../errors.ts';
 import { readServiceHealth } from '../../swarm/services/read-health.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
@@ -8,6 +7,7 @@ import type { ServiceHealth } from '../../planning/tasks/service-health.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { mayHoldData } from '../volumes/inspect.ts';
+import { pollUntil } from '../../concurrency/poll.ts';
 
 /** How long tasks that are still starting are waited for after an operation, and the pause between checks, ms. */
 const SETTLE = { forMs: 15_000, everyMs: 1_000 } as const;
@@ -28,16 +28,11 @@ export async function servicesOf(
 export async function checkServices(ws: WorkspaceView): Promise<ServiceHealth | null> {
   const cluster = ws.cluster();
   if (!mayHoldData(cluster, Object.keys(cluster.state.machines))) return null;
-  const deadline = performance.now() + SETTLE.forMs;
+  const isSettled = (health: ServiceHealth | null): boolean => !health?.unhealthy.some(({ error }) => error === null);
   try {
-    return await withSwarm(ws, cluster, async (swarm) => {
-      for (;;) {
-        const health = await servicesOf(swarm, ws.signal);
-        const isStarting = health?.unhealthy.some(({ error }) => error === null) === true;
-        if (!isStarting || performance.now() > deadline) return health;
-        await realPace.sleep(SETTLE.everyMs, ws.signal);
-      }
-    });
+    return await withSwarm(ws, cluster, (swarm) =>
+      pollUntil(() => servicesOf(swarm, ws.signal), isSettled, SETTLE, ws.signal),
+    );
   } catch (error) {
     return { total: 0, unhealthy: [], error: failureIn(error).message };
   }

@@ -2,7 +2,6 @@
 import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
 import type { Duplex } from 'node:stream';
-import { setTimeout as sleep } from 'node:timers/promises';
 import * as v from 'valibot';
 
 import { within } from '../../concurrency/clock.ts';
@@ -15,6 +14,7 @@ import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { requireRunning, type ServiceContainer } from './find-service.ts';
 import { withEngines } from './require-engines.ts';
 import { journalDecision } from '../../swarm/records/journal.ts';
+import { lookFor } from '../../concurrency/poll.ts';
 
 export interface ExecRequest {
   /** `SERVICE` or `SERVICE.SLOT`. */
@@ -71,11 +71,12 @@ export async function execInContainer(
     throw engineFailure(node, error, ws.signal);
   }
   // The engine records the exit code a moment after it closes the stream.
-  for (const delayMs of [0, 50, 250, 1_000]) {
-    await sleep(delayMs);
+  const exitCode = async (): Promise<number | null> => {
     const { Running, ExitCode } = v.parse(Inspected, await call('GET', `${exec}/json`));
-    if (!Running && ExitCode !== null) return ExitCode;
-  }
+    return Running ? null : ExitCode;
+  };
+  const code = await lookFor(exitCode, { forMs: 3_000, everyMs: 50 }, ws.signal);
+  if (code !== null) return code;
   throw new BeltError('outcome_unknown', `The connection to ${node} closed while the command was still running`, {
     machine: node,
   });

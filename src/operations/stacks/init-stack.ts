@@ -1,14 +1,13 @@
 /** `belt stack init`: copies a Compose project from `templates/stacks`. */
-import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { copyFileSync, cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { promisify } from 'node:util';
 
 import { hostRuntime } from '../../bootstrap/runtime-program.ts';
 import { BeltError } from '../../errors.ts';
 import { templateFolder } from '../../files/template.ts';
 import { closest } from '../../input/closest.ts';
+import { programOutput } from '../../concurrency/subprocess.ts';
 
 /** Writes the template to `folder`, with random secrets. Throws `usage` for an unknown template or an existing file. */
 export async function initStack(
@@ -48,7 +47,7 @@ export async function initStack(
 /** Copies the agents' Node.js and the libraries that it loads, which is all that an image needs to run it. */
 async function copyRuntime(folder: string): Promise<void> {
   const node = await hostRuntime();
-  const { stdout } = await promisify(execFile)('ldd', [node]).catch((cause: unknown) => {
+  const stdout = await programOutput('ldd', [node], { timeoutMs: 60_000 }).catch((cause: unknown) => {
     throw new BeltError('failed', 'The hello template requires a Linux computer with ldd', { cause });
   });
   const libraries = [...stdout.matchAll(/(\/\S+) \(0x/g)].map(([, library = '']) => [library, library] as const);

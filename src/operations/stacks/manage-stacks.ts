@@ -1,5 +1,4 @@
 /** Lists and removes stacks. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import * as v from 'valibot';
 
 import { BeltError, cmd } from '../../errors.ts';
@@ -19,7 +18,7 @@ import { STACK_LABEL, filtered } from '../../planning/docker/objects.ts';
 import { readServiceStates } from '../../swarm/services/read-health.ts';
 import { isHealthy } from '../../planning/docker/health.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
-import { lookFor } from '../../concurrency/poll.ts';
+import { lookFor, pollUntil } from '../../concurrency/poll.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import type { LiveService } from '../../planning/stacks/live.ts';
 import { requireService } from '../services/find-service.ts';
@@ -123,7 +122,7 @@ export function listReleases(ws: WorkspaceView, stack: string): Promise<Release[
 }
 
 /** A network is in use until the containers of the removed services have stopped. */
-const NETWORK_WAIT = { attempts: 60, pauseMs: 500 } as const;
+const NETWORK_WAIT = { forMs: 30_000, everyMs: 500 } as const;
 const Network = v.object({ Id: v.string(), Name: v.string() });
 
 /** Removes a stack's services, networks, configs, secrets and releases after confirmation. Named volumes stay. */
@@ -165,14 +164,12 @@ export function removeStack(whole: Workspace, stack: string): Promise<{ readonly
 }
 
 async function removeNetwork(ws: Workspace, swarm: Swarm, { Id, Name }: v.InferOutput<typeof Network>): Promise<void> {
-  const exists = async (): Promise<boolean> =>
-    (await readList(swarm, filtered('/networks', { id: [Id] }), Network)).length > 0;
-  for (let attempt = 0; attempt < NETWORK_WAIT.attempts; attempt += 1) {
-    // Docker reports success before the network is gone, and a deployment right after would then fail.
+  // Docker reports success before the network is gone, and a deployment right after would then fail.
+  const isRemoved = async (): Promise<boolean> => {
     await removeUnlessInUse(swarm, `/networks/${Id}`);
-    if (!(await exists())) return;
-    await sleep(NETWORK_WAIT.pauseMs, undefined, { signal: ws.signal });
-  }
+    return (await readList(swarm, filtered('/networks', { id: [Id] }), Network)).length === 0;
+  };
+  if (await pollUntil(isRemoved, Boolean, NETWORK_WAIT, ws.signal)) return;
   ws.tell('left_behind', `Network ${Name} was not removed, because it is still in use`);
 }
 
@@ -185,7 +182,7 @@ async function awaitNodes(ws: Workspace, swarm: Swarm, stack: string, hosts: Rea
       const own = await readList({ engine: (request) => swarm.engineOn(swarm.endpoint(node), request) }, path, Network);
       return own.every(({ Id }) => kept.some((network) => network.Id === Id)) || null;
     };
-    const looks = { forMs: NETWORK_WAIT.attempts * NETWORK_WAIT.pauseMs, everyMs: NETWORK_WAIT.pauseMs };
+    const looks = NETWORK_WAIT;
     if ((await lookFor(look, looks, ws.signal)) === null)
       ws.tell(
         'left_behind',

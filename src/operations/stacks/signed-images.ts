@@ -1,12 +1,11 @@
 /** Verifies images with cosign, by the configuration's `trust` rules. */
-import { execFile } from 'node:child_process';
 import path from 'node:path';
-import { promisify } from 'node:util';
 
 import { BeltError, cmd } from '../../errors.ts';
 import { digestOf, matchesImage, repositoryOf, storedDigest } from '../../planning/images/reference.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { messagesIn } from './read-compose.ts';
+import { tryProgram } from '../../concurrency/subprocess.ts';
 
 const VERIFY_MS = 120_000;
 
@@ -27,23 +26,20 @@ export async function verifySignature(ws: WorkspaceView, reference: string, keys
   const argsFor = (key: string): string[] => ['verify', '--key', key, '--insecure-ignore-tlog', '--', image];
   let cause = 'it is not pinned to a digest';
   for (const key of digestOf(reference) === '' ? [] : keys) {
-    try {
-      const { cwd, env, signal } = ws.ports;
-      await promisify(execFile)('cosign', argsFor(key), { cwd, env, signal, timeout: VERIFY_MS, maxBuffer: 16 << 20 });
-      return ws.tell('stack_note', `Verified the signature of ${image}`);
-    } catch (error) {
-      ws.signal.throwIfAborted();
-      const { code, stderr = '', killed } = error as { code?: unknown; stderr?: string; killed?: boolean };
-      if (code === 'ENOENT')
-        throw new BeltError(
-          'config',
-          `Verifying ${reference} requires cosign, which is not installed on this computer`,
-          {
-            hint: 'Install cosign 2, or 3.0.4 or newer.',
-          },
-        );
-      cause = killed ? 'cosign timed out' : `cosign reported: "${messagesIn(stderr).at(-1)?.slice(0, 300) ?? code}"`;
-    }
+    const { cwd, env, signal } = ws.ports;
+    const { code, stderr, isMissing, isTimedOut } = await tryProgram('cosign', argsFor(key), {
+      cwd,
+      env,
+      signal,
+      timeoutMs: VERIFY_MS,
+    });
+    ws.signal.throwIfAborted();
+    if (code === 0) return ws.tell('stack_note', `Verified the signature of ${image}`);
+    if (isMissing)
+      throw new BeltError('config', `Verifying ${reference} requires cosign, which is not installed on this computer`, {
+        hint: 'Install cosign 2, or 3.0.4 or newer.',
+      });
+    cause = isTimedOut ? 'cosign timed out' : `cosign reported: "${messagesIn(stderr).at(-1)?.slice(0, 300) ?? code}"`;
   }
   throw new BeltError('refused', `Failed to verify the signature of ${reference}: ${cause}. Nothing was changed.`, {
     hint: cmd`cosign ${argsFor(keys[0] ?? '')}`,

@@ -1,9 +1,9 @@
 /** Takes a point-in-time copy of the local engine's Swarm directory. */
-import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 
 import { BeltError } from '../../errors.ts';
 import { type FolderCopy, readFolderCopy } from '../protocol/sealed-archive.ts';
+import { tryProgram } from '../../concurrency/subprocess.ts';
 
 /** The copy script, embedded in the bundle. */
 declare const BELT_COPY_SWARM: string | undefined;
@@ -17,17 +17,14 @@ function script(): string {
 }
 
 /** Copies the directory. `aside` is a writable scratch directory. Rejects with `engine` and the script's message. */
-export function copyFrozen(aside: string): Promise<FolderCopy> {
+export async function copyFrozen(aside: string): Promise<FolderCopy> {
   const env = { ...process.env, BELT_ASIDE: aside };
-  const options = { env, encoding: 'latin1', timeout: COPY.ms, maxBuffer: COPY.bytes } as const;
-  return new Promise((resolve, reject) => {
-    execFile('sh', ['-c', script()], options, (error, stdout, stderr) => {
-      const copy = error === null ? readFolderCopy(stdout) : null;
-      if (copy !== null) return resolve(copy);
-      const why = stderr.trim().split('\n').at(-1) || (error?.message ?? 'no reason given');
-      reject(new BeltError('engine', `Failed to copy Docker's Swarm state: ${why}`, { cause: error }));
-    });
-  });
+  const options = { env, encoding: 'latin1', timeoutMs: COPY.ms, maxBytes: COPY.bytes } as const;
+  const { stdout, stderr, failure } = await tryProgram('sh', ['-c', script()], options);
+  const copy = failure === null ? readFolderCopy(stdout) : null;
+  if (copy !== null) return copy;
+  const why = failure ?? (stderr.trim().split('\n').at(-1) || 'no reason given');
+  throw new BeltError('engine', `Failed to copy Docker's Swarm state: ${why}`);
 }
 
 /** Resumes a daemon that a crashed agent left frozen. The process that would resume it may have died with the agent. */

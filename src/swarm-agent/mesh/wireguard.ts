@@ -1,5 +1,4 @@
 /** Configures `belt0` by writing files that `/opt/belt/mesh` applies with `wg`, `ip` and `nft`, as it does at boot. */
-import { execFile } from 'node:child_process';
 import { createPrivateKey, createPublicKey, generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,6 +9,7 @@ import { GOSSIP_PORT, SWARM_PORT } from '../../net/ports.ts';
 import { readText, writeText } from '../identity/files.ts';
 import type { MeshLink, MeshSetup } from './link.ts';
 import { wireguardText } from './peers.ts';
+import { tryProgram } from '../../concurrency/subprocess.ts';
 
 /** Installed by bootstrap (templates/mesh). */
 const PROGRAM = '/opt/belt/mesh';
@@ -59,18 +59,9 @@ export function wireguard(folder: string, dataPathPort: number): MeshLink {
 async function run(...words: readonly string[]): Promise<string> {
   if (!existsSync(PROGRAM))
     throw new BeltError('failed', 'WireGuard is not set up on this machine', { hint: cmd`belt bootstrap <range>` });
-  return new Promise((resolve, reject) => {
-    execFile(PROGRAM, words, { timeout: RUN_MS, killSignal: 'SIGKILL' }, (error, stdout, stderr) => {
-      if (error === null) return resolve(stdout);
-      const said = stderr.trim().split('\n').at(-1) || error.message;
-      reject(
-        new BeltError('failed', `Failed to configure the mesh interface belt0: ${said}`, {
-          cause: error,
-          retryable: true,
-        }),
-      );
-    });
-  });
+  const { stdout, failure } = await tryProgram(PROGRAM, words, { timeoutMs: RUN_MS, killSignal: 'SIGKILL' });
+  if (failure === null) return stdout;
+  throw new BeltError('failed', `Failed to configure the mesh interface belt0: ${failure}`, { retryable: true });
 }
 
 /**

@@ -1,5 +1,4 @@
 /** Collects the metrics of this host, its tasks and its end of the mesh. */
-import { execFile } from 'node:child_process';
 import { statfsSync } from 'node:fs';
 
 import type { Clock } from '../../concurrency/clock.ts';
@@ -11,6 +10,7 @@ import { hostMetrics } from './host.ts';
 import { kernelFileReader } from './kernel-files.ts';
 import { meshMetrics, type SentBytes } from './mesh.ts';
 import { TaskCollector } from './tasks.ts';
+import { programOutput } from '../../concurrency/subprocess.ts';
 
 export interface CollectorPorts {
   readonly clock: Clock;
@@ -63,10 +63,7 @@ export class NodeCollector {
   }
 
   async #collectMesh(): Promise<Metric[]> {
-    const options = { timeout: TIMEOUT_MS, killSignal: 'SIGKILL', maxBuffer: 8 * 1024 * 1024 } as const;
-    const dump = await new Promise<string>((resolve, reject) =>
-      execFile('wg', ['show', 'belt0', 'dump'], options, (error, stdout) => (error ? reject(error) : resolve(stdout))),
-    );
+    const dump = await programOutput('wg', ['show', 'belt0', 'dump'], { timeoutMs: TIMEOUT_MS, killSignal: 'SIGKILL' });
     const { metrics, sent } = meshMetrics(dump, this.#sent, this.#ports.clock.now() / 1000);
     this.#sent = sent;
     return metrics;

@@ -1,7 +1,7 @@
 /** Reads interface and path MTUs from the local kernel. */
-import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
+import { tryProgram } from '../../concurrency/subprocess.ts';
 
 /** Returns an interface's MTU in bytes, or null if the interface does not exist. */
 export function interfaceMtu(name: string): number | null {
@@ -20,13 +20,11 @@ export function mtuFrom(address: string): number | null {
 }
 
 /** The timeout of `ip` in ms, and its maximum output in bytes. */
-const IP = { timeout: 5_000, maxBuffer: 4 * 1024 * 1024, env: { PATH: '/usr/sbin:/sbin:/usr/bin:/bin', LC_ALL: 'C' } };
+const IP = { timeoutMs: 5_000, maxBytes: 4 * 1024 * 1024, env: { PATH: '/usr/sbin:/sbin:/usr/bin:/bin', LC_ALL: 'C' } };
 
 /** The kernel's cached path MTUs by destination. Empty if `ip` is missing or the kernel is older than 5.3. */
-export function learnedSizes(): Promise<Map<string, number>> {
-  return new Promise((resolve) => {
-    execFile('ip', ['-4', 'route', 'show', 'cache'], IP, (_error, stdout) => resolve(readLearned(stdout)));
-  });
+export async function learnedSizes(): Promise<Map<string, number>> {
+  return readLearned((await tryProgram('ip', ['-4', 'route', 'show', 'cache'], IP)).stdout);
 }
 
 /** Parses `ip route show cache`, which prints a line with the destination and then a line with the cached MTU. */

@@ -1,5 +1,4 @@
 /** Finds the volumes and bind mounts that hold data on this node. */
-import { execFile } from 'node:child_process';
 import { opendir, readFile, realpath, stat } from 'node:fs/promises';
 import * as v from 'valibot';
 
@@ -24,6 +23,7 @@ import {
 import { askEngine } from '../engine/call.ts';
 import { readText, writeText } from '../identity/files.ts';
 import { DATA_LIMITS } from '../protocol/data-calls.ts';
+import { tryProgram } from '../../concurrency/subprocess.ts';
 
 /** Time limits, ms. Sizes are optional, and measuring them walks every file. */
 const TIMEOUT_MS = { list: 20_000, sizes: 8_000 } as const;
@@ -159,11 +159,8 @@ async function inspectPath(path: string, mountInfo: string): Promise<Content> {
   }
 }
 
-function diskUsage(path: string, signal: AbortSignal): Promise<number | null> {
-  return new Promise((resolve) =>
-    execFile('du', ['-sxbD', '--', path], { signal }, (error, output) => {
-      const bytes = Number.parseInt(output, 10);
-      resolve(error === null && Number.isSafeInteger(bytes) ? bytes : null);
-    }),
-  );
+async function diskUsage(path: string, signal: AbortSignal): Promise<number | null> {
+  const { code, stdout } = await tryProgram('du', ['-sxbD', '--', path], { signal });
+  const bytes = Number.parseInt(stdout, 10);
+  return code === 0 && Number.isSafeInteger(bytes) ? bytes : null;
 }

@@ -6,6 +6,7 @@ import type { Workload } from '../../planning/tasks/workload.ts';
 import { readWorkload } from '../tasks/read-workload.ts';
 import type { NodeRow } from '../client/nodes.ts';
 import type { Swarm } from '../client/swarm.ts';
+import { pollUntil } from '../../concurrency/poll.ts';
 
 /** How long nodes may take to answer: an agent that restarts takes seconds, a machine about a minute. */
 export const ANSWER_MS = 60_000;
@@ -63,14 +64,11 @@ async function settledWork(
   managers: ReadonlySet<string | null>,
   pace: Pace,
 ): Promise<Workload> {
-  const deadline = pace.now() + REGISTER_MS;
-  for (;;) {
-    const work = await readWorkload(swarm);
-    const isSettled = !work.nodes.some(({ id, registering }) => registering === true && managers.has(id));
-    if (isSettled || pace.now() >= deadline) return work;
-    // The next request notices a cancellation.
-    await pace.sleep(LOOK_MS, new AbortController().signal);
-  }
+  const isSettled = ({ nodes }: Workload): boolean =>
+    !nodes.some(({ id, registering }) => registering && managers.has(id));
+  // The next request notices a cancellation.
+  const { signal } = new AbortController();
+  return pollUntil(() => readWorkload(swarm), isSettled, { forMs: REGISTER_MS, everyMs: LOOK_MS, pace }, signal);
 }
 
 /** Rereads the swarm until these nodes respond or the wait times out. `onWait` is called once with those that are late. */

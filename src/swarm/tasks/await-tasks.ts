@@ -1,9 +1,10 @@
 /** Polls Docker's services and tasks until a condition holds or a timeout expires. */
 import { interruption, type Pace, realPace } from '../../concurrency/clock.ts';
-import { type BeltError, isBeltError } from '../../errors.ts';
+import type { BeltError } from '../../errors.ts';
 import type { Workload } from '../../planning/tasks/workload.ts';
 import { readWorkload } from './read-workload.ts';
 import type { Swarm } from '../client/swarm.ts';
+import { whileFailing } from '../../concurrency/poll.ts';
 
 export interface WaitOptions {
   readonly timeoutMs: number;
@@ -38,14 +39,12 @@ export async function awaitWorkload(
 
 /** Reads the workload, retrying while Docker's managers elect a leader. */
 async function readWithRetry(swarm: Pick<Swarm, 'engine'>, pace: Pace, signal: AbortSignal): Promise<Workload> {
-  const deadline = pace.now() + POLL.silentMs;
-  for (;;) {
-    if (signal.aborted) throw interruption(signal);
-    try {
-      return await readWorkload(swarm);
-    } catch (error) {
-      if (!isBeltError(error) || !error.retryable || pace.now() > deadline) throw error;
-      await pace.sleep(POLL.everyMs, signal);
-    }
-  }
+  if (signal.aborted) throw interruption(signal);
+  const looks = { forMs: POLL.silentMs, everyMs: POLL.everyMs, pace };
+  return whileFailing(
+    ({ retryable }) => retryable,
+    () => readWorkload(swarm),
+    looks,
+    signal,
+  );
 }

@@ -1,11 +1,10 @@
 /**
  * Checks the clients affected by an engine upgrade: the local docker CLI, and services that mount the Docker socket.
  */
-import { execFile } from 'node:child_process';
-import { promisify } from 'node:util';
 
 import { inRanges, type VersionRange } from '../../bootstrap/engine-numbers.ts';
 import type { Workload } from '../../planning/tasks/workload.ts';
+import { tryProgram } from '../../concurrency/subprocess.ts';
 
 /** The timeout for `docker --version`. */
 const VERSION_TIMEOUT_MS = 5_000;
@@ -48,11 +47,7 @@ export function clientWarnings(versions: readonly string[], client: string | nul
 
 /** Returns the version of the local docker CLI, or null if there is none. */
 export async function localClientVersion(env: NodeJS.ProcessEnv, signal: AbortSignal): Promise<string | null> {
-  try {
-    const { stdout } = await promisify(execFile)('docker', ['--version'], { env, signal, timeout: VERSION_TIMEOUT_MS });
-    return /version (\d[\d.]*)/.exec(stdout)?.[1] ?? null;
-  } catch {
-    signal.throwIfAborted();
-    return null;
-  }
+  const { code, stdout } = await tryProgram('docker', ['--version'], { env, signal, timeoutMs: VERSION_TIMEOUT_MS });
+  signal.throwIfAborted();
+  return code === 0 ? (/version (\d[\d.]*)/.exec(stdout)?.[1] ?? null) : null;
 }

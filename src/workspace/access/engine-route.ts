@@ -5,7 +5,6 @@ import { mkdirSync, readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 
 import { BeltError, cmd } from '../../errors.ts';
 import { replaceFileSync } from '../../files/atomic-file.ts';
@@ -18,6 +17,7 @@ import { agentCacheIn } from '../../swarm/client/agent-cache.ts';
 import { readCredentials } from '../cluster-credentials.ts';
 import { serveEngineSocket } from './engine-socket.ts';
 import type { ClusterView, Workspace, WorkspaceView } from '../workspace.ts';
+import { pollUntil } from '../../concurrency/poll.ts';
 
 /** Writes the operator's certificate under docker's file names, every time, so that a renewal takes effect. */
 export function dockerFolder({ files }: ClusterView): string {
@@ -84,10 +84,8 @@ export async function startServing(
   const env = { ...ports.env, BELT_CLUSTER: clusterName };
   const child = spawn(process.execPath, args, { argv0: 'node', cwd: ports.cwd, env, detached: true, stdio: 'ignore' });
   child.unref();
-  for (const end = performance.now() + SERVE.openMs; performance.now() < end && child.exitCode === null; ) {
-    if (await answers(socket)) return;
-    await sleep(50, undefined, { signal });
-  }
+  const isDecided = (isUp: boolean): boolean => isUp || child.exitCode !== null;
+  if (await pollUntil(() => answers(socket), isDecided, { forMs: SERVE.openMs, everyMs: 50 }, signal)) return;
   throw new BeltError('unreachable', `Failed to open a tunnel to ${name}`, { hint: cmd`belt env ${name} --serve` });
 }
 

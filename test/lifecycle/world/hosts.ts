@@ -1,0 +1,54 @@
+/** Existing hosts: the scripts of `templates/adoption/`, and the driver `generic`. */
+import { clock } from '../runtime/clock.ts';
+import { nodeOn } from './agents.ts';
+import { simulatedDriver } from './driver.ts';
+
+function inspect(world, machine) {
+  const manages = nodeOn(world, machine)?.role === 'manager';
+  const Swarm = {
+    NodeID: machine.dockerId,
+    NodeAddr: machine.listed.privateIpv4,
+    LocalNodeState: machine.dockerId ? 'active' : 'inactive',
+    ControlAvailable: manages,
+  };
+  const facts = {
+    hostname: machine.name,
+    instance: machine.listed.id,
+    info: JSON.stringify({ Swarm }),
+    cluster: machine.hasAgent && machine.clusterId,
+    agent: machine.hasAgent,
+    node: machine.nodeId !== null && !machine.isDetached,
+    'node-list': manages && world.leader && JSON.stringify(world.docker.nodes),
+    'service-list': JSON.stringify(world.docker.services),
+    end: true,
+  };
+  return Object.entries(facts)
+    .flatMap(([name, value]) => (value ? `belt: ${name} ${value}` : []))
+    .join('\n');
+}
+
+/** A detached machine keeps its row in `world.belt.nodes`, which stands for its membership in Docker too. */
+export function runHostScript(world, machine, script) {
+  if (script.includes('fact end')) return inspect(world, machine);
+  if (script === 'uninstall') Object.assign(machine, { hasAgent: false, isDetached: true });
+  return 'belt: removed';
+}
+
+export function simulatedHosts(world, io) {
+  const listed = (machine) => ({ ...machine.listed, ...machine.claim, status: 'active' });
+  return {
+    ...simulatedDriver(world, io),
+    name: 'generic',
+    abilities: { userData: false, resize: false, pause: false, destroys: false, givesAddress: null },
+    types: async () => [{ name: 'any', memoryMb: 0, vcpus: 0, pricePerHour: null, regions: null }],
+    async *create({ machines, tags }, signal) {
+      await io.call({ changes: true, signal });
+      for (const { name, region } of machines) {
+        const place = { region, datacenter: `generic:${region}`, createdAt: new Date(clock.now).toISOString() };
+        world.named(name).claim = { driver: 'generic', size: 'any', image: null, tags, ...place };
+        yield listed(world.named(name));
+      }
+    },
+    list: async () => world.machines.filter(({ claim }) => claim).map(listed),
+  };
+}
