@@ -1,9 +1,11 @@
 /**
- * Generates the JSON Schemas of `belt.cluster.yml` and `.belt.yml` from belt's valibot schemas. Only the parts of
- * valibot that those use are converted. Descriptions of configuration keys come from `.belt.yml.example`.
+ * Generates the JSON Schemas of `belt.cluster.yml` and `.belt.yml` from belt's valibot schemas. Descriptions of
+ * configuration keys come from `.belt.yml.example`.
  */
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { toJsonSchema } from '@valibot/to-json-schema';
+import type { GenericSchema } from 'valibot';
 
 import { driverBlocks } from '../drivers/registry.ts';
 import { clusterFileSchema, configFileSchema } from '../src/config/file-schemas.ts';
@@ -16,60 +18,23 @@ const FILES = {
   '.belt.yml': { file: at('templates/belt.schema.json'), schema: configFileSchema },
 } as const;
 
-/** valibot's representation of a schema or a pipe action. */
-interface Part {
-  readonly type: string;
-  readonly pipe?: readonly Part[];
-  readonly entries?: Readonly<Record<string, Part>>;
-  readonly item?: Part;
-  readonly key?: Part;
-  readonly value?: Part;
-  readonly wrapped?: Part;
-  readonly default?: unknown;
-  readonly options?: readonly unknown[];
-  readonly requirement?: unknown;
-  readonly description?: string;
-}
 type Json = Readonly<Record<string, unknown>>;
 
-/** Converts a pipe action. Checks that JSON Schema cannot express are omitted. */
-function action({ type, requirement, description }: Part, { type: of }: Json): Json {
-  const size = of === 'array' ? 'Items' : 'Length';
-  if (type === 'description') return { description };
-  if (type === 'integer') return { type: 'integer' };
-  if (type === 'regex') return { pattern: (requirement as RegExp).source };
-  if (type === 'min_value') return { minimum: requirement };
-  if (type === 'max_value') return { maximum: requirement };
-  if (type === 'min_length') return { [`min${size}`]: requirement };
-  return type === 'max_length' ? { [`max${size}`]: requirement } : {};
-}
-
-function convert(part: Part): Json {
-  const { type, pipe, entries = {}, item, key, value, wrapped, options = [] } = part;
-  if (pipe !== undefined) {
-    const [first, ...actions] = pipe;
-    const schema = { ...convert(first as Part) };
-    for (const one of actions) Object.assign(schema, action(one, schema));
-    return schema;
-  }
-  if (['string', 'number', 'boolean'].includes(type)) return { type };
-  if (type === 'picklist') return { enum: options };
-  if (type === 'union') return { anyOf: options.map((option) => convert(option as Part)) };
-  if (wrapped !== undefined)
-    return { ...convert(wrapped), ...(part.default === undefined ? {} : { default: part.default }) };
-  if (item !== undefined) return { type: 'array', items: convert(item) };
-  if (key !== undefined && value !== undefined) {
-    // Labels and similar maps may be written as a list of KEY=VALUE.
-    const types = value.entries === undefined ? ['object', 'array'] : 'object';
-    return { type: types, propertyNames: convert(key), additionalProperties: convert(value) };
-  }
-  if (type !== 'strict_object') return {};
-  return {
-    type: 'object',
-    properties: Object.fromEntries(Object.entries(entries).map(([name, entry]) => [name, convert(entry)])),
-    required: Object.keys(entries).filter((name) => entries[name]?.type !== 'optional'),
-    additionalProperties: false,
-  };
+/** Checks that JSON Schema cannot express are omitted. */
+function convert(schema: GenericSchema): Json {
+  const { $schema: _draft, $defs: _lazy, ...converted } = toJsonSchema(schema, {
+    errorMode: 'ignore',
+    ignoreActions: ['metadata', 'url', 'ipv4'],
+    overrideSchema: ({ valibotSchema: { type }, jsonSchema }) => {
+      // A lazy schema depends on its input, so its conversion would cover only one of its forms.
+      if (type === 'lazy') return {};
+      if (jsonSchema.enum !== undefined) return { enum: jsonSchema.enum };
+      // Labels and similar maps may be written as a list of KEY=VALUE.
+      const isPlainMap = type === 'record' && !(jsonSchema.additionalProperties as Json)['properties'];
+      return isPlainMap ? { ...jsonSchema, type: ['object', 'array'] } : undefined;
+    },
+  });
+  return converted;
 }
 
 /** Also allows a single value for a list, and a number for a string. */

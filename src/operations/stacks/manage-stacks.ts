@@ -182,8 +182,7 @@ async function awaitNodes(ws: Workspace, swarm: Swarm, stack: string, hosts: Rea
       const own = await readList({ engine: (request) => swarm.engineOn(swarm.endpoint(node), request) }, path, Network);
       return own.every(({ Id }) => kept.some((network) => network.Id === Id)) || null;
     };
-    const looks = NETWORK_WAIT;
-    if ((await lookFor(look, looks, ws.signal)) === null)
+    if ((await lookFor(look, NETWORK_WAIT, ws.signal)) === null)
       ws.tell(
         'left_behind',
         `${node} still has a network of stack ${stack}. A deployment may fail until its containers have stopped.`,
