@@ -28,7 +28,7 @@ function convert(schema: GenericSchema): Json {
     overrideSchema: ({ valibotSchema: { type }, jsonSchema }) => {
       // A lazy schema depends on its input, so its conversion would cover only one of its forms.
       if (type === 'lazy') return {};
-      if (jsonSchema.enum !== undefined) return { enum: jsonSchema.enum };
+      if (jsonSchema.enum !== undefined) return { enum: jsonSchema.enum, default: jsonSchema.default };
       // Labels and similar maps may be written as a list of KEY=VALUE.
       const isPlainMap = type === 'record' && !(jsonSchema.additionalProperties as Json)['properties'];
       return isPlainMap ? { ...jsonSchema, type: ['object', 'array'] } : undefined;

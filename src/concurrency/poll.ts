@@ -30,7 +30,7 @@ export async function pollUntil<T>(
   const end = now() + forMs;
   for (let poll = 0; ; poll += 1) {
     const seen = await look();
-    if (isDone(seen) || now() > end) return seen;
+    if (isDone(seen) || now() >= end) return seen;
     await (pace ?? realPace).sleep(everyMs ?? pollDelayMs(poll, 1), signal);
   }
 }
