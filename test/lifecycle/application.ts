@@ -20,9 +20,11 @@ export const SERVICES = {
   web: {},
 };
 
-/** `edits` has the settings of each service in the file: `{ version, crashes, constraint, replicas, migration }`. */
+/** `edits` has the settings of each service in the file: `{ version, crashes, constraint, replicas, ... }`. */
 export function composeFile(edits) {
-  const services = Object.entries(edits).map(([name, { version = 0, crashes, constraint, replicas, migration }]) => {
+  const services = Object.entries(edits).map(([name, edit]) => {
+ const { version = 0, crashes, constraint, replicas, migration, autoscale, reservesMb } = edit;
+ const labels = Object.entries(autoscale ?? {}).map(([key, value]) => [`belt.autoscale.${key}`, String(value)]);
     const { image = 'app:1', volumes = [], mode } = SERVICES[name];
     const placement = { constraints: ['node.role==worker', ...(constraint ? [constraint] : [])] };
     const environment = { VERSION: String(version), ...(crashes && { CRASH: '1' }) };
@@ -32,7 +34,7 @@ export function composeFile(edits) {
         image,
         environment,
         volumes,
-        deploy: { ...(mode ? { mode } : { replicas }), placement },
+        deploy: { ...(mode ? { mode } : { replicas }), placement, ...(autoscale && { labels: Object.fromEntries(labels) }), ...(reservesMb && { resources: { reservations: { memory: String(reservesMb * 2 ** 20) } } }) },
         ...(migration && migrationKeys(migration, environment)),
       },
     ];
@@ -53,11 +55,14 @@ export const clusterFile = ({
   size = '1gb',
   managerSize = '1gb',
   moveVolumes = false,
+  autoscale,
+  names = 9,
+  limit,
 }) => `cluster: life${managers}
 driver: docker
 image: debian-13-docker
 groups:
   managers: { role: manager, topology: ${managers}/1, regions: [a], size: ${managerSize}, names: 'mg[0:9]' }
   workers:
-    { count: ${workers}, regions: [a], size: ${size}, names: 'node[1:9]', move_volumes: ${moveVolumes}, update: { healthy_for: 1s } }
-`;
+    { ${autoscale ? `autoscale: ${JSON.stringify(autoscale)}` : `count: ${workers}`}, regions: [a], size: ${size}, names: 'node[1:${names}]', move_volumes: ${moveVolumes}, update: { healthy_for: 1s } }
+${limit ? `limits: { machines: ${limit} }\n` : ''}`;

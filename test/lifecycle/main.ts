@@ -8,6 +8,8 @@ import { launch } from './launch.ts';
 import { PLANTED } from './planted.ts';
 import { installEdges } from './runtime/edges.ts';
 import { generateUnattended } from './unattended-year.ts';
+import { autoscalingStories } from './autoscaling-stories.ts';
+import { generateWeek } from './autoscaling-week.ts';
 
 const { values: options } = parseArgs({
   options: {
@@ -19,6 +21,8 @@ const { values: options } = parseArgs({
     stacks: { type: 'string', default: '30' },
     replay: { type: 'string' },
     year: { type: 'string' },
+    traffic: { type: 'string' },
+    autoscaling: { type: 'boolean' },
     planted: { type: 'boolean' },
     plant: { type: 'string' },
     verbose: { type: 'boolean' },
@@ -36,8 +40,10 @@ function count(name) {
 function* histories() {
   if (options.replay) return yield* Object.entries(JSON.parse(readFileSync(options.replay, 'utf8')));
   if (options.unattended) return yield ['unattended', generateUnattended(count('stacks'), count('unattended'))];
+  if (options.autoscaling) return yield* autoscalingStories();
   for (let seed = count('seed'); seed < count('seed') + count('seeds'); seed += 1)
-    yield [`seed ${seed}`, options.year ? generateYear(seed, count('year')) : generate(seed, count('steps'))];
+    if (options.traffic) yield [`seed ${seed}`, generateWeek(seed, count('traffic'))];
+    else yield [`seed ${seed}`, options.year ? generateYear(seed, count('year')) : generate(seed, count('steps'))];
 }
 
 function format({ belt, by, exit, output, change, running, name: _name, ...event }) {
@@ -61,6 +67,7 @@ async function search(patches) {
     const { violation, trace, writes } = await simulate(history);
     summary.histories += 1;
     summary.writes += writes;
+    if (trace.at(-1)?.figures) print(`${name}: ${trace.at(-1).figures}`);
     if (options.replay) summary.traces[name] = trace;
     for (const { name: command, exit } of trace.filter(({ belt }) => belt)) {
       summary.commands[command] ??= {};
@@ -77,7 +84,7 @@ async function search(patches) {
     kinds.add(kind);
     // An expected exit code only holds after all earlier steps.
     const short =
-      violation.rule === 'exit' || options.year || options.unattended
+      violation.rule === 'exit' || options.year || options.traffic || options.unattended
         ? history
         : await shrink(history, async (candidate) => (await simulate(candidate)).violation?.rule === violation.rule);
     const result = short === history ? { violation, trace } : await simulate(short);

@@ -14,6 +14,8 @@ import { simulatedDriver } from './world/driver.ts';
 import { ProcessIo } from './world/io.ts';
 import { emptyState, LAG_MS, World } from './world/world.ts';
 import { UNATTENDED_EVENTS } from './unattended-year.ts';
+import { AUTOSCALING_EVENTS } from './autoscaling.ts';
+import { WEEK_EVENTS } from './autoscaling-week.ts';
 
 const OPERATORS = ['alice', 'bob'];
 const BUCKET = 's3://backups/volumes';
@@ -24,6 +26,8 @@ let pids = 0;
 
 /** Each event gets the simulation, the step with its `machine`, and the command that it interrupts. */
 const EVENTS = {
+  ...AUTOSCALING_EVENTS,
+  ...WEEK_EVENTS,
   ...BACKUP_EVENTS,
   ...UNATTENDED_EVENTS,
   write: ({ ledger }, _, process) => ledger.write({ isAlone: process === undefined }),
@@ -153,7 +157,7 @@ class Simulation {
     return EVENTS[step.do](this, { ...step, machine: this.world.named(node) }, interrupted);
   }
 
-  async #command(entry, { during, exit: expected, stack = STACK }, interrupted) {
+  async #command(entry, { during, killedAfter, exit: expected, stack = STACK }, interrupted) {
     const { world, ledger } = this;
     const { belt: line, by: operator = OPERATORS[0] } = entry;
     const ended = Promise.withResolvers();
@@ -185,6 +189,7 @@ class Simulation {
     process.io = new ProcessIo(world, process);
     this.#running.add(process.pid);
     this.#consents.push(consentOf(process, ledger));
+    if (killedAfter) clock.after(killedAfter * 1000, () => process.end('killed'), process);
     clock.after(HUNG_MS, () => process.end('hung'), process);
     const output = (name) => ({ write: (text) => (process[name] += text) });
     const terminal = { stdout: output('stdout'), stderr: output('stderr'), stdin: {} };

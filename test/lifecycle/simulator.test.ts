@@ -31,6 +31,12 @@ describe('the lifecycle simulator', { timeout: 600_000 }, () => {
     expect(reportsOf(await launch('--unattended', '240', '--stacks', '2'))).toBe('');
   });
 
+  test('services and groups scale as the commands promise', async () => {
+    const summary = await launch('--autoscaling', '--failures', '100');
+    expect(reportsOf(summary)).toBe('');
+    expect(summary.commands.keep[0]).toBeGreaterThan(20);
+  });
+
   test.each(Object.entries(PLANTED))('finds the planted fault %s', async (name, { rule }) => {
     expect((await launch('--plant', name)).failures).toMatchObject([{ rule }]);
   });

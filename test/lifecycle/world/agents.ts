@@ -6,6 +6,7 @@ import { files } from '../runtime/files.ts';
 import { containerList, volumeList } from './disks.ts';
 import { enforceConstraints } from './scheduler.ts';
 import { LAG_MS } from './world.ts';
+import { nodeMetrics } from './load.ts';
 
 export const ENGINE_VERSION = '29.9.0';
 const EXPIRES = '2031-01-01T00:00:00.000Z';
@@ -199,6 +200,7 @@ export const AGENT_CALLS = {
     };
   },
   'node.restore': (world, _, machine) => join(world, machine, 'manager'),
+  'node.metrics': nodeMetrics,
   'node.reach': () => ({ unreached: [] }),
   'node.init': (world, _, machine) => join(world, machine, 'manager'),
   'node.join': (world, { token }, machine) => join(world, machine, token),

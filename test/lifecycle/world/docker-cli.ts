@@ -54,6 +54,7 @@ function specOf(stack, file, name) {
   const [Labels, Name] = [{ [NAMESPACE]: stack }, `${stack}_${name}`];
   const { image, environment = {}, labels, volumes = [], deploy } = file.services[name];
   const { mode, replicas = 1, placement, update_config: update } = deploy;
+  const memory = deploy.resources?.reservations?.memory;
   return {
     Name,
     Labels: { ...deploy.labels, ...Labels, 'com.docker.stack.image': image },
@@ -74,7 +75,7 @@ function specOf(stack, file, name) {
           .toSorted(),
         Mounts: volumes.map((volume) => mountOf(stack, file, volume)),
       },
-      Resources: {},
+      Resources: memory ? { Reservations: { MemoryBytes: Number(memory) } } : {},
       Placement: { Constraints: placement?.constraints, MaxReplicas: placement?.max_replicas_per_node },
       Networks: [{ Target: `${stack}_default`, Aliases: [name] }],
       ForceUpdate: 0,

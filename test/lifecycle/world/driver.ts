@@ -12,8 +12,8 @@ const SIZES = [1, 2].map((gb) => ({
   regions: null,
 }));
 
-function listed({ listed: machine, isOn }) {
-  return { ...machine, status: !isOn ? 'off' : clock.now < Date.parse(machine.createdAt) + BOOT_MS ? 'new' : 'active' };
+function listed({ listed: machine, isOn, bootMs = BOOT_MS }) {
+  return { ...machine, status: !isOn ? 'off' : clock.now < Date.parse(machine.createdAt) + bootMs ? 'new' : 'active' };
 }
 
 function create(world, order, { name, region, privateIpv4 }) {
@@ -23,6 +23,7 @@ function create(world, order, { name, region, privateIpv4 }) {
     name,
     isOn: true,
     isFull: false,
+    bootMs: world.state.bootMs,
     changedAt: clock.now,
     hasAgent: false,
     nodeId: null,

@@ -85,13 +85,23 @@ function reconcileJob(world, service) {
   if (Mode.ReplicatedJob.TotalCompletions > 0 && !own().some(isCurrent)) createTask(world, service, 0);
 }
 
+/** Scaling down removes the tasks without a node first, and then those on the nodes with the most. */
+function slotsFor(replicas, tasks) {
+  const ranked = [...Map.groupBy(tasks, ({ NodeID }) => NodeID)]
+    .flatMap(([node, own]) => own.map(({ Slot }, at) => ({ Slot, rank: node ? at : tasks.length })))
+    .toSorted((a, b) => a.rank - b.rank);
+  const slots = new Set(ranked.slice(0, replicas).map(({ Slot }) => Slot));
+  for (let slot = 1; slots.size < replicas; slot += 1) slots.add(slot);
+  return [...slots];
+}
+
 function reconcile(world, service) {
   if (service.JobStatus) return reconcileJob(world, service);
   const { Mode, TaskTemplate, UpdateConfig } = service.Spec;
   const own = () => world.docker.tasks.filter(({ ServiceID }) => ServiceID === service.ID);
   const slots = Mode.Global
     ? world.docker.nodes.filter((node) => keepsTasks(node) && matches(node, TaskTemplate)).map(({ ID }) => ID)
-    : Array.from({ length: Mode.Replicated.Replicas }, (_, at) => at + 1);
+    : slotsFor(Mode.Replicated.Replicas, own().filter(isWanted));
   for (const task of own().filter(isWanted)) {
     const node = nodeOf(world, task);
     if (!slots.includes(slotOf(task))) setDesired(world, task, Mode.Global ? 'shutdown' : 'remove');
@@ -139,9 +149,11 @@ function schedule(world, task, service) {
   const { nodes, tasks } = world.docker;
   const on = ({ ID }) => tasks.filter((other) => other !== task && other.NodeID === ID && isWanted(other));
   const replicas = (node) => on(node).filter(({ ServiceID }) => ServiceID === service.ID).length;
+  const reserved = (all) => all.reduce((sum, { Spec }) => sum + (Spec.Resources?.Reservations?.MemoryBytes ?? 0), 0);
   const [best] = nodes
     .filter((node) => acceptsTasks(node) && matches(node, task.Spec) && (task.NodeID ?? node.ID) === node.ID)
     .filter((node) => replicas(node) < (task.Spec.Placement?.MaxReplicas || Infinity))
+    .filter((node) => reserved([task, ...on(node)]) <= node.Description.Resources.MemoryBytes)
     .map((node) => ({ node, load: replicas(node) * 100 + on(node).length + world.random.next() }))
     .toSorted((a, b) => a.load - b.load);
   if (best !== undefined) {
