@@ -13,6 +13,7 @@ export const SECTIONS = {
     Controller: 'docs/guides/controller.md',
     Applications: 'docs/guides/applications.md',
     'Migrations and jobs': 'docs/guides/jobs.md',
+    Autoscaling: 'docs/guides/autoscaling.md',
     'Deploy from CI': 'docs/guides/ci.md',
     Operations: 'docs/guides/operations.md',
     Upkeep: 'docs/guides/upkeep.md',

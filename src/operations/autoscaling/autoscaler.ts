@@ -23,6 +23,7 @@ import { announce, announceResizes } from './group-sizes.ts';
 import { type ObservedGroups, scalingInput } from './input.ts';
 import { moveTasks } from './move-tasks.ts';
 import { decideSparingData } from './spare-data.ts';
+import { canonical } from '../../planning/stacks/live.ts';
 
 /** Rates cover the time since the last check. Without one in `staleMs`, two samples are taken `apartMs` apart. */
 const SAMPLES = { staleMs: 300_000, apartMs: 3_000 } as const;
@@ -49,7 +50,7 @@ export class Autoscaler {
     this.#everyMs = everyMs;
   }
 
-  /** The check of a controller that does not heal. It takes the lease only if a service scales. */
+  /** The check without access to the cloud. It takes the lease only if a service scales. */
   async scaleServices(ws: Workspace): Promise<void> {
     // The cluster may have no engines. Status reports an engine that does not answer.
     const services = await withSwarm(ws, ws.cluster(), readServices).catch(failureIn);
@@ -76,7 +77,7 @@ export class Autoscaler {
       const stored = await scalingRecord.read(swarm);
       if (stored === null) return UNSCALED;
       const input = scalingInput(groups, cluster, usage, stored.value, stored.now ?? ws.ports.now());
-      if (await undoInterrupted(ws, swarm, cluster, input.state)) return UNSCALED;
+      if (groups !== null && await undoInterrupted(ws, swarm, cluster, input.state)) return UNSCALED;
       const decision = await decideSparingData(ws, swarm, cluster, { ...input, everyMs: this.#everyMs });
       const { state, replicas, resizes, moves } = decision;
       for (const { service, to, why } of replicas) {
@@ -85,7 +86,7 @@ export class Autoscaler {
           await announce(ws, swarm, [], `scale service ${name} from ${from} to ${to}: ${why}`);
       }
       await announceResizes(ws, swarm, resizes);
-      if (JSON.stringify(state) !== JSON.stringify(stored.value)) await scalingRecord.write(swarm, state, stored);
+      if (canonical(state) !== canonical(stored.value)) await scalingRecord.write(swarm, state, stored);
       this.#isIdle = isIdle;
       return { leaving: resizes.flatMap(({ leaving }) => leaving), moves, problems: Object.values(state.problems) };
     });
@@ -142,7 +143,7 @@ async function undoInterrupted(
   await revertAbandonedSurges(swarm, affected, ws.ports.now());
   if (staying.length > 0)
     await announce(ws, swarm, staying, `keep ${compressNames(staying)}: the removal did not finish`);
-  const groups = Object.entries(state.groups).map(([name, group]) => [name, { ...group, leaving: [] }]);
+  const groups = Object.entries(state.groups).map(([name, group]) => [name, group.leaving.length === 0 ? group : { ...group, leaving: [], failures: (group.failures ?? 0) + 1 }]);
   await scalingRecord.update(swarm, () => ({ ...state, groups: Object.fromEntries(groups), movingFrom: undefined }));
   return true;
 }

@@ -137,7 +137,11 @@ async function checkOnce(
   begun: () => void,
 ): Promise<readonly Wait[]> {
   await onManager?.beforeCheck(ws);
-  const ctx = await openAppliedContext(ws);
+  const ctx = await openAppliedContext(ws).catch(async (error: unknown) => {
+    // Replicas require no cloud, so they still follow the load.
+    if (isBeltError(error) && /^(driver|config)/.test(error.code)) await autoscaler.scaleServices(ws).catch(failureIn);
+    throw error;
+  });
   begun();
   await followData(ws);
   const onPause = (group: string, why: string) =>

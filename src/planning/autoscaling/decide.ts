@@ -14,6 +14,7 @@ import { isPending, type Snapshot, sum } from './snapshot.ts';
 import { type Move, NEW_NODE_MS, planMoves } from './spread.ts';
 import { followTrend, type ScalingState, type Trend } from './state.ts';
 import { isAffordable } from '../groups/prices.ts';
+import { mapValues } from '../stacks/compose.ts';
 
 /** How long the measured use must stay high before a group grows. */
 const GROW_AFTER_MS = 120_000;
@@ -21,6 +22,8 @@ const GROW_AFTER_MS = 120_000;
 const GAP_MS = 900_000;
 /** The precision of `checkedAt`, which saves a write in most checks. */
 const CHECKED_MS = 120_000;
+/** Limits the delay after failed removals. */
+const DOUBLINGS_MAX = 7;
 /** Limits the lists in the stored state. */
 const LISTED_MAX = 100;
 
@@ -62,7 +65,8 @@ export function decideScaling(input: ScalingInput): ScalingDecision {
   const isRecent = now - state.checkedAt <= Math.max(GAP_MS, 3 * input.everyMs);
   const { replicas, trends, problems } = scaleServices(input, isRecent ? state.trends : {}, capacity);
   const changing = new Set([...input.kept, ...replicas.map(({ service }) => service.id)]);
-  const groups = { ...state.groups };
+  // A decision that covers only services confirms no group's trend.
+  const groups: ScalingState['groups'] = mapValues(state.groups, (group) => ({ ...group, trend: undefined }));
   const resizes: Resize[] = [];
   const moves: Move[] = [];
   for (const pool of pools) {
@@ -70,7 +74,7 @@ export function decideScaling(input: ScalingInput): ScalingDecision {
     const isPaused = Object.hasOwn(history.paused, group.name);
     const { trend, resize } = isPaused ? {} : scaleGroup(input, pool, isRecent ? before.trend : undefined, capacity);
     const leaving = [...(resize?.leaving ?? [])];
-    groups[group.name] = { target: (resize?.to ?? before.target) + leaving.length, leaving, trend, shape };
+    groups[group.name] = { ...before, target: (resize?.to ?? before.target) + leaving.length, leaving, trend, shape };
     if (resize !== undefined) resizes.push(resize);
     else if (!isPaused && pool.members.every(({ node }) => node !== null))
       moves.push(...planMoves(pool, snapshot, state, changing, now));
@@ -228,7 +232,7 @@ function scaleGroup(
   const isOverordered = members.length < target && demandOf({ hosts, policy, coming: 0 }) === null;
   const wanted = isOverordered ? Math.max(policy.min, members.length) : target - spare.length;
   const trend = followTrend(before, target, wanted, now);
-  if (trend === undefined || now - trend.since < policy.downAfterMs) return { trend };
+  if (trend === undefined || now - trend.since < policy.downAfterMs * 2 ** Math.min(DOUBLINGS_MAX, pool.before.failures ?? 0)) return { trend };
   const leaving = spare.slice(0, target - trend.to);
   const why = isOverordered
     ? 'its missing machines are no longer required'

@@ -33,7 +33,8 @@ export function settleSizes(
     const leaving = before.leaving.filter((name) => world.members.get(name)?.node != null);
     const current = members.filter((one) => one.node !== null && outdatedReason(group, one) === null);
     const target = Math.max(before.target - (before.leaving.length - leaving.length), current.length);
-    groups[group.name] = { ...before, target: clamp(target, group.autoscale), leaving };
+    const failures = leaving.length < before.leaving.length ? undefined : stored?.failures;
+    groups[group.name] = { ...before, failures, target: clamp(target, group.autoscale), leaving };
   }
   return { ...state, groups, hasGroups: Object.keys(groups).length > 0 };
 }

@@ -11,6 +11,8 @@ const GroupScale = v.object({
   /** Includes the nodes in `leaving` until they have left the swarm, so an interrupted removal changes nothing. */
   target: Count,
   leaving: v.array(v.string()),
+  /** The removals in a row that did not finish. Each doubles the delay, because a drain disturbs tasks. */
+  failures: v.optional(Count),
   trend: v.optional(Trend),
   /** What Docker reported for a node with the spec hash `mark`. It describes new nodes while the group is empty. */
   shape: v.optional(v.object({ mark: v.string(), cpus: v.number(), memory: v.number(), arch: v.string() })),

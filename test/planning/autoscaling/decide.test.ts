@@ -148,6 +148,19 @@ describe('shrinking', () => {
     expect(targets(new Cluster(2).run([1, 2], fields).later().resizes)).toEqual(expected);
   });
 
+  test('waits twice as long after a removal that did not finish', () => {
+    const cluster = new Cluster(3);
+    cluster.state = { ...cluster.state, groups: { w: { target: 3, leaving: [], failures: 1 } } };
+    expect(cluster.later().resizes).toEqual([]);
+    expect(targets(cluster.decide(600_000).resizes)).toEqual([2]);
+  });
+
+  test('keeps the last node of a region, although only that node could go', () => {
+    const cluster = new Cluster(3, { min: 2 }, { regions: ['a', 'b'] }).run([1, 2], { mounts });
+    cluster.world.members.get('w3').place = 'b';
+    expect(cluster.later().resizes).toEqual([]);
+  });
+
   test('a paused group keeps its size', () => {
     const cluster = new Cluster(3);
     cluster.history = { ...cluster.history, paused: { w: { why: '', at: 0 } } };
