@@ -30,7 +30,9 @@ const WORK = 'i=0; while [ $i -lt $QUERY_STRING ]; do i=$((i+1)); done; hostname
 const server = (script, deploy) => ({
   build: '.',
   hostname: '{{.Node.Hostname}}',
-  environment: { SCRIPT: `#!/bin/sh\nprintf 'Content-Type: text/plain\\r\\n\\r\\n'\n${script}`.replaceAll('$', '$$$$') },
+  environment: {
+    SCRIPT: `#!/bin/sh\nprintf 'Content-Type: text/plain\\r\\n\\r\\n'\n${script}`.replaceAll('$', '$$$$'),
+  },
   command: [
     'sh',
     '-c',
@@ -45,7 +47,12 @@ const SHOP = {
   proxy: { ...server(PROXY, { mode: 'global' }), ports: [{ target: 80, published: 80, mode: 'host' }] },
   api: server(WORK, {
     resources: { limits: { cpus: '0.15' } },
-    labels: { 'belt.autoscale.min': '2', 'belt.autoscale.max': '4', 'belt.autoscale.cpu': '25', 'belt.autoscale.down_after': '20s' },
+    labels: {
+      'belt.autoscale.min': '2',
+      'belt.autoscale.max': '4',
+      'belt.autoscale.cpu': '25',
+      'belt.autoscale.down_after': '20s',
+    },
   }),
 };
 
@@ -93,7 +100,9 @@ describe.skipIf(skipReason !== null)('autoscaling', { timeout: 1_800_000 }, () =
     try {
       await reaches('api has 4 replicas', async () => (await tasks('shop_api')).length === 4);
       expect(await lines('node ls -q')).toHaveLength(2);
-      expect((await cluster.json('deploy shop --dry-run')).changes).toMatchObject(Array(2).fill({ change: 'unchanged' }));
+      expect((await cluster.json('deploy shop --dry-run')).changes).toMatchObject(
+        Array(2).fill({ change: 'unchanged' }),
+      );
       await reaches('a new node shares the load', async () => {
         const nodes = await tasks('shop_api');
         return nodes.length <= 4 && new Set(nodes).size === 2 && answers.includes('node2');

@@ -23,8 +23,8 @@ export const SERVICES = {
 /** `edits` has the settings of each service in the file: `{ version, crashes, constraint, replicas, ... }`. */
 export function composeFile(edits) {
   const services = Object.entries(edits).map(([name, edit]) => {
- const { version = 0, crashes, constraint, replicas, migration, autoscale, reservesMb } = edit;
- const labels = Object.entries(autoscale ?? {}).map(([key, value]) => [`belt.autoscale.${key}`, String(value)]);
+    const { version = 0, crashes, constraint, replicas, migration, autoscale, reservesMb } = edit;
+    const labels = Object.entries(autoscale ?? {}).map(([key, value]) => [`belt.autoscale.${key}`, String(value)]);
     const { image = 'app:1', volumes = [], mode } = SERVICES[name];
     const placement = { constraints: ['node.role==worker', ...(constraint ? [constraint] : [])] };
     const environment = { VERSION: String(version), ...(crashes && { CRASH: '1' }) };
@@ -34,7 +34,12 @@ export function composeFile(edits) {
         image,
         environment,
         volumes,
-        deploy: { ...(mode ? { mode } : { replicas }), placement, ...(autoscale && { labels: Object.fromEntries(labels) }), ...(reservesMb && { resources: { reservations: { memory: String(reservesMb * 2 ** 20) } } }) },
+        deploy: {
+          ...(mode ? { mode } : { replicas }),
+          placement,
+          ...(autoscale && { labels: Object.fromEntries(labels) }),
+          ...(reservesMb && { resources: { reservations: { memory: String(reservesMb * 2 ** 20) } } }),
+        },
         ...(migration && migrationKeys(migration, environment)),
       },
     ];

@@ -26,7 +26,11 @@ export function generateWeek(seed, days) {
   for (let hour = 0; hour < 24 * days; hour += 1) {
     steps.push({ belt: 'keep', killedAfter: 3_600, exit: 'killed' }, { do: 'write' });
     if (hour % 24 === 13)
-      steps.push({ do: 'edit', service: 'web', set: { version: hour } }, { belt: DEPLOY, exit: 0 }, { belt: APPLY, exit: 0 });
+      steps.push(
+        { do: 'edit', service: 'web', set: { version: hour } },
+        { belt: DEPLOY, exit: 0 },
+        { belt: APPLY, exit: 0 },
+      );
   }
   return { steps: [...steps, { do: 'judge-traffic' }] };
 }
@@ -36,7 +40,11 @@ function trafficOf(seed, days) {
   const random = new Random(seed, 'traffic');
   return Array.from({ length: days }, () => {
     const peak = random.int(7, 12);
-    const spikes = [1, 2].map(() => ({ at: random.int(180, DAY - 180), length: random.int(3, 40), cores: random.int(4, 10) }));
+    const spikes = [1, 2].map(() => ({
+      at: random.int(180, DAY - 180),
+      length: random.int(3, 40),
+      cores: random.int(4, 10),
+    }));
     return Array.from({ length: DAY }, (_, minute) => {
       const spike = spikes.find(({ at, length }) => minute >= at && minute < at + length);
       const cores = 1 + (peak - 1) * Math.sin((Math.PI * minute) / DAY) ** 4 + (spike?.cores ?? 0);
@@ -78,7 +86,10 @@ export const WEEK_EVENTS = {
       if (world.machines.length > MACHINES_MAX || workers < GROUP.min || replicas < 2 || replicas > 40)
         ledger.fail('limit', `There are ${workers} workers and ${replicas} replicas`);
       const isNight = simulation.minutes.length % DAY === 120;
-      if (journal.some(({ action, why }) => action === 'autoscale' && /huge|misplaced/.test(why)) || (isNight && workers > GROUP.min))
+      if (
+        journal.some(({ action, why }) => action === 'autoscale' && /huge|misplaced/.test(why)) ||
+        (isNight && workers > GROUP.min)
+      )
         ledger.fail('waste', 'The group has a machine that no task can use');
       journal.splice(200);
       clock.after(60_000, tick);
@@ -94,7 +105,10 @@ export const WEEK_EVENTS = {
     trace.at(-1).figures = figures;
     for (const key of ['workers', 'replicas'])
       for (const { at } of flaps(minutes, key))
-        ledger.fail('flapping', `The ${key} up to minute ${at}: ${minutes.slice(Math.max(0, at - FLAP), at + 1).map((one) => one[key])}`);
+        ledger.fail(
+          'flapping',
+          `The ${key} up to minute ${at}: ${minutes.slice(Math.max(0, at - FLAP), at + 1).map((one) => one[key])}`,
+        );
     if (hours > 1.3 * ideal) ledger.fail('waste', figures);
     if (served < 0.97) ledger.fail('overload', figures);
   },

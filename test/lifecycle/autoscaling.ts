@@ -21,7 +21,11 @@ export const AUTOSCALING_EVENTS = {
   /** As `docker service update --label-add`, which bypasses the checks of a deployment. */
   'label-service': ({ world }, { service }) => {
     const live = world.docker.services.find(({ Spec }) => Spec.Name === `${STACK}_${service}`);
-    if (live) world.touch(live).Spec = { ...live.Spec, Labels: { ...live.Spec.Labels, 'belt.autoscale.min': '2', 'belt.autoscale.max': '4' } };
+    if (live)
+      world.touch(live).Spec = {
+        ...live.Spec,
+        Labels: { ...live.Spec.Labels, 'belt.autoscale.min': '2', 'belt.autoscale.max': '4' },
+      };
   },
   /** A service outside the stack, with the settings of an edit. */
   'create-service': ({ world }, { stack, set }) => deployService(world, stack, composeFile({ web: set }), 'web'),
@@ -61,7 +65,11 @@ export function withAutoscalingSteps(seed, steps, services) {
       [{ do: 'load', cores: 0 }, { do: 'load', service, cores: 0 }, ...checks()],
       [{ do: 'load', cores: 0 }, ...checks()],
       [edit('web', { reservesMb: random.pick([0, 600]) }), command(`${DEPLOY} --timeout 5m`)],
-      [edit(service, { autoscale: { max: 3 } }), { belt: `${DEPLOY} --timeout 90s` }, edit(service, { autoscale: null })],
+      [
+        edit(service, { autoscale: { max: 3 } }),
+        { belt: `${DEPLOY} --timeout 90s` },
+        edit(service, { autoscale: null }),
+      ],
       [{ do: 'label-service', service }, command(KEEP)],
       [{ do: 'eviction-notice', node: '@spare2' }, command(KEEP)],
     ]);

@@ -141,7 +141,9 @@ export function generate(seed, length, { without = [], faults = true } = {}) {
   else add('deploy');
   if (random.chance(0.7)) steps.push(...draw('write'), ...draw(random.pick(['backUp', 'schedule'])));
   while (steps.length < length) add(random.pick(urn));
-  const mixed = faults ? withAutoscalingSteps(seed, withReleaseSteps(seed, steps.slice(0, length), services), services) : steps.slice(0, length);
+  const mixed = faults
+    ? withAutoscalingSteps(seed, withReleaseSteps(seed, steps.slice(0, length), services), services)
+    : steps.slice(0, length);
   return { managers: random.chance(0.15) ? 3 : 1, pauseMs: random.pick([500, 3_000]), steps: mixed };
 }
 

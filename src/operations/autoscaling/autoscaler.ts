@@ -77,7 +77,7 @@ export class Autoscaler {
       const stored = await scalingRecord.read(swarm);
       if (stored === null) return UNSCALED;
       const input = scalingInput(groups, cluster, usage, stored.value, stored.now ?? ws.ports.now());
-      if (groups !== null && await undoInterrupted(ws, swarm, cluster, input.state)) return UNSCALED;
+      if (groups !== null && (await undoInterrupted(ws, swarm, cluster, input.state))) return UNSCALED;
       const decision = await decideSparingData(ws, swarm, cluster, { ...input, everyMs: this.#everyMs });
       const { state, replicas, resizes, moves } = decision;
       for (const { service, to, why } of replicas) {
@@ -143,7 +143,10 @@ async function undoInterrupted(
   await revertAbandonedSurges(swarm, affected, ws.ports.now());
   if (staying.length > 0)
     await announce(ws, swarm, staying, `keep ${compressNames(staying)}: the removal did not finish`);
-  const groups = Object.entries(state.groups).map(([name, group]) => [name, group.leaving.length === 0 ? group : { ...group, leaving: [], failures: (group.failures ?? 0) + 1 }]);
+  const groups = Object.entries(state.groups).map(([name, group]) => [
+    name,
+    group.leaving.length === 0 ? group : { ...group, leaving: [], failures: (group.failures ?? 0) + 1 },
+  ]);
   await scalingRecord.update(swarm, () => ({ ...state, groups: Object.fromEntries(groups), movingFrom: undefined }));
   return true;
 }

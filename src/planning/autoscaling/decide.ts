@@ -232,7 +232,11 @@ function scaleGroup(
   const isOverordered = members.length < target && demandOf({ hosts, policy, coming: 0 }) === null;
   const wanted = isOverordered ? Math.max(policy.min, members.length) : target - spare.length;
   const trend = followTrend(before, target, wanted, now);
-  if (trend === undefined || now - trend.since < policy.downAfterMs * 2 ** Math.min(DOUBLINGS_MAX, pool.before.failures ?? 0)) return { trend };
+  if (
+    trend === undefined ||
+    now - trend.since < policy.downAfterMs * 2 ** Math.min(DOUBLINGS_MAX, pool.before.failures ?? 0)
+  )
+    return { trend };
   const leaving = spare.slice(0, target - trend.to);
   const why = isOverordered
     ? 'its missing machines are no longer required'

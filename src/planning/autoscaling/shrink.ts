@@ -47,7 +47,9 @@ export function spareNodes(pool: Pool, nodes: Packing, kept: ReadonlySet<string>
   const least = Number(policy.min >= group.regions.length);
   const spare: string[] = [];
   for (let misses = 0; spare.length < most && misses < MISSES_MAX; ) {
-    const [region] = regions.filter(({ queue, size }) => queue.length > 0 && size > least).sort((a, b) => b.size - a.size);
+    const [region] = regions
+      .filter(({ queue, size }) => queue.length > 0 && size > least)
+      .sort((a, b) => b.size - a.size);
     const host = region?.queue.pop();
     if (region === undefined || !host?.measured) break;
     const [bin, measured] = [bins.get(host.node), host.measured];

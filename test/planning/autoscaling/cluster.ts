@@ -8,7 +8,15 @@ import { NOTHING, wishOf } from '../groups/worlds.ts';
 
 export const GB = 2 ** 30;
 const MANAGERS = { role: 'manager', topology: '1/1', size: '1gb' };
-const NODE = { status: 'ready', silentMs: 0, memberMs: 1e9, engine: 'ready', engineDownMs: 0, labels: {}, drained: false };
+const NODE = {
+  status: 'ready',
+  silentMs: 0,
+  memberMs: 1e9,
+  engine: 'ready',
+  engineDownMs: 0,
+  labels: {},
+  drained: false,
+};
 
 /** The group `w`, whose nodes w1, w2, ... have 2 cores and 4 GB. */
 export class Cluster {
@@ -29,8 +37,21 @@ export class Cluster {
   addNode(memberMs = NODE.memberMs) {
     const name = `w${this.work.nodes.length + 1}`;
     this.world.members.set(name, { name, place: 'a', machine: 'there', mark: '4gb', node: { ...NODE, memberMs } });
-    const facts = { role: 'worker', availability: 'active', ready: true, os: 'linux', arch: 'x86_64', engineLabels: {} };
-    this.work.nodes.push({ id: name, hostname: name, labels: this.group.labels, resources: { cpus: 2e9, memory: 4 * GB }, ...facts });
+    const facts = {
+      role: 'worker',
+      availability: 'active',
+      ready: true,
+      os: 'linux',
+      arch: 'x86_64',
+      engineLabels: {},
+    };
+    this.work.nodes.push({
+      id: name,
+      hostname: name,
+      labels: this.group.labels,
+      resources: { cpus: 2e9, memory: 4 * GB },
+      ...facts,
+    });
     this.usage.push({ node: name, cpus: 2, cpuPercent: 0, memoryBytes: GB / 4, memoryTotalBytes: 4 * GB, tasks: [] });
   }
 
@@ -39,10 +60,21 @@ export class Cluster {
     const id = `s${this.work.services.length + 1}`;
     const lists = { constraints: [], platforms: [], hostPorts: [], mounts: [], labels: {} };
     const reserves = { cpus: 0, memory: reservesGb * GB };
-    this.work.services.push({ id, name: id, mode: 'replicated', replicas: on.length, perNode: 0, reserves, ...lists, ...fields });
+    this.work.services.push({
+      id,
+      name: id,
+      mode: 'replicated',
+      replicas: on.length,
+      perNode: 0,
+      reserves,
+      ...lists,
+      ...fields,
+    });
     for (const [slot, number] of on.entries()) {
       const [task, usage] = [`${id}.${slot}`, this.usage[number - 1]];
-      const place = usage ? { node: usage.node, state: 'running', reason: '' } : { node: null, state: 'waiting', reason: 'no suitable node' };
+      const place = usage
+        ? { node: usage.node, state: 'running', reason: '' }
+        : { node: null, state: 'waiting', reason: 'no suitable node' };
       this.work.tasks.push({ id: task, service: id, wanted: true, at: 0, ...place });
       if (usage === undefined) continue;
       usage.tasks.push({ task, cpuPercent: cpu, memoryBytes: gb * GB });

@@ -4,7 +4,8 @@ import { replicaPolicy } from '../../../src/planning/autoscaling/labels.ts';
 import { withAutoscaling } from '../../../src/planning/stacks/autoscaled.ts';
 import { Cluster } from './cluster.ts';
 
-const labelsOf = (own) => Object.fromEntries(Object.entries(own).map(([key, value]) => [`belt.autoscale.${key}`, `${value}`]));
+const labelsOf = (own) =>
+  Object.fromEntries(Object.entries(own).map(([key, value]) => [`belt.autoscale.${key}`, `${value}`]));
 const labels = labelsOf({ max: 10 });
 const targets = (changes) => changes.map(({ to }) => to);
 const mounts = [{ kind: 'volume', source: 'data' }];
@@ -91,7 +92,9 @@ describe('growth', () => {
   });
 
   test('global services take their share of a new node', () => {
-    expect(full().run([1], { mode: 'global', reservesGb: 1 }).run([0], { reservesGb: 3.5 }).decide().resizes).toEqual([]);
+    expect(full().run([1], { mode: 'global', reservesGb: 1 }).run([0], { reservesGb: 3.5 }).decide().resizes).toEqual(
+      [],
+    );
   });
 
   test.each([

@@ -6,7 +6,10 @@ import { NO_HISTORY } from '../../../src/planning/groups/observed-state.ts';
 import { nextRound } from '../../../src/planning/groups/reconcile.ts';
 import { NOTHING, RULES, wishOf } from './worlds.ts';
 
-const desired = wishOf({ m: { role: 'manager', topology: '1/1', size: '1gb' }, w: { count: 4, size: '1gb', spot: true } });
+const desired = wishOf({
+  m: { role: 'manager', topology: '1/1', size: '1gb' },
+  w: { count: 4, size: '1gb', spot: true },
+});
 const healthy = forecast(desired, NOTHING, NO_HISTORY, RULES).observed;
 const DOWN = { status: 'down', silentMs: 20_000 };
 const namesIn = ({ steps }, act) => steps.flatMap((step) => (step.do === act ? step.on : []));
