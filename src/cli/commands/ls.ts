@@ -7,6 +7,7 @@ import { unknownMachines } from '../../workspace/unknown-machines.ts';
 import { defineCommand } from '../command.ts';
 import { LIST } from '../views/list.ts';
 import { showMachines } from '../views/machines.ts';
+import { learnShared } from '../../workspace/shared-state.ts';
 
 export const command = defineCommand({
   positionals: { ranges: 'any' },
@@ -19,9 +20,13 @@ export const command = defineCommand({
   async run(ctx, args) {
     const cluster = ctx.cluster();
     const names = args.ranges.length === 0 ? null : ctx.names(args.ranges);
-    const { machines, missing, doubles, down } = await ctx.ui.progress('listing machines', null, () =>
-      currentFleet(ctx, cluster),
-    );
+    const { machines, missing, doubles, down } = await ctx.ui.progress('listing machines', null, async () => {
+      const fleet = await currentFleet(ctx, cluster);
+      if (fleet.missing.length === 0 || cluster.state.hasController !== true) return fleet;
+      // The controller may have removed those machines.
+      await learnShared(ctx);
+      return currentFleet(ctx, ctx.cluster());
+    });
     if (names !== null) unknownMachines(cluster, names, machines);
     const shown = names === null ? machines : machines.filter(({ name }) => names.includes(name));
     await showMachines(ctx, shown, args);
