@@ -100,7 +100,7 @@ describe.skipIf(skipReason !== null)('autoscaling', { timeout: 1_800_000 }, () =
     try {
       await reaches('api has 4 replicas', async () => (await tasks('shop_api')).length === 4);
       expect(await lines('node ls -q')).toHaveLength(2);
-      expect((await cluster.json('deploy shop --dry-run')).changes).toMatchObject(
+      expect((await cluster.read('deploy shop --dry-run')).changes).toMatchObject(
         Array(2).fill({ change: 'unchanged' }),
       );
       await reaches('a new node shares the load', async () => {
@@ -117,7 +117,7 @@ describe.skipIf(skipReason !== null)('autoscaling', { timeout: 1_800_000 }, () =
       await Promise.all(clients);
     }
     console.log(`${answers.length} requests`);
-    const reasons = (await cluster.json('group history workers')).map(({ why }) => why).join('\n');
+    const reasons = (await cluster.read('group history workers')).map(({ why }) => why).join('\n');
     expect(reasons).toMatch(/from 1 to 2: its nodes use \d+% of their CPU.*from 2 to 1: /s);
     expect(answers.filter((answer) => !/^node\d$/.test(answer))).toEqual([]);
   });
@@ -133,5 +133,12 @@ describe.skipIf(skipReason !== null)('autoscaling', { timeout: 1_800_000 }, () =
     writeFileSync(path.join(ci.folder, 'compose.yaml'), JSON.stringify({ services }));
     await ci.belt('deploy pair --healthy-for 1s');
     expect((await tasks('pair_web')).sort()).toEqual(['node1', 'node2']);
+
+    services.web.deploy.replicas = 3;
+    writeFileSync(path.join(ci.folder, 'compose.yaml'), JSON.stringify({ services }));
+    const failure = (why) => ({ code: 1, stderr: expect.stringMatching(new RegExp(`${why}.*Rolled back`, 's')) });
+    expect(await ci.tried('deploy pair --healthy-for 1s')).toMatchObject(failure('controller cannot add a machine'));
+    await cluster.belt('controller uninstall --yes');
+    expect(await ci.tried('deploy pair --healthy-for 1s')).toMatchObject(failure('no controller is active'));
   });
 });

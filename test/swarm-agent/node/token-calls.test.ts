@@ -11,6 +11,8 @@ import { removeTokenImages } from '../../../src/swarm/images/token-images.ts';
 import { acquireLease } from '../../../src/swarm/records/lease.ts';
 import { Harness } from './harness.ts';
 import { whyNoDelegate } from '../../../src/operations/tokens/delegate.ts';
+import { readScaling, scalingRecord } from '../../../src/swarm/autoscaling/record.ts';
+import { NO_SCALING } from '../../../src/planning/autoscaling/state.ts';
 
 const harness = new Harness();
 const clients = [];
@@ -105,6 +107,14 @@ test("cannot end an operator's journal entry, or write one that an operation res
   await operator.cluster('journal.begin', entry);
   expect(await shop.cluster('journal.end', { id: entry.id, state: 'done' })).toEqual({ changed: false });
   await expect(shop.cluster('journal.begin', entry)).rejects.toMatchObject(FORBIDDEN);
+});
+
+test('learns whether machines can be added, but neither reads nor sets the sizes of groups', async () => {
+  const shared = { hasGroups: true, unplaceable: ['task'] };
+  const own = { groups: { web: { target: 3, leaving: [] } }, problems: { 'service/blog_web': 'private' } };
+  await scalingRecord.update(operator, (state) => ({ ...state, ...shared, ...own }));
+  expect(await readScaling(shop)).toEqual({ ...NO_SCALING, ...shared });
+  await expect(scalingRecord.update(shop, (state) => ({ ...state, ...own }))).rejects.toMatchObject(FORBIDDEN);
 });
 
 test('learns of the controller without its configuration, and needs the lease to ask it for a rollout', async () => {
