@@ -7,7 +7,8 @@ import path from 'node:path';
 export function buildTypes(root: string): void {
   const out = path.join(root, 'dist/types');
   const compiler = path.join(root, 'node_modules/typescript/bin/tsc');
-  const { status } = spawnSync(process.execPath, [compiler, '-p', path.join(root, 'tsconfig.types.json')], {
+  // `npm run check` checks the types, so an install need not.
+  const { status } = spawnSync(process.execPath, [compiler, '--noCheck', '-p', path.join(root, 'tsconfig.types.json')], {
     stdio: 'inherit',
   });
   if (status !== 0) throw new Error(`types were not built: tsc ended with ${status}`);

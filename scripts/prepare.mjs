@@ -6,6 +6,8 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, realpathSync, unlinkSync } from 'node:fs';
 import path from 'node:path';
 
+import { installAll, installForBuild } from './build-dependencies.mjs';
+
 const root = realpathSync(path.join(import.meta.dirname, '..'));
 const { env } = process;
 const isGlobal = env.npm_config_global === 'true' || env.npm_config_location === 'global';
@@ -42,10 +44,7 @@ if (needsBuild()) {
   if (isGlobal && isTemporaryClone) restoreDestination();
   const options = { cwd: root, stdio: ['ignore', 2, 2] };
   // A global install does not install the build's dependencies.
-  if (!existsSync(path.join(root, 'node_modules/esbuild'))) {
-    const local = ['--global=false', '--location=project', `--prefix=${root}`, '--no-dry-run'];
-    const flags = ['--include=dev', '--include=optional', '--ignore-scripts', '--no-audit', '--no-fund'];
-    execFileSync('npm', ['ci', ...local, ...flags], options);
-  }
+  const isInstalled = existsSync(path.join(root, 'node_modules/esbuild')) || (isTemporaryClone && installForBuild(root));
+  if (!isInstalled) installAll(root);
   execFileSync(path.join(root, 'bin/node'), ['scripts/build.ts'], options);
 }
