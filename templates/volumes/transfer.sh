@@ -32,11 +32,21 @@ receive() {
 
 # send VOLUME PASS ROUTE: prints progress and differences on stderr.
 send() {
+  notes=$(notes_of "$1") scope=--delete
+  exec 5>&2
   case $2 in
     live | final) flags=--info=progress2 ;;
     repair) flags='--info=progress2 --checksum' ;;
+    precheck)
+      flags=--dry-run
+      # The last slash shows that a line is complete.
+      if [ -f "$notes/compared" ]; then
+        flags='--checksum --dry-run -8 -ii --out-format=%i:%n/'
+        exec 5>"$notes/compared"
+      fi ;;
     *) flags='--checksum --dry-run --out-format=belt-differs:%i:%n' ;;
   esac
+  case $2 in verify | repair) [ ! -f "$notes/changed" ] || scope=--files-from=$notes/changed ;; esac
   export BELT_ROUTE="$3" SHELL=/bin/sh
   # shellcheck disable=SC2089,SC2090 # rsync passes the variable to a shell.
   if [ -n "$3" ]; then
@@ -45,8 +55,12 @@ send() {
     export RSYNC_CONNECT_PROG='cat <&3 2>/dev/null 4>&- & exec cat >&4'
   fi
   ready
-  rsync -aHAX $(sparse_flag "$1") --numeric-ids --inplace --delete --modify-window=-1 --timeout=900 $flags "$(home "$1")/_data/" belt::volume/ 3<&0 4>&1 >&2
+  rsync -aHAX $(sparse_flag "$1") --numeric-ids --inplace --from0 "$scope" --modify-window=-1 --timeout=900 $flags "$(home "$1")/_data/" belt::volume/ 3<&0 4>&1 >&5
   status=$?
   # Files change and vanish while the service runs.
-  case $2$status in live23 | live24) exit 0 ;; *) exit "$status" ;; esac
+  case $2$status in
+    live23 | live24) exit 0 ;;
+    precheck0 | precheck23 | precheck24) [ ! -f "$notes/compared" ] || note_equal "$1" || rm -rf "$notes" ;;
+    *) exit "$status" ;;
+  esac
 }

@@ -208,6 +208,10 @@ class MoveCopy {
         report(`copying ${volume}: ${formatBytes(bytes)} of ${formatBytes(Math.max(bytes, kb * 1024))}`),
       );
     }
+    for (const { volume } of this.#needing('copy')) {
+      report(`checking the copy of ${volume}`);
+      await this.#transfer.run(volume, 'precheck');
+    }
   }
 
   /** Both nodes have data after an interrupted move. If the copies differ, only the operator knows which one counts. */
@@ -235,6 +239,8 @@ class MoveCopy {
       await this.#transfer.run(volume, 'final');
       this.#options.report(`verifying ${volume}`);
       if ((await this.#transfer.run(volume, 'verify')) === null) continue;
+      // The repair deletes nothing.
+      await this.#transfer.run(volume, 'final');
       // A file can change without a new size or time.
       await this.#transfer.run(volume, 'repair');
       const difference = await this.#transfer.run(volume, 'verify');

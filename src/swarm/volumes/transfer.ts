@@ -9,10 +9,12 @@ import type { NodeVolumes, VolumeCall } from './node-volumes.ts';
 
 /**
  * - `live`: copies while the volume is in use.
+ * - `precheck`: compares by checksum while the volume is in use. `verify` and `repair` then skip the files that were
+ *   equal and cannot have changed since (templates/volumes/changes.sh).
  * - `final`: copies the files whose size or time differs. `repair`: those whose checksum differs.
  * - `verify`: compares the copy by checksum. `compare`: compares the target's own volume.
  */
-export type Pass = 'live' | 'final' | 'repair' | 'verify' | 'compare';
+export type Pass = 'live' | 'precheck' | 'final' | 'repair' | 'verify' | 'compare';
 
 const DIFFERS = 'belt-differs:';
 
@@ -49,6 +51,10 @@ export class Transfer {
       const [, bytes] = /^\s*([\d,]+)\s+\d+%/.exec(line) ?? [];
       if (bytes !== undefined) onBytes(Number(bytes.replaceAll(',', '')));
     };
+    if (pass === 'precheck' || pass === 'verify' || pass === 'repair')
+      await this.#source.run(`list the changes in volume ${volume}`, ['prepare_pass', volume, pass], {
+        script: renderShell('volumes/changes.sh'),
+      });
     this.#targetError = '';
     try {
       if (this.#isDirect && !(await this.#direct(volume, pass, onLine))) {
@@ -65,7 +71,9 @@ export class Transfer {
   }
 
   #ends(volume: string, pass: Pass, route: Route, onLine: (line: string) => void) {
-    const script = renderShell('volumes/transfer.sh', { tunnel: readTemplate('volumes/tunnel.mjs') });
+    const script =
+      renderShell('volumes/changes.sh') +
+      renderShell('volumes/transfer.sh', { tunnel: readTemplate('volumes/tunnel.mjs') });
     const options = { script, input: `${randomBytes(32).toString('hex')}\n` };
     const onTargetLine = (line: string): void => {
       if (line.startsWith('rsync: ')) this.#targetError = line;

@@ -15,7 +15,7 @@ import { ShellExit, VolumeShell } from './volume-shell.ts';
 import { UNATTENDED_EDGES } from '../unattended-year.ts';
 
 const LATENCY_MS = { call: 20, engine: 250, ssh: 200, bootstrap: 5_000, unreachable: 1_500 };
-const READ_ONLY_SHELL = new Set(['describe_node', 'describe', 'size', 'hold', 'probe', 'read_data']);
+const READ_ONLY_SHELL = new Set(['describe_node', 'describe', 'size', 'hold', 'probe', 'read_data', 'prepare_pass']);
 
 const unreachable = (machine) => new BeltError('unreachable', `${machine} is unreachable`, { machine });
 

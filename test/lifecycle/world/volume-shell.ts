@@ -188,6 +188,9 @@ export class VolumeShell {
     this.#home(volume).incoming = { data: JSON.parse(input.slice(input.indexOf('{'))).data, isBackup: true };
   }
 
+  /** The lists of changed files only save time, and are not simulated. */
+  prepare_pass() {}
+
   async receive(volume, pass) {
     const { promise, resolve } = Promise.withResolvers();
     const folder = pass === 'compare' ? this.#home(volume) : this.#home(volume).incoming;
@@ -205,6 +208,7 @@ export class VolumeShell {
     if (!shell.machine.isOn || shell.machine.isFull || !folder)
       throw new ShellExit('rsync: connection unexpectedly closed', 12);
     const { data } = this.#home(volume);
+    if (pass === 'precheck') return;
     if (pass !== 'verify' && pass !== 'compare') Object.assign(folder, { data, isBackup: false });
     else if (!isDeepStrictEqual(folder.data, data)) this.session.warn('belt-differs:>fc:rows\n');
   }
