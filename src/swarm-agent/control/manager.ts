@@ -81,7 +81,16 @@ export class Manager {
     this.#memberships = new Memberships({ clock, group, generations: () => this.#generations() });
     const revokedAt = (): number => group.state.tables.revokedAt;
     this.#mesh = new MeshController({ ...options, ready: (id) => this.#ready()(id) });
-    this.#sessions = new Sessions({ clock, memberships: this.#memberships, revokedAt, mesh: this.#mesh });
+    this.#sessions = new Sessions({
+      clock,
+      memberships: this.#memberships,
+      revokedAt,
+      mesh: this.#mesh,
+      raft: () => {
+        const { leader, lastIndex, applied } = group.status();
+        return { hasLeader: leader !== null, isWriting: lastIndex > applied, nodes: group.state.tables.nodes.size };
+      },
+    });
     this.#succession = new Succession({ clock, group, sessions: this.#sessions });
     this.#pending = new PendingCertificates(identity.files.paths.pending);
     this.enrolment = new Enrolment({

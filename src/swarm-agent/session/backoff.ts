@@ -10,11 +10,18 @@
  */
 export const BACKOFF = { firstMs: 100, perNodeMs: 1, spreadMsMax: 4000, lastMs: 5000, lastPerNodeMs: 4 } as const;
 
+/**
+ * The time that the workers of a large cluster leave to an election and the first writes. With standby connections,
+ * no handshake slows them down, and each would ask every manager in vain.
+ */
+export const electionMs = (nodes: number): number => (nodes < 500 ? 0 : Math.min(750, nodes / 2));
+
 /** `rounds` counts the rounds over all known managers since the last session: 0 for the pause after it broke. */
 export function backoffMs(rounds: number, nodes: number, chance: number): number {
   const spread = Math.min(BACKOFF.spreadMsMax, BACKOFF.firstMs + nodes * BACKOFF.perNodeMs);
   const last = Math.max(BACKOFF.lastMs, nodes * BACKOFF.lastPerNodeMs);
-  return Math.min(last, spread * 2 ** Math.min(rounds, 10)) * chance;
+  const least = rounds === 0 ? electionMs(nodes) : 0;
+  return least + (Math.min(last, spread * 2 ** Math.min(rounds, 10)) - least) * chance;
 }
 
 /**

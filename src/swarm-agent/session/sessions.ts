@@ -9,6 +9,8 @@ import type { Clock } from '../../concurrency/clock.ts';
 import { fewATurn, inTurns } from '../../concurrency/turns.ts';
 import { changesOf } from '../protocol/membership-changes.ts';
 import { beatMsOf, Liveness, LIVENESS } from './liveness.ts';
+import { Waiters } from '../../concurrency/waiters.ts';
+import { electionMs } from './backoff.ts';
 
 /** A worker's heartbeat: the version of the membership it follows. */
 const Beat = v.object({ version: Count });
@@ -48,6 +50,8 @@ export interface SessionsOptions {
       readonly mesh: number | null;
     };
   };
+  /** What the admission of sessions depends on. `isWriting`: the log has entries that are not applied yet. */
+  readonly raft?: () => { readonly hasLeader: boolean; readonly isWriting: boolean; readonly nodes: number };
   /** The revision of the newest revocation. */
   readonly revokedAt: () => number;
   readonly mesh: {
@@ -67,6 +71,7 @@ export class Sessions {
   readonly #options: SessionsOptions;
   readonly #open = new Map<string, Session>();
   readonly #inTurn = fewATurn(TOLD_A_TURN);
+  readonly #elected: Waiters;
   #isTellingDue = false;
   #isLaterDue = false;
   /** From when on all may be told again, and of the mesh's members at the latest, monotonic ms. */
@@ -77,6 +82,7 @@ export class Sessions {
 
   constructor(options: SessionsOptions) {
     this.#options = options;
+    this.#elected = new Waiters(options.clock);
     this.liveness = new Liveness(options.clock.monotonic());
   }
 
@@ -127,12 +133,18 @@ export class Sessions {
   /**
    * Resolves when a worker's request for a session may be answered. Thousands arrive together after a failover, and
    * answering them in one turn of the event loop would hold up Raft's heartbeats long enough to cause another election.
+   * A write takes several turns, so turns are shorter while one is pending. During an election the request waits
+   * briefly, because a refusal would make the worker ask all other managers and then pause for seconds.
    */
-  admit(id: string): Promise<void> {
+  async admit(id: string): Promise<void> {
+    const { raft } = this.#options;
+    const state = raft?.();
+    const waitMs = state?.hasLeader === false ? electionMs(state.nodes) : 0;
+    if (waitMs > 0) await this.#elected.wait(waitMs);
     return new Promise((resolve) =>
       this.#inTurn(() => {
         resolve();
-        return 1;
+        return raft?.().isWriting ? TOLD_A_TURN / ADMITTED_WHILE_WRITING : 1;
       }, id),
     );
   }
@@ -175,6 +187,7 @@ export class Sessions {
 
   /** The state changed: soon, and once for many changes, every worker that is concerned is told. */
   changed(): void {
+    if (this.#options.raft?.().hasLeader) this.#elected.wake();
     if (this.#open.size === 0 || this.#isTellingDue) return;
     this.#isTellingDue = true;
     const { clock, memberships } = this.#options;
@@ -267,6 +280,7 @@ export class Sessions {
 const BEATS_AN_ECHO = 1.5;
 /** Workers that are told something in one turn, some milliseconds. */
 const TOLD_A_TURN = 50;
+const ADMITTED_WHILE_WRITING = 5;
 /** What a leader takes for one handshake, ms. */
 const HANDSHAKE_MS = 4;
 /**

@@ -12,6 +12,8 @@ describe('backoff', () => {
     [50, 1, 1, BACKOFF.lastMs],
     [50, 5000, 1, 20_000],
     [0, 100, 0, 0],
+    [0, 5000, 0, 750],
+    [1, 5000, 0, 0],
   ])('round %d with %d nodes and random value %d: %d ms', (rounds, nodes, chance, ms) => {
     expect(backoffMs(rounds, nodes, chance)).toBe(ms);
   });

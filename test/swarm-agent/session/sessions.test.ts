@@ -221,3 +221,31 @@ test('a rush of session requests is answered in order over many turns of the eve
   expect(admitted).toEqual(workers);
   expect(Math.max(...perTurn)).toBeLessThanOrEqual(100);
 });
+
+test('session requests wait for the election, and then give way to pending writes', async () => {
+  const raft = { hasLeader: false, isWriting: true, nodes: 5000 };
+  const sessions = new Sessions({ clock: new HandClock(), raft: () => raft } as never);
+  let admitted = 0;
+  for (let number = 0; number < 1000; number += 1) void sessions.admit(`w${number}`).then(() => (admitted += 1));
+  const inOneTurn = async () => {
+    const before = admitted;
+    await new Promise(setImmediate);
+    return admitted - before;
+  };
+  expect(await inOneTurn()).toBe(0);
+  raft.hasLeader = true;
+  sessions.changed();
+  await inOneTurn();
+  expect(await inOneTurn()).toBe(5);
+  raft.isWriting = false;
+  expect(await inOneTurn()).toBe(50);
+});
+
+test('a session request is answered if no leader is elected', async () => {
+  const clock = new HandClock();
+  const sessions = new Sessions({ clock, raft: () => ({ hasLeader: false, nodes: 5000 }) } as never);
+  const [began, admitted] = [clock.monotonic(), sessions.admit('w')];
+  clock.step();
+  await admitted;
+  expect(clock.monotonic() - began).toBe(750);
+});
