@@ -26,6 +26,7 @@ import type { Workspace } from '../../workspace/workspace.ts';
 import { type SkippedNode, type Discovery, type FoundHost, discoverSwarm } from './discover.ts';
 import { onHosts } from './host-shells.ts';
 import { reloaded, recordHosts, prepareCluster, writeAdoptedFile } from './record-hosts.ts';
+import { awaitDockerManagers } from '../../workspace/await-managers.ts';
 
 export interface AdoptRequest {
   /** `[USER@]HOST[:PORT]` of a manager, or the name of a machine. */
@@ -222,6 +223,7 @@ export async function adoptSwarm(ws: Workspace, plan: AdoptionPlan): Promise<Ado
       'file_ignored',
       `${CLUSTER_FILE} was left as it is. Add ${compressNames(joiners)} to it before you run belt apply.`,
     );
+  if (found.work === null) await awaitDockerManagers(reloaded(ws), null);
   const skipped = [...plan.skipped, ...[...failed].map(([name, error]) => ({ name, reason: error.message }))];
   return {
     cluster: ws.clusterName,

@@ -34,6 +34,7 @@ import { storeAccess } from '../backups/store-access.ts';
 import { resealSchedule } from '../recovery/schedule-backups.ts';
 import { applyNotifySettings } from '../notify/notify-settings.ts';
 import { warnWithoutAutoscaler } from '../autoscaling/group-sizes.ts';
+import { awaitDockerManagers } from '../../workspace/await-managers.ts';
 
 export interface ApplyOptions {
   readonly file?: string | undefined;
@@ -101,6 +102,7 @@ export async function applyGroups(
   if (outdated !== null) ws.tell('old_backup', outdated);
   await applyNotifySettings(ctx.ws);
   await warnWithoutAutoscaler(ctx);
+  await awaitDockerManagers(ctx.ws, null);
   return plan;
 }
 

@@ -27,6 +27,7 @@ import { keepManagersIdle, warnOfSmallManagers } from '../tasks/drain-managers.t
 import { warnAfterJoin } from '../upgrade/engine-warnings.ts';
 import type { Preview } from '../preview.ts';
 import { guardFirstManagers } from '../adoption/notice-swarm.ts';
+import { confirmManagers } from '../../swarm/nodes/docker-managers.ts';
 
 export interface FormRequest {
   readonly topology: Topology;
@@ -91,7 +92,10 @@ function form(ws: Workspace, request: FormRequest, round?: readonly Step[]): Pro
       const actions = { leave, open, bootstrap, init: round === undefined ? init : prepareAndInit, join, drain };
       const journal = { swarm, except: ['leave', 'open', 'bootstrap', 'init'] } as const;
       await runPlan(ws, { steps: round ?? steps, actions, managers: null, journal });
-      return end();
+      const outcomes = await end();
+      // `belt apply` joins its workers meanwhile, and waits at its end.
+      const waits = round === undefined && hasEngines(access, plan.managers);
+      return waits ? confirmManagers({ ...access, report }, outcomes) : outcomes;
     });
     await warnOfSmallManagers(ws, swarm, Object.keys(store.state.machines).length);
     if (hasEngines(access, plan.managers)) await warnAfterJoin(ws, swarm, request.names);

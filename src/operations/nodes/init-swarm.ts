@@ -13,6 +13,7 @@ import { confirmReset, giveUp, planReset } from './reset-swarm.ts';
 import { warnAfterJoin } from '../upgrade/engine-warnings.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
 import { guardFirstManagers } from '../adoption/notice-swarm.ts';
+import { requireDockerManagers } from '../../swarm/nodes/docker-managers.ts';
 
 /** Makes `name` the first manager. `anew` discards a lost swarm. Throws `refused` (other managers), `usage` (range). */
 export async function beginSwarm(ws: Workspace, name: string, anew: boolean): Promise<{ readonly already: boolean }> {
@@ -50,7 +51,10 @@ async function makeFirst(ws: Workspace, name: string, anew: boolean): Promise<{ 
       return ws.during('form', 'initializing the swarm', null, async (report) => {
         await needBootstrapped(access, [machine], report);
         const { already } = await init(access, machine, report);
-        if (hasEngines(access, [machine])) await warnAfterJoin(ws, access.swarm, [name]);
+        if (hasEngines(access, [machine])) {
+          await warnAfterJoin(ws, access.swarm, [name]);
+          await requireDockerManagers({ ...access, report }, [name]);
+        }
         return { already: already || voters.length > 0 };
       });
     },

@@ -28,6 +28,7 @@ import { warnAfterJoin } from '../upgrade/engine-warnings.ts';
 import type { Preview } from '../preview.ts';
 import { guardJoiners } from '../adoption/foreign-joiners.ts';
 import { compressNames } from '../../range/compress.ts';
+import { confirmManagers } from '../../swarm/nodes/docker-managers.ts';
 
 export interface JoinSwarmRequest {
   /** The manager to join through. If it is unreachable, the other managers are tried. */
@@ -92,7 +93,10 @@ function join(ws: Workspace, request: JoinSwarmRequest): Promise<Outcome<Joined>
       return runPlan(ws, { steps, actions, managers: managersOf(survey), journal: { swarm, except: ['open'] } });
     });
     if (hasEngines(access, machines)) await warnAfterJoin(ws, swarm, request.names);
-    return joined;
+    if (request.role !== 'manager' || !hasEngines(access, machines)) return joined;
+    return ws.during('check', "waiting for Docker's managers", null, (report) =>
+      confirmManagers({ ...access, report }, joined),
+    );
   };
   return withSwarmAccess(ws, act, request.names);
 }

@@ -20,6 +20,7 @@ import { inspectMachines } from '../volumes/inspect.ts';
 import { holdServices, releaseHoldsOn } from '../volumes/restart-holds.ts';
 import { BalancerMaintenance, WITHOUT_WAITING } from '../load-balancers/maintenance.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
+import { confirmManagers } from '../../swarm/nodes/docker-managers.ts';
 
 const NODES_AT_ONCE = 20;
 
@@ -53,7 +54,7 @@ export function changeNodeRoles(
     const title = act === 'promote' ? 'promoting' : 'demoting';
     const survey = await swarm.census();
     const steps = roleSteps(act, names, survey);
-    const outcomes: Outcome<boolean>[] = [];
+    let outcomes: Outcome<boolean>[] = [];
     await ws.during(act, title, names.length, async (report) => {
       const apply = async (on: readonly string[]): Promise<void> => {
         outcomes.push(...(await changeRoles(swarm, act, on, force && act === 'demote', ws.signal, () => undefined)));
@@ -65,6 +66,7 @@ export function changeNodeRoles(
       // guardLoss has checked a demotion, and the managers journal role changes themselves.
       const managers = act === 'promote' ? managersOf(survey) : null;
       await runPlan(ws, { steps, actions: { [act]: action }, managers, journal: 'caller' });
+      if (act === 'promote') outcomes = await confirmManagers({ swarm, signal: ws.signal, report }, outcomes);
     });
     const changed = outcomes.toSorted((a, b) => names.indexOf(a.name) - names.indexOf(b.name));
     if (act === 'demote') await movePaths(ws, { leaving: changed.filter(({ ok }) => ok).map(({ name }) => name) });

@@ -26,6 +26,7 @@ import {
   type Prepared,
   type NodeChangeContext,
 } from './change-nodes.ts';
+import { awaitDockerManagers } from '../../workspace/await-managers.ts';
 
 export interface NodeRemovalRequest {
   readonly names: readonly string[];
@@ -45,6 +46,12 @@ export async function removeNodes(ws: Workspace, wish: NodeRemovalRequest, optio
     force: wish.force === true,
   });
   if (changed.done && wish.keep !== true) await leaveHostsAsBefore(ws, wish.names);
+  return awaitPromoted(ws, changed);
+}
+
+async function awaitPromoted(ws: Workspace, changed: Changed): Promise<Changed> {
+  const promoted = changed.steps.flatMap((step) => (step.do === 'promote' ? step.on : []));
+  if (changed.done) await awaitDockerManagers(ws, promoted);
   return changed;
 }
 
@@ -131,7 +138,10 @@ export async function replaceNode(
     wish.next === null
       ? await (await import('../groups/replace-manager.ts')).replaceDeclaredManager(ws, wish.old, options)
       : null;
-  return recreated ?? changeNodes(ws, (sight) => prepareReplacement(ws, wish, sight), options);
+  return awaitPromoted(
+    ws,
+    recreated ?? (await changeNodes(ws, (sight) => prepareReplacement(ws, wish, sight), options)),
+  );
 }
 
 async function prepareReplacement(

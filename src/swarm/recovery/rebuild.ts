@@ -20,6 +20,7 @@ import type { SwarmAccess } from '../client/operations.ts';
 import type { RebuildPlan } from './rebuild-plan.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { reviveSwarm } from './swarm-folder.ts';
+import { confirmManagers } from '../nodes/docker-managers.ts';
 
 export interface Rebuilt {
   readonly survivor: string;
@@ -114,16 +115,19 @@ export class RebuildWork {
     access.swarm.forgetSurvey();
     const heirs = this.#replaced.flatMap(({ ok, name }) => (ok ? (machines.get(name) ?? []) : []));
     const missing = await giveLabels(access.swarm, heirs);
+    const engines = await enginesFollow(access, report);
+    const confirmed = async (outcomes: Outcome<string>[]): Promise<Outcome<string>[]> =>
+      engines.enginesBack ? confirmManagers({ ...access, report }, outcomes) : outcomes;
     return {
       survivor: survivor.machine,
       reformed: reform,
       epoch: this.#epoch,
-      rejoined: this.#rejoined,
-      replaced: this.#replaced,
+      rejoined: await confirmed(this.#rejoined),
+      replaced: await confirmed(this.#replaced),
       removed: this.#removed,
       missing,
       absent,
-      ...(await enginesFollow(access, report)),
+      ...engines,
     };
   }
 }

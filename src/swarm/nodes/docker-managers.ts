@@ -1,0 +1,77 @@
+/** Docker promotes a node some time after belt does. Until then, the swarm lacks the fault tolerance of its topology. */
+import { lookFor, type Looks } from '../../concurrency/poll.ts';
+import { BeltError, cmd, failureIn, type Outcome } from '../../errors.ts';
+import { compressNames } from '../../range/compress.ts';
+import type { NodeRow } from '../client/nodes.ts';
+import type { Swarm } from '../client/swarm.ts';
+import { dockerManagers } from '../recovery/backup-source.ts';
+
+export interface ManagerWait {
+  readonly swarm: Pick<Swarm, 'cluster' | 'engine' | 'forgetSurvey'>;
+  readonly signal: AbortSignal;
+  readonly report?: (progress: { readonly note: string }) => void;
+  readonly looks?: Looks;
+}
+
+const LOOKS: Looks = { forMs: 120_000, everyMs: 200 };
+/** Listing the nodes of a large swarm is expensive, so the interval grows by this much for each node, ms. */
+const PER_NODE_MS = 1;
+
+/** Waits until Docker lists the managers among `names` (null: all) as reachable. Returns those that it does not. */
+async function awaitManagers(wait: ManagerWait, names: readonly string[] | null): Promise<readonly string[]> {
+  const { swarm, signal, report, looks = LOOKS } = wait;
+  if (names?.length === 0) return [];
+  const isAwaited = ({ name, role, becoming, engine }: NodeRow): boolean =>
+    (becoming ?? role) === 'manager' && engine === 'docker' && (names?.includes(name) ?? true);
+  const pace = { ...looks };
+  let missing = null as readonly string[] | null;
+  let failure: unknown;
+  const look = async (): Promise<true | null> => {
+    try {
+      const { nodes } = await swarm.cluster('cluster.nodes', {});
+      pace.everyMs = looks.everyMs + nodes.length * PER_NODE_MS;
+      const awaited = nodes.filter(isAwaited);
+      missing = awaited.map(({ name }) => name);
+      if (missing.length === 0) return true;
+      const byId = new Map(awaited.map(({ dockerId, name }) => [dockerId ?? '', name]));
+      const listed = dockerManagers(await swarm.engine({ method: 'GET', path: '/nodes' }), byId);
+      missing = missing.filter((name) => !listed.some(({ machine, reachable }) => machine === name && reachable));
+      if (missing.length === 0) return true;
+    } catch (error) {
+      // Either list is unavailable during an election.
+      failure = failureIn(error);
+      swarm.forgetSurvey();
+    }
+    report?.({ note: `waiting for Docker to promote ${missing === null ? 'the managers' : compressNames(missing)}` });
+    return null;
+  };
+  await lookFor(look, pace, signal);
+  if (missing === null) throw failure;
+  return missing;
+}
+
+const notPromoted = (names: readonly string[]): BeltError =>
+  new BeltError(
+    'timeout',
+    `Timed out waiting for Docker to list ${compressNames(names)} among its reachable managers`,
+    {
+      hint: { commands: [cmd`belt swarm status`], text: 'The agents keep trying automatically.' },
+    },
+  );
+
+/** Waits for the managers among `names`, or for all. Rejects with `timeout`. */
+export async function requireDockerManagers(wait: ManagerWait, names: readonly string[] | null): Promise<void> {
+  const missing = await awaitManagers(wait, names);
+  if (missing.length > 0) throw notPromoted(missing);
+}
+
+/** Waits for the managers that succeeded, and turns those that Docker has not promoted into failures. */
+export async function confirmManagers<T>(wait: ManagerWait, outcomes: readonly Outcome<T>[]): Promise<Outcome<T>[]> {
+  const missing = await awaitManagers(
+    wait,
+    outcomes.flatMap(({ ok, name }) => (ok ? name : [])),
+  );
+  return outcomes.map((one) =>
+    missing.includes(one.name) ? { name: one.name, ok: false, error: notPromoted([one.name]) } : one,
+  );
+}
