@@ -13,6 +13,7 @@ import type { Workspace } from '../../workspace/workspace.ts';
 import { publishImages, uploadBlobs } from '../images/push-images.ts';
 import type { OpenDestination } from './destination.ts';
 import { partFailure, type SaveRun } from './save-data.ts';
+import type { Layers } from '../recovery/early-transfers.ts';
 
 type Layer = BackupManifest['layers'][number];
 
@@ -91,6 +92,9 @@ async function saveLayer(
 export const readDecrypted = ({ store, identities }: OpenDestination, file: StoredFile): AsyncGenerator<Uint8Array> =>
   decrypt(readChecked(store, file), identities, `${store.location}/${file.file}`);
 
+export const savedLayers = (from: OpenDestination, layers: readonly Layer[]): Layers =>
+  layers.map((layer) => ({ ...layer, open: () => Readable.from(readDecrypted(from, layer), { objectMode: false }) }));
+
 /** The managers check each layer against its digest. Safe to repeat. */
 export async function restoreLayers(
   ws: Workspace,
@@ -101,10 +105,6 @@ export async function restoreLayers(
   if (images.length === 0) return;
   swarm.forgetSurvey();
   const stores = await imageStores(swarm, ws.signal);
-  const blobs = layers.map((layer) => ({
-    ...layer,
-    open: () => Readable.from(readDecrypted(from, layer), { objectMode: false }),
-  }));
-  await uploadBlobs(stores, blobs, ws.signal);
+  await uploadBlobs(stores, savedLayers(from, layers), ws.signal);
   await publishImages(ws, swarm, stores, images);
 }

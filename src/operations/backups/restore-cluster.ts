@@ -34,7 +34,7 @@ import { awaitApplication } from './await-application.ts';
 import { type ClusterSetup, repeatGroupSetup, restoreRecords, savedGroups, hasSetup } from './cluster-setup.ts';
 import { sourceOf } from './data-source.ts';
 import { rememberLocation } from './destination.ts';
-import { restoreLayers } from './image-layers.ts';
+import { restoreLayers, savedLayers } from './image-layers.ts';
 import {
   type BackupChoice,
   type BackupDescription,
@@ -105,10 +105,15 @@ export async function restoreCluster(ws: Workspace, request: ClusterRestoreReque
   const generation = Math.max(ws.ports.now(), ((await readOwner(destination.store))?.generation ?? 0) + 1);
   // A group's setup may mount the disks that the data belongs on.
   const defersData = Object.values((await savedGroups(setup)).groups).some(hasSetup);
+  let lockedOut = null as BeltError | null;
   const restored = await restoreBackup(ws, backup, targetOf(request, inputs), inputs.digest, volumes, {
     notes: await describeRestore(ws, inputs),
     // A full or read-only store must not prevent a recovery. The claim is repeated, and reported, at the end.
     begin: () => claimDestination(destination, generation).catch(failureIn),
+    onLockedOut: (error) => {
+      lockedOut = error;
+    },
+    layers: savedLayers(destination, entry.manifest.layers),
     images: (swarm) =>
       step('restore the images', () =>
         restoreLayers(ws, swarm, destination, { images: setup.images, layers: entry.manifest.layers }),
@@ -167,8 +172,16 @@ export async function restoreCluster(ws: Workspace, request: ClusterRestoreReque
       ...(resumed?.warnings ?? []),
       ...(setup.records['groups'] == null ? [] : ['The groups are paused until you run belt apply.']),
     ],
-    failure: problems.length === 0 ? null : new BeltError('partly', problems.join('\n'), { hint }),
+    failure: failureOf(problems, hint, lockedOut),
   };
+}
+
+/** The commands that repair SSH access come first, because the other problems may follow from it. */
+function failureOf(problems: readonly string[], advice: string, lockedOut: BeltError | null): BeltError | null {
+  if (problems.length === 0) return lockedOut;
+  if (lockedOut === null) return new BeltError('partly', problems.join('\n'), { hint: advice });
+  const hint = { commands: lockedOut.hint?.commands ?? [], text: `${lockedOut.hint?.text} ${advice}` };
+  return new BeltError('partly', [lockedOut.message, ...problems].join('\n'), { hint });
 }
 
 /** Without `--create` or machines, the former managers' machines are used. */

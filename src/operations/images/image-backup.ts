@@ -59,7 +59,7 @@ export async function restoreImages(ws: Workspace, swarm: Swarm, backup: BackupI
   try {
     swarm.forgetSurvey();
     const stores = await imageStores(swarm, ws.signal);
-    await uploadBlobs(stores, [...backup.blobs.values()].map(memoryBlob), ws.signal);
+    await uploadBlobs(stores, layersOf(backup), ws.signal);
     await publishImages(ws, swarm, stores, backup.images);
     return [];
   } catch (error) {
@@ -68,3 +68,6 @@ export async function restoreImages(ws: Workspace, swarm: Swarm, backup: BackupI
     ];
   }
 }
+
+export const layersOf = (backup: BackupImages | undefined): ReturnType<typeof memoryBlob>[] =>
+  [...(backup?.blobs.values() ?? [])].map(memoryBlob);

@@ -12,9 +12,8 @@ import { requireMachines } from '../../workspace/machines.ts';
 import { withSwarmAccess } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { planRecreation, namesIn, type Recreation, type RecreateOptions } from './recreate-machines.ts';
-
-/** How long a machine may take to answer, ms. */
-const ANSWER_MS = 2_000;
+import { monotonicMs } from '../../concurrency/clock.ts';
+import { isStillValid, type Probe, probeMachines } from './probe-machines.ts';
 
 /** The machines to restore onto. Specify either `managers` or `create`. */
 export interface RestoreTarget extends RecreateOptions {
@@ -37,7 +36,12 @@ interface Place {
 }
 
 /** Throws `unknown_machine`, and `refused` if a manager still answers or the machines cannot take the backup. */
-export async function prepareRestore(ws: Workspace, saved: FullBackup, target: RestoreTarget): Promise<PlannedRestore> {
+export async function prepareRestore(
+  ws: Workspace,
+  saved: FullBackup,
+  target: RestoreTarget,
+  probing: Promise<Probe | null> | null = null,
+): Promise<PlannedRestore> {
   await awaitMachinesUp(ws, target.managers);
   const recreation = target.create === false ? null : await planRecreation(ws, saved, target);
   return withSwarmAccess(ws, async ({ swarm }, { store }) => {
@@ -51,9 +55,10 @@ export async function prepareRestore(ws: Workspace, saved: FullBackup, target: R
     const making = recreation !== null;
     const [first = '', ...others] = orderManagers({ docker, managers: inMesh(backup, places), making });
     const { machines, cluster } = store.state;
-    const [answers, survey] = await ws.during('look', 'checking the machines', null, () =>
-      Promise.all([swarm.healths(Object.keys(machines), ANSWER_MS), swarm.census()]),
-    );
+    const { answers, survey } = await ws.during('look', 'checking the machines', null, async () => {
+      const early = await probing;
+      return early !== null && isStillValid(early, machines, monotonicMs()) ? early : probeMachines(swarm, machines);
+    });
     const managers = [{ name: first }, ...others.map((name) => ({ name }))] as const;
     const plan = planRestore({ backup: agents, clusterId: cluster.id, managers, answers, survey });
     const managing = answers.find(({ health }) => health?.raft != null);

@@ -26,12 +26,16 @@ import { namesIn, startRecovery, describeRecreation } from './recreate-machines.
 import { type VolumeOutcome, VolumeRestore, volumeFailure } from './restore-volumes.ts';
 import { listSome } from '../../planning/volumes/messages.ts';
 import { volumeAccess } from '../volumes/volume-access.ts';
-import { restoreImages } from '../images/image-backup.ts';
+import { layersOf, restoreImages } from '../images/image-backup.ts';
 import { reconnectBalancers } from '../load-balancers/after-restore.ts';
 import { storedDigest } from '../../planning/images/reference.ts';
 import { IMAGES_ADVICE } from '../../planning/volumes/excluded.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { findVolumeSources, type VolumeSourceOptions } from './find-volumes.ts';
+import { EarlyTransfers, type Layers } from './early-transfers.ts';
+import { probeEarly } from './probe-machines.ts';
+import { checkSshAccess } from './ssh-access.ts';
+import { formatHint } from '../../hint.ts';
 
 export interface Restored extends RestoredSwarm {
   readonly volumes: readonly VolumeOutcome[];
@@ -115,13 +119,16 @@ export interface RestoreParts {
   readonly notes: readonly string[];
   /** Runs after the confirmation, before the first change. */
   readonly begin: () => Promise<unknown>;
+  /** Receives the error for the surviving machines that reject the SSH key. */
+  readonly onLockedOut: (error: BeltError) => void;
+  readonly layers: Layers;
   readonly images: (swarm: Swarm) => Promise<unknown>;
   /** The services are stopped, but the caller restores their data. */
   readonly defersData: boolean;
 }
 
 /** Restores a backup that is already open. A rerun recognizes its file by `digest`. */
-export function restoreBackup(
+export async function restoreBackup(
   ws: Workspace,
   backup: FullBackup,
   target: RestoreTarget,
@@ -129,8 +136,10 @@ export function restoreBackup(
   volumes?: VolumeRestore,
   parts?: RestoreParts,
 ): Promise<Restored> {
+  // The request for the lease waits for the lost managers too.
+  const probing = probeEarly(ws);
   const restore = async (leased: Workspace): Promise<Restored> => {
-    const plan = await prepareRestore(leased, backup, target);
+    const plan = await prepareRestore(leased, backup, target, probing);
     await confirm(leased, plan, [...volumeLines(volumes), ...(parts?.notes ?? excludedLines(backup, volumes?.copies))]);
     await parts?.begin();
     const cache = agentCache(leased.cluster().files);
@@ -145,13 +154,32 @@ export function restoreBackup(
         }),
       );
     const restored = await execute(leased, plan, volumes, parts);
-    if (parts !== undefined) return restored;
+    const lockedOut = await checkSshAccess(
+      leased,
+      restored.manager,
+      plan.workers.map(({ name }) => name),
+    );
+    if (parts !== undefined) {
+      if (lockedOut !== null) parts.onLockedOut(lockedOut);
+      return restored;
+    }
+    // This kind of backup never has the SSH key, so the restore does not promise access.
+    const access = lockedOut === null ? [] : [`${lockedOut.message} ${formatHint(lockedOut.hint ?? '')}`];
     return {
       ...restored,
-      warnings: [...restored.warnings, ...restoreWarnings(backup, volumes), ...(await reconnectBalancers(leased))],
+      warnings: [
+        ...restored.warnings,
+        ...access,
+        ...restoreWarnings(backup, volumes),
+        ...(await reconnectBalancers(leased)),
+      ],
     };
   };
-  return withLease(ws, restore, { allowWithoutQuorum: true });
+  try {
+    return await withLease(ws, restore, { allowWithoutQuorum: true });
+  } finally {
+    await probing;
+  }
 }
 
 async function confirm(
@@ -186,6 +214,10 @@ function execute(
       const { context } = recovery;
       const work = new RestoreWork(plan, backup, bare);
       const own = work.actions(context);
+      await using early = new EarlyTransfers((name, stop) =>
+        volumeAccess({ ...access, signal: AbortSignal.any([access.signal, stop]) }).open(name),
+      );
+      const progress = (note: string): void => report({ note });
       const actions: Actions = {
         open: async ({ on }) => {
           const joining = on.filter((name) => bare.includes(name));
@@ -193,23 +225,32 @@ function execute(
         },
         ...own,
         restore: async (step, miss) => {
+          if (backup.docker !== null) {
+            early.sendLayers(plan.target.name, parts?.layers ?? layersOf(backup.images));
+            if (parts?.defersData !== true)
+              early.sendVolumes(volumes?.requiredOn([...managers, ...bare]) ?? [], progress);
+          }
           await own.restore?.(step, miss);
-          await volumes?.stopServices(volumeAccess(access), Object.keys(open.store.state.machines));
+          await volumes?.stopServices(volumeAccess(access), Object.keys(open.store.state.machines), early);
         },
       };
       // Which volumes are restored depends on what every machine holds.
       const holders = volumes?.isNeeded ? namesIn(recreation) : [];
       const unstarted = await recovery.run(steps, actions, [plan.target.name, ...holders]);
-      const finishSwarm = async (): Promise<RestoredSwarm> => {
+      const prepareServices = async (): Promise<string[]> => {
+        await early.layers;
         await parts?.images(access.swarm);
-        const imageWarnings = await restoreImages(ws, access.swarm, backup.images);
-        const ended = await work.end(context);
-        return { ...ended, warnings: [...ended.warnings, ...imageWarnings] };
+        const warnings = await restoreImages(ws, access.swarm, backup.images);
+        await work.restoreSettings(context);
+        return warnings;
       };
-      const ready = finishSwarm();
+      const prepared = prepareServices();
+      const ready = prepared.then(async (warnings) => ({ ...(await work.end(context)), warnings }));
+      ready.catch(() => undefined);
       if (parts?.defersData !== true)
-        await volumes?.restore(ws, volumeAccess(access), (note) => report({ note }), ready);
+        await volumes?.restore(ws, volumeAccess(access), progress, { prepared, ready, early });
       const restored = await ready;
+      await early.discardRest();
       const why = `from the backup of ${backup.agents.takenAt}`;
       if (!restored.already)
         await journalDecision(access.swarm, { action: 'swarm restore', on: [restored.manager], why });

@@ -23,6 +23,7 @@ import { isBindPath } from '../../planning/volumes/copies.ts';
 import { activateData, holdsData } from '../../swarm/backups/node-data.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { noteRestored, restoreDataRecord } from '../../swarm/volumes/restored-data.ts';
+import { type EarlyTransfers, NODES_AT_ONCE } from './early-transfers.ts';
 
 export interface VolumeOutcome extends VolumeCopy {
   /** `kept`: the node still had data, which is newer than the backup. */
@@ -45,8 +46,16 @@ export interface VolumeSource extends VolumeCopy {
 /** How long Docker's API may take to come up, and how long restored services may take to start, ms. */
 const ENGINE = { forMs: 60_000, everyMs: 250 } as const;
 const START_MS = 120_000;
-const NODES_AT_ONCE = 4;
 const NO_WORK: Workload = { nodes: [], services: [], tasks: [] };
+
+/** The parts of a cluster restore that are still running. */
+interface Concurrent {
+  /** Resolves once the images and the node labels are back. */
+  readonly prepared?: Promise<unknown>;
+  /** Resolves once every node takes tasks. A service without a pin could start on the wrong node before then. */
+  readonly ready?: Promise<unknown>;
+  readonly early?: EarlyTransfers;
+}
 
 export class VolumeRestore {
   readonly outcomes: VolumeOutcome[] = [];
@@ -67,13 +76,22 @@ export class VolumeRestore {
     return this.#sources.filter(({ open }) => open !== null);
   }
 
+  /** The copies on `nodes` that are restored whichever services the swarm has. */
+  requiredOn(nodes: readonly string[]): VolumeSource[] {
+    return this.#sources.filter(({ node, isRequired }) => isRequired && nodes.includes(node));
+  }
+
   /** Whether any service may have to wait for its data. */
   get isNeeded(): boolean {
     return this.#sources.length > 0;
   }
 
   /** Stops the services whose data is missing. Call it right after Swarm's state is restored. */
-  async stopServices({ swarm, signal, open }: VolumeAccess, machines: readonly string[]): Promise<void> {
+  async stopServices(
+    { swarm, signal, open }: VolumeAccess,
+    machines: readonly string[],
+    early: EarlyTransfers,
+  ): Promise<void> {
     if (this.#sources.length === 0) return;
     const read = () => whileFailing('unreachable', () => readWorkload(swarm), ENGINE, signal);
     if (this.#backup.docker !== null) this.#work = await whileFailing('engine', read, ENGINE, signal);
@@ -93,6 +111,8 @@ export class VolumeRestore {
     );
     this.#decisions = decideCopies(wanted, pinned, { hosts, work: this.#work }).map((one) => ({
       ...one,
+      // The agent takes the volume that a transfer has just created for data if it cannot read it.
+      action: one.action === 'keep' && early.foundEmpty(one) ? 'restore' : one.action,
       isHome: one.isHome && !this.#sourceOf(one)?.mount,
     }));
     for (const [at, one] of this.#decisions.entries()) {
@@ -127,19 +147,20 @@ export class VolumeRestore {
 
   /**
    * Restores the data of several nodes at once, and starts each service when its own data is there. The transfers do
-   * not wait for `ready`, which resolves once the swarm can run services. A failure affects only its own volume.
+   * not wait for the rest of the restore. A failure affects only its own volume.
    */
   async restore(
     ws: Workspace,
     access: VolumeAccess,
     report: (note: string) => void,
-    ready: Promise<unknown> = Promise.resolve(),
+    { prepared = Promise.resolve(), ready = prepared, early }: Concurrent = {},
   ): Promise<void> {
     const { swarm, signal } = access;
     const { started } = this;
     // Records and services change one at a time.
-    let changes = ready.then(() => restoreDataRecord(swarm, this.#backup.data ?? [], this.#sources));
+    let changes = prepared.then(() => restoreDataRecord(swarm, this.#backup.data ?? [], this.#sources));
     changes.catch(() => undefined);
+    const queued: Promise<unknown>[] = [];
     const restoreOn = async (decisions: readonly CopyDecision[]): Promise<void> => {
       for (const decision of decisions) {
         const { volume, node } = decision;
@@ -154,14 +175,22 @@ export class VolumeRestore {
             stopped,
           });
         };
-        const source = await this.#fill(access, decision, report).catch(fail);
+        const source = await this.#fill(access, decision, report, early).catch(fail);
         if (source === undefined) continue;
-        changes = changes.then(() => this.#start(ws, swarm, decision, source).catch(fail));
-        changes.catch(() => undefined);
+        const start = (): void => {
+          changes = changes.then(() => this.#start(ws, swarm, decision, source).catch(fail));
+          changes.catch(() => undefined);
+        };
+        // The caller reports a failure of `ready`.
+        if (decision.isHome) start();
+        else queued.push(ready.then(start, () => undefined));
       }
     };
     await eachOf([...Map.groupBy(this.#decisions, ({ node }) => node).values()], restoreOn, NODES_AT_ONCE).finally(
-      () => changes,
+      async () => {
+        for (const one of queued) await one;
+        await changes;
+      },
     );
     const rank = (copy: VolumeCopy): number =>
       this.#decisions.findIndex(({ volume, node }) => volume === copy.volume && node === copy.node);
@@ -178,6 +207,7 @@ export class VolumeRestore {
     access: VolumeAccess,
     decision: CopyDecision,
     report: (note: string) => void,
+    early: EarlyTransfers | undefined,
   ): Promise<DataSource | null> {
     const { volume, node: name, action, other } = decision;
     const wanted = this.#sourceOf(decision);
@@ -191,7 +221,7 @@ export class VolumeRestore {
     const backup = await wanted.open?.();
     if (await holdsData(node, backup?.source ?? volume)) return null;
     if (backup === undefined) throw noVolumeBackup(volume);
-    await backup.stage(node, report);
+    if (!(await early?.take(decision))) await backup.stage(node, report);
     await activateData(node, backup);
     return backup;
   }

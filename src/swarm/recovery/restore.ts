@@ -17,6 +17,7 @@ import type { RestorePlan } from './restore-plan.ts';
 import { activateFirstManager, restoreNodeSettings } from './restore-node-settings.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { putSwarm } from './swarm-folder.ts';
+import { confirmManagers, requireDockerManagers } from '../nodes/docker-managers.ts';
 
 export interface Restored {
   readonly manager: string;
@@ -95,23 +96,28 @@ export class RestoreWork {
     this.#already = already;
   }
 
-  /** After the last step: nodes are what their namesakes were, and the first manager takes work again. */
-  async end({ access, report }: StepSight): Promise<Restored> {
-    const { swarm } = access;
-    const { agents, docker } = this.#backup;
-    const manager = this.#plan.target.name;
+  /** After the last step: new nodes get the labels and availability of the nodes that they replace. */
+  async restoreSettings({ access: { swarm } }: StepSight): Promise<void> {
     swarm.forgetSurvey();
     await swarm.survey();
     const back = this.#joined.flatMap(({ name, ok }) => (ok ? [name] : []));
-    await restoreNodeSettings(swarm, agents, [manager, ...back]);
+    await restoreNodeSettings(swarm, this.#backup.agents, [this.#plan.target.name, ...back]);
+  }
+
+  /** Waits for Docker's managers, and lets the first one take tasks again. */
+  async end({ access, report }: StepSight): Promise<Omit<Restored, 'warnings'>> {
+    const { agents, docker } = this.#backup;
+    const manager = this.#plan.target.name;
+    const joined = await confirmManagers({ ...access, report }, this.#joined);
+    if (docker === null) await requireDockerManagers({ ...access, report }, [manager]);
+    else await activateFirstManager(access.swarm, agents, manager);
     return {
       manager,
       already: this.#already,
       services: docker !== null,
       rejoined: this.#rejoined,
-      joined: this.#joined,
+      joined,
       silent: this.#plan.silent.filter((name) => !this.#remade.includes(name)),
-      warnings: docker === null ? [] : await activateFirstManager(access, agents, manager, back, report),
     };
   }
 }
