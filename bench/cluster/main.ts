@@ -4,11 +4,17 @@ import { parseArgs } from 'node:util';
 import { bootedMachines, runFloor, runPlaybook } from './peers.ts';
 import { type Layout, Project, type Timing } from './project.ts';
 import { openSlowCloud } from './slow-cloud.ts';
+import { describeRatios } from '../ratios.ts';
+import { bootstrapCpu } from './bootstrap-cpu.ts';
+import { restoreWithData } from './restore-data.ts';
 
 const { values } = parseArgs({
   options: {
     rounds: { type: 'string', default: '3' },
-    parts: { type: 'string', default: 'bare,prepared,cloud,restore' },
+    parts: { type: 'string', default: 'bare,prepared,cloud,restore,bootstrap,data' },
+    mb: { type: 'string', default: '1000' },
+    image: { type: 'string', default: 'debian-13' },
+    workers: { type: 'string', default: '2' },
   },
 });
 
@@ -53,9 +59,23 @@ const PARTS: Readonly<Record<string, { readonly peer: string; readonly measure: 
     measure: async () => [await inSlowCloud(runFloor), await inSlowCloud((project) => project.time('apply', '--yes'))],
   },
   restore: { peer: 'apply', measure: () => inProject(onDocker('debian-13', 2), applyAndRestore) },
+  bootstrap: {
+    peer: 'floor',
+    measure: () => inProject(onDocker('debian-13-docker', Number(values.workers)), bootstrapCpu),
+  },
+  data: {
+    peer: 'three commands',
+    measure: () =>
+      inProject(onDocker(values.image, Number(values.workers)), (project) =>
+        restoreWithData(project, Number(values.mb)),
+      ),
+  },
 };
 
-const median = (numbers: readonly number[]): number => numbers.toSorted((a, b) => a - b)[numbers.length >> 1] ?? 0;
+function describe({ seconds, phases = {} }: Timing): string {
+  const parts = Object.entries(phases).map(([phase, own]) => `${phase} ${own.toFixed(2)} s`);
+  return `${seconds.toFixed(2)} s${parts.length > 0 ? ` (${parts.join(', ')})` : ''}`;
+}
 
 for (const name of values.parts.split(',')) {
   const part = PARTS[name];
@@ -63,12 +83,8 @@ for (const name of values.parts.split(',')) {
   const ratios: number[] = [];
   for (let round = 0; round < Number(values.rounds); round += 1) {
     const [peer, belt] = await part.measure();
-    const phases = Object.entries(belt.phases ?? {}).map(([phase, seconds]) => `${phase} ${seconds.toFixed(1)} s`);
     ratios.push(belt.seconds / peer.seconds);
-    const times = `${part.peer} ${peer.seconds.toFixed(1)} s, belt ${belt.seconds.toFixed(1)} s`;
-    console.log(`${name}: ${times}${phases.length > 0 ? ` (${phases.join(', ')})` : ''}`);
+    console.log(`${name}: ${part.peer} ${describe(peer)}, belt ${describe(belt)}`);
   }
-  console.log(
-    `${name}: ${median(ratios).toFixed(2)} times the ${part.peer} (${ratios.map((one) => one.toFixed(2)).join(', ')})`,
-  );
+  console.log(`${name}: ${describeRatios(ratios, `the ${part.peer}`)}`);
 }

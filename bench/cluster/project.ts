@@ -19,6 +19,7 @@ export interface Timing {
 }
 
 export interface Host {
+  readonly id: string;
   readonly name: string;
   readonly publicIpv4: string | null;
   readonly privateIpv4: string | null;

@@ -13,7 +13,7 @@ import { commandLine } from '../../test/clouds/command-line.ts';
 import { HOST } from '../../test/lab/namespaces.ts';
 import { Harness } from '../../test/swarm-agent/node/harness.ts';
 import { Host, hostProgram, type Machine } from '../scale/fleet.ts';
-import { belt, measured, row, told } from './measured.ts';
+import { beltAt, type Cost, measured, PROGRAM, row, told } from './measured.ts';
 
 export interface LiveChoice {
   readonly workers: number;
@@ -21,6 +21,8 @@ export interface LiveChoice {
   readonly hosts: number;
   /** Join the workers with `belt apply` instead of `belt swarm join`. */
   readonly applies: boolean;
+  /** The build that runs the commands and the managers. */
+  readonly cli?: string;
 }
 
 /** Returns a worker's address outside the range of `local`, which uses 127.1 to 127.254. */
@@ -51,14 +53,16 @@ function remember(home: string, machines: readonly Machine[]): void {
   agentCacheIn(home).learnAgents(machines.map(({ name }) => ({ machine: name, key: '0'.repeat(64), expires: null })));
 }
 
-export async function liveLines({ workers, hosts, applies }: LiveChoice): Promise<void> {
+/** Returns the cost of the command that joins the workers. */
+export async function liveLines({ workers, hosts, applies, cli = PROGRAM }: LiveChoice): Promise<Cost> {
   const memory = mkdtempSync('/dev/shm/belt-lines-');
   const line = commandLine('driver: local\n', { BELT_LOCAL_HOME: path.join(memory, 'local') });
   const harness = new Harness();
   const running: Host[] = [];
-  const run = async (words: string): Promise<void> => {
-    const cost = await measured(belt(...words.split(' ')), { cwd: line.folder, env: line.env });
+  const run = async (words: string): Promise<Cost> => {
+    const cost = await measured(beltAt(cli, ...words.split(' ')), { cwd: line.folder, env: line.env });
     row('agents', words, ...told(cost), '');
+    return cost;
   };
   try {
     // belt reuses an existing CA.
@@ -87,9 +91,10 @@ export async function liveLines({ workers, hosts, applies }: LiveChoice): Promis
       remember(home, machines);
     }
     if (applies) writeFileSync(path.join(line.folder, 'belt.cluster.yml'), clusterFile(workers));
-    await run(applies ? 'apply --yes' : `swarm join mg0 node[1:${workers}]`);
+    const joined = await run(applies ? 'apply --yes' : `swarm join mg0 node[1:${workers}]`);
     await run('swarm nodes');
     await run('swarm status');
+    return joined;
   } finally {
     await line.belt('rm', 'mg[0:4]', ...(applies ? [`node[1:${workers}]`] : []), '--yes', '--force');
     for (const host of running) await host.kill();

@@ -10,7 +10,8 @@ import { commandLine, type CommandLine } from '../../test/clouds/command-line.ts
 import { EVERY_CLOUD } from '../../test/clouds/every-cloud.ts';
 import { execBeside } from './exec.ts';
 import { liveLines } from './live.ts';
-import { belt, measured, row, told } from './measured.ts';
+import { belt, measured, PROGRAM, row, told } from './measured.ts';
+import { guard } from './guard.ts';
 
 const { values } = parseArgs({
   options: {
@@ -23,6 +24,8 @@ const { values } = parseArgs({
     shared: { type: 'string', default: '8' },
     /** The programs to compare in the `exec` benchmark. */
     programs: { type: 'string', default: 'belt,ssh,pssh,ansible' },
+    /** The earlier build for the part `guard`. */
+    baseline: { type: 'string', default: PROGRAM },
     parts: { type: 'string', default: 'local,agents,apply,digitalocean,ec2,azure,openstack,exec' },
   },
 });
@@ -80,7 +83,7 @@ async function onCloud(name: keyof typeof EVERY_CLOUD): Promise<void> {
   }
 }
 
-if (process.env['BELT_BENCH_APART'] === undefined && /agents|apply|exec/.test(values.parts)) {
+if (process.env['BELT_BENCH_APART'] === undefined && /agents|apply|exec|guard/.test(values.parts)) {
   const words = ['unshare', '--net', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh'];
   const again = [process.execPath, ...process.execArgv, ...process.argv.slice(1)];
   process.execve?.('/usr/bin/unshare', [...words, ...again], { ...process.env, BELT_BENCH_APART: '1' } as never);
@@ -91,6 +94,8 @@ for (const part of values.parts.split(',')) {
   if (part === 'local') await onLocal();
   else if (part === 'agents' || part === 'apply')
     await liveLines({ workers: machines, hosts: Number(values.shared), applies: part === 'apply' });
+  else if (part === 'guard')
+    await guard(values.baseline, rounds, { workers: machines, hosts: Number(values.shared), applies: false });
   else if (part === 'exec') await execBeside({ hosts, rounds, window, programs: values.programs.split(',') });
   else await onCloud(part as keyof typeof EVERY_CLOUD);
 }

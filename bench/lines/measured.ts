@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
 /** The published program, built by `npm run build`. */
-const PROGRAM = fileURLToPath(new URL('../../dist/belt.cjs', import.meta.url));
+export const PROGRAM = fileURLToPath(new URL('../../dist/belt.cjs', import.meta.url));
 /** The sampling interval, in ms. */
 const LOOK_MS = 10;
 
@@ -48,10 +48,12 @@ export async function measured(
   return { wallMs: performance.now() - began, cpuMs, peakMb, stdout };
 }
 
-export const belt = (...words: readonly string[]): string[] => [
+export const belt = (...words: readonly string[]): string[] => beltAt(PROGRAM, ...words);
+
+export const beltAt = (program: string, ...words: readonly string[]): string[] => [
   process.execPath,
   '--disable-warning=ExperimentalWarning',
-  PROGRAM,
+  program,
   ...words,
 ];
 

@@ -13,6 +13,7 @@ import { encodeSnapshot } from '../../src/swarm-agent/store/snapshot.ts';
 import { systemClock } from '../../src/concurrency/clock.ts';
 import { startAgent } from '../../test/swarm-agent/node/harness.ts';
 import { Told } from './mesh.ts';
+import { STANDBY } from '../../src/swarm-agent/session/standby.ts';
 
 export interface Hosted {
   readonly name: string;
@@ -29,6 +30,8 @@ export type Order =
   | { readonly do: 'memory' }
   /** Whether all its workers have their standby connections. */
   | { readonly do: 'standby' }
+  /** Overrides when its workers open standby connections, from their next session on. */
+  | { readonly do: 'tune'; readonly standby: Partial<Record<keyof typeof STANDBY, number>> }
   /** Returns the size of a manager's state snapshot, in bytes. */
   | { readonly do: 'snapshot' }
   /** Whether every hosted node has `count` peers on its interface. */
@@ -112,6 +115,8 @@ function take(order: Order): unknown {
       return process.memoryUsage();
     case 'standby':
       return [...agents.values()].every(({ agent }) => agent.session?.isReadyForFailover !== false);
+    case 'tune':
+      return Object.assign(STANDBY, order.standby);
     case 'snapshot':
       return Math.max(...[...agents.values()].map(({ agent }) => snapshotBytes(agent)));
     case 'peers':

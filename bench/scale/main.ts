@@ -5,7 +5,7 @@ import { parseArgs } from 'node:util';
 
 import { Datacenters } from './datacenters.ts';
 import { Fleet, type Host, type Used, usedBy } from './fleet.ts';
-import { type Bench, form, PHASES } from './phases.ts';
+import { type Bench, form, PHASES, setStandby } from './phases.ts';
 import { Watch } from './watch.ts';
 
 const { values } = parseArgs({
@@ -16,7 +16,8 @@ const { values } = parseArgs({
     hosts: { type: 'string', default: '10' },
     window: { type: 'string', default: '32' },
     /** Phases by name, separated by commas; `join` is always the first. */
-    phases: { type: 'string', default: [...PHASES.keys()].join() },
+    phases: { type: 'string', default: [...PHASES.keys()].filter((name) => name !== 'failovers').join() },
+    rounds: { type: 'string', default: '3' },
     /** A folder for CPU profiles of each phase: of all managers, and of one process of workers. */
     profile: { type: 'string' },
     /** Send every node the list of all other nodes, as in a mesh network. */
@@ -142,11 +143,12 @@ for (const signal of ['SIGINT', 'SIGTERM'])
   process.once(signal, () => void fleet.close().finally(() => process.exit(1)));
 const watch = new Watch(fleet);
 const joiner = fleet.harness.credentials('operator', 'joiner');
-const bench: Bench = { fleet, watch, joiner, window: Number(values.window) };
+const bench: Bench = { fleet, watch, joiner, window: Number(values.window), rounds: Number(values.rounds) };
 const rows: Row[] = [];
 let lost: string[] = [];
 try {
   await form(bench);
+  if (chosen.includes('failovers')) await setStandby(bench, false);
   say(`${options.managers} managers, ${options.workers} workers in ${options.hosts} processes`);
   process.stdout.write(
     '| phase | s | leader’s CPU, s | managers’ | workers’ | operator’s | managers’ output, MB | limited by | |\n' +

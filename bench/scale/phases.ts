@@ -10,6 +10,7 @@ import type { CallParams } from '../../src/swarm-agent/protocol/calls.ts';
 import { type Fleet, type Host, type Machine, usedBy } from './fleet.ts';
 import { rest } from './rest.ts';
 import type { Watch } from './watch.ts';
+import { describeRatios, median } from '../ratios.ts';
 
 export interface Bench {
   readonly fleet: Fleet;
@@ -18,6 +19,8 @@ export interface Bench {
   readonly joiner: { readonly key: string; readonly cert: string };
   /** The number of concurrent joins and writes. */
   readonly window: number;
+  /** How often the phase `failovers` measures each case. */
+  readonly rounds: number;
 }
 
 /** Runs a phase and returns a note to print next to its duration, such as `99 % of sessions after 3.2 s`. */
@@ -183,20 +186,48 @@ const standby: Phase = async ({ fleet }) => {
   return `${workers * (managers - 1)} connections to followers`;
 };
 
-const leaderKilled: Phase = async (bench) => {
+/** Returns the seconds until the first write succeeds, and a note. */
+async function killLeader(bench: Bench): Promise<{ readonly seconds: number; readonly note: string }> {
   const { fleet, watch } = bench;
   const leader = await fleet.leader();
   watch.excuse(leader.machines.map(({ name }) => name));
   const began = performance.now();
   await leader.kill();
   await watch.write('node0');
-  const written = since(began);
+  const seconds = (performance.now() - began) / 1000;
   await sessions(bench, 0.99);
   const found = since(began);
   await sessions(bench);
   await leader.start(fleet.options.version);
   await managersReady(bench);
-  return `first write after ${written}, 99 % of sessions after ${found}`;
+  return { seconds, note: `first write after ${seconds.toFixed(2)} s, 99 % of sessions after ${found}` };
+}
+
+const leaderKilled: Phase = async (bench) => (await killLeader(bench)).note;
+
+/** Turns standby connections off, or has them open five times as fast as usual. */
+export async function setStandby({ fleet }: Bench, isOn: boolean): Promise<void> {
+  const standby = { nodesMin: isOn ? STANDBY.nodesMin : 1e9, pausePerNodeMs: 2, settlePerNodeMs: 0 };
+  for (const host of fleet.workers) await host.ask({ do: 'tune', standby });
+}
+
+/** The time for a restarted manager to connect to the others, ms. */
+const RECONNECT_MS = 2_000;
+
+const failovers: Phase = async (bench) => {
+  const seconds = { without: [] as number[], with: [] as number[] };
+  for (const kind of ['without', 'with'] as const)
+    for (let round = 1; round <= bench.rounds; round += 1) {
+      if (kind === 'with') await standby(bench);
+      await sleep(RECONNECT_MS);
+      // Workers notice the setting in their next session.
+      if (kind === 'without' && round === bench.rounds) await setStandby(bench, true);
+      const result = await killLeader(bench);
+      process.stderr.write(`${kind} standby connections: ${result.note}\n`);
+      seconds[kind].push(result.seconds);
+    }
+  const ratios = seconds.with.map((one) => one / median(seconds.without));
+  return `first write: ${describeRatios(ratios, 'that without standby connections')}`;
 };
 
 /** Waits until `count` nodes are down. Polls once a second, because listing thousands of nodes loads the leader. */
@@ -297,6 +328,7 @@ async function handOver({ fleet }: Bench, to: Host): Promise<void> {
 /** The phases in execution order. `waits` names the delay in a phase that is limited only by timers. */
 export const PHASES: ReadonlyMap<string, { readonly run: Phase; readonly waits?: string }> = new Map([
   ['join', { run: join }],
+  ['failovers', { run: failovers, waits: 'the pauses between the dials' }],
   ['rest', { run: rest, waits: 'nothing is done' }],
   ['label on all', { run: label }],
   ['availability', { run: availability }],

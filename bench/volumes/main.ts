@@ -8,6 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs, promisify } from 'node:util';
 
 import { writeWebContext } from '../../test/e2e/stack-images.ts';
+import { describeRatios, median } from '../ratios.ts';
 
 const BELT = fileURLToPath(new URL('../../dist/belt.cjs', import.meta.url));
 const { values } = parseArgs({
@@ -15,6 +16,7 @@ const { values } = parseArgs({
     rounds: { type: 'string', default: '3' },
     gb: { type: 'string', default: '1' },
     'large-gb': { type: 'string', default: '10' },
+    downtime: { type: 'boolean', default: false },
     mbit: { type: 'string' },
     pause: { type: 'boolean', default: false },
   },
@@ -33,7 +35,6 @@ async function shell(command: string): Promise<string> {
 const on = (machine: string, script: string): Promise<string> =>
   shell(`docker exec ${prefix}${machine} sh -c '${script}'`);
 const uptime = (): number => Number.parseFloat(readFileSync('/proc/uptime', 'utf8'));
-const median = (numbers: readonly number[]): number => numbers.toSorted((a, b) => a - b)[numbers.length >> 1] ?? 0;
 
 /** The peak memory of the CLI, and of the helpers and agents of all machines on this computer, in MB. */
 function samplePeaks(cli: number | undefined, peaks: Record<string, number>): void {
@@ -124,16 +125,10 @@ async function setUp(): Promise<void> {
   }
   // The other node gets the image, as it would have from any earlier deployment.
   await move();
-  await fill(values.gb);
 }
 
-try {
-  await setUp();
-  if (values.pause) {
-    console.log('Press Enter to start');
-    await once(process.stdin, 'data');
-    process.stdin.destroy();
-  }
+async function compareWithRsync(): Promise<void> {
+  await fill(values.gb);
   const rounds = [];
   for (let round = 0; round < Number(values.rounds); round += 1) {
     rounds.push({ ...(await plainRsync()), ...(await move()) });
@@ -150,6 +145,39 @@ try {
     await fill(values['large-gb']);
     console.log(`${values['large-gb']} GB`, await move());
   }
+}
+
+async function downtimes(size: string): Promise<number[]> {
+  const seconds: number[] = [];
+  for (let round = 0; round < Number(values.rounds); round += 1) {
+    const { whole, downtime } = await move();
+    console.log(`${size}: ${downtime.toFixed(2)} s of downtime in a move of ${whole.toFixed(1)} s`);
+    seconds.push(downtime);
+  }
+  return seconds;
+}
+
+async function compareDowntimes(): Promise<void> {
+  await on(from, `head -c 10000000 /dev/urandom >${DATA}/small`);
+  const small = await downtimes('10 MB');
+  await fill(values['large-gb']);
+  const large = await downtimes(`${values['large-gb']} GB`);
+  console.log(
+    `downtime: ${describeRatios(
+      large.map((one) => one / median(small)),
+      'that of 10 MB',
+    )}`,
+  );
+}
+
+try {
+  await setUp();
+  if (values.pause) {
+    console.log('Press Enter to start');
+    await once(process.stdin, 'data');
+    process.stdin.destroy();
+  }
+  await (values.downtime ? compareDowntimes() : compareWithRsync());
 } finally {
   await shell('belt cluster rm --yes --force bench-volumes; docker image rm -f belt-bench-volumes').catch(
     console.error,
