@@ -47,4 +47,6 @@ if (needsBuild()) {
   const isInstalled = existsSync(path.join(root, 'node_modules/esbuild')) || (isTemporaryClone && installForBuild(root));
   if (!isInstalled) installAll(root);
   execFileSync(path.join(root, 'bin/node'), ['scripts/build.ts'], options);
+  // npm can exit before it has deleted a large clone, which then stays in its cache.
+  if (isGlobal && isTemporaryClone) execFileSync('rm', ['-rf', 'node_modules'], options);
 }
