@@ -8,7 +8,7 @@ export async function awaitDockerManagers(ws: Workspace, names: readonly string[
   if (names?.length === 0) return;
   await withSwarm(ws, ws.cluster(), (swarm) => {
     const wait = { swarm, signal: ws.signal };
-    return requireDockerManagers({ ...wait, looks: { forMs: -1, everyMs: 0 } }, names).catch(() =>
+    return requireDockerManagers({ ...wait, looks: { forMs: 0 } }, names).catch(() =>
       ws.during('check', "waiting for Docker's managers", null, (report) =>
         requireDockerManagers({ ...wait, report }, names),
       ),

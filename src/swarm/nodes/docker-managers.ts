@@ -1,4 +1,5 @@
 /** Docker promotes a node some time after belt does. Until then, the swarm lacks the fault tolerance of its topology. */
+import { realPace } from '../../concurrency/clock.ts';
 import { lookFor, type Looks } from '../../concurrency/poll.ts';
 import { BeltError, cmd, failureIn, type Outcome } from '../../errors.ts';
 import { compressNames } from '../../range/compress.ts';
@@ -23,13 +24,14 @@ async function awaitManagers(wait: ManagerWait, names: readonly string[] | null)
   if (names?.length === 0) return [];
   const isAwaited = ({ name, role, becoming, engine }: NodeRow): boolean =>
     (becoming ?? role) === 'manager' && engine === 'docker' && (names?.includes(name) ?? true);
-  const pace = { ...looks };
+  let nodeCount = 0;
   let missing = null as readonly string[] | null;
   let failure: unknown;
   const look = async (): Promise<true | null> => {
+    if (nodeCount > 0) await realPace.sleep(nodeCount * PER_NODE_MS, signal);
     try {
       const { nodes } = await swarm.cluster('cluster.nodes', {});
-      pace.everyMs = looks.everyMs + nodes.length * PER_NODE_MS;
+      nodeCount = nodes.length;
       const awaited = nodes.filter(isAwaited);
       missing = awaited.map(({ name }) => name);
       if (missing.length === 0) return true;
@@ -45,7 +47,7 @@ async function awaitManagers(wait: ManagerWait, names: readonly string[] | null)
     report?.({ note: `waiting for Docker to promote ${missing === null ? 'the managers' : compressNames(missing)}` });
     return null;
   };
-  await lookFor(look, pace, signal);
+  await lookFor(look, looks, signal);
   if (missing === null) throw failure;
   return missing;
 }
