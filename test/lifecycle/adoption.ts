@@ -39,7 +39,7 @@ export const ADOPTION_EVENTS = {
     if (world.machines.some(({ hasAgent }) => hasAgent)) ledger.fail('untrue', 'An agent is left after a detach');
     files.delete(`${ROOT}/alice/shop/belt.cluster.yml`);
     Object.assign(world.belt, { notes: {}, journal: [], reports: {} });
-    if (!(await killAndRerun(simulation, `swarm adopt root@${world.leader.nodeAddress}`, killAt[1])))
+    if (!(await killAndRerun(simulation, `swarm adopt ${world.leader.nodeAddress}`, killAt[1])))
       ledger.fail('exit', 'The detached swarm could not be adopted');
     if (!before.every((id) => steady().includes(id))) ledger.fail('untrue', 'A detach or adoption restarted a task');
   },

@@ -5,6 +5,8 @@
  * With `adopts`, plain Docker has deployed the stack before the command.
  */
 import { Random } from '../sim/random.ts';
+import { withAdoptionSteps } from './adoption.ts';
+import { withTokenSteps } from './tokens.ts';
 import { SERVICES, STACK } from './application.ts';
 import { withReleaseSteps } from './releases.ts';
 import { withAutoscalingSteps } from './autoscaling.ts';
@@ -144,7 +146,8 @@ export function generate(seed, length, { without = [], faults = true } = {}) {
   const mixed = faults
     ? withAutoscalingSteps(seed, withReleaseSteps(seed, steps.slice(0, length), services), services)
     : steps.slice(0, length);
-  return { managers: random.chance(0.15) ? 3 : 1, pauseMs: random.pick([500, 3_000]), steps: mixed };
+  const extended = faults ? withAdoptionSteps(seed, withTokenSteps(seed, mixed), services) : mixed;
+  return { managers: random.chance(0.15) ? 3 : 1, pauseMs: random.pick([500, 3_000]), steps: extended };
 }
 
 /** Removes steps, faults and the second operator for as long as `stillFails` resolves with true. */

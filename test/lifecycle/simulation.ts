@@ -5,6 +5,9 @@ import { Random } from '../sim/random.ts';
 import { clusterFile, composeFile, STACK } from './application.ts';
 import { BACKUP_EVENTS, rowsInUse } from './backup-year.ts';
 import { CLAIMS, consentOf } from './claims.ts';
+import { ADOPTION_EVENTS } from './adoption.ts';
+import { PIPELINE, TOKEN_EVENTS } from './tokens.ts';
+import { simulatedHosts } from './world/hosts.ts';
 import { Ledger } from './ledger.ts';
 import { clock, EPOCH, processes } from './runtime/clock.ts';
 import { files, ROOT, writeFile } from './runtime/files.ts';
@@ -30,6 +33,8 @@ const EVENTS = {
   ...WEEK_EVENTS,
   ...BACKUP_EVENTS,
   ...UNATTENDED_EVENTS,
+  ...ADOPTION_EVENTS,
+  ...TOKEN_EVENTS,
   write: ({ ledger }, _, process) => ledger.write({ isAlone: process === undefined }),
   wait: (_, { seconds }) => clock.sleep(seconds * 1000),
   edit: ({ edits }, { service, set }) => {
@@ -198,18 +203,19 @@ class Simulation {
       env: {
         HOME: `${ROOT}/${operator}`,
         BELT_OPERATOR: operator,
+        ...(operator === PIPELINE && { BELT_TOKEN: world.state.token }),
         BELT_BACKUP_ACCESS_KEY_ID: 'id',
         BELT_BACKUP_SECRET_ACCESS_KEY: 'store-secret',
       },
       now: Date.now,
       signal: process.stop.signal,
-      drivers: { docker: simulatedDriver(world, process.io) },
+      drivers: { docker: simulatedDriver(world, process.io), generic: simulatedHosts(world, process.io) },
     };
     processes
       .run(process, () => run([...process.words, '--yes', '--progress=none'], terminal, ports, '0.3.0'))
       .then(process.end, ended.reject);
     const exit = await ended.promise;
-    const name = process.words.slice(0, /^(backup|stack|swarm|volume|service) /.test(line) ? 2 : 1).join(' ');
+    const name = process.words.slice(0, /^(backup|cluster|stack|swarm|volume|service) /.test(line) ? 2 : 1).join(' ');
     Object.assign(entry, { name, exit, output: process.stdout + process.stderr });
 
     const { error, restored } = process;

@@ -7,7 +7,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import net from 'node:net';
 
 import { clock, installClock, processes } from './clock.ts';
-import { files, installFiles, writeFile } from './files.ts';
+import { files, installFiles, ROOT, writeFile } from './files.ts';
 import { installLoader } from './loader.ts';
 
 const current = () => processes.getStore();
@@ -59,6 +59,15 @@ const EDGES = {
   'swarm/client/machine-connections.ts': { openMachine: io('ssh') },
   'swarm/client/operations.ts': { handOverAuthority: constant(Promise.resolve()) },
   'bootstrap/bootstrap-machines.ts': { executeBootstrap: io('bootstrap') },
+  'operations/adoption/host-shells.ts': { ownLogin: io('ownLogin'), machineShell: io('machineShell') },
+  'operations/adoption/discover.ts': {
+    probePort: constant(Promise.resolve('open')),
+    routeTo: () => (_ws, target) => [
+      { host: /[\d.]{7,}/.exec(target)[0], port: 22, user: 'root', hostKeys: [], identityFiles: [] },
+    ],
+  },
+  'swarm/adoption/inspect-host.ts': { uninstallAgent: () => (shell) => shell('uninstall') },
+  'swarm-agent/engine/call.ts': { askEngine: io('ownEngine') },
   'bootstrap/login.ts': { asRoot: () => (_machine, script) => script },
   'operations/docker/run-docker.ts': { runDocker: io('docker') },
   'swarm/services/engine-stream.ts': { openEngineStream: constant(Promise.resolve(EMPTY_LOG)) },
@@ -132,6 +141,7 @@ const CACHES = {
 export function installEdges(patches) {
   installClock();
   installFiles();
+  process.env.TMPDIR = ROOT;
   installLoader({ ...EDGES, ...CACHES }, patches);
   setMaxListeners(0);
   Error.stackTraceLimit = 3;

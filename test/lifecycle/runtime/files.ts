@@ -38,6 +38,11 @@ const IN_MEMORY = {
   readFileSync: (file, encoding) => (encoding ? entry(file).text : Buffer.from(entry(file).text)),
   writeFileSync: writeFile,
   appendFileSync: (file, text) => writeFile(file, (files.get(file)?.text ?? '') + text),
+  mkdtempSync: (prefix) => {
+    const folder = prefix + inodes;
+    writeFile(folder, null);
+    return folder;
+  },
   mkdirSync: (folder) => void (files.has(folder) || writeFile(folder, null)),
   readdirSync: (folder, options) =>
     entry(folder) &&
@@ -45,7 +50,10 @@ const IN_MEMORY = {
       .filter((file) => !file.includes('/', folder.length + 1))
       .map((file) => (options?.withFileTypes ? { name: path.basename(file), ...stat(file) } : path.basename(file))),
   linkSync: (from, to) => (files.has(to) ? fail('EEXIST', to) : files.set(to, entry(from))),
-  renameSync: (from, to) => files.set(to, entry(from)).delete(from),
+  renameSync: (from, to) => {
+    for (const one of [from, ...(entry(from).text === null ? inside(from) : [])])
+      files.set(to + one.slice(from.length), entry(one)).delete(one);
+  },
   rmSync: (file, options) => {
     for (const one of [file, ...(options?.recursive ? inside(file) : [])]) files.delete(one);
   },

@@ -7,6 +7,7 @@ import { containerList, volumeList } from './disks.ts';
 import { enforceConstraints } from './scheduler.ts';
 import { LAG_MS } from './world.ts';
 import { nodeMetrics } from './load.ts';
+import { pinLabel } from '../../../src/planning/volumes/pin-label.ts';
 
 export const ENGINE_VERSION = '29.9.0';
 const EXPIRES = '2031-01-01T00:00:00.000Z';
@@ -28,8 +29,11 @@ const managerStatus = (world, node) =>
   node === world.leader ? 'leader' : world.hostOf(node) ? 'reachable' : 'unreachable';
 const member = ({ id, name, address, datacenter }) => ({ id, name, address, datacenter, voter: true, near: null });
 
+/** Leaves out the nodes that only Docker knows, between a detach and an adoption. */
+const attached = (world, nodes) => nodes.filter((node) => node && !world.named(node.name)?.isDetached);
+
 const rows = (world) =>
-  world.belt.nodes
+  attached(world, world.belt.nodes)
     .map((node) => ({
       ...node,
       labels: { ...node.labels },
@@ -91,6 +95,7 @@ export function sendReports(world) {
 
 function join(world, machine, role) {
   const existing = nodeOn(world, machine);
+  machine.isDetached = false;
   if (existing) return { id: existing.id, role: existing.role, already: true };
   const { name, datacenter, privateIpv4: ip } = machine.listed;
   if (world.belt.nodes.some((node) => node.name === name)) throw new BeltError('refused', `The name ${name} is in use`);
@@ -141,7 +146,7 @@ const readNote = ({ belt }, { name }) => ({ text: null, revision: 0, ...belt.not
 /** Each handler gets the world, the validated parameters and the machine that answers. */
 export const AGENT_CALLS = {
   'node.health': (world, _, machine) => {
-    const [node, { leader }] = [nodeOn(world, machine), world];
+    const [[node], { leader }] = [attached(world, [nodeOn(world, machine)]), world];
     const state = node === leader ? 'leader' : 'follower';
     return {
       machine: machine.name,
@@ -149,7 +154,14 @@ export const AGENT_CALLS = {
       role: node?.role ?? 'machine',
       raft:
         node?.role === 'manager'
-          ? { ...LOG, state, term: 1, lastTerm: 1, leader: leader?.id ?? null, members: world.managers.map(member) }
+          ? {
+              ...LOG,
+              state,
+              term: 1,
+              lastTerm: 1,
+              leader: leader?.id ?? null,
+              members: attached(world, world.managers).map(member),
+            }
           : null,
       session: node?.role === 'worker' && leader ? { manager: leader.id, sinceMs: 0 } : null,
       epoch: 0,
@@ -172,8 +184,8 @@ export const AGENT_CALLS = {
     startedAt: new Date(changedAt).toISOString(),
   }),
   'node.cluster': (world, _, machine) =>
-    nodeOn(world, machine)
-      ? { asOf: null, nodes: rows(world), managers: world.managers.map(member) }
+    nodeOn(world, machine) && !machine.isDetached
+      ? { asOf: null, nodes: rows(world), managers: attached(world, world.managers).map(member) }
       : { asOf: null, nodes: [], managers: [] },
   'node.network': () => ({ caller: null, interfaces: [], routes: [], engine: null }),
   'node.backup': (world) => {
@@ -261,6 +273,16 @@ export const AGENT_CALLS = {
       for (const key of unset) delete labels[key];
       Object.assign(labels, set);
     }),
+  'volumes.pin': (world, { node, volumes }) => {
+    const set = Object.fromEntries(volumes.map((volume) => [pinLabel(volume), 'true']));
+    if (
+      world.belt.nodes.some(
+        (other) => other !== findNode(world, node) && Object.keys(set).some((key) => key in other.labels),
+      )
+    )
+      throw new BeltError('forbidden', 'A deploy token cannot move a pin');
+    return AGENT_CALLS['nodes.label'](world, { node, set, unset: [] });
+  },
   'nodes.availability': (world, { node, availability }) =>
     changeNode(world, node, (own) => (own.availability = availability)),
   'nodes.promote': (world, { node }) => changeNode(world, node, (own) => (own.role = 'manager')),

@@ -13,6 +13,10 @@ import { dockerApi } from './docker-api.ts';
 import { composeConfig, renderFile } from './docker-cli.ts';
 import { ShellExit, VolumeShell } from './volume-shell.ts';
 import { UNATTENDED_EDGES } from '../unattended-year.ts';
+import { answerToken } from '../../../src/swarm-agent/node/token-calls.ts';
+import { decodeToken } from '../../../src/operations/tokens/token-value.ts';
+import { PIPELINE } from '../tokens.ts';
+import { runHostScript } from './hosts.ts';
 
 const LATENCY_MS = { call: 20, engine: 250, ssh: 200, bootstrap: 5_000, unreachable: 1_500 };
 const READ_ONLY_SHELL = new Set(['describe_node', 'describe', 'size', 'hold', 'probe', 'read_data', 'prepare_pass']);
@@ -62,8 +66,13 @@ export class ProcessIo {
           });
         if (CALLS[name].plane === 'cluster' && !world.leader)
           throw new BeltError('no_quorum', 'The swarm has no leader');
-        const handler = AGENT_CALLS[name] ?? this.unsupported(`the agent call ${name}`);
-        return handler(world, v.parse(CALLS[name].params, params), machine);
+        const isToken = this.process.operator === PIPELINE;
+        if (!CALLS[name].roles.includes(isToken ? 'deployer' : 'operator'))
+          throw new BeltError('forbidden', `${name} is not allowed`);
+        const handlerOf = (inner) => async (given) =>
+          (AGENT_CALLS[inner] ?? this.unsupported(`the agent call ${inner}`))(world, given, machine);
+        const checked = v.parse(CALLS[name].params, params);
+        return isToken ? this.#asToken(handlerOf, name, checked) : handlerOf(name)(checked);
       });
     return {
       call,
@@ -77,12 +86,44 @@ export class ProcessIo {
         throw new BeltError('no_quorum', `None of the ${managers.length} known managers is reachable`);
       },
       identityOf: ({ address }) => {
-        const node = world.belt.nodes.find(({ nodeAddress }) => address.startsWith(`${nodeAddress}:`));
+        const node =
+          !this.#at(address)?.isDetached &&
+          world.belt.nodes.find(({ nodeAddress }) => address.startsWith(`${nodeAddress}:`));
         return node ? { role: node.role, name: node.id } : null;
       },
       certificateOf: () => undefined,
       dropOthersThanManagers: () => undefined,
       close: () => undefined,
+    };
+  }
+
+  #asToken(handlerOf, name, params) {
+    const { state, belt } = this.world;
+    this.caller ??= decodeToken(state.token).facts;
+    const volumes = () => new Map(belt.nodes.map((node) => [node.name, belt.reports[node.name] ?? null]));
+    const agent = { ports: { engine: { socketPath: '' } } };
+    return answerToken({ agent, volumes, handlerOf }, name, params, { caller: this.caller });
+  }
+
+  /** An agent's request to the engine on its own machine. */
+  async ownEngine(_socket, request) {
+    return dockerApi(this.world, this.world.hostOf(this.world.leader), request);
+  }
+
+  machineShell(_ws, { name, privateIpv4: address }) {
+    return (script) =>
+      this.#on({ machine: name, address }, { isSsh: true, changes: true }, (machine) =>
+        runHostScript(this.world, machine, script),
+      );
+  }
+
+  ownLogin(ws, hops) {
+    const host = hops.at(-1);
+    return {
+      hops,
+      host,
+      hostKey: () => undefined,
+      shell: this.machineShell(ws, { name: host.host, privateIpv4: host.host }),
     };
   }
 
@@ -98,9 +139,9 @@ export class ProcessIo {
     throw unreachable(machine);
   }
 
-  bootstrap({ machines, signal }) {
+  bootstrap({ machines, cluster, signal }) {
     const install = (machine) => {
-      machine.hasAgent = true;
+      Object.assign(machine, { hasAgent: true, clusterId: cluster.id });
       return {
         planned: [],
         found: null,
