@@ -102,7 +102,7 @@ describe('the table of errors', () => {
     const { exit, stderr } = await on.belt('--cluster', 'default', 'ssh', 'node1');
     expect([exit, stderr]).toEqual([
       255,
-      expect.stringMatching(/Check that the machine is running\.\nnext: belt ls\n$/),
+      expect.stringMatching(/Check that the machine is running\.\nnext: belt --cluster default ls\n$/),
     ]);
   });
 
@@ -124,7 +124,7 @@ describe('the table of errors', () => {
         code: 'unknown_machine',
         message: expect.stringContaining('nobody not found in cluster default'),
         machine: null,
-        next: 'belt ls',
+        next: 'belt --cluster default ls',
         exit: 1,
       },
     ]);

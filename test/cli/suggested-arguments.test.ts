@@ -36,7 +36,7 @@ test.each<[string[], string]>([
   // A missing argument does not drop the other arguments.
   [['create', 'node9'], 'belt create 512mb node9'],
   [['crate', 'node9'], 'belt create 512mb node9'],
-  [['create', '512mb', 'node9', '--region'], 'belt create 512mb node9'],
+  [['create', '512mb', 'node9', '--region'], 'belt create --help'],
   [['swarm', 'join', 'node2'], 'belt swarm join mg0 node2'],
   [['swarm', 'join', 'mg0'], "belt swarm join mg0 'node[1:3]'"],
   [['swarm', 'join', 'node[1:3]', 'mg0'], "belt swarm join mg0 'node[1:3]'"],
@@ -58,8 +58,8 @@ test.each<[string[], string]>([
   [['create', '512mb', 'node9', '--nowait'], 'belt create 512mb node9 --no-wait'],
   [['create', '512mb', 'node9', '--no-wiat'], 'belt create 512mb node9 --no-wait'],
   [['swarm', 'form', '3/1', 'node[1:3]', '--no_drain'], "belt swarm form 3/1 'node[1:3]' --no-drain"],
-  [['create', '512mb', 'node9', '--no-region'], 'belt create 512mb node9'],
-  [['ls', '--no-cluster'], 'belt ls'],
+  [['create', '512mb', 'node9', '--no-region'], 'belt create --help'],
+  [['ls', '--no-cluster'], 'belt ls --help'],
   [['ip', 'node1', '--dry-run'], 'belt ip --help'],
   // Commands from related tools.
   [['run', 'node1', 'uptime'], 'belt exec node1 -- uptime'],
@@ -68,19 +68,19 @@ test.each<[string[], string]>([
   [['login'], 'belt --help'],
   [['exec', '-it', 'node1', 'bash'], 'belt ssh -t node1 bash'],
   [['exec', '-it', 'node1', '--', 'bash', '-l'], 'belt ssh -t node1 bash -l'],
-  [['swarm', 'join-token', '-q', 'manager'], 'belt swarm token manager'],
+  [['swarm', 'join-token', '-q', 'manager'], 'belt swarm token --help'],
   [['node', 'lead', 'node1'], 'belt swarm lead node1'],
-  [['node', 'update', '--availability', 'drain', 'node1'], 'belt swarm nodes'],
+  [['node', 'update', '--availability', 'drain', 'node1'], 'belt swarm nodes --help'],
   [['cordon', 'node1'], 'belt swarm availability pause node1'],
   [['unpause', 'node1'], 'belt pause --undo node1'],
-  [['plan', '-out', 'x'], 'belt plan'],
+  [['plan', '-out', 'x'], 'belt plan --help'],
   // Destructive commands are never suggested, and a suggested drain never targets all nodes.
   [['service', 'rm', 'web'], 'belt service --help'],
   [['container', 'rm', 'web'], 'belt docker container --help'],
   [['swarm', 'delete', 'node1'], 'belt swarm --help'],
   [['certs', 'operator', '--revoke'], 'belt certs ls'],
-  [['certs', 'operator', 'bob', '--revok'], 'belt certs operator'],
-  [['doctor', '--remov'], 'belt doctor'],
+  [['certs', 'operator', 'bob', '--revok'], 'belt certs operator --help'],
+  [['doctor', '--remov'], 'belt doctor --help'],
   [['swarm', 'availability', 'drain'], 'belt swarm availability drain node3'],
   [['swarm', 'backup', 'ls'], expect.stringMatching(/^ls .*backups$/) as string],
 ])('belt %j', async (typed, line) => {
@@ -104,4 +104,14 @@ test('treats different letters as a typo, but a different number as another mach
     expect.stringMatching(/nod1 not found in cluster default\. Did you mean node1\?/),
     expect.stringMatching(/node7 not found in cluster default\. Nothing was changed/),
   ]);
+});
+
+test.each([
+  ['deploy --bogus prod.yml shop', 'belt deploy --help'],
+  ['apply -f prod.yml extra', 'belt apply --help'],
+  ['swarm drain node1 --surge --timeout', 'belt swarm drain --help'],
+  ['--cluster default ip other7', 'belt --cluster default ls'],
+  ['swarm status --cluster=default', expect.stringMatching(/^belt --cluster default swarm /)],
+])('a suggestion for belt %s acts on nothing else', async (typed, command) => {
+  expect(/^next: (.*)$/m.exec((await on.belt(...typed.split(' '))).stderr)?.[1]).toEqual(command);
 });

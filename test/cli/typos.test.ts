@@ -35,7 +35,7 @@ const FLAGS: [string[], string][] = [
   [['help', 'swarm', 'jion'], 'belt swarm join --help'],
   [['ls', '--region', 'sgp1'], 'belt ls --filter region=sgp1'],
   [['create', '--size', '512mb', '--name', 'node9'], 'belt create 512mb node9'],
-  [['swarm', 'join', '--token', 'T', 'mg0', 'node1'], 'belt swarm join mg0 node1'],
+  [['swarm', 'join', '--token', 'T', 'mg0', 'node1'], 'belt swarm join --help'],
 ];
 
 const NAMES: [string[], string][] = [

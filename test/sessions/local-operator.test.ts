@@ -55,6 +55,7 @@ test('dry runs work while another command holds the cluster', async () => {
 });
 
 test('rm gets to its confirmation only with consent to the loss of quorum', async () => {
+  expect((await json('rm mg[0:1] --dry-run')).warnings.join()).toContain('quorum');
   const codeOf = async (flags) => (await site.quick(`rm mg[0:1] ${flags}`)).stderr.match(/"code":"(\w+)"/)[1];
   expect([await codeOf('--json'), await codeOf('--json --allow-quorum-loss')]).toEqual(['refused', 'protected']);
 });

@@ -53,10 +53,13 @@ export async function parseLine(
 ): Promise<ParsedLine> {
   const plain = plainWords(own, { ...command.options, ...GLOBAL_OPTIONS });
   const path = entry.path.split(' ');
-  const usage = (message: string): BeltError =>
-    new BeltError('usage', message, {
-      hint: trialOf(own, entry, command) ?? cmd`belt ${path} ${matchArguments(entry.synopsis, plain).args}`,
-    });
+  const usage = (message: string): BeltError => {
+    const { args } = matchArguments(entry.synopsis, plain);
+    // Without one of the typed arguments, the command could act on another file, stack or machine.
+    const keepsAll = [...own, ...rest].every((word) => word === '' || SEATED.test(word) || args.includes(word));
+    const hint = trialOf(own, entry, command) ?? cmd`belt ${path} ${keepsAll ? args : ['--help']}`;
+    return new BeltError('usage', message, { hint });
+  };
   const afterwards = entry.rest === 'after-dashes' && rest.length > 0 ? ['--', ...rest] : rest;
   const mended: Correct = (wrong, right) => verbatim(cmd`belt ${path} ${withFlag(own, wrong, right)} ${afterwards}`);
   if (own.includes('--help') || own.includes('-h')) {

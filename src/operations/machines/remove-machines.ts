@@ -1,5 +1,5 @@
 /** Destroys machines, or forgets those that belt did not create, and removes their nodes from the swarm. */
-import { BeltError, type Outcome } from '../../errors.ts';
+import { BeltError, type Outcome, isBeltError } from '../../errors.ts';
 import { clusterExists } from '../../state/cluster.ts';
 import { readCurrent, writeCurrent } from '../../state/home.ts';
 import type { MachineRecord } from '../../state/state.ts';
@@ -48,6 +48,12 @@ export async function previewRemove(
   const { objections } = await judgeRemoval(ws, machines);
   const refusal = choice.force || ws.choice.allowDataLoss ? null : dataRefusal({ objections });
   const warnings = refusal === null ? objections.map(({ text }) => text) : [refusedWarning(refusal)];
+  const present = machines.map(({ name }) => name);
+  // Scripts read the plan of such a removal, so the refusal is a warning and keeps exit code 0.
+  await guardQuorum(ws, ws.cluster(), present, 'rm', choice.force).catch((error: unknown) => {
+    if (!isBeltError(error, 'refused')) throw error;
+    warnings.push(refusedWarning(error));
+  });
   return { steps: await planFor(ws, machines, choice), warnings, refused: refusal !== null };
 }
 
