@@ -54,6 +54,8 @@ interface Registered {
   readonly listsType?: (name: string) => boolean;
   /** The most user data that the cloud accepts, in bytes before any encoding. */
   readonly userDataMax?: number;
+  /** The currency of the cloud's list prices. */
+  readonly currency?: string;
   /** It has interruptible machines. */
   readonly hasSpot?: true;
   /** What `--spot` costs now; left out where the cloud's API does not tell. */
@@ -102,6 +104,7 @@ export const DRIVERS: Readonly<Record<string, Registered>> = {
   },
   digitalocean: {
     variables: 'DIGITALOCEAN_',
+    currency: 'USD',
     userDataMax: 65_536,
     block: async () => {
       const { DigitalOceanOptions, ENVIRONMENT } = await import('./digitalocean/options.ts');
@@ -118,6 +121,7 @@ export const DRIVERS: Readonly<Record<string, Registered>> = {
   },
   ec2: {
     variables: 'AWS_',
+    currency: 'USD',
     userDataMax: 16_384,
     complete: async (options, context) => (await import('./ec2/default-region.ts')).withRegion(options, context),
     block: async () => {
@@ -138,6 +142,7 @@ export const DRIVERS: Readonly<Record<string, Registered>> = {
   azure: {
     hasSpot: true,
     variables: 'AZURE_',
+    currency: 'USD',
     userDataMax: 65_535,
     listsType: (name) => /^Standard_[A-Z]+\d+[a-z]*(_v\d+)?$/.test(name),
     block: async () => {
@@ -175,6 +180,7 @@ export const DRIVERS: Readonly<Record<string, Registered>> = {
   },
   hetzner: {
     variables: 'HCLOUD_',
+    currency: 'EUR',
     userDataMax: 32_768,
     block: async () => {
       const { HetznerOptions, ENVIRONMENT } = await import('./hetzner/options.ts');
@@ -246,4 +252,9 @@ export function findDriver(name: string, env: Environment): Registered | undefin
 /** Whether machines of this driver may cost money. That is assumed of every plugin. */
 export function isBilled(name: string): boolean {
   return !Object.hasOwn(DRIVERS, name) || DRIVERS[name]?.estimate !== undefined;
+}
+
+/** The currency of a driver's prices. The driver's name stands for an unknown one, which is never added to another. */
+export function currencyOf(name: string): string {
+  return DRIVERS[name]?.currency ?? (isBilled(name) ? name : '');
 }

@@ -89,12 +89,11 @@ function unknownGroups(file: ConfigFile, balancers: BalancerEntries, entries: De
 
 const isAboutLimit = ({ message }: ConfigProblem): boolean => message.includes('exceeds the limit');
 
-/** Returns a group's position, such as `belt.cluster.yml:6:3`, for errors that only the cloud can detect. */
-export const placeOfGroup = (file: ConfigFile, group: string): string => placeOfKey(file, ['groups', group]);
-
-function placeOfKey({ name, content }: ConfigFile, path: readonly string[]): string {
+/** Returns the position of a key, such as `belt.cluster.yml:6:3`, or that of its parent if the file omits the key. */
+export function placeOfKey({ name, content }: ConfigFile, path: readonly string[]): string {
   const { root, position } = readYaml(content);
   const node = isMap(root) ? root.getIn(path, true) : undefined;
+  if (!isNode(node) && path.length > 1) return placeOfKey({ name, content }, path.slice(0, -1));
   const { line, col } = position((isNode(node) ? node.range?.[0] : null) ?? 0);
   return `${name}:${line}:${col}`;
 }
@@ -175,7 +174,8 @@ export function withoutGroups(content: string, names: readonly string[]): string
   const missing = names.find((name) => groupIn(content, name) === undefined);
   if (missing !== undefined) throw noGroup(missing);
   // An alias follows its anchor, so removing from the end frees the anchors in time.
-  const order = (name: string): number => offsetOf({ place: placeOfGroup({ name: '', content }, name), message: '' });
+  const order = (name: string): number =>
+    offsetOf({ place: placeOfKey({ name: '', content }, ['groups', name]), message: '' });
   return names
     .toSorted((a, b) => order(b) - order(a))
     .reduce((text, name) => editYaml(text, ['groups', name], undefined), content);

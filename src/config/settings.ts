@@ -29,7 +29,17 @@ export interface Settings {
   readonly blocks: Readonly<Record<string, Readonly<Record<string, Sourced>>>>;
 }
 
+/** The driver to use if none is configured, and what `network: auto` means. */
+export interface ImpliedSettings {
+  readonly driver?: string | undefined;
+  readonly network?: 'mesh' | undefined;
+}
+
+/** The source of an implied setting. */
+export const IMPLIED = 'the groups';
+
 export interface SettingsSources {
+  readonly implied?: ImpliedSettings | undefined;
   /** Top-level keys given on the command line. */
   readonly flags: Readonly<Partial<Record<TopLevelKey, string>>>;
   readonly env: Readonly<Record<string, string | undefined>>;
@@ -105,6 +115,10 @@ export function resolveSettings(
       layText(top, key, text, TOP_LEVEL[key as TopLevelKey], `--${key.replaceAll('_', '-')}`, problems, parseYaml);
   }
   if (unread) return null;
+  const { driver, network } = sources.implied ?? {};
+  if (driver !== undefined) top['driver'] ??= { value: driver, source: IMPLIED };
+  if (network !== undefined && (top['network']?.value ?? 'auto') === 'auto')
+    top['network'] = { value: network, source: IMPLIED };
   const chosen = chooseDriver(top['driver'], written, drivers, problems);
   // These variables may be meant for a backup store, so only a cluster on EC2 requires values that suit that driver.
   const relevant = problems.filter(

@@ -56,8 +56,19 @@ export interface ClusterPlan {
   /** Machines that belong to no group and are left alone. */
   readonly others: readonly string[];
   readonly machines: { readonly before: number; readonly after: number };
-  /** The hourly price of all groups and load balancers; null if unknown. */
+  /** The hourly price of all groups and load balancers; null if it is unknown or in several currencies. */
   readonly price: { readonly before: number; readonly after: number } | null;
+  /** The known hourly prices by currency. `highest` has every group at its maximum, within `limits.price`. */
+  readonly prices?: readonly {
+    readonly currency: string;
+    readonly before: number;
+    readonly after: number;
+    readonly highest: number;
+  }[];
+  /** The groups that `prices` leaves out, because their cloud reports no price. */
+  readonly unpriced?: readonly { readonly group: string; readonly driver: string }[];
+  /** Whether the quorum survives the loss of each provider. Empty unless the groups use several. */
+  readonly providers?: readonly { readonly driver: string; readonly managers: number; readonly keepsQuorum: boolean }[];
 }
 
 export interface ApplyResult extends ClusterPlan {

@@ -16,14 +16,14 @@ import {
 import type { ClusterTag, Machine } from '../machines/machine.ts';
 import { nameProblem } from '../range/names.ts';
 import type { Created, Driver } from './driver.ts';
-import { type Down, isDown, type Sweep, sweep } from './fleet.ts';
+import { type Down, isDown, type Lister, type Sweep, sweep } from './fleet.ts';
 
 export interface CreateDeps {
   readonly store: StateStore;
   readonly tag: ClusterTag;
   readonly driver: Driver;
   /** The drivers of other machines and died orders of the cluster. */
-  readonly otherDrivers: readonly Driver[];
+  readonly otherDrivers: readonly Lister[];
   readonly sshPublicKeys: readonly string[];
   /** Puts what the user wants of new machines into belt's user data; as it is where left out. */
   readonly withOwn?: ((userData: string) => string) | undefined;

@@ -47,8 +47,10 @@ export function driversInPlay(state: Readonly<ClusterState>): string[] {
 /** Drivers asked at once: as many as there are, so that a slow cloud holds up no other. */
 export const DRIVERS_AT_ONCE = 8;
 
+export type Lister = Pick<Driver, 'name' | 'list'>;
+
 /** Asks the drivers, all at once: one list each. Rejects only when interrupted. */
-export async function sweep(drivers: readonly Driver[], tag: ClusterTag, signal: AbortSignal): Promise<Sweep[]> {
+export async function sweep(drivers: readonly Lister[], tag: ClusterTag, signal: AbortSignal): Promise<Sweep[]> {
   const lists = await runAll(drivers, (driver) => driver.list(tag, signal), {
     limit: DRIVERS_AT_ONCE,
     signal,

@@ -6,6 +6,7 @@ import { driversInPlay, mergeFleet, nameOfDown, sweep } from '../provision/fleet
 import { readRanges } from './ranges.ts';
 import { unknownMachines } from './unknown-machines.ts';
 import type { ClusterView, WorkspaceView } from './workspace.ts';
+import { isolatedListers } from './provider-outage.ts';
 
 export interface Selection {
   readonly machines: readonly MachineRecord[];
@@ -77,7 +78,8 @@ async function asListed(ctx: WorkspaceView, machines: readonly MachineRecord[]):
 /** Merges the drivers' current lists into the recorded machines. Warns about each unreachable driver or region. */
 export async function currentFleet(ctx: WorkspaceView, cluster: ClusterView, signal = ctx.signal) {
   if (!cluster.exists) return mergeFleet(cluster.state, []);
-  const drivers = await clusterDrivers(ctx, cluster);
+  const names = await clusterDriverNames(ctx, cluster);
+  const drivers = await (names.length > 1 ? isolatedListers(ctx, names) : ctx.drivers(names));
   const fleet = mergeFleet(cluster.state, await sweep(drivers, cluster.tag, signal));
   for (const one of fleet.down)
     ctx.tell(
@@ -87,11 +89,14 @@ export async function currentFleet(ctx: WorkspaceView, cluster: ClusterView, sig
   return fleet;
 }
 
-/** The drivers of the cluster's machines and orders, and the configured one. */
+/** The drivers of the cluster's machines, orders and groups, or else the configured one. */
+async function clusterDriverNames(ctx: WorkspaceView, cluster: ClusterView): Promise<string[]> {
+  const names = new Set([...driversInPlay(cluster.state), ...(ctx.choice.drivers ?? [])]);
+  return names.size === 0 ? [(await ctx.settings()).driver] : [...names];
+}
+
 export async function clusterDrivers(ctx: WorkspaceView, cluster: ClusterView) {
-  const names = new Set(driversInPlay(cluster.state));
-  if (names.size === 0) names.add((await ctx.settings()).driver);
-  return ctx.drivers(names);
+  return ctx.drivers(await clusterDriverNames(ctx, cluster));
 }
 
 /** Returns the machines' drivers that only forget a removed machine, because they did not create it. */

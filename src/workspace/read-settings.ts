@@ -1,7 +1,7 @@
 /** Reads the configuration from flags, the environment and files. Parsers and schemas are loaded only if required. */
 import { blocksNamedIn, driverBlocks } from '../../drivers/registry.ts';
 import type { ConfigFile } from '../config/config-file.ts';
-import type { Settings } from '../config/settings.ts';
+import type { ImpliedSettings, Settings } from '../config/settings.ts';
 import type { DriverBlock } from '../config/top-level-keys.ts';
 import { isBeltError } from '../errors.ts';
 import { clusterFiles } from '../state/cluster.ts';
@@ -13,7 +13,11 @@ interface SettingsPlace {
   readonly home: Home;
   readonly clusterName: string;
   readonly ports: { readonly cwd: string; readonly env: Readonly<Record<string, string | undefined>> };
-  readonly choice: { readonly driver?: string | undefined; readonly declared?: ConfigFile | undefined };
+  readonly choice: {
+    readonly driver?: string | undefined;
+    readonly declared?: ConfigFile | undefined;
+    readonly implied?: ImpliedSettings | undefined;
+  };
   tell(code: 'unknown_variable' | 'file_ignored', message: string): void;
   blocks(): Promise<readonly DriverBlock[]>;
 }
@@ -39,7 +43,7 @@ export async function readSettings(ws: SettingsPlace): Promise<Settings> {
   const unknown = unknownVariables(env, blocks);
   if (unknown.length > 0) ws.tell('unknown_variable', `Ignoring unknown environment variable ${unknown.join(', ')}`);
   for (const warning of misnamedFiles(ws.ports.cwd, ws.home)) ws.tell('file_ignored', warning);
-  const sources = { flags, env, ...files };
+  const sources = { flags, env, ...files, implied: ws.choice.implied };
   const resolve = async (known: readonly DriverBlock[]): Promise<Settings> =>
     resolveSettings(sources, known, null) ?? resolveSettings(sources, known, await import('../config/config-file.ts'));
   // The PATH is only searched for plugins if the built-in drivers do not explain the configuration.

@@ -17,7 +17,7 @@ import { clusterClaim, Consents } from '../config/consent.ts';
 import { DEFAULT_CLUSTER, findHome, type Home, needOwnHome, readCurrent } from '../state/home.ts';
 import { unknownDriver } from '../config/driver-names.ts';
 import type { ConfigFile } from '../config/config-file.ts';
-import type { Settings } from '../config/settings.ts';
+import type { ImpliedSettings, Settings } from '../config/settings.ts';
 import type { StateStore } from '../state/store.ts';
 import type { DriverBlock } from '../config/top-level-keys.ts';
 import { type ClusterState, emptyState } from '../state/state.ts';
@@ -70,7 +70,7 @@ export interface ClusterView {
 export type LockedCluster = OpenCluster & { readonly tag: ClusterTag };
 
 /** A workspace for what only looks: it can neither lock a cluster nor make one. */
-export type WorkspaceView = Omit<Workspace, 'change' | 'establish'>;
+export type WorkspaceView = Omit<Workspace, 'change' | 'establish' | 'with'>;
 
 /** What may stand beside a driver. */
 interface Beside {
@@ -89,6 +89,10 @@ export interface Choice {
   readonly driver?: string | undefined;
   /** A cluster file, whose keys stand above the cluster's own until they are written there. */
   readonly declared?: ConfigFile | undefined;
+  /** The drivers of the groups, if any group selects its own. They are searched even if they have no known machine. */
+  readonly drivers?: readonly string[] | undefined;
+  /** What the groups imply for settings that the configuration leaves open. */
+  readonly implied?: ImpliedSettings | undefined;
   /** A project to use instead of the one that the working directory is in. */
   readonly home?: Home | undefined;
   /** Set if the command runs with a deploy token, which has no SSH key, no cloud and few of the agents' calls. */
@@ -137,6 +141,11 @@ export class Workspace {
     this.consents = consents;
     if (choice.driver !== undefined && findDriver(choice.driver, ports.env) === undefined)
       throw unknownDriver(choice.driver, driverNames(ports.env));
+  }
+
+  /** A workspace for the same command with further choices. */
+  with(choice: Choice): Workspace {
+    return new Workspace(this.ports, this.listener, { ...this.choice, ...choice }, this.command, this.consents);
   }
 
   /** Tells the listener what is worth knowing. */

@@ -3,6 +3,7 @@ import { leastTime } from '../../operations/machines/create-cost.ts';
 import { type GroupsPlan, hasChanges } from '../../operations/groups/plan-groups.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { Context } from '../command-context.ts';
+import { formatAmounts } from '../../planning/groups/prices.ts';
 
 function changeLine({ key, was, becomes, next }: GroupsPlan['configuration'][number]): string {
   const shown = (value: unknown): string => (value === undefined ? 'not set' : JSON.stringify(value));
@@ -16,8 +17,37 @@ function balancerLine({ name, region, change, why, opens, pricePerHour }: Groups
   return `Load balancer ${name} in ${region}: ${change === 'members' ? why : `${change} (${why})`}${price}${rules}`;
 }
 
+function quorumLine({ providers }: GroupsPlan): string {
+  const [safe, fatal] = [true, false].map((keeps) =>
+    providers.flatMap(({ driver, keepsQuorum }) => (keepsQuorum === keeps ? driver : [])).join(' or '),
+  );
+  if (fatal === '') return `The quorum survives the loss of any one provider: ${safe}`;
+  return safe === ''
+    ? `The quorum does not survive the loss of ${fatal}`
+    : `The quorum survives the loss of ${safe}, but not of ${fatal}`;
+}
+
+/** A single provider's price is shown without a currency, which is that of the account. */
+function priceParts({ price, prices, providers }: GroupsPlan): string[] {
+  if (providers.length === 0 && price === null && prices.length < 2) return [];
+  return prices.map(({ currency, before, after }) => {
+    const unit = providers.length === 0 && price !== null ? '' : ` ${currency}`.trimEnd();
+    return `${before.toFixed(3)} → ${after.toFixed(3)}${unit} per hour`;
+  });
+}
+
+function priceNotes({ prices, unpriced }: GroupsPlan): string[] {
+  const highest = formatAmounts(Object.fromEntries(prices.map((one) => [one.currency, one.highest])));
+  const canGrow = prices.some((one) => one.highest.toFixed(3) !== one.after.toFixed(3));
+  const missing = unpriced.map(({ group, driver }) => `${group} on ${driver}`).join(', ');
+  return [
+    ...(canGrow ? [`Highest possible price: ${highest} per hour`] : []),
+    ...(prices.length > 0 && missing !== '' ? [`Prices exclude machines whose cloud reports none: ${missing}`] : []),
+  ];
+}
+
 export function showGroupsPlan(ctx: Context, plan: GroupsPlan): void {
-  const { cluster, steps, waits, configuration, others, machines, price, leastMs } = plan;
+  const { cluster, steps, waits, configuration, others, machines, leastMs } = plan;
   ctx.ui.report(plan, (ui) => {
     for (const change of configuration) ui.text(changeLine(change));
     if (steps.length > 0)
@@ -30,16 +60,17 @@ export function showGroupsPlan(ctx: Context, plan: GroupsPlan): void {
     for (const change of plan.loadBalancers) ui.text(balancerLine(change));
     for (const { group, why } of waits) ui.warn(group === null ? why : `${group}: ${why}`);
     if (others.length > 0) ui.note(`Ignoring machines that belong to no group: ${compressNames(others)}`);
+    if (plan.providers.length > 0) ui.text(quorumLine(plan));
+    for (const note of priceNotes(plan)) ui.text(note);
     if (!hasChanges(plan))
       return ui.text(
         waits.length === 0
           ? `Cluster ${cluster} matches the cluster file`
           : `Cluster ${cluster} differs from the cluster file, but no change is possible now`,
       );
-    const isPriced = price !== null && price.before + price.after > 0;
     const parts = [
       `${machines.before} → ${machines.after} machines`,
-      isPriced ? `${price.before.toFixed(3)} → ${price.after.toFixed(3)} per hour` : null,
+      ...priceParts(plan),
       leastTime(leastMs === null ? null : { leastMs, calls: 0 }),
     ];
     ui.text(parts.filter((part) => part !== null).join(', '));

@@ -3,6 +3,7 @@ import { compressNames } from '../../range/compress.ts';
 import { ownersOf } from '../../planning/groups/group.ts';
 import { agentCache } from '../../workspace/swarm-session.ts';
 import type { GroupContext } from './context.ts';
+import { addAmounts, costAt, formatAmounts } from '../../planning/groups/prices.ts';
 
 export function warnOfBilledMachines({ ws, desired }: GroupContext): void {
   const { exists, files, state } = ws.cluster();
@@ -12,8 +13,12 @@ export function warnOfBilledMachines({ ws, desired }: GroupContext): void {
     .filter(({ name, driver }) => owners.has(name) && driver !== 'generic')
     .map(({ name }) => name);
   if (!exists || names.length === 0) return;
-  const price = names.reduce((sum, name) => sum + (owners.get(name)?.pricePerHour ?? 0), 0);
-  const cost = price > 0 ? ` and are billed at ${price.toFixed(3)} per hour` : '';
+  const costs = names.flatMap((name) => {
+    const group = owners.get(name);
+    return group === undefined ? [] : costAt(group, [state.machines[name]?.datacenter ?? '']);
+  });
+  const price = formatAmounts(addAmounts(costs));
+  const cost = price === '' ? '' : ` and are billed at ${price} per hour`;
   const problem =
     agentCache(files).managers.length > 0 ? 'Not all managers joined the swarm' : 'The swarm was not formed';
   ws.tell(

@@ -1,43 +1,45 @@
 /** The context of an operation on groups: the desired state, the cloud's sizes and prices, and the group state. */
-import { createHash } from 'node:crypto';
-
 import type { Command } from '../../hint.ts';
 import { BeltError, isBeltError, cmd } from '../../errors.ts';
 import { type Group, defaultMachineLimit, ownersOf, toGroup } from '../../planning/groups/group.ts';
-import { distinctRegions } from '../../planning/groups/regions.ts';
 import { type GroupEntry, type Limits, namesOf } from '../../planning/groups/specification.ts';
 import type { DesiredState } from '../../planning/groups/observed-state.ts';
 import { clusterExists } from '../../state/cluster.ts';
 import type { ConfigValue } from '../../config/config-file.ts';
 import { configError } from '../../config/config-problem.ts';
-import { topInForce } from '../../config/settings.ts';
-import { parseTopology } from '../../planning/topology/parse.ts';
-import type { Driver } from '../../provision/driver.ts';
-import { type ResolvedSize, resolveSize } from '../../provision/sizes.ts';
+import { IMPLIED } from '../../config/settings.ts';
 import { ensureCaughtUp } from '../../workspace/catch-up.ts';
 import { Mistakes } from '../../workspace/hints/problems.ts';
 import { hasSwarm, withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { type Asked, readAsk } from '../machines/create-request.ts';
-import { pricesOf, unknownPrice } from '../machines/create-cost.ts';
 import { GroupState, everDeclared } from './group-state.ts';
-import { readDeclared, type Declared, type Edit } from './declared.ts';
-import { warnOfWithdrawn, wasApplied } from './withdrawn.ts';
+import { readDeclared, type Declared, type Edit, withGroupDrivers } from './declared.ts';
+import { warnOfWithdrawn, toleranceOf } from './withdrawn.ts';
 import type { DeclaredBalancers } from '../../planning/load-balancers/model.ts';
 import { requireBalancers, resolveEntries } from '../load-balancers/declared.ts';
 import type { FileClaim } from '../../config/consent.ts';
-import { setupIdentity, setupOf } from '../../planning/groups/setup-specification.ts';
-import { PLAIN_MARK } from '../../planning/groups/setup-state.ts';
 import { setupClaims, withInlineSetup, backupClaims } from './setup-files.ts';
 import type { BackupEntry } from '../../planning/backups/specification.ts';
 import { learnShared } from '../../workspace/shared-state.ts';
-import { sizesOn } from '../../planning/groups/providers.ts';
+import { groupDrivers, sizesOn } from '../../planning/groups/providers.ts';
+import { spansProviders } from '../../workspace/provider-outage.ts';
+import {
+  meshedDrivers,
+  refuseContradictions,
+  refusePrivateNetwork,
+  refuseUnaffordable,
+  refuseUnusable,
+} from './contradictions.ts';
+import { formerPrices, type Offer, readSupply, type Supply } from './offers.ts';
+import { suppliedContext, withDefaults } from './resolve-group.ts';
 
 export interface GroupContext {
   readonly ws: Workspace;
   readonly desired: DesiredState;
-  /** The create request of each group, with one machine per region. Removed groups have none. */
-  readonly requests: ReadonlyMap<string, Asked>;
+  /** The sizes of each group on each of its drivers. Removed groups have none. */
+  readonly offers: ReadonlyMap<string, readonly Offer[]>;
+  /** A machine that the operator has declared lost, so that its absence from a list is no sign of an outage. */
+  readonly lost?: string;
   readonly groupState: GroupState;
   /** The minimum engine version, or null for any. */
   readonly engineVersion: string | null;
@@ -55,22 +57,28 @@ export interface GroupContext {
   readonly claims?: readonly FileClaim[];
 }
 
-/** Returns the line and column of a group in its file. */
-type PlaceOf = (group: string) => string;
-
 /** Reads the cluster file. Throws `config` or `usage` with all its errors, `no_quorum`, and driver errors. */
 export async function openContext(ws: Workspace, file?: string, edit?: Edit): Promise<GroupContext> {
   const declared = await readDeclared(ws, file, edit);
   const groups = withInlineSetup(declared);
+  const settings = await declared.ws.settings();
+  const { driver, driverSource } = settings;
+  refuseContradictions(declared, settings);
   const groupState = await readGroupState(declared.ws);
-  const { driver } = await declared.ws.settings();
-  if (Object.keys(declared.loadBalancers).length > 0) await requireBalancers(declared.ws, driver);
-  const context = await buildContext(declared.ws, groups, declared.limits, groupState, declared.placeOf);
+  refusePrivateNetwork(declared, settings);
+  for (const balancer of Object.values(resolveEntries(declared.loadBalancers, groups, driver)))
+    if (declared.ws.choice.drivers === undefined) await requireBalancers(declared.ws, balancer.driver);
+  // The network is chosen when the managers are up. The machines of other providers may not exist by then.
+  const implied = { ...declared.ws.choice.implied, network: 'mesh' } as const;
+  const there = meshedDrivers(declared, settings).length > 0 ? declared.ws.with({ implied }) : declared.ws;
+  const context = await buildContext(there, groups, declared.limits, groupState, declared);
+  // Commands that do not read the cluster file require a driver too.
+  const impliedConfig = driverSource === IMPLIED ? [{ block: null, key: 'driver', value: driver, place: '' }] : [];
   return {
     ...context,
     loadBalancers: resolveEntries(declared.loadBalancers, context.declared.groups, driver),
     backup: declared.backup,
-    config: declared.config,
+    config: [...declared.config, ...impliedConfig],
     edited: declared.edited,
     claims: [...setupClaims(declared, groups, groupState.current.groups), ...backupClaims(declared)],
   };
@@ -84,7 +92,12 @@ export async function openAppliedContext(ws: Workspace): Promise<GroupContext> {
     throw new BeltError('failed', `Cluster ${ws.clusterName} has no groups because no cluster file has been applied`, {
       hint: cmd`belt apply`,
     });
-  return { ...(await buildContext(ws, groups, limits, groupState)), loadBalancers: {}, config: [], edited: null };
+  return {
+    ...(await buildContext(await withGroupDrivers(ws, groups), groups, limits, groupState)),
+    loadBalancers: {},
+    config: [],
+    edited: null,
+  };
 }
 
 async function readGroupState(ws: Workspace): Promise<GroupState> {
@@ -103,70 +116,67 @@ async function buildContext(
   entries: Readonly<Record<string, GroupEntry>>,
   limits: Limits,
   groupState: GroupState,
-  placeOf: PlaceOf | null = null,
+  file: Declared | null = null,
 ): Promise<Omit<GroupContext, 'loadBalancers' | 'config' | 'edited'>> {
   const settings = await ws.settings();
-  const options = await ws.driverOptions(settings.driver, settings);
   const installsPackages = settings.top.engine_install_url === undefined;
-  const region = topInForce(settings, settings.driver, 'region') ?? options['region'] ?? settings.driver;
-  const home = distinctRegions(String(region).split(','));
   const before = everDeclared(groupState.current);
   const owned = new Set(Object.entries(entries).flatMap(([name, entry]) => namesOf(name, entry)));
-  const requests = new Map<string, Asked>();
+  const offers = new Map<string, Offer[]>();
   const groups: Group[] = [];
   const mistakes = new Mistakes();
   // Use the stored defaults: a controller's own configuration may be outdated, and would undo the last apply.
-  const isWhole = placeOf === null && groupState.current.isWhole;
+  const isWhole = file === null && groupState.current.isWhole;
   const whole: Record<string, GroupEntry> = {};
-  for (const [name, entry] of Object.entries(entries)) {
-    const { spot, topology } = entry;
-    const [size = ''] = sizesOn(entry, settings.driver);
-    const parts = topology === undefined ? undefined : parseTopology(topology).layout.length;
-    const regions = entry.regions === undefined ? home.slice(0, parts) : [entry.regions].flat();
-    const configured = entry.image ?? (isWhole ? undefined : topInForce(settings, settings.driver, 'image'));
-    const image = configured === undefined ? undefined : String(configured);
-    whole[name] = { ...entry, regions, image };
-    const args = { size, spot, image, region: regions.join(), timeout: '10m', ranges: [`m[1:${regions.length}]`] };
-    const allowWithdrawn = placeOf === null || wasApplied(groupState.current, name, entry, image);
-    const asked = await mistakes.later(() =>
-      readAsk(ws, args, { allowWithdrawn }).catch((error: unknown) => throwWithPosition(error, ws, name, placeOf)),
+  for (const [name, written] of Object.entries(entries)) {
+    const entry =
+      isWhole && written.regions !== undefined
+        ? written
+        : await withDefaults(ws, written, entries, groupState.current.groups[name]);
+    whole[name] = entry;
+    const drivers = groupDrivers(entry, settings.driver);
+    const supplies: Supply[] = [];
+    for (const driver of drivers) {
+      const { withdrawn, outage } =
+        file === null
+          ? { withdrawn: sizesOn(entry, driver), outage: true }
+          : toleranceOf(groupState.current, name, { written, entry }, driver);
+      const supply = await mistakes.later(() =>
+        readSupply(ws, [name, entry], driver, { withdrawn, outage: outage && spansProviders(ws) }).catch(
+          (error: unknown) => throwWithPosition(error, ws, name, file),
+        ),
+      );
+      if (supply !== undefined) supplies.push(supply);
+    }
+    if (supplies.length < drivers.length) continue;
+    offers.set(
+      name,
+      supplies.flatMap((supply) => supply.offers),
     );
-    if (asked === undefined) continue;
-    requests.set(name, asked);
     const made = {
-      regions: asked.ask.machines.map(({ region, zone }) => (zone === null ? region : `${region}/${zone}`)),
-      mark: markOf([asked.driver.name, size, image ?? null, spot], entry),
-      pricePerHour: await highestPrice(ws, asked.driver, asked.size, entry.spot, asked.ask.machines),
-      withdrawn: asked.withdrawn,
-      capacity:
-        asked.vcpus && asked.size.memoryMb
-          ? { cpus: asked.vcpus, memoryBytes: asked.size.memoryMb * 2 ** 20, architecture: 'x86_64' as const }
-          : null,
+      ...suppliedContext(entry, supplies),
       unlabels: Object.keys(before[name]?.labels ?? {}).filter((label) => !Object.hasOwn(entry.labels, label)),
       outdated: namesOf(name, before[name] ?? entry).filter((one) => !owned.has(one)),
     };
-    const group = mistakes.of(() => toGroup(name, { ...entry, regions: made.regions }, made));
+    const group = mistakes.of(() => toGroup(name, { ...entry, regions: [...made.regions] }, made));
     if (group === undefined) continue;
-    if (placeOf !== null) mistakes.of(() => requireRegions(group, placeOf));
-    if (placeOf !== null && limits.price !== undefined) mistakes.of(() => requirePrice(group, asked, placeOf));
+    if (file !== null) mistakes.of(() => refuseUnusable(file, group, supplies));
     groups.push(group);
   }
   mistakes.throwAll();
   warnOfWithdrawn(ws, groups);
   const removed = Object.entries(before).filter(([name]) => !Object.hasOwn(entries, name));
   const owners = ownersOf(groups);
-  const [one] = requests.values();
   for (const [name, entry] of removed) {
-    const pricePerHour = one === undefined ? null : await lastPrice(ws, one.driver, entry);
-    groups.push(emptied(toGroup(name, entry, { regions: [], mark: '', unlabels: [], pricePerHour }), owners));
+    const prices = await formerPrices(ws, name, entry, settings.driver);
+    groups.push(emptied(toGroup(name, entry, { regions: [], mark: '', unlabels: [], ...prices }), owners));
   }
+  const desired = { groups, ...limitsOf(limits, groups, Object.fromEntries(removed)) };
+  if (file !== null) refuseUnaffordable(file, desired);
   return {
     ws,
-    desired: {
-      groups,
-      ...limitsOf(limits, groups, Object.fromEntries(removed)),
-    },
-    requests,
+    desired,
+    offers,
     groupState,
     engineVersion: installsPackages ? String(settings.top.engine_version?.value ?? '') || null : null,
     declared: { groups: whole, limits },
@@ -186,39 +196,6 @@ function limitsOf(
   };
 }
 
-/** The highest hourly price of one machine across the regions, or null if it is unknown. */
-async function highestPrice(
-  ws: Workspace,
-  { name }: Driver,
-  size: ResolvedSize,
-  spot: boolean,
-  places: readonly { readonly region: string }[],
-): Promise<number | null> {
-  const regions = places.map(({ region }) => region);
-  const priceOf = await pricesOf(ws, name, spot, [size], regions);
-  const prices = regions.map((region) => priceOf(size, region));
-  return prices.includes(null) ? null : Math.max(0, ...prices.map(Number));
-}
-
-/** The hourly price for a removed group, whose machines cost money until they are destroyed. */
-async function lastPrice(ws: Workspace, driver: Driver, { size, spot, regions = '' }: GroupEntry) {
-  const places = [regions].flat().map((place) => ({ region: place.split('/')[0] ?? '' }));
-  const types = await driver.types(ws.signal);
-  try {
-    return await highestPrice(
-      ws,
-      driver,
-      resolveSize(types, sizesOn({ size }, driver.name)[0] ?? '', []),
-      spot,
-      places,
-    );
-  } catch (error) {
-    // The cloud may no longer offer the size.
-    if (isBeltError(error) && !ws.signal.aborted) return null;
-    throw error;
-  }
-}
-
 /** A removed group. If it was only renamed, its machines belong to the new group and are left out. */
 const emptied = (group: Group, owners: ReadonlyMap<string, Group>): Group => {
   const names = group.names.filter((name) => !owners.has(name));
@@ -233,32 +210,20 @@ const emptied = (group: Group, owners: ReadonlyMap<string, Group>): Group => {
   };
 };
 
-/** Throws `config` if the group has fewer regions than its topology requires, or two that overlap. */
-function requireRegions({ name, count, regions, layout }: Group, placeOf: PlaceOf): void {
-  const [places, parts] = [distinctRegions(regions).length, layout?.length ?? 0];
-  if (places === regions.length && parts <= places) return;
-  const why =
-    places < regions.length
-      ? `two of ${regions.join(', ')} are the same location`
-      : `the topology requires ${parts} regions, but the group has only ${regions.join(', ')}. List more regions, or set topology: ${count}/${places}`;
-  throw configError([{ place: placeOf(name), message: `groups.${name}.regions: ${why}` }]);
-}
-
-/** Throws `config` if the price of the group's machines is unknown, so that a price limit cannot be enforced. */
-function requirePrice({ name, pricePerHour }: Group, { driver, size, withdrawn }: Asked, placeOf: PlaceOf): void {
-  if (pricePerHour !== null || withdrawn !== undefined || unknownPrice(driver.name) === '') return;
-  const why = `limits.price cannot be enforced because ${driver.name} reports no price for ${size.type}. Use limits.machines instead.`;
-  throw configError([{ place: placeOf(name), message: `groups.${name}: ${why}` }]);
-}
-
 /**
  * Adds the group's position in the file to errors about its size, image or region. Suggested configuration changes are
  * pointed at the declared cluster, which may not exist yet.
  */
-function throwWithPosition(error: unknown, ws: Workspace, group: string, placeOf: PlaceOf | null): never {
-  if (placeOf === null || !isBeltError(error)) throw error;
+function throwWithPosition(error: unknown, ws: Workspace, group: string, file: Declared | null): never {
+  if (file === null || !isBeltError(error)) throw error;
+  if (error.message.startsWith('Unknown region') && ws.choice.drivers !== undefined)
+    throw configError([
+      { place: file.placeOf(`groups.${group}.regions`), message: `groups.${group}.regions: ${error.message}` },
+    ]);
   if (['usage', 'driver_capacity'].includes(error.code))
-    throw new BeltError('config', `${placeOf(group)}: groups.${group}: ${error.message}`, { hint: error.hint });
+    throw new BeltError('config', `${file.placeOf(`groups.${group}`)}: groups.${group}: ${error.message}`, {
+      hint: error.hint,
+    });
   const name = ws.clusterName;
   const isUpdate = (command: Command): boolean => command.slice(0, 3).join(' ') === 'belt cluster update';
   const commands = error.hint?.commands ?? [];
@@ -269,13 +234,4 @@ function throwWithPosition(error: unknown, ws: Workspace, group: string, placeOf
       : cmd`belt cluster new ${name} && ${command}`;
   const hint = { ...error.hint, commands: commands.map((one) => (isUpdate(one) ? named(one) : one)) };
   throw new BeltError(error.code, error.message, { hint: { ...hint, verbatim: true }, cause: error });
-}
-
-/** The hash of a machine specification, in a form that every cloud accepts as a tag value. */
-function markOf(machine: readonly unknown[], entry: GroupEntry): string {
-  const setup = setupOf(entry);
-  // A group without a setup keeps the hash that earlier releases gave it.
-  const parts = setup === null ? machine : [...machine, setupIdentity(setup)];
-  const hash = createHash('sha256').update(JSON.stringify(parts)).digest('hex').slice(0, 12);
-  return entry.role === 'none' ? PLAIN_MARK + hash : hash;
 }

@@ -22,6 +22,7 @@ import { sparingData } from './spare-data.ts';
 import { followGroups } from './round-balancers.ts';
 import { WaitProgress } from './wait-progress.ts';
 import { withSizes } from '../autoscaling/group-sizes.ts';
+import { catchUpFirewalls } from './provider-state.ts';
 
 /** Consecutive rounds that may fail because the cluster changed after they were planned. */
 const STALE_ROUNDS_MAX = 5;
@@ -117,7 +118,8 @@ export async function reconcileOnce(
   // Store the state first, so that a rerun knows what this round started.
   await write(round.pauses);
   const balancerWaits = await followGroups(ctx, world, round, options);
-  if (round.steps.length === 0) return [...round.waits, ...duplicates.waits, ...balancerWaits];
+  if (round.steps.length === 0)
+    return [...round.waits, ...duplicates.waits, ...balancerWaits, ...(await catchUpFirewalls(ws, world))];
   for (const { do: act, on, why } of round.steps) ws.tell('group_step', `${act} ${compressNames(on)}: ${why}`);
   const results = { wrong: {}, refused: {}, taken: [], unmade: [], troubles: {} };
   const end = (): Promise<void> => {
@@ -142,7 +144,10 @@ async function decide(
   const decision = await sparingData(ws, world, { ...desired, history: groupState.current.history }, (seen) =>
     nextRound(desired, seen, groupState.current.history, rules),
   );
-  return { ...decision, steps: withCost(decision.steps, desired) };
+  return {
+    ...decision,
+    steps: withCost(decision.steps, desired, (name) => decision.places[name] ?? world.members.get(name)?.place),
+  };
 }
 
 /** The former groups that still have machines to remove, judging by what is pending. */
@@ -159,8 +164,9 @@ function adopt({ desired, groupState }: GroupContext, { members }: ObservedState
   for (const group of desired.groups)
     for (const name of group.names) {
       const seen = members.get(name);
+      if (seen?.fittingMark === null) continue;
       if (seen?.mark === null && (seen.node !== null || group.role === 'none') && outdatedReason(group, seen) === null)
-        marks.set(name, group.mark);
+        marks.set(name, seen.fittingMark ?? group.mark);
     }
   const byMark = Map.groupBy(marks.keys(), (name) => marks.get(name) ?? '');
   return Object.fromEntries([...byMark].map(([mark, names]) => [mark, compressNames(names)]));

@@ -5,14 +5,27 @@ import type { Step } from '../../planning/steps/step.ts';
 import { journalDecision } from '../../swarm/records/journal.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
+import { addAmounts, costAt, formatAmounts } from '../../planning/groups/prices.ts';
 
 /** Adds the change in hourly price to steps that create or destroy machines, if the price is known. */
-export function withCost(steps: readonly Step[], { groups }: Pick<DesiredState, 'groups'>): readonly Step[] {
-  const priceOf = (name: string): number => groups.find(({ names }) => names.includes(name))?.pricePerHour ?? 0;
+export function withCost(
+  steps: readonly Step[],
+  { groups }: Pick<DesiredState, 'groups'>,
+  placeOf: (name: string) => string | undefined = () => undefined,
+): readonly Step[] {
   return steps.map((step) => {
-    const price = step.on.reduce((sum, name) => sum + priceOf(name), 0);
-    if ((step.do !== 'create' && step.do !== 'destroy') || price === 0) return step;
-    return { ...step, why: `${step.why}; costs ${price.toFixed(3)}/hour ${step.do === 'create' ? 'more' : 'less'}` };
+    if (step.do !== 'create' && step.do !== 'destroy') return step;
+    const on = new Set(step.on);
+    const costs = groups.map((group) =>
+      costAt(
+        group,
+        group.names.flatMap((name) => (on.has(name) ? (placeOf(name) ?? '') : [])),
+      ),
+    );
+    const price = formatAmounts(addAmounts(costs));
+    return price === ''
+      ? step
+      : { ...step, why: `${step.why}; costs ${price}/hour ${step.do === 'create' ? 'more' : 'less'}` };
   });
 }
 

@@ -4,17 +4,13 @@ import path from 'node:path';
 import { BeltError, cmd } from '../../errors.ts';
 import { clusterFileIn, misnamedFiles } from '../../state/find-home.ts';
 import { CLUSTER_FILE, needOwnHome } from '../../state/home.ts';
-import {
-  clusterNamedIn,
-  configOf,
-  type Declaration,
-  placeOfGroup,
-  readClusterFile,
-} from '../../config/cluster-file.ts';
+import { clusterNamedIn, configOf, type Declaration, placeOfKey, readClusterFile } from '../../config/cluster-file.ts';
 import { reportGroupImages } from '../../workspace/consent.ts';
 import { readConfig } from '../../workspace/read-config.ts';
 import { Workspace } from '../../workspace/workspace.ts';
 import { configData } from '../../config/config-file.ts';
+import { declaredDrivers, groupDrivers, namesDriver } from '../../planning/groups/providers.ts';
+import { findDriver } from '../../../drivers/registry.ts';
 
 export interface Declared extends Declaration {
   /** A workspace for the declared cluster. Only flags and environment variables override the file's keys. */
@@ -23,8 +19,8 @@ export interface Declared extends Declaration {
   readonly path: string;
   /** The edited file, or null if it is unchanged. */
   readonly edited: { readonly path: string; readonly before: string; readonly content: string } | null;
-  /** Returns the line and column of a group. */
-  readonly placeOf: (group: string) => string;
+  /** Returns the line and column of a key, such as `groups.web.size`. */
+  readonly placeOf: (key: string) => string;
 }
 
 /** Edits the text of a cluster file. Throws `usage` if the file lacks what is to be edited. */
@@ -63,9 +59,25 @@ export async function readDeclared(
     });
   const edited = file.content === read.content ? null : { path: found, before: read.content, content: file.content };
   const choice = { ...ws.choice, cluster: cluster ?? ws.clusterName, declared: configOf(file) };
-  const there = new Workspace(ws.ports, ws.listener, choice, ws.command);
+  const implied = { driver: impliedDriver(ws, declaration.groups) };
+  const there = await withGroupDrivers(
+    new Workspace(ws.ports, ws.listener, { ...choice, implied }, ws.command),
+    declaration.groups,
+  );
   reportGroupImages(there, declaration.groups, file.name);
-  return { ...declaration, ws: there, path: found, edited, placeOf: (group) => placeOfGroup(file, group) };
+  return { ...declaration, ws: there, path: found, edited, placeOf: (key) => placeOfKey(file, key.split('.')) };
+}
+
+/** The first driver of the managers, if no group depends on a configured driver. */
+function impliedDriver(ws: Workspace, groups: Declaration['groups']): string | undefined {
+  const [first = ''] = groupDrivers(Object.values(groups).find(({ role }) => role === 'manager') ?? {}, '');
+  return declaredDrivers(groups, '').includes('') || findDriver(first, ws.ports.env) === undefined ? undefined : first;
+}
+
+/** A workspace that knows the drivers of the groups, if any group selects its own. */
+export async function withGroupDrivers(ws: Workspace, groups: Declaration['groups']): Promise<Workspace> {
+  if (!Object.values(groups).some(namesDriver)) return ws;
+  return ws.with({ drivers: declaredDrivers(groups, (await ws.settings()).driver) });
 }
 
 /** The cluster that a flag or the environment selects, with a hint on how to deselect it. Null if neither does. */

@@ -19,6 +19,7 @@ import { readStored } from '../load-balancers/declared.ts';
 import type { ConfigValue } from '../../config/config-file.ts';
 import { readBackupState } from '../../swarm/backups/record.ts';
 import { inForce } from '../../config/settings.ts';
+import { withoutDriver } from '../../planning/groups/providers.ts';
 
 /** The file with every default written out. */
 export async function showDeclared(ws: Workspace, file?: string): Promise<string> {
@@ -60,10 +61,23 @@ export async function describeCluster(ws: Workspace, { nodesOnly = false } = {})
   const kinds = Map.groupBy(
     nodes.filter(({ role }) => role === 'worker'),
     ({ name, labels }) =>
-      JSON.stringify([stem(name), sizeOf(name, machines), Object.entries(withoutPins(labels)).sort()]),
+      JSON.stringify([
+        stem(name),
+        driverOf(name, machines),
+        sizeOf(name, machines),
+        Object.entries(withoutPins(labels)).sort(),
+      ]),
   );
   const all = [...new Set([...nodes, ...machines].map(({ name }) => name))];
-  const found: Record<string, unknown> = { managers: describe(inOneSize(ws, managers, machines), machines, all) };
+  const found: Record<string, unknown> = {
+    managers: describe(
+      [...Map.groupBy(managers, ({ name }) => driverOf(name, machines)).values()].flatMap((rows) =>
+        inOneSize(ws, rows, machines),
+      ),
+      machines,
+      all,
+    ),
+  };
   for (const rows of kinds.values()) {
     const name = /^[a-z][a-z0-9-]{0,34}$/.exec(stem(rows[0]?.name ?? ''))?.[0] ?? 'workers';
     let free = name;
@@ -114,6 +128,9 @@ function inOneSize(ws: WorkspaceView, managers: readonly NodeRow[], machines: re
   return [...most, ...odd];
 }
 
+const driverOf = (name: string, machines: readonly Machine[]): string | undefined =>
+  machines.find((one) => one.name === name)?.driver;
+
 function sizeOf(name: string, machines: readonly Machine[]): string {
   const machine = machines.find((one) => one.name === name);
   if (machine !== undefined) return machine.size;
@@ -129,7 +146,13 @@ function describe(
   all: readonly string[],
 ): v.InferInput<typeof Groups>[string] {
   const names = rows.map(({ name }) => name);
-  const regions = [...new Set(rows.map(({ datacenter }) => datacenter.slice(datacenter.indexOf(':') + 1)))];
+  const isMixed = new Set(machines.map(({ driver }) => driver)).size > 1;
+  const places = [...Map.groupBy(rows, ({ datacenter }) => (isMixed ? datacenter : withoutDriver(datacenter)))];
+  // A topology lists its largest region first.
+  const regions = (isMixed ? places.toSorted(([, a], [, b]) => b.length - a.length) : places).map(([place]) => place);
+  const sizes = [...Map.groupBy(names, (name) => driverOf(name, machines))].map(
+    ([driver, [name = '']]) => `${driver}:${sizeOf(name, machines)}`,
+  );
   const [first] = rows;
   const same =
     rows.filter((row) => JSON.stringify(withoutPins(row.labels)) === JSON.stringify(withoutPins(first?.labels ?? {})))
@@ -140,7 +163,7 @@ function describe(
       : { count: rows.length };
   return {
     ...kind,
-    size: sizeOf(names[0] ?? '', machines),
+    size: sizes.length > 1 ? sizes : sizeOf(names[0] ?? '', machines),
     regions,
     names: withRoom(names, all),
     labels: same ? withoutPins(first?.labels ?? {}) : {},

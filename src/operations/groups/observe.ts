@@ -1,11 +1,17 @@
 /** Reads the observed state of a cluster from its clouds, its agents and Docker. */
 import { type Group, ownersOf } from '../../planning/groups/group.ts';
 import { engineDownMs, pendingOrders } from '../../planning/groups/history.ts';
-import type { History, ObservedMember, ObservedNode, ObservedState } from '../../planning/groups/observed-state.ts';
+import type {
+  History,
+  ObservedMember,
+  ObservedNode,
+  ObservedState,
+  Outage,
+} from '../../planning/groups/observed-state.ts';
 import { clusterExists } from '../../state/cluster.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { isStillToCome } from '../../provision/create-plan.ts';
-import type { MachineFleet } from '../../provision/fleet.ts';
+import { driversInPlay, type MachineFleet } from '../../provision/fleet.ts';
 import { expandRanges } from '../../range/expand.ts';
 import { isOlderThan } from '../../swarm/upgrade/engine-version.ts';
 import type { NodeRow } from '../../swarm/client/nodes.ts';
@@ -17,7 +23,14 @@ import { folderId } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { findDuplicates } from './duplicates.ts';
 import type { GroupContext } from './context.ts';
-import { isPlain, plainDataRisk, setupLookup } from '../../planning/groups/setup-state.ts';
+import { isPlain, plainDataRisk, SETUP_FAILED, setupLookup } from '../../planning/groups/setup-state.ts';
+import { trackOutages, unreportedOutages, withOutage } from '../../planning/groups/outages.ts';
+import { driverIn, HOSTS_DRIVER, withoutDriver } from '../../planning/groups/providers.ts';
+import { regionOf } from '../../planning/groups/regions.ts';
+import { spansProviders } from '../../workspace/provider-outage.ts';
+import { recordOthers } from '../../workspace/record-others.ts';
+import { fittingOffer, type Offer, resizedFrom } from './offers.ts';
+import { recordOutages } from './provider-state.ts';
 
 /** The tag that holds the hash of a machine's specification. */
 export const SPEC_TAG = 'belt.spec';
@@ -32,60 +45,63 @@ export interface Observation {
   readonly view?: FleetView | null;
 }
 
+type ObserveContext = Pick<GroupContext, 'ws' | 'offers' | 'desired' | 'groupState' | 'engineVersion' | 'lost'>;
+
 /** Rejects with `no_quorum` if the managers have none. */
-export async function observe({
-  ws,
-  requests,
-  desired,
-  groupState,
-  engineVersion,
-}: Pick<GroupContext, 'ws' | 'requests' | 'desired' | 'groupState' | 'engineVersion'>): Promise<Observation> {
+export async function observe(ctx: ObserveContext): Promise<Observation> {
+  const { ws, offers, desired, groupState, engineVersion } = ctx;
   if (!clusterExists(ws.home, ws.clusterName))
     return { world: { voters: [], reachable: [], leader: null, members: new Map() }, listed: new Set(), surplus: [] };
   const fleet = await currentFleet(ws, ws.cluster());
   // The steps that follow connect to machines by their records.
   if (ws.choice.leased === true && outdatedRecords(fleet.machines, ws.cluster().state).length > 0)
     await ws.change(({ store }) => updateRecords(store, fleet.machines));
+  if (ws.choice.leased === true && ws.choice.drivers !== undefined) {
+    // The lease only updated the records of drivers that this directory already had machines on.
+    const known = driversInPlay(ws.cluster().state);
+    if (fleet.strangers.some(({ driver }) => !known.includes(driver))) await recordOthers(ws);
+  }
   const view = (await hasSwarm(ws)) ? await withSwarm(ws, ws.cluster(), (swarm) => readFleet(swarm)) : null;
   const { adopted, history } = groupState.current;
   const marks = marksOf(adopted);
   const owners = ownersOf(desired.groups);
-  const isFit = ({ name, size, memoryMb }: Machine): boolean => {
-    const { size: asked, withdrawn, leastMb } = requests.get(owners.get(name)?.name ?? '') ?? {};
-    return (
-      asked === undefined ||
-      withdrawn !== undefined ||
-      size === asked.type ||
-      (memoryMb !== null && memoryMb >= (leastMb ?? asked.memoryMb ?? 0) && memoryMb <= (asked.memoryMb ?? 0))
-    );
-  };
+  const offersFor = (name: string): readonly Offer[] => offers.get(owners.get(name)?.name ?? '') ?? [];
   const now = groupState.now(ws.ports);
   const nodes = new Map(view?.rows.map((row) => [row.name, seenNode(row, view, { history, now, engineVersion })]));
   const members = new Map<string, ObservedMember>();
-  const lost = new Map<string, number>();
   for (const machine of fleet.machines) {
-    const node = nodes.get(machine.name) ?? null;
-    const state = stateOf(ws, machine, fleet, now);
+    const { name, tags } = machine;
     const ageMs = machine.createdAt === null ? null : now - Date.parse(machine.createdAt);
-    // Neither a machine nor a node has this name any more.
-    if (state === 'gone' && node === null) {
-      if (ageMs !== null) lost.set(machine.name, ageMs);
-      continue;
-    }
-    members.set(machine.name, {
-      name: machine.name,
-      place: placeOf(machine.datacenter),
-      machine: state,
+    const own = offersFor(name).filter(({ driver }) => ws.choice.drivers === undefined || driver === machine.driver);
+    const fitting = fittingOffer(machine, own);
+    members.set(name, {
+      name,
+      place: placeOf(ws, machine.datacenter, owners.get(name)),
+      machine: stateOf(ws, machine, fleet, now),
       ageMs,
       createdAt: ageMs === null ? undefined : now - ageMs,
-      mark: machine.tags[SPEC_TAG] ?? marks.get(machine.name) ?? (isFit(machine) ? null : machine.size),
-      resizedFrom: resizedFrom(machine, owners.get(machine.name), requests),
-      node,
+      mark: tags[SPEC_TAG] ?? marks.get(name) ?? (own.length === 0 || fitting !== undefined ? null : machine.size),
+      fittingMark: fitting?.asked === null ? null : fitting?.mark,
+      resizedFrom: resizedFrom(machine, tags[SPEC_TAG], own),
+      node: nodes.get(name) ?? null,
     });
   }
-  const others = [...unlisted(fleet, view?.rows ?? [], marks, nodes), ...pendingOrders(history, now, folderId(ws))];
-  for (const seen of others) if (!members.has(seen.name)) members.set(seen.name, seen);
-  addSetups(members, owners, history);
+  const isAbsent = (seen?: ObservedMember): boolean =>
+    seen === undefined || (seen.machine === 'gone' && seen.node === null);
+  const lost = new Map(
+    [...members.values()]
+      .filter(isAbsent)
+      .flatMap(({ name, ageMs }) => (ageMs === null ? [] : [[name, ageMs] as const])),
+  );
+  const others = [
+    ...unlisted(ws, fleet, view?.rows ?? [], { marks, nodes, owners }),
+    ...pendingOrders(history, now, folderId(ws)),
+  ];
+  for (const seen of others) if (isAbsent(members.get(seen.name))) members.set(seen.name, seen);
+  addSetups(members, owners, history, offersFor);
+  const outages = spansProviders(ws) ? await markOutages(ctx, fleet, members, view !== null) : undefined;
+  // Neither a machine nor a node has these names any more.
+  for (const seen of members.values()) if (isAbsent(seen)) members.delete(seen.name);
   const managers = view?.fleet.managers ?? [];
   const world = {
     voters: managers.map(({ name }) => name),
@@ -93,6 +109,7 @@ export async function observe({
     leader: view?.fleet.leader ?? null,
     members,
     lost,
+    outages,
   };
   const missing = new Set(fleet.missing.map(({ name }) => name));
   const listed = new Set(fleet.machines.map(({ name }) => name).filter((name) => !missing.has(name)));
@@ -100,28 +117,86 @@ export async function observe({
   return { world, view, listed, surplus: findDuplicates(fleet, view?.rows ?? []).filter(({ name }) => kept.has(name)) };
 }
 
-/** Adds each member's setup, and protects the data of plain machines. */
-function addSetups(members: Map<string, ObservedMember>, owners: ReadonlyMap<string, Group>, history: History): void {
+/** Marks the members of providers that are down or have just returned, and returns the current outages. */
+async function markOutages(
+  { ws, desired, groupState, lost }: ObserveContext,
+  { machines, missing, down }: MachineFleet,
+  members: Map<string, ObservedMember>,
+  isFormed: boolean,
+): Promise<Outage[]> {
+  const [owners, now] = [ownersOf(desired.groups), groupState.now(ws.ports)];
+  const absent = new Set(missing.map(({ name }) => name));
+  const listing = new Set(machines.flatMap(({ name, driver }) => (absent.has(name) ? [] : driver)));
+  const recorded = machines.flatMap(({ name }) => (name === lost ? [] : (members.get(name) ?? [])));
+  const unreported = unreportedOutages(recorded, listing, owners);
+  for (const { scope, why } of unreported) ws.tell('driver_silent', `${scope} is unavailable: ${why}`);
+  const reported = down.map(({ driver, region, error }) => ({
+    scope: region === null ? driver : `${driver}:${region}`,
+    why: error.message,
+  }));
+  const outages = [...reported, ...unreported];
+  const ends = isFormed ? await recordOutages(ws, desired.groups, outages, now) : trackOutages({}, outages, now);
+  for (const seen of members.values()) {
+    const marked = withOutage(seen, owners.get(seen.name), ends, now);
+    if (seen.name !== lost || marked.outage === 'ongoing') members.set(seen.name, marked);
+  }
+  // A provider may have accepted an order just before it failed.
+  for (const { driver, machines: ordered } of Object.values(ws.cluster().state.orders))
+    for (const { name, region } of ordered) {
+      const order = {
+        name,
+        place: `${driver}:${region}`,
+        machine: 'ordered',
+        ageMs: null,
+        mark: null,
+        node: null,
+      } as const;
+      const marked = withOutage(order, owners.get(name), ends, now);
+      if (marked.outage === 'ongoing' && !members.has(name)) members.set(name, marked);
+    }
+  return outages;
+}
+
+/** Adds each member's setup, and protects the data of plain machines. Any listed size gets the group's own hash. */
+function addSetups(
+  members: Map<string, ObservedMember>,
+  owners: ReadonlyMap<string, Group>,
+  history: History,
+  offersFor: (name: string) => readonly Offer[],
+): void {
   const setupOf = setupLookup(history);
   for (const member of members.values()) {
-    const seen = { ...member, setup: setupOf(member.name, member.createdAt ?? null) };
-    members.set(seen.name, isPlain(owners.get(seen.name), seen) ? { ...seen, dataRisk: plainDataRisk(seen) } : seen);
+    const group = owners.get(member.name);
+    const setup = setupOf(member.name, member.createdAt ?? null);
+    const isCurrent = group !== undefined && offersFor(member.name).some(({ mark }) => mark === member.mark);
+    // The hash includes the setup, so a current machine cannot have been set up in another way.
+    const seen = isCurrent
+      ? { ...member, mark: group.mark, setup: setup === undefined || setup === SETUP_FAILED ? setup : group.mark }
+      : { ...member, setup };
+    members.set(seen.name, isPlain(group, seen) ? { ...seen, dataRisk: plainDataRisk(seen) } : seen);
   }
+}
+
+interface ByName {
+  readonly marks: ReadonlyMap<string, string>;
+  readonly nodes: ReadonlyMap<string, ObservedNode>;
+  readonly owners: ReadonlyMap<string, Group>;
 }
 
 /** Nodes whose machines no cloud lists. */
 function unlisted(
+  ws: Workspace,
   { machines, down }: MachineFleet,
   rows: readonly NodeRow[],
-  marks: ReadonlyMap<string, string>,
-  nodes: ReadonlyMap<string, ObservedNode>,
+  { marks, nodes, owners }: ByName,
 ): ObservedMember[] {
-  // A cloud was only queried if the local state has a machine there.
-  const asked = new Set(down.length > 0 ? [] : machines.map(({ driver }) => driver));
+  // A cloud was only queried if a group names it or the local state has a machine there.
+  const asked = new Set([...machines.map(({ driver }) => driver), ...(ws.choice.drivers ?? [])]);
+  for (const { driver } of down) asked.delete(driver);
   return rows.map(({ name, datacenter }) => ({
     name,
-    place: placeOf(datacenter),
-    machine: asked.has(datacenter.split(':')[0] ?? '') ? 'gone' : 'unknown',
+    place: placeOf(ws, datacenter, owners.get(name)),
+    machine: asked.has(driverIn(datacenter) ?? '') ? 'gone' : 'unknown',
     ageMs: null,
     mark: marks.get(name) ?? null,
     node: nodes.get(name) ?? null,
@@ -134,25 +209,13 @@ function marksOf(adopted: Readonly<Record<string, string>>): Map<string, string>
   return new Map(marks.flatMap(([mark, range]) => expandRanges([range]).map((name) => [name, mark])));
 }
 
-/** The size that a machine was created with, if it has been resized since. */
-function resizedFrom(
-  { size, memoryMb, tags }: Machine,
-  group: Group | undefined,
-  requests: GroupContext['requests'],
-): string | undefined {
-  const { size: asked, leastMb = null, withdrawn, followsStock } = requests.get(group?.name ?? '') ?? {};
-  if (asked === undefined || size === asked.type || tags[SPEC_TAG] !== group?.mark) return undefined;
-  // If the machine's type was withdrawn, an amount of memory now resolves to a larger type or to none.
-  const isEnough =
-    leastMb !== null &&
-    (memoryMb === null || (memoryMb >= leastMb && (followsStock || memoryMb <= (asked.memoryMb ?? 0))));
-  if (isEnough || withdrawn !== undefined) return undefined;
-  // The cheapest sufficient type may have changed to another with about the same memory.
-  const ratio = (memoryMb ?? 1) / (asked.memoryMb ?? memoryMb ?? 1);
-  return ratio > 1.4 || ratio < 0.7 ? asked.type : undefined;
+/** A datacenter in the form of the group's regions. The region `generic` holds the hosts of all other regions too. */
+function placeOf(ws: Workspace, datacenter: string, group: Group | undefined): string {
+  const spelled = (text: string): string => (ws.choice.drivers === undefined ? withoutDriver(text) : text);
+  const [place, anywhere] = [spelled(datacenter), spelled(`${HOSTS_DRIVER}:${HOSTS_DRIVER}`)];
+  const isAnywhere = driverIn(datacenter) === HOSTS_DRIVER && group?.regions.includes(anywhere) === true;
+  return isAnywhere && regionOf(group, { place }) === -1 ? anywhere : place;
 }
-
-const placeOf = (datacenter: string): string => datacenter.slice(datacenter.indexOf(':') + 1);
 
 const STATES = { new: 'coming', active: 'there', off: 'off', error: 'broken', unknown: 'unknown' } as const;
 

@@ -4,12 +4,11 @@ import { existsSync } from 'node:fs';
 import { readUserText } from '../../files/user-text.ts';
 import { forecast } from '../../planning/groups/forecast.ts';
 import { ownersOf } from '../../planning/groups/group.ts';
-import type { Wait } from '../../planning/groups/observed-state.ts';
-import { clusterFiles } from '../../state/cluster.ts';
+import type { ObservedMember, Wait } from '../../planning/groups/observed-state.ts';
+import { clusterExists, clusterFiles } from '../../state/cluster.ts';
 import { type ConfigChange, declaredConfig } from '../../config/cluster-file.ts';
 import { type Step, StepList } from '../../planning/steps/step.ts';
 import { followUpCommand } from '../cluster/config-follow-up.ts';
-import type { Asked } from '../machines/create-request.ts';
 import { estimateOf } from '../machines/create-cost.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { duplicateReason } from './duplicates.ts';
@@ -21,8 +20,13 @@ import { checkUserData } from '../machines/user-data.ts';
 import { type BalancersPlan, planLoadBalancers } from '../load-balancers/reconcile.ts';
 import { declaredScheduleChange } from '../backups/schedule.ts';
 import { withSizes } from '../autoscaling/group-sizes.ts';
+import { type ProviderLoss, providerLosses } from '../../planning/groups/outages.ts';
+import { declaredDrivers, driverIn } from '../../planning/groups/providers.ts';
+import { requiresFormat2 } from '../../planning/groups/specification.ts';
+import { orderable, orderedAt } from './offers.ts';
+import { type PlanPrices, planPrices } from './plan-prices.ts';
 
-export interface GroupsPlan {
+export interface GroupsPlan extends PlanPrices {
   readonly cluster: string;
   readonly steps: readonly Step[];
   /** What remains after the steps: paused groups, limits, and unhealthy machines that are not replaced yet. */
@@ -33,8 +37,8 @@ export interface GroupsPlan {
   /** Machines that belong to no group, and are not changed. */
   readonly others: readonly string[];
   readonly machines: { readonly before: number; readonly after: number };
-  /** The hourly price of all groups and load balancers, or null if a price is unknown. */
-  readonly price: { readonly before: number; readonly after: number } | null;
+  /** Whether the quorum survives the loss of each provider. Empty unless the groups use several. */
+  readonly providers: readonly ProviderLoss[];
   /** The minimum time to create the machines under the cloud's rate limits, ms. Null if it has none. */
   readonly leastMs: number | null;
 }
@@ -55,7 +59,7 @@ export async function planObserved(
   { world, surplus }: Pick<Observation, 'world' | 'surplus'>,
   force: boolean,
 ): Promise<GroupsPlan> {
-  const { ws, desired, requests, groupState } = await withSizes(ctx, world);
+  const { ws, desired, groupState } = await withSizes(ctx, world);
   const rules = { now: groupState.now(ws.ports), attended: true, force, allowDataLoss: ws.choice.allowDataLoss };
   const { history } = groupState.current;
   const planned = await sparingData(ws, world, { ...desired, history }, (seen) =>
@@ -65,16 +69,29 @@ export async function planObserved(
   const doubles = surplus.map(({ name }) => name);
   const later = [...after.members.keys()];
   const created = steps.filter((step) => step.do === 'create').flatMap(({ on }) => on);
-  const [first] = requests.values();
-  if (first !== undefined && created.length > 0) await checkUserData(ws, first);
+  const leastMs = await checkOrders(
+    ctx,
+    created.flatMap((name) => after.members.get(name) ?? []),
+  );
   checkHooks(ws, hookedSteps(steps));
-  const estimate = first === undefined ? null : await estimateFor(first, created);
+  await warnOfRisks(ctx);
   const dropped = new StepList(after.voters, after.reachable);
   dropped.add('destroy', [...new Set(doubles)], duplicateReason(surplus));
   const { changes } = declaredConfig(configContent(ctx), ctx.config);
   const stay = later.filter((name) => (world.members.get(name)?.node ?? null) !== null);
-  const balancers = await planLoadBalancers(ws, ctx.loadBalancers);
-  const { price, ...counts } = figures(ctx, [...world.members.keys()], doubles, later);
+  const balancers = await planLoadBalancers(
+    ws,
+    ctx.loadBalancers,
+    world.outages?.map(({ scope }) => scope),
+  );
+  const owners = ownersOf(desired.groups);
+  const isOwned = ({ name }: { readonly name: string }): boolean => owners.has(name);
+  const machines = {
+    before: [...world.members.values(), ...surplus.map(({ name, datacenter: place }) => ({ name, place }))].filter(
+      isOwned,
+    ),
+    after: [...after.members.values()].filter(isOwned),
+  };
   return {
     cluster: ws.clusterName,
     steps: [...steps, ...dropped.steps],
@@ -84,37 +101,38 @@ export async function planObserved(
       ...(await declaredScheduleChange(ws, ctx.backup)).map((change) => ({ ...change, next: null })),
     ],
     loadBalancers: balancers.changes,
-    ...counts,
-    price: price && { before: price.before + balancers.price.before, after: price.after + balancers.price.after },
-    leastMs: estimate?.leastMs ?? null,
+    others: [...world.members.keys()].filter((name) => !owners.has(name)),
+    machines: { before: machines.before.length, after: machines.after.length },
+    ...planPrices(desired, machines, balancers.price),
+    providers: providerLosses(desired.groups),
+    leastMs,
   };
 }
 
-/** The machine counts and prices. The lists have one name per machine. */
-function figures(
-  { desired, requests }: GroupContext,
-  now: readonly string[],
-  doubles: readonly string[],
-  later: readonly string[],
-): Pick<GroupsPlan, 'others' | 'machines' | 'price'> {
-  const owners = ownersOf(desired.groups);
-  const isOwned = (name: string): boolean => owners.has(name);
-  const before = [...now, ...doubles];
-  const prices = (names: readonly string[]): (number | null)[] =>
-    names.flatMap((name) => {
-      const group = owners.get(name);
-      // The price of a removed group may be unknown.
-      return group === undefined || (group.pricePerHour === null && !requests.has(group.name))
-        ? []
-        : [group.pricePerHour];
-    });
-  const sum = (all: readonly (number | null)[]): number => all.reduce<number>((total, one) => total + (one ?? 0), 0);
-  const isKnown = [...prices(before), ...prices(later)].every((price) => price !== null);
-  return {
-    others: now.filter((name) => !isOwned(name)),
-    machines: { before: before.filter(isOwned).length, after: later.filter(isOwned).length },
-    price: isKnown ? { before: sum(prices(before)), after: sum(prices(later)) } : null,
-  };
+async function warnOfRisks({ ws, declared, groupState }: GroupContext): Promise<void> {
+  for (const [name, { role, spot }] of Object.entries(declared.groups))
+    if (role === 'manager' && spot)
+      ws.tell(
+        'weak_placement',
+        `Group ${name} runs the managers on spot machines. The cloud can reclaim all of them at once, and the cluster must then be restored from a backup.`,
+      );
+  if (!clusterExists(ws.home, ws.clusterName) || ws.cluster().state.hasController !== true) return;
+  const { driver } = await ws.settings();
+  const { groups: applied } = groupState.current;
+  const added = declaredDrivers(declared.groups, driver).filter(
+    (one) => !declaredDrivers(applied, driver).includes(one),
+  );
+  const [was, is] = [applied, declared.groups].map((groups) => Object.values(groups).some(requiresFormat2));
+  if (added.length > 0)
+    ws.tell(
+      'controller_problem',
+      `The controller requires access to ${added.join(', ')}. Run belt controller install after belt apply.`,
+    );
+  else if (is && !was)
+    ws.tell(
+      'controller',
+      'A controller of an earlier release cannot read these groups. belt controller install updates it.',
+    );
 }
 
 /** The text of the cluster's configuration, or an empty string if it has none. */
@@ -123,8 +141,20 @@ export function configContent({ ws }: Pick<GroupContext, 'ws'>): string {
   return existsSync(config) ? readUserText(config) : '';
 }
 
-/** Estimates the time to create these machines, spread over the regions of the request. */
-function estimateFor({ driver, options, ask: { machines: regions } }: Asked, names: readonly string[]) {
-  const ordered = names.map((name, at) => ({ name, region: '', zone: null, ...regions[at % regions.length] }));
-  return estimateOf(driver.name, options, ordered);
+/** Checks the user data for each driver of the new machines. Returns the least time to create them, or null. */
+async function checkOrders({ ws, offers }: GroupContext, created: readonly ObservedMember[]): Promise<number | null> {
+  const all = orderable([...offers.values()].flat());
+  let leastMs: number | null = null;
+  for (const [driver, members] of Map.groupBy(created, ({ place }) => driverIn(place))) {
+    const asked = all.find((offer) => driver === undefined || offer.driver === driver)?.asked;
+    if (asked === undefined) continue;
+    await checkUserData(ws, asked);
+    const estimate = await estimateOf(
+      asked.driver.name,
+      asked.options,
+      members.map(({ name, place }) => orderedAt(name, place)),
+    );
+    if (estimate !== null) leastMs = (leastMs ?? 0) + estimate.leastMs;
+  }
+  return leastMs;
 }

@@ -50,7 +50,7 @@ async function stateOf(swarm: Swarm, name: string, now: number): Promise<'due' |
 
 async function recreate(ws: Workspace, name: string, options: ChangeOptions): Promise<Changed> {
   const { dryRun, force = false, timeoutMs = DRAIN_MS } = options;
-  const ctx = await openAppliedContext(ws);
+  const ctx = { ...(await openAppliedContext(ws)), lost: name };
   const { desired, groupState } = ctx;
   const { world } = await observe(ctx);
   const rules = {

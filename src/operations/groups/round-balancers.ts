@@ -8,6 +8,7 @@ import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { MemberWaits } from '../load-balancers/balancer-set.ts';
 import { awaitReplacements, maintainBalancers } from '../load-balancers/reconcile.ts';
 import type { GroupContext } from './context.ts';
+import { spansProviders } from '../../workspace/provider-outage.ts';
 
 interface BalancerOptions {
   readonly action: 'apply' | 'keep';
@@ -39,10 +40,17 @@ export async function followGroups(
   const isGrowing = steps.length > 0 && steps.every((step) => GROWING.includes(step.do));
   if (world.voters.length === 0 || isGrowing) return [];
   try {
-    await withSwarm(ws, ws.cluster(), (swarm) => maintainBalancers(ws, swarm, waitsOf(ctx, options)));
+    await withSwarm(ws, ws.cluster(), (swarm) =>
+      maintainBalancers(
+        ws,
+        swarm,
+        waitsOf(ctx, options),
+        world.outages?.map(({ scope }) => scope),
+      ),
+    );
     return [];
   } catch (error) {
-    if (options.action === 'apply' && steps.length === 0) throw error;
+    if (options.action === 'apply' && steps.length === 0 && !spansProviders(ws)) throw error;
     const why = `Failed to update the load balancers: ${failureIn(error).message}`;
     return [{ group: null, why, forMs: null, next: 'belt lb ls' }];
   }

@@ -23,18 +23,21 @@ import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { changeNodes, type Prepared, type NodeChangeContext } from '../nodes/change-nodes.ts';
 import { activate } from '../tasks/drain.ts';
-import { createMachines } from '../machines/create-machines.ts';
 import { formSwarm } from '../nodes/form-swarm.ts';
 import { joinSwarm } from '../nodes/join-swarm.ts';
 import { upgradeNodes } from '../upgrade/upgrade-nodes.ts';
 import type { ApplyPipeline } from './apply-pipeline.ts';
-import { type Observation, SPEC_TAG } from './observe.ts';
+import type { Observation } from './observe.ts';
 import { movingAmong } from './spare-data.ts';
 import type { GroupContext } from './context.ts';
 import { replacementFailure } from './round-balancers.ts';
+import { orderMachines } from './order-machines.ts';
+import { skipProvider, spansProviders } from '../../workspace/provider-outage.ts';
 
 /** Nodes that are labeled in parallel. */
 const NODES_AT_ONCE = 20;
+/** How long a provider that lists machines but fails to destroy them counts as unavailable, ms. */
+const SKIP_MS = 300_000;
 /** Steps that remove nodes or change their roles. */
 const NODE_STEPS = ['drain', 'leave', 'forget', 'promote', 'demote', 'lead'] as const;
 
@@ -132,25 +135,16 @@ async function form(ws: Workspace, { members }: ObservedState, steps: readonly S
 }
 
 async function create(
-  { ws, desired, requests }: GroupContext,
+  { ws, desired, offers }: GroupContext,
   { members }: ObservedState,
   { places }: Round,
   { on }: Step,
   results: RoundResults,
 ): Promise<void> {
   const group = desired.groups.find(({ names }) => names.includes(on[0] ?? ''));
-  const asked = group === undefined ? undefined : requests.get(group.name);
-  if (group === undefined || asked === undefined)
-    throw new Error('assertion failed: a created machine belongs to a group');
+  if (group === undefined) throw new Error('assertion failed: a created machine belongs to a group');
   await forgetRecords(ws, on);
-  const machines = on.map((name) => {
-    const at = group.regions.indexOf(places[name] ?? '');
-    const { region, zone } = asked.ask.machines[at] ?? { region: places[name] ?? '', zone: null };
-    return { name, region, zone };
-  });
-  const ask = { ...asked.ask, machines, tags: { [SPEC_TAG]: group.mark } };
-  const { failure, refused } = await createMachines(ws, { ...asked, names: on, ask }, { wait: false, rollback: false });
-  ws.signal.throwIfAborted();
+  const refused = await orderMachines(ws, offers.get(group.name) ?? [], on, places);
   const isUpdate = group.names.some((name) => {
     const seen = members.get(name);
     return seen !== undefined && outdatedReason(group, seen) !== null;
@@ -163,7 +157,6 @@ async function create(
   }
   for (const name of on)
     if (!refused.some((one) => one.name === name)) results.taken.push(`${group.name} ${places[name]}`);
-  if (failure !== null && refused.length === 0) throw failure;
 }
 
 /** Upgrades engines as `belt swarm upgrade --engine` does. A node that is unhealthy afterwards pauses its group. */
@@ -235,7 +228,17 @@ async function label(
 
 /** A machine that no longer exists is only removed from the state. */
 async function destroy(ws: Workspace, store: StateStore, names: readonly string[]): Promise<void> {
-  throwFirst(await destroyMachines(store, await machinesCalled(ws, ws.cluster(store), names), ws), 'destroyed');
+  const machines = await machinesCalled(ws, ws.cluster(store), names);
+  const outcomes = await destroyMachines(store, machines, ws);
+  const isIsolated = spansProviders(ws);
+  const others = outcomes.filter((outcome) => {
+    if (outcome.ok || !isIsolated || !['driver_auth', 'driver_unavailable'].includes(outcome.error.code)) return true;
+    // Otherwise every round would begin with this step, and none would reach the other providers.
+    for (const { name, driver } of machines)
+      if (name === outcome.name) skipProvider(ws, driver, outcome.error, SKIP_MS);
+    return false;
+  });
+  throwFirst(others, 'destroyed');
 }
 
 /** Runs steps that take nodes out or change roles. Rejects with `locked` if the managers changed since the plan. */

@@ -118,7 +118,12 @@ export async function setUpMachines(
   for (const [at, [{ name, tags }, { mark }]] of targets.entries())
     if (outcomes[at] === null) changes[name] = mark;
     // A machine that the group did not create may already be in service. So may one that belt could not log in to.
-    else if (tags[SPEC_TAG] === mark && outcomes[at]?.error.code === 'remote_command') changes[name] = SETUP_FAILED;
+    else if (
+      tags[SPEC_TAG] !== undefined &&
+      world.members.get(name)?.mark === mark &&
+      outcomes[at]?.error.code === 'remote_command'
+    )
+      changes[name] = SETUP_FAILED;
   groupState.update({ history: { ...groupState.current.history, setups: setupsOf(world, changes) } });
   const failures = targets.flatMap(([{ name }, group], at) => (outcomes[at] ? [{ ...outcomes[at], name, group }] : []));
   for (const [group, those] of Map.groupBy(failures, (failure) => failure.group.name)) {

@@ -4,16 +4,29 @@ import type { GroupEntry } from '../../planning/groups/specification.ts';
 import type { Listener } from '../../workspace/listener.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import type { StoredGroups } from './group-state.ts';
+import { groupDrivers, imageOn, regionsOn, sizesOn } from '../../planning/groups/providers.ts';
+import type { Tolerance } from './offers.ts';
 
-/** Whether the group was last applied with this size and image. An unknown size or image that is new is a typo. */
-export function wasApplied(
+/**
+ * What may be unavailable on a driver because it was valid when the group was last applied. An unknown size, image or
+ * region that is new is a typo. `written` is the group as in the file, and `entry` has its defaults.
+ */
+export function toleranceOf(
   { groups, isWhole }: StoredGroups,
   name: string,
-  entry: GroupEntry,
-  image: string | undefined,
-): boolean {
+  { written, entry }: { readonly written: GroupEntry; readonly entry: GroupEntry },
+  driver: string,
+): Tolerance {
   const applied = groups[name];
-  return applied?.size === entry.size && applied?.image === (isWhole ? image : entry.image);
+  const isKept =
+    applied !== undefined &&
+    groupDrivers(applied, driver).includes(driver) &&
+    imageOn(applied, driver) === imageOn(isWhole ? entry : written, driver);
+  if (!isKept) return { withdrawn: [], outage: false };
+  const sizes = sizesOn(entry, driver);
+  const withdrawn = sizes.filter((size) => sizesOn(applied, driver).includes(size));
+  const hasRegions = regionsOn(entry, driver).every((region) => regionsOn(applied, driver).includes(region));
+  return { withdrawn, outage: hasRegions && withdrawn.length === sizes.length };
 }
 
 /** The controller rereads its groups at every interval, but warns only once. */

@@ -10,6 +10,7 @@ import { compressNames } from '../../range/compress.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { ClusterView, WorkspaceView } from '../../workspace/workspace.ts';
 import { driversOf, requireBalancers, type StoredBalancers } from './declared.ts';
+import { isProviderError, queryProvider, spansProviders } from '../../workspace/provider-outage.ts';
 
 export interface FoundBalancer extends Balancer {
   readonly driver: string;
@@ -58,13 +59,35 @@ export class BalancerSet {
     return cloud;
   }
 
-  async list(): Promise<FoundBalancer[]> {
+  /** With `names`, asks only the providers of those machines, so that another provider's outage has no effect. */
+  async list(names?: readonly string[]): Promise<FoundBalancer[]> {
+    const { machines } = this.cluster.state;
+    const isAsked = (driver: string): boolean =>
+      names?.some((name) => (machines[name]?.driver ?? driver) === driver) ?? true;
     const found: FoundBalancer[] = [];
-    for (const driver of driversOf(this.stored)) {
-      const cloud = await this.cloud(driver);
-      found.push(...(await cloud.list(this.cluster.tag, this.ws.signal)).map((one) => ({ ...one, driver, cloud })));
-    }
+    for (const driver of driversOf(this.stored).filter(isAsked))
+      found.push(...(await this.#listOn(driver, this.ws.signal)));
     return found;
+  }
+
+  /** As {@link list}. For groups on several providers, returns the errors by driver instead of throwing the first. */
+  async listAvailable(): Promise<{ readonly existing: FoundBalancer[]; readonly failures: Map<string, BeltError> }> {
+    const failures = new Map<string, BeltError>();
+    if (!spansProviders(this.ws)) return { existing: await this.list(), failures };
+    const existing: FoundBalancer[] = [];
+    for (const driver of driversOf(this.stored))
+      try {
+        existing.push(...(await queryProvider(this.ws, driver, (signal) => this.#listOn(driver, signal))));
+      } catch (error) {
+        if (!isProviderError(error) || this.ws.signal.aborted) throw error;
+        failures.set(driver, error);
+      }
+    return { existing, failures };
+  }
+
+  async #listOn(driver: string, signal: AbortSignal): Promise<FoundBalancer[]> {
+    const cloud = await this.cloud(driver);
+    return (await cloud.list(this.cluster.tag, signal)).map((one) => ({ ...one, driver, cloud }));
   }
 
   /** The swarm's nodes that have a machine. */

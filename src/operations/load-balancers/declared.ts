@@ -9,6 +9,7 @@ import { type BalancerEntries, BalancerEntry } from '../../planning/load-balance
 import type { LoadBalancers } from '../../provision/load-balancers.ts';
 import { ClusterRecord, managersTooOld, type RecordClient } from '../../swarm/records/cluster-record.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
+import { groupDrivers, withoutDriver } from '../../planning/groups/providers.ts';
 
 export interface StoredBalancers {
   readonly declared: DeclaredBalancers;
@@ -44,11 +45,12 @@ export const driversOf = ({ declared, former }: StoredBalancers): string[] => [
 export function resolveEntries(
   entries: BalancerEntries,
   groups: Readonly<Record<string, GroupEntry>>,
-  driver: string,
+  configured: string,
 ): DeclaredBalancers {
   const resolve = (entry: BalancerEntry): DeclaredBalancer => {
     const group = groups[entry.group];
-    const regions = [group?.regions ?? []].flat().map((place) => place.split('/')[0] ?? '');
+    const regions = [group?.regions ?? []].flat().map((place) => withoutDriver(place).split('/')[0] ?? '');
+    const [driver = configured] = groupDrivers(group ?? {}, configured);
     const names = group?.names ?? defaultNames(entry.group, group ?? {});
     return { entry, driver, regions: [...new Set(regions)], names };
   };

@@ -59,7 +59,7 @@ export class BalancerMaintenance {
     const isUp = (await this.#set.nodes()).some(({ name, isReady }) => isReady && due.includes(name));
     for (const name of due) this.#withdrawn.add(name);
     await this.#warnOnlyIf(this.#waits.force || !isUp, async () => {
-      for (const balancer of await this.#set.list()) {
+      for (const balancer of await this.#set.list(due)) {
         const unhealthy = notServing(balancer.members, ids);
         const healthy = ids.filter((id) => balancer.members.has(id) && !unhealthy.includes(id));
         this.#served.set(keyOf(balancer), new Set([...(this.#served.get(keyOf(balancer)) ?? []), ...healthy]));
@@ -90,7 +90,9 @@ export class BalancerMaintenance {
     if (!names.some((name) => this.#inGroups.has(name))) return [];
     const nodes = (await this.#set.nodes()).filter(({ name, isDrained }) => names.includes(name) && !isDrained);
     if (nodes.length === 0) return [];
-    const balancers = (await this.#set.list()).filter((balancer) => this.#set.eligible(balancer, nodes).length > 0);
+    const balancers = (await this.#set.list(names)).filter(
+      (balancer) => this.#set.eligible(balancer, nodes).length > 0,
+    );
     for (const balancer of balancers) await this.#set.addMissing(balancer, nodes);
     for (const { name } of nodes) this.#withdrawn.delete(name);
     return balancers;

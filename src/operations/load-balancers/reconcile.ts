@@ -16,33 +16,48 @@ import { hasSwarm, withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { BalancerSet, describeBalancer, type MemberWaits } from './balancer-set.ts';
 import { driversOf, NO_BALANCERS, readStored, writeStored } from './declared.ts';
+import { currencyOf } from '../../../drivers/registry.ts';
+import { type Amounts, addAmounts } from '../../planning/groups/prices.ts';
 
 type Agents = Pick<Swarm, 'cluster'>;
 
 export interface BalancersPlan {
   readonly changes: readonly (BalancerChange & { readonly pricePerHour: number })[];
   /** The hourly price of all balancers. */
-  readonly price: { readonly before: number; readonly after: number };
+  readonly price: { readonly before: Amounts; readonly after: Amounts };
 }
 
-/** Throws `config` if the driver has no load balancers, and driver errors. */
-export async function planLoadBalancers(ws: WorkspaceView, declared: DeclaredBalancers): Promise<BalancersPlan> {
+const without = (declared: DeclaredBalancers, drivers: readonly string[]): DeclaredBalancers =>
+  Object.fromEntries(Object.entries(declared).filter(([, { driver }]) => !drivers.includes(driver)));
+
+/** Leaves out the `unavailable` drivers. Throws `config` if the driver has no load balancers, and driver errors. */
+export async function planLoadBalancers(
+  ws: WorkspaceView,
+  all: DeclaredBalancers,
+  unavailable: readonly string[] = [],
+): Promise<BalancersPlan> {
   const exists = clusterExists(ws.home, ws.clusterName);
   const plan = async (swarm: Agents | null): Promise<BalancersPlan> => {
     const before = swarm === null ? NO_BALANCERS : await readStored(swarm);
-    const set = new BalancerSet({ ws, swarm }, { declared, former: driversOf(before) });
+    const set = new BalancerSet({ ws, swarm }, { declared: all, former: driversOf(before) });
     await requireSupported(set);
+    const { existing, failures } = exists ? await set.listAvailable() : { existing: [], failures: new Map() };
+    for (const [driver, { message }] of failures)
+      ws.tell('load_balancer_problem', `The plan leaves out the load balancers on ${driver}: ${message}`);
+    const declared = without(all, [
+      ...failures.keys(),
+      ...unavailable.filter((one) => !existing.some(({ driver }) => driver === one)),
+    ]);
     const prices = new Map<string, number>();
     for (const [name, { driver, regions }] of Object.entries(declared)) {
       const cloud = await set.cloud(driver);
       prices.set(name, (await cloud.priceIn?.(regions, ws.signal)) ?? cloud.pricePerHour);
     }
-    const existing = exists ? await set.list() : [];
     const priceOf = (change: { readonly name: string }): number =>
       prices.get(change.name) ?? existing.find(({ name }) => name === change.name)?.cloud.pricePerHour ?? 0;
     const changes = planBalancers(declared, existing, existing.length === 0 ? [] : await set.nodes());
-    const total = (all: readonly { readonly name: string }[]): number =>
-      all.reduce((sum, one) => sum + priceOf(one), 0);
+    const total = (those: readonly { readonly name: string; readonly driver?: string }[]): Amounts =>
+      addAmounts(those.map((one) => ({ [currencyOf(one.driver ?? declared[one.name]?.driver ?? '')]: priceOf(one) })));
     return {
       changes: changes.map((change) => ({ ...change, pricePerHour: priceOf(change) })),
       price: { before: total(existing), after: total(wantedBalancers(declared)) },
@@ -57,13 +72,18 @@ export async function declareBalancers(swarm: Agents, declared: DeclaredBalancer
   if (former.length > 0 || Object.keys(declared).length > 0) await writeStored(swarm, { declared, former });
 }
 
-/** Creates and updates the stored balancers, and makes their members follow the groups. */
-export async function maintainBalancers(ws: WorkspaceView, swarm: Agents, waits: MemberWaits): Promise<void> {
+/** Creates and updates the stored balancers, and makes their members follow the groups. Skips `unavailable` drivers. */
+export async function maintainBalancers(
+  ws: WorkspaceView,
+  swarm: Agents,
+  waits: MemberWaits,
+  unavailable: readonly string[] = [],
+): Promise<void> {
   const set = new BalancerSet({ ws, swarm }, await readStored(swarm));
-  const { declared } = set.stored;
+  const declared = without(set.stored.declared, unavailable);
   if (Object.keys(declared).length === 0) return;
-  const [existing, nodes] = [await set.list(), await set.nodes()];
-  for (const wanted of wantedBalancers(declared)) {
+  const [{ existing, failures }, nodes] = [await set.listAvailable(), await set.nodes()];
+  for (const wanted of wantedBalancers(without(declared, [...failures.keys()]))) {
     const driver = declared[wanted.name]?.driver ?? '';
     const cloud = await set.cloud(driver);
     const eligible = set.eligible(wanted, nodes);
@@ -81,6 +101,8 @@ export async function maintainBalancers(ws: WorkspaceView, swarm: Agents, waits:
     const hasAdded = await set.addMissing(balancer, nodes);
     if (remove.length > 0) await set.removeMembers(hasAdded ? await set.refresh(balancer) : balancer, remove, waits);
   }
+  const [failure] = failures.values();
+  if (failure !== undefined) throw failure;
 }
 
 /**
@@ -94,7 +116,7 @@ export async function awaitReplacements(
   waits: MemberWaits,
 ): Promise<void> {
   const set = new BalancerSet({ ws, swarm }, await readStored(swarm));
-  for (const balancer of await set.list())
+  for (const balancer of await set.list(names))
     await set.awaitHealthy(balancer, expectedToServe(balancer.members, set.idsOf(names), new Set()), waits);
 }
 

@@ -22,6 +22,7 @@ import type { Asked } from './create-request.ts';
 import { warnOfLimits, warnOfScale } from './create-quota.ts';
 import { estimateOf, leastTime } from './create-cost.ts';
 import { checkUserData, cloudInitFile } from './user-data.ts';
+import { isolatedListers } from '../../workspace/provider-outage.ts';
 
 export interface CreateChoice {
   /** Whether to wait until the machines are active, up to the request's timeout. */
@@ -121,7 +122,7 @@ async function depsOf(
     store,
     tag,
     driver,
-    otherDrivers: await ws.drivers(others),
+    otherDrivers: await isolatedListers(ws, others),
     sshPublicKeys: [clusterPublicKey(files), ...((settings.top.ssh_keys?.value as string[] | undefined) ?? [])],
     withOwn: await checkUserData(ws, { driver, settings }),
     onDown: (down) =>

@@ -38,30 +38,49 @@ export interface Asked {
   readonly size: ResolvedSize;
   /** The vCPUs per machine, or null for an unknown type. */
   readonly vcpus: number | null;
+  /** Undefined for an unknown type. */
+  readonly isArm?: boolean | undefined;
   readonly ask: CreateAsk;
   /** The requested amount of memory, MB. Null when the size is a type name. */
   readonly leastMb?: number | null;
   /** Whether the type that an amount of memory means changes with the cloud's stock. */
   readonly followsStock?: boolean;
-  /** With `allowWithdrawn`: why the size or the image is unavailable. `ask` must not be ordered then. */
+  /** Why the size or the image is unavailable. `ask` must not be ordered then. */
   readonly withdrawn?: string | undefined;
 }
 
 /** Throws `usage` or `config` with all problems, or `driver_*` if the cloud is unreachable or has no match. */
-export async function readAsk(ctx: WorkspaceView, words: Words, { allowWithdrawn = false } = {}): Promise<Asked> {
+export async function readAsk(ctx: WorkspaceView, words: Words): Promise<Asked> {
+  const [asked] = await readAsks(ctx, { ...words, driver: undefined }, [words.size], []);
+  return asked as Asked;
+}
+
+/**
+ * As {@link readAsk}, with one request for each size. The cloud may have withdrawn the `applied` sizes, and if there are
+ * any, the image.
+ */
+export async function readAsks(
+  ctx: WorkspaceView,
+  words: Omit<Words, 'size'> & { readonly driver: string | undefined },
+  sizes: readonly string[],
+  applied: readonly string[],
+): Promise<Asked[]> {
+  const allowWithdrawn = applied.length > 0;
   // Check this first, because it changes the meaning of the other arguments.
   refuseSplitRegions(ctx.choice.typed ?? []);
   const mistakes = new Mistakes();
   const names = mistakes.of(() => readRanges(ctx, words.ranges)) ?? [];
   const timeoutMs = mistakes.of(() => parseDuration(words.timeout, 'timeout')) ?? 0;
   const topology = mistakes.of(() => (words.topology === undefined ? null : parseTopology(words.topology))) ?? null;
-  mistakes.of(() => memoryOfSize(words.size));
-  mistakes.of(() => needSize(words.size, words.ranges, ctx.choice.typed));
+  for (const size of sizes) {
+    mistakes.of(() => memoryOfSize(size));
+    mistakes.of(() => needSize(size, words.ranges, ctx.choice.typed));
+  }
   for (const { name, range } of likelyRanges(names))
     ctx.tell('likely_range', `${name} is the name of a single machine. To create several, use '${range}'.`);
   const settings = await mistakes.later(() => ctx.settings());
-  mistakes.of(() => settings && needChosenDriver(ctx, settings, names));
-  const driver = settings === undefined ? undefined : await mistakes.later(() => ctx.driver());
+  if (words.driver === undefined) mistakes.of(() => settings && needChosenDriver(ctx, settings, names));
+  const driver = settings === undefined ? undefined : await mistakes.later(() => ctx.driver(words.driver));
   const options = settings && driver ? await mistakes.later(() => ctx.driverOptions(driver.name, settings)) : undefined;
   if (settings === undefined || driver === undefined || options === undefined) {
     mistakes.throwAll();
@@ -99,25 +118,37 @@ export async function readAsk(ctx: WorkspaceView, words: Words, { allowWithdrawn
   refuseSplitRegions(ctx.choice.typed ?? [], regionsOffering(types) ?? []);
   await refuseUnknownRegions(ctx, name, options, types, machines);
   await refuseNamesake(ctx, driver);
-  const isListed = regions.every((one) => one === options['region']) && DRIVERS[name]?.listsType?.(words.size) === true;
-  const noSize = allowWithdrawn ? whyWithdrawn(types, words.size, regions, isListed) : null;
-  if (noSize !== null) withdrawn.push(noSize);
-  const size =
-    noSize === null
-      ? resolveSize(types, words.size, regions)
-      : { type: words.size, memoryMb: null, pricePerHour: null };
-  const stock = noSize === null ? stockWarning(types, words.size, regions) : null;
-  if (stock !== null) ctx.tell('sold_out', stock);
+  const resolved = sizes.map((wanted) => {
+    const isListed = regions.every((one) => one === options['region']) && DRIVERS[name]?.listsType?.(wanted) === true;
+    const noSize = applied.includes(wanted) ? whyWithdrawn(types, wanted, regions, isListed) : null;
+    // Every existing host has the size `any`, even if all of them declare their memory.
+    if (name === 'generic' && wanted === 'any')
+      return { wanted, noSize: null, size: { type: wanted, memoryMb: 0, pricePerHour: null } };
+    if (noSize !== null) return { wanted, noSize, size: { type: wanted, memoryMb: null, pricePerHour: null } };
+    const size = resolveSize(types, wanted, regions);
+    const stock = stockWarning(types, wanted, regions);
+    if (stock !== null) ctx.tell('sold_out', stock);
+    return { wanted, noSize, size };
+  });
   const native = await imageOf(ctx, name, image, machines).catch((error: unknown) => {
     if (!allowWithdrawn || !isBeltError(error, 'failed')) throw error;
     withdrawn.push(error.message);
     return image;
   });
-  const ask = { driver: name, machines, type: size.type, memoryMb: size.memoryMb, image: native, spot: words.spot };
-  const vcpus = types.find((type) => type.name === size.type)?.vcpus ?? null;
   const followsStock = types.some(({ soldOutIn }) => soldOutIn !== undefined);
-  const found = { size, vcpus, leastMb: memoryOfSize(words.size), withdrawn: withdrawn.join('; ') || undefined };
-  return { names, timeoutMs, driver, settings, options, ask, ...found, followsStock };
+  const shared = { names, timeoutMs, driver, settings, options, followsStock };
+  return resolved.map(({ wanted, noSize, size }) => {
+    const type = types.find((one) => one.name === size.type);
+    return {
+      ...shared,
+      ask: { driver: name, machines, type: size.type, memoryMb: size.memoryMb, image: native, spot: words.spot },
+      size,
+      vcpus: type?.vcpus ?? null,
+      isArm: type && type.isArm === true,
+      leastMb: memoryOfSize(wanted),
+      withdrawn: withdrawn.concat(noSize ?? []).join('; ') || undefined,
+    };
+  });
 }
 
 async function cloudProblems(

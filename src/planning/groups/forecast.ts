@@ -86,7 +86,7 @@ function applyRound(
     }
   if (leader !== null && !voters.has(leader) && reachable.size >= quorumOf(voters.size))
     leader = [...reachable][0] ?? null;
-  return { voters: [...voters], reachable: [...reachable], leader, members, roll: world.roll };
+  return { voters: [...voters], reachable: [...reachable], leader, members, roll: world.roll, outages: world.outages };
 }
 
 const NEW_NODE: ObservedNode = {

@@ -6,6 +6,8 @@ import type { RoundPlanner } from './round-planner.ts';
 import type { Failure, RoundPolicy, ObservedMember } from './observed-state.ts';
 import { isPlain, lacksSetup } from './setup-state.ts';
 import { evictionBudget, evictionsOf } from './evictions.ts';
+import { isWithin } from './outages.ts';
+import { addAmounts, costAt, exceededLimit, priceAt } from './prices.ts';
 
 /** The retry backoff in ms. It starts at `first` and doubles up to `most`. */
 const BACKOFF_MS = { first: 60_000, most: 3_600_000 } as const;
@@ -55,8 +57,15 @@ export function waitsForCapacity(planner: RoundPlanner, group: Group): boolean {
   return full.length > 0;
 }
 
-/** Whether the region is in backoff. If so, reports that once. */
+/** Whether the region is in backoff or its provider is unavailable. If so, reports that once. */
 function reportNoCapacity(planner: RoundPlanner, group: Group, region: string): boolean {
+  const outage = planner.observed.outages?.find(({ scope }) => isWithin(region, scope));
+  const unavailable = outage === undefined ? group.unavailable?.[region] : `${outage.scope} is unavailable`;
+  if (unavailable !== undefined) {
+    const why = `cannot create machines in ${region}: ${unavailable}`;
+    if (!planner.waits.some((one) => one.group === group.name && one.why === why)) planner.wait(group.name, why, null);
+    return true;
+  }
   const forMs = refusedMs(planner, group, region);
   const why = `no capacity in ${region}: ${planner.history.refusals[`${group.name} ${region}`]?.why}`;
   if (forMs > 0 && !planner.waits.some((one) => one.group === group.name && one.why === why))
@@ -105,12 +114,12 @@ export function planMachines(
       `no free names for ${more - free.length} more machines; extend the group's names range`,
       null,
     );
-  const regions = nextRegions(group, members, free.length, isFull);
+  const regions = withinPrice(planner, group, nextRegions(group, members, free.length, isFull));
   const names = free.slice(0, regions.length);
   for (const [at, name] of names.entries()) planner.places[name] = regions[at] ?? '';
   if (lost.length > 0)
     planner.spend(group.spot ? evictionsOf(group) : group, lost.slice(0, Math.max(0, names.length - others)));
-  planner.spending += names.length * (group.pricePerHour ?? 0);
+  planner.spending = addAmounts([planner.spending, costAt(group, regions)]);
   const where = [...new Set(regions)].join(', ');
   planner.list.add('create', names, `${why}; create in ${where}`);
 }
@@ -121,25 +130,42 @@ function recentlyLost({ observed: world, rules }: RoundPlanner, { names, heal }:
   return names.filter((name) => (world.lost?.get(name) ?? Number.POSITIVE_INFINITY) < recentMs);
 }
 
-/** Returns how many more machines the cluster file's limits allow. */
+/** Returns how many more machines `limits.machines` allows. */
 function headroom(planner: RoundPlanner, group: Group): number {
-  const { machinesMax, priceMax, groups } = planner.desired;
+  const { machinesMax, groups } = planner.desired;
   const ordered = Object.keys(planner.places).length;
   const retained = planner.desired.hasMachineLimit === true ? planner.retained.length : 0;
   const machines = groups.reduce((sum, one) => sum + planner.of(one).length, ordered + retained);
-  const spending = planner.retained.reduce((sum, one) => sum + (one.group.pricePerHour ?? 0), planner.spending);
-  const price = groups.reduce((sum, one) => sum + planner.of(one).length * (one.pricePerHour ?? 0), spending);
-  const byNumber = Math.max(0, machinesMax - machines);
-  // The epsilon absorbs floating-point rounding.
-  const byPrice =
-    priceMax === null || (group.pricePerHour ?? 0) === 0
-      ? byNumber
-      : Math.max(0, Math.floor((priceMax - price) / (group.pricePerHour ?? 1) + 1e-6));
-  if (byNumber === 0)
+  if (machines >= machinesMax)
     planner.wait(group.name, `the limit of ${machinesMax} machines is reached (limits.machines)`, null);
-  else if (byPrice === 0)
-    planner.wait(group.name, `the price limit of ${priceMax} per hour is reached (limits.price)`, null);
-  return Math.min(byNumber, byPrice);
+  return Math.max(0, machinesMax - machines);
+}
+
+/** Returns the regions of those new machines that `limits.price` allows. */
+function withinPrice(planner: RoundPlanner, group: Group, regions: readonly string[]): string[] {
+  const { desired, retained, spending } = planner;
+  let total = addAmounts([
+    spending,
+    ...retained.map((one) => costAt(one.group, [one.seen.place])),
+    ...desired.groups.map((one) =>
+      costAt(
+        one,
+        planner.of(one).map(({ place }) => place),
+      ),
+    ),
+  ]);
+  const reached = new Set<string>();
+  const allowed = regions.filter((region) => {
+    const { currency, perHour } = priceAt(group, region);
+    const amount = (total[currency] ?? 0) + (perHour ?? 0);
+    const limit = perHour ? exceededLimit(desired, currency, amount) : null;
+    if (limit === null) total = { ...total, [currency]: amount };
+    else reached.add(limit);
+    return limit === null;
+  });
+  for (const limit of reached)
+    planner.wait(group.name, `the price limit of ${limit} per hour is reached (limits.price)`, null);
+  return allowed;
 }
 
 /** Joins running machines as workers. Managers are promoted later. */

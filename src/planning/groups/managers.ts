@@ -45,7 +45,7 @@ export function healManagers(planner: RoundPlanner): void {
       planner.wait(null, `Manager ${name} is unreachable and belongs to no group`, null);
       continue;
     }
-    if (!planner.groups.includes(group)) continue;
+    if (!planner.groups.includes(group) || seen.outage === 'ongoing') continue;
     const health = planner.health(seen, group);
     // The replacement gets the same name, but joins after the command began.
     const isNamed = rules.replaces === name && (seen.node?.memberMs ?? 0) > rules.now - (rules.since ?? rules.now);

@@ -7,7 +7,7 @@ import type { Group } from './group.ts';
 /** A machine, a node, or both under one name. */
 export interface ObservedMember {
   readonly name: string;
-  /** `region` or `region/zone`. */
+  /** `region` or `region/zone`, after `driver:` if the groups select their drivers. */
   readonly place: string;
   /**
    * The machine's state in its cloud. `ordered`: requested from another directory and not listed yet. `coming`: being
@@ -18,6 +18,10 @@ export interface ObservedMember {
   readonly ageMs: number | null;
   /** The spec hash (`Group.mark`). Null if none was recorded and nothing suggests a mismatch. */
   readonly mark: string | null;
+  /** The spec hash to record for a machine without one. Null while its provider cannot confirm the size. */
+  readonly fittingMark?: string | null | undefined;
+  /** The machine's provider is down, or has just returned without it. Only set in a cluster with several providers. */
+  readonly outage?: 'ongoing' | 'ended';
   /** The spec hash that the machine was set up with, or `SETUP_FAILED`. */
   readonly setup?: string | undefined;
   /** By the cloud's clock, in ms since 1970. */
@@ -51,6 +55,13 @@ export interface ObservedNode {
   readonly keepsData: boolean;
 }
 
+/** A provider, or one of its regions, whose machines cannot be observed. */
+export interface Outage {
+  /** `driver` or `driver:region`. */
+  readonly scope: string;
+  readonly why: string;
+}
+
 export interface ObservedState {
   /** The voting managers. Empty before the swarm exists. */
   readonly voters: readonly string[];
@@ -60,6 +71,7 @@ export interface ObservedState {
   readonly members: ReadonlyMap<string, ObservedMember>;
   /** The age in ms of machines that disappeared from their cloud before they became nodes, by name. */
   readonly lost?: ReadonlyMap<string, number>;
+  readonly outages?: readonly Outage[] | undefined;
   /** What a rolling upgrade has to respect. It is only read when a plan upgrades engines. */
   readonly roll?: Pick<Roll, 'stateful' | 'standIns'> | undefined;
 }
@@ -197,7 +209,7 @@ export const START_MS = 900_000;
  * `trouble` is why the machine failed to join, or null if no join was attempted.
  */
 export function assessHealth(
-  { machine, ageMs, node }: ObservedMember,
+  { machine, ageMs, node, outage }: ObservedMember,
   afterMs: number,
   trouble: string | null,
 ): NodeHealth {
@@ -213,6 +225,7 @@ export function assessHealth(
         );
   }
   const { status, engine, silentMs, engineDownMs } = node;
+  if (outage !== undefined && engine === 'down') return { state: 'unknown' };
   // The node responded just now, so either its machine was destroyed since or the cloud's list is stale.
   if (status === 'ready' && machine === 'gone') return { state: 'unknown' };
   if (status === 'ready')

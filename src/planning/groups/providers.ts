@@ -30,6 +30,13 @@ export function declaredDrivers(groups: Readonly<Record<string, MachineKeys>>, c
   return [...new Set(Object.values(groups).flatMap((entry) => groupDrivers(entry, configured)))];
 }
 
+/** The group's regions on one of its drivers, without the prefix. */
+export function regionsOn({ driver: own, regions = '' }: MachineKeys, driver: string): string[] {
+  return [regions]
+    .flat()
+    .flatMap((region) => ((driverIn(region) ?? own ?? driver) === driver ? withoutDriver(region) : []));
+}
+
 /** The sizes to try on a driver, in order. In a list, `DRIVER:SIZE` applies to that driver only. */
 export function sizesOn({ size = [] }: MachineKeys, driver: string): string[] {
   if (typeof size === 'string') return [size];

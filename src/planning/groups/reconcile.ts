@@ -60,7 +60,9 @@ function reportUnresolved(planner: RoundPlanner): void {
           null,
           'belt resize --help',
         );
-    const unknown = planner.of(group).filter((seen) => planner.health(seen, group).state === 'unknown');
+    const unknown = planner
+      .of(group)
+      .filter((seen) => seen.outage !== 'ongoing' && planner.health(seen, group).state === 'unknown');
     const names = compressNames(unknown.map(({ name }) => name));
     if (unknown.length > 0) planner.wait(group.name, `${names}: health unknown`, 10_000);
   }

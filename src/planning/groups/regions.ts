@@ -84,5 +84,7 @@ export function chooseForRemoval(
 
 function rankOf(group: Group, seen: ObservedMember, isHealthy: boolean): number {
   const { drained = false, keepsData = false } = seen.node ?? {};
-  return (outdatedReason(group, seen) === null ? 8 : 0) + (isHealthy ? 4 : 0) + (drained ? 0 : 2) + (keepsData ? 1 : 0);
+  // A machine cannot be destroyed while its provider is down.
+  const isHeld = keepsData || seen.outage !== undefined;
+  return (outdatedReason(group, seen) === null ? 8 : 0) + (isHealthy ? 4 : 0) + (drained ? 0 : 2) + (isHeld ? 1 : 0);
 }

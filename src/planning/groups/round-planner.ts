@@ -14,6 +14,7 @@ import {
   type ObservedState,
 } from './observed-state.ts';
 import { isPlain, plainHealth } from './setup-state.ts';
+import type { Amounts } from './prices.ts';
 
 /** The steps to run next, in order. The state is observed again afterwards. */
 export interface Round {
@@ -47,7 +48,7 @@ export class RoundPlanner {
   readonly list: StepList;
   readonly places: Record<string, string> = {};
   /** The hourly price of the machines in `places`. */
-  spending = 0;
+  spending: Amounts = {};
   readonly waits: Wait[] = [];
   readonly pauses: Record<string, string> = {};
   readonly heals: Record<string, string[]> = {};
@@ -93,6 +94,8 @@ export class RoundPlanner {
     for (const group of retained.size === 0 ? [] : desired.groups)
       for (const seen of this.of(group))
         if (retained.has(seen.name) && isUnhealthy(seen) && this.#mustStay(seen)) this.retain(group, seen);
+    for (const { scope, why } of observed.outages ?? [])
+      this.wait(null, `${scope} is unavailable, so its machines are left as they are: ${why}`, null, 'belt doctor');
     for (const { name } of desired.groups) {
       const pause = history.paused[name];
       if (pause !== undefined) this.#tellPause(name, pause.why);
@@ -189,6 +192,7 @@ export class RoundPlanner {
   }
 
   mayDestroy({ name: group }: Group, seen: ObservedMember): boolean {
+    if (seen.outage !== undefined) return false;
     // A new leader has not heard from every node yet, and tasks may still run there. The last stage reports these.
     if (seen.node?.status === 'unknown' && seen.machine !== 'gone') return false;
     if (!this.#mustStay(seen)) return true;

@@ -8,6 +8,7 @@ import { bySeverity, type RoundPlanner } from './round-planner.ts';
 import type { ObservedMember } from './observed-state.ts';
 import { isPlain } from './setup-state.ts';
 import { isEvicted, mayBeEvicted } from './evictions.ts';
+import { isAffordable } from './prices.ts';
 
 const namesOf = (members: readonly ObservedMember[]): string[] => members.map(({ name }) => name);
 
@@ -48,7 +49,9 @@ export function healWorkers(planner: RoundPlanner): void {
       );
       continue;
     }
-    const unknown = workersOf(planner, group).filter((member) => planner.health(member, group).state === 'unknown');
+    const unknown = workersOf(planner, group).filter(
+      (member) => member.outage === undefined && planner.health(member, group).state === 'unknown',
+    );
     if (!attended && news > 0 && news + unknown.length > most) {
       planner.wait(group.name, `${names}: replacement delayed until the health of the other nodes is known`, 30_000);
       continue;
@@ -145,10 +148,9 @@ export function trimWorkers(planner: RoundPlanner): void {
 }
 
 /** Whether the limits allow one machine of this group on top of all declared machines. */
-function allowsMore({ desired: { groups, machinesMax, priceMax } }: RoundPlanner, { pricePerHour }: Group): boolean {
-  const machines = groups.reduce((sum, { count }) => sum + count, 1);
-  const price = groups.reduce((sum, one) => sum + one.count * (one.pricePerHour ?? 0), pricePerHour ?? 0);
-  return machines <= machinesMax && (priceMax === null || price <= priceMax + 1e-6);
+function allowsMore({ desired }: RoundPlanner, group: Group): boolean {
+  const machines = desired.groups.reduce((sum, { count }) => sum + count, 1);
+  return machines <= desired.machinesMax && isAffordable(desired, (one) => one.count + Number(one === group));
 }
 
 /** Plans one wave of an update: the canary first, then batches. A wave starts when earlier ones are healthy. */
@@ -185,6 +187,6 @@ function awaitSettled(planner: RoundPlanner, { name, update }: Group, young: rea
   planner.wait(
     name,
     `${compressNames(namesOf(young))}: must stay healthy for ${seconds}s before old machines are removed`,
-    5_000,
+    young.every(({ outage }) => outage === 'ongoing') ? null : 5_000,
   );
 }

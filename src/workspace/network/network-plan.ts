@@ -20,6 +20,7 @@ import { openLabels, openNodes } from './open-nodes.ts';
 import { networkSettings } from './network-settings.ts';
 import { agentCache, engineOf, engineSpec, networkKind } from '../swarm-session.ts';
 import { needConfiguredPort } from './data-path-port.ts';
+import { isProviderError, queryProvider, spansProviders } from '../provider-outage.ts';
 
 /** The roles that the cluster will have after the operation. */
 export interface PlannedRoles {
@@ -150,28 +151,56 @@ export async function recordRules(store: StateStore, { networks }: NetworkPlan):
   return opened;
 }
 
-/** Applies the planned firewall rules, and records those for service ports. */
-export async function applyRules(
+/** The time limit for one provider's rules in a cluster with several providers, ms. */
+const RULES_MS = 120_000;
+
+/**
+ * Applies the planned firewall rules, and records those for service ports. An operation on groups with several
+ * providers only warns if one of them fails, because its later rounds repeat the update.
+ */
+export async function applyRules(ctx: WorkspaceView, store: StateStore, planned: ClusterPlan): Promise<RuleChange[]> {
+  const { changes, failures } = await applyAvailableRules(ctx, store, planned);
+  for (const [driver, error] of failures) {
+    if (!spansProviders(ctx) || agentCache(ctx.cluster().files).managers.length === 0) throw error;
+    ctx.tell(
+      'driver_silent',
+      `Failed to update the firewall on ${driver}, so it may block new nodes: ${error.message}`,
+    );
+  }
+  return changes;
+}
+
+/** Applies the rules on every provider that accepts them, and returns the errors of the others by driver. */
+export async function applyAvailableRules(
   ctx: WorkspaceView,
   store: StateStore,
   { plan, machines, places, firewalls }: ClusterPlan,
-): Promise<RuleChange[]> {
-  if (firewalls.size === 0) return [];
+): Promise<{ readonly changes: RuleChange[]; readonly failures: ReadonlyMap<string, BeltError> }> {
+  const changes: RuleChange[] = [];
+  const failures = new Map<string, BeltError>();
+  if (firewalls.size === 0) return { changes, failures };
   await needConfiguredPort(ctx);
   const { tag } = ctx.cluster();
-  const changes: RuleChange[] = [];
   const opened = await recordRules(store, plan);
   const both = store.state.openedRules;
   const open = await openNodes(ctx, store);
   for (const [driver, made] of firewalls) {
     const planned = placesFor(driver, { plan, machines, places }, open);
-    changes.push(...(await made.apply(tag, planned, both, ctx.signal)));
+    const apply = (signal: AbortSignal) => made.apply(tag, planned, both, signal);
+    try {
+      changes.push(
+        ...(await (spansProviders(ctx) ? queryProvider(ctx, driver, apply, { leastMs: RULES_MS }) : apply(ctx.signal))),
+      );
+    } catch (error) {
+      if (!isProviderError(error) || ctx.signal.aborted) throw error;
+      failures.set(driver, error);
+    }
   }
-  if (opened.length < both.length)
+  if (failures.size === 0 && opened.length < both.length)
     await store.change((state) => {
       state.openedRules = opened;
     });
-  return changes;
+  return { changes, failures };
 }
 
 /** A driver's networks and their members. `open` names the nodes that have service ports open. */

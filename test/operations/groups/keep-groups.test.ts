@@ -39,7 +39,7 @@ vi.mock('../../../src/operations/groups/context.ts', () => ({
   openAppliedContext: async (ws: Workspace) => ({
     ws,
     desired: wish,
-    requests: { get: () => asked },
+    offers: { get: () => [{ asked }] },
     groupState: await GroupState.read(swarm),
   }),
 }));

@@ -41,7 +41,7 @@ test('plans to destroy duplicate machines, and ignores machines outside all grou
 
   // A removed group counts toward the cost until its machines are destroyed.
   const [, web] = site.desired.groups;
-  const old = { ...(web as Group), name: 'old', count: 0, names: ['mine'], pricePerHour: 0.5 };
+  const old = { ...(web as Group), name: 'old', count: 0, names: ['mine'], prices: {}, pricePerHour: 0.5 };
   const wish = { ...site.desired, groups: [...site.desired.groups, old] };
   const { price } = await planObserved({ ...site, desired: wish }, await observe(site), false);
   expect(price?.before).toBeCloseTo(0.5 + 3 * 0.01024);

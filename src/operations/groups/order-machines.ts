@@ -1,0 +1,62 @@
+/** The `create` step of a round: orders a group's machines on each of its drivers, and tries its sizes in order. */
+import type { OrderedMachine } from '../../machines/machine.ts';
+import { driverIn } from '../../planning/groups/providers.ts';
+import { compressNames } from '../../range/compress.ts';
+import { isProviderError, spansProviders } from '../../workspace/provider-outage.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
+import { type CreateResult, createMachines } from '../machines/create-machines.ts';
+import { SPEC_TAG } from './observe.ts';
+import { type Offer, orderable, orderedAt } from './offers.ts';
+
+type Refused = CreateResult['refused'][number];
+
+/** Returns the machines that were not created. In a cluster with one provider, rejects if that one is unreachable. */
+export async function orderMachines(
+  ws: Workspace,
+  offers: readonly Offer[],
+  names: readonly string[],
+  places: Readonly<Record<string, string>>,
+): Promise<Refused[]> {
+  const refused: Refused[] = [];
+  for (const [driver, those] of Map.groupBy(names, (name) => driverIn(places[name] ?? ''))) {
+    const machines = those.map((name) => orderedAt(name, places[name] ?? ''));
+    const own = offers.filter((offer) => driver === undefined || offer.driver === driver);
+    refused.push(...(await trySizes(ws, orderable(own), machines)));
+  }
+  return refused;
+}
+
+async function trySizes(
+  ws: Workspace,
+  [offer, ...later]: ReturnType<typeof orderable>,
+  machines: readonly OrderedMachine[],
+): Promise<readonly Refused[]> {
+  if (offer === undefined) throw new Error('assertion failed: a planned region offers a size');
+  const { asked, mark } = offer;
+  const names = machines.map(({ name }) => name);
+  const ask = { ...asked.ask, machines, tags: { [SPEC_TAG]: mark } };
+  let result: CreateResult;
+  try {
+    result = await createMachines(ws, { ...asked, names, ask }, { wait: false, rollback: false });
+  } catch (error) {
+    if (!isProviderError(error) || !spansProviders(ws) || ws.signal.aborted) throw error;
+    return names.map((name) => ({ name, error }));
+  }
+  ws.signal.throwIfAborted();
+  const { failure, refused } = result;
+  if (failure !== null && refused.length === 0) throw failure;
+  // After any other error the machine may exist, so another size could create it twice.
+  const soldOut = new Set(refused.flatMap(({ name, error }) => (error.code === 'driver_capacity' ? [name] : [])));
+  const [next] = later;
+  if (next === undefined || soldOut.size === 0) return refused;
+  ws.tell(
+    'sold_out',
+    `No capacity for ${compressNames([...soldOut])} as ${asked.size.type}. Trying ${next.asked.size.type}.`,
+  );
+  const again = await trySizes(
+    ws,
+    later,
+    machines.filter(({ name }) => soldOut.has(name)),
+  );
+  return [...refused.filter(({ name }) => !soldOut.has(name)), ...again];
+}
