@@ -92,8 +92,8 @@ export class Claims {
         privateAddress: machine.privateIpv4,
         network: machine.network?.replace(/^generic:/, '') ?? network,
         memoryMb: machine.memoryMb,
-        tags: {},
-        claimedAt: new Date(nowMs).toISOString(),
+        tags: { ...machine.tags },
+        claimedAt: machine.createdAt ?? new Date(nowMs).toISOString(),
       });
     }
   }

@@ -87,3 +87,6 @@ export interface OrderedMachine {
   /** The private address of the machine being replaced, for clouds that can reuse an address. */
   readonly privateIpv4?: string | undefined;
 }
+
+/** The tag that holds the hash of the specification of a machine that a group created. */
+export const SPEC_TAG = 'belt.spec';

@@ -18,6 +18,7 @@ import { agentCache, withSwarm } from './swarm-session.ts';
 import type { Workspace, WorkspaceView } from './workspace.ts';
 import type { Swarm } from '../swarm/client/swarm.ts';
 import { recordDepartures } from './former-managers.ts';
+import { type Machine, SPEC_TAG } from '../machines/machine.ts';
 
 /** The timeout of each call after an operation, which may have stopped the managers, ms. */
 const SHARE_MS = 3_000;
@@ -33,7 +34,11 @@ function ownEntries(ws: WorkspaceView, list: MachineList): SharedMachine[] {
 async function learnMachines(ws: Workspace, swarm: RecordClient): Promise<void> {
   const shared = await readSharedMachines(swarm);
   const cache = agentCache(ws.cluster().files);
-  if (ws.ports.env['BELT_CONTROLLER']) shared.push(...(await readSharedMachines(swarm, 'hosts')));
+  const isController = Boolean(ws.ports.env['BELT_CONTROLLER']);
+  if (isController || (await ws.settings()).blocks['generic']?.['hosts'] !== undefined) {
+    const hosts = await readSharedMachines(swarm, 'hosts');
+    shared.push(...hosts.filter(({ machine }) => isController || SPEC_TAG in machine.tags));
+  }
   const changed = ws.choice.followsShared === true ? changedMachines(ws.cluster().state, shared) : [];
   if (changed.length > 0)
     await ws.change(({ store }) =>
@@ -57,12 +62,17 @@ async function learnMachines(ws: Workspace, swarm: RecordClient): Promise<void> 
   await ws.change(async ({ store }) => {
     const nodes = rows.map(({ name }) => name);
     const news = newsFor(nodes, store.state);
+    await releaseHosts(
+      ws,
+      news.forget.flatMap((name) => store.state.machines[name] ?? []),
+    );
     await store.change((state) => {
       for (const name of news.forget) forget(state, name);
       for (const machine of news.machines) record(state, machine);
       for (const [name, key] of news.hostKeys) state.hostKeys[name] = key;
     });
     cache.forget(news.forget);
+    if (news.forget.length + news.machines.length > 0) ws.reopenDrivers();
     cache.learnAgents([...news.agentKeys].map(([machine, key]) => ({ machine, key, expires: null })));
     const replaced = news.forget.filter((name) => store.state.machines[name] !== undefined);
     if (replaced.length > 0)
@@ -71,6 +81,12 @@ async function learnMachines(ws: Workspace, swarm: RecordClient): Promise<void> 
         `${compressNames(replaced)} was replaced. belt uses the new machine's shared host key.`,
       );
   });
+}
+
+/** Drops this computer's claims on existing hosts that another operator has released. The hosts are not contacted. */
+async function releaseHosts(ws: Workspace, machines: readonly Machine[]): Promise<void> {
+  const ids = machines.flatMap(({ driver, id }) => (driver === 'generic' ? id : []));
+  if (ids.length > 0 && !ws.ports.env['BELT_NO_CLOUD']) await (await ws.driver('generic')).destroy(ids, ws.signal);
 }
 
 /** Records whether the managers run the controller, because every operator's firewall rules must admit it. */

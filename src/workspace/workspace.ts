@@ -70,7 +70,7 @@ export interface ClusterView {
 export type LockedCluster = OpenCluster & { readonly tag: ClusterTag };
 
 /** A workspace for what only looks: it can neither lock a cluster nor make one. */
-export type WorkspaceView = Omit<Workspace, 'change' | 'establish' | 'with'>;
+export type WorkspaceView = Omit<Workspace, 'change' | 'establish' | 'with' | 'reopenDrivers'>;
 
 /** What may stand beside a driver. */
 interface Beside {
@@ -260,6 +260,11 @@ export class Workspace {
     const made = this.#makeDriver(wanted, settings);
     this.#drivers.set(wanted, made);
     return made;
+  }
+
+  /** Call after the machine records have changed. A driver searches the hosts and regions recorded when it opened. */
+  reopenDrivers(): void {
+    this.#drivers.clear();
   }
 
   /** The drivers of these names, each once. */

@@ -15,7 +15,7 @@ import {
   type ObservedState,
 } from '../../src/planning/groups/observed-state.ts';
 import type { Machine } from '../../src/machines/machine.ts';
-import { SPEC_TAG } from '../../src/operations/groups/observe.ts';
+import { SPEC_TAG } from '../../src/machines/machine.ts';
 import { virtualPace, type VirtualPace } from '../drivers/virtual-pace.ts';
 import { wishOf } from '../planning/groups/worlds.ts';
 import { BOOT_MS, callsOf, LIMITS_TAG, openStage, orderOf, type Stage } from './at-limits.ts';

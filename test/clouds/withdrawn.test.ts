@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 
-import { readAsk } from '../../src/operations/machines/create-request.ts';
+import { readAsks } from '../../src/operations/machines/create-request.ts';
 import { SILENT } from '../../src/workspace/listener.ts';
 import { Workspace } from '../../src/workspace/workspace.ts';
 import { EVERY_CLOUD } from './every-cloud.ts';
@@ -26,8 +26,10 @@ test.each([
     writeFileSync(path.join(cwd, '.belt.yml'), `driver: ${name}\n${name}: { ${block} }\n`);
     const ports = { cwd, env: { ...cloud.env, HOME: cwd }, now: Date.now, signal: new AbortController().signal };
     const ws = new Workspace(ports, SILENT, {}, 'plan');
-    const ask = (words: object, allowWithdrawn = true) =>
-      readAsk(ws, { size: '2gb', ranges: ['web1'], timeout: '1m', spot: false, ...words }, { allowWithdrawn });
+    const ask = async ({ size = '2gb', ...words }, wasApplied = true) =>
+      (
+        await readAsks(ws, { ranges: ['web1'], timeout: '1m', spot: false, ...words }, [size], wasApplied ? [size] : [])
+      )[0];
     expect((await ask({})).withdrawn).toBeUndefined();
     expect((await ask({ size })).withdrawn).toContain(size);
     expect((await ask({ size: '60tb' })).withdrawn).toContain('60tb');

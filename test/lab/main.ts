@@ -42,7 +42,7 @@ async function run(scenario: Scenario, act: (stage: Stage) => Promise<void>): Pr
 /** Runs the scenario. With `keep`, a failure leaves the cloud running for inspection. */
 async function playOrKeep(stage: Stage, scenario: Scenario, keep: boolean): Promise<void> {
   try {
-    await play(stage, scenario);
+    await (scenario.play ?? play)(stage, scenario);
   } catch (error) {
     if (!keep) throw error;
     console.error(error);

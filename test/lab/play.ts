@@ -157,7 +157,7 @@ const IMPORT = 'until sudo docker image inspect web >/dev/null 2>&1; do sleep 1;
 const PULL = `sudo docker pull -q ${STRANGER}/web && sudo docker tag ${STRANGER}/web web`;
 
 /** Runs a service on every node and fetches it from every node. */
-async function answer(stage: Stage, nodes: readonly string[], image: string): Promise<void> {
+export async function answer(stage: Stage, nodes: readonly string[], image = IMPORT): Promise<void> {
   await stage.belt(`exec ${nodes.join(' ')} -- '${image}'`);
   await stage.belt('active mg0');
   await stage.belt('docker network create --driver overlay --attachable inside');

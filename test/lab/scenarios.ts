@@ -9,6 +9,7 @@ import type { Act } from './play.ts';
 import { Site } from './site.ts';
 import { BELT, type Setting, Stage } from './stage.ts';
 import { OPERATOR, PublicAddresses, STRANGER } from './world.ts';
+import { openProviders, playProviders } from './play-providers.ts';
 
 export interface Scenario {
   readonly about: string;
@@ -19,6 +20,8 @@ export interface Scenario {
   readonly topology: string;
   /** Defaults to `node1` and `node2`. */
   readonly workers?: readonly string[];
+  /** Runs in place of the common steps. */
+  readonly play?: (stage: Stage) => Promise<void>;
   /** Additional steps. */
   readonly then?: readonly Act[];
   /**
@@ -154,6 +157,13 @@ export const SCENARIOS = {
         close: () => droplets.close().finally(() => instances.close()),
       };
     },
+  },
+  providers: {
+    about: 'one cluster file over EC2, DigitalOcean and an existing host; DigitalOcean goes away and returns',
+    create: [],
+    topology: '3/3',
+    open: openProviders,
+    play: playProviders,
   },
   nat: {
     about: 'the same with a worker that has no public address: it goes out by one that its region shares',

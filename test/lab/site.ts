@@ -28,6 +28,8 @@ export class Site implements Cloud {
   readonly sharedAddress: string | null;
   readonly #hosts: readonly Host[];
   #isOn = true;
+  /** Rules that the owner has added to the firewall. */
+  readonly added: Entry[] = [];
 
   /** The last `hidden` of the `count` hosts have no public address. */
   constructor(addresses: PublicAddresses, count: number, hidden = 0) {
@@ -53,7 +55,7 @@ export class Site implements Cloud {
   }
 
   hosts(): readonly Host[] {
-    return this.#hosts.map((host) => ({ ...host, isOn: this.#isOn }));
+    return this.#hosts.map((host) => ({ ...host, isOn: this.#isOn, letIn: [...host.letIn, ...this.added] }));
   }
 
   /** Powers all hosts off or on, outside belt. */

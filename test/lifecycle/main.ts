@@ -10,6 +10,7 @@ import { installEdges } from './runtime/edges.ts';
 import { generateUnattended } from './unattended-year.ts';
 import { autoscalingStories } from './autoscaling-stories.ts';
 import { generateWeek } from './autoscaling-week.ts';
+import { generateOutages } from './provider-outages.ts';
 
 const { values: options } = parseArgs({
   options: {
@@ -20,6 +21,7 @@ const { values: options } = parseArgs({
     unattended: { type: 'string' },
     stacks: { type: 'string', default: '30' },
     replay: { type: 'string' },
+    outages: { type: 'string' },
     year: { type: 'string' },
     traffic: { type: 'string' },
     autoscaling: { type: 'boolean' },
@@ -43,6 +45,7 @@ function* histories() {
   if (options.autoscaling) return yield* autoscalingStories();
   for (let seed = count('seed'); seed < count('seed') + count('seeds'); seed += 1)
     if (options.traffic) yield [`seed ${seed}`, generateWeek(seed, count('traffic'))];
+    else if (options.outages) yield [`seed ${seed}`, generateOutages(seed, count('outages'))];
     else yield [`seed ${seed}`, options.year ? generateYear(seed, count('year')) : generate(seed, count('steps'))];
 }
 
@@ -84,7 +87,7 @@ async function search(patches) {
     kinds.add(kind);
     // An expected exit code only holds after all earlier steps.
     const short =
-      violation.rule === 'exit' || options.year || options.traffic || options.unattended
+      violation.rule === 'exit' || options.year || options.traffic || options.outages || options.unattended
         ? history
         : await shrink(history, async (candidate) => (await simulate(candidate)).violation?.rule === violation.rule);
     const result = short === history ? { violation, trace } : await simulate(short);

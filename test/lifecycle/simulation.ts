@@ -19,6 +19,7 @@ import { emptyState, LAG_MS, World } from './world/world.ts';
 import { UNATTENDED_EVENTS } from './unattended-year.ts';
 import { AUTOSCALING_EVENTS } from './autoscaling.ts';
 import { WEEK_EVENTS } from './autoscaling-week.ts';
+import { OUTAGE_EVENTS, PROVIDERS, providersFile } from './provider-outages.ts';
 
 const OPERATORS = ['alice', 'bob'];
 const BUCKET = 's3://backups/volumes';
@@ -35,6 +36,7 @@ const EVENTS = {
   ...UNATTENDED_EVENTS,
   ...ADOPTION_EVENTS,
   ...TOKEN_EVENTS,
+  ...OUTAGE_EVENTS,
   write: ({ ledger }, _, process) => ledger.write({ isAlone: process === undefined }),
   wait: (_, { seconds }) => clock.sleep(seconds * 1000),
   edit: ({ edits }, { service, set }) => {
@@ -90,7 +92,8 @@ class Simulation {
 
   writeClusterFile(set) {
     this.cluster = { ...this.cluster, ...set };
-    for (const operator of OPERATORS) writeFile(`${ROOT}/${operator}/shop/belt.cluster.yml`, clusterFile(this.cluster));
+    const content = (this.cluster.managers === 'providers' ? providersFile : clusterFile)(this.cluster);
+    for (const operator of OPERATORS) writeFile(`${ROOT}/${operator}/shop/belt.cluster.yml`, content);
   }
 
   /** Replaces the placeholders. Returns undefined if one of them stands for nothing now. */
@@ -209,7 +212,10 @@ class Simulation {
       },
       now: Date.now,
       signal: process.stop.signal,
-      drivers: { docker: simulatedDriver(world, process.io), generic: simulatedHosts(world, process.io) },
+      drivers: {
+        ...Object.fromEntries(['docker', ...PROVIDERS].map((name) => [name, simulatedDriver(world, process.io, name)])),
+        generic: simulatedHosts(world, process.io),
+      },
     };
     processes
       .run(process, () => run([...process.words, '--yes', '--progress=none'], terminal, ports, '0.3.0'))

@@ -37,6 +37,12 @@ describe('the lifecycle simulator', { timeout: 600_000 }, () => {
     expect(summary.commands.keep[0]).toBeGreaterThan(20);
   });
 
+  test('each form of provider outage leaves its machines alone, and stops no work on the others', async () => {
+    const summary = await launch('--outages', '4', '--seeds', '2');
+    expect(reportsOf(summary)).toBe('');
+    expect(summary.commands.apply).toEqual({ 0: 8, 5: 8 });
+  });
+
   test.each(Object.entries(PLANTED))('finds the planted fault %s', async (name, { rule }) => {
     expect((await launch('--plant', name)).failures).toMatchObject([{ rule }]);
   });

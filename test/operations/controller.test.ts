@@ -41,7 +41,6 @@ test("prefers the machines' own identity, also if the backup store has a key", a
 
 test.for([
   ['temporary credentials', 'driver: ec2', { ...AWS, AWS_SESSION_TOKEN: 't' }, {}, 'refused'],
-  ['the generic driver', 'driver: generic', {}, {}, 'refused'],
   ['a missing hook program', 'driver: local', {}, { hook: './missing' }, 'config'],
   ['an unset variable', 'driver: local', {}, { env: ['UNSET'] }, 'usage'],
   ['volume backups without a key', 'driver: local', {}, { store: 's3://backups' }, 'config'],

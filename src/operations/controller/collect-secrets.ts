@@ -16,9 +16,11 @@ import type { ControllerSecrets } from '../../swarm/controller/secrets.ts';
 import { needYes } from '../../workspace/consent.ts';
 import { hookClaims } from '../../workspace/hooks.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
-import { OWN_FOLDER } from './manager-workspace.ts';
+import { DRIVERS_FILE, OWN_FOLDER } from './manager-workspace.ts';
 import { storeAccess } from '../backups/store-access.ts';
 import { readRetired } from '../recovery/backup-trust.ts';
+import { declaredDrivers, groupDrivers, namesDriver } from '../../planning/groups/providers.ts';
+import type { GroupEntry } from '../../planning/groups/specification.ts';
 
 export interface SecretsRequest {
   /** `NAME` or `NAME=VALUE` of further environment variables. */
@@ -27,6 +29,8 @@ export interface SecretsRequest {
   readonly hook: string | null;
   /** False: leave out the cloud credentials and the lifecycle hooks. */
   readonly heals?: boolean;
+  /** The applied groups. Their drivers require credentials even while they have no machine. */
+  readonly groups?: Readonly<Record<string, GroupEntry>>;
   /** The `s3://` URL that a volume backup schedule writes to. */
   readonly store?: string | undefined;
 }
@@ -98,15 +102,21 @@ class Collector {
 export async function collectSecrets(ws: Workspace, request: SecretsRequest): Promise<Collected> {
   const settings = await ws.settings();
   const { env, cwd } = ws.ports;
-  const { heals = true } = request;
+  const { heals = true, groups = {} } = request;
   const all = new Collector();
   for (const [key, sourced] of Object.entries(settings.top))
     if (heals && key !== 'driver' && key !== 'notify')
       all.setting(undefined, key, sourced, path.dirname(ws.home.folder));
   all.variable('BELT_DRIVER', settings.driver, false);
   if (!heals) all.variable('BELT_NO_CLOUD', '1', false);
-  const drivers = new Set(heals ? [settings.driver, ...driversInPlay(ws.cluster().state)] : []);
-  const profile = drivers.has('ec2') ? inForce(settings, 'ec2', 'instance_profile')?.value : undefined;
+  const selects = Object.values(groups).some(namesDriver);
+  const declared = selects ? declaredDrivers(groups, settings.driver) : [settings.driver];
+  const drivers = new Set(heals ? [...declared, ...driversInPlay(ws.cluster().state)] : []);
+  if (selects) all.files[`project/${DRIVERS_FILE}`] = base64(declared.join('\n'));
+  // A manager can only use the machine identity of its own cloud.
+  const managers = Object.values(groups).find(({ role }) => role === 'manager') ?? {};
+  const isOnEc2 = !selects || groupDrivers(managers, settings.driver).every((driver) => driver === 'ec2');
+  const profile = drivers.has('ec2') && isOnEc2 ? inForce(settings, 'ec2', 'instance_profile')?.value : undefined;
   if (profile !== undefined) all.listed.push(`No AWS key: the managers use their instance profile ${String(profile)}`);
   for (const driver of drivers) await collectDriver(ws, settings, driver, all, profile !== undefined);
   if (request.store !== undefined) await collectS3(ws, request.store, all, profile !== undefined);
@@ -139,13 +149,6 @@ async function collectS3(ws: Workspace, to: string, all: Collector, hasRole: boo
 
 async function collectDriver(ws: Workspace, settings: Settings, name: string, all: Collector, hasRole: boolean) {
   const { env, cwd } = ws.ports;
-  if (name === 'generic')
-    throw new BeltError('refused', 'The controller on the managers cannot heal machines of the generic driver', {
-      hint: {
-        commands: [cmd`belt controller install --no-heal`],
-        text: 'The list of hosts in use is stored on this computer. To heal, run belt keep here.',
-      },
-    });
   // This asks for consent to the driver's settings and program.
   await ws.driver(name);
   for (const [key, sourced] of Object.entries(settings.blocks[name] ?? {})) {
@@ -159,6 +162,8 @@ async function collectDriver(ws: Workspace, settings: Settings, name: string, al
     ws.tell('controller_problem', 'A replaced manager will have no managed identity. Set azure.machine_identity.');
   const variables = await findDriver(name, env)?.onManager?.(options as never, env);
   for (const [variable, value] of Object.entries(variables ?? {})) all.variable(variable, value, false);
+  // The controller rebuilds its claims from the hosts that the cluster has recorded.
+  if (name === 'generic') all.variable(variableName('home', name), `${OWN_FOLDER}/hosts`, false);
   const plugin = pluginOf(name, env);
   if (plugin === null) return;
   all.file(plugin, `bin/belt-driver-${name}`, 'driver plugin');

@@ -65,9 +65,9 @@ async function setupToKeep(ws: Workspace): Promise<ControllerSetup> {
 export async function installController(ws: Workspace, request: InstallRequest): Promise<string[]> {
   const { heals, purpose, env = [] } = request;
   const { voters } = await managersOf(ws);
-  const { schedule } = await withSwarm(ws, ws.cluster(), async (swarm) => {
-    if (!heals || Object.keys((await GroupState.read(swarm)).current.groups).length > 0)
-      return readVolumeBackups(swarm);
+  const { schedule, groups } = await withSwarm(ws, ws.cluster(), async (swarm) => {
+    const applied = heals ? (await GroupState.read(swarm)).current.groups : {};
+    if (!heals || Object.keys(applied).length > 0) return { ...(await readVolumeBackups(swarm)), groups: applied };
     throw new BeltError('failed', `Cluster ${ws.clusterName} has no groups because no cluster file has been applied`, {
       hint: { commands: [cmd`belt apply`], text: 'To run only schedules and notifications, add --no-heal.' },
     });
@@ -76,7 +76,7 @@ export async function installController(ws: Workspace, request: InstallRequest):
   if (store !== undefined && !ws.choice.dryRun)
     await testStore((await filesAt(ws, store)).within(`${ws.cluster().tag.clusterId}/volumes`));
   const given = env.filter((one) => !/^\w+=$/.test(one));
-  const collected = await collectSecrets(ws, { heals, store, env: given, hook: request.hook ?? null });
+  const collected = await collectSecrets(ws, { heals, groups, store, env: given, hook: request.hook ?? null });
   const setup = changedSetup(request.base ?? (await setupToKeep(ws)), request, collected);
   const names = voters.map(({ name }) => name);
   await requireRoutes(ws, names);

@@ -28,6 +28,9 @@ export interface Unpacked {
 /** In a variable or in the hook, this stands for the controller's directory on the manager. */
 export const OWN_FOLDER = '{controller}';
 
+/** In the controller's project: the drivers of the groups, one per line. Missing unless the groups select them. */
+export const DRIVERS_FILE = 'drivers';
+
 /** Throws if the secrets cannot be decrypted with `key`. */
 export function unpackSecrets({ root, installed, work }: ManagerPaths, key: string, search: string): Unpacked {
   const secrets = decryptSecrets(readFileSync(path.join(installed, 'secrets'), 'utf8'), key);

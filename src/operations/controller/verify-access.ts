@@ -1,19 +1,36 @@
 /** Runs on a manager before the controller is installed there, to find what would make it fail later. */
-import { BeltError } from '../../errors.ts';
+import { existsSync, readFileSync } from 'node:fs';
+import path from 'node:path';
+
+import { BeltError, failureIn } from '../../errors.ts';
 import { hookClaims } from '../../workspace/hooks.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { ownSetup } from './controller-secret.ts';
+import { DRIVERS_FILE } from './manager-workspace.ts';
+import { queryProvider } from '../../workspace/provider-outage.ts';
+import type { Driver } from '../../provision/driver.ts';
 
 /** Throws if the shipped credentials, plugin or hooks do not work on this machine. */
 export async function verifyAccess(ws: Workspace): Promise<void> {
   hookClaims(ws.home);
   await ws.settings();
   if (ownSetup(ws)?.heals === false) return;
-  const driver = await ws.driver();
-  const problems = await driver.validate(ws.signal);
+  const file = path.join(ws.ports.cwd, DRIVERS_FILE);
+  if (!existsSync(file)) return verifyDriver(ws, await ws.driver(), ws.signal);
+  for (const name of readFileSync(file, 'utf8').split('\n'))
+    await queryProvider(ws, name, async (signal) => verifyDriver(ws, await ws.driver(name), signal)).catch(
+      (cause: unknown) => {
+        const { code, message, hint } = failureIn(cause);
+        throw new BeltError(code, `${name}: ${message}`, { hint, cause });
+      },
+    );
+}
+
+async function verifyDriver(ws: Workspace, driver: Driver, signal: AbortSignal): Promise<void> {
+  const problems = await driver.validate(signal);
   if (problems.length > 0)
     throw new BeltError('config', problems.map(({ key, message }) => `${key}: ${message}`).join('; '));
   const { tag } = ws.cluster();
-  const machine = (await driver.list(tag, ws.signal)).find(({ status }) => status === 'active');
-  if (machine !== undefined) await driver.verifyWrite?.(machine, tag, ws.signal);
+  const machine = (await driver.list(tag, signal)).find(({ status }) => status === 'active');
+  if (machine !== undefined) await driver.verifyWrite?.(machine, tag, signal);
 }

@@ -15,7 +15,7 @@ export function warnOfBilledMachines({ ws, desired }: GroupContext): void {
   if (!exists || names.length === 0) return;
   const costs = names.flatMap((name) => {
     const group = owners.get(name);
-    return group === undefined ? [] : costAt(group, [state.machines[name]?.datacenter ?? '']);
+    return group === undefined ? [] : [costAt(group, [state.machines[name]?.datacenter ?? ''])];
   });
   const price = formatAmounts(addAmounts(costs));
   const cost = price === '' ? '' : ` and are billed at ${price} per hour`;

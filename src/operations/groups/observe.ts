@@ -9,7 +9,7 @@ import type {
   Outage,
 } from '../../planning/groups/observed-state.ts';
 import { clusterExists } from '../../state/cluster.ts';
-import type { Machine } from '../../machines/machine.ts';
+import { type Machine, SPEC_TAG } from '../../machines/machine.ts';
 import { isStillToCome } from '../../provision/create-plan.ts';
 import { driversInPlay, type MachineFleet } from '../../provision/fleet.ts';
 import { expandRanges } from '../../range/expand.ts';
@@ -31,9 +31,6 @@ import { spansProviders } from '../../workspace/provider-outage.ts';
 import { recordOthers } from '../../workspace/record-others.ts';
 import { fittingOffer, type Offer, resizedFrom } from './offers.ts';
 import { recordOutages } from './provider-state.ts';
-
-/** The tag that holds the hash of a machine's specification. */
-export const SPEC_TAG = 'belt.spec';
 
 export interface Observation {
   readonly world: ObservedState;

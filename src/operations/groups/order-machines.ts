@@ -1,11 +1,10 @@
 /** The `create` step of a round: orders a group's machines on each of its drivers, and tries its sizes in order. */
-import type { OrderedMachine } from '../../machines/machine.ts';
+import { type OrderedMachine, SPEC_TAG } from '../../machines/machine.ts';
 import { driverIn } from '../../planning/groups/providers.ts';
 import { compressNames } from '../../range/compress.ts';
 import { isProviderError, spansProviders } from '../../workspace/provider-outage.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { type CreateResult, createMachines } from '../machines/create-machines.ts';
-import { SPEC_TAG } from './observe.ts';
 import { type Offer, orderable, orderedAt } from './offers.ts';
 
 type Refused = CreateResult['refused'][number];
@@ -46,7 +45,9 @@ async function trySizes(
   const { failure, refused } = result;
   if (failure !== null && refused.length === 0) throw failure;
   // After any other error the machine may exist, so another size could create it twice.
-  const soldOut = new Set(refused.flatMap(({ name, error }) => (error.code === 'driver_capacity' ? [name] : [])));
+  const soldOut = new Set(
+    refused.flatMap(({ name, error }) => (['driver_capacity', 'driver_quota'].includes(error.code) ? [name] : [])),
+  );
   const [next] = later;
   if (next === undefined || soldOut.size === 0) return refused;
   ws.tell(

@@ -3,7 +3,7 @@ import { runSetup, type SetupFailure } from '../../bootstrap/group-setup.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import type { Outcome } from '../../errors.ts';
 import { durationMs } from '../../input/duration.ts';
-import type { Machine } from '../../machines/machine.ts';
+import { type Machine, SPEC_TAG } from '../../machines/machine.ts';
 import type { Report } from '../../machines/progress.ts';
 import { type Group, ownersOf } from '../../planning/groups/group.ts';
 import type { ObservedState } from '../../planning/groups/observed-state.ts';
@@ -16,7 +16,6 @@ import { movePaths } from '../../workspace/network/network-plan.ts';
 import { withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { bootstrapMachines } from '../machines/bootstrap-machines.ts';
 import type { GroupContext } from './context.ts';
-import { SPEC_TAG } from './observe.ts';
 
 const TIMEOUT = '15m';
 

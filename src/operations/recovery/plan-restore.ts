@@ -14,6 +14,8 @@ import type { Workspace } from '../../workspace/workspace.ts';
 import { planRecreation, namesIn, type Recreation, type RecreateOptions } from './recreate-machines.ts';
 import { monotonicMs } from '../../concurrency/clock.ts';
 import { isStillValid, type Probe, probeMachines } from './probe-machines.ts';
+import { BeltError } from '../../errors.ts';
+import { quorumOf } from '../../planning/topology/quorum.ts';
 
 /** The machines to restore onto. Specify either `managers` or `create`. */
 export interface RestoreTarget extends RecreateOptions {
@@ -82,9 +84,19 @@ function inMesh({ agents: { mesh } }: FullBackup, managers: readonly Place[]): r
 const placeOf = (machine: Machine): Place => ({ name: machine.name, address: ownAddress(machine) });
 
 /** The backup's managers, with the addresses that they have or will get. */
-function placesOf({ agents }: FullBackup, { batches, there }: Recreation): Place[] {
+function placesOf({ agents }: FullBackup, { batches, there, skipped }: Recreation): Place[] {
   const coming = batches.flatMap(({ machines }) => machines);
-  return formerManagers(agents.nodes).map(({ name }) => {
+  const all = formerManagers(agents.nodes);
+  const available = all.filter(({ name }) => !skipped.includes(name));
+  if (all.length - available.length >= quorumOf(all.length))
+    throw new BeltError(
+      'refused',
+      'Most managers are on a provider that is unavailable, so they may still be running',
+      {
+        hint: 'Wait for the provider. If it is lost for good, create managers elsewhere and restore without --create.',
+      },
+    );
+  return available.map(({ name }) => {
     const machine = there.find((one) => one.name === name);
     if (machine !== undefined) return placeOf(machine);
     return { name, address: coming.find((one) => one.name === name)?.privateIpv4 ?? null };

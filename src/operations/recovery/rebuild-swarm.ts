@@ -22,12 +22,18 @@ import { rebuildSteps } from '../../swarm/nodes/steps.ts';
 import { isElecting, nameMembers, noSwarm } from '../../swarm/client/survey.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { requireMachines } from '../../workspace/machines.ts';
-import { openPaths } from '../../workspace/network/network-plan.ts';
 import { withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import type { Preview } from '../preview.ts';
-import { planRecreation, namesIn, startRecovery, type Recreation, describeRecreation } from './recreate-machines.ts';
+import {
+  planRecreation,
+  namesIn,
+  openRecoveryPaths,
+  startRecovery,
+  type Recreation,
+  describeRecreation,
+} from './recreate-machines.ts';
 import { localBackups } from './backup-age.ts';
 
 /** How often, and how many times, to poll managers that have a quorum before they count as leaderless. */
@@ -86,7 +92,7 @@ async function rebuild(ws: Workspace, request: RebuildRequest): Promise<Rebuilt>
       const { context } = recovery;
       const work = new RebuildWork(plan);
       const actions: Actions = {
-        open: async ({ on }) => void (await openPaths(ws, store, { managers: on })),
+        open: async ({ on }) => void (await openRecoveryPaths(ws, store, { managers: on })),
         ...work.actions(context),
       };
       const unstarted = await recovery.run(steps, actions);
@@ -231,7 +237,7 @@ async function planReplacements(ws: Workspace, request: RebuildRequest): Promise
   // Include the machines that an interrupted run or the operator has already recreated.
   const missing = new Set([...namesIn(recreation), ...gone, ...lost.map(({ name }) => name)]);
   return {
-    names: [...missing],
+    names: [...missing].filter((name) => !recreation.skipped.includes(name)),
     recreation: { ...recreation, gone: recreation.gone.filter((name) => missing.has(name)) },
   };
 }

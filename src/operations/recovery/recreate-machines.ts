@@ -17,6 +17,11 @@ import type { Asked } from '../machines/create-request.ts';
 import { makeMachines } from '../machines/create-machines.ts';
 import { imageOf } from '../machines/snapshots.ts';
 import { ACTIVE_MS, RecoveryPipeline, type RecoverySession } from './recovery-pipeline.ts';
+import { type Down, driversInPlay, isDown, nameOfDown } from '../../provision/fleet.ts';
+import { type Amounts, addAmounts, formatAmounts } from '../../planning/groups/prices.ts';
+import { currencyOf } from '../../../drivers/registry.ts';
+import type { StateStore } from '../../state/store.ts';
+import { openPaths, type PlannedRoles } from '../../workspace/network/network-plan.ts';
 
 export interface RecreateOptions {
   /** Recreate the lost machines. A size such as `4gb` applies to the managers. */
@@ -31,47 +36,66 @@ export interface Recreation {
   readonly there: readonly Machine[];
   /** Names in the local state that no cloud lists any more. */
   readonly gone: readonly string[];
+  /** Nodes that the recovery leaves out, because their provider is unavailable. */
+  readonly skipped: readonly string[];
+}
+
+/** The nodes on unavailable providers. Warns if there are any. */
+function skippedNodes(ws: Workspace, { agents: { nodes } }: Former, down: readonly Down[]): string[] {
+  const skipped = nodes.filter(({ driver, region }) => isDown(down, { driver: driver ?? '', region: region ?? '' }));
+  if (skipped.length === 0) return [];
+  const [where, names] = [down.map(nameOfDown).join(', '), skipped.map(({ name }) => name)];
+  ws.tell('driver_silent', `Not recreating ${compressNames(names)}, because ${where} is unavailable`);
+  return names;
 }
 
 /** Asks the clouds which machines are left. Throws `refused` for nodes that cannot be recreated. */
 export async function planRecreation(ws: Workspace, backup: Former, options: RecreateOptions): Promise<Recreation> {
   // An interrupted run may have left machines booting, and the next batch depends on their addresses.
   await awaitMachinesUp(ws, Object.keys(ws.cluster().state.machines));
-  const { machines, missing } = await currentFleet(ws, ws.cluster());
+  const drivers = [...new Set(backup.agents.nodes.flatMap(({ driver }) => driver ?? []))];
+  const { machines, missing, down } = await currentFleet(drivers.length > 1 ? ws.with({ drivers }) : ws, ws.cluster());
+  const skipped = drivers.length > 1 ? skippedNodes(ws, backup, down) : [];
   const takenAt = Date.parse(backup.agents.takenAt);
   // Only a machine that was just created may be missing from a cloud's listing.
   const mayCome = (one: Machine): boolean =>
     ws.listLags(one.driver) && isStillToCome(one, ws.ports.now()) && Date.parse(one.createdAt ?? '') >= takenAt;
   const gone = missing.filter((one) => one.createdAt !== null && !mayCome(one)).map(({ name }) => name);
   const there = machines.filter(({ name }) => !gone.includes(name));
-  const drivers = new Set(backup.agents.nodes.flatMap(({ driver }) => driver ?? []));
   const giving = new Set(
     (await ws.drivers(drivers)).filter(({ abilities }) => abilities.givesAddress !== null).map(({ name }) => name),
   );
   const batches = planRecreate({
     backup,
-    there: new Set(there.map(({ name }) => name)),
+    there: new Set([...there.map(({ name }) => name), ...skipped]),
     taken: new Set(there.flatMap(({ privateIpv4 }) => privateIpv4 ?? [])),
     managers: typeof options.create === 'string' ? options.create : null,
     workers: options.workers ?? null,
     givesAddress: (driver) => giving.has(driver),
   });
-  return { batches, there, gone };
+  return { batches, there, gone, skipped };
+}
+
+/** Opens the firewalls. One unavailable provider of several only causes a warning, because it may be the disaster. */
+export async function openRecoveryPaths(ws: Workspace, store: StateStore, roles: PlannedRoles): Promise<void> {
+  await openPaths(ws.with({ drivers: driversInPlay(store.state) }), store, roles);
 }
 
 /** The names of the machines to create. */
 export const namesIn = (recreation: Pick<Recreation, 'batches'> | null): string[] =>
   recreation?.batches.flatMap(({ machines }) => machines.map(({ name }) => name)) ?? [];
 
-/** A phrase for the prompt, such as `recreate mg[0:2] (0.120/hour)`. Throws if a size or image is unavailable. */
+/** A phrase for the prompt, such as `recreate mg[0:2] (0.120 USD/hour)`. Throws if a size or image is unavailable. */
 export async function describeRecreation(ws: Workspace, recreation: Recreation): Promise<string> {
-  const prices: (number | null)[] = [];
+  const prices: (Amounts | null)[] = [];
   for (const batch of recreation.batches) {
     const { size } = await createRequestFor(ws, batch);
-    prices.push(size.pricePerHour === null ? null : size.pricePerHour * batch.machines.length);
+    prices.push(
+      size.pricePerHour === null ? null : { [currencyOf(batch.driver)]: size.pricePerHour * batch.machines.length },
+    );
   }
-  const price = prices.includes(null) ? null : prices.reduce<number>((sum, one) => sum + Number(one), 0);
-  return `recreate ${compressNames(namesIn(recreation))}${price ? ` (${price.toFixed(3)}/hour)` : ''}`;
+  const price = prices.includes(null) ? null : formatAmounts(addAmounts(prices.map((one) => one ?? {})));
+  return `recreate ${compressNames(namesIn(recreation))}${price ? ` (${price}/hour)` : ''}`;
 }
 
 export interface Recovery extends AsyncDisposable {

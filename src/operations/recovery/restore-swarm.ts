@@ -11,18 +11,17 @@ import { clusterExists } from '../../state/cluster.ts';
 import { journalDecision } from '../../swarm/records/journal.ts';
 import type { FullBackup } from '../../swarm/recovery/backup-archive.ts';
 import { type Restored as RestoredSwarm, RestoreWork } from '../../swarm/recovery/restore.ts';
-import { openPaths } from '../../workspace/network/network-plan.ts';
 import { readOnly } from '../../workspace/read-only.ts';
 import { agentCache, withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import { Workspace } from '../../workspace/workspace.ts';
-import { SPEC_TAG } from '../groups/observe.ts';
+import { SPEC_TAG } from '../../machines/machine.ts';
 import type { Preview } from '../preview.ts';
 import { excludedLines } from './backup-contents.ts';
 import { type OpenBackup, type OpenOptions, readBackup } from './backup-files.ts';
 import { clusterFromBackup } from './cluster-from-backup.ts';
 import { type PlannedRestore, prepareRestore, type RestoreTarget } from './plan-restore.ts';
-import { namesIn, startRecovery, describeRecreation } from './recreate-machines.ts';
+import { namesIn, openRecoveryPaths, startRecovery, describeRecreation } from './recreate-machines.ts';
 import { type VolumeOutcome, VolumeRestore, volumeFailure } from './restore-volumes.ts';
 import { listSome } from '../../planning/volumes/messages.ts';
 import { volumeAccess } from '../volumes/volume-access.ts';
@@ -221,7 +220,7 @@ function execute(
       const actions: Actions = {
         open: async ({ on }) => {
           const joining = on.filter((name) => bare.includes(name));
-          await openPaths(ws, open.store, { managers: on.filter((name) => !joining.includes(name)), joining });
+          await openRecoveryPaths(ws, open.store, { managers: on.filter((name) => !joining.includes(name)), joining });
         },
         ...own,
         restore: async (step, miss) => {

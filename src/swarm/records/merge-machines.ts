@@ -1,6 +1,7 @@
 /** Merges a directory's machine records and pinned keys with those that the cluster shares. Pure. */
 import type { ClusterState, HostKeyRecord, MachineRecord } from '../../state/state.ts';
 import type { MachineList, SharedMachine } from './shared-machines.ts';
+import { SPEC_TAG } from '../../machines/machine.ts';
 
 type Known = Pick<ClusterState, 'machines' | 'hostKeys'>;
 type AgentKeyOf = (name: string) => string | undefined;
@@ -8,10 +9,14 @@ type AgentKeyOf = (name: string) => string | undefined;
 /** How long the entry of a destroyed machine is kept, ms. */
 const REMOVED_MS = 90 * 86_400_000;
 
-/** On Azure a machine's ID is its name, so only the creation time tells it from its replacement. */
+/**
+ * On Azure a machine's ID is its name, so only the creation time tells it from its replacement. The same holds for an
+ * existing host that a group has released and claimed again.
+ */
 function isSame(a: MachineRecord, b: MachineRecord): boolean {
   if (a.driver !== b.driver || a.id !== b.id) return false;
-  return a.driver !== 'azure' || a.createdAt === null || b.createdAt === null || !(isNewer(a, b) || isNewer(b, a));
+  const reusesId = a.driver === 'azure' || (a.driver === 'generic' && [a, b].every(({ tags }) => SPEC_TAG in tags));
+  return !reusesId || a.createdAt === null || b.createdAt === null || !(isNewer(a, b) || isNewer(b, a));
 }
 
 const isNewer = (a: MachineRecord, b: MachineRecord): boolean =>

@@ -21,7 +21,7 @@ const SharedMachine = v.object({
 });
 export type SharedMachine = v.InferOutput<typeof SharedMachine>;
 
-/** Hosts of the generic driver belong to each operator's own list. Only the controller reads their record, `hosts`. */
+/** `hosts` holds those of the generic driver. The controller reads all of them, and operators only those of groups. */
 export type MachineList = 'machines' | 'hosts';
 
 const recordOf = (list: MachineList): PagedRecord<SharedMachine> =>

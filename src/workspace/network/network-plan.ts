@@ -161,10 +161,10 @@ const RULES_MS = 120_000;
 export async function applyRules(ctx: WorkspaceView, store: StateStore, planned: ClusterPlan): Promise<RuleChange[]> {
   const { changes, failures } = await applyAvailableRules(ctx, store, planned);
   for (const [driver, error] of failures) {
-    if (!spansProviders(ctx) || agentCache(ctx.cluster().files).managers.length === 0) throw error;
+    if (!spansProviders(ctx)) throw error;
     ctx.tell(
       'driver_silent',
-      `Failed to update the firewall on ${driver}, so it may block new nodes: ${error.message}`,
+      `Failed to update the firewall on ${driver}, so it may block new nodes until belt network apply succeeds: ${error.message}`,
     );
   }
   return changes;

@@ -191,8 +191,11 @@ export const AGENT_CALLS = {
   'node.backup': (world) => {
     const folder = [...files.keys()].find((file) => file.endsWith('/ca.crt')).slice(0, -'/ca.crt'.length);
     const { id, name } = JSON.parse(files.get(`${folder}/state.json`).text).body.cluster;
-    const place = { driver: 'docker', region: 'a', size: '1gb', publicIpv4: null, certificate: null };
-    const nodes = world.belt.nodes.map((node) => ({ ...node, ...place, privateIpv4: node.nodeAddress }));
+    const place = { size: '1gb', publicIpv4: null, certificate: null };
+    const nodes = world.belt.nodes.map((node) => {
+      const [driver, region] = node.datacenter.split(':');
+      return { ...node, ...place, driver, region, privateIpv4: node.nodeAddress };
+    });
     const facts = {
       epoch: 0,
       index: 1,

@@ -16,7 +16,7 @@ function listed({ listed: machine, isOn, bootMs = BOOT_MS }) {
   return { ...machine, status: !isOn ? 'off' : clock.now < Date.parse(machine.createdAt) + bootMs ? 'new' : 'active' };
 }
 
-function create(world, order, { name, region, privateIpv4 }) {
+function create(world, driver, order, { name, region, privateIpv4 }) {
   const serial = world.next();
   const ip = privateIpv4 ?? `198.18.${serial >> 8}.${serial & 255}`;
   const machine = {
@@ -33,7 +33,7 @@ function create(world, order, { name, region, privateIpv4 }) {
     containers: [],
     listed: {
       name,
-      driver: 'docker',
+      driver,
       id: world.id(12),
       publicIpv4: ip,
       privateIpv4: ip,
@@ -43,7 +43,7 @@ function create(world, order, { name, region, privateIpv4 }) {
       sshUser: 'root',
       memoryMb: order.memoryMb,
       region,
-      datacenter: `docker:${region}`,
+      datacenter: `${driver}:${region}`,
       image: order.image,
       size: order.type,
       createdAt: new Date().toISOString(),
@@ -54,26 +54,43 @@ function create(world, order, { name, region, privateIpv4 }) {
   return listed(machine);
 }
 
-export function simulatedDriver(world, io) {
+export function simulatedDriver(world, io, name = 'docker') {
+  const outage = () => (world.state.outage?.provider === name ? world.state.outage.form : null);
+  const own = () => (outage() === 'empty' ? [] : world.machines.filter((one) => one.listed.driver === name));
+  const reach = async () => {
+    if (outage() === 'errors') throw new BeltError('driver_unavailable', 'The API is down');
+    if (outage() === 'credentials') throw new BeltError('driver_auth', 'The token was revoked');
+    if (outage() === 'hangs') await new Promise(() => {});
+  };
   const each = async (ids, signal, act) => {
     await io.call({ changes: true, signal });
-    for (const machine of world.machines.filter((one) => ids.includes(one.listed.id))) act(machine);
+    await reach();
+    for (const machine of own().filter((one) => ids.includes(one.listed.id))) act(machine);
     return ids.map((name) => ({ name, ok: true, value: undefined }));
   };
   return {
-    name: 'docker',
+    name,
     abilities: { userData: false, resize: false, pause: false, destroys: true, givesAddress: 'region' },
-    validate: async () => (world.state.isTokenExpired ? [{ key: 'token', message: 'The token has expired' }] : []),
-    types: async () => SIZES,
+    validate: async () =>
+      world.state.isTokenExpired || outage() === 'credentials'
+        ? [{ key: 'token', message: 'The token has expired' }]
+        : [],
+    types: () => reach().then(() => SIZES),
     async *create(order, signal) {
       await io.call({ changes: true, signal });
-      for (const one of order.machines)
-        yield world.named(one.name) ? listed(world.named(one.name)) : create(world, order, one);
+      await reach();
+      for (const one of order.machines) {
+        const existing = own().find((machine) => machine.name === one.name);
+        if (existing) yield listed(existing);
+        else if (order.type !== world.state.soldOut) yield create(world, name, order, one);
+        else yield { failed: one.name, error: new BeltError('driver_capacity', `${order.type} is sold out`) };
+      }
     },
     list: async (_cluster, signal) => {
       await io.call({ signal });
       if (world.state.isTokenExpired) throw new BeltError('driver_auth', 'The token has expired');
-      return world.machines.map(listed);
+      await reach();
+      return own().map(listed);
     },
     power: (ids, action, signal) =>
       each(ids, signal, (machine) => {

@@ -44,7 +44,6 @@ vi.mock('../../../src/operations/groups/context.ts', () => ({
   }),
 }));
 vi.mock('../../../src/operations/groups/observe.ts', () => ({
-  SPEC_TAG: 'belt.spec',
   observe: () => ({ world, listed: new Set(), surplus: [] }),
 }));
 vi.mock('../../../src/operations/load-balancers/reconcile.ts', () => ({ maintainBalancers: () => undefined }));
