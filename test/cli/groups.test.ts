@@ -44,6 +44,9 @@ test('plan shows steps, machines and price, and creates nothing', async () => {
     'others',
     'machines',
     'price',
+    'prices',
+    'unpriced',
+    'providers',
     'leastMs',
   ]);
 });
@@ -95,7 +98,7 @@ test('reports too few or overlapping regions as errors in the cluster file', asy
   expect(await on.belt('plan')).toMatchObject({
     exit: 2,
     stderr: expect.stringMatching(
-      /:4:13: groups\.managers\.regions: .*3 regions.* only a\..* 3\/1 .*\n.*:5:8: groups\.web\.regions: two of b, c, b /,
+      /:4:13: groups\.managers\.regions: .*3 regions.* only a\..* 3\/1 .*\n.*:5:42: groups\.web\.regions: two of b, c, b /,
     ) as string,
   });
 });

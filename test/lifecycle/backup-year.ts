@@ -68,8 +68,7 @@ async function loseAndRestore(simulation, { id, takenAt }) {
   const { world, ledger } = simulation;
   writeFile(KEY, [...files].find(([file]) => file.endsWith('/backup.key'))[1].text);
   for (const machine of world.machines) world.destroy(machine);
-  Object.assign(world.belt, { nodes: [], leader: null, notes: {}, journal: [], reports: {}, secrets: undefined });
-  for (const kind of Object.keys(world.docker)) world.docker[kind] = [];
+  world.forgetSwarm();
   for (const file of files.keys()) if (file.includes('/shop/.belt')) files.delete(file);
   ledger.audit(() => true);
   await belt(simulation, `backup restore ${id} --from @bucket --identity ${KEY} --create`);

@@ -4,11 +4,11 @@ import { Random } from '../sim/random.ts';
 export const PROVIDERS = ['hetzner', 'digitalocean', 'ec2'];
 const FORMS = ['errors', 'hangs', 'credentials', 'empty'];
 
-export const providersFile = ({ sizes = '[1gb, 2gb]', ...counts }) => `cluster: clouds
+export const providersFile = ({ sizes = '[1gb, 2gb]', third = 'ec2:fsn1', ...counts }) => `cluster: clouds
 peered_networks: [bridge+other]
 groups:
-  managers: { role: manager, topology: 3/3, regions: [${PROVIDERS.map((one) => `'${one}:fsn1'`)}], size: 1gb, names: 'mg[0:9]' }
-  spread: { count: 3, regions: [${PROVIDERS.map((one) => `'${one}:fsn1'`)}], size: 1gb, names: 'node[1:9]' }
+  managers: { role: manager, topology: 3/3, regions: ['hetzner:fsn1', 'digitalocean:fsn1', '${third}'], size: 1gb, names: 'mg[0:9]' }
+  spread: { count: 3, regions: ['hetzner:fsn1', 'digitalocean:fsn1', '${third}'], size: 1gb, names: 'node[1:9]' }
 ${PROVIDERS.map((one) => `  ${one}: { driver: ${one}, regions: [fsn1], count: ${counts[one] ?? 2}, size: ${sizes}, names: '${one}-[1:9]' }`).join('\n')}
 `;
 
@@ -73,6 +73,7 @@ export const OUTAGE_EVENTS = {
   },
   'lose-provider': ({ world }, { provider }) => {
     for (const machine of machinesOn(world, provider)) world.destroy(machine);
+    if (world.machines.length === 0) world.forgetSwarm();
   },
   'expect-nodes': ({ world, ledger }, { provider, count }) => {
     const [machines, nodes] = [machinesOn(world, provider).length, nodesOn(world, provider).length];

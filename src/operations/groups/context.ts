@@ -32,6 +32,7 @@ import {
 } from './contradictions.ts';
 import { formerPrices, type Offer, readSupply, type Supply } from './offers.ts';
 import { suppliedContext, withDefaults } from './resolve-group.ts';
+import { UnknownRegion } from '../machines/create-request.ts';
 
 export interface GroupContext {
   readonly ws: Workspace;
@@ -216,7 +217,7 @@ const emptied = (group: Group, owners: ReadonlyMap<string, Group>): Group => {
  */
 function throwWithPosition(error: unknown, ws: Workspace, group: string, file: Declared | null): never {
   if (file === null || !isBeltError(error)) throw error;
-  if (error.message.startsWith('Unknown region') && ws.choice.drivers !== undefined)
+  if (error instanceof UnknownRegion && ws.choice.drivers !== undefined)
     throw configError([
       { place: file.placeOf(`groups.${group}.regions`), message: `groups.${group}.regions: ${error.message}` },
     ]);

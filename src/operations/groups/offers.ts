@@ -149,8 +149,9 @@ export async function formerPrices(
       throw error;
     }
   };
-  const drivers = groupDrivers(entry, configured);
-  return pricesFrom(await Promise.all(drivers.map(async (driver) => ({ driver, perHour: await read(driver) }))));
+  const prices: Pick<Supply, 'driver' | 'perHour'>[] = [];
+  for (const driver of groupDrivers(entry, configured)) prices.push({ driver, perHour: await read(driver) });
+  return pricesFrom(prices);
 }
 
 /** The offers that can be ordered now, in the order in which they are tried. */

@@ -20,7 +20,12 @@ export async function orderMachines(
   for (const [driver, those] of Map.groupBy(names, (name) => driverIn(places[name] ?? ''))) {
     const machines = those.map((name) => orderedAt(name, places[name] ?? ''));
     const own = offers.filter((offer) => driver === undefined || offer.driver === driver);
-    refused.push(...(await trySizes(ws, orderable(own), machines)));
+    // An interrupted order is resumed with its own size, because its machines may exist without being listed yet.
+    const open = Object.values(ws.cluster().state.orders).filter((order) =>
+      order.machines.some(({ name }) => name in places),
+    );
+    const isOpen = ({ mark }: Offer): number => Number(open.some(({ tags }) => tags?.[SPEC_TAG] === mark));
+    refused.push(...(await trySizes(ws, orderable(own.toSorted((a, b) => isOpen(b) - isOpen(a))), machines)));
   }
   return refused;
 }

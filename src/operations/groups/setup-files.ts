@@ -69,7 +69,7 @@ export function withInlineSetup({ groups, path: file, placeOf }: Declared): Entr
   const problems: ConfigProblem[] = [];
   const entries = Object.entries(groups).map(([name, entry]) => {
     const report = (message: string): void =>
-      void problems.push({ place: placeOf(name), message: `groups.${name}.${message}` });
+      void problems.push({ place: placeOf(`groups.${name}`), message: `groups.${name}.${message}` });
     return [name, { ...entry, ...inline(entry, path.dirname(file), report) }] as const;
   });
   const withSetup = entries.filter(([, entry]) => setupOf(entry) !== null);
@@ -78,7 +78,7 @@ export function withInlineSetup({ groups, path: file, placeOf }: Declared): Entr
   const bytes = first === undefined ? 0 : deflateRawSync(JSON.stringify(setups)).length;
   if (first !== undefined && bytes > COMPRESSED_MAX)
     problems.push({
-      place: placeOf(first),
+      place: placeOf(`groups.${first}`),
       message: `the files and scripts of all groups take ${Math.ceil(bytes / 1024)} KiB when compressed, but the limit is ${COMPRESSED_MAX / 1024} KiB. Download large files in a script.`,
     });
   if (problems.length > 0) throw configError(problems);
@@ -114,7 +114,13 @@ export function setupClaims({ ws, placeOf }: Declared, groups: Entries, applied:
     const key = `groups.${name}`;
     const does = `${effects.join(' and ')} as root on its machines (with the local driver, on this computer as you)`;
     return [
-      { key, place: placeOf(name), first: 'ask', does, hash: claimHash(ws.home.folder, key, setupIdentity(setup)) },
+      {
+        key,
+        place: placeOf(`groups.${name}`),
+        first: 'ask',
+        does,
+        hash: claimHash(ws.home.folder, key, setupIdentity(setup)),
+      },
     ];
   });
 }

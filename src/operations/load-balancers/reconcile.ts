@@ -40,7 +40,6 @@ export async function planLoadBalancers(
   const plan = async (swarm: Agents | null): Promise<BalancersPlan> => {
     const before = swarm === null ? NO_BALANCERS : await readStored(swarm);
     const set = new BalancerSet({ ws, swarm }, { declared: all, former: driversOf(before) });
-    await requireSupported(set);
     const { existing, failures } = exists ? await set.listAvailable() : { existing: [], failures: new Map() };
     for (const [driver, { message }] of failures)
       ws.tell('load_balancer_problem', `The plan leaves out the load balancers on ${driver}: ${message}`);
@@ -48,6 +47,7 @@ export async function planLoadBalancers(
       ...failures.keys(),
       ...unavailable.filter((one) => !existing.some(({ driver }) => driver === one)),
     ]);
+    await requireSupported(new BalancerSet({ ws, swarm }, { declared, former: [] }));
     const prices = new Map<string, number>();
     for (const [name, { driver, regions }] of Object.entries(declared)) {
       const cloud = await set.cloud(driver);

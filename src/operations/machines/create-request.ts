@@ -209,6 +209,9 @@ function place(name: string, dealt: string): OrderedMachine {
   return { name, region, zone: zone ?? null };
 }
 
+/** A `config` error that a cluster file reports at the group's regions. */
+export class UnknownRegion extends BeltError {}
+
 /** Throws `config` for a region that the cloud does not have. */
 async function refuseUnknownRegions(
   ctx: WorkspaceView,
@@ -228,7 +231,7 @@ async function refuseUnknownRegions(
   const wrong = known === null || known.length === 0 ? null : unknownRegion(asked, known);
   if (known === null || wrong === null) return;
   const right = wrong.near ?? (known.includes(home) ? home : (known[0] ?? ''));
-  throw new BeltError(
+  throw new UnknownRegion(
     'config',
     `Unknown region ${wrong.region} on ${driver}.${wrong.near === null ? '' : ` Did you mean ${wrong.near}?`} Available regions: ${known.join(', ')}`,
     {

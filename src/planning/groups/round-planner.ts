@@ -15,6 +15,7 @@ import {
 } from './observed-state.ts';
 import { isPlain, plainHealth } from './setup-state.ts';
 import type { Amounts } from './prices.ts';
+import { regionOf } from './regions.ts';
 
 /** The steps to run next, in order. The state is observed again afterwards. */
 export interface Round {
@@ -90,6 +91,8 @@ export class RoundPlanner {
         found.flatMap((name) => members.get(name) ?? []),
       );
     }
+    for (const group of desired.groups)
+      for (const seen of this.of(group)) if (isAbandoned(group, seen)) this.#setAside(group, seen);
     const retained = new Set(expandRanges(history.retained));
     for (const group of retained.size === 0 ? [] : desired.groups)
       for (const seen of this.of(group))
@@ -214,13 +217,17 @@ export class RoundPlanner {
     return this.#mustStay(seen) && names.some((name) => !this.observed.members.has(name) && !outdated.has(name));
   }
 
-  /** Leaves a machine in place but no longer counts it, so that the group creates a replacement. */
-  retain(group: Group, seen: ObservedMember): void {
+  #setAside(group: Group, seen: ObservedMember): void {
     this.retained.push({ group, seen });
     this.#members.set(
       group.name,
       this.of(group).filter(({ name }) => name !== seen.name),
     );
+  }
+
+  /** Leaves a machine in place but no longer counts it, so that the group creates a replacement. */
+  retain(group: Group, seen: ObservedMember): void {
+    this.#setAside(group, seen);
     const why =
       `${seen.name} is unhealthy and gets a replacement, but it is not destroyed and may still be billed. ` +
       `${riskOf(seen)} Recover the data, then run belt rm --force ${seen.name}.`;
@@ -235,6 +242,10 @@ export class RoundPlanner {
 }
 
 const riskOf = ({ name, dataRisk }: ObservedMember): string => dataRisk ?? `${name} holds the only copy of some data.`;
+
+/** A machine on an unavailable provider that the operator has taken out of both the swarm and the group's regions. */
+const isAbandoned = (group: Group, seen: ObservedMember): boolean =>
+  seen.outage === 'ongoing' && seen.node === null && regionOf(group, seen) === -1;
 
 const isUnhealthy = ({ node }: ObservedMember): boolean =>
   node === null || node.status !== 'ready' || node.engine === 'down';

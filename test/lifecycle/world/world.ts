@@ -87,6 +87,12 @@ export class World {
     this.state.machines = this.machines.filter((other) => other !== machine);
   }
 
+  /** The managers' state is lost with the last machine. */
+  forgetSwarm() {
+    Object.assign(this.belt, { nodes: [], leader: null, notes: {}, journal: [], reports: {}, secrets: undefined });
+    for (const kind of Object.keys(this.docker)) this.docker[kind] = [];
+  }
+
   wakeIn(ms) {
     clock.after(ms, () => this.wake());
   }
