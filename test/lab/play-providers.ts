@@ -85,7 +85,10 @@ export async function playProviders(stage) {
     `mkdir -m 700 ~/.ssh; ssh-copy-id -f -i .belt/shop/ssh_key.pub -o IdentityFile=owner -o ConnectionAttempts=60 -o StrictHostKeyChecking=no -o UserKnownHostsFile=known root@${host}`,
   );
   await stage.belt('cluster config --trust --yes');
-  assert.match(await stage.belt('apply --yes'), /survives the loss of any one provider/);
+  const applied = await stage.tried('apply --yes');
+  assert.equal(applied.code, 0);
+  assert.match(applied.stdout, /survives the loss of any one provider/);
+  assert.doesNotMatch(applied.stderr, /cannot form a swarm/);
   await answer(stage, ['api1', 'mg0', 'mg1', 'mg2']);
   const before = { droplets: dropletIds(), nodes: (await nodes()).map(({ id }) => id) };
 

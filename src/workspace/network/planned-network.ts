@@ -32,12 +32,26 @@ export async function comingNetwork(
 ): Promise<PlannedNetwork> {
   const ordered = orders.flatMap(({ driver, machines }) => machines.map((machine) => ({ ...machine, driver })));
   const cluster = ctx.cluster();
-  const known = Object.values(cluster.state.machines);
+  const recorded = Object.values(cluster.state.machines);
+  // A machine that is still booting will get its public address like the new ones.
+  const addressless = recorded.filter(({ status, publicIpv4 }) => status === 'new' && publicIpv4 === null);
+  const booting = await placesOf(
+    ctx,
+    addressless.map(({ name, driver, region, datacenter }) => ({
+      name,
+      driver,
+      region,
+      zone: datacenter.split('/')[1] ?? null,
+    })),
+  );
+  const names = new Set(booting.map(({ name }) => name));
+  const known = recorded.filter(({ name }) => !names.has(name));
+  const state = { ...cluster.state, machines: Object.fromEntries(known.map((one) => [one.name, one])) };
   const places = await placesOf(ctx, ordered);
-  const coming = plannedMachineRecords(places, known);
+  const coming = plannedMachineRecords([...booting, ...places], recorded);
   const all = [...known, ...coming];
   const managers = agentCache(cluster.files).managers.length > 0 ? [] : likelyManager(all);
-  const { plan, firewalls } = await planCluster(ctx, cluster.state, {
+  const { plan, firewalls } = await planCluster(ctx, state, {
     coming,
     managers,
     joining: all.map(({ name }) => name),
