@@ -11,7 +11,7 @@ import { BeltError } from '../../src/errors.ts';
 import { RateLimiter } from '../../src/concurrency/rate-limit.ts';
 import { realPace, type Pace } from '../../src/concurrency/clock.ts';
 import { LOOK_RETRY, withRetry, type RetryPolicy } from '../../src/concurrency/retry.ts';
-import { askFor } from '../../src/provision/reach.ts';
+import { askFor } from '../../src/provision/secret-prompt.ts';
 import { credentialOf } from './credential.ts';
 import { failureOf, UnregisteredProvider } from './errors.ts';
 import { limitsOf } from './limits.ts';

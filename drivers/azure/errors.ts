@@ -4,7 +4,7 @@
  */
 import { BeltError, type ErrorCode, cmd, type HintInput } from '../../src/errors.ts';
 import { otherProxy } from '../../src/http/proxy.ts';
-import { askFor } from '../../src/provision/reach.ts';
+import { askFor } from '../../src/provision/secret-prompt.ts';
 
 export const REGISTER_PROVIDERS: HintInput = {
   commands: [

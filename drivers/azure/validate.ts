@@ -2,7 +2,7 @@
 import { cmd } from '../../src/errors.ts';
 import type { Problem } from '../../src/provision/driver.ts';
 import { firewallProblems } from '../../src/provision/firewall.ts';
-import { askFor } from '../../src/provision/reach.ts';
+import { askFor } from '../../src/provision/secret-prompt.ts';
 import { type AzureOptions, DEFAULT_REGION } from './options.ts';
 import { RULE_LIMITS } from './rules.ts';
 

@@ -9,7 +9,7 @@ import { RateLimiter } from '../../src/concurrency/rate-limit.ts';
 import { realPace, type Pace, untilAborted } from '../../src/concurrency/clock.ts';
 import { LOOK_RETRY, withRetry, type RetryPolicy } from '../../src/concurrency/retry.ts';
 import { proxyAgents } from '../../src/http/proxy.ts';
-import { askFor } from '../../src/provision/reach.ts';
+import { askFor } from '../../src/provision/secret-prompt.ts';
 import {
   Account,
   type Action,

@@ -24,7 +24,8 @@ import {
 } from '../../src/provision/driver.ts';
 import { firewallProblems } from '../../src/provision/firewall.ts';
 import { clearedUp } from '../../src/provision/parts.ts';
-import { askFor, requireApiReachable } from '../../src/provision/reach.ts';
+import { requireApiReachable } from '../../src/provision/reach.ts';
+import { askFor } from '../../src/provision/secret-prompt.ts';
 import { Actions } from './actions.ts';
 import type { Droplet } from './answers.ts';
 import { DigitalOceanApi, type ApiPorts } from './api.ts';

@@ -1,7 +1,7 @@
 /** EC2's failures in belt's words, by the code EC2 gives (its error list) wherever that is specific. */
 import { BeltError, type ErrorCode, cmd, type HintInput } from '../../src/errors.ts';
 import { otherProxy } from '../../src/http/proxy.ts';
-import { askFor } from '../../src/provision/reach.ts';
+import { askFor } from '../../src/provision/secret-prompt.ts';
 
 /** `nothing`: the call had no effect; `unknown`: it may have had one and must be looked up before it is made again. */
 export interface Failure {

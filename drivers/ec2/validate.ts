@@ -2,7 +2,8 @@
 import { type BeltError, isBeltError } from '../../src/errors.ts';
 import { type Problem, problemOf } from '../../src/provision/driver.ts';
 import { firewallProblems } from '../../src/provision/firewall.ts';
-import { askFor, requireApiReachable } from '../../src/provision/reach.ts';
+import { requireApiReachable } from '../../src/provision/reach.ts';
+import { askFor } from '../../src/provision/secret-prompt.ts';
 import { disabledRegion } from './account-limits.ts';
 import { findImage } from './network.ts';
 import type { Ec2Options } from './options.ts';

@@ -5,7 +5,7 @@ import { type Pace, realPace } from '../../src/concurrency/clock.ts';
 import { pollDelayMs } from '../../src/concurrency/poll.ts';
 import { LOOK_RETRY, type RetryPolicy, withRetry } from '../../src/concurrency/retry.ts';
 import { BeltError } from '../../src/errors.ts';
-import { askFor } from '../../src/provision/reach.ts';
+import { askFor } from '../../src/provision/secret-prompt.ts';
 import { type Budget, budgetOf } from './budget.ts';
 import { actionError, errorOf, ignoring } from './errors.ts';
 import { send } from './http.ts';

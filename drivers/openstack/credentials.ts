@@ -10,7 +10,7 @@ import * as v from 'valibot';
 import { BeltError, cmd, type HintInput } from '../../src/errors.ts';
 import type { Problem } from '../../src/provision/driver.ts';
 import { isConfidential } from '../../src/machines/option-effects.ts';
-import { askFor } from '../../src/provision/reach.ts';
+import { askFor } from '../../src/provision/secret-prompt.ts';
 import type { Login } from './identity.ts';
 import { ENVIRONMENT, LOGIN_KEYS, type OpenStackOptions } from './options.ts';
 import { readUserText } from '../../src/files/user-text.ts';

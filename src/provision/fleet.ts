@@ -7,6 +7,7 @@ import type { ClusterState } from '../state/state.ts';
 import { type ClusterTag, type Machine, machineKey } from '../machines/machine.ts';
 import { type Driver, ListedInPart } from './driver.ts';
 import { runAll } from '../concurrency/run-all.ts';
+import { compareNames } from '../range/compare-names.ts';
 
 /** A driver, or one region of it, that did not answer. */
 export interface Down {
@@ -128,27 +129,4 @@ function withMemory(listed: Machine, known: Machine | undefined): Machine {
   return listed.memoryMb === null && known?.id === listed.id && known.size === listed.size
     ? { ...listed, memoryMb: known.memoryMb }
     : listed;
-}
-
-/**
- * `node2` before `node10`: runs of digits by value, all else by code. For what names are made of that is the order of a
- * numeric Intl.Collator, whose making takes longer than a list does.
- */
-export function compareNames(a: string, b: string): number {
-  let start = 0;
-  while (start < a.length && a[start] === b[start]) start += 1;
-  while (/\d/.test(a[start - 1] ?? '')) start -= 1;
-  const [left = '', right = ''] = [a, b].map((name) => /^\d*/.exec(name.slice(start))?.[0]);
-  if (left === '' || right === '') return byCode(a, b);
-  const [x = '', y = ''] = [left, right].map((digits) => digits.replace(/^0+/, ''));
-  return (
-    x.length - y.length ||
-    byCode(x, y) ||
-    compareNames(a.slice(start + left.length), b.slice(start + right.length)) ||
-    byCode(a, b)
-  );
-}
-
-function byCode(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0;
 }

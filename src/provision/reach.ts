@@ -4,7 +4,6 @@ import { connect } from 'node:net';
 
 import { BeltError, cmd } from '../errors.ts';
 import { hostOf } from '../net/addresses.ts';
-import type { Command } from '../hint.ts';
 import { otherProxy, proxyFor } from '../http/proxy.ts';
 
 type Environment = Readonly<Record<string, string | undefined>>;
@@ -37,9 +36,4 @@ export async function requireApiReachable(
   } finally {
     socket.on('error', () => undefined).destroy();
   }
-}
-
-/** The command that reads variables without echo, which keeps secrets out of command lines and shell history. */
-export function askFor(...names: string[]): Command {
-  return names.flatMap((name) => cmd`&& read -rs ${name} && export ${name}`).slice(1);
 }

@@ -2,7 +2,7 @@
 import { runAll } from '../concurrency/run-all.ts';
 import { BeltError, cmd } from '../errors.ts';
 import { outcomeError } from '../machines/outcome-error.ts';
-import type { SwarmAccess } from '../swarm/client/operations.ts';
+import type { SwarmAccess } from '../swarm/client/access.ts';
 import { onManager } from '../swarm/controller/manager-files.ts';
 import { type Installation, installationRecord } from '../swarm/controller/record.ts';
 import type { MachineRecord } from '../state/state.ts';

@@ -13,7 +13,7 @@ import type { Machine } from '../machines/machine.ts';
 import { raftLimits } from '../swarm-agent/identity/config.ts';
 import { type AgentCache, agentCacheIn } from '../swarm/client/agent-cache.ts';
 import type { ConnectionsOptions } from '../swarm/client/machine-connections.ts';
-import type { SwarmAccess } from '../swarm/client/operations.ts';
+import type { SwarmAccess } from '../swarm/client/access.ts';
 import { Swarm } from '../swarm/client/swarm.ts';
 import { firstSight } from '../ssh/host-key.ts';
 import { type BastionRoute, bastionRoute } from './access/bastion-route.ts';

@@ -8,7 +8,7 @@ import { gzipSync } from 'node:zlib';
 import { BeltError } from '../../src/errors.ts';
 import { priceKey } from '../../src/operations/dashboard/cluster/prices.ts';
 import { counter, formatMetrics, gauge } from '../../src/planning/metrics/exposition.ts';
-import { hasQuorum, quorumError } from '../../src/swarm/client/survey.ts';
+import { hasQuorum, quorumError } from '../../src/planning/swarm/survey.ts';
 import { volumeViews } from '../../src/operations/dashboard/view/volumes.ts';
 
 /** Occurs in every service's environment, command and labels, and in the releases and the journal. */

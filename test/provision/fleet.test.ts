@@ -2,7 +2,7 @@
 import fc from '../property.ts';
 import { describe, expect, test } from 'vitest';
 
-import { compareNames } from '../../src/provision/fleet.ts';
+import { compareNames } from '../../src/range/compare-names.ts';
 
 describe('compareNames', () => {
   test('puts node2 before node10 and padded numbers by value', () => {

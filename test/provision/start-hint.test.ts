@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 
 import { formatHint } from '../../src/hint.ts';
-import { startHint } from '../../src/provision/start-hint.ts';
+import { startHint } from '../../src/machines/start-hint.ts';
 
 test.each([
   [['mg0'], 'belt start mg0'],

@@ -7,7 +7,7 @@ import { readPem } from '../../src/certs/authority.ts';
 import { factsOf, keyDigest } from '../../src/certs/identity.ts';
 import { AgentCache } from '../../src/swarm/client/agent-cache.ts';
 import { createAgentClient } from '../../src/swarm/client/agent-client.ts';
-import { planRebuild } from '../../src/swarm/recovery/rebuild-plan.ts';
+import { planRebuild } from '../../src/planning/recovery/rebuild-plan.ts';
 import { Swarm } from '../../src/swarm/client/swarm.ts';
 import { judgeLoss } from '../../src/planning/topology/quorum.ts';
 import { Harness, until, type TestMachine } from '../swarm-agent/node/harness.ts';

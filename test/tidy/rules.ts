@@ -40,7 +40,18 @@ const LOW = [
   'src/planning/volumes/',
   'src/planning/tasks/',
 ];
-const MIDDLE = [...LOW, 'src/certs/', 'src/ssh/', 'src/config/', 'src/state/', 'src/planning/network/'];
+const MIDDLE = [
+  ...LOW,
+  'src/certs/',
+  'src/ssh/',
+  'src/config/',
+  'src/state/',
+  'src/planning/network/',
+  'src/planning/recovery/',
+  'src/planning/swarm/',
+];
+/** The planners that work from the agents' answers. */
+const PLANS = ['src/errors.ts', 'src/machines/', 'src/range/', 'src/planning/', 'src/swarm-agent/protocol/'];
 const DRIVER = [
   'src/errors.ts',
   'src/concurrency/',
@@ -60,6 +71,7 @@ const DRIVER = [
   'src/provision/places.ts',
   'src/provision/reach.ts',
   'src/provision/rule-groups.ts',
+  'src/provision/secret-prompt.ts',
   'src/provision/snapshots.ts',
   'src/provision/sizes.ts',
   'src/quote.ts',
@@ -178,6 +190,8 @@ const LAYERS: readonly (readonly [folder: string, allowed: readonly string[]])[]
     ],
   ],
   ['src/planning/network/', ['src/errors.ts', 'src/net/', 'src/machines/']],
+  ['src/planning/swarm/', PLANS],
+  ['src/planning/recovery/', [...PLANS, 'src/state/state.ts']],
   ['src/certs/', ['src/errors.ts']],
   ['src/ssh/', LOW],
   ['src/state/', [...LOW, 'src/certs/']],
@@ -290,7 +304,7 @@ const ONLY_IMPORTER: readonly (readonly [packages: RegExp, folder: string])[] = 
 
 /** Decides and does nothing else: no I/O, no clock, no chance, no waiting. */
 const PURE =
-  /^src\/(range|net|planning\/(topology|network|load-balancers|volumes|tasks|images|metrics|stacks)|swarm-agent\/raft)\/|^src\/(certs\/(renewal|rotation)|planning\/steps\/check|swarm\/nodes\/steps|swarm\/tasks\/drain-(plan|messages))\.ts$/;
+  /^src\/(range|net|planning\/(topology|network|load-balancers|volumes|tasks|images|metrics|stacks|swarm|recovery)|swarm-agent\/raft)\/|^src\/(certs\/(renewal|rotation)|planning\/steps\/check|swarm\/tasks\/drain-messages)\.ts$/;
 const IMPURE =
   /\bDate\.now\b|\bnew Date\(\s*\)|\bMath\.random\b|\bset(Timeout|Interval|Immediate)\b|\bqueueMicrotask\b|\bperformance\b|\bprocess\b|\bcrypto\b|\basync\b|\bawait\b|\bPromise\b/;
 

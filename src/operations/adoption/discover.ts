@@ -12,7 +12,7 @@ import type { ApiNode } from '../../planning/docker/objects.ts';
 import { operatorAddress } from '../../planning/network/reach.ts';
 import type { DockerNode, Workload } from '../../planning/tasks/workload.ts';
 import { listSome } from '../../planning/volumes/messages.ts';
-import { compareNames } from '../../provision/fleet.ts';
+import { compareNames } from '../../range/compare-names.ts';
 import type { Hop } from '../../ssh/bastion.ts';
 import { loginOf, hostResolver } from '../../ssh/user-config.ts';
 import { clusterExists } from '../../state/cluster.ts';

@@ -19,7 +19,7 @@ import { readBackupCatalog, writeManifest } from '../../swarm/backups/catalog.ts
 import { markDamage } from '../../swarm/backups/damage-markers.ts';
 import { resultsOf, updateBackupState } from '../../swarm/backups/record.ts';
 import { findDamage, SAMPLE_BYTES_MAX, sampleOf, writeEncrypted } from '../../swarm/backups/stored-files.ts';
-import { noSwarm } from '../../swarm/client/survey.ts';
+import { noSwarm } from '../../planning/swarm/survey.ts';
 import { packArchive } from '../../swarm/recovery/backup-archive.ts';
 import { signerIn, validateRecipients } from '../../swarm/recovery/backup-keys.ts';
 import { editDataRecord, readDataRecord, saveDataRecord } from '../../swarm/volumes/data-record.ts';

@@ -13,7 +13,7 @@ import { clusterExists } from '../../state/cluster.ts';
 import { CLUSTER_FILE } from '../../state/find-home.ts';
 import { claimDestination, readOwner } from '../../swarm/backups/ownership.ts';
 import { resultsOf, updateBackupState } from '../../swarm/backups/record.ts';
-import { formerManagers } from '../../swarm/recovery/recreate-plan.ts';
+import { formerManagers } from '../../planning/recovery/recreate-plan.ts';
 import { awaitStarted } from '../../swarm/volumes/volume-services.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
 import { readOnly } from '../../workspace/read-only.ts';

@@ -11,7 +11,7 @@ import { type BackupEntry, describeSchedule } from '../../planning/backups/speci
 import { clusterExists } from '../../state/cluster.ts';
 import { requireOwner } from '../../swarm/backups/ownership.ts';
 import { readBackupState, updateBackupState } from '../../swarm/backups/record.ts';
-import { noSwarm } from '../../swarm/client/survey.ts';
+import { noSwarm } from '../../planning/swarm/survey.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { validateRecipients } from '../../swarm/recovery/backup-keys.ts';
 import { needCluster } from '../../workspace/need-cluster.ts';

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { readPem } from '../../certs/authority.ts';
 import { splitPem } from '../../certs/identity.ts';
 import type { ClusterFiles } from '../../state/cluster.ts';
-import { compareNames } from '../../provision/fleet.ts';
+import { compareNames } from '../../range/compare-names.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { CallResult } from '../../swarm-agent/protocol/calls.ts';
 import { ownCertificate } from '../../workspace/cluster-credentials.ts';

@@ -10,7 +10,7 @@ import { BeltError, isBeltError, cmd } from '../../errors.ts';
 import { replaceFileSync } from '../../files/atomic-file.ts';
 import { needOwnFolder } from '../../files/own-folder.ts';
 import { compressNames } from '../../range/compress.ts';
-import type { SwarmAccess } from '../../swarm/client/operations.ts';
+import type { SwarmAccess } from '../../swarm/client/access.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { ownCertificate } from '../../workspace/cluster-credentials.ts';
 import { issueOperator } from '../../workspace/new-cluster.ts';

@@ -11,7 +11,7 @@ import { BeltError, cmd } from '../../errors.ts';
 import { driversInPlay } from '../../provision/fleet.ts';
 import { noSshKey } from '../../state/cluster.ts';
 import { encodeState } from '../../state/state-file.ts';
-import type { SwarmAccess } from '../../swarm/client/operations.ts';
+import type { SwarmAccess } from '../../swarm/client/access.ts';
 import type { ControllerSecrets } from '../../swarm/controller/secrets.ts';
 import { needYes } from '../../workspace/consent.ts';
 import { hookClaims } from '../../workspace/hooks.ts';

@@ -5,7 +5,7 @@ import { BeltError, cmd, isBeltError } from '../../errors.ts';
 import { areConnected } from '../../planning/network/place.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { MachineRecord } from '../../state/state.ts';
-import { hasQuorum, noSwarm, quorumError, type Survey } from '../../swarm/client/survey.ts';
+import { hasQuorum, noSwarm, quorumError, type Survey } from '../../planning/swarm/survey.ts';
 import { onManager } from '../../swarm/controller/manager-files.ts';
 import {
   healthRecord,

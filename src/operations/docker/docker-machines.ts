@@ -2,7 +2,7 @@
 import { BeltError, cmd } from '../../errors.ts';
 import { readCurrent } from '../../state/home.ts';
 import type { MachineRecord } from '../../state/state.ts';
-import { quorumError } from '../../swarm/client/survey.ts';
+import { quorumError } from '../../planning/swarm/survey.ts';
 import { requireMachines } from '../../workspace/machines.ts';
 import { readRanges } from '../../workspace/ranges.ts';
 import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';

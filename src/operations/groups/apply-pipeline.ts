@@ -7,7 +7,8 @@ import type { ObservedState, RoundPolicy } from '../../planning/groups/observed-
 import { machinesToBootstrap } from '../../planning/groups/reconcile.ts';
 import { batchDelayMs } from '../../planning/steps/batch.ts';
 import { compressNames } from '../../range/compress.ts';
-import { recordBootstrapped, throwBootstrapFailures } from '../../swarm/client/operations.ts';
+import { throwBootstrapFailures } from '../../swarm/client/operations.ts';
+import { recordBootstrapped } from '../../swarm/client/record-bootstrap.ts';
 import { BootstrapPipeline } from '../../swarm/nodes/pipeline.ts';
 import { agentCache, requiresMeshSoFar, withSwarmAccess } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';

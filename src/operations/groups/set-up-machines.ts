@@ -10,7 +10,7 @@ import type { ObservedState } from '../../planning/groups/observed-state.ts';
 import { setupOf } from '../../planning/groups/setup-specification.ts';
 import { SETUP_FAILED, setupsOf } from '../../planning/groups/setup-state.ts';
 import { compressNames } from '../../range/compress.ts';
-import type { SwarmAccess } from '../../swarm/client/operations.ts';
+import type { SwarmAccess } from '../../swarm/client/access.ts';
 import { requireMachines } from '../../workspace/machines.ts';
 import { movePaths } from '../../workspace/network/network-plan.ts';
 import { withSwarmAccess } from '../../workspace/swarm-session.ts';

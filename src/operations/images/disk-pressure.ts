@@ -2,7 +2,7 @@
 import { runAll } from '../../concurrency/run-all.ts';
 import { compressNames } from '../../range/compress.ts';
 import { counted } from '../../range/counted.ts';
-import type { Health } from '../../swarm/client/survey.ts';
+import type { Health } from '../../planning/swarm/survey.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { journalDecision } from '../../swarm/records/journal.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';

@@ -7,7 +7,8 @@ import {
   settingsOf,
 } from '../../planning/load-balancers/model.ts';
 import { undeclaredBalancers } from '../../planning/load-balancers/plan.ts';
-import { compareNames, driversInPlay } from '../../provision/fleet.ts';
+import { driversInPlay } from '../../provision/fleet.ts';
+import { compareNames } from '../../range/compare-names.ts';
 import { noCluster } from '../../workspace/no-cluster.ts';
 import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 import type { ClusterView, WorkspaceView } from '../../workspace/workspace.ts';

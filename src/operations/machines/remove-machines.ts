@@ -8,7 +8,7 @@ import { done } from '../../machines/outcome.ts';
 import type { Actions, Step } from '../../planning/steps/step.ts';
 import { destroyMachines } from '../../provision/bulk.ts';
 import { compressNames } from '../../range/compress.ts';
-import { removeSteps } from '../../swarm/nodes/steps.ts';
+import { removeSteps } from '../../planning/swarm/leave-steps.ts';
 import {
   dataRefusal,
   type DataVerdict,

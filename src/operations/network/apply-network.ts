@@ -10,7 +10,7 @@ import { outcomeError } from '../../machines/outcome-error.ts';
 import { record } from '../../provision/create.ts';
 import type { RuleChange } from '../../provision/firewall.ts';
 import { compressNames } from '../../range/compress.ts';
-import type { SwarmAccess } from '../../swarm/client/operations.ts';
+import type { SwarmAccess } from '../../swarm/client/access.ts';
 import { pushEndpoints, recordNodePlaces } from '../../swarm/network/update-endpoints.ts';
 import { currentFleet } from '../../workspace/machines.ts';
 import { applyRules, moveLabelled, openPaths, planCluster, refusePlan } from '../../workspace/network/network-plan.ts';

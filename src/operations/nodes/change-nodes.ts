@@ -6,7 +6,7 @@ import type { Actions, Step } from '../../planning/steps/step.ts';
 import { destroyMachines } from '../../provision/bulk.ts';
 import { compressNames } from '../../range/compress.ts';
 import { DRAIN_MS, drainWork } from '../../swarm/tasks/drain.ts';
-import { type DrainPlan, planDrain } from '../../swarm/tasks/drain-plan.ts';
+import { type DrainPlan, planDrain } from '../../planning/swarm/drain-plan.ts';
 import { joinMachines } from '../../swarm/nodes/join.ts';
 import { journalOf, type JournaledOperation, withJournalEntry } from '../../swarm/records/journal.ts';
 import { executeLeave } from '../../swarm/nodes/leave.ts';
@@ -20,7 +20,8 @@ import {
 } from '../../swarm/records/pending-reverts.ts';
 import type { NodeRow } from '../../swarm/client/nodes.ts';
 import type { Report } from '../../machines/progress.ts';
-import { type SwarmAccess, needBootstrapped } from '../../swarm/client/operations.ts';
+import { needBootstrapped } from '../../swarm/client/operations.ts';
+import type { SwarmAccess } from '../../swarm/client/access.ts';
 import { type FleetView, readFleet } from '../../swarm/nodes/read-fleet.ts';
 import { changeRoles } from '../../swarm/nodes/roles.ts';
 import { revertAbandonedSurges } from '../../swarm/tasks/surge.ts';

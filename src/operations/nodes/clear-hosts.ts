@@ -1,6 +1,6 @@
 /** Returns hosts that belt did not create to their previous state. */
 import { uninstallFromHosts as clearAll } from '../../swarm/nodes/clear-host.ts';
-import type { SwarmAccess } from '../../swarm/client/operations.ts';
+import type { SwarmAccess } from '../../swarm/client/access.ts';
 import { forgettingDrivers, requireMachines } from '../../workspace/machines.ts';
 import { agentCache, withSwarmAccess } from '../../workspace/swarm-session.ts';
 import type { LockedCluster, Workspace, WorkspaceView } from '../../workspace/workspace.ts';

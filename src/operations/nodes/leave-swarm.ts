@@ -5,7 +5,7 @@ import type { Actions } from '../../planning/steps/step.ts';
 import { compressNames } from '../../range/compress.ts';
 import { type Left, leaveWork } from '../../swarm/nodes/leave.ts';
 import { guardLoss } from '../../swarm/nodes/roles.ts';
-import { leaveSteps } from '../../swarm/nodes/steps.ts';
+import { leaveSteps } from '../../planning/swarm/leave-steps.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { runPlan } from '../../workspace/run-plan.ts';
 import { withHooks } from '../../workspace/hooks.ts';

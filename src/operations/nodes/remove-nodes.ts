@@ -7,7 +7,7 @@ import { requireAmong } from '../../swarm/client/nodes.ts';
 import { requireWorkers, planRemoval, planReplacement, successorOf } from '../../planning/steps/remove.ts';
 import type { Step } from '../../planning/steps/step.ts';
 import { compressNames } from '../../range/compress.ts';
-import { addDrain } from '../../swarm/tasks/drain-plan.ts';
+import { addDrain } from '../../planning/swarm/drain-plan.ts';
 import { setSwarmAside } from '../../swarm/upgrade/engine-packages.ts';
 import { interruptedRun, isDone } from '../../swarm/records/journal.ts';
 import { needBootstrapped } from '../../swarm/client/operations.ts';

@@ -2,7 +2,7 @@
 import { cmd } from '../../errors.ts';
 import { compressNames } from '../../range/compress.ts';
 import { wipeLostSwarm, leftOfSwarm, lostFor } from '../../swarm/nodes/reset.ts';
-import { lostSwarm } from '../../swarm/client/survey.ts';
+import { lostSwarm } from '../../planning/swarm/survey.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { BeltError, failureIn, isBeltError, cmd } from '../../errors.ts';
 import { compressNames } from '../../range/compress.ts';
 import { machineSays } from '../../swarm/client/agent-errors.ts';
-import type { Answer } from '../../swarm/client/survey.ts';
+import type { Answer } from '../../planning/swarm/survey.ts';
 import { describeUnfinished, readUnfinished } from '../../swarm/records/unfinished.ts';
 import type { CallResult } from '../../swarm-agent/protocol/calls.ts';
 import type { ServiceHealth } from '../../planning/tasks/service-health.ts';

@@ -1,24 +1,20 @@
 /** Backs up belt's state and Docker's Swarm state to an encrypted archive. */
 import { existsSync, readFileSync } from 'node:fs';
 
-import { asBeltError, BeltError, cmd, isBeltError } from '../../errors.ts';
+import { BeltError, cmd } from '../../errors.ts';
 import { readUserText } from '../../files/user-text.ts';
 import { operatorKeysIn, portableConfig } from '../../config/portable-config.ts';
 import { packArchive, type ClusterFolder, type FullBackup } from '../../swarm/recovery/backup-archive.ts';
 import { signerIn, withOwnRecipient } from '../../swarm/recovery/backup-keys.ts';
-import { canSpare, dockerManagers, type DockerManager, rankSources } from '../../swarm/recovery/backup-source.ts';
 import { readServices } from '../../swarm/tasks/read-workload.ts';
-import { journalOf, withJournalEntry } from '../../swarm/records/journal.ts';
-import { hasQuorum, noSwarm, quorumError } from '../../swarm/client/survey.ts';
+import { hasQuorum, noSwarm, quorumError } from '../../planning/swarm/survey.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
-import { copySwarm } from '../../swarm/recovery/swarm-folder.ts';
 import { readData, readReportedData } from '../../swarm/volumes/read-data.ts';
 import { type Backup, unpackBackup } from '../../swarm-agent/protocol/backup.ts';
-import { checkFolder, type FolderCopy, seal } from '../../swarm-agent/protocol/sealed-archive.ts';
+import { seal } from '../../swarm-agent/protocol/sealed-archive.ts';
 import { itemsOf } from '../../planning/volumes/at-risk.ts';
 import type { IncludedVolumes } from '../../planning/volumes/backups.ts';
 import { type Excluded, excludedFrom } from '../../planning/volumes/excluded.ts';
-import { RemoteAccess } from '../../workspace/access/remote-access.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { ClusterFiles } from '../../state/cluster.ts';
 import type { ClusterView, Workspace } from '../../workspace/workspace.ts';
@@ -28,6 +24,7 @@ import type { RecordClient } from '../../swarm/records/cluster-record.ts';
 import { readVolumeBackups } from '../../swarm/volumes/backup-record.ts';
 import { lastKnownRecords, readDataRecord } from '../../swarm/volumes/data-record.ts';
 import { readRetired } from './backup-trust.ts';
+import { copyDocker, type CopyOptions } from './copy-docker.ts';
 
 export interface BackupResult {
   /** The encrypted archive. */
@@ -214,126 +211,6 @@ export function folderOf({ home, ports }: Workspace, { files, state }: ClusterVi
     caKey: readFileSync(files.caKey, 'utf8'),
     config: portableConfig(ports.env['BELT_CONTROLLER'] ? [...texts, ...texts.flatMap(operatorKeysIn)] : texts),
     hostKeys: state.hostKeys,
-  };
-}
-
-interface DockerCopy extends Pick<BackupResult, 'failure' | 'warnings'> {
-  readonly docker: FullBackup['docker'];
-}
-
-interface CopyOptions extends Pick<BackupOptions, 'cold'> {
-  /** The name of the journal entry. */
-  readonly action: string;
-  /** The leader of belt's managers. */
-  readonly leader: string | null;
-  readonly quorum: boolean;
-}
-
-/** Copies Docker's swarm directory from the most dispensable manager, and tries the next if that fails. */
-async function copyDocker(
-  ws: Workspace,
-  swarm: Swarm,
-  agents: Backup,
-  { leader, quorum, cold, action }: CopyOptions,
-): Promise<DockerCopy> {
-  const machines = new Map(agents.nodes.flatMap(({ dockerId, name }) => (dockerId === null ? [] : [[dockerId, name]])));
-  if (machines.size === 0) return { docker: null, failure: null, warnings: [] };
-  let failure: BeltError | null = null;
-  try {
-    const managers = dockerManagers(await swarm.engine({ method: 'GET', path: '/nodes' }), machines);
-    const holds = await countOf(swarm);
-    const sources = rankSources({ managers, leader, last: quorum ? await lastSource(swarm) : null });
-    if (cold && sources[0] !== undefined) await confirmStop(ws, swarm, sources[0], canSpare(managers));
-    // A busy manager can miss the time limit of the freeze, so the only one gets as many attempts as three would.
-    const attempts = sources.length === 1 ? [...sources, ...sources, ...sources] : sources;
-    for (const source of cold ? sources.slice(0, 1) : attempts) {
-      try {
-        const { folder, facts } = await copyFrom(ws, swarm, source, { quorum, cold, action });
-        const docker = { folder, facts: { ...facts, holds } };
-        return { docker, failure: null, warnings: warningsOf(docker, managers) };
-      } catch (error) {
-        if (isBeltError(error, 'interrupted')) throw error;
-        failure = asBeltError(error);
-      }
-    }
-  } catch (error) {
-    if (isBeltError(error, 'interrupted') || isBeltError(error, 'protected')) throw error;
-    failure = asBeltError(error);
-  }
-  failure ??= new BeltError('engine', 'no Docker manager is reachable');
-  return { docker: null, failure, warnings: [] };
-}
-
-/** Asks for confirmation, because stopping an engine stops its tasks. */
-async function confirmStop(
-  ws: Workspace,
-  swarm: Swarm,
-  { machine, nodeId }: DockerManager,
-  spared: boolean,
-): Promise<void> {
-  const filters = encodeURIComponent(JSON.stringify({ node: [nodeId], 'desired-state': ['running'] }));
-  const tasks = await swarm.engine({ method: 'GET', path: `/tasks?filters=${filters}` });
-  const count = Array.isArray(tasks) ? tasks.length : 0;
-  const ends = count === 0 ? 'It runs no tasks.' : `Its containers will restart (service tasks: ${count}).`;
-  const waits = spared ? '' : ' Docker Swarm will not accept changes until it is back.';
-  await ws.ask({ code: 'backup', message: `Stop Docker Engine on ${machine}? ${ends}${waits}`, default: false });
-}
-
-type DockerState = NonNullable<FullBackup['docker']>;
-
-/** Journals the copy, which records the source manager and the time of the last backup for all operators. */
-async function copyFrom(
-  ws: Workspace,
-  swarm: Swarm,
-  { machine: name, nodeId, address }: DockerManager,
-  { quorum, cold, action }: Omit<CopyOptions, 'leader'>,
-): Promise<DockerState> {
-  const machine = ws.cluster().state.machines[name];
-  if (machine === undefined)
-    throw new BeltError('unknown_machine', `Machine ${name} not found in the local state`, { machine: name });
-  const remote = new RemoteAccess(ws, ws.cluster());
-  const act = async (): Promise<FolderCopy> => {
-    await using connection = await remote.connect(machine, ws.signal);
-    const copied = await copySwarm(connection, machine, { cold, signal: ws.signal });
-    await checkFolder(copied.folder, `the copy of ${name}`);
-    return copied;
-  };
-  const operation = { action, subject: [name], keeps: {} };
-  const { folder, frozenMs, locked } = quorum ? await withJournalEntry(swarm, operation, act) : await act();
-  await remote.pinNewKeys();
-  return { folder, facts: { machine: name, nodeId, address, locked, frozenMs, holds: null } };
-}
-
-function warningsOf({ facts }: DockerState, managers: readonly DockerManager[]): string[] {
-  return [
-    ...(facts.locked
-      ? ['A locked swarm cannot be restored. Disable autolock with docker swarm update --autolock=false.']
-      : []),
-    ...(canSpare(managers)
-      ? []
-      : [
-          `Docker Swarm accepted no changes for ${facts.frozenMs} ms, because its quorum depends on the copied manager`,
-        ]),
-  ];
-}
-
-async function lastSource(swarm: Swarm): Promise<string | null> {
-  return (
-    (await journalOf(swarm)).find(({ action }) => action === 'swarm backup' || action === 'backup')?.subject ?? null
-  );
-}
-
-async function countOf(swarm: Swarm): Promise<DockerState['facts']['holds']> {
-  const count = async (path: string): Promise<number> => {
-    const list = await swarm.engine({ method: 'GET', path });
-    return Array.isArray(list) ? list.length : 0;
-  };
-  const scope = encodeURIComponent('{"scope":["swarm"]}');
-  return {
-    services: await count('/services'),
-    networks: await count(`/networks?filters=${scope}`),
-    configs: await count('/configs'),
-    secrets: await count('/secrets'),
   };
 }
 

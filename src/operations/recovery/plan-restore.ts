@@ -2,11 +2,11 @@
 import type { Machine } from '../../machines/machine.ts';
 import { ownAddress } from '../../planning/network/reach.ts';
 import type { Step } from '../../planning/steps/step.ts';
-import { restoreSteps } from '../../swarm/nodes/steps.ts';
+import { restoreSteps } from '../../planning/recovery/steps.ts';
 import type { FullBackup } from '../../swarm/recovery/backup-archive.ts';
-import { formerManagers, inheritAddresses, orderManagers } from '../../swarm/recovery/recreate-plan.ts';
+import { formerManagers, inheritAddresses, orderManagers } from '../../planning/recovery/recreate-plan.ts';
 import { needSameRestore } from '../../swarm/recovery/restore.ts';
-import { planRestore, type RestorePlan } from '../../swarm/recovery/restore-plan.ts';
+import { planRestore, type RestorePlan } from '../../planning/recovery/restore-plan.ts';
 import { awaitMachinesUp } from '../../workspace/booting-machines.ts';
 import { requireMachines } from '../../workspace/machines.ts';
 import { withSwarmAccess } from '../../workspace/swarm-session.ts';

@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { monotonicMs } from '../../concurrency/clock.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { operatorAddress } from '../../planning/network/reach.ts';
-import type { Answer, Survey } from '../../swarm/client/survey.ts';
+import type { Answer, Survey } from '../../planning/swarm/survey.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';

@@ -15,11 +15,11 @@ import {
   type LostManager,
   recordedManagers,
 } from '../../swarm/records/lost-managers.ts';
-import type { SwarmAccess } from '../../swarm/client/operations.ts';
+import type { SwarmAccess } from '../../swarm/client/access.ts';
 import { RebuildWork, type Rebuilt } from '../../swarm/recovery/rebuild.ts';
-import { planRebuild, type RebuildPlan } from '../../swarm/recovery/rebuild-plan.ts';
-import { rebuildSteps } from '../../swarm/nodes/steps.ts';
-import { isElecting, nameMembers, noSwarm } from '../../swarm/client/survey.ts';
+import { planRebuild, type RebuildPlan } from '../../planning/recovery/rebuild-plan.ts';
+import { rebuildSteps } from '../../planning/recovery/steps.ts';
+import { isElecting, nameMembers, noSwarm } from '../../planning/swarm/survey.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { requireMachines } from '../../workspace/machines.ts';
 import { withSwarmAccess } from '../../workspace/swarm-session.ts';

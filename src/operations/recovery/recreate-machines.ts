@@ -7,7 +7,7 @@ import { isStillToCome } from '../../provision/create-plan.ts';
 import { resolveSize } from '../../provision/sizes.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { StepSight } from '../../swarm/recovery/rebuild.ts';
-import { type Batch, type Former, planRecreate } from '../../swarm/recovery/recreate-plan.ts';
+import { type Batch, type Former, planRecreate } from '../../planning/recovery/recreate-plan.ts';
 import { awaitMachinesUp } from '../../workspace/booting-machines.ts';
 import { hasHooks, withHooks } from '../../workspace/hooks.ts';
 import { currentFleet } from '../../workspace/machines.ts';

@@ -10,7 +10,7 @@ import { extended, extensionOf, mapValues, type StackFile } from '../../planning
 import { DEFINITION_LABEL, type LiveSpec, shortName } from '../../planning/stacks/live.ts';
 import { hostsOf, isRunnable, platformOf } from '../../planning/stacks/platforms.ts';
 import { NOT_FOUND, RATE_LIMITED } from '../../swarm/client/engine-call.ts';
-import { quorumError } from '../../swarm/client/survey.ts';
+import { quorumError } from '../../planning/swarm/survey.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { readCatalog } from '../../swarm/images/catalog.ts';
 import { readLiveServices } from '../../swarm/stacks/read-stack.ts';

@@ -1,7 +1,7 @@
 /** Drains nodes and activates them again. */
 import type { Report } from '../../machines/progress.ts';
 import type { Step } from '../../planning/steps/step.ts';
-import { managersOf } from '../../swarm/nodes/steps.ts';
+import { managersOf } from '../../planning/swarm/steps.ts';
 import {
   DRAIN_MS,
   type DrainOptions,
@@ -10,7 +10,7 @@ import {
   readDrainPlan,
   setAvailability,
 } from '../../swarm/tasks/drain.ts';
-import { type DrainPlan, drainSteps } from '../../swarm/tasks/drain-plan.ts';
+import { type DrainPlan, drainSteps } from '../../planning/swarm/drain-plan.ts';
 import { journalDecision, withJournalEntry } from '../../swarm/records/journal.ts';
 import { requireNodes } from '../../swarm/nodes/roles.ts';
 import { runPlan } from '../../workspace/run-plan.ts';

@@ -5,7 +5,7 @@ import { strayContainers, strayWarnings } from '../../swarm/tasks/stray-containe
 import { moveWarnings } from '../../planning/volumes/guard.ts';
 import { lossesOn } from '../../planning/tasks/drain.ts';
 import type { Workload } from '../../planning/tasks/workload.ts';
-import type { Around } from '../../swarm/nodes/steps.ts';
+import type { Around } from '../../planning/swarm/leave-steps.ts';
 import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { hostsToClear } from '../nodes/clear-hosts.ts';

@@ -4,7 +4,7 @@ import { BeltError, type Outcome, cmd } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { engineOffer, type EngineSource, installEngine } from '../../swarm/upgrade/engine-packages.ts';
 import { chooseVersion, compareEngines, type EngineOffer, withoutEpoch } from '../../swarm/upgrade/engine-version.ts';
-import type { SwarmAccess } from '../../swarm/client/operations.ts';
+import type { SwarmAccess } from '../../swarm/client/access.ts';
 import type { NodeChangeContext } from '../nodes/change-nodes.ts';
 
 /** A package and version to install, in the package manager's notation. */

@@ -6,7 +6,7 @@ import { type Evacuee, chooseTargets, type TargetPolicy } from '../../planning/v
 import { impactsOf } from '../../planning/volumes/guard.ts';
 import { hasData } from '../../planning/volumes/locate.ts';
 import { planMove } from '../../planning/volumes/move.ts';
-import type { SwarmAccess } from '../../swarm/client/operations.ts';
+import type { SwarmAccess } from '../../swarm/client/access.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { type MoveOptions, runMove } from './move-volume.ts';
 import { type VolumeAccess, volumeAccess, withVolumeAccess } from './volume-access.ts';

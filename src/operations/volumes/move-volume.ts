@@ -10,7 +10,7 @@ import { formatBytes } from '../../planning/volumes/messages.ts';
 import { canReturn, type MovePlan, type MoveRequest, planMove } from '../../planning/volumes/move.ts';
 import { stoppedIn } from '../../planning/volumes/stopped.ts';
 import { machineSays } from '../../swarm/client/agent-errors.ts';
-import type { Survey } from '../../swarm/client/survey.ts';
+import type { Survey } from '../../planning/swarm/survey.ts';
 import { withJournalEntry } from '../../swarm/records/journal.ts';
 import { followVolumes } from '../../swarm/volumes/backup-record.ts';
 import type { NodeVolumes } from '../../swarm/volumes/node-volumes.ts';

@@ -2,7 +2,7 @@
 import { BeltError, cmd } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
 import type { SshConnection } from '../../ssh/client.ts';
-import type { SwarmAccess } from '../../swarm/client/operations.ts';
+import type { SwarmAccess } from '../../swarm/client/access.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { NodeVolumes } from '../../swarm/volumes/node-volumes.ts';
 import { RemoteAccess } from '../../workspace/access/remote-access.ts';

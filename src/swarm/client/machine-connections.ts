@@ -7,7 +7,7 @@ import { operatorAddress } from '../../planning/network/reach.ts';
 import { BeltError, isBeltError, cmd } from '../../errors.ts';
 import type { HostKeyRecord } from '../../state/state.ts';
 import type { Machine } from '../../machines/machine.ts';
-import { startHint } from '../../provision/start-hint.ts';
+import { startHint } from '../../machines/start-hint.ts';
 import type { SshConnection, SshConnectOptions, SshPrivateKey } from '../../ssh/client.ts';
 import type { HostKey } from '../../ssh/host-key.ts';
 import { waitForSsh } from '../../ssh/wait.ts';

@@ -3,7 +3,7 @@ import { asRoot } from '../../bootstrap/login.ts';
 import { within } from '../../concurrency/clock.ts';
 import { BeltError, type HintInput } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
-import type { SwarmAccess } from './operations.ts';
+import type { SwarmAccess } from './access.ts';
 
 export interface ScriptRequest {
   readonly script: string;

@@ -6,7 +6,7 @@ import { compressNames } from '../../range/compress.ts';
 import type { CallResult } from '../../swarm-agent/protocol/calls.ts';
 import type { AgentClient, AgentClientOptions, AgentEndpoint } from './agent-client.ts';
 import type { AgentCache, KnownManager } from './agent-cache.ts';
-import { hasQuorum, judgeSurvey, type Answer, type Health, type Survey } from './survey.ts';
+import { hasQuorum, judgeSurvey, type Answer, type Health, type Survey } from '../../planning/swarm/survey.ts';
 import { isCallersOwn } from '../../certs/profiles.ts';
 
 /** What is known before any agent is asked. */

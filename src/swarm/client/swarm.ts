@@ -26,7 +26,16 @@ import type { AgentCache, KnownManager } from './agent-cache.ts';
 import { Detours } from './tunnels.ts';
 import { callEngine, type EngineCaller, engineOf, openAgentPort, type EngineRequest } from './engine-call.ts';
 import { addressesFor } from './member-paths.ts';
-import { type Answer, hasQuorum, isLost, lostSwarm, noSwarm, notAgreed, quorumError, type Survey } from './survey.ts';
+import {
+  type Answer,
+  hasQuorum,
+  isLost,
+  lostSwarm,
+  noSwarm,
+  notAgreed,
+  quorumError,
+  type Survey,
+} from '../../planning/swarm/survey.ts';
 import { requireValidParams } from './call-compatibility.ts';
 import { Surveyor, type SurveyorOptions } from './surveyor.ts';
 import type { TLSSocket } from 'node:tls';

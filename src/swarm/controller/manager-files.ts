@@ -5,7 +5,7 @@ import { BeltError, cmd } from '../../errors.ts';
 import { renderShell } from '../../files/template.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { machineSays } from '../client/agent-errors.ts';
-import type { SwarmAccess } from '../client/operations.ts';
+import type { SwarmAccess } from '../client/access.ts';
 
 /** The actions of `templates/keeper/manage.sh`, as error messages name them. */
 const ACTIONS = {

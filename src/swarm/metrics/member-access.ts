@@ -8,7 +8,7 @@ import { factsOf } from '../../certs/identity.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import { BeltError } from '../../errors.ts';
 import { type AgentEndpoint, createAgentClient, type OperatorCredentials } from '../client/agent-client.ts';
-import { judgeSurvey, type KnownManagers } from '../client/survey.ts';
+import { judgeSurvey, type KnownManagers } from '../../planning/swarm/survey.ts';
 import type { AgentAccess } from './source.ts';
 
 const PROBE = { timeoutMs: 2_000 } as const;

@@ -9,7 +9,7 @@ import { choosePool } from '../../net/pools.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import type { CallResult } from '../../swarm-agent/protocol/calls.ts';
 import type { Swarm } from '../client/swarm.ts';
-import type { SwarmAccess } from '../client/operations.ts';
+import type { SwarmAccess } from '../client/access.ts';
 
 /** The timeout for reading an agent's routes, in ms. Only the address of an unreachable agent is considered. */
 const ASK_MS = 5_000;

@@ -5,13 +5,13 @@ import type { Machine } from '../../machines/machine.ts';
 import { fanOut } from '../../concurrency/fan-out.ts';
 import { lookFor, whileFailing } from '../../concurrency/poll.ts';
 import { runAll } from '../../concurrency/run-all.ts';
-import { compareNames } from '../../provision/fleet.ts';
+import { compareNames } from '../../range/compare-names.ts';
 import { openBridge } from '../../ssh/bridge.ts';
 import type { CallParams } from '../../swarm-agent/protocol/calls.ts';
 import { agentAddress } from '../nodes/form.ts';
 import type { Report } from '../../machines/progress.ts';
-import type { SwarmAccess } from '../client/operations.ts';
-import { hasQuorum } from '../client/survey.ts';
+import type { SwarmAccess } from '../client/access.ts';
+import { hasQuorum } from '../../planning/swarm/survey.ts';
 
 /** How long the managers may take to reconnect at their new addresses, and the poll interval, in ms. */
 const QUORUM = { forMs: 30_000, everyMs: 500 } as const;

@@ -6,7 +6,7 @@ import { BeltError, type Outcome, cmd } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { LEAD_IN, pastLeadIn } from '../../quote.ts';
 import { renderShell } from '../../files/template.ts';
-import type { SwarmAccess } from '../client/operations.ts';
+import type { SwarmAccess } from '../client/access.ts';
 
 /** The timeouts for leaving the swarm, for the SSH login and for the uninstall scripts, in ms. */
 const PACE = { forget: 15_000, reach: 10_000, clear: 120_000 } as const;

@@ -7,74 +7,15 @@ import { agentPortOf } from '../../net/ports.ts';
 import { operatorAddress } from '../../planning/network/reach.ts';
 import { BeltError, type Outcome, cmd } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
-import { explainPlacement } from '../../planning/topology/explain.ts';
-import { formatTopology, type Topology } from '../../planning/topology/parse.ts';
-import { assignManagers } from '../../planning/topology/placement.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
 import type { Report } from '../../machines/progress.ts';
 import type { Action } from '../../planning/steps/step.ts';
 import { joinReady, type Joined } from './join.ts';
-import { handOverAuthority, needBootstrapped, type SwarmAccess, unprepared } from '../client/operations.ts';
+import { needBootstrapped, unprepared } from '../client/operations.ts';
+import { handOverAuthority } from '../client/install-authority.ts';
+import type { SwarmAccess } from '../client/access.ts';
 import { chooseBlocks, type Blocks } from '../network/subnets.ts';
-import type { Survey } from '../client/survey.ts';
-
-/** What `form` will do, decided before anything is touched. */
-export interface FormPlan {
-  /** The managers of the topology, in the order in which the machines were named. */
-  readonly managers: readonly Machine[];
-  /** The one that makes the swarm, or that leads or belongs to it already. */
-  readonly first: Machine;
-  /** The swarm is there: a run before this one, or `init`, has made it. */
-  readonly begun: boolean;
-  /** Machines of the range that no part of the topology takes. */
-  readonly left: readonly Machine[];
-  readonly warnings: readonly string[];
-}
-
-/**
- * Chooses the managers. What manages already is kept, so that a run that died half-way is gone on with. Throws
- * `does_not_fit` with what is there and needed, `refused` where the swarm has managers that this layout has no place
- * for.
- */
-export function planForm(topology: Topology, machines: readonly Machine[], survey: Survey): FormPlan {
-  const voters = new Set(survey.voters.map(({ name }) => name));
-  // Those that manage already come first in their datacenter, so that the layout takes them.
-  const ordered = [
-    ...machines.filter(({ name }) => voters.has(name)),
-    ...machines.filter(({ name }) => !voters.has(name)),
-  ];
-  const ranked = inOrderOfDatacenters(ordered, machines);
-  const placed = assignManagers(topology, ranked);
-  const names = new Set(placed.flatMap(({ machines: taken }) => taken.map(({ name }) => name)));
-  const managers = machines.filter(({ name }) => names.has(name));
-  const stray = [...voters].filter((name) => !names.has(name));
-  if (stray.length > 0) throw strayManagers(stray);
-  const first =
-    managers.find(({ name }) => name === survey.leader) ?? managers.find(({ name }) => voters.has(name)) ?? managers[0];
-  if (first === undefined)
-    throw new BeltError(
-      'does_not_fit',
-      `Topology ${formatTopology(topology)} requires machines, but none were specified`,
-    );
-  const { warnings } = explainPlacement(
-    placed.map(({ datacenter, machines: taken }) => ({ datacenter, managers: taken.length })),
-  );
-  return { managers, first, begun: voters.size > 0, left: machines.filter(({ name }) => !names.has(name)), warnings };
-}
-
-const strayManagers = (names: readonly string[]): BeltError =>
-  new BeltError('refused', `The swarm already has managers that this topology does not include: ${names.join(', ')}`, {
-    hint: {
-      commands: [cmd`belt swarm demote ${names}`, cmd`belt swarm join --manager <manager> <range>`],
-      text: 'Include them in the range, demote them, or add managers with belt swarm join.',
-    },
-  });
-
-/** Machines grouped so that datacenters keep the order in which the range names them. */
-function inOrderOfDatacenters(machines: readonly Machine[], named: readonly Machine[]): Machine[] {
-  const order = [...new Set(named.map(({ datacenter }) => datacenter))];
-  return machines.toSorted((a, b) => order.indexOf(a.datacenter) - order.indexOf(b.datacenter));
-}
+import type { FormPlan } from '../../planning/swarm/form-plan.ts';
 
 /** The actions that make machines managers. `end` returns their outcomes, in the order in which they were named. */
 export function formWork(access: SwarmAccess, { managers, first, begun }: FormPlan, report: Report) {

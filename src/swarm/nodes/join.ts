@@ -9,7 +9,8 @@ import { asBeltError, BeltError, isBeltError, type ErrorCode, type Outcome, cmd 
 import type { Machine } from '../../machines/machine.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import type { Report } from '../../machines/progress.ts';
-import { bootstrapAll, unbootstrapped, unprepared, type SwarmAccess } from '../client/operations.ts';
+import { bootstrapAll, unbootstrapped, unprepared } from '../client/operations.ts';
+import type { SwarmAccess } from '../client/access.ts';
 import { type JoinPlace, trialOf, tryFromJoiner, tryFromManagers } from './preflight.ts';
 import { checkRoutes, readSwarmBlocks } from '../network/subnets.ts';
 

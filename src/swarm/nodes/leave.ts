@@ -8,10 +8,10 @@ import { failureIn, isBeltError, type Outcome } from '../../errors.ts';
 import { whileFailing } from '../../concurrency/poll.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import type { Report } from '../../machines/progress.ts';
-import { leaveSteps } from './steps.ts';
+import { leaveSteps } from '../../planning/swarm/leave-steps.ts';
 import type { AgentCache } from '../client/agent-cache.ts';
-import type { SwarmAccess } from '../client/operations.ts';
-import { isAllOf, isLost, type Survey } from '../client/survey.ts';
+import type { SwarmAccess } from '../client/access.ts';
+import { isAllOf, isLost, type Survey } from '../../planning/swarm/survey.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { handOverImages } from '../images/catalog.ts';
 

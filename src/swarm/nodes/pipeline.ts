@@ -7,7 +7,8 @@ import type { Machine } from '../../machines/machine.ts';
 import type { Report } from '../../machines/progress.ts';
 import type { BatchProgress } from '../../planning/steps/batch.ts';
 import { askStandings } from '../client/machine-status.ts';
-import { bootstrapOrder, type SwarmAccess } from '../client/operations.ts';
+import { bootstrapOrder } from '../client/operations.ts';
+import type { SwarmAccess } from '../client/access.ts';
 
 /** Timers do not accept infinite delays. */
 const WAIT_MS_MAX = 60_000;

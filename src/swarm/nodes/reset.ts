@@ -1,7 +1,7 @@
 /** Detects a swarm whose managers were all removed, and resets it on request so that a new swarm can be created. */
 import { BeltError, isBeltError, cmd } from '../../errors.ts';
 import { compressNames } from '../../range/compress.ts';
-import { isLost } from '../client/survey.ts';
+import { isLost } from '../../planning/swarm/survey.ts';
 import type { Swarm } from '../client/swarm.ts';
 
 /** Whether the swarm that this command targets is lost. */

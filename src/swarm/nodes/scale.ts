@@ -5,7 +5,7 @@
 import { compressNames } from '../../range/compress.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import type { Machine } from '../../machines/machine.ts';
-import type { SwarmAccess } from '../client/operations.ts';
+import type { SwarmAccess } from '../client/access.ts';
 import type { Swarm } from '../client/swarm.ts';
 
 /** With more workers than this the managers do no work. */

@@ -16,7 +16,7 @@ import {
 import type { Workload } from '../../planning/tasks/workload.ts';
 import { awaitWorkload, type WaitOptions } from './await-tasks.ts';
 import { readWorkload } from './read-workload.ts';
-import { type DrainPlan, planDrain } from './drain-plan.ts';
+import { type DrainPlan, planDrain } from '../../planning/swarm/drain-plan.ts';
 import { scaleDown, scaleUp, untilReplaced } from './drain-surge.ts';
 import { drainTimeout, unplaced, waitsFor } from './drain-messages.ts';
 import { type Availability, type NodeRow, requireAmong } from '../client/nodes.ts';

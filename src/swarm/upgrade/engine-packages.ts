@@ -5,7 +5,7 @@ import type { Machine } from '../../machines/machine.ts';
 import { renderShell } from '../../files/template.ts';
 import { type EngineOffer, readOffer } from './engine-version.ts';
 import { runScript } from '../client/machine-script.ts';
-import type { SwarmAccess } from '../client/operations.ts';
+import type { SwarmAccess } from '../client/access.ts';
 import { withRuntimes } from './system-packages.ts';
 
 /** Timeouts for listing and installing packages, in ms. */

@@ -4,7 +4,7 @@ import { BeltError, cmd } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { renderShell } from '../../files/template.ts';
 import { runScript } from '../client/machine-script.ts';
-import type { SwarmAccess } from '../client/operations.ts';
+import type { SwarmAccess } from '../client/access.ts';
 
 export interface SystemState {
   /** Packages that have a newer version. */

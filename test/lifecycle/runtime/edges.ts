@@ -57,7 +57,7 @@ const EDGES = {
   'swarm/client/agent-client.ts': { createAgentClient: io('agentClient') },
   'swarm/client/engine-call.ts': { callEngine: io('engine'), openAgentPort: io('stream') },
   'swarm/client/machine-connections.ts': { openMachine: io('ssh') },
-  'swarm/client/operations.ts': { handOverAuthority: constant(Promise.resolve()) },
+  'swarm/client/install-authority.ts': { handOverAuthority: constant(Promise.resolve()) },
   'bootstrap/bootstrap-machines.ts': { executeBootstrap: io('bootstrap') },
   'operations/adoption/host-shells.ts': { ownLogin: io('ownLogin'), machineShell: io('machineShell') },
   'operations/adoption/discover.ts': {

@@ -7,7 +7,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { metadataOrigin } from '../../../src/planning/nodes/spot.ts';
 import { withoutPins } from '../../../src/planning/volumes/pin-label.ts';
 import { Harness } from './harness.ts';
-import { instanceKey } from '../../../src/files/object-store.ts';
+import { instanceKey } from '../../../src/files/instance-key.ts';
 
 const WAIT = { timeout: 60_000, interval: 100 };
 

@@ -1,5 +1,5 @@
 /** Fixtures for the managers' health responses. */
-import type { Answer, RaftView } from '../../../src/swarm/client/survey.ts';
+import type { Answer, RaftView } from '../../../src/planning/swarm/survey.ts';
 
 export const id = (name: string): string => name.padEnd(32, '0');
 export const NAMES = ['mg0', 'mg1', 'mg2', 'mg3', 'mg4'];

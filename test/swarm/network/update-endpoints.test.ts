@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 
 import type { Machine } from '../../../src/machines/machine.ts';
-import type { SwarmAccess } from '../../../src/swarm/client/operations.ts';
+import type { SwarmAccess } from '../../../src/swarm/client/access.ts';
 import { recordNodePlaces } from '../../../src/swarm/network/update-endpoints.ts';
 
 const place = (node: string, publicIpv4: string, privateIpv4: string, network = 'generic:office') => ({

@@ -7,7 +7,7 @@ import { expect, onTestFinished, test } from 'vitest';
 
 import type { Machine } from '../../../src/machines/machine.ts';
 import { uninstallFromHosts } from '../../../src/swarm/nodes/clear-host.ts';
-import type { SwarmAccess } from '../../../src/swarm/client/operations.ts';
+import type { SwarmAccess } from '../../../src/swarm/client/access.ts';
 
 test.each([
   ['a line', 'read answer', true, { debug: true }],

@@ -2,8 +2,8 @@
 import { describe, expect, test } from 'vitest';
 
 import type { Machine } from '../../../src/machines/machine.ts';
-import { planForm } from '../../../src/swarm/nodes/form.ts';
-import type { Survey } from '../../../src/swarm/client/survey.ts';
+import { planForm } from '../../../src/planning/swarm/form-plan.ts';
+import type { Survey } from '../../../src/planning/swarm/survey.ts';
 import { parseTopology } from '../../../src/planning/topology/parse.ts';
 import { told } from '../../thrown.ts';
 import { members, NAMES } from '../client/manager-answers.ts';

@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { BeltError } from '../../../src/errors.ts';
 import type { Machine } from '../../../src/machines/machine.ts';
 import { joinReady } from '../../../src/swarm/nodes/join.ts';
-import type { SwarmAccess } from '../../../src/swarm/client/operations.ts';
+import type { SwarmAccess } from '../../../src/swarm/client/access.ts';
 
 const machines = Array.from({ length: 40 }, (_, index) => ({ name: `node${index}`, driver: 'local' }) as Machine);
 const silent = (machine: string): BeltError => new BeltError('unreachable', `${machine} does not answer`, { machine });

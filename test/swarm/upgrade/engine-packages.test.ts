@@ -9,7 +9,7 @@ import { afterAll, expect, test } from 'vitest';
 import type { Machine } from '../../../src/machines/machine.ts';
 import { engineOffer, type EngineSource, installEngine } from '../../../src/swarm/upgrade/engine-packages.ts';
 import type { EngineOffer } from '../../../src/swarm/upgrade/engine-version.ts';
-import type { SwarmAccess } from '../../../src/swarm/client/operations.ts';
+import type { SwarmAccess } from '../../../src/swarm/client/access.ts';
 import { systemState } from '../../../src/swarm/upgrade/system-packages.ts';
 import { renderShell } from '../../../src/files/template.ts';
 

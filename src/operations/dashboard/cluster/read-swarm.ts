@@ -3,7 +3,7 @@ import { within } from '../../../concurrency/clock.ts';
 import { BeltError, failureIn } from '../../../errors.ts';
 import { countOf, namesOf } from '../../../planning/groups/specification.ts';
 import { hasContainer, type LiveService } from '../../../planning/stacks/live.ts';
-import type { Survey } from '../../../swarm/client/survey.ts';
+import type { Survey } from '../../../planning/swarm/survey.ts';
 import type { Swarm } from '../../../swarm/client/swarm.ts';
 import { readUnfinished, type UnfinishedOperation } from '../../../swarm/records/unfinished.ts';
 import { readServiceStates, type ServiceState } from '../../../swarm/services/read-health.ts';

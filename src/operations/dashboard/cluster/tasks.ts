@@ -1,4 +1,4 @@
-import { compareNames } from '../../../provision/fleet.ts';
+import { compareNames } from '../../../range/compare-names.ts';
 import type { TaskUsage } from '../../../swarm/metrics/usage.ts';
 import { type EngineApi, readList } from '../../../swarm/stacks/read-stack.ts';
 import type { Subject, TaskList, TaskView } from '../model.ts';

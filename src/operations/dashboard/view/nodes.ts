@@ -1,7 +1,7 @@
 /** Combines the machines, the swarm's nodes and their load into one list. Pure. */
 import type { Machine } from '../../../machines/machine.ts';
 import { hostOf } from '../../../net/addresses.ts';
-import { compareNames } from '../../../provision/fleet.ts';
+import { compareNames } from '../../../range/compare-names.ts';
 import type { NodeRow } from '../../../swarm/client/nodes.ts';
 import type { NodeUsage } from '../../../swarm/metrics/usage.ts';
 import type { Managers } from '../cluster/read-swarm.ts';

@@ -1,10 +1,10 @@
 /** What is wrong with the cluster, the most severe first, each with commands to run. Pure. */
 import { type BeltError, cmd } from '../../../errors.ts';
 import { type Command, formatCommand, withoutDestructive, withoutPlaceholders } from '../../../hint.ts';
-import { startHint } from '../../../provision/start-hint.ts';
+import { startHint } from '../../../machines/start-hint.ts';
 import { compressNames } from '../../../range/compress.ts';
 import { counted } from '../../../range/counted.ts';
-import { hasQuorum } from '../../../swarm/client/survey.ts';
+import { hasQuorum } from '../../../planning/swarm/survey.ts';
 import { describeUnfinished } from '../../../swarm/records/unfinished.ts';
 import { staleBackups } from '../../nodes/swarm-report.ts';
 import type { Managers, Service } from '../cluster/read-swarm.ts';

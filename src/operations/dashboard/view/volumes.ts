@@ -1,7 +1,7 @@
 /** Combines the data record with the nodes' reports. Pure. */
 import type { DataRecord } from '../../../planning/volumes/copies.ts';
 import type { DataItem, NodeData } from '../../../planning/volumes/model.ts';
-import { compareNames } from '../../../provision/fleet.ts';
+import { compareNames } from '../../../range/compare-names.ts';
 import type { VolumeView } from '../model.ts';
 
 export function volumeViews(record: DataRecord, reports: ReadonlyMap<string, NodeData>): VolumeView[] {

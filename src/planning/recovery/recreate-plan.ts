@@ -1,8 +1,14 @@
 /** Plans which machines to recreate, under their old names and, where possible, at their old addresses. Pure. */
 import { BeltError } from '../../errors.ts';
 import type { OrderedMachine } from '../../machines/machine.ts';
-import type { BackupNode } from '../../swarm-agent/protocol/backup.ts';
-import type { FullBackup } from './backup-archive.ts';
+import type { Backup, BackupNode } from '../../swarm-agent/protocol/backup.ts';
+import type { DockerFacts } from '../../swarm-agent/protocol/sealed-archive.ts';
+import type { MachineRecord } from '../../state/state.ts';
+
+interface SavedState {
+  readonly agents: Backup;
+  readonly docker: { readonly facts: DockerFacts } | null;
+}
 
 /** Machines that one request can create. */
 export interface Batch {
@@ -25,7 +31,7 @@ export interface Former {
     readonly takenAt: string;
   };
   /** The machine records from that time. */
-  readonly machines: FullBackup['machines'];
+  readonly machines: readonly MachineRecord[];
 }
 
 export interface RecreateInput {
@@ -79,7 +85,7 @@ export function planRecreate(input: RecreateInput): Batch[] {
  * Reassigns the mesh addresses of lost managers to their successors, starting with the address of the manager that was
  * backed up. Returns the backup unchanged if there is no mesh.
  */
-export function inheritAddresses(backup: FullBackup, managers: readonly string[]): FullBackup {
+export function inheritAddresses<B extends SavedState>(backup: B, managers: readonly string[]): B {
   const { agents, docker } = backup;
   if (agents.mesh === null) return backup;
   const owners = new Map(agents.mesh.kept);
@@ -104,7 +110,7 @@ export function inheritAddresses(backup: FullBackup, managers: readonly string[]
 
 /** The inputs for choosing the machine that receives Docker's Swarm state. */
 export interface FirstManagerInput {
-  readonly docker: FullBackup['docker'];
+  readonly docker: SavedState['docker'];
   /** The future managers and their addresses, including those still to be created. */
   readonly managers: readonly { readonly name: string; readonly address: string | null }[];
   /** Whether the managers will be created. */

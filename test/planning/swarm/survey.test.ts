@@ -1,8 +1,8 @@
 /** Combines the managers' health responses into a survey. */
 import { describe, expect, test } from 'vitest';
 
-import { compareViews, hasQuorum, isAllOf, judgeSurvey, quorumError } from '../../../src/swarm/client/survey.ts';
-import { answer, id, members, silent, view } from './manager-answers.ts';
+import { compareViews, hasQuorum, isAllOf, judgeSurvey, quorumError } from '../../../src/planning/swarm/survey.ts';
+import { answer, id, members, silent, view } from '../../swarm/client/manager-answers.ts';
 
 describe('a survey', () => {
   test('counts the responding managers of the latest epoch', () => {

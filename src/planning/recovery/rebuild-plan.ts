@@ -2,8 +2,8 @@
 import { BeltError, cmd } from '../../errors.ts';
 import { compressNames } from '../../range/compress.ts';
 import { isCredible } from '../../swarm-agent/protocol/credible-epoch.ts';
-import { noQuorum } from '../../planning/topology/quorum.ts';
-import { compareViews, hasQuorum, isElecting, type Answer, type RaftView, type Survey } from '../client/survey.ts';
+import { noQuorum } from '../topology/quorum.ts';
+import { compareViews, hasQuorum, isElecting, type Answer, type RaftView, type Survey } from '../swarm/survey.ts';
 
 /** A surviving manager and its Raft state. */
 export interface Survivor {

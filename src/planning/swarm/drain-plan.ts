@@ -1,13 +1,13 @@
 /** Plans `belt swarm drain` from one snapshot of the nodes and their tasks. Pure. */
-import { StepList, type Step } from '../../planning/steps/step.ts';
+import { StepList, type Step } from '../steps/step.ts';
 import { compressNames } from '../../range/compress.ts';
-import { listSome } from '../../planning/volumes/messages.ts';
-import { drainWaves, type Loss, losesAll, lossesOn } from '../../planning/tasks/drain.ts';
-import { capacityFor } from '../../planning/tasks/place.ts';
-import { planSurge } from '../../planning/tasks/surge.ts';
-import type { Workload } from '../../planning/tasks/workload.ts';
-import type { NodeRow } from '../client/nodes.ts';
-import type { Survey } from '../client/survey.ts';
+import { listSome } from '../volumes/messages.ts';
+import { drainWaves, type Loss, losesAll, lossesOn } from '../tasks/drain.ts';
+import { capacityFor } from '../tasks/place.ts';
+import { planSurge } from '../tasks/surge.ts';
+import type { Workload } from '../tasks/workload.ts';
+import type { NodeRow } from '../../swarm-agent/protocol/shapes.ts';
+import type { Survey } from './survey.ts';
 
 /** Nodes that are drained at the same time, with the services that lose tasks. */
 export interface Wave {

@@ -4,7 +4,7 @@ import type { Machine } from '../../machines/machine.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { Backup } from '../../swarm-agent/protocol/backup.ts';
 import { isCredible } from '../../swarm-agent/protocol/credible-epoch.ts';
-import type { Answer, Survey } from '../client/survey.ts';
+import type { Answer, Survey } from '../swarm/survey.ts';
 
 type Named = Pick<Machine, 'name'>;
 

@@ -1,9 +1,9 @@
 /** From which manager a rebuild goes on, and with whom. */
 import { describe, expect, test } from 'vitest';
 
-import { planRebuild } from '../../../src/swarm/recovery/rebuild-plan.ts';
-import { judgeSurvey, type Answer } from '../../../src/swarm/client/survey.ts';
-import { answer, id, members, NAMES, silent, view } from '../client/manager-answers.ts';
+import { planRebuild } from '../../../src/planning/recovery/rebuild-plan.ts';
+import { judgeSurvey, type Answer } from '../../../src/planning/swarm/survey.ts';
+import { answer, id, members, NAMES, silent, view } from '../../swarm/client/manager-answers.ts';
 import { told } from '../../thrown.ts';
 
 describe('rebuild', () => {

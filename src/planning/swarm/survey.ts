@@ -3,9 +3,9 @@
  * leader, tells a lost quorum before anything is sent, and is what the guard and a rebuild decide by. What decides here
  * is pure.
  */
-import { compareNames } from '../../provision/fleet.ts';
-import { startHint } from '../../provision/start-hint.ts';
-import { noQuorum, quorumOf } from '../../planning/topology/quorum.ts';
+import { compareNames } from '../../range/compare-names.ts';
+import { startHint } from '../../machines/start-hint.ts';
+import { noQuorum, quorumOf } from '../topology/quorum.ts';
 import { BeltError, cmd, NO_SWARM } from '../../errors.ts';
 import type { Command } from '../../hint.ts';
 import { compressNames } from '../../range/compress.ts';

@@ -1,0 +1,34 @@
+/** Installs the CA on a swarm's first manager. */
+import { openShell } from '../../bootstrap/login.ts';
+import { renderShell } from '../../files/template.ts';
+import { exportKey } from '../../certs/authority.ts';
+import { BeltError } from '../../errors.ts';
+import type { Machine } from '../../machines/machine.ts';
+import type { SwarmAccess } from './access.ts';
+
+/** How long the agent's program may take to put the CA away, ms. */
+const CA_MS = 30_000;
+
+/**
+ * Gives the CA's key to a first manager, inside the verified SSH conversation, on stdin. Rejects with `remote_command`.
+ */
+export async function handOverAuthority(access: SwarmAccess, machine: Machine): Promise<void> {
+  const { connections, authority, signal } = access;
+  const connection = await connections.connect(machine, signal);
+  try {
+    const shell = await openShell(connection, machine, signal);
+    const secret = Buffer.from(JSON.stringify({ certificate: authority.certificate, key: exportKey(authority) }));
+    await shell.send(renderShell('bootstrap/install-ca.sh', { length: secret.length }), [secret]);
+    const said = await shell.hear(CA_MS, signal);
+    if (typeof said !== 'string' && said.word === 'taken') return;
+    const { stderr } = await shell.lastWords();
+    const none = said === 'quiet' ? `timed out after ${CA_MS / 1_000}s` : 'no reason given';
+    throw new BeltError(
+      'remote_command',
+      `Failed to install the CA certificate on ${machine.name}: ${stderr.trim().split('\n').at(-1) || none}`,
+      { machine: machine.name, hint: { rerun: true } },
+    );
+  } finally {
+    await connection.close();
+  }
+}
