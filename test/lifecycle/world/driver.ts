@@ -17,7 +17,7 @@ function listed({ listed: machine, isOn, bootMs = BOOT_MS }) {
 }
 
 function create(world, driver, order, { name, region, privateIpv4 }) {
-  const serial = world.next();
+  const serial = (world.state.addresses = (world.state.addresses ?? 0) + 1);
   const ip = privateIpv4 ?? `198.18.${serial >> 8}.${serial & 255}`;
   const machine = {
     name,
