@@ -55,7 +55,7 @@ send() {
     export RSYNC_CONNECT_PROG='cat <&3 2>/dev/null 4>&- & exec cat >&4'
   fi
   ready
-  rsync -aHAX $(sparse_flag "$1") --numeric-ids --inplace --from0 "$scope" --modify-window=-1 --timeout=900 $flags "$(home "$1")/_data/" belt::volume/ 3<&0 4>&1 >&5
+  rsync -aHAX $(sparse_flag "$1") --numeric-ids --inplace --from0 "$scope" --modify-window=-1 --timeout=900 $flags "$(home "$1")/_data/" belt::volume/ 3<&0 4>&1 >&5 5>&-
   status=$?
   # Files change and vanish while the service runs.
   case $2$status in
