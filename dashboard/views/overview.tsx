@@ -88,8 +88,14 @@ function Figures(): VNode {
         {backup.everyMs === null ? 'Not scheduled' : `Scheduled every ${duration(backup.everyMs)}`}
       </Figure>
       {overview.price && (
-        <Figure title="Price" source="prices" value={price(overview.price.hourly)} unit="per hour">
+        <Figure
+          title="Price"
+          source="prices"
+          value={price(overview.price.hourly)}
+          unit={overview.price.others.length > 0 ? `${overview.price.currency} per hour` : 'per hour'}
+        >
           About {number(overview.price.hourly * HOURS_PER_MONTH)} per month
+          {overview.price.others.map(([currency, hourly]) => `, plus ${price(hourly)} ${currency} per hour`)}
           {overview.price.unknown > 0 && `, plus ${counted(overview.price.unknown, 'unpriced machine')}`}
         </Figure>
       )}

@@ -165,9 +165,11 @@ export interface Overview {
   readonly quorum: QuorumView | null;
   /** False if the machines run no containers, as with the `local` driver. */
   readonly hasEngines: boolean;
-  /** In the cloud account's currency. `unknown` counts the machines without a price. */
+  /** `others` are the totals in further currencies. `unknown` counts the machines without a price. */
   readonly price: {
     readonly hourly: number;
+    readonly currency: string;
+    readonly others: readonly (readonly [currency: string, hourly: number])[];
     readonly unknown: number;
     readonly datacenters: readonly (readonly [name: string, hourly: number])[];
   } | null;

@@ -7,6 +7,7 @@ import type { Managers } from '../cluster/read-swarm.ts';
 import type { Observed } from '../cluster/watcher.ts';
 import type { GroupView, NodeState, NodeView, Overview, Problem, QuorumView } from '../model.ts';
 import { leaderOf, reachability } from './nodes.ts';
+import { currencyOf } from '../../../../drivers/registry.ts';
 
 const UP: ReadonlySet<NodeState> = new Set(['ready', 'responding', 'drained', 'paused']);
 
@@ -50,16 +51,19 @@ export function healthOf(
 /** Null if no machine has a price. */
 export function priceOf(inventory: Inventory | null, prices: Prices | null): Overview['price'] {
   const datacenters = new Map<string, number>();
-  let [hourly, unknown] = [0, 0];
+  const totals = new Map<string, number>();
+  let unknown = 0;
   for (const machine of Object.values(inventory?.machines ?? {})) {
     const price = prices?.get(priceKey(machine));
     if (price === undefined) unknown += 1;
     else {
-      hourly += price;
+      const currency = currencyOf(machine.driver);
+      if (price > 0) totals.set(currency, (totals.get(currency) ?? 0) + price);
       datacenters.set(machine.datacenter, (datacenters.get(machine.datacenter) ?? 0) + price);
     }
   }
-  return hourly === 0 ? null : { hourly, unknown, datacenters: [...datacenters] };
+  const [[currency, hourly] = ['', 0], ...others] = totals;
+  return hourly === 0 ? null : { hourly, currency, others, unknown, datacenters: [...datacenters] };
 }
 
 /** The last complete backup. Without `belt backup`: the newer of the scheduled one and the last on this computer. */
