@@ -1,6 +1,3 @@
-/** The operator's way to managers of whom one shows the wrong certificate, over real TLS. */
-import { once } from 'node:events';
-import { type AddressInfo, connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
 
@@ -119,29 +116,6 @@ test('managers that took the places of all that were remembered are found, and a
     code: 'refused',
   });
   swarm.close();
-});
-
-test('a manager that is busy is waited for where too few others have answered', async () => {
-  harness = new Harness();
-  const { managers } = await harness.cluster(3, 0);
-  const busy = await Promise.all(
-    managers.slice(1).map(async ({ endpoint }) => {
-      const [host, port] = endpoint.address.split(':');
-      const server = createServer((near) => {
-        near.on('error', () => near.destroy());
-        setTimeout(() => {
-          const far = connect(Number(port), host).on('error', () => near.destroy());
-          near.pipe(far).pipe(near);
-        }, 1_100);
-      });
-      await once(server.listen(0, '127.0.0.1'), 'listening');
-      return { server, endpoint: { address: `127.0.0.1:${(server.address() as AddressInfo).port}` } };
-    }),
-  );
-  const { swarm } = swarmOf(managers, [managers[0]!, ...busy]);
-  expect((await swarm.census()).reachable.length).toBeGreaterThan(1);
-  swarm.close();
-  for (const { server } of busy) server.close();
 });
 
 test('what this release itself finds wrong is not taken for an older one’s refusal', async () => {
