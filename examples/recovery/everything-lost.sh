@@ -1,7 +1,7 @@
 #!/bin/sh
 # Restores a cluster after all machines, and possibly .belt/, were lost: sh everything-lost.sh BACKUP KEY
 # BACKUP is a file, a directory or s3://BUCKET/PREFIX. KEY is a copy of .belt/CLUSTER/backup.key.
-# Set the cloud credentials in the environment. belt cluster export --script prints this script for your cluster.
+# Set the cloud credentials in the environment. belt backup script prints this script for your cluster.
 set -eu
 backup=$1 key=$2
 

@@ -16,6 +16,8 @@ const driver = verbsOf(() => import('./commands/driver.ts'));
 const group = verbsOf(() => import('./commands/group.ts'));
 const network = verbsOf(() => import('./commands/network.ts'));
 const notify = verbsOf(() => import('./commands/notify.ts'));
+const monitor = verbsOf(() => import('./commands/monitor.ts'));
+const operator = verbsOf(() => import('./commands/certs-operator.ts'));
 const power = verbsOf(() => import('./commands/power.ts'));
 const top = verbsOf(() => import('./commands/top.ts'));
 const volume = verbsOf(() => import('./commands/volume.ts'));
@@ -35,7 +37,8 @@ export const COMMAND_GROUPS: readonly CommandGroup<Command>[] = [
     'stop RANGE…  Shut down machines': power('stop'),
     'restart RANGE…  Reboot machines': () => import('./commands/restart.ts'),
     'kill RANGE…  Power off machines immediately': power('kill'),
-    'pause RANGE…  Pause or unpause machines': power('pause'),
+    'pause RANGE…  Pause machines': power('pause'),
+    'unpause RANGE…  Unpause machines': power('unpause'),
     'resize RANGE… SIZE  Change the size of machines': power('resize'),
     'snapshot RANGE…  Take disk snapshots for use with create --image': () => import('./commands/snapshot.ts'),
     'snapshot ls  List snapshots': snapshot('ls'),
@@ -85,7 +88,8 @@ export const COMMAND_GROUPS: readonly CommandGroup<Command>[] = [
     'notify disable  Stop notifications and the heartbeat': notify('disable'),
     'notify test  Send a test notification from the managers': notify('test'),
     'notify ls  List the problems that the managers are tracking': notify('ls'),
-    'monitor  Deploy Prometheus, Alertmanager and Grafana on the cluster': () => import('./commands/monitor.ts'),
+    'monitor  Deploy Prometheus, Alertmanager and Grafana on the cluster': monitor('command'),
+    'monitor rm  Remove the monitoring stack and revoke its certificate': monitor('rm'),
   }),
   commandGroup('Network', {
     'network  Show addresses and firewall rules, or test connectivity': network('command'),
@@ -108,6 +112,7 @@ export const COMMAND_GROUPS: readonly CommandGroup<Command>[] = [
     'backup ls  List backups': backup('ls'),
     'backup show [ID]  Show the contents of a backup': backup('show'),
     'backup verify [ID]  Check the files and checksums of a backup': backup('verify'),
+    'backup script  Print a script that restores the cluster from its latest backup': share('recoveryScript'),
     'backup drill [ID]  Test a restore on this computer': backupRestore('drill'),
     'backup restore [ID]  Restore the whole cluster, or one volume': backupRestore('restore'),
     'backup prune  Remove the backups that the retention policy does not keep': backup('prune'),
@@ -123,8 +128,8 @@ export const COMMAND_GROUPS: readonly CommandGroup<Command>[] = [
     'certs renew RANGE…  Renew agent certificates over SSH': () => import('./commands/certs-renew.ts'),
     'certs rotate  Replace the cluster CA without downtime': () => import('./commands/certs-rotate.ts'),
     "ssh-key rotate  Replace the cluster's SSH key on every machine": () => import('./commands/ssh-key.ts'),
-    'certs operator [NAME]  Issue, renew or revoke an operator certificate': () =>
-      import('./commands/certs-operator.ts'),
+    'certs operator [NAME]  Issue or renew an operator certificate': operator('command'),
+    'certs revoke NAME  Revoke the certificates with a name or serial number': operator('revocation'),
   }),
   commandGroup('Clusters', {
     'cluster new NAME  Create an empty cluster and switch to it': cluster('create'),
@@ -132,7 +137,7 @@ export const COMMAND_GROUPS: readonly CommandGroup<Command>[] = [
     'cluster use NAME  Switch to another cluster': cluster('use'),
     "cluster update KEY=VALUE…  Change the cluster's configuration": cluster('update'),
     'cluster config  Show the effective configuration': cluster('config'),
-    'cluster export FILE  Export encrypted cluster access for a colleague or CI job': share('exportFile'),
+    'cluster export FILE  Export encrypted cluster access for a colleague': share('exportFile'),
     'cluster import [FILE]  Import an exported cluster, or print your public key': share('importFile'),
     'cluster detach [NAME]  Remove belt from a cluster and leave its swarm running': () =>
       import('./commands/cluster-detach.ts'),

@@ -72,7 +72,7 @@ test.each<[string[], string]>([
   [['node', 'lead', 'node1'], 'belt swarm lead node1'],
   [['node', 'update', '--availability', 'drain', 'node1'], 'belt swarm nodes --help'],
   [['cordon', 'node1'], 'belt swarm availability pause node1'],
-  [['unpause', 'node1'], 'belt pause --undo node1'],
+  [['resume', 'node1'], 'belt unpause node1'],
   [['plan', '-out', 'x'], 'belt plan --help'],
   // Destructive commands are never suggested, and a suggested drain never targets all nodes.
   [['service', 'rm', 'web'], 'belt service --help'],

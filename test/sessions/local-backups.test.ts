@@ -102,7 +102,7 @@ describe('belt backup', { timeout: 300_000 }, () => {
   });
 
   test('the exported script restores an old backup with the current keys, and shuts the original out', async () => {
-    const script = (await site.done('cluster export --script')).replaceAll(' latest ', ` ${first.id} `);
+    const script = (await site.done('backup script')).replaceAll(' latest ', ` ${first.id} `);
     await site.done('stop --yes --force mg0');
     const { steps } = await belt.previewBackupRestore(empty, { from, identity, create: true });
     expect(steps.map((step) => step.do)).toContain('restore');

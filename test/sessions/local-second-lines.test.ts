@@ -115,14 +115,14 @@ describe('a swarm of three', { timeout: 120_000 }, () => {
     expect((await belt('certs operator alice')).stderr).not.toContain('earlier certificate');
     const { code, stderr } = await belt('certs operator alice');
     const [, serial] =
-      /^An earlier certificate of alice stays valid until .*\. To revoke it, run: belt certs operator --revoke ([0-9a-f]+)$/m.exec(
+      /^An earlier certificate of alice stays valid until .*\. To revoke it, run: belt certs revoke ([0-9a-f]+)$/m.exec(
         stderr,
       ) ?? [];
     expect([code, serial]).toEqual([0, expect.any(String)]);
-    expect(await done(`certs operator --revoke ${serial}`)).toBe(`${serial}: revoked ${serial}\n`);
-    expect(await done('certs operator --revoke alice')).toMatch(/^alice: revoked [0-9a-f]+\n$/);
-    expect(await done('certs operator --revoke alice')).toBe('alice: nothing to revoke\n');
-    await refused('certs operator --revoke alcie', 1, 'belt certs ls');
+    expect(await done(`certs revoke ${serial}`)).toBe(`${serial}: revoked ${serial}\n`);
+    expect(await done('certs revoke alice')).toMatch(/^alice: revoked [0-9a-f]+\n$/);
+    expect(await done('certs revoke alice')).toBe('alice: nothing to revoke\n');
+    await refused('certs revoke alcie', 1, 'belt certs ls');
     await refused('certs operator --out elsewhere', 2, 'belt certs operator NAME --out DIRECTORY');
   });
 

@@ -4,6 +4,24 @@ import { minuteOf } from '../output/document.ts';
 import { defineCommand } from '../command.ts';
 import { DRY_RUN, flag, oneOf, text } from '../options.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
+import type { Context } from '../command-context.ts';
+
+async function revokeNamed(ctx: Context, name: string): Promise<void> {
+  const serials = await revokeOperator(ctx, name);
+  ctx.ui.report({ name, serials }, (ui) =>
+    ui.line(`${name}: ${serials.length === 0 ? 'nothing to revoke' : `revoked ${serials.join(', ')}`}`),
+  );
+}
+
+export const revocation = defineCommand({
+  positionals: { name: 'one' },
+  options: DRY_RUN,
+  examples: ['belt certs revoke alice'],
+  run(ctx, { name }) {
+    readOther(ctx, { named: name, out: undefined, revoke: true, role: 'operator' });
+    return revokeNamed(ctx, name);
+  },
+});
 
 export const command = defineCommand({
   positionals: { name: 'optional' },
@@ -14,22 +32,16 @@ export const command = defineCommand({
       ...oneOf(['operator', 'reader'], 'Role of the certificate. A reader has read-only access'),
       default: 'operator',
     },
-    revoke: flag('Revoke the certificates of NAME, or the one with that serial number'),
+    revoke: flag('Same as belt certs revoke'),
   },
   examples: [
     'belt certs operator',
     'belt certs operator alice --out /media/key/alice',
     'belt certs operator bob --role reader',
-    'belt certs operator --revoke alice',
   ],
   async run(ctx, { name: named, out, revoke, role }) {
     const other = readOther(ctx, { named, out, revoke, role });
-    if (revoke && named !== undefined) {
-      const serials = await revokeOperator(ctx, named);
-      return ctx.ui.report({ name: named, serials }, (ui) =>
-        ui.line(`${named}: ${serials.length === 0 ? 'nothing to revoke' : `revoked ${serials.join(', ')}`}`),
-      );
-    }
+    if (revoke && named !== undefined) return revokeNamed(ctx, named);
     propose(ctx, stepOn('update', [named ?? ctx.clusterName], `issue a certificate with the role ${role}`));
     const issued = await issueCertificate(ctx, other);
     const { name, folder, notAfter } = issued;
@@ -42,7 +54,7 @@ export const command = defineCommand({
       );
     for (const one of issued.earlier ?? []) {
       const until = `An earlier certificate of ${name} stays valid until ${minuteOf(one.notAfter)}`;
-      ctx.ui.note(`${until}. To revoke it, run: belt certs operator --revoke ${one.serial}`);
+      ctx.ui.note(`${until}. To revoke it, run: belt certs revoke ${one.serial}`);
     }
   },
 });

@@ -1,4 +1,4 @@
-/** `belt cluster export|import` shares a cluster with a colleague or a CI job, in a file encrypted for them. */
+/** `belt cluster export|import` shares a cluster with a colleague, in a file encrypted for them. */
 import { writeBackup } from '../../operations/recovery/backup-files.ts';
 import { exportScript, readExport } from '../requests/export.ts';
 import { exportCluster, importCluster, ownRecipient } from '../../operations/cluster/share-cluster.ts';
@@ -9,7 +9,7 @@ import { flag, text } from '../options.ts';
 export const exportFile = defineCommand({
   positionals: { file: 'optional' },
   options: {
-    script: flag('Print a script that restores the cluster from its latest backup'),
+    script: flag('Same as belt backup script'),
     to: {
       type: 'string',
       array: true,
@@ -22,8 +22,7 @@ export const exportFile = defineCommand({
   isWhole: ({ script }, words) => script === true || words.length > 0,
   examples: [
     'belt cluster export alice.age --to age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p',
-    'belt cluster export - --name ci --to age1… --with-keys > ci.age',
-    'belt cluster export --script > recover.sh',
+    'belt cluster export - --name bob --to age1… --with-keys > bob.age --with-keys > bob.age',
   ],
   async run(ctx, { file: named, script, to = [], name, 'with-keys': withKeys }) {
     if (script) return ctx.ui.raw('stdout', await exportScript(ctx, named));
@@ -41,8 +40,13 @@ export const exportFile = defineCommand({
     }
     if (said.leftOut.length > 0)
       ctx.ui.note(`Not included: ${said.leftOut.join(', ')}. Use --with-keys to include secrets.`);
-    ctx.ui.note(`To revoke this access, run: belt certs operator --revoke ${said.operator}`);
+    ctx.ui.note(`To revoke this access, run: belt certs revoke ${said.operator}`);
   },
+});
+
+export const recoveryScript = defineCommand({
+  examples: ['belt backup script > recover.sh'],
+  run: async (ctx) => ctx.ui.raw('stdout', await exportScript(ctx, undefined)),
 });
 
 export const importFile = defineCommand({

@@ -41,6 +41,8 @@ async function renew(ctx: Context): Promise<void> {
   ctx.ui.report({ expires }, (ui) => ui.line(`Renewed the exporter's certificate until ${expires.slice(0, 10)}`));
 }
 
+export const rm = defineCommand({ options: DRY_RUN, examples: ['belt monitor rm'], run: remove });
+
 export const command = defineCommand({
   options: {
     ...DRY_RUN,
@@ -54,9 +56,9 @@ export const command = defineCommand({
     timeout: textOr('10m', 'Time limit for the deployment, including a rollback'),
     'healthy-for': textOr('10s', 'Time that every task must stay healthy'),
     renew: flag("Only renew the exporter's certificate"),
-    remove: flag("Remove the stack and revoke the exporter's certificate"),
+    remove: flag('Same as belt monitor rm'),
   },
-  examples: ['belt monitor --webhook https://example.com/alerts', 'belt monitor --remove'],
+  examples: ['belt monitor --webhook https://example.com/alerts'],
   async run(ctx, args) {
     const [first, second] = EXCLUSIVE.filter((name) => args[name] !== undefined && args[name] !== false);
     if (second !== undefined) throw new BeltError('usage', `--${first} cannot be used with --${second}`);

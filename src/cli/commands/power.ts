@@ -35,12 +35,21 @@ export const stop = defineCommand({
 /** Pauses or unpauses machines, if the driver supports it. */
 export const pause = defineCommand({
   positionals: { ranges: 'many' },
-  options: { ...DRY_RUN, undo: flag('Unpause the machines'), ...FORCE },
-  examples: ['belt pause node1', 'belt pause --undo node1'],
+  options: { ...DRY_RUN, undo: flag('Same as belt unpause'), ...FORCE },
+  examples: ['belt pause node1'],
   async run(ctx, { ranges, undo, force }) {
     const act = undo ? 'unpause' : 'pause';
     const done = await powerMachines(ctx, act, ctx.names(ranges), { force, drain: false });
     reportDone(ctx, done, undo ? 'unpaused' : 'paused');
+  },
+});
+
+export const unpause = defineCommand({
+  positionals: { ranges: 'many' },
+  options: DRY_RUN,
+  examples: ['belt unpause node1'],
+  async run(ctx, { ranges }) {
+    reportDone(ctx, await powerMachines(ctx, 'unpause', ctx.names(ranges), { force: false, drain: false }), 'unpaused');
   },
 });
 

@@ -48,7 +48,7 @@ export async function readExport(
 export async function exportScript(ws: WorkspaceView, named: string | undefined): Promise<string> {
   if (named !== undefined)
     throw new BeltError('usage', `--script prints to stdout. Redirect it with > ${quoted(named)}`, {
-      hint: cmd`belt cluster export --script`,
+      hint: cmd`belt backup script`,
     });
   if (await hasDestination(ws)) {
     const {

@@ -175,10 +175,10 @@ export function monitoring(cluster) {
     expect([top.code, JSON.parse(top.stdout).map(({ name }) => name)]).toEqual([3, ['mg2', 'node1', 'node2']]);
   });
 
-  test('belt monitor --remove leaves no service, secret or valid certificate', async () => {
+  test('belt monitor rm leaves no service, secret or valid certificate', async () => {
     await cluster.belt('start mg0 mg1');
     await cluster.shown('mg2', 3, 5);
-    await cluster.belt('monitor --remove --yes');
+    await cluster.belt('monitor rm --yes');
     expect([await cluster.docker('mg2', 'service ls -q'), await cluster.docker('mg2', 'secret ls -q')]).toEqual([
       '',
       '',
