@@ -8,8 +8,10 @@ const DAY = 1_440;
 const GROUP = { min: 2, max: 12, cpu: 70 };
 /** With the manager. It is reached before the group's maximum. */
 const MACHINES_MAX = 12;
-/** A change of direction within this many minutes is flapping, unless a spike explains it. */
+/** A change of direction within this many minutes is flapping, unless a spike or the daily ramp explains it. */
 const FLAP = 60;
+/** The change of the demand, without noise, that explains one. */
+const RAMP = 0.25;
 const BOOT_MS = 60_000;
 
 export function generateWeek(seed, days) {
@@ -48,7 +50,7 @@ function trafficOf(seed, days) {
     return Array.from({ length: DAY }, (_, minute) => {
       const spike = spikes.find(({ at, length }) => minute >= at && minute < at + length);
       const cores = 1 + (peak - 1) * Math.sin((Math.PI * minute) / DAY) ** 4 + (spike?.cores ?? 0);
-      return { cores: cores * (0.95 + 0.1 * random.next()), isSpike: spike !== undefined };
+      return { cores: cores * (0.95 + 0.1 * random.next()), smooth: cores, isSpike: spike !== undefined };
     });
   }).flat();
 }
@@ -64,6 +66,7 @@ function flaps(minutes, key) {
   return changes.filter(({ at, sign }, index) => {
     const last = changes[index - 1];
     if (last === undefined || last.sign === sign || at - last.at >= FLAP) return false;
+    if (sign * (minutes[at].smooth / minutes[last.at].smooth - 1) > RAMP) return false;
     return !minutes.slice(Math.max(0, last.at - FLAP / 2), at + 1).some(({ isSpike }) => isSpike);
   });
 }
