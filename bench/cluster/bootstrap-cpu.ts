@@ -1,6 +1,6 @@
 /** The CPU time that a bootstrap costs a machine, by its container's own counter. */
+import { globSync, readFileSync } from 'node:fs';
 import { machine as architecture } from 'node:os';
-import Docker from 'dockerode';
 
 import { runtimeArchive } from '../../src/bootstrap/runtime.ts';
 import { bootedMachines } from './peers.ts';
@@ -9,21 +9,23 @@ import type { Project, Timing } from './project.ts';
 const FLOOR = `cd /opt && /usr/lib/apt/apt-helper cat-file floor.zst >floor && sha256sum floor &&
   chmod +x floor && ./floor -e 0`;
 
+/** Reads the cgroup itself, because Docker's statistics report zero on some hosts with cgroup v1. */
+function cpuSeconds(id: string): number {
+  const place = `{docker/${id},system.slice/docker-${id}.scope}`;
+  const [file] = globSync([`/sys/fs/cgroup/cpuacct/${place}/cpuacct.usage`, `/sys/fs/cgroup/${place}/cpu.stat`]);
+  if (file === undefined) throw new Error(`The cgroup of container ${id} was not found`);
+  return Number(/\d+/.exec(readFileSync(file, 'utf8'))) / (file.endsWith('.usage') ? 1e9 : 1e6);
+}
+
 /** Returns the floor and the bootstrap, each as the mean of all machines. One of them also serves the runtime. */
 export async function bootstrapCpu(project: Project): Promise<readonly [Timing, Timing]> {
   const hosts = await bootedMachines(project);
-  const docker = new Docker();
-  const counters = (): Promise<number[]> =>
-    Promise.all(
-      hosts.map(async ({ id }) => {
-        const stats = await docker.getContainer(id).stats({ stream: false, 'one-shot': true });
-        return stats.cpu_stats.cpu_usage.total_usage / 1e9;
-      }),
-    );
+  const ids = await project.run('docker', ['inspect', '--format', '{{.Id}}', ...hosts.map(({ id }) => id)]);
+  const counters = (): number[] => ids.trim().split('\n').map(cpuSeconds);
   const measure = async (act: () => Promise<unknown>): Promise<Timing> => {
-    const before = await counters();
+    const before = counters();
     await act();
-    const used = (await counters()).map((after, at) => after - (before[at] ?? 0));
+    const used = counters().map((after, at) => after - (before[at] ?? 0));
     const phases = Object.fromEntries(hosts.map(({ name }, at) => [name, used[at] ?? 0]));
     return { seconds: used.reduce((sum, one) => sum + one) / used.length, phases };
   };
