@@ -1,6 +1,6 @@
 /** The `create` step of a round: orders a group's machines on each of its drivers, and tries its sizes in order. */
 import { type OrderedMachine, SPEC_TAG } from '../../machines/machine.ts';
-import { driverIn } from '../../planning/groups/providers.ts';
+import { driverIn, HOSTS_DRIVER } from '../../planning/groups/providers.ts';
 import { compressNames } from '../../range/compress.ts';
 import { isProviderError, spansProviders } from '../../workspace/provider-outage.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
@@ -41,7 +41,9 @@ async function trySizes(
   const ask = { ...asked.ask, machines, tags: { [SPEC_TAG]: mark } };
   let result: CreateResult;
   try {
-    result = await createMachines(ws, { ...asked, names, ask }, { wait: false, rollback: false });
+    // The offer's own instance of this driver would claim the hosts again that earlier rounds have released.
+    const driver = offer.driver === HOSTS_DRIVER ? await ws.driver(HOSTS_DRIVER) : asked.driver;
+    result = await createMachines(ws, { ...asked, driver, names, ask }, { wait: false, rollback: false });
   } catch (error) {
     if (!isProviderError(error) || !spansProviders(ws) || ws.signal.aborted) throw error;
     return names.map((name) => ({ name, error }));
