@@ -43,6 +43,8 @@ export interface ClusterPlan {
   readonly machines: readonly Machine[];
   /** The firewalls that belt manages, by driver. */
   readonly firewalls: ReadonlyMap<string, Firewalls>;
+  /** The drivers of the machines whose roles change. Empty if the operation concerns the whole cluster. */
+  readonly involved: ReadonlySet<string>;
 }
 
 /** The clouds whose firewalls belt manages, with their allowed sources and rule limits. */
@@ -95,7 +97,9 @@ export async function planCluster(
     ...members.refusals.filter(({ code }) => code !== 'rule_limit'),
     ...all.refusals.filter(({ code }) => code === 'rule_limit'),
   ];
-  return { plan: { ...all, refusals }, why, places, machines, firewalls };
+  const changing = new Set([...leaving, ...(wish.managers ?? []), ...(wish.joining ?? [])]);
+  const involved = new Set(machines.filter(({ name }) => changing.has(name)).map(({ driver }) => driver));
+  return { plan: { ...all, refusals }, why, places, machines, firewalls, involved };
 }
 
 /** Throws the plan's first refusal, with the number of further ones. */
@@ -154,14 +158,19 @@ export async function recordRules(store: StateStore, { networks }: NetworkPlan):
 /** The time limit for one provider's rules in a cluster with several providers, ms. */
 const RULES_MS = 120_000;
 
+const isUninvolved = (involved: ClusterPlan['involved'], driver: string): boolean =>
+  involved.size > 0 && !involved.has(driver);
+
 /**
  * Applies the planned firewall rules, and records those for service ports. An operation on groups with several
- * providers only warns if one of them fails, because its later rounds repeat the update.
+ * providers only warns if one of them fails, because its later rounds repeat the update. Other operations only warn
+ * about the outage of a provider that has none of their machines.
  */
 export async function applyRules(ctx: WorkspaceView, store: StateStore, planned: ClusterPlan): Promise<RuleChange[]> {
   const { changes, failures } = await applyAvailableRules(ctx, store, planned);
   for (const [driver, error] of failures) {
-    if (!spansProviders(ctx)) throw error;
+    const isOutageElsewhere = error.code === 'driver_unavailable' && isUninvolved(planned.involved, driver);
+    if (!spansProviders(ctx) && !isOutageElsewhere) throw error;
     ctx.tell(
       'driver_silent',
       `Failed to update the firewall on ${driver}, so it may block new nodes until belt network apply succeeds: ${error.message}`,
@@ -174,7 +183,7 @@ export async function applyRules(ctx: WorkspaceView, store: StateStore, planned:
 export async function applyAvailableRules(
   ctx: WorkspaceView,
   store: StateStore,
-  { plan, machines, places, firewalls }: ClusterPlan,
+  { plan, machines, places, firewalls, involved }: ClusterPlan,
 ): Promise<{ readonly changes: RuleChange[]; readonly failures: ReadonlyMap<string, BeltError> }> {
   const changes: RuleChange[] = [];
   const failures = new Map<string, BeltError>();
@@ -187,9 +196,10 @@ export async function applyAvailableRules(
   for (const [driver, made] of firewalls) {
     const planned = placesFor(driver, { plan, machines, places }, open);
     const apply = (signal: AbortSignal) => made.apply(tag, planned, both, signal);
+    const isOptional = spansProviders(ctx) || isUninvolved(involved, driver);
     try {
       changes.push(
-        ...(await (spansProviders(ctx) ? queryProvider(ctx, driver, apply, { leastMs: RULES_MS }) : apply(ctx.signal))),
+        ...(await (isOptional ? queryProvider(ctx, driver, apply, { leastMs: RULES_MS }) : apply(ctx.signal))),
       );
     } catch (error) {
       if (!isProviderError(error) || ctx.signal.aborted) throw error;

@@ -19,6 +19,7 @@ import { SILENT } from '../../../src/workspace/listener.ts';
 import { newCluster } from '../../../src/workspace/new-cluster.ts';
 import { Workspace } from '../../../src/workspace/workspace.ts';
 import { MemoryCloud, memoryDriver } from '../../provision/memory-driver.ts';
+import { applyRules, planCluster } from '../../../src/workspace/network/network-plan.ts';
 
 const TYPES = [
   { name: 'small', memoryMb: 1024, vcpus: 1, pricePerHour: 1, regions: null },
@@ -191,4 +192,29 @@ test.each([
   await state.write({ cluster });
   expect(JSON.parse(text).version).toBe(version);
   expect((await GroupState.read({ cluster })).current.groups).toEqual(state.current.groups);
+});
+
+test.each([
+  [{ joining: ['web1'] }, 'driver_unavailable', 'warns'],
+  [{ managers: ['web1'] }, 'driver_unavailable', 'warns'],
+  [{ leaving: ['web1'] }, 'driver_unavailable', 'warns'],
+  [{ joining: ['web1', 'mg1'] }, 'driver_unavailable', 'fails'],
+  [{}, 'driver_unavailable', 'fails'],
+  [{ joining: ['web1'] }, 'config', 'fails'],
+])("a change of %j, with %s from another provider's firewall, %s", async (roles, code, outcome) => {
+  const { declare, events } = project();
+  const ws = declare(WEB);
+  await newCluster(ws.home, ws.clusterName, 'plan', ws.ports);
+  const machine = (name, driver) => ({ name, driver, region: 'a', network: null, publicIpv4: null, privateIpv4: null });
+  const coming = [machine('mg1', 'hetzner'), machine('web1', 'ec2')];
+  const firewalls = new Map([
+    ['hetzner', { apply: () => Promise.reject(new BeltError(code, 'no response')) }],
+    ['ec2', { apply: async () => ['opened'] }],
+  ]);
+  const applied = ws.change(async ({ store }) =>
+    applyRules(ws, store, { ...(await planCluster(ws, store.state, { ...roles, coming })), firewalls }),
+  );
+  if (outcome === 'fails') return expect(applied).rejects.toMatchObject({ code, message: 'no response' });
+  expect(await applied).toEqual(['opened']);
+  expect(events.at(-1)).toMatch(/firewall on hetzner.*belt network apply/);
 });
