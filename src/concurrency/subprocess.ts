@@ -41,7 +41,8 @@ export function tryProgram(program: string, args: readonly string[], options: Pr
         stderr,
         code: typeof code === 'number' ? code : null,
         failure: error && (stderr.trim().split('\n').at(-1) || error.message.trim()),
-        isMissing: code === 'ENOENT',
+        // A failed search ends with EACCES if PATH has a directory that this user cannot read.
+        isMissing: code === 'ENOENT' || (code === 'EACCES' && !program.includes('/')),
         isTimedOut: error?.killed === true,
       });
     });
