@@ -7,6 +7,8 @@ import { topInForce } from '../../config/settings.ts';
 import { parseTopology } from '../../planning/topology/parse.ts';
 import { seenAddress } from '../../workspace/network/own-address.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
+import { driverIn } from '../../planning/groups/providers.ts';
+import { findDriver } from '../../../drivers/registry.ts';
 
 export interface InitOptions {
   readonly name?: string | undefined;
@@ -39,6 +41,12 @@ export async function initialClusterFile(
   const first = FIRST_REGIONS[driver]?.replace(/\w+(?=\/)/g, region);
   const home = String(topInForce(settings, driver, 'region') ?? own ?? first ?? 'a,b,c');
   const regions = (given.region ?? (await prompt('Manager regions', home))).split(',').map((one) => one.trim());
+  const drivers = new Set(regions.map((one) => driverIn(one) ?? driver));
+  for (const name of drivers)
+    if (name !== driver && findDriver(name, ws.ports.env) === undefined)
+      throw new BeltError('usage', `A region's prefix must be a driver, but got '${name}'`, {
+        hint: cmd`belt driver ls`,
+      });
   const suggested = `3/${Math.min(5, regions.length)}`;
   const topology = given.topology ?? (await prompt('Topology (managers/regions)', suggested));
   const parts = parseTopology(topology).layout.length;
@@ -53,7 +61,7 @@ export async function initialClusterFile(
   if (!/^\d{1,4}$/.test(workers))
     throw new BeltError('usage', `Invalid number of workers '${workers}'`, { hint: cmd`belt init --help` });
   const workerSize = given['worker-size'] ?? (await prompt('Worker size', '1gb'));
-  const allowFrom = WITH_RULES.includes(driver) ? await addressHere(ws) : null;
+  const allowFrom = WITH_RULES.some((name) => drivers.has(name)) ? await addressHere(ws) : null;
   const cluster = given.name ?? ws.clusterName;
   const declared = { cluster, driver, topology, regions, size, workers: Number(workers), workerSize, allowFrom };
   const content = firstFile(declared);
