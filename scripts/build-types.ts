@@ -8,9 +8,13 @@ export function buildTypes(root: string): void {
   const out = path.join(root, 'dist/types');
   const compiler = path.join(root, 'node_modules/typescript/bin/tsc');
   // `npm run check` checks the types, so an install need not.
-  const { status } = spawnSync(process.execPath, [compiler, '--noCheck', '-p', path.join(root, 'tsconfig.types.json')], {
-    stdio: 'inherit',
-  });
+  const { status } = spawnSync(
+    process.execPath,
+    [compiler, '--noCheck', '-p', path.join(root, 'tsconfig.types.json')],
+    {
+      stdio: 'inherit',
+    },
+  );
   if (status !== 0) throw new Error(`types were not built: tsc ended with ${status}`);
   const needed = new Set<string>();
   const take = (file: string): void => {

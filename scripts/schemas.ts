@@ -22,7 +22,11 @@ type Json = Readonly<Record<string, unknown>>;
 
 /** Checks that JSON Schema cannot express are omitted. */
 function convert(schema: GenericSchema): Json {
-  const { $schema: _draft, $defs: _lazy, ...converted } = toJsonSchema(schema, {
+  const {
+    $schema: _draft,
+    $defs: _lazy,
+    ...converted
+  } = toJsonSchema(schema, {
     errorMode: 'ignore',
     ignoreActions: ['metadata', 'url', 'ipv4'],
     overrideSchema: ({ valibotSchema: { type }, jsonSchema }) => {

@@ -10,6 +10,7 @@ export const SECTIONS = {
     'Existing servers and swarms': 'docs/guides/adoption.md',
     Clouds: 'docs/guides/clouds.md',
     'Cluster file': 'docs/guides/cluster-file.md',
+    'Several providers': 'docs/guides/several-providers.md',
     Controller: 'docs/guides/controller.md',
     Applications: 'docs/guides/applications.md',
     'Migrations and jobs': 'docs/guides/jobs.md',

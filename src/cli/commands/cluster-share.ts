@@ -22,7 +22,7 @@ export const exportFile = defineCommand({
   isWhole: ({ script }, words) => script === true || words.length > 0,
   examples: [
     'belt cluster export alice.age --to age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p',
-    'belt cluster export - --name bob --to age1… --with-keys > bob.age --with-keys > bob.age',
+    'belt cluster export - --name bob --to age1… --with-keys > bob.age',
   ],
   async run(ctx, { file: named, script, to = [], name, 'with-keys': withKeys }) {
     if (script) return ctx.ui.raw('stdout', await exportScript(ctx, named));

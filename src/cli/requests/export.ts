@@ -1,7 +1,7 @@
 /** Reads the arguments of `belt cluster export`. */
 import path from 'node:path';
 
-import { BeltError, cmd } from '../../errors.ts';
+import { BeltError, cmd, isBeltError } from '../../errors.ts';
 import { validateRecipients } from '../../swarm/recovery/backup-keys.ts';
 import { quoted } from '../../hint.ts';
 import { verbatim } from '../../workspace/hints/command-line.ts';
@@ -61,7 +61,10 @@ export async function exportScript(ws: WorkspaceView, named: string | undefined)
         : ['--region', access.region, ...(access.endpoint === null ? [] : ['--endpoint', access.endpoint])];
     return recoveryScript({ backup, place: to, key: 'backup.key', storeFlags });
   }
-  const { file, backup } = await readBackup(ws, 'latest', { force: false });
+  const { file, backup } = await readBackup(ws, 'latest', { force: false }).catch((cause: unknown) => {
+    if (!isBeltError(cause, 'usage')) throw cause;
+    throw new BeltError('usage', cause.message, { cause, hint: cmd`belt backup create --help` });
+  });
   // Later backups have other names, and a backup on a manager's disk is lost with the cluster.
   const place = file.startsWith('s3://') ? file.slice(0, file.lastIndexOf('/')) : 'backups';
   return recoveryScript({ backup, place, key: 'backup.key' });

@@ -65,7 +65,7 @@ export function deployMonitor(
       if (secrets.some(({ facts }) => facts[NO_RECEIVER] !== undefined))
         ws.tell(
           'stack_warning',
-          'Alerts are not sent anywhere. Rerun belt monitor with --webhook or --alertmanager-config.',
+          'Alerts are not sent anywhere. Rerun this command with --webhook or --alertmanager-config.',
         );
       return deployment;
     } finally {

@@ -186,12 +186,12 @@ export class VolumeRestore {
         else queued.push(ready.then(start, () => undefined));
       }
     };
-    await eachOf([...Map.groupBy(this.#decisions, ({ node }) => node).values()], restoreOn, NODES_AT_ONCE).finally(
-      async () => {
-        for (const one of queued) await one;
-        await changes;
-      },
-    );
+    try {
+      await eachOf([...Map.groupBy(this.#decisions, ({ node }) => node).values()], restoreOn, NODES_AT_ONCE);
+    } finally {
+      for (const one of queued) await one;
+      await changes;
+    }
     const rank = (copy: VolumeCopy): number =>
       this.#decisions.findIndex(({ volume, node }) => volume === copy.volume && node === copy.node);
     this.outcomes.sort((a, b) => rank(a) - rank(b));
