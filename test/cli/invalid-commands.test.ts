@@ -35,6 +35,8 @@ async function flaw(line: string): Promise<string | null> {
   if (line.startsWith('belt stack config')) words.push('--help');
   // This command requires a configured webhook.
   if (line.startsWith('belt notify enable')) words.push('--help');
+  // This command requires a backup.
+  if (line.startsWith('belt backup script')) words.push('--help');
   // This command serves until it is interrupted.
   if (words[0] === 'dashboard') words.push('--help');
   // A dry run validates a create without adding machines.

@@ -59,6 +59,7 @@ test('lists every call that a worker may make, so that each has a test', () => {
     'member.metrics',
     'member.renew',
     'member.session',
+    'member.spot',
     // test/swarm-agent/mesh/mesh.test.ts
     'mesh.report',
   ]);
@@ -252,4 +253,12 @@ test('a manager drops its cached data for removed nodes', () => {
     remember(known, `n${i}`, i, nodes);
   }
   expect([...known.keys()]).toEqual([...nodes]);
+});
+
+test('member.spot: an eviction drains only the caller', async () => {
+  const client = await asLiar();
+  await client.call('member.spot', { evicted: true, node: idOf(other), name: idOf(mg0) });
+  client.close();
+  const changed = (await rows()).filter(({ availability, labels }) => availability === 'drain' || labels['belt.spot']);
+  expect(changed).toMatchObject([{ id: idOf(liar), availability: 'drain', labels: { 'belt.spot': 'true' } }]);
 });

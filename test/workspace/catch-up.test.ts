@@ -11,6 +11,7 @@ function withSilentCloud(signal: AbortSignal): { readonly ws: Workspace; readonl
   const list = (_tag: unknown, until: AbortSignal): Promise<never> =>
     new Promise((_resolve, reject) => until.addEventListener('abort', () => reject(until.reason as Error)));
   const ws = {
+    choice: {},
     signal,
     ports: { env: {} },
     cluster: () => ({ exists: true, state, tag: { clusterId: 'c' } }),

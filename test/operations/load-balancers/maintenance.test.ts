@@ -46,6 +46,7 @@ async function cluster() {
     },
   };
   const ws = {
+    choice: {},
     signal: new AbortController().signal,
     cluster: () => ({ tag: {}, state: { machines } }),
     beside: async () => cloud,
