@@ -2,6 +2,7 @@
 import { ManagerPlanner, type Fleet } from '../steps/fleet.ts';
 import { type Step, StepList } from '../steps/step.ts';
 import { expandRanges } from '../../range/expand.ts';
+import { EVICTED_LABEL } from '../nodes/spot.ts';
 import type { Group } from './group.ts';
 import {
   type NodeHealth,
@@ -248,7 +249,7 @@ const isAbandoned = (group: Group, seen: ObservedMember): boolean =>
   seen.outage === 'ongoing' && seen.node === null && regionOf(group, seen) === -1;
 
 const isUnhealthy = ({ node }: ObservedMember): boolean =>
-  node === null || node.status !== 'ready' || node.engine === 'down';
+  node === null || node.status !== 'ready' || node.engine === 'down' || EVICTED_LABEL in node.labels;
 
 function isOf({ names }: Group): (name: string) => boolean {
   const pool = new Set(names);

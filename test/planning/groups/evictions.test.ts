@@ -43,3 +43,12 @@ test('a machine with a notice and data gets a replacement, but belt does not des
   const round = roundWith('there', { labels: { 'belt.evicted': '2030-01-01T00:00:00Z' }, keepsData: true });
   expect([namesIn(round, 'destroy'), namesIn(round, 'create')]).toEqual([[], ['w5', 'w6', 'w7', 'w8']]);
 });
+
+test('the replacement of a running machine with a notice and data joins the swarm', () => {
+  const w1 = healthy.members.get('w1');
+  const members = new Map(healthy.members)
+    .set('w1', { ...w1, node: { ...w1.node, labels: { 'belt.evicted': '2030-01-01T00:00:00Z' }, keepsData: true } })
+    .set('w5', { ...w1, name: 'w5', node: null });
+  const round = nextRound(desired, { ...healthy, members }, { ...NO_HISTORY, retained: ['w1'] }, RULES);
+  expect([namesIn(round, 'destroy'), namesIn(round, 'join'), round.retained]).toEqual([[], ['w5'], ['w1']]);
+});
