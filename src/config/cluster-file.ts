@@ -157,6 +157,10 @@ const groupIn = (content: string, group: string): unknown =>
 /** Builds the error for the wrong kind of size, and suggests a topology for managers or a count for workers. */
 function noSuchSize(entry: unknown, group: string, size: string): BeltError {
   const [key, other] = /\D/.test(size) ? (['topology', 'count'] as const) : (['count', 'topology'] as const);
+  if (valueAt(entry, ['autoscale']) !== undefined)
+    return new BeltError('usage', `Group ${group} scales automatically`, {
+      hint: 'Change autoscale.min or autoscale.max in the cluster file, and apply it.',
+    });
   const held = valueAt(entry, [other]);
   if (held === undefined)
     return new BeltError('usage', `Group ${group} has no ${key} in the cluster file`, {

@@ -58,7 +58,7 @@ export interface ClusterPlan {
   readonly machines: { readonly before: number; readonly after: number };
   /** The hourly price of all groups and load balancers; null if it is unknown or in several currencies. */
   readonly price: { readonly before: number; readonly after: number } | null;
-  /** The known hourly prices by currency. `highest` has every group at its maximum, within `limits.price`. */
+  /** The known hourly prices by currency. `highest` has every group at its maximum, within `limits`. */
   readonly prices?: readonly {
     readonly currency: string;
     readonly before: number;

@@ -194,3 +194,8 @@ test.each([
   const [name = '', right = ''] = meant.split('=');
   expect(scaled(content, { [name]: right })).toContain(right);
 });
+
+test('refuses to scale a group with autoscale', () => {
+  const content = 'groups:\n  web: { size: 1gb, autoscale: { min: 1, max: 3 } }\n';
+  expect(() => scaled(content, { web: '2' })).toThrow('Group web scales automatically');
+});

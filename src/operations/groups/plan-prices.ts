@@ -7,7 +7,7 @@ import { type Amounts, addAmounts, costAt, highestCost, priceAt } from '../../pl
 export interface PlanPrices {
   /** The hourly price of all groups and load balancers. Null if a price is unknown, or the currencies differ. */
   readonly price: { readonly before: number; readonly after: number } | null;
-  /** The known hourly prices. `highest` is the price with every group at its maximum, within `limits.price`. */
+  /** The known hourly prices. `highest` is the price with every group at its maximum, within `limits`. */
   readonly prices: readonly {
     readonly currency: string;
     readonly before: number;
@@ -22,7 +22,7 @@ type BeforeAndAfter<T> = { readonly before: T; readonly after: T };
 type Placed = Pick<ObservedMember, 'name' | 'place'>;
 
 export function planPrices(
-  { groups, priceMax, priceLimits }: DesiredState,
+  { groups, machinesMax, priceMax, priceLimits }: DesiredState,
   machines: BeforeAndAfter<readonly Placed[]>,
   balancers: BeforeAndAfter<Amounts>,
 ): PlanPrices {
@@ -38,7 +38,13 @@ export function planPrices(
     );
   const before = addAmounts([...costOf(machines.before), balancers.before]);
   const after = addAmounts([...costOf(machines.after), balancers.after]);
-  const most = addAmounts(groups.map((group) => highestCost(group, group.autoscale?.max ?? group.count)));
+  const spare = Math.max(
+    0,
+    groups.reduce((left, { autoscale, count }) => left - (autoscale?.min ?? count), machinesMax),
+  );
+  const largest = ({ autoscale, count }: Group): number =>
+    autoscale ? Math.min(autoscale.max, autoscale.min + spare) : count;
+  const most = addAmounts(groups.map((group) => highestCost(group, largest(group))));
   const prices = Object.keys({ ...before, ...after, ...most })
     .sort()
     .map((currency) => {

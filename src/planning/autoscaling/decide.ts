@@ -3,6 +3,7 @@ import { compressNames } from '../../range/compress.ts';
 import type { Group } from '../groups/group.ts';
 import { refusedMs } from '../groups/machines.ts';
 import type { DesiredState, History, ObservedState } from '../groups/observed-state.ts';
+import { whyUnavailable } from '../groups/outages.ts';
 import { listSome } from '../volumes/messages.ts';
 import { Capacity, demandOf, type LimitCheck } from './growth.ts';
 import { replicaPolicy } from './labels.ts';
@@ -141,8 +142,9 @@ function capacityOf(input: ScalingInput): { readonly pools: Pool[]; readonly cap
     machines += size + (desired.hasMachineLimit === true ? retained : 0);
     sizes.set(group.name, size + retained);
     if (!group.autoscale || before === undefined) continue;
-    pools.push(new Pool(group, group.autoscale, before, members, snapshot));
-    const why = whyBlocked(input, group);
+    const isDown = (region: string): boolean => whyUnavailable(group, region, world.outages) !== undefined;
+    pools.push(new Pool(group, group.autoscale, before, members, snapshot, isDown));
+    const why = whyBlocked(input, group, isDown);
     if (why !== null) blocked.set(group, why);
   }
   const exceeded: LimitCheck = (grown) => {
@@ -156,12 +158,12 @@ function capacityOf(input: ScalingInput): { readonly pools: Pool[]; readonly cap
   return { pools, capacity: new Capacity(snapshot, pools, exceeded, blocked) };
 }
 
-function whyBlocked({ history, now }: ScalingInput, group: Group): string | null {
+function whyBlocked({ history, now }: ScalingInput, group: Group, isDown: (region: string) => boolean): string | null {
   if (Object.hasOwn(history.paused, group.name)) return 'it is paused';
   if (group.withdrawn !== undefined) return 'its size or image is no longer offered';
-  if (group.regions.every((region) => group.unavailable?.[region] !== undefined)) return 'its provider is unavailable';
+  if (group.regions.every(isDown)) return 'its provider is unavailable';
   const rules = { now, attended: false, force: false };
-  const isFull = group.regions.every((region) => refusedMs({ history, rules }, group, region) > 0);
+  const isFull = group.regions.every((region) => isDown(region) || refusedMs({ history, rules }, group, region) > 0);
   return isFull ? 'its cloud has no capacity' : null;
 }
 

@@ -2,7 +2,7 @@
 import { isEvicted } from '../groups/evictions.ts';
 import type { Group } from '../groups/group.ts';
 import type { ObservedMember } from '../groups/observed-state.ts';
-import { outdatedReason } from '../groups/regions.ts';
+import { nextRegions, outdatedReason } from '../groups/regions.ts';
 import { SPOT_LABEL } from '../nodes/spot.ts';
 import { whyUnschedulable } from '../tasks/place.ts';
 import type { DockerNode, Service } from '../tasks/workload.ts';
@@ -42,6 +42,7 @@ export class Pool {
     before: GroupScale,
     members: readonly ObservedMember[],
     { hosts, services }: Snapshot,
+    isDown: (region: string) => boolean,
   ) {
     [this.group, this.policy, this.before, this.members] = [group, policy, before, members];
     const labels = { ...group.labels, ...(group.spot && { [SPOT_LABEL]: 'true' }) };
@@ -52,7 +53,11 @@ export class Pool {
         .filter(({ node }) => Object.entries(group.labels).every(([key, value]) => node.labels[key] === value));
     const [present, current] = [hostsOf(members), hostsOf(members.filter((one) => !outdatedReason(group, one)))];
     this.hosts = present.filter(({ node }) => node.availability === 'active');
-    this.coming = Math.max(0, before.target - present.length);
+    // The rounds neither replace nor create machines on a provider that is down.
+    const stranded = members.filter((one) => one.outage === 'ongoing' && hostsOf([one]).length === 0).length;
+    const missing = Math.max(0, before.target - members.length);
+    const deferred = missing - nextRegions(group, members, missing, isDown).length;
+    this.coming = Math.max(0, before.target - present.length - stranded - deferred);
     this.isSteady =
       current.length === members.length &&
       members.length === before.target &&

@@ -6,7 +6,7 @@ import type { RoundPlanner } from './round-planner.ts';
 import type { Failure, RoundPolicy, ObservedMember } from './observed-state.ts';
 import { isPlain, lacksSetup } from './setup-state.ts';
 import { evictionBudget, evictionsOf } from './evictions.ts';
-import { isWithin } from './outages.ts';
+import { whyUnavailable } from './outages.ts';
 import { addAmounts, costAt, exceededLimit, priceAt } from './prices.ts';
 
 /** The retry backoff in ms. It starts at `first` and doubles up to `most`. */
@@ -59,8 +59,7 @@ export function waitsForCapacity(planner: RoundPlanner, group: Group): boolean {
 
 /** Whether the region is in backoff or its provider is unavailable. If so, reports that once. */
 function reportNoCapacity(planner: RoundPlanner, group: Group, region: string): boolean {
-  const outage = planner.observed.outages?.find(({ scope }) => isWithin(region, scope));
-  const unavailable = outage === undefined ? group.unavailable?.[region] : `${outage.scope} is unavailable`;
+  const unavailable = whyUnavailable(group, region, planner.observed.outages);
   if (unavailable !== undefined) {
     const why = `cannot create machines in ${region}: ${unavailable}`;
     if (!planner.waits.some((one) => one.group === group.name && one.why === why)) planner.wait(group.name, why, null);

@@ -15,6 +15,12 @@ const RETENTION_MS = 86_400_000;
 export const isWithin = (place: string, scope: string): boolean =>
   place === scope || place.startsWith(`${scope}:`) || place.startsWith(`${scope}/`);
 
+/** Why the provider of one of the group's regions cannot create machines now. Undefined if it can. */
+export function whyUnavailable(group: Group, region: string, outages: readonly Outage[] = []): string | undefined {
+  const outage = outages.find(({ scope }) => isWithin(region, scope));
+  return outage === undefined ? group.unavailable?.[region] : `${outage.scope} is unavailable`;
+}
+
 const isRunning = ({ node }: ObservedMember): boolean => node?.status === 'ready' || node?.engine === 'ready';
 
 /**

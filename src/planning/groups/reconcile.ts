@@ -11,7 +11,7 @@ import { formSwarm, healManagers, promoteManagers, trimManagers, updateManagers 
 import { type Round, RoundPlanner } from './round-planner.ts';
 import { outdatedReason } from './regions.ts';
 import { healPlainMachines, setUpMachines } from './setup.ts';
-import { destroyUnjoined, healWorkers, trimWorkers, updateWorkers } from './workers.ts';
+import { destroyUnjoined, healWorkers, reportExceededLimits, trimWorkers, updateWorkers } from './workers.ts';
 import type { History, RoundPolicy, DesiredState, ObservedState } from './observed-state.ts';
 import { removeEvicted } from './evictions.ts';
 
@@ -33,6 +33,7 @@ const STAGES: readonly ((planner: RoundPlanner) => void)[] = [
   updateManagers,
   updateWorkers,
   upgradeEngines,
+  reportExceededLimits,
   reportUnresolved,
 ];
 

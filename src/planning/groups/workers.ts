@@ -153,6 +153,23 @@ function allowsMore({ desired }: RoundPlanner, group: Group): boolean {
   return machines <= desired.machinesMax && isAffordable(desired, (one) => one.count + Number(one === group));
 }
 
+/** Reports autoscaled groups that keep the cluster above a limit, after the limit was lowered or a price rose. */
+export function reportExceededLimits(planner: RoundPlanner): void {
+  const { desired } = planner;
+  const sizeOf = (group: Group): number => Math.min(group.count, planner.of(group).length);
+  const grown = planner.groups.filter((group) => group.autoscale && sizeOf(group) > group.autoscale.min);
+  const hasTooMany = desired.groups.reduce((sum, group) => sum + sizeOf(group), 0) > desired.machinesMax;
+  if (grown.length === 0 || (!hasTooMany && isAffordable(desired, sizeOf))) return;
+  const why = `the cluster exceeds limits.${hasTooMany ? 'machines' : 'price'}`;
+  for (const group of grown)
+    planner.wait(
+      group.name,
+      `${why}; raise the limit, or set autoscale.max below ${sizeOf(group)}`,
+      null,
+      'belt group ls',
+    );
+}
+
 /** Plans one wave of an update: the canary first, then batches. A wave starts when earlier ones are healthy. */
 export function updateWorkers(planner: RoundPlanner): void {
   for (const group of planner.groups) {

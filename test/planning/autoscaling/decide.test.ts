@@ -91,6 +91,20 @@ describe('growth', () => {
     expect(cluster.later().resizes).toEqual([]);
   });
 
+  test.each([
+    ['prefer', ['a'], 3],
+    ['even', ['a'], 4],
+    ['even', ['a', 'b'], 2],
+  ])('with spread %s, an outage of %j and a displaced task, the size settles at %i', (spread, scopes, size) => {
+    const cluster = new Cluster(2, {}, { regions: ['a', 'b'], spread }).run([0, 2], { reservesGb: 3 });
+    cluster.world.outages = scopes.map((scope) => ({ scope, why: 'down' }));
+    Object.assign(cluster.world.members.get('w1'), { machine: 'unknown', outage: 'ongoing' });
+    cluster.world.members.get('w2').place = 'b';
+    cluster.work.nodes[0].ready = false;
+    cluster.later();
+    expect(cluster.later().state.groups.w.target).toBe(size);
+  });
+
   test('global services take their share of a new node', () => {
     expect(full().run([1], { mode: 'global', reservesGb: 1 }).run([0], { reservesGb: 3.5 }).decide().resizes).toEqual(
       [],
