@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 
+import { monotonicMs } from '../../concurrency/clock.ts';
 import { BeltError, cmd } from '../../errors.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
 import type { Actions } from '../../planning/steps/step.ts';
@@ -12,7 +13,7 @@ import { journalDecision } from '../../swarm/records/journal.ts';
 import type { FullBackup } from '../../swarm/recovery/backup-archive.ts';
 import { type Restored as RestoredSwarm, RestoreWork } from '../../swarm/recovery/restore.ts';
 import { readOnly } from '../../workspace/read-only.ts';
-import { agentCache, withSwarmAccess } from '../../workspace/swarm-session.ts';
+import { agentCache, withSwarm, withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import { Workspace } from '../../workspace/workspace.ts';
 import { SPEC_TAG } from '../../machines/machine.ts';
@@ -32,7 +33,7 @@ import { IMAGES_ADVICE } from '../../planning/volumes/excluded.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { findVolumeSources, type VolumeSourceOptions } from './find-volumes.ts';
 import { EarlyTransfers, type Layers } from './early-transfers.ts';
-import { probeEarly } from './probe-machines.ts';
+import { findsManagerAfter, probeEarly } from './probe-machines.ts';
 import { checkSshAccess } from './ssh-access.ts';
 import { formatHint } from '../../hint.ts';
 
@@ -139,7 +140,12 @@ export async function restoreBackup(
   const probing = probeEarly(ws);
   const restore = async (leased: Workspace): Promise<Restored> => {
     const plan = await prepareRestore(leased, backup, target, probing);
+    const plannedAt = monotonicMs();
     await confirm(leased, plan, [...volumeLines(volumes), ...(parts?.notes ?? excludedLines(backup, volumes?.copies))]);
+    const [waitedMs, cluster] = [monotonicMs() - plannedAt, leased.cluster()];
+    // Planning again refuses a manager that has returned, and accepts those of an interrupted restore.
+    if (await withSwarm(leased, cluster, (swarm) => findsManagerAfter(waitedMs, swarm, cluster.state.machines)))
+      await prepareRestore(leased, backup, target);
     await parts?.begin();
     const cache = agentCache(leased.cluster().files);
     if (digest !== undefined) cache.beginRestore(digest);
