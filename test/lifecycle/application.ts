@@ -23,11 +23,11 @@ export const SERVICES = {
 /** `edits` has the settings of each service in the file: `{ version, crashes, constraint, replicas, ... }`. */
 export function composeFile(edits) {
   const services = Object.entries(edits).map(([name, edit]) => {
-    const { version = 0, crashes, constraint, replicas, migration, autoscale, reservesMb } = edit;
+    const { version = 0, crashes, constraint, replicas, migration, autoscale, reservesMb, after } = edit;
     const labels = Object.entries(autoscale ?? {}).map(([key, value]) => [`belt.autoscale.${key}`, String(value)]);
     const { image = 'app:1', volumes = [], mode } = SERVICES[name];
     const placement = { constraints: ['node.role==worker', ...(constraint ? [constraint] : [])] };
-    const environment = { VERSION: String(version), ...(crashes && { CRASH: '1' }) };
+    const environment = { VERSION: String(version), ...(crashes && { CRASH: '1' }), ...(after && { AFTER: after }) };
     return [
       name,
       {
@@ -40,6 +40,7 @@ export function composeFile(edits) {
           ...(autoscale && { labels: Object.fromEntries(labels) }),
           ...(reservesMb && { resources: { reservations: { memory: String(reservesMb * 2 ** 20) } } }),
         },
+        ...(after && { depends_on: { [after]: { condition: 'service_healthy' } } }),
         ...(migration && migrationKeys(migration, environment)),
       },
     ];

@@ -64,14 +64,16 @@ const completeBackups = async (simulation) =>
   JSON.parse(await belt(simulation, 'backup ls --json')).filter(({ status }) => status === 'complete');
 
 /** Destroys every machine and both operators' folders, restores, and compares the rows with those at the backup. */
-async function loseAndRestore(simulation, { id, takenAt }) {
+async function loseAndRestore(simulation, { id, takenAt }, attempts = []) {
   const { world, ledger } = simulation;
   writeFile(KEY, [...files].find(([file]) => file.endsWith('/backup.key'))[1].text);
   for (const machine of world.machines) world.destroy(machine);
   world.forgetSwarm();
   for (const file of files.keys()) if (file.includes('/shop/.belt')) files.delete(file);
   ledger.audit(() => true);
-  await belt(simulation, `backup restore ${id} --from @bucket --identity ${KEY} --create`);
+  const restore = `backup restore ${id} --from @bucket --identity ${KEY} --create`;
+  for (const step of attempts) await simulation.step(step.do ? step : { belt: restore, ...step });
+  await belt(simulation, restore);
   const restored = rowsInUse(world);
   for (const [dataset, rows] of simulation.rowsAt.findLast(({ at }) => at <= Date.parse(takenAt)).rows)
     if (!rows.every((row) => restored.get(dataset)?.includes(row)))
@@ -101,7 +103,12 @@ export const BACKUP_EVENTS = {
     for (const { key, source } of ledger.datasets.values())
       if (!running.has(key)) await belt(simulation, `backup restore latest --volume ${source} --node ${node}`);
   },
-  disaster: async (simulation) => loseAndRestore(simulation, (await completeBackups(simulation))[0]),
+  /** `attempts` are the steps between the loss and the last restore. Their default command is that restore. */
+  disaster: async (simulation, { attempts }) => {
+    const [latest] = await completeBackups(simulation);
+    if (latest === undefined) simulation.ledger.fail('retention', 'No complete backup is left');
+    else await loseAndRestore(simulation, latest, attempts);
+  },
   'restore-each': async (simulation, { atLeast }) => {
     const backups = await completeBackups(simulation);
     if (backups.length < atLeast || backups.length > 12)

@@ -44,12 +44,17 @@ export function withReleaseSteps(seed, steps, services) {
   return steps.flatMap((step, at) => (step.do === 'write' && random.chance(0.3) ? [step, ...draw(at)] : [step]));
 }
 
-/** Checks a container that starts: no job runs twice, and no service starts before its migration has completed. */
+/** Checks a container that starts: no job runs twice, and no service starts before its migration or dependency. */
 export function checkOrder(world, task, container) {
   const isRepeated = world.docker.tasks.some(
     (other) => other !== task && other.hidden.endsAt && other.JobIteration.Index === task.JobIteration?.Index,
   );
   if (isRepeated) world.observer.fail('order', `${container.service} ran twice`);
+  const after = /AFTER=(\w+)/.exec(container.env)?.[1];
+  // A restore does not wait for a dependency whose data does not fit.
+  const isOrdered = after && !world.machines.some(({ isFull }) => isFull);
+  if (isOrdered && !world.running().some(({ service }) => service.endsWith(`_${after}`)))
+    world.observer.fail('order', `${container.service} started before ${after}`);
   const schema = container.env.find((entry) => entry.startsWith('SCHEMA='));
   if (schema && !task.JobIteration && !world.state.migrated?.includes(schema))
     world.observer.fail('order', `${container.service} started before its migration completed`);

@@ -1,6 +1,6 @@
 /**
  * The volumes of a cluster restore. Their services are stopped as soon as Swarm is back and before any node takes
- * tasks. Each service starts again once all its volumes are in place.
+ * tasks. Each service starts again once all its volumes are in place and its dependencies run.
  */
 
 import { whileFailing } from '../../concurrency/poll.ts';
@@ -24,6 +24,7 @@ import { activateData, holdsData } from '../../swarm/backups/node-data.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { noteRestored, restoreDataRecord } from '../../swarm/volumes/restored-data.ts';
 import { type EarlyTransfers, NODES_AT_ONCE } from './early-transfers.ts';
+import { holdDependents, startInOrder, type StartOrder } from './start-order.ts';
 
 export interface VolumeOutcome extends VolumeCopy {
   /** `kept`: the node still had data, which is newer than the backup. */
@@ -65,6 +66,9 @@ export class VolumeRestore {
   readonly #startMs: number;
   #decisions: readonly CopyDecision[] = [];
   #work = NO_WORK;
+  #order: StartOrder = new Map();
+  /** The copies that are in place. */
+  readonly #back: CopyDecision[] = [];
 
   /** `startMs`: how long to wait for the services. Zero if the caller waits, or their images are missing. */
   constructor(backup: FullBackup, sources: readonly VolumeSource[], startMs = START_MS) {
@@ -86,7 +90,7 @@ export class VolumeRestore {
     return this.#sources.length > 0;
   }
 
-  /** Stops the services whose data is missing. Call it right after Swarm's state is restored. */
+  /** Stops the services whose data is missing, and their dependents. Call it right after Swarm's state is restored. */
   async stopServices(
     { swarm, signal, open }: VolumeAccess,
     machines: readonly string[],
@@ -130,6 +134,8 @@ export class VolumeRestore {
       for (const service of action === 'keep' ? [] : this.#usersOf(decision))
         await stopService(swarm, service, { awaits: [{ volume, node }], pins: isHome ? [volume] : [] });
     }
+    const stopped = this.#decisions.flatMap((one) => (one.action === 'keep' ? [] : this.#usersOf(one)));
+    this.#order = await whileFailing('engine', () => holdDependents(swarm, this.#work, stopped), ENGINE, signal);
   }
 
   #sourceOf({ volume, node }: VolumeCopy): VolumeSource | undefined {
@@ -146,8 +152,8 @@ export class VolumeRestore {
   }
 
   /**
-   * Restores the data of several nodes at once, and starts each service when its own data is there. The transfers do
-   * not wait for the rest of the restore. A failure affects only its own volume.
+   * Restores the data of several nodes at once, and starts each service when its data and dependencies are there. The
+   * transfers do not wait for the rest of the restore. A failure affects only its own volume.
    */
   async restore(
     ws: Workspace,
@@ -161,6 +167,13 @@ export class VolumeRestore {
     let changes = prepared.then(() => restoreDataRecord(swarm, this.#backup.data ?? [], this.#sources));
     changes.catch(() => undefined);
     const queued: Promise<unknown>[] = [];
+    const ends = new Map(this.#decisions.map((one) => [one, Promise.withResolvers<void>()]));
+    const dataOf = async (service: Service): Promise<void> => {
+      await ready;
+      for (const [copy, { promise }] of ends) if (this.#usersOf(copy).includes(service)) await promise;
+    };
+    const ordered = startInOrder(ws, swarm, this.#order, { dataOf, start: (one) => this.#release(swarm, one), report });
+    const settled = ordered.catch(() => undefined);
     const restoreOn = async (decisions: readonly CopyDecision[]): Promise<void> => {
       for (const decision of decisions) {
         const { volume, node } = decision;
@@ -176,9 +189,13 @@ export class VolumeRestore {
           });
         };
         const source = await this.#fill(access, decision, report, early).catch(fail);
-        if (source === undefined) continue;
+        const end = ends.get(decision)?.resolve;
+        if (source === undefined) {
+          end?.();
+          continue;
+        }
         const start = (): void => {
-          changes = changes.then(() => this.#start(ws, swarm, decision, source).catch(fail));
+          changes = changes.then(() => this.#start(ws, swarm, decision, source).catch(fail)).then(end);
           changes.catch(() => undefined);
         };
         // The caller reports a failure of `ready`.
@@ -190,8 +207,12 @@ export class VolumeRestore {
       await eachOf([...Map.groupBy(this.#decisions, ({ node }) => node).values()], restoreOn, NODES_AT_ONCE);
     } finally {
       for (const one of queued) await one;
-      await changes;
+      await changes.catch(() => undefined);
+      for (const { resolve } of ends.values()) resolve();
+      await settled;
     }
+    await changes;
+    await ordered;
     const rank = (copy: VolumeCopy): number =>
       this.#decisions.findIndex(({ volume, node }) => volume === copy.volume && node === copy.node);
     this.outcomes.sort((a, b) => rank(a) - rank(b));
@@ -238,11 +259,9 @@ export class VolumeRestore {
         'volume_backup',
         `${mount.user} does not get its anonymous volume back. The data is in volume ${volume} on ${node}.`,
       );
-    for (const service of services) {
-      if (mount) await attachVolume(swarm, service, decision, mount.target);
-      if (await startService(swarm, service, (copy) => copy.volume === volume && (isHome || copy.node === node)))
-        this.started.push(service);
-    }
+    if (mount) for (const service of services) await attachVolume(swarm, service, decision, mount.target);
+    this.#back.push(decision);
+    for (const service of services) if (!this.#order.has(service)) await this.#release(swarm, service);
     const takenAt = backup && new Date(backup.takenAt).toISOString();
     this.outcomes.push({
       volume,
@@ -252,6 +271,16 @@ export class VolumeRestore {
       error: null,
       stopped: [],
     });
+  }
+
+  /** Starts a stopped service, unless it still lacks data. */
+  async #release(swarm: Swarm, service: Service): Promise<void> {
+    const own = this.#back.filter((copy) => this.#usersOf(copy).includes(service));
+    // An interrupted move or volume restore may have stopped it, and those list no awaited copy.
+    if (own.length === 0 && service.mounts.length > 0) return;
+    const isBack = (copy: VolumeCopy): boolean =>
+      own.some(({ volume, node, isHome }) => copy.volume === volume && (isHome || copy.node === node));
+    if (await startService(swarm, service, isBack)) this.started.push(service);
   }
 }
 

@@ -28,5 +28,6 @@ export const wantedReplicas = ({ replicas, labels }: Service): number => replica
 /** Why the service is stopped, and what starts it. */
 export function describeStopped({ from, awaits: [copy] }: Stopped): string {
   if (from !== null) return `stopped to move its volumes off ${from}; rerun belt volume move if that was interrupted`;
-  return `stopped until belt volume restore ${copy?.volume ?? 'VOLUME'} has finished`;
+  if (copy === undefined) return 'stopped for a restore; rerun the restore if that was interrupted';
+  return `stopped until belt volume restore ${copy.volume} has finished`;
 }

@@ -156,6 +156,7 @@ export const AGENT_CALLS = {
         node?.role === 'manager'
           ? {
               ...LOG,
+              epoch: world.belt.epoch ?? 0,
               state,
               term: 1,
               lastTerm: 1,
@@ -164,7 +165,7 @@ export const AGENT_CALLS = {
             }
           : null,
       session: node?.role === 'worker' && leader ? { manager: leader.id, sinceMs: 0 } : null,
-      epoch: 0,
+      epoch: (node && world.belt.epoch) ?? 0,
       certificateExpires: EXPIRES,
       state: null,
       problems: [],
@@ -197,7 +198,7 @@ export const AGENT_CALLS = {
       return { ...node, ...place, driver, region, privateIpv4: node.nodeAddress };
     });
     const facts = {
-      epoch: 0,
+      epoch: world.belt.epoch ?? 0,
       index: 1,
       generation: 1,
       takenAt: new Date().toISOString(),
@@ -214,7 +215,12 @@ export const AGENT_CALLS = {
       }),
     };
   },
-  'node.restore': (world, _, machine) => join(world, machine, 'manager'),
+  'node.restorable': () => ({}),
+  'node.rejoin': (world, _, machine) => ({ id: machine.nodeId, role: nodeOn(world, machine).role }),
+  'node.restore': (world, { epoch }, machine) => {
+    world.belt.epoch = epoch;
+    return join(world, machine, 'manager');
+  },
   'node.metrics': nodeMetrics,
   'node.reach': () => ({ unreached: [] }),
   'node.init': (world, _, machine) => join(world, machine, 'manager'),
