@@ -4,7 +4,7 @@
  */
 import type { ClusterState } from '../src/state/state.ts';
 import type { DriverBlock } from '../src/config/top-level-keys.ts';
-import type { Allowances } from '../src/provision/allowance.ts';
+import type { QuotaReader } from '../src/provision/quota.ts';
 import type { Driver, OptionContext, WayTo } from '../src/provision/driver.ts';
 import type { OrderedMachine } from '../src/machines/machine.ts';
 import type { Firewalls } from '../src/provision/firewall.ts';
@@ -41,7 +41,7 @@ interface Registered {
   /** The private network that a new machine is expected to join, where networks span regions. */
   readonly networkOfRegion?: (region: string) => string;
   /** What the account may have there; left out where the cloud has no limit, or its API does not tell. */
-  readonly allowances?: (options: never) => Promise<Allowances>;
+  readonly allowances?: (options: never) => Promise<QuotaReader>;
   /** What a cluster has there besides machines; left out where that is nothing. */
   readonly parts?: (options: never) => Promise<Parts>;
   /** What turns planned rules into the cloud's; left out where there is no firewall of belt's. */
@@ -113,7 +113,7 @@ export const DRIVERS: Readonly<Record<string, Registered>> = {
     create: async (options) => (await import('./digitalocean/driver.ts')).createDriver(options),
     estimate: async (options, machines) =>
       (await import('./digitalocean/estimate.ts')).estimateCreate(options, machines),
-    allowances: async (options) => (await import('./digitalocean/allowance.ts')).createAllowances(options),
+    allowances: async (options) => (await import('./digitalocean/quota.ts')).createAllowances(options),
     parts: async (options) => (await import('./digitalocean/parts.ts')).createParts(options),
     firewalls: async (options) => (await import('./digitalocean/firewalls.ts')).createFirewalls(options),
     loadBalancers: async (options) => (await import('./digitalocean/load-balancers.ts')).createLoadBalancers(options),
@@ -152,7 +152,7 @@ export const DRIVERS: Readonly<Record<string, Registered>> = {
     keptDefaults: async (state) => (await import('./azure/default-region.ts')).keptDefaults(state),
     create: async (options) => (await import('./azure/driver.ts')).createDriver(options),
     estimate: async (options, machines) => (await import('./azure/estimate.ts')).estimateCreate(options, machines),
-    allowances: async (options) => (await import('./azure/allowance.ts')).createAllowances(options),
+    allowances: async (options) => (await import('./azure/quota.ts')).createAllowances(options),
     parts: async (options) => (await import('./azure/parts.ts')).createParts(options),
     firewalls: async (options) => (await import('./azure/firewalls.ts')).createFirewalls(options),
     loadBalancers: async (options) => (await import('./azure/load-balancers.ts')).createLoadBalancers(options),
@@ -171,7 +171,7 @@ export const DRIVERS: Readonly<Record<string, Registered>> = {
     complete: async (options) => (await import('./openstack/credentials.ts')).withRegion(options),
     create: async (options) => (await import('./openstack/driver.ts')).createDriver(options),
     estimate: async (options, machines) => (await import('./openstack/estimate.ts')).estimateCreate(options, machines),
-    allowances: async (options) => (await import('./openstack/allowance.ts')).createAllowances(options),
+    allowances: async (options) => (await import('./openstack/quota.ts')).createAllowances(options),
     parts: async (options) => (await import('./openstack/parts.ts')).createParts(options),
     firewalls: async (options) => (await import('./openstack/firewalls.ts')).createFirewalls(options),
     loadBalancers: async (options) => (await import('./openstack/load-balancers.ts')).createLoadBalancers(options),

@@ -69,16 +69,21 @@ export async function buildCommandLine(
 
   const parts = await Promise.all(
     outputFiles.map(async ({ path: file, text }) => {
-      const how = { sourcefile: file, sourcesContent: false, platform: 'node', target: 'node20' } as const;
+      const transformOptions = { sourcefile: file, sourcesContent: false, platform: 'node', target: 'node20' } as const;
       const { code: commonJs } = await transform(text, {
-        ...how,
+        ...transformOptions,
         sourcemap: 'inline',
         format: 'cjs',
         supported: { 'dynamic-import': false },
       });
       // Keep the line breaks so that the source map stays valid.
       const bare = commonJs.replace(HELPER, (helper) => helper.replaceAll(/[^\n]/g, ''));
-      const { code, map } = await transform(bare, { ...how, format: 'cjs', sourcemap: 'external', minify: true });
+      const { code, map } = await transform(bare, {
+        ...transformOptions,
+        format: 'cjs',
+        sourcemap: 'external',
+        minify: true,
+      });
       const name = path.basename(file);
       // For a dynamically imported CommonJS package, esbuild exports only the default. Importers need the named
       // exports.

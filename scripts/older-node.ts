@@ -15,9 +15,9 @@ Map.groupBy ??= <Key, Item>(items: Iterable<Item>, keyOf: (item: Item, at: numbe
 };
 
 Promise.withResolvers ??= <Value>(): PromiseWithResolvers<Value> => {
-  const ways = {} as PromiseWithResolvers<Value>;
-  ways.promise = new Promise<Value>((resolve, reject) => Object.assign(ways, { resolve, reject }));
-  return ways;
+  const resolvers = {} as PromiseWithResolvers<Value>;
+  resolvers.promise = new Promise<Value>((resolve, reject) => Object.assign(resolvers, { resolve, reject }));
+  return resolvers;
 };
 
 /** Supports only what OpenSSH's `Include` directive needs: `*` and `?` in an absolute path. */
@@ -26,14 +26,16 @@ const glob = (pattern: string): string[] =>
     (folders, part) =>
       folders.flatMap((folder) => {
         if (!/[*?]/.test(part)) return fs.existsSync(path.join(folder, part)) ? [path.join(folder, part)] : [];
-        const meant = new RegExp(
+        const matcher = new RegExp(
           `^${part
             .replace(/[.+^${}()|[\]\\]/g, '\\$&')
             .replaceAll('*', '.*')
             .replaceAll('?', '.')}$`,
         );
         const names = fs.statSync(folder).isDirectory() ? fs.readdirSync(folder) : [];
-        return names.filter((name) => meant.test(name) && !name.startsWith('.')).map((name) => path.join(folder, name));
+        return names
+          .filter((name) => matcher.test(name) && !name.startsWith('.'))
+          .map((name) => path.join(folder, name));
       }),
     ['/'],
   );

@@ -85,7 +85,7 @@ export async function manPage(version: string): Promise<string> {
   const plain = (text: string): string =>
     text.replaceAll('\\', '\\e').replaceAll('-', '\\-').replaceAll("'", '\\(aq').replace(/^\./, '\\&.');
   const flags = (all: readonly HelpRow[]): string[] =>
-    all.flatMap(([typed, does]) => ['.TP', `\\fB${plain(typed)}\\fR`, plain(does)]);
+    all.flatMap(([typed, help]) => ['.TP', `\\fB${plain(typed)}\\fR`, plain(help)]);
   const groups = (await allDescribed()).flatMap(([title, commands]) => [
     `.SH ${JSON.stringify(title.toUpperCase())}`,
     ...commands.flatMap(({ line, summary, flags: own, examples }) => [
@@ -133,7 +133,7 @@ async function screens(): Promise<Record<string, string>> {
   const { stage } = await import('../test/cli/line.ts');
   using here = stage();
   await here.belt('create', '512mb', 'mg[0:1]', 'a-longer-name', '--region', 'sgp1,nyc3');
-  const made: Record<string, string> = {};
+  const generated: Record<string, string> = {};
   for (const columns of WIDTHS) {
     here.terminal = { isTTY: true, columns };
     here.screen = here.terminal;
@@ -142,9 +142,9 @@ async function screens(): Promise<Record<string, string>> {
       const { stdout, stderr } = await here.belt(...words);
       shown.push(`$ belt ${words.join(' ')}\n${stdout}${stderr}`);
     }
-    made[`test/cli/output/screens/${columns}.txt`] = shown.join('\n');
+    generated[`test/cli/output/screens/${columns}.txt`] = shown.join('\n');
   }
-  return made;
+  return generated;
 }
 
 /** Returns the text of each generated file, by its path in the repository. */

@@ -49,7 +49,7 @@ function asWritten(schema: Json): Json {
 
 /** Returns the comment above each key of the example, by `KEY` or `BLOCK.KEY`. */
 export function exampleDescriptions(example: string): Map<string, string> {
-  const said = new Map<string, string>();
+  const descriptions = new Map<string, string>();
   let block = '';
   let words: string[] = [];
   for (const line of example.split('\n')) {
@@ -59,20 +59,20 @@ export function exampleDescriptions(example: string): Map<string, string> {
     else {
       if (key !== undefined && lead === undefined) block = key;
       if (key !== undefined && words.length > 0)
-        said.set(lead === undefined ? key : `${block}.${key}`, words.join(' '));
+        descriptions.set(lead === undefined ? key : `${block}.${key}`, words.join(' '));
       words = [];
     }
   }
-  return said;
+  return descriptions;
 }
 
 type Properties = Readonly<Record<string, Json>>;
 
 /** Adds descriptions and the alternative notations. `block` is the prefix of the keys. */
-function explained(properties: Properties, said: ReadonlyMap<string, string>, block = ''): Properties {
+function explained(properties: Properties, descriptions: ReadonlyMap<string, string>, block = ''): Properties {
   return Object.fromEntries(
     Object.entries(properties).map(([key, schema]) => {
-      const description = said.get(block + key);
+      const description = descriptions.get(block + key);
       return [key, { ...asWritten(schema), ...(description === undefined ? {} : { description }) }];
     }),
   );
@@ -81,16 +81,16 @@ function explained(properties: Properties, said: ReadonlyMap<string, string>, bl
 /** Returns the text of each schema, by its output file. */
 export async function schemaTexts(): Promise<Record<string, string>> {
   const blocks = await driverBlocks();
-  const said = exampleDescriptions(readFileSync(at('.belt.yml.example'), 'utf8'));
+  const descriptions = exampleDescriptions(readFileSync(at('.belt.yml.example'), 'utf8'));
   return Object.fromEntries(
     Object.entries(FILES).map(([title, { file, schema }]) => {
       const { properties, ...whole } = convert(schema(blocks));
       const own = Object.entries(properties as Properties).map(([key, one]) => {
-        if (Object.hasOwn(TOP_LEVEL, key)) return [key, explained({ [key]: one }, said)[key]];
+        if (Object.hasOwn(TOP_LEVEL, key)) return [key, explained({ [key]: one }, descriptions)[key]];
         const isBlock = blocks.some(({ name }) => name === key);
         return [
           key,
-          isBlock ? { ...one, properties: explained(one['properties'] as Properties, said, `${key}.`) } : one,
+          isBlock ? { ...one, properties: explained(one['properties'] as Properties, descriptions, `${key}.`) } : one,
         ];
       });
       // Keys that begin with x- hold YAML anchors.

@@ -6,8 +6,8 @@
 import type { BeltError, Outcome } from './errors.ts';
 import { listOf, on } from './library/call.ts';
 import type { Names, Workplace } from './library/workplace.ts';
-import { agreeToCreate } from './operations/machines/confirm-create.ts';
-import { readAsk } from './operations/machines/create-request.ts';
+import { confirmCreate } from './operations/machines/confirm-create.ts';
+import { resolveCreateRequest } from './operations/machines/create-request.ts';
 import { createMachines as create } from './operations/machines/create-machines.ts';
 import { formSwarm as form } from './operations/nodes/form-swarm.ts';
 import { joinSwarm as join } from './operations/nodes/join-swarm.ts';
@@ -103,9 +103,14 @@ export interface Joined {
 export function createMachines(place: Workplace, request: CreateRequest): Promise<CreateResult> {
   const { names, spot = false, wait = '10m', rollback = false, ...rest } = request;
   return on(place, async (workspace) => {
-    const asked = await readAsk(workspace, { ...rest, ranges: listOf(names), spot, timeout: wait || '10m' });
-    await agreeToCreate(workspace, asked);
-    return create(workspace, asked, { wait: wait !== false, rollback });
+    const resolved = await resolveCreateRequest(workspace, {
+      ...rest,
+      ranges: listOf(names),
+      spot,
+      timeout: wait || '10m',
+    });
+    await confirmCreate(workspace, resolved);
+    return create(workspace, resolved, { wait: wait !== false, rollback });
   });
 }
 

@@ -59,10 +59,10 @@ export class HandClock implements Clock {
 
   /** Advances until the promise settles or no timers are left. */
   async passUntil<T>(result: Promise<T>): Promise<T> {
-    let isOver = false;
-    void result.finally(() => (isOver = true)).catch(() => undefined);
+    let isDone = false;
+    void result.finally(() => (isDone = true)).catch(() => undefined);
     do await turn();
-    while (!isOver && this.step());
+    while (!isDone && this.step());
     return result;
   }
 }

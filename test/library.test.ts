@@ -42,9 +42,9 @@ test('reports an abort as interrupted, and errors as rejections', async () => {
   ).rejects.toMatchObject({ code: 'interrupted' });
   const stop = new AbortController();
   const listener: Partial<Listener> = {
-    during: ({ code }, act) => {
+    during: ({ code }, action) => {
       if (code === 'create') stop.abort();
-      return act(() => undefined);
+      return action(() => undefined);
     },
   };
   const cut = await createMachines({ ...here, signal: stop.signal, listener }, { size: '512mb', names });

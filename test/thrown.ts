@@ -1,10 +1,10 @@
 /** Helpers for assertions on thrown errors. */
 import { type BeltError, isBeltError } from '../src/errors.ts';
 
-/** Returns the `BeltError` that `act` throws. Rethrows other errors, and throws if `act` succeeds. */
-export function caught(act: () => unknown): BeltError {
+/** Returns the `BeltError` that `action` throws. Rethrows other errors, and throws if `action` succeeds. */
+export function caught(action: () => unknown): BeltError {
   try {
-    act();
+    action();
   } catch (error) {
     if (isBeltError(error)) return error;
     throw error;
@@ -12,10 +12,10 @@ export function caught(act: () => unknown): BeltError {
   throw new Error('nothing was thrown');
 }
 
-/** Returns the result of `act` as text, or `code: message` if it throws. */
-export function told(act: () => unknown): string {
+/** Returns the result of `action` as text, or `code: message` if it throws. */
+export function thrownText(action: () => unknown): string {
   try {
-    return String(act());
+    return String(action());
   } catch (error) {
     return `${(error as BeltError).code}: ${(error as BeltError).message}`;
   }

@@ -9,7 +9,7 @@ const WRITE_MS = 5;
 /** Higher than any epoch that the managers have had. */
 const EPOCH = 1000;
 
-export class AgentsPlane {
+export class AgentCluster {
   readonly #harness = new Harness();
   readonly #managers: TestMachine[] = [];
   /** The last requested and the last acknowledged value of the label. */

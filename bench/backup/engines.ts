@@ -60,8 +60,15 @@ export class LocalEngine {
     const log = openSync(path.join(folder, 'log'), 'a');
     const own = ['--data-root', folder, '--exec-root', path.join(folder, 'x'), '--pidfile', path.join(folder, 'pid')];
     const light = ['--containerd', this.#options.containerd, '--storage-driver', 'vfs', '--log-level', 'warn'];
-    const apart = ['--host', `unix://${this.socket}`, '--bridge', 'none', '--iptables=false', '--ip6tables=false'];
-    const words = [`--net=/run/netns/${this.#space}`, ...command, ...own, ...light, ...apart];
+    const isolationFlags = [
+      '--host',
+      `unix://${this.socket}`,
+      '--bridge',
+      'none',
+      '--iptables=false',
+      '--ip6tables=false',
+    ];
+    const words = [`--net=/run/netns/${this.#space}`, ...command, ...own, ...light, ...isolationFlags];
     this.#process = spawn('nsenter', words, { stdio: ['ignore', log, log] });
     const end = Date.now() + START_MS;
     while (!(await this.ask('GET', '/info').catch(() => null))) {

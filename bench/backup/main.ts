@@ -15,7 +15,7 @@ import { ownIdentities, recipientsOf, seal } from '../../src/swarm/recovery/back
 import type { Backup } from '../../src/swarm-agent/protocol/backup.ts';
 import { type FolderCopy, readFolderCopy } from '../../src/swarm-agent/protocol/sealed-archive.ts';
 import { renderShell } from '../../src/files/template.ts';
-import { AgentsPlane } from './agents.ts';
+import { AgentCluster } from './agents.ts';
 import { LocalEngine, removeBridge, startContainerd } from './engines.ts';
 
 const [copies = '20', ...words] = process.argv.slice(2);
@@ -26,9 +26,9 @@ const FILL = Number(process.env['BELT_FILL'] ?? 0);
 const CONFIG_BYTES = 480_000;
 /** The delay between writes, in ms. It leaves CPU time for the engines that are starting. */
 const WRITE_MS = 20;
-const REST_MS = 1_500;
+const IDLE_MS = 1_500;
 /** The number of concurrent restores. Since Docker 26, a restored manager waits 15 s before it elects itself. */
-const AT_ONCE = 6;
+const CONCURRENCY = 6;
 
 const folder = mkdtempSync(path.join(tmpdir(), 'belt-bench-backup-'));
 const containerd = path.join(folder, 'containerd.sock');
@@ -43,7 +43,7 @@ interface Service {
   readonly Spec: { readonly Name: string; readonly Labels: Record<string, string> };
 }
 
-const agents = new AgentsPlane();
+const agents = new AgentCluster();
 const identities = await ownIdentities(path.join(folder, 'backup.key'));
 const recipients = await recipientsOf(identities);
 const frozen: number[] = [];
@@ -51,7 +51,7 @@ let wrong = 0;
 const written = { asked: 0, acknowledged: 0 };
 let stopped = false;
 /** Pauses writes, to check that a backup of an idle swarm includes the last write. */
-let rests = false;
+let isPaused = false;
 
 /** Increments a counter in a service label. */
 async function count(): Promise<boolean> {
@@ -64,7 +64,7 @@ async function count(): Promise<boolean> {
 
 async function write(): Promise<void> {
   while (!stopped) {
-    if (rests) {
+    if (isPaused) {
       await sleep(WRITE_MS);
       continue;
     }
@@ -112,26 +112,26 @@ async function restored(packed: Uint8Array, address: string, at: number): Promis
 type Span = readonly [from: number, to: number];
 
 /** Builds an encrypted backup file with belt's state and Docker's Swarm state. */
-async function sealed(half: Backup, { folder: packed, frozenMs, locked }: FolderCopy): Promise<Uint8Array> {
+async function encryptBackup(half: Backup, { folder: packed, frozenMs, locked }: FolderCopy): Promise<Uint8Array> {
   const facts = { machine: 'mg1', nodeId: 'n', address: '10.99.8.2', locked, frozenMs, holds: null };
   const backup = { agents: half, docker: { facts, folder: packed }, machines: [] };
   return seal(await packArchive(backup, agents.signer), recipients);
 }
 
-async function judge(at: number, file: Uint8Array, address: string, docker: Span, others: Span): Promise<void> {
+async function verify(at: number, file: Uint8Array, address: string, docker: Span, others: Span): Promise<void> {
   const trust = { identities: () => Promise.resolve(identities), roots: [agents.root], revoked: new Set<string>() };
   const backup = await readArchive(file, `backup ${at + 1}`, trust);
   if (backup.docker === null) throw new Error('Docker’s half is not in it');
   const { n, secrets } = await restored(backup.docker.folder, address, at);
-  const ofAgents = await agents.restored(backup.agents, `restored${at}`);
+  const agentValue = await agents.restored(backup.agents, `restored${at}`);
   const isWithin = (value: number, [from, to]: Span): boolean => from <= value && value <= to;
-  const isRight = isWithin(n, docker) && isWithin(ofAgents, others) && secrets === 1;
+  const isRight = isWithin(n, docker) && isWithin(agentValue, others) && secrets === 1;
   if (!isRight) wrong += 1;
   frozen.push(backup.docker.facts.frozenMs);
-  const told = (value: number, [from, to]: Span): string => `${from} <= ${value} <= ${to}`;
-  const planes = `Docker ${told(n, docker)}, agents ${told(ofAgents, others)}`;
+  const formatBounds = (value: number, [from, to]: Span): string => `${from} <= ${value} <= ${to}`;
+  const summary = `Docker ${formatBounds(n, docker)}, agents ${formatBounds(agentValue, others)}`;
   const cost = `frozen ${backup.docker.facts.frozenMs} ms, ${file.length >> 10} KB`;
-  console.log(`${at + 1}: ${planes}, ${cost}${isRight ? '' : ', WRONG'}`);
+  console.log(`${at + 1}: ${summary}, ${cost}${isRight ? '' : ', WRONG'}`);
 }
 
 async function form(): Promise<string> {
@@ -159,24 +159,26 @@ try {
   const version = await form();
   await agents.start();
   const writing = write();
-  const judging = new Set<Promise<void>>();
+  const verifications = new Set<Promise<void>>();
   for (let at = 0; at < COUNT; at += 1) {
     const follower = followers[at % followers.length] as LocalEngine;
-    rests = at % 2 === 1;
-    if (rests) await sleep(REST_MS);
+    isPaused = at % 2 === 1;
+    if (isPaused) await sleep(IDLE_MS);
     const [before, beforeOthers] = [written.acknowledged, agents.written.acknowledged];
     const half = await agents.copy();
     const others: Span = [beforeOthers, agents.written.asked];
     const copied = await copy(follower);
     const docker: Span = [before, written.asked];
-    rests = false;
+    isPaused = false;
     if (copied === null) continue;
-    const file = await sealed(half, copied);
-    const judged = judge(at, file, follower.address, docker, others).finally(() => judging.delete(judged));
-    judging.add(judged);
-    if (judging.size >= AT_ONCE) await Promise.race(judging);
+    const file = await encryptBackup(half, copied);
+    const verification = verify(at, file, follower.address, docker, others).finally(() =>
+      verifications.delete(verification),
+    );
+    verifications.add(verification);
+    if (verifications.size >= CONCURRENCY) await Promise.race(verifications);
   }
-  await Promise.all(judging);
+  await Promise.all(verifications);
   stopped = true;
   await writing;
   const sorted = frozen.toSorted((a, b) => a - b);

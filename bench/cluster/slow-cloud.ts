@@ -6,7 +6,7 @@ import { AGENT_PORT } from '../../src/net/ports.ts';
 import { DigitalOceanCloud } from '../../test/lab/digitalocean.ts';
 import { Lab } from '../../test/lab/lab.ts';
 import { HOST, run } from '../../test/lab/namespaces.ts';
-import { OPERATOR, PublicAddresses } from '../../test/lab/world.ts';
+import { OPERATOR, PublicAddresses } from '../../test/lab/model.ts';
 import type { Layout } from './project.ts';
 
 const BOOT_MS = 30_000;

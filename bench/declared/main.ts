@@ -12,7 +12,7 @@ import path from 'node:path';
 import { CrashSite } from '../../test/crash/crash.ts';
 
 const [workers = 100, rounds = 2] = process.argv.slice(2).map(Number);
-const MOST = 1.2;
+const MAX_RATIO = 1.2;
 
 /** Runs the commands in sequence and returns the elapsed seconds. Removes the cluster afterwards. */
 async function seconds(lines: readonly string[], file?: string): Promise<number> {
@@ -55,6 +55,6 @@ for (let round = 1; round <= rounds; round += 1) {
   );
 }
 const ratio = Math.min(...declared) / Math.min(...byHand);
-console.log(`${ratio.toFixed(2)} times as long (${MOST} at most)`);
+console.log(`${ratio.toFixed(2)} times as long (${MAX_RATIO} at most)`);
 // A single round is too noisy to judge.
-process.exitCode = rounds > 1 && ratio > MOST ? 1 : 0;
+process.exitCode = rounds > 1 && ratio > MAX_RATIO ? 1 : 0;

@@ -37,9 +37,9 @@ const LISTED_S = Math.max(120, 1.5 * count);
 /** The number of concurrent joins. */
 const WINDOW = 100;
 /** The idle time between emptying the swarm and the next joins, in ms. */
-const REST_MS = 3_000;
+const IDLE_MS = 3_000;
 /** The interval between progress messages, in seconds. */
-const TELL_S = 10;
+const PROGRESS_S = 10;
 const VERSION = '0.0.0-bench';
 
 interface ListedNode {
@@ -51,15 +51,15 @@ interface ListedNode {
 const engines = new PlainEngines(count + 1);
 const harness = new Harness();
 const processes: Host[] = [];
-const say = (line: string): void => void process.stderr.write(`${line}\n`);
+const log = (line: string): void => void process.stderr.write(`${line}\n`);
 
 async function machineAt(at: number): Promise<Machine> {
   const name = at === 0 ? 'mg0' : `node${at}`;
   const privateIpv4 = engines.address(at);
   const address = `${privateIpv4.replace('10.', '127.')}:2378`;
   const root = at === 0 ? harness.root : engines.memory;
-  const made = await harness.machine(name, { start: false, root, address, privateIpv4 });
-  return { name, folder: join(root, name), engine: engines.socket(at), datacenter: 0, endpoint: made.endpoint };
+  const created = await harness.machine(name, { start: false, root, address, privateIpv4 });
+  return { name, folder: join(root, name), engine: engines.socket(at), datacenter: 0, endpoint: created.endpoint };
 }
 
 /** Lists Docker's worker nodes. */
@@ -69,10 +69,10 @@ async function workers(): Promise<ListedNode[]> {
 }
 
 /** Waits until Docker's manager lists no workers and the engines have settled after startup. */
-async function rest(): Promise<void> {
+async function settle(): Promise<void> {
   const isEmpty = async (): Promise<boolean> => (await workers()).length === 0;
   await until(() => isEmpty().catch(() => false), 'Docker’s manager lists no worker', LISTED_S * 1000);
-  await sleep(REST_MS);
+  await sleep(IDLE_MS);
 }
 
 /**
@@ -81,13 +81,13 @@ async function rest(): Promise<void> {
  */
 async function listed(began: number): Promise<number> {
   const seen = new Set<string>();
-  for (let tellAt = TELL_S; ; ) {
+  for (let reportAt = PROGRESS_S; ; ) {
     for (const { ID, Status } of await workers()) if (Status.State === 'ready') seen.add(ID);
     const seconds = (performance.now() - began) / 1000;
     if (seen.size === count) return seconds;
-    if (seconds > tellAt) {
-      say(`${seen.size} were ready after ${tellAt} s`);
-      tellAt += TELL_S;
+    if (seconds > reportAt) {
+      log(`${seen.size} were ready after ${reportAt} s`);
+      reportAt += PROGRESS_S;
     }
     if (seconds > LISTED_S) throw new Error(`Docker has listed ${seen.size} of ${count} as ready`);
     await sleep(100);
@@ -98,21 +98,23 @@ async function listed(began: number): Promise<number> {
 async function byBelt(machines: readonly Machine[]): Promise<number | null> {
   const manager = { ...machines[0]!.endpoint };
   const others = machines.slice(1);
-  await rest();
+  await settle();
   const { token } = await harness.client.cluster([manager], 'token.show', { role: 'worker' });
   const began = performance.now();
-  const joined = listed(began).catch((error: Error) => (say(error.message), null));
+  const joined = listed(began).catch((error: Error) => (log(error.message), null));
   const { signal } = new AbortController();
-  const ask = ({ endpoint }: Machine): Promise<unknown> =>
+  const requestJoin = ({ endpoint }: Machine): Promise<unknown> =>
     harness.client.call(endpoint, 'node.join', { managers: [manager.address], token }, { timeoutMs: 120_000 });
   // Retry once if an agent was too busy, like `belt swarm join`.
-  const askAgain = (machine: Machine): Promise<unknown> =>
-    ask(machine).catch((error: unknown) => (isBeltError(error, 'unreachable') ? ask(machine) : Promise.reject(error)));
-  const said = await runAll(others, askAgain, { limit: WINDOW, signal, nameOf: ({ name }) => name });
-  say(`all agents have answered after ${((performance.now() - began) / 1000).toFixed(1)} s`);
-  const failed = said.flatMap((one) => (one.ok ? [] : [one.error.message]));
+  const retryJoin = (machine: Machine): Promise<unknown> =>
+    requestJoin(machine).catch((error: unknown) =>
+      isBeltError(error, 'unreachable') ? requestJoin(machine) : Promise.reject(error),
+    );
+  const results = await runAll(others, retryJoin, { limit: WINDOW, signal, nameOf: ({ name }) => name });
+  log(`all agents have answered after ${((performance.now() - began) / 1000).toFixed(1)} s`);
+  const failed = results.flatMap((one) => (one.ok ? [] : [one.error.message]));
   if (failed.length > 0)
-    say(
+    log(
       `${failed.length} failed, the first: ${failed[0]}\n` +
         ((await processes[0]!.ask({ do: 'log', name: 'mg0' })) as string[]).join('\n'),
     );
@@ -132,11 +134,11 @@ async function byBelt(machines: readonly Machine[]): Promise<number | null> {
 
 /** Like {@link byBelt}, but joins all workers at once through the Engine API. */
 async function byClient(): Promise<number | null> {
-  await rest();
+  await settle();
   const { JoinTokens } = await engines.ask<{ JoinTokens: { Worker: string } }>(0, 'GET', '/swarm');
   const all = Array.from({ length: count }, (_, at) => at + 1);
   const began = performance.now();
-  const said = await Promise.allSettled(
+  const results = await Promise.allSettled(
     all.map((at) =>
       engines.ask(at, 'POST', '/swarm/join', {
         ListenAddr: '0.0.0.0:2377',
@@ -146,8 +148,8 @@ async function byClient(): Promise<number | null> {
       }),
     ),
   );
-  const failed = said.filter(({ status }) => status === 'rejected').length;
-  if (failed > 0) say(`${failed} failed by the client`);
+  const failed = results.filter(({ status }) => status === 'rejected').length;
+  if (failed > 0) log(`${failed} failed by the client`);
   const took = await listed(began).catch(() => null);
   await engines.renew();
   for (const { ID } of await until(() => workers().catch(() => null), 'the manager’s engine is back', 60_000))
@@ -164,7 +166,7 @@ function row(name: string, took: readonly (number | null)[]): string {
 setPriority(FIRST_NICE);
 try {
   await engines.open();
-  say(`${count + 1} engines run`);
+  log(`${count + 1} engines run`);
   const machines: Machine[] = [];
   for (let at = 0; at <= count; at += 1) machines.push(await machineAt(at));
   const share = Math.ceil(count / hosts);
@@ -189,10 +191,10 @@ try {
   const [belt, client] = [[], []] as [(number | null)[], (number | null)[]];
   for (let round = 1; round <= rounds; round += 1) {
     belt.push(await byBelt(machines));
-    say(`round ${round}: belt ${belt.at(-1)?.toFixed(1)} s`);
+    log(`round ${round}: belt ${belt.at(-1)?.toFixed(1)} s`);
     if (round > Number(values.compared)) continue;
     client.push(await byClient());
-    say(`round ${round}: client ${client.at(-1)?.toFixed(1)} s`);
+    log(`round ${round}: client ${client.at(-1)?.toFixed(1)} s`);
   }
   process.stdout.write(
     `| ${count} engines, s | best | median | worst | rounds that failed |\n| --- | --- | --- | --- | --- |\n`,

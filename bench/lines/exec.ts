@@ -4,7 +4,7 @@ import path from 'node:path';
 
 import { commandLine } from '../../test/clouds/command-line.ts';
 import { startSshd } from '../../test/ssh/sshd.ts';
-import { belt, type Cost, measured, row, told } from './measured.ts';
+import { belt, type Cost, measured, row, formatCost } from './measured.ts';
 
 export interface ExecChoice {
   readonly hosts: number;
@@ -25,7 +25,7 @@ function hostsMs(pid: number): number {
 }
 
 /** Runs the comparison. One OpenSSH server listens on all of 127/8 in a separate network namespace. */
-export async function execBeside({ hosts, rounds, window, programs }: ExecChoice): Promise<void> {
+export async function compareExec({ hosts, rounds, window, programs }: ExecChoice): Promise<void> {
   const line = commandLine('driver: generic\n');
   const at = { cwd: line.folder, env: line.env };
   await measured(belt('cluster', 'new', 'site'), at);
@@ -49,12 +49,12 @@ export async function execBeside({ hosts, rounds, window, programs }: ExecChoice
   await measured(exec, at);
   const ssh = `-o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null -o LogLevel=ERROR -o Port=${sshd.port} -o User=${sshd.user} -o IdentityFile=${key}`;
   const pssh = ssh.replaceAll('-o ', '-O ').split(' ');
-  const many = ['-p', String(window), '-t', '120', '-h', 'hosts', ...pssh];
-  const ways: Readonly<Record<string, readonly string[]>> = {
+  const psshFlags = ['-p', String(window), '-t', '120', '-h', 'hosts', ...pssh];
+  const variants: Readonly<Record<string, readonly string[]>> = {
     belt: exec,
     ssh: ['sh', '-c', `for host in $(head -n ${ALONE} hosts); do ssh -n ${ssh} $host true; done`],
-    pssh: ['parallel-ssh', ...many, 'true'],
-    'pssh, belt’s key exchange': ['parallel-ssh', ...many, '-O', 'KexAlgorithms=curve25519-sha256', 'true'],
+    pssh: ['parallel-ssh', ...psshFlags, 'true'],
+    'pssh, belt’s key exchange': ['parallel-ssh', ...psshFlags, '-O', 'KexAlgorithms=curve25519-sha256', 'true'],
     ansible: [
       'ansible',
       'all',
@@ -71,7 +71,7 @@ export async function execBeside({ hosts, rounds, window, programs }: ExecChoice
   };
   const took = new Map<string, (Cost & { readonly hostsMs: number })[]>();
   for (let round = 0; round < rounds; round += 1)
-    for (const [name, words] of Object.entries(ways)) {
+    for (const [name, words] of Object.entries(variants)) {
       if (!programs.includes(name.split(',')[0] as string)) continue;
       const before = hostsMs(sshd.pid);
       const cost = await measured(words, at);
@@ -83,7 +83,7 @@ export async function execBeside({ hosts, rounds, window, programs }: ExecChoice
     const median = costs.toSorted((a, b) => a.wallMs - b.wallMs)[costs.length >> 1] as (typeof costs)[number];
     const count = name === 'ssh' ? ALONE : hosts;
     const each = [median.cpuMs, median.hostsMs].map((ms) => (ms / count).toFixed(1));
-    row(name, String(count), ...told(median), ...each);
+    row(name, String(count), ...formatCost(median), ...each);
   }
   line.remove();
 }

@@ -4,7 +4,7 @@ import path from 'node:path';
 import { commandLine } from '../../test/clouds/command-line.ts';
 import { describeRatios, median } from '../ratios.ts';
 import { type LiveChoice, liveLines } from './live.ts';
-import { beltAt, type Cost, measured, PROGRAM, row, told } from './measured.ts';
+import { beltAt, type Cost, measured, PROGRAM, row, formatCost } from './measured.ts';
 
 const HELP_RUNS = 21;
 
@@ -28,7 +28,7 @@ async function create(program: string, machines: number): Promise<Cost> {
     measured(beltAt(program, ...words, `node[1:${machines}]`, '--yes'), { cwd: line.folder, env: line.env });
   try {
     const cost = await run('create', '512mb');
-    row('local', 'create', ...told(cost), '');
+    row('local', 'create', ...formatCost(cost), '');
     return cost;
   } finally {
     await run('rm').finally(() => line.remove());
@@ -42,7 +42,7 @@ export async function guard(baseline: string, rounds: number, choice: LiveChoice
     const programs = [path.resolve(baseline)].toSpliced(own, 0, PROGRAM);
     const costs = { '--help': await help(programs), create: [], 'swarm join': [] };
     for (const [at, program] of programs.entries()) {
-      row(at === own ? 'this build' : 'baseline', '--help', ...told(costs['--help'][at]), '');
+      row(at === own ? 'this build' : 'baseline', '--help', ...formatCost(costs['--help'][at]), '');
       costs.create.push(await create(program, choice.workers));
       costs['swarm join'].push(await liveLines({ ...choice, cli: program }));
     }

@@ -13,7 +13,7 @@ import { commandLine } from '../../test/clouds/command-line.ts';
 import { HOST } from '../../test/lab/namespaces.ts';
 import { Harness } from '../../test/swarm-agent/node/harness.ts';
 import { Host, hostProgram, type Machine } from '../scale/fleet.ts';
-import { beltAt, type Cost, measured, PROGRAM, row, told } from './measured.ts';
+import { beltAt, type Cost, measured, PROGRAM, row, formatCost } from './measured.ts';
 
 export interface LiveChoice {
   readonly workers: number;
@@ -61,7 +61,7 @@ export async function liveLines({ workers, hosts, applies, cli = PROGRAM }: Live
   const running: Host[] = [];
   const run = async (words: string): Promise<Cost> => {
     const cost = await measured(beltAt(cli, ...words.split(' ')), { cwd: line.folder, env: line.env });
-    row('agents', words, ...told(cost), '');
+    row('agents', words, ...formatCost(cost), '');
     return cost;
   };
   try {

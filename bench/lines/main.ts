@@ -8,9 +8,9 @@ import { parseArgs } from 'node:util';
 
 import { commandLine, type CommandLine } from '../../test/clouds/command-line.ts';
 import { EVERY_CLOUD } from '../../test/clouds/every-cloud.ts';
-import { execBeside } from './exec.ts';
+import { compareExec } from './exec.ts';
 import { liveLines } from './live.ts';
-import { belt, measured, PROGRAM, row, told } from './measured.ts';
+import { belt, measured, PROGRAM, row, formatCost } from './measured.ts';
 import { guard } from './guard.ts';
 
 const { values } = parseArgs({
@@ -41,7 +41,7 @@ async function lines(title: string, line: CommandLine, all: readonly (readonly s
     for (const words of all) {
       const cost = await measured(belt(...words), { cwd: line.folder, env: line.env });
       const state = statSync(path.join(line.folder, '.belt/default/state.json')).size;
-      row(title, words.join(' '), ...told(cost), (state / 1e6).toFixed(1));
+      row(title, words.join(' '), ...formatCost(cost), (state / 1e6).toFixed(1));
     }
   } finally {
     line.remove();
@@ -49,7 +49,7 @@ async function lines(title: string, line: CommandLine, all: readonly (readonly s
 }
 
 /** The commands to run on `node[1:N]`, from creation to removal. */
-const life = (...middle: readonly (readonly string[])[]): string[][] => [
+const lifecycle = (...middle: readonly (readonly string[])[]): string[][] => [
   ['create', '512mb', `node[1:${machines}]`, '--yes'],
   ['ls'],
   ['status', `node[1:${machines}]`],
@@ -58,8 +58,8 @@ const life = (...middle: readonly (readonly string[])[]): string[][] => [
 ];
 
 async function onLocal(): Promise<void> {
-  const asked = [['exec', `node[1:${Math.min(machines, 1000)}]`, '--', 'true']];
-  await lines('local', commandLine('driver: local\n'), life(...asked));
+  const execCommands = [['exec', `node[1:${Math.min(machines, 1000)}]`, '--', 'true']];
+  await lines('local', commandLine('driver: local\n'), lifecycle(...execCommands));
 }
 
 /** Settings that effectively disable belt's rate limiting for each cloud. */
@@ -77,7 +77,11 @@ async function onCloud(name: keyof typeof EVERY_CLOUD): Promise<void> {
     const block = ['allow_from: [203.0.113.7]', ...UNLIMITED[name], ...cloud.block]
       .map((text) => `  ${text}\n`)
       .join('');
-    await lines(name, commandLine(`driver: ${name}\nregion: ${cloud.region}\n${name}:\n${block}`, cloud.env), life());
+    await lines(
+      name,
+      commandLine(`driver: ${name}\nregion: ${cloud.region}\n${name}:\n${block}`, cloud.env),
+      lifecycle(),
+    );
   } finally {
     await cloud.close();
   }
@@ -96,6 +100,6 @@ for (const part of values.parts.split(',')) {
     await liveLines({ workers: machines, hosts: Number(values.shared), applies: part === 'apply' });
   else if (part === 'guard')
     await guard(values.baseline, rounds, { workers: machines, hosts: Number(values.shared), applies: false });
-  else if (part === 'exec') await execBeside({ hosts, rounds, window, programs: values.programs.split(',') });
+  else if (part === 'exec') await compareExec({ hosts, rounds, window, programs: values.programs.split(',') });
   else await onCloud(part as keyof typeof EVERY_CLOUD);
 }

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 /** The published program, built by `npm run build`. */
 export const PROGRAM = fileURLToPath(new URL('../../dist/belt.cjs', import.meta.url));
 /** The sampling interval, in ms. */
-const LOOK_MS = 10;
+const SAMPLE_MS = 10;
 
 export interface Cost {
   readonly wallMs: number;
@@ -27,7 +27,7 @@ export async function measured(
   let [stdout, stderr, cpuMs, peakMb] = ['', '', 0, 0];
   child.stdout.setEncoding('utf8').on('data', (text: string) => (stdout += text));
   child.stderr.setEncoding('utf8').on('data', (text: string) => (stderr += text));
-  const look = (): void => {
+  const sample = (): void => {
     try {
       const stat = readFileSync(`/proc/${child.pid}/stat`, 'utf8')
         .replace(/^.*\) /s, '')
@@ -40,7 +40,7 @@ export async function measured(
       // The process has exited since the last sample.
     }
   };
-  const timer = setInterval(look, LOOK_MS);
+  const timer = setInterval(sample, SAMPLE_MS);
   const exit = await new Promise<number | null>((resolve, reject) =>
     child.once('error', reject).once('close', resolve),
   ).finally(() => clearInterval(timer));
@@ -60,7 +60,7 @@ export const beltAt = (program: string, ...words: readonly string[]): string[] =
 /** Prints a table row. */
 export const row = (...cells: readonly string[]): void => void process.stdout.write(`| ${cells.join(' | ')} |\n`);
 
-export const told = ({ wallMs, cpuMs, peakMb }: Cost): string[] => [
+export const formatCost = ({ wallMs, cpuMs, peakMb }: Cost): string[] => [
   (wallMs / 1000).toFixed(2),
   (cpuMs / 1000).toFixed(2),
   peakMb.toFixed(0),

@@ -8,14 +8,14 @@ const NODES = 100;
 const wire = new Wire();
 try {
   await wire.open();
-  const ways = { 'bare network': '10.98.0.1', mesh: '100.99.0.1', 'mesh and overlay': '10.97.0.1' };
+  const routes = { 'bare network': '10.98.0.1', mesh: '100.99.0.1', 'mesh and overlay': '10.97.0.1' };
   const speeds = new Map<string, { mbs: number; us: number }>();
-  for (const [way, address] of Object.entries(ways)) speeds.set(way, await wire.speed(address));
+  for (const [route, address] of Object.entries(routes)) speeds.set(route, await wire.speed(address));
   const bare = speeds.get('bare network');
-  for (const [way, { mbs, us }] of speeds) {
+  for (const [route, { mbs, us }] of speeds) {
     const [share, longer] = [mbs / (bare?.mbs ?? 1), us / (bare?.us ?? 1)];
     console.log(
-      `${way}: ${mbs.toFixed(0)} MB/s (${share.toFixed(2)}), a round trip ${us.toFixed(0)} µs (${longer.toFixed(1)})`,
+      `${route}: ${mbs.toFixed(0)} MB/s (${share.toFixed(2)}), a round trip ${us.toFixed(0)} µs (${longer.toFixed(1)})`,
     );
   }
   const small = wire.residentMb();

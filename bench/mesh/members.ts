@@ -30,9 +30,9 @@ export async function joinMesh(nodes: number): Promise<Joined> {
     await harness.init(mg0, { mesh: '100.71.0.0/16' });
     for (const name of ['mg1', 'mg2']) await harness.join(await harness.machine(name), 'manager', mg0);
     for (let at = 3; at < nodes; at += 1) await harness.join(await harness.machine(`node${at}`), 'worker', mg0);
-    const have = (names: readonly string[], count: number) => () =>
+    const havePeers = (names: readonly string[], count: number) => () =>
       names.every((name) => linkOf(name).peers.length === count);
-    await until(have([...links.keys()], nodes - 1), 'all have all others', 60_000);
+    await until(havePeers([...links.keys()], nodes - 1), 'all have all others', 60_000);
     const others = [...links.keys()];
     const last = harness.machines.get(others.at(-1) ?? '')?.agent;
     const before = last?.identity.node?.membership as Membership;
@@ -42,12 +42,12 @@ export async function joinMesh(nodes: number): Promise<Joined> {
     await harness.join(fresh, 'worker', mg0);
     await until(() => linkOf('fresh').address() !== null, 'it has its address');
     const address = since();
-    await until(have(['mg0', 'mg1', 'mg2'], nodes), 'managers have it');
+    await until(havePeers(['mg0', 'mg1', 'mg2'], nodes), 'managers have it');
     const managers = since();
-    await until(have(others, nodes), 'all have it', 60_000);
+    await until(havePeers(others, nodes), 'all have it', 60_000);
     const all = since();
     const after = last?.identity.node?.membership as Membership;
-    const news = {
+    const update = {
       ...{
         address: linkOf('fresh').address(),
         subnet: '100.71.0.0/16',
@@ -67,7 +67,7 @@ export async function joinMesh(nodes: number): Promise<Joined> {
       ],
     };
     const bytes = (value: unknown): number => JSON.stringify(value).length;
-    return { address, managers, all, session: bytes(changesOf(before, after)), mesh: bytes(news) };
+    return { address, managers, all, session: bytes(changesOf(before, after)), mesh: bytes(update) };
   } finally {
     await harness.close();
   }

@@ -11,8 +11,8 @@ const TRIPS = 2000;
 function answer(socket: Socket): void {
   socket.setNoDelay(true);
   socket.on('error', () => socket.destroy());
-  socket.once('data', (wish) => {
-    if (wish[0] === 'e'.charCodeAt(0)) return void socket.on('data', (bytes) => socket.write(bytes));
+  socket.once('data', (mode) => {
+    if (mode[0] === 'e'.charCodeAt(0)) return void socket.on('data', (bytes) => socket.write(bytes));
     const pour = (): void => {
       while (!socket.destroyed && socket.write(CHUNK));
     };
@@ -21,10 +21,10 @@ function answer(socket: Socket): void {
   });
 }
 
-async function open(wish: 's' | 'e'): Promise<Socket> {
+async function open(mode: 's' | 'e'): Promise<Socket> {
   const socket = connect({ host, port: Number(port), noDelay: true });
   await new Promise((resolve, reject) => socket.once('connect', resolve).once('error', reject));
-  socket.write(wish);
+  socket.write(mode);
   return socket;
 }
 

@@ -17,7 +17,7 @@ import { SHIPPED } from '../../test/swarm-agent/shipped.ts';
 
 const ROUNDS = Number(process.env['BELT_BENCH_ROUNDS'] ?? 5);
 /** The time that an agent needs after startup to release unused memory, in ms. */
-const REST_MS = 15_000;
+const IDLE_MS = 15_000;
 
 /** The baseline program. Like an agent, it acts as both a server and a client for mutual TLS. */
 const BARE = `
@@ -63,7 +63,7 @@ async function measure(
   variables: Readonly<Record<string, string>> = {},
 ): Promise<void> {
   const started: number[] = [];
-  const rest: Figures[] = [];
+  const idle: Figures[] = [];
   // The first run fills the compile cache.
   for (let round = -1; round < ROUNDS; round++) {
     await until(async () => !(await isReady()), 'the one before is gone', 60_000);
@@ -74,10 +74,10 @@ async function measure(
     running.add(child);
     await until(isReady, `${name} is there`, 120_000);
     const { cpuMs } = figuresOf(child.pid!);
-    await sleep(REST_MS);
+    await sleep(IDLE_MS);
     if (round >= 0) {
       started.push(cpuMs);
-      rest.push(figuresOf(child.pid!));
+      idle.push(figuresOf(child.pid!));
     }
     const gone = new Promise((resolve) => child.once('exit', resolve));
     child.kill('SIGKILL');
@@ -86,8 +86,8 @@ async function measure(
   }
   const [cpu, resident, own] = [
     mean(started),
-    median(rest.map(({ residentMb }) => residentMb)),
-    median(rest.map(({ ownMb }) => ownMb)),
+    median(idle.map(({ residentMb }) => residentMb)),
+    median(idle.map(({ ownMb }) => ownMb)),
   ];
   process.stdout.write(`| ${name} | ${cpu.toFixed(0)} | ${resident.toFixed(1)} | ${own.toFixed(1)} |\n`);
 }

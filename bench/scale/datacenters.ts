@@ -6,7 +6,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 
-import { HOST, type Namespace, ofProcess, type Step, take } from '../../test/lab/namespaces.ts';
+import { HOST, type Namespace, processNamespace, type Step, take } from '../../test/lab/namespaces.ts';
 
 /** The prefix of all addresses, from the block reserved for benchmarks (RFC 2544). */
 const BLOCK = '198.18';
@@ -19,7 +19,7 @@ const SETTINGS = {
 } as const;
 
 /** The environment variable that is set once the program runs in its own namespace. */
-const APART = 'BELT_BENCH_APART';
+const ISOLATED_ENV = 'BELT_BENCH_APART';
 
 /** The maximum number of datacenters. Each has a /18 of the block, with 16,382 addresses. */
 export const DATACENTERS_MAX = 3;
@@ -38,9 +38,9 @@ export class Datacenters {
 
   /** Re-executes this program in a new network namespace, unless it already runs in one. Requires root. */
   static apart(): void {
-    if (process.env[APART] !== undefined) return;
+    if (process.env[ISOLATED_ENV] !== undefined) return;
     const words = ['unshare', '--net', process.execPath, ...process.execArgv, ...process.argv.slice(1)];
-    process.execve?.('/usr/bin/unshare', words, { ...process.env, [APART]: '1' } as Record<string, string>);
+    process.execve?.('/usr/bin/unshare', words, { ...process.env, [ISOLATED_ENV]: '1' } as Record<string, string>);
   }
 
   /** Creates the datacenters. Call {@link apart} first. Rejects with the error from ip(8). */
@@ -49,20 +49,20 @@ export class Datacenters {
     const holders = Array.from({ length: count }, () =>
       spawn('unshare', ['--net', 'sh', '-c', 'echo ready; exec cat'], { stdio: ['pipe', 'pipe', 'ignore'] }),
     );
-    const made = new Datacenters(count, holders);
+    const created = new Datacenters(count, holders);
     try {
       for (const { stdout } of holders) await once(stdout, 'data');
-      await take(made.#steps());
-      return made;
+      await take(created.#steps());
+      return created;
     } catch (error) {
-      made.close();
+      created.close();
       throw error;
     }
   }
 
   /** Returns the namespace of datacenter `index`. */
   namespace(index: number): Namespace {
-    return ofProcess(this.#holders[index]!.pid!);
+    return processNamespace(this.#holders[index]!.pid!);
   }
 
   /** The address of the machine `number` of a datacenter, both counted from 0. */

@@ -82,7 +82,7 @@ export class Host {
       this.#waiting.delete(answer.id);
     });
     child.once('exit', () => {
-      for (const [id, tell] of this.#waiting) tell({ id, error: `${this.name} has ended` });
+      for (const [id, respond] of this.#waiting) respond({ id, error: `${this.name} has ended` });
       this.#waiting.clear();
     });
     await this.ask({ do: 'start', machines: this.machines, version });

@@ -15,7 +15,7 @@ import { SHIPPED } from '../../test/swarm-agent/shipped.ts';
 
 const PROGRAM = fileURLToPath(import.meta.url);
 /** The number of concurrent handshakes. */
-const AT_ONCE = 32;
+const CONCURRENCY = 32;
 
 /** Resident memory of a process, MB. */
 export function residentMb(pid: number): number {
@@ -38,12 +38,12 @@ export async function floorMb(harness: Harness, connections: number, nodeOptions
   // Run at a lower priority than the cluster, whose managers would otherwise miss heartbeats.
   for (const pid of [server.pid, process.pid]) setPriority(pid!, 10);
   try {
-    const [said] = (await once(server.stdout, 'data')) as [Buffer];
+    const [output] = (await once(server.stdout, 'data')) as [Buffer];
     const { key, cert } = harness.credentials('worker', 'caller');
     const lane = async (count: number): Promise<void> => {
-      for (let made = 0; made < count; made++) {
+      for (let created = 0; created < count; created++) {
         const socket = connect({
-          port: Number(said),
+          port: Number(output),
           host: '127.0.0.1',
           key,
           cert,
@@ -54,7 +54,7 @@ export async function floorMb(harness: Harness, connections: number, nodeOptions
         await once(socket, 'secureConnect');
       }
     };
-    await Promise.all(Array.from({ length: AT_ONCE }, () => lane(Math.ceil(connections / AT_ONCE))));
+    await Promise.all(Array.from({ length: CONCURRENCY }, () => lane(Math.ceil(connections / CONCURRENCY))));
     return residentMb(server.pid!);
   } finally {
     setPriority(0);

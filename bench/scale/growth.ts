@@ -15,15 +15,15 @@ type Cost = keyof typeof COSTS;
 /** Above this exponent a cost grows faster than the cluster. */
 const STEEP = 1.1;
 /** Costs below this value, in seconds or megabytes, are measurement noise. */
-const LEAST = 0.05;
+const NOISE_FLOOR = 0.05;
 
 /** The slope of the line through the logarithms, by least squares. */
 function exponentOf(points: readonly (readonly [workers: number, cost: number])[]): number {
   const logs = points.map(([workers, cost]) => [Math.log(workers), Math.log(cost)] as const);
   const mean = (at: 0 | 1): number => logs.reduce((sum, log) => sum + log[at], 0) / logs.length;
   const [x, y] = [mean(0), mean(1)];
-  const along = logs.reduce((sum, log) => sum + (log[0] - x) ** 2, 0);
-  return logs.reduce((sum, log) => sum + (log[0] - x) * (log[1] - y), 0) / along;
+  const sumOfSquares = logs.reduce((sum, log) => sum + (log[0] - x) ** 2, 0);
+  return logs.reduce((sum, log) => sum + (log[0] - x) * (log[1] - y), 0) / sumOfSquares;
 }
 
 const runs = process.argv.slice(2).map((file): Run => {
@@ -41,7 +41,7 @@ for (const { phase } of runs[0]!.rows) {
   const cells = (Object.keys(COSTS) as Cost[]).map((cost) => {
     const points = runs.flatMap(({ options, rows }) => {
       const row = rows.find((one) => one.phase === phase);
-      return row === undefined || row[cost] < LEAST ? [] : [[options.workers, row[cost]] as const];
+      return row === undefined || row[cost] < NOISE_FLOOR ? [] : [[options.workers, row[cost]] as const];
     });
     if (points.length < 2) return '-';
     const exponent = exponentOf(points);

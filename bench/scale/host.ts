@@ -7,12 +7,12 @@ import { writeFileSync } from 'node:fs';
 
 import type { Agent } from '../../src/swarm-agent/node/agent.ts';
 import { dockerEngine } from '../../src/swarm-agent/engine/docker.ts';
-import { startReleasingMemory } from '../../src/swarm-agent/node/spare-memory.ts';
+import { startReleasingMemory } from '../../src/swarm-agent/node/release-memory.ts';
 import { AgentFiles } from '../../src/swarm-agent/identity/files.ts';
 import { encodeSnapshot } from '../../src/swarm-agent/store/snapshot.ts';
 import { systemClock } from '../../src/concurrency/clock.ts';
 import { startAgent } from '../../test/swarm-agent/node/harness.ts';
-import { Told } from './mesh.ts';
+import { RecordingLink } from './mesh.ts';
 import { STANDBY } from '../../src/swarm-agent/session/standby.ts';
 
 export interface Hosted {
@@ -48,11 +48,11 @@ export interface Answer {
 }
 
 /** The number of agents that start concurrently. */
-const AT_ONCE = 16;
+const CONCURRENCY = 16;
 /** The number of log lines to keep per agent. */
 const LINES = 40;
 
-const agents = new Map<string, { readonly agent: Agent; readonly mesh: Told; readonly lines: string[] }>();
+const agents = new Map<string, { readonly agent: Agent; readonly mesh: RecordingLink; readonly lines: string[] }>();
 const inspector = new Session();
 let profiled: string | null = null;
 
@@ -64,12 +64,12 @@ async function start({ machines, version }: Extract<Order, { do: 'start' }>): Pr
       const push = lines.push.bind(lines);
       lines.push = (...more) => (lines.length >= LINES && lines.shift(), push(...more));
       const engine = next.engine === undefined ? {} : { engine: dockerEngine(next.engine), enginePort: 0 };
-      const mesh = new Told(next.name);
+      const mesh = new RecordingLink(next.name);
       const agent = await startAgent(next.name, new AgentFiles(next.folder), lines, { version, mesh, ...engine });
       agents.set(next.name, { agent, mesh, lines });
     }
   };
-  await Promise.all(Array.from({ length: AT_ONCE }, lane));
+  await Promise.all(Array.from({ length: CONCURRENCY }, lane));
   return agents.size;
 }
 
@@ -97,7 +97,7 @@ function snapshotBytes({ manager }: Agent): number {
 }
 
 /** Nodes known to have all peers. Recounting thousands of peers per node would block every agent in the process. */
-const meshed = new Set<Told>();
+const meshed = new Set<RecordingLink>();
 
 const havePeers = (count: number): boolean =>
   [...agents.values()].every(({ mesh }) => {

@@ -61,13 +61,13 @@ function limitOf(row: Omit<Row, 'limit' | 'says'>, waits: string | undefined): s
 
 const termOf = async ({ fleet }: Bench): Promise<number> => (await fleet.cluster('cluster.status', {})).term;
 
-const say = (line: string): void => void process.stderr.write(`${line}\n`);
+const log = (line: string): void => void process.stderr.write(`${line}\n`);
 
 /** Prints the managers' last log lines, after an election or a failure. */
-async function tellLogs(managers: readonly Host[]): Promise<void> {
+async function printLogs(managers: readonly Host[]): Promise<void> {
   for (const host of managers) {
     const lines = (await host.ask({ do: 'log', name: host.name })) as readonly string[];
-    for (const line of lines.slice(-LINES)) say(`  ${host.name}: ${line}`);
+    for (const line of lines.slice(-LINES)) log(`  ${host.name}: ${line}`);
   }
 }
 const LINES = 12;
@@ -75,7 +75,7 @@ const LINES = 12;
 async function measure(bench: Bench, name: string): Promise<Row> {
   const { run, waits } = PHASES.get(name)!;
   const { managers, workers } = bench.fleet;
-  const look = (hosts: readonly Host[]): Map<Host, Used> => new Map(hosts.map((host) => [host, usedBy([host])]));
+  const sampleUsage = (hosts: readonly Host[]): Map<Host, Used> => new Map(hosts.map((host) => [host, usedBy([host])]));
   const profile = async (end: boolean): Promise<void> => {
     if (values.profile === undefined) return;
     for (const host of [...managers, ...workers.slice(0, 1)])
@@ -86,20 +86,20 @@ async function measure(bench: Bench, name: string): Promise<Row> {
   };
   await profile(false);
   const term = await termOf(bench);
-  const [own, before, began] = [ownCpuMs(), look([...managers, ...workers]), performance.now()];
-  let says: string;
+  const [own, before, began] = [ownCpuMs(), sampleUsage([...managers, ...workers]), performance.now()];
+  let summary: string;
   try {
-    says = await run(bench);
+    summary = await run(bench);
   } catch (error) {
-    await tellLogs(managers);
+    await printLogs(managers);
     await profile(true);
     throw error;
   }
   bench.watch.phaseEnded();
   const seconds = (performance.now() - began) / 1000;
   const elections = (await termOf(bench)) - term;
-  if (elections > 0) await tellLogs(managers);
-  const after = look([...managers, ...workers]);
+  if (elections > 0) await printLogs(managers);
+  const after = sampleUsage([...managers, ...workers]);
   // A restarted process counts from zero.
   const used = (host: Host, what: keyof Used): number => {
     const [was, is] = [before.get(host)?.[what] ?? 0, after.get(host)?.[what] ?? 0];
@@ -117,7 +117,7 @@ async function measure(bench: Bench, name: string): Promise<Row> {
     operatorCpu: (ownCpuMs() - own) / 1000,
     managersOut: sum(managers, 'outBytes') / 1e6,
   };
-  return { ...row, limit: limitOf(row, waits), says: elections > 0 ? `${says}; ${elections} elections` : says };
+  return { ...row, limit: limitOf(row, waits), says: elections > 0 ? `${summary}; ${elections} elections` : summary };
 }
 
 function print(row: Row): void {
@@ -149,7 +149,7 @@ let lost: string[] = [];
 try {
   await form(bench);
   if (chosen.includes('failovers')) await setStandby(bench, false);
-  say(`${options.managers} managers, ${options.workers} workers in ${options.hosts} processes`);
+  log(`${options.managers} managers, ${options.workers} workers in ${options.hosts} processes`);
   process.stdout.write(
     '| phase | s | leader’s CPU, s | managers’ | workers’ | operator’s | managers’ output, MB | limited by | |\n' +
       `${'| --- '.repeat(9)}|\n`,
@@ -169,8 +169,8 @@ try {
 }
 if (values.json)
   process.stdout.write(`${JSON.stringify({ options, rows, lost, falselyDown: [...watch.falselyDown] })}\n`);
-say(
+log(
   `${watch.ledger.counts.acknowledged} writes acknowledged, ${lost.length} lost; ${watch.falselyDown.size} falsely down`,
 );
-for (const line of lost.slice(0, 10)) say(line);
+for (const line of lost.slice(0, 10)) log(line);
 process.exit(lost.length + watch.falselyDown.size === 0 ? 0 : 1);

@@ -1,7 +1,7 @@
 /** A mesh link without a network interface. It records the configuration that WireGuard would receive. */
 import type { MeshLink, MeshSetup } from '../../src/swarm-agent/mesh/link.ts';
 
-export class Told implements MeshLink {
+export class RecordingLink implements MeshLink {
   readonly #name: string;
   /** The number of previous keys. */
   #dropped = 0;

@@ -8,7 +8,7 @@ import { type AgentClient, createAgentClient } from '../../src/swarm/client/agen
 import { STANDBY } from '../../src/swarm-agent/session/standby.ts';
 import type { CallParams } from '../../src/swarm-agent/protocol/calls.ts';
 import { type Fleet, type Host, type Machine, usedBy } from './fleet.ts';
-import { rest } from './rest.ts';
+import { measureIdle } from './idle.ts';
 import type { Watch } from './watch.ts';
 import { describeRatios, median } from '../ratios.ts';
 
@@ -33,10 +33,10 @@ const PAUSED_MAX = 1000;
 
 const since = (began: number): string => `${((performance.now() - began) / 1000).toFixed(1)} s`;
 
-async function each<T>(items: readonly T[], window: number, act: (item: T) => Promise<unknown>): Promise<void> {
+async function each<T>(items: readonly T[], window: number, action: (item: T) => Promise<unknown>): Promise<void> {
   const waiting = items.values();
   const lane = async (): Promise<void> => {
-    for (const item of waiting) await act(item);
+    for (const item of waiting) await action(item);
   };
   await Promise.all(Array.from({ length: window }, lane));
 }
@@ -58,8 +58,8 @@ function sessions({ fleet }: Bench, share = 1): Promise<void> {
   );
 }
 
-/** Writes periodically while `act` runs. */
-async function whileWriting({ fleet, watch }: Bench, act: () => Promise<unknown>): Promise<void> {
+/** Writes periodically while `action` runs. */
+async function whileWriting({ fleet, watch }: Bench, action: () => Promise<unknown>): Promise<void> {
   let done = false;
   const writer = async (): Promise<void> => {
     for (let at = 0; !done; at++) {
@@ -68,7 +68,7 @@ async function whileWriting({ fleet, watch }: Bench, act: () => Promise<unknown>
     }
   };
   const writing = writer();
-  await act().finally(() => (done = true));
+  await action().finally(() => (done = true));
   await writing;
 }
 
@@ -101,10 +101,10 @@ async function joinAll(
   );
 }
 
-async function joinOne(client: AgentClient, { endpoint }: Machine, how: CallParams<'node.join'>): Promise<void> {
+async function joinOne(client: AgentClient, { endpoint }: Machine, params: CallParams<'node.join'>): Promise<void> {
   for (;;) {
     try {
-      await client.call(endpoint, 'node.join', how, { timeoutMs: 60_000 });
+      await client.call(endpoint, 'node.join', params, { timeoutMs: 60_000 });
       return;
     } catch (error) {
       if (!isBeltError(error) || !error.retryable) throw error;
@@ -136,11 +136,11 @@ const join: Phase = async (bench) => {
     if (joined % mark === 0) process.stderr.write(`${joined} joined after ${since(began)}, ${costs(fleet)}\n`);
   });
   await sessions(bench);
-  const stood = since(began);
+  const elapsed = since(began);
   if (fleet.options.mesh) await meshed(bench);
   for (const host of fleet.workers) host.asManagers();
   if (!fleet.options.mesh) return `${window} at once`;
-  return `${window} at once; all sessions after ${stood}, the mesh after ${since(began)}`;
+  return `${window} at once; all sessions after ${elapsed}, the mesh after ${since(began)}`;
 };
 
 /** Waits until every node has all other nodes as peers. */
@@ -329,7 +329,7 @@ async function handOver({ fleet }: Bench, to: Host): Promise<void> {
 export const PHASES: ReadonlyMap<string, { readonly run: Phase; readonly waits?: string }> = new Map([
   ['join', { run: join }],
   ['failovers', { run: failovers, waits: 'the pauses between the dials' }],
-  ['rest', { run: rest, waits: 'nothing is done' }],
+  ['rest', { run: measureIdle, waits: 'nothing is done' }],
   ['label on all', { run: label }],
   ['availability', { run: availability }],
   ['token rotation', { run: token }],

@@ -10,7 +10,7 @@ import type { Fleet } from './fleet.ts';
 export type NodeRow = CallResult<'cluster.nodes'>['nodes'][number];
 
 /** The polling interval, in ms. */
-const LOOK_MS = 1000;
+const POLL_MS = 1000;
 /** The timeout of one call attempt, in ms. */
 const TRY_MS = 3000;
 const LABEL = 'bench.scale';
@@ -22,11 +22,11 @@ export class Watch {
   /** Nodes that were reported as `down` while running. */
   readonly falselyDown = new Set<string>();
   /** Nodes that this phase deliberately stops or disconnects. */
-  readonly #excused = new Set<string>();
+  readonly #expectedDown = new Set<string>();
   readonly #fleet: Fleet;
   readonly #ending = new AbortController();
   #writes = 0;
-  #isResting = false;
+  #isPaused = false;
 
   constructor(fleet: Fleet) {
     this.#fleet = fleet;
@@ -34,29 +34,29 @@ export class Watch {
 
   /** Allows these nodes to be `down` until the phase ends. */
   excuse(names: readonly string[]): void {
-    for (const name of names) this.#excused.add(name);
+    for (const name of names) this.#expectedDown.add(name);
   }
 
   /** Requires all nodes to be up again. */
   phaseEnded(): void {
-    this.#excused.clear();
+    this.#expectedDown.clear();
   }
 
-  /** Pauses polling while `act` runs. */
-  async rest<T>(act: () => Promise<T>): Promise<T> {
-    this.#isResting = true;
-    return act().finally(() => (this.#isResting = false));
+  /** Pauses polling while `action` runs. */
+  async rest<T>(action: () => Promise<T>): Promise<T> {
+    this.#isPaused = true;
+    return action().finally(() => (this.#isPaused = false));
   }
 
   /** Polls until {@link end} is called. */
   async run(): Promise<void> {
     const { signal } = this.#ending;
     while (!signal.aborted) {
-      const { workers } = this.#isResting
-        ? NOBODY
-        : await this.#fleet.cluster('cluster.status', {}, { timeoutMs: TRY_MS }).catch(() => NOBODY);
-      if (workers.ready < workers.total) this.#judge(await this.nodes().catch(() => []));
-      await sleep(LOOK_MS, undefined, { signal }).catch(() => undefined);
+      const { workers } = this.#isPaused
+        ? NO_WORKERS
+        : await this.#fleet.cluster('cluster.status', {}, { timeoutMs: TRY_MS }).catch(() => NO_WORKERS);
+      if (workers.ready < workers.total) this.#check(await this.nodes().catch(() => []));
+      await sleep(POLL_MS, undefined, { signal }).catch(() => undefined);
     }
   }
 
@@ -68,9 +68,9 @@ export class Watch {
     return (await this.#fleet.cluster('cluster.nodes', {}, { timeoutMs: TRY_MS })).nodes;
   }
 
-  #judge(nodes: readonly NodeRow[]): void {
+  #check(nodes: readonly NodeRow[]): void {
     for (const { name, status, silentMs } of nodes) {
-      if (status !== 'down' || this.#excused.has(name) || this.falselyDown.has(name)) continue;
+      if (status !== 'down' || this.#expectedDown.has(name) || this.falselyDown.has(name)) continue;
       this.falselyDown.add(name);
       process.stderr.write(`${name} is called down, silent for ${silentMs} ms\n`);
       if (this.falselyDown.size <= EXPLAINED) void this.#explain(name);
@@ -116,4 +116,4 @@ export class Watch {
   }
 }
 
-const NOBODY = { workers: { ready: 0, total: 0 } };
+const NO_WORKERS = { workers: { ready: 0, total: 0 } };

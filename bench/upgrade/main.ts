@@ -36,19 +36,19 @@ async function write(client: AgentClient, writer: number): Promise<void> {
   for (let count = 0; !stopped; count += 1) {
     const [key, value] = [`w${writer}-${count % 8}`, String(count)];
     const request = randomBytes(16).toString('hex');
-    let told: 'acknowledged' | 'refused' | 'unknown' = 'unknown';
-    for (let attempt = 0; attempt < TRIES && told === 'unknown'; attempt += 1) {
+    let outcome: 'acknowledged' | 'refused' | 'unknown' = 'unknown';
+    for (let attempt = 0; attempt < TRIES && outcome === 'unknown'; attempt += 1) {
       try {
         await client.cluster(managers, 'nodes.label', { node, set: { [key]: value } }, { request, timeoutMs: 3_000 });
-        told = 'acknowledged';
+        outcome = 'acknowledged';
       } catch (error) {
         const { code } = asBeltError(error);
         codes[code] = (codes[code] ?? 0) + 1;
-        if (code !== 'outcome_unknown' && attempt === 0) told = 'refused';
+        if (code !== 'outcome_unknown' && attempt === 0) outcome = 'refused';
         else await new Promise((resolve) => setTimeout(resolve, 100));
       }
     }
-    ledger.note([`${node}/${key}`], value, told);
+    ledger.note([`${node}/${key}`], value, outcome);
   }
 }
 
@@ -57,7 +57,7 @@ try {
   const range = `mg[0:2],node[1:${workers}]`;
   const before = (await cluster.must('swarm', 'nodes', '--json')).match(/"agentVersion": "[^"]+"/g)?.[0];
   const started = performance.now();
-  const said = await cluster.must('swarm', 'upgrade', '--agent', '--healthy-for', '1s', range);
+  const output = await cluster.must('swarm', 'upgrade', '--agent', '--healthy-for', '1s', range);
   const seconds = (performance.now() - started) / 1000;
   stopped = true;
   await Promise.all(writing);
@@ -72,7 +72,7 @@ try {
     ),
   );
   const { acknowledged, refused, unknown } = ledger.counts;
-  console.log(said.trim());
+  console.log(output.trim());
   console.log(`${nodes.length} agents (${before ?? '?'} before) upgraded in ${seconds.toFixed(1)} s`);
   console.log(
     `writes: ${acknowledged} acknowledged, ${refused} refused, ${unknown} unknown; longest gap ${Math.round(ledger.longestGapMs)} ms`,

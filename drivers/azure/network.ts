@@ -10,7 +10,7 @@ import { baseRulesOf } from '../../src/provision/firewall.ts';
 import type { AzureApi } from './api.ts';
 import type { AzureOptions } from './options.ts';
 import { readRaw } from './raw.ts';
-import { compareRules, type Judgement, type RuleDifference, securityRules } from './rules.ts';
+import { compareRules, type ComparisonScope, type RuleDifference, securityRules } from './rules.ts';
 
 export const groupOf = (clusterId: string): string => `belt-${clusterId.slice(0, 12)}`;
 /** Whether belt makes groups of that name. */
@@ -115,7 +115,10 @@ function withSubnet(
 }
 
 /** What the group needs by the options alone. */
-export function baseOf(options: AzureOptions): { wanted: ReturnType<typeof securityRules>; judgement: Judgement } {
+export function baseOf(options: AzureOptions): {
+  wanted: ReturnType<typeof securityRules>;
+  judgement: ComparisonScope;
+} {
   const { rules, keepNetworks: keepOperators } = baseRulesOf(options);
   return { wanted: securityRules(rules), judgement: { all: false, keepOperators } };
 }

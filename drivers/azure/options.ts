@@ -3,7 +3,7 @@ import * as v from 'valibot';
 
 import { count } from '../../src/machines/count-option.ts';
 import { FIREWALL_KEYS } from '../../src/machines/firewall-options.ts';
-import { CertificatesFile, Destination, hasEffect, ofAccount, STARTS } from '../../src/machines/option-effects.ts';
+import { CertificatesFile, Destination, hasEffect, selectsAccount, STARTS } from '../../src/machines/option-effects.ts';
 
 const Uuid = v.pipe(
   v.string(),
@@ -17,7 +17,7 @@ const Uuid = v.pipe(
 export const DEFAULT_REGION = 'swedencentral';
 
 export const AzureOptions = v.strictObject({
-  subscription_id: v.optional(v.pipe(Uuid, ofAccount)),
+  subscription_id: v.optional(v.pipe(Uuid, selectsAccount)),
   /** A service principal; left out, the Azure CLI's login is used. */
   tenant_id: v.optional(Uuid),
   client_id: v.optional(v.pipe(v.string(), v.minLength(1))),

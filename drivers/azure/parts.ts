@@ -10,7 +10,7 @@ import { realPace } from '../../src/concurrency/clock.ts';
 import { AzureApi, type AzurePorts } from './api.ts';
 import { baseOf, ensureSubnet, groupOf, networkName, snapshotGroupOf } from './network.ts';
 import type { AzureOptions } from './options.ts';
-import { isOwn } from './own.ts';
+import { isOwn } from './ownership.ts';
 import { compareRules, type RuleDifference } from './rules.ts';
 import { othersIn } from './remove.ts';
 import { isBare } from './snapshots.ts';

@@ -13,7 +13,7 @@ import { type AzureApi, CONCURRENCY } from './api.ts';
 import { instanceStateOf, operationError } from './instance-state.ts';
 import { placeOf } from './machine.ts';
 import { groupOf } from './network.ts';
-import { isOwn } from './own.ts';
+import { isOwn } from './ownership.ts';
 import { readsEverything } from './permissions.ts';
 import { disksIn, resourcesIn, unlessNoGroup } from './sweep.ts';
 
@@ -56,9 +56,9 @@ export async function removeMachines(
   pace: Pace,
   signal: AbortSignal,
 ): Promise<Outcome[]> {
-  const poll = async (those: readonly string[]): Promise<{ found: Map<string, VirtualMachine> }> => {
+  const poll = async (pending: readonly string[]): Promise<{ found: Map<string, VirtualMachine> }> => {
     const found = new Map<string, VirtualMachine>();
-    for (const group of new Set(those.map((id) => placeOf(id).group))) {
+    for (const group of new Set(pending.map((id) => placeOf(id).group))) {
       const list = () => api.compute.virtualMachines.list(group, { abortSignal: signal });
       for (const vm of await unlessNoGroup(() => api.all('listVm', list, signal), []))
         found.set(`${group}/${vm.name}`, vm);

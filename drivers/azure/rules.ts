@@ -1,6 +1,6 @@
 /** Converts planned rules to network security group rules, and determines who owns existing rules. Pure. */
 import type { SecurityRule } from '@azure/arm-network';
-import { canonicalCidr, contains, formatCidr, needCidr } from '../../src/net/cidr.ts';
+import { canonicalCidr, contains, formatCidr, requireCidr } from '../../src/net/cidr.ts';
 import type { Protocol } from '../../src/net/ports.ts';
 import type { RuleLimits } from '../../src/planning/network/limits.ts';
 import type { Rule } from '../../src/planning/network/rules.ts';
@@ -12,7 +12,7 @@ export const RULE_LIMITS: RuleLimits = { rules: 1000, sources: null };
 /** The names that belt gives its rules. */
 const OWN = /^belt-(close-members|(base|managers|peers|services)-(tcp|udp|esp|icmp)-(all|\d+)(-\d+){0,2})$/;
 /** The rules of a load balancer, with its name. */
-const OF_BALANCER = /^belt-lb-([a-z0-9-]+)_(?:clients|probe)$/;
+const BALANCER_RULE = /^belt-lb-([a-z0-9-]+)_(?:clients|probe)$/;
 /** Rules of early versions. Users choose such names too, so the priority and the protocol must match as well. */
 const LEGACY = new Set([
   'operators 100 Tcp',
@@ -49,7 +49,7 @@ const CLOSE_MEMBERS: DesiredRule = {
 
 /** Drops duplicate and nested blocks, because Azure rejects a rule whose sources overlap. */
 function outermost(texts: readonly string[]): string[] {
-  const blocks = [...new Set(texts.map(canonicalCidr))].map(needCidr);
+  const blocks = [...new Set(texts.map(canonicalCidr))].map(requireCidr);
   const networks = blocks.filter(({ prefix }) => prefix < 32);
   return blocks.filter((one) => !networks.some((other) => other !== one && contains(other, one))).map(formatCidr);
 }
@@ -132,7 +132,7 @@ export interface RuleDifference {
  * The rule sets to compare. A create only knows the base set. `keepOperators` leaves operator rules unchanged when the
  * operators are unknown.
  */
-export interface Judgement {
+export interface ComparisonScope {
   readonly all: boolean;
   readonly keepOperators: boolean;
   /** Compare only the rules of this load balancer. Without it, no balancer's rules are compared. */
@@ -142,22 +142,22 @@ export interface Judgement {
 function isOurs(rule: SecurityRule): boolean {
   const { name = '', direction, access, priority, protocol, destinationPortRanges: ports = [] } = rule;
   if (direction === 'Outbound') return false;
-  if (OWN.test(name) || OF_BALANCER.test(name)) return true;
+  if (OWN.test(name) || BALANCER_RULE.test(name)) return true;
   const hasOwnPorts = protocol === 'Esp' || ports.some((port) => ['2376', '2378', '7946'].includes(port));
   return access === 'Allow' && hasOwnPorts && LEGACY.has(`${name} ${priority} ${protocol}`);
 }
 
 export function compareRules(
-  have: readonly SecurityRule[],
+  actual: readonly SecurityRule[],
   planned: readonly DesiredRule[],
-  { all, keepOperators, balancer }: Judgement,
+  { all, keepOperators, balancer }: ComparisonScope,
 ): RuleDifference {
-  const inbound = have.filter(({ direction }) => direction !== 'Outbound');
+  const inbound = actual.filter(({ direction }) => direction !== 'Outbound');
   const isCompared = ({ name = '' }: SecurityRule): boolean =>
-    OF_BALANCER.exec(name)?.[1] === balancer &&
+    BALANCER_RULE.exec(name)?.[1] === balancer &&
     (all || !/^belt-(managers|peers|services)-/.test(name)) &&
     !(keepOperators && OPERATOR_RULES.test(name));
-  const foreign = have.filter((rule) => !isOurs(rule));
+  const foreign = actual.filter((rule) => !isOurs(rule));
   const kept = inbound.filter((rule) => isOurs(rule) && !isCompared(rule));
   const wanted = assignPriorities(planned, inbound, [...foreign, ...kept]);
   const wantedTexts = new Map(wanted.map((rule) => [rule.name, textOf(rule)]));

@@ -11,7 +11,7 @@ import { type Addresses, addressesOf } from './addresses.ts';
 import { type AzureApi, CONCURRENCY } from './api.ts';
 import { type InstanceState, instanceStateOf } from './instance-state.ts';
 import { groupOf, isOwnGroup } from './network.ts';
-import { isOwn } from './own.ts';
+import { isOwn } from './ownership.ts';
 
 /** Everything of a cluster in one sweep. */
 export interface Sweep extends Addresses {

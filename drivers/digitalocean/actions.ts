@@ -1,6 +1,6 @@
 /** Follows droplet actions. The API accepts an action at once and reports a failure only in the action's status. */
 import { BeltError } from '../../src/errors.ts';
-import type { Droplet } from './answers.ts';
+import type { Droplet } from './responses.ts';
 import type { DigitalOceanApi } from './api.ts';
 
 /** Status calls per poll. One call per droplet would exhaust the rate limit on a large cluster. */

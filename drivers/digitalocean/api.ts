@@ -22,7 +22,7 @@ import {
   Member,
   Size,
   Vpc,
-} from './answers.ts';
+} from './responses.ts';
 import type { CreateBody } from './batch.ts';
 import { limitsOf } from './estimate.ts';
 import { failureOf, isNotFound, UnknownEffect } from './errors.ts';

@@ -1,7 +1,7 @@
 /** Acts on all droplets of a cluster in one call, because 5,000 calls would exhaust the hourly rate limit. */
 import { BeltError } from '../../src/errors.ts';
 import type { CloudRequest } from '../../src/provision/change.ts';
-import type { Droplet } from './answers.ts';
+import type { Droplet } from './responses.ts';
 import type { DigitalOceanApi } from './api.ts';
 import { BATCH } from './estimate.ts';
 import { clusterTag, readTags } from './tags.ts';

@@ -27,13 +27,13 @@ import { clearedUp } from '../../src/provision/parts.ts';
 import { requireApiReachable } from '../../src/provision/reach.ts';
 import { askFor } from '../../src/provision/secret-prompt.ts';
 import { Actions } from './actions.ts';
-import type { Droplet } from './answers.ts';
+import type { Droplet } from './responses.ts';
 import { DigitalOceanApi, type ApiPorts } from './api.ts';
 import { isNotFound, UnknownEffect } from './errors.ts';
 import { batchesOf, bodyOf, type Place } from './batch.ts';
 import { BATCH } from './estimate.ts';
 import { imageProblems } from './image.ts';
-import { LOOKUP_GAP_MS, lookUp, madeBefore, withoutDoubles } from './lost-answers.ts';
+import { LOOKUP_GAP_MS, lookUp, findExistingDroplets, withoutDuplicates } from './lost-responses.ts';
 import { machineOf, statusOf } from './machine.ts';
 import { ensureFirewall, ensureKeys, ensureVpcs, removeNetwork, removeTags } from './network.ts';
 import type { DigitalOceanOptions } from './options.ts';
@@ -115,7 +115,7 @@ class DigitalOceanDriver implements Driver {
   async *create(order: CreateOrder, signal: AbortSignal): AsyncIterable<Created> {
     const api = await this.#api();
     const ordered = { api, orderId: order.id, pace: this.#pace };
-    const there = await madeBefore(ordered, order.resumed === true, signal);
+    const there = await findExistingDroplets(ordered, order.resumed === true, signal);
     for (const droplet of there.values()) yield machineOf(droplet, this.#options, this.#pace.now());
     const missing = order.machines.filter((machine) => !there.has(machine.name));
     if (missing.length === 0) return;
@@ -132,7 +132,7 @@ class DigitalOceanDriver implements Driver {
       this.#createBatch(api, order, machines, place, signal),
     );
     const hasLost = (): boolean => batches.some(({ place }) => place.hasLost);
-    yield* withoutDoubles(made, hasLost, ordered, signal);
+    yield* withoutDuplicates(made, hasLost, ordered, signal);
   }
 
   /**

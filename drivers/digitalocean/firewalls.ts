@@ -20,8 +20,8 @@ export function createFirewalls(options: DigitalOceanOptions, ports: ApiPorts = 
       if (!options.firewall || places.length === 0) return [];
       opened ??= DigitalOceanApi.open(options, ports);
       const api = await opened;
-      const judgement = { dataPathPort: options.data_path_port, recorded, keepOperators: false };
-      return [await applyAll(api, clusterId, places, judgement, signal)];
+      const scope = { dataPathPort: options.data_path_port, recorded, keepOperators: false };
+      return [await applyAll(api, clusterId, places, scope, signal)];
     },
   };
 }
@@ -47,7 +47,7 @@ async function applyAll(
   api: DigitalOceanApi,
   clusterId: string,
   places: readonly PlannedPlace[],
-  how: Omit<Judgement, 'tag'>,
+  baseScope: Omit<Judgement, 'tag'>,
   signal: AbortSignal,
 ): Promise<RuleChange> {
   const change = { region: 'all', added: [] as string[], removed: [] as string[], foreign: [] as string[] };
@@ -56,9 +56,9 @@ async function applyAll(
   const tags = { base: tag, managers: managersTag(clusterId), peers: tag, services: servicesTag(clusterId) };
   const sets = setsOver(places);
   const put = async ({ set, rules }: RulesOfSet): Promise<void> => {
-    const judgement = { ...how, tag, isForPeers: set === 'peers', isForManagers: set === 'managers' };
-    const its = { name: partName(clusterId, set), tag: tags[set], wanted: inboundRules(rules, members) };
-    const difference = await putFirewall(api, { ...its, judgement }, signal);
+    const scope = { ...baseScope, tag, isForPeers: set === 'peers', isForManagers: set === 'managers' };
+    const entry = { name: partName(clusterId, set), tag: tags[set], wanted: inboundRules(rules, members) };
+    const difference = await putFirewall(api, { ...entry, judgement: scope }, signal);
     change.added.push(...difference.missing);
     change.removed.push(...difference.surplus);
     change.foreign.push(...difference.foreign);
@@ -68,7 +68,7 @@ async function applyAll(
   const isNew = ({ set, rules }: RulesOfSet): boolean => set !== 'base' && rules.length > 0;
   for (const one of sets.filter(isNew)) await put(one);
   await retag(api, clusterId, tagged, true, signal);
-  for (const one of sets.filter((its) => !isNew(its))) await put(one);
+  for (const one of sets.filter((entry) => !isNew(entry))) await put(one);
   await retag(api, clusterId, tagged, false, signal);
   return change;
 }

@@ -2,7 +2,7 @@
 import * as v from 'valibot';
 
 import { type BalancerSettings, type MemberHealth, memberPorts } from '../../src/planning/load-balancers/model.ts';
-import type { Firewall } from './answers.ts';
+import type { Firewall } from './responses.ts';
 
 const Rule = v.object({
   entry_protocol: v.string(),

@@ -7,7 +7,7 @@ import type { ClusterTag, Machine } from '../../src/machines/machine.ts';
 import type { Balancer, BalancerKey, BalancerSettings } from '../../src/planning/load-balancers/model.ts';
 import { CONNECTION_DRAIN_S, type LoadBalancers, PROVISIONING_MS } from '../../src/provision/load-balancers.ts';
 import { type ApiPorts, DigitalOceanApi } from './api.ts';
-import { check } from './answers.ts';
+import { check } from './responses.ts';
 import { isNotFound } from './errors.ts';
 import {
   admits,
@@ -20,7 +20,7 @@ import {
   settingsBody,
   settingsIn,
 } from './load-balancer-body.ts';
-import { madeElsewhere } from './lost-answers.ts';
+import { findAfterFailedCreate } from './lost-responses.ts';
 import { balancerPrefix, ensureVpcs } from './network.ts';
 import type { DigitalOceanOptions } from './options.ts';
 import { clusterTag } from './tags.ts';
@@ -124,7 +124,7 @@ class DigitalOceanBalancers implements LoadBalancers {
     const request = { ...body, type: 'REGIONAL', size_unit: 1, vpc_uuid: vpc?.id, droplet_ids: [] };
     return this.#api.send('POST', 'load_balancers', request, signal).then(
       (reply) => check(One, reply, 'load_balancers').load_balancer,
-      (error: unknown) => madeElsewhere(error, () => this.#find(cluster, key, signal), this.#api.pace, signal),
+      (error: unknown) => findAfterFailedCreate(error, () => this.#find(cluster, key, signal), this.#api.pace, signal),
     );
   }
 
@@ -154,7 +154,7 @@ class DigitalOceanBalancers implements LoadBalancers {
       (await find()) ??
       (await this.#api
         .createFirewall(body, signal)
-        .catch((error: unknown) => madeElsewhere(error, find, this.#api.pace, signal)));
+        .catch((error: unknown) => findAfterFailedCreate(error, find, this.#api.pace, signal)));
     if (found !== undefined) await this.#api.updateFirewall(found.id, body, signal);
   }
 

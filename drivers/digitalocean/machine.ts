@@ -1,7 +1,7 @@
 /** A droplet as a machine. */
 import type { Machine, MachineStatus } from '../../src/machines/machine.ts';
 import { mayGetAddress } from '../../src/provision/driver.ts';
-import type { Droplet } from './answers.ts';
+import type { Droplet } from './responses.ts';
 import type { DigitalOceanOptions } from './options.ts';
 import { readTags } from './tags.ts';
 

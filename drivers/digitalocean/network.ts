@@ -6,10 +6,10 @@ import { BeltError, isBeltError, cmd } from '../../src/errors.ts';
 import { RULE_SETS } from '../../src/planning/network/rules.ts';
 import { baseRulesOf } from '../../src/provision/firewall.ts';
 import { partName, usedByOthers } from '../../src/provision/parts.ts';
-import type { Firewall, Vpc } from './answers.ts';
+import type { Firewall, Vpc } from './responses.ts';
 import type { DigitalOceanApi } from './api.ts';
 import { isNotFound } from './errors.ts';
-import { madeElsewhere } from './lost-answers.ts';
+import { findAfterFailedCreate } from './lost-responses.ts';
 import type { DigitalOceanOptions } from './options.ts';
 import type { Judgement } from './rule-owner.ts';
 import { compareRules, type InboundRule, inboundRules, type RuleDifference } from './rules.ts';
@@ -44,7 +44,9 @@ export async function ensureVpcs(
     const create = () =>
       api
         .createVpc(name, region, freeRange(name, taken), signal)
-        .catch((error: unknown) => madeElsewhere(error, async () => named(await api.vpcs(signal)), api.pace, signal));
+        .catch((error: unknown) =>
+          findAfterFailedCreate(error, async () => named(await api.vpcs(signal)), api.pace, signal),
+        );
     found.set(region, named(listed) ?? (await create()));
   }
   return found;
@@ -158,7 +160,7 @@ export async function putFirewall(
     await api.createFirewall(body, signal);
   } catch (error) {
     // The firewall was too new to be listed, and may have other rules.
-    const update = await putFirewall(api, firewall, signal, await madeElsewhere(error, find, api.pace, signal));
+    const update = await putFirewall(api, firewall, signal, await findAfterFailedCreate(error, find, api.pace, signal));
     if (update.missing.length + update.surplus.length > 0) return update;
   }
   return difference;
@@ -223,7 +225,7 @@ async function addKey(
   } catch (error) {
     if (!isBeltError(error, 'driver')) throw error;
     const find = async () => (await api.keys(signal)).find((key) => key.fingerprint === fingerprint);
-    return (await madeElsewhere(error, find, api.pace, signal)).id;
+    return (await findAfterFailedCreate(error, find, api.pace, signal)).id;
   }
 }
 

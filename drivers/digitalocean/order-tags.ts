@@ -1,20 +1,20 @@
 /** Order tags can only be found through their droplets, so a tag must be deleted before its last droplet. */
 import { failureIn } from '../../src/errors.ts';
-import type { Droplet } from './answers.ts';
+import type { Droplet } from './responses.ts';
 import type { DigitalOceanApi } from './api.ts';
 import { isOrderTag } from './tags.ts';
 
 /**
- * Removes the order tags that only the droplets in `going` carry. A failure does not block droplet removal, and is
+ * Removes the order tags that only the droplets in `deleted` carry. A failure does not block droplet removal, and is
  * retried afterwards. Throws only `interrupted`.
  */
 export async function removeOrderTags(
   api: DigitalOceanApi,
-  going: readonly Droplet[],
+  deleted: readonly Droplet[],
   signal: AbortSignal,
 ): Promise<void> {
   const carried = Map.groupBy(
-    going.flatMap(({ tags }) => tags.filter(isOrderTag)),
+    deleted.flatMap(({ tags }) => tags.filter(isOrderTag)),
     (tag) => tag,
   );
   try {

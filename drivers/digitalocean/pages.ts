@@ -1,7 +1,7 @@
 /** Reads a list that comes in numbered pages and may change between two of them. */
 import * as v from 'valibot';
 import { BeltError } from '../../src/errors.ts';
-import { check } from './answers.ts';
+import { check } from './responses.ts';
 
 const PAGE = 200;
 const ITEMS_MAX = 20_000;

@@ -3,7 +3,7 @@
  * pattern that all of its releases write: one allow rule per port, with each source on a fixed set of ports. Pure.
  */
 import { canonicalCidr } from '../../src/net/cidr.ts';
-import type { FoundRule } from './answers.ts';
+import type { FoundRule } from './responses.ts';
 
 const [SSH, ENGINE, AGENT, NFS] = ['tcp 22', 'tcp 2376', 'tcp 2378', 'tcp 2049'];
 /** belt opens all of these to a member network or peer. */

@@ -2,7 +2,7 @@
 import { canonicalCidr } from '../../src/net/cidr.ts';
 import type { RuleLimits } from '../../src/planning/network/limits.ts';
 import type { Rule } from '../../src/planning/network/rules.ts';
-import type { Firewall, FoundRule } from './answers.ts';
+import type { Firewall, FoundRule } from './responses.ts';
 import { allows, type Judgement, namesOf, ownerIn, plainRules, portOf, SOURCES_MAX } from './rule-owner.ts';
 
 /** DigitalOcean's limits on rules per firewall and sources per rule. */
@@ -33,12 +33,12 @@ export interface RuleDifference {
 export function compareRules(
   firewall: Pick<Firewall, 'inbound_rules'>,
   wanted: readonly InboundRule[],
-  judgement: Judgement,
+  scope: Judgement,
 ): RuleDifference {
   const found: readonly FoundRule[] = firewall.inbound_rules ?? [];
   const plain = plainRules(found);
   const wantedTexts = new Set(ruleTexts(wanted));
-  const ownerOf = ownerIn(plain, wantedTexts, judgement);
+  const ownerOf = ownerIn(plain, wantedTexts, scope);
   const surplus: string[] = [];
   const foreign: string[] = [];
   const kept: FoundRule[] = [];
@@ -46,7 +46,7 @@ export function compareRules(
     const textOf = (name: string): string => `${allows(rule) ? '' : `${rule['action']} `}${portOf(rule)} ${name}`;
     const owner = (name: string) => (plain.includes(rule) ? ownerOf(rule, name) : null);
     const stays = (name: string): boolean =>
-      owner(name) === null || (judgement.keepOperators && owner(name) === 'operator');
+      owner(name) === null || (scope.keepOperators && owner(name) === 'operator');
     const isSurplus = (name: string): boolean => !stays(name) && !wantedTexts.has(textOf(name));
     const [names, resources] = [namesOf(rule), resourcesOf(rule)];
     surplus.push(...names.filter(isSurplus).map(textOf));
@@ -54,11 +54,11 @@ export function compareRules(
     if (!names.some(stays) && resources.length === 0 && names.length > 0) continue;
     kept.push(names.some(isSurplus) ? without(rule, isSurplus) : rule);
   }
-  const have = new Set(ruleTexts(found.filter(allows)));
+  const existing = new Set(ruleTexts(found.filter(allows)));
   const covered = new Set(ruleTexts(kept.filter(allows)));
   const own = wanted.map((rule) => without(rule, (name) => covered.has(`${portOf(rule)} ${name}`)));
   return {
-    missing: [...wantedTexts].filter((text) => !have.has(text)),
+    missing: [...wantedTexts].filter((text) => !existing.has(text)),
     surplus,
     foreign,
     rules: [...own.filter((rule) => namesOf(rule).length > 0), ...kept],
@@ -94,11 +94,11 @@ export function inboundRules(rules: readonly Rule[], members: readonly string[])
     });
     const addresses = [...new Set(all)];
     const ports = first === last ? `${first}` : `${first}-${last}`;
-    const most = RULE_LIMITS.sources ?? addresses.length;
-    return Array.from({ length: Math.ceil(addresses.length / most) }, (_, part) => ({
+    const max = RULE_LIMITS.sources ?? addresses.length;
+    return Array.from({ length: Math.ceil(addresses.length / max) }, (_, part) => ({
       protocol,
       ports,
-      sources: { addresses: addresses.slice(part * most, (part + 1) * most) },
+      sources: { addresses: addresses.slice(part * max, (part + 1) * max) },
     }));
   });
 }

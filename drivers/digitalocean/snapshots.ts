@@ -17,7 +17,7 @@ import {
   snapshotPollMs,
   type Snapshots,
 } from '../../src/provision/snapshots.ts';
-import type { DropletSnapshot } from './answers.ts';
+import type { DropletSnapshot } from './responses.ts';
 import { type ApiPorts, DigitalOceanApi } from './api.ts';
 import { isNotFound } from './errors.ts';
 import type { DigitalOceanOptions } from './options.ts';

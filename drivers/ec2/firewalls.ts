@@ -6,7 +6,7 @@ import type { Firewalls } from '../../src/provision/firewall.ts';
 import { partName } from '../../src/provision/parts.ts';
 import { applyByGroups, type GroupHolder, type GroupPlace, type OpenedGroup } from '../../src/provision/rule-groups.ts';
 import type { Ec2Ports, Ec2Region } from './api.ts';
-import { closeGroup, findGroup, needGroup, openGroup } from './groups.ts';
+import { closeGroup, findGroup, requireGroup, openGroup } from './groups.ts';
 import type { Ec2Options } from './options.ts';
 import { Regions } from './regions.ts';
 import { RULE_LIMITS, ruleTexts } from './rules.ts';
@@ -30,11 +30,13 @@ export function createFirewalls(options: Ec2Options, ports: Ec2Ports = {}): Fire
 }
 
 async function groupsIn(region: Ec2Region, clusterId: string, vpc: string, signal: AbortSignal): Promise<GroupPlace> {
-  const need = (set: RuleSet) => needGroup(region, clusterId, vpc, partName(clusterId, set), signal);
-  const { GroupId: members = '' } = await need('base');
+  const requireSet = (set: RuleSet) => requireGroup(region, clusterId, vpc, partName(clusterId, set), signal);
+  const { GroupId: members = '' } = await requireSet('base');
   return {
     async open(set: RuleSet, rules: readonly Rule[]): Promise<OpenedGroup | null> {
-      const group = await (rules.length > 0 ? need(set) : findGroup(region, vpc, partName(clusterId, set), signal));
+      const group = await (rules.length > 0
+        ? requireSet(set)
+        : findGroup(region, vpc, partName(clusterId, set), signal));
       if (group === undefined) return null;
       const wanted = { rules, members, keepNetworks: false };
       const { missing, surplus, foreign } = await openGroup(region, clusterId, group, wanted, signal);

@@ -27,7 +27,7 @@ export async function findGroup(
 }
 
 /** Like {@link findGroup}, but creates a missing group. */
-export async function needGroup(
+export async function requireGroup(
   region: Ec2Region,
   clusterId: string,
   vpc: string,
@@ -48,8 +48,8 @@ export async function needGroup(
   if (created?.GroupId !== undefined) return { GroupId: created.GroupId, GroupName: name, Tags: ownTags(clusterId) };
   // Another run, or a call whose response was lost, created the group. It may not be listed yet.
   return region.retried(async () => {
-    const theirs = await findGroup(region, vpc, name, signal);
-    if (theirs?.GroupId !== undefined) return theirs;
+    const concurrent = await findGroup(region, vpc, name, signal);
+    if (concurrent?.GroupId !== undefined) return concurrent;
     throw new BeltError('driver_unavailable', `The new security group in ${region.name} is not visible in EC2 yet`);
   }, signal);
 }

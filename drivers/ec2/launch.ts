@@ -11,7 +11,7 @@ import { BeltError } from '../../src/errors.ts';
 import type { CreateOrder } from '../../src/provision/driver.ts';
 import type { ClusterName, ClusterTag, OrderedMachine } from '../../src/machines/machine.ts';
 import { decodeNames, encodeNames } from '../../src/machines/name-runs.ts';
-import { contains, needCidr } from '../../src/net/cidr.ts';
+import { contains, requireCidr } from '../../src/net/cidr.ts';
 import { Ec2Failure, type Ec2Region, OURS } from './api.ts';
 import { ENDING_MS, type Image, type Subnet } from './network.ts';
 import type { Ec2Options } from './options.ts';
@@ -109,7 +109,7 @@ function networkOf(
 
 /** Throws `config` for an address of another network. */
 function subnetWith(address: string, subnets: readonly Subnet[]): string {
-  const subnet = subnets.find(({ block }) => contains(needCidr(block), needCidr(address)));
+  const subnet = subnets.find(({ block }) => contains(requireCidr(block), requireCidr(address)));
   if (subnet !== undefined) return subnet.id;
   throw new BeltError('config', `No subnet contains the address ${address}`, {
     hint: 'Set ec2.subnet to a subnet that contains the address.',

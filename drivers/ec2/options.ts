@@ -3,7 +3,7 @@ import * as v from 'valibot';
 
 import { count } from '../../src/machines/count-option.ts';
 import { FIREWALL_KEYS } from '../../src/machines/firewall-options.ts';
-import { Destination, hasEffect, ofAccount, STARTS } from '../../src/machines/option-effects.ts';
+import { Destination, hasEffect, selectsAccount, STARTS } from '../../src/machines/option-effects.ts';
 import { SshUser } from '../../src/machines/user-option.ts';
 
 const Name = v.pipe(v.string(), v.minLength(1), v.maxLength(255));
@@ -11,7 +11,7 @@ const Region = v.pipe(v.string(), v.regex(/^[a-z]{2}(-[a-z]+)+-\d$/, 'must be a 
 
 export const Ec2Options = v.strictObject({
   /** Static credentials; left out, the AWS SDK's own chain is asked (environment, profile, instance role). */
-  access_key_id: v.optional(v.pipe(Name, ofAccount)),
+  access_key_id: v.optional(v.pipe(Name, selectsAccount)),
   secret_access_key: v.optional(Name),
   session_token: v.optional(v.pipe(v.string(), v.minLength(1))),
   region: v.optional(Region, 'us-east-1'),

@@ -48,11 +48,13 @@ export function compareRules(
   keepNetworks = false,
 ): RuleDifference {
   const wanted = permissions(planned, members).flatMap(rulesOf);
-  const have = (group.IpPermissions ?? []).flatMap(rulesOf).filter(({ description }) => description !== FOR_BALANCER);
+  const existing = (group.IpPermissions ?? [])
+    .flatMap(rulesOf)
+    .filter(({ description }) => description !== FOR_BALANCER);
   const wantedTexts = new Set(wanted.map(({ text }) => text));
-  const haveTexts = new Set(have.map(({ text }) => text));
-  const others = have.filter(({ text }) => !wantedTexts.has(text));
-  const isOurs = ownerTest(have, members);
+  const haveTexts = new Set(existing.map(({ text }) => text));
+  const others = existing.filter(({ text }) => !wantedTexts.has(text));
+  const isOurs = ownerTest(existing, members);
   return {
     missing: wanted.filter(({ text }) => !haveTexts.has(text)).map(({ permission }) => permission),
     surplus: others
@@ -66,8 +68,8 @@ export function compareRules(
  * belt's rules carry its description. In a group that predates descriptions, as its rule for members shows, those
  * without one are belt's too where they follow its pattern: each operator is on both 22 and 2378.
  */
-function ownerTest(have: readonly FoundRule[], members: string): (rule: FoundRule) => boolean {
-  const unmarked = new Set(have.filter(({ description }) => !description).map(({ text }) => text));
+function ownerTest(existing: readonly FoundRule[], members: string): (rule: FoundRule) => boolean {
+  const unmarked = new Set(existing.filter(({ description }) => !description).map(({ text }) => text));
   const predatesMarks = unmarked.has(`tcp 2377 ${members}`);
   return ({ description, isNetwork, port, source, text }) => {
     if (!predatesMarks || !unmarked.has(text)) return description === OWN;

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import * as v from 'valibot';
 
 import { BeltError, cmd } from '../../src/errors.ts';
-import { needOwnFolder } from '../../src/files/own-folder.ts';
+import { requireOwnFolder } from '../../src/files/own-folder.ts';
 import { joinHostPort, splitHostPort } from '../../src/net/addresses.ts';
 import type { ClusterTag, Machine } from '../../src/machines/machine.ts';
 import { fanOut } from '../../src/concurrency/fan-out.ts';
@@ -57,7 +57,7 @@ export class Claims {
   /** Claims the host, or says false when another cluster has it. */
   async take(id: string, claim: Claim): Promise<boolean> {
     await mkdir(this.#folder, { recursive: true, mode: 0o700 });
-    needOwnFolder(this.#folder);
+    requireOwnFolder(this.#folder);
     const prepared = join(this.#folder, `.${randomBytes(8).toString('hex')}`);
     await writeFile(prepared, `${JSON.stringify(claim)}\n`, { mode: 0o600, flag: 'wx', flush: true });
     try {
@@ -126,7 +126,7 @@ export class Claims {
     try {
       const files = await readdir(this.#folder);
       // Where a claim says a host is, the cluster's key logs in.
-      needOwnFolder(this.#folder);
+      requireOwnFolder(this.#folder);
       return files;
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === 'ENOENT') return [];

@@ -9,10 +9,10 @@ import { fanOut } from '../../src/concurrency/fan-out.ts';
 import { done } from '../../src/machines/outcome.ts';
 import { type Claim, Claims } from './claims.ts';
 import { isIpv4, parseAddress } from '../../src/net/addresses.ts';
-import { ANYWHERE, byHand, fits, noneLeft, regionOf } from './fit.ts';
+import { ANYWHERE, byHand, fits, noFreeHostError, regionOf } from './match-hosts.ts';
 import { greet } from './greeting.ts';
 import { addressesOf, ANY_TYPE, machineOf, typeName } from './machine.ts';
-import { findHost, Met, type HostAddress } from './where.ts';
+import { findHost, HostsByAddress, type HostAddress } from './resolve-hosts.ts';
 import { claimsFolder, type GenericOptions, hostId, type HostOptions, SSH_PORT } from './options.ts';
 
 export interface GenericPorts {
@@ -94,7 +94,7 @@ class GenericDriver implements Driver {
       if (claim === undefined) missing.push(wanted);
       else yield await this.#find(claim, 'new');
     }
-    const met = new Met(this.#wayTo);
+    const met = new HostsByAddress(this.#wayTo);
     if (missing.length > 0) await met.meet(claims, this.#options.concurrency);
     const nameless = this.#options.hosts.filter(({ name }) => name === undefined);
     const passed = await this.#claims.ofOthers(nameless.map(hostId), order.clusterId);
@@ -116,7 +116,7 @@ class GenericDriver implements Driver {
     order: CreateOrder,
     wanted: OrderedMachine,
     host: HostOptions,
-    met: Met,
+    met: HostsByAddress,
     signal: AbortSignal,
   ): Promise<Created> {
     const fail = (code: 'driver' | 'driver_unavailable', why: string, hint: string): Created => ({
@@ -154,7 +154,7 @@ class GenericDriver implements Driver {
     order: CreateOrder,
     wanted: OrderedMachine,
     free: HostOptions[],
-    { passed, met }: { readonly passed: string[]; readonly met: Met },
+    { passed, met }: { readonly passed: string[]; readonly met: HostsByAddress },
     signal: AbortSignal,
   ): Promise<Created> {
     for (;;) {
@@ -168,7 +168,7 @@ class GenericDriver implements Driver {
       const adopted = greeting.isUp && clash === null ? await this.#claim(order, wanted, host) : null;
       if (adopted !== null) return adopted;
     }
-    return { failed: wanted.name, error: noneLeft(wanted.name, passed) };
+    return { failed: wanted.name, error: noFreeHostError(wanted.name, passed) };
   }
 
   async #claim(order: CreateOrder, wanted: OrderedMachine, host: HostOptions): Promise<Machine | null> {

@@ -2,7 +2,7 @@
 import type { Machine, MachineStatus } from '../../src/machines/machine.ts';
 import { isPrivate } from '../../src/net/cidr.ts';
 import type { Claim } from './claims.ts';
-import type { HostAddress } from './where.ts';
+import type { HostAddress } from './resolve-hosts.ts';
 
 /** The type of hosts whose memory is not known. */
 export const ANY_TYPE = 'any';

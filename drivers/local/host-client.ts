@@ -12,7 +12,7 @@ import { fileURLToPath } from 'node:url';
 import * as v from 'valibot';
 import { monotonicMs } from '../../src/concurrency/clock.ts';
 import { BeltError, isBeltError } from '../../src/errors.ts';
-import { needOwnFolder } from '../../src/files/own-folder.ts';
+import { requireOwnFolder } from '../../src/files/own-folder.ts';
 import { readLines } from '../../src/ssh/lines.ts';
 import { fromWire, helloSchema, PROTOCOL, replySchema, type LocalRequest } from './protocol.ts';
 
@@ -63,7 +63,7 @@ export async function* askHost(
 async function connectHost(location: HostLocation, signal: AbortSignal): Promise<Socket> {
   // Another user who may write there could answer in the host's place, or have its log written into another file.
   mkdirSync(location.home, { recursive: true, mode: 0o700 });
-  needOwnFolder(location.home);
+  requireOwnFolder(location.home);
   const ends = monotonicMs() + START_MS;
   let started = false;
   for (;;) {

@@ -12,7 +12,7 @@ import { join } from 'node:path';
 import * as v from 'valibot';
 import { isBeltError, asBeltError, BeltError, type Outcome } from '../../src/errors.ts';
 import { writeBeside } from '../../src/files/atomic-file.ts';
-import { needOwnFolder } from '../../src/files/own-folder.ts';
+import { requireOwnFolder } from '../../src/files/own-folder.ts';
 import type { Created } from '../../src/provision/driver.ts';
 import { Machines } from './machines.ts';
 import { PROTOCOL, requestSchema, toWire, type LocalRequest } from './protocol.ts';
@@ -188,7 +188,7 @@ async function main(): Promise<void> {
   process.stderr.on('error', () => {});
   mkdirSync(join(home, 'machines'), { recursive: true, mode: 0o700 });
   chmodSync(home, 0o700);
-  needOwnFolder(home);
+  requireOwnFolder(home);
   const isPortable = process.argv[4] === 'portable';
   if (!(isPortable ? lockHome(home) : await takeHome(home))) {
     process.stdout.write('taken\n', () => process.exit(0));

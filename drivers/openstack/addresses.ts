@@ -7,19 +7,19 @@ import * as v from 'valibot';
 import { BeltError, failureIn, isBeltError } from '../../src/errors.ts';
 import type { OrderedMachine } from '../../src/machines/machine.ts';
 import { withRetry } from '../../src/concurrency/retry.ts';
-import { FloatingIp, Port } from './answers.ts';
+import { FloatingIp, Port } from './responses.ts';
 import type { OpenStackRegion } from './api.ts';
 import { ensure } from './ensure.ts';
 import { hasStatus } from './errors.ts';
-import { type Ground, ownPorts } from './network.ts';
+import { type RegionNetwork, ownPorts } from './network.ts';
 import { markOf } from './tags.ts';
 
 /** Ports per bulk call. Neutron takes half a second for each. */
-export const PORTS_AT_ONCE = 25;
+export const PORT_BATCH_SIZE = 25;
 
 export interface PortOrder {
   readonly clusterId: string;
-  readonly ground: Ground;
+  readonly ground: RegionNetwork;
   /** Security group ids. Null selects the project's default group. */
   readonly groups: readonly string[] | null;
 }
@@ -62,7 +62,7 @@ export async function ensurePorts(
   await takeFree();
   const isResumed = found.size > 0;
   const { pace, retry: policy } = region.ports;
-  let batchSize = PORTS_AT_ONCE;
+  let batchSize = PORT_BATCH_SIZE;
   const missing = (): OrderedMachine[] => machines.filter(({ name }) => !found.has(name)).slice(0, batchSize);
   const request = async (): Promise<void> => {
     const requested = missing();

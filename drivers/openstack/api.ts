@@ -8,7 +8,7 @@ import type { Pace } from '../../src/concurrency/clock.ts';
 import type { RateLimiter } from '../../src/concurrency/rate-limit.ts';
 import { LOOK_RETRY, type RetryPolicy, withRetry } from '../../src/concurrency/retry.ts';
 import { isConfidential } from '../../src/machines/option-effects.ts';
-import { contentOf, hasStatus, lostCall, refusalOf, tellable } from './errors.ts';
+import { contentOf, hasStatus, lostCall, refusalOf, safeNames } from './errors.ts';
 import type { HttpAnswer, Send } from './http.ts';
 import type { Session, Token } from './identity.ts';
 import { NoAnswer } from '../../src/http/send.ts';
@@ -201,7 +201,7 @@ export class OpenStackRegion {
     const all = this.#endpoints(service, token);
     const found = all.find(({ region_id: region }) => region === this.name);
     if (found === undefined) {
-      const regions = tellable(all.map(({ region_id: region }) => region)).filter((one) => !one.includes(' '));
+      const regions = safeNames(all.map(({ region_id: region }) => region)).filter((one) => !one.includes(' '));
       throw new BeltError(
         'config',
         `The cloud has no ${name} in region ${this.name} (available regions: ${regions.join(', ')})`,
@@ -222,8 +222,8 @@ export class OpenStackRegion {
   }
 
   /** Falls back to the cloud's highest microversion. Throws `config` if the cloud is too old. */
-  #lowerMicroversion(said: string): boolean {
-    const highest = Number(/maximum is 2\.(\d+)/i.exec(said)?.[1]);
+  #lowerMicroversion(errorText: string): boolean {
+    const highest = Number(/maximum is 2\.(\d+)/i.exec(errorText)?.[1]);
     if (!Number.isFinite(highest) || highest >= Number(this.#microversion)) return false;
     if (highest < MICROVERSION.least)
       throw new BeltError(

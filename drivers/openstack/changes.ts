@@ -2,7 +2,7 @@
 import { BeltError, type Outcome, cmd } from '../../src/errors.ts';
 import { changeMachines } from '../../src/provision/change.ts';
 import { regionOfId } from '../../src/machines/regional-id.ts';
-import type { Server } from './answers.ts';
+import type { Server } from './responses.ts';
 import type { Cloud, Found } from './cloud.ts';
 
 /** The number of servers changed concurrently. */
@@ -44,8 +44,8 @@ export function changeAll(
     pollMs: POLL_MS,
     settleMs: SETTLE_MS,
     lagMs: LAG_MS,
-    look: async (those: readonly string[]) => {
-      const { found, down } = await cloud.byId(those, signal);
+    look: async (batch: readonly string[]) => {
+      const { found, down } = await cloud.byId(batch, signal);
       return { found, silent: (id: string) => down.get(regionOfId(id)) };
     },
   };

@@ -8,7 +8,7 @@ import { type Pace, realPace } from '../../src/concurrency/clock.ts';
 import { RateLimiter } from '../../src/concurrency/rate-limit.ts';
 import { CLOUD_RETRY, LOOK_RETRY } from '../../src/concurrency/retry.ts';
 import { regionOfId } from '../../src/machines/regional-id.ts';
-import { type Server, Server as ServerSchema } from './answers.ts';
+import { type Server, Server as ServerSchema } from './responses.ts';
 import { OpenStackRegion, regionsOf } from './api.ts';
 import { type Access, readAccess } from './credentials.ts';
 import { httpSender, type Send } from './http.ts';
@@ -25,7 +25,7 @@ export interface OpenStackPorts {
 }
 
 /** Regions queried concurrently. */
-const REGIONS_AT_ONCE = 8;
+const REGION_CONCURRENCY = 8;
 
 /** A server and its region. */
 export interface Found {
@@ -100,8 +100,8 @@ export class Cloud {
 
   /** Queries each region. Throws only on interruption or a rejected login, which is not specific to a region. */
   ask<T>(names: Iterable<string>, question: (region: OpenStackRegion) => Promise<readonly T[]>): Promise<Answers<T>> {
-    const ask = async (name: string): Promise<readonly T[]> => question(this.region(name));
-    return askEach(names, REGIONS_AT_ONCE, ask, ({ code }) => code === 'driver_auth');
+    const queryRegion = async (name: string): Promise<readonly T[]> => question(this.region(name));
+    return askEach(names, REGION_CONCURRENCY, queryRegion, ({ code }) => code === 'driver_auth');
   }
 
   /** Lists the tagged servers in all searched regions. A region that is down fails quickly. */

@@ -6,14 +6,14 @@ import { BeltError, failureIn, isBeltError } from '../../src/errors.ts';
 import type { Created, CreateOrder } from '../../src/provision/driver.ts';
 import type { OrderedMachine } from '../../src/machines/machine.ts';
 import { nextWaitMs } from '../../src/concurrency/retry.ts';
-import { type FloatingIp, OneServer, type Server } from './answers.ts';
+import { type FloatingIp, OneServer, type Server } from './responses.ts';
 import type { OpenStackRegion } from './api.ts';
 import { ensureFloatingIp, ensurePorts, type Ports, type ReadyPorts, removePort } from './addresses.ts';
 import { ensureBaseGroup } from './groups.ts';
 import { isRefusedFor, meaningOf, OpenStackFailure } from './errors.ts';
 import { isSpread, type ServerBody, serverBody, type Site } from './launch.ts';
 import { machineOf } from './machine.ts';
-import { ensureGround } from './network.ts';
+import { ensureRegionNetwork } from './network.ts';
 import { ensureKeyPair, ensureServerGroup, findFlavor, findImage } from './nova-parts.ts';
 import type { OpenStackOptions } from './options.ts';
 import { Watch } from './watch.ts';
@@ -81,7 +81,7 @@ export class Creation {
     const spread = machines.some((machine) => isSpread(machine, options.spread));
     const [keyName, ground, own, spreadGroup] = await Promise.all([
       ensureKeyPair(region, clusterId, order.sshPublicKeys, options, signal),
-      ensureGround(region, clusterId, options, signal),
+      ensureRegionNetwork(region, clusterId, options, signal),
       options.firewall ? ensureBaseGroup(region, clusterId, options, signal) : null,
       spread ? ensureServerGroup(region, clusterId, signal).catch(withoutGroup) : null,
     ]);
@@ -123,7 +123,7 @@ export class Creation {
     const { name } = machine;
     const port = this.#ports.get(name);
     if (port === undefined || port instanceof BeltError)
-      return unmade(name, port ?? new BeltError('driver', 'Neutron did not create a port for the machine'));
+      return failedCreate(name, port ?? new BeltError('driver', 'Neutron did not create a port for the machine'));
     const floating: FloatingIp[] = [];
     try {
       const exhausted = this.#exhausted.get(QUOTA) ?? this.#exhausted.get(machine.zone);
@@ -140,7 +140,7 @@ export class Creation {
       this.#giveUp(machine, error);
       // `belt doctor` finds a port that cannot be removed now, and the next create with this name reuses it.
       await removePort(this.#region, port.id, floating, this.#signal).catch(failureIn);
-      return unmade(name, error);
+      return failedCreate(name, error);
     }
   }
 
@@ -156,7 +156,7 @@ export class Creation {
       } catch (error) {
         if (!(error instanceof OpenStackFailure)) throw error;
         if (error.effect === 'unknown') {
-          if (await this.#isThere(name)) return;
+          if (await this.#exists(name)) return;
           this.#lostMs = pace.now();
         }
         // Anti-affinity is best effort, so a full server group must not fail the machine.
@@ -165,7 +165,7 @@ export class Creation {
           continue;
         }
         // The port is in use by the server that an earlier call created.
-        if (isRefusedFor(error, 'port_in_use') && (await this.#isThere(name))) return;
+        if (isRefusedFor(error, 'port_in_use') && (await this.#exists(name))) return;
         const waitMs = nextWaitMs(retry, error, attempt, spentMs, Math.random());
         if (waitMs === null) throw error;
         spentMs += waitMs;
@@ -174,8 +174,8 @@ export class Creation {
     }
   }
 
-  async #isThere(name: string): Promise<boolean> {
-    for (let look = 0; look < LOOKUPS; look += 1)
+  async #exists(name: string): Promise<boolean> {
+    for (let lookup = 0; lookup < LOOKUPS; lookup += 1)
       if ((await this.#watch.look(name)).some((server) => server.name === name)) return true;
     return false;
   }
@@ -191,9 +191,9 @@ export class Creation {
       const own = (await this.#watch.look(name)).filter((server) => server.name === name);
       const failed = own.filter(({ status }) => status === 'ERROR');
       const [alive, ...others] = own.filter(({ status }) => status !== 'ERROR');
-      const isOver = pace.now() - start > PLACED_MS;
+      const timedOut = pace.now() - start > PLACED_MS;
       const isSettled = alive === undefined ? failed.length > 0 : others.length === 0 && isScheduled(alive);
-      if (!isSettled && !isOver) continue;
+      if (!isSettled && !timedOut) continue;
       const why = alive === undefined ? await this.#reasonOf(failed[0]) : null;
       for (const { id } of failed) await this.#region.remove('nova', `/servers/${id}`, this.#signal);
       if (alive !== undefined) return alive;
@@ -237,7 +237,7 @@ function faultOf(server: Server | undefined): BeltError {
   );
 }
 
-export const unmade = (name: string, error: BeltError): Created => ({
+export const failedCreate = (name: string, error: BeltError): Created => ({
   failed: name,
   error: new BeltError(error.code, error.message, { machine: name, hint: error.hint, cause: error }),
 });

@@ -22,7 +22,7 @@ import { removePort } from './addresses.ts';
 import type { OpenStackRegion } from './api.ts';
 import { changeAll } from './changes.ts';
 import { Cloud, type Found, type OpenStackPorts, serversIn } from './cloud.ts';
-import { Creation, unmade, WINDOW } from './create.ts';
+import { Creation, failedCreate, WINDOW } from './create.ts';
 import { machineOf, PORT } from './machine.ts';
 import { findExternal, findNetwork, ownFloatingIps } from './network.ts';
 import { findImage, flavorsOf } from './nova-parts.ts';
@@ -66,10 +66,10 @@ class OpenStackDriver implements Driver {
         await check();
       } catch (error) {
         if (!isBeltError(error) || error.code === 'interrupted' || ERROR_CODES[error.code].retryable) throw error;
-        const isOfKey = error.code === 'config';
-        problems.push(problemOf(error, () => (isOfKey ? key : null)));
+        const isConfigError = error.code === 'config';
+        problems.push(problemOf(error, () => (isConfigError ? key : null)));
         // Further checks are pointless if the login failed or the service is unreachable.
-        if (!isOfKey) break;
+        if (!isConfigError) break;
       }
     }
     return problems;
@@ -84,7 +84,7 @@ class OpenStackDriver implements Driver {
     const region = this.#cloud.region(this.#cloud.access.region).look();
     const { network } = this.#options;
     return [
-      ['image', () => this.#needImage(image, regions, signal)],
+      ['image', () => this.#requireImage(image, regions, signal)],
       ...(network === undefined ? [] : [['network', () => findNetwork(region, 'network', network, signal)] as const]),
       ...(network === undefined || hasFloatingIps(this.#options)
         ? [['external_network', () => findExternal(region, this.#options, signal)] as const]
@@ -96,13 +96,13 @@ class OpenStackDriver implements Driver {
    * Throws `config` if a region lacks the image. Apart from the configured region, an unavailable region fails its own
    * machines later, and an unknown region is reported with the valid ones.
    */
-  async #needImage(image: string | undefined, regions: readonly string[], signal: AbortSignal): Promise<void> {
+  async #requireImage(image: string | undefined, regions: readonly string[], signal: AbortSignal): Promise<void> {
     const home = this.#cloud.access.region;
     if (image === undefined || regions.includes(home)) await findImage(this.#cloud.region(home).look(), image, signal);
     const others = regions.filter((name) => name !== home);
     const { down } = await this.#cloud.ask(others, async (one) => [await findImage(one.look(), image, signal)]);
-    const lacking = [...down.values()].find(({ slip }) => slip !== undefined);
-    if (lacking !== undefined) throw lacking;
+    const notFound = [...down.values()].find(({ slip }) => slip !== undefined);
+    if (notFound !== undefined) throw notFound;
   }
 
   async types(signal: AbortSignal): Promise<MachineType[]> {
@@ -138,7 +138,7 @@ class OpenStackDriver implements Driver {
     // A region that is down, or cannot be prepared, fails its own machines.
     for (const { name, region } of missing) {
       const error = existing.down.get(region) ?? prepared.down.get(region);
-      if (error !== undefined) yield unmade(name, error);
+      if (error !== undefined) yield failedCreate(name, error);
     }
     const ready = missing.filter(({ region }) => creations.has(region));
     yield* fanOut(ready, WINDOW, async (machine) => [await (creations.get(machine.region) as Creation).make(machine)]);

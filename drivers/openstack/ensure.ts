@@ -49,8 +49,12 @@ export async function removeHeld(
   await whileHeld(region, () => region.remove(service, path, signal), signal);
 }
 
-/** Retries `act` while it is rejected because a dependent resource still exists. */
-export async function whileHeld(region: OpenStackRegion, act: () => Promise<void>, signal: AbortSignal): Promise<void> {
+/** Retries `action` while it is rejected because a dependent resource still exists. */
+export async function whileHeld(
+  region: OpenStackRegion,
+  action: () => Promise<void>,
+  signal: AbortSignal,
+): Promise<void> {
   const { pace } = region.ports;
-  await whileFailing((error) => hasStatus(error, 409), act, { forMs: HELD_MS, pace }, signal);
+  await whileFailing((error) => hasStatus(error, 409), action, { forMs: HELD_MS, pace }, signal);
 }

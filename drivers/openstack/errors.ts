@@ -14,7 +14,7 @@ export class OpenStackFailure extends BeltError {
   constructor(
     code: ErrorCode,
     message: string,
-    its: {
+    response: {
       status: number;
       effect?: 'nothing' | 'unknown';
       hint?: HintInput | undefined;
@@ -22,9 +22,9 @@ export class OpenStackFailure extends BeltError {
       retryAfterMs?: number | undefined;
     },
   ) {
-    super(code, message, { hint: its.hint, reason: its.reason, retryAfterMs: its.retryAfterMs });
-    this.status = its.status;
-    this.effect = its.effect ?? 'nothing';
+    super(code, message, { hint: response.hint, reason: response.reason, retryAfterMs: response.retryAfterMs });
+    this.status = response.status;
+    this.effect = response.effect ?? 'nothing';
   }
 }
 
@@ -164,6 +164,6 @@ export function messageIn(body: string): string | null {
  * Filters names for safe use in hints. Other projects can name shared networks and images, and a shell command inside a
  * name would look like belt's own suggestion.
  */
-export function tellable(names: Iterable<string | null | undefined>): string[] {
+export function safeNames(names: Iterable<string | null | undefined>): string[] {
   return [...new Set(names)].filter((name): name is string => /^[A-Za-z0-9_][A-Za-z0-9_ .:()+-]*$/.test(name ?? ''));
 }

@@ -1,7 +1,7 @@
 /** Estimates the API calls needed to create machines. Pure. */
 import type { OrderedMachine } from '../../src/machines/machine.ts';
 import { type Estimate, leastTimeMs } from '../../src/concurrency/rate-limit.ts';
-import { PORTS_AT_ONCE } from './addresses.ts';
+import { PORT_BATCH_SIZE } from './addresses.ts';
 import { limitOf } from './limits.ts';
 import { hasFloatingIps, type OpenStackOptions } from './options.ts';
 
@@ -12,7 +12,7 @@ const SETUP = 18;
 export function estimateCreate(options: OpenStackOptions, machines: readonly OrderedMachine[]): Estimate {
   const each = hasFloatingIps(options) ? 2 : 1;
   const costs = [...Map.groupBy(machines, ({ region }) => region).values()].map(
-    ({ length }) => SETUP + Math.ceil(length / PORTS_AT_ONCE) + each * length,
+    ({ length }) => SETUP + Math.ceil(length / PORT_BATCH_SIZE) + each * length,
   );
   return {
     calls: costs.reduce((sum, cost) => sum + cost, 0),

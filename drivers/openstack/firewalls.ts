@@ -5,7 +5,7 @@ import { partName } from '../../src/provision/parts.ts';
 import { applyByGroups, type GroupHolder, type GroupPlace, type OpenedGroup } from '../../src/provision/rule-groups.ts';
 import type { OpenStackRegion } from './api.ts';
 import { Cloud, type OpenStackPorts } from './cloud.ts';
-import { closeGroup, needGroup, openGroup, ownGroups } from './groups.ts';
+import { closeGroup, requireGroup, openGroup, ownGroups } from './groups.ts';
 import { machineId } from './machine.ts';
 import { ownPorts } from './network.ts';
 import type { OpenStackOptions } from './options.ts';
@@ -26,12 +26,12 @@ export function createFirewalls(options: OpenStackOptions, ports: OpenStackPorts
 }
 
 async function groupsIn(region: OpenStackRegion, clusterId: string, signal: AbortSignal): Promise<GroupPlace> {
-  const { id: members } = await needGroup(region, clusterId, 'base', signal);
+  const { id: members } = await requireGroup(region, clusterId, 'base', signal);
   const existing = await ownGroups(region, clusterId, signal);
   return {
     async open(set: RuleSet, rules: readonly Rule[]): Promise<OpenedGroup | null> {
       const known = existing.find(({ name }) => name === partName(clusterId, set));
-      const group = known ?? (rules.length > 0 ? await needGroup(region, clusterId, set, signal) : null);
+      const group = known ?? (rules.length > 0 ? await requireGroup(region, clusterId, set, signal) : null);
       if (group === null) return null;
       const wanted = { rules, members, keepNetworks: false };
       const { missing, surplus, foreign } = await openGroup(region, group, wanted, signal);

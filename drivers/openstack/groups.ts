@@ -4,7 +4,7 @@ import { isBeltError } from '../../src/errors.ts';
 import type { RuleSet } from '../../src/planning/network/rules.ts';
 import { baseRulesOf, type WantedRules } from '../../src/provision/firewall.ts';
 import { partName } from '../../src/provision/parts.ts';
-import { SecurityGroup } from './answers.ts';
+import { SecurityGroup } from './responses.ts';
 import type { OpenStackRegion } from './api.ts';
 import { ensure, removeHeld } from './ensure.ts';
 import { hasStatus } from './errors.ts';
@@ -17,7 +17,7 @@ export function ownGroups(region: OpenStackRegion, clusterId: string, signal: Ab
 }
 
 /** Finds or creates the group. Its name is unique to the cluster, because duplicate names break Nova's creates. */
-export function needGroup(
+export function requireGroup(
   region: OpenStackRegion,
   clusterId: string,
   set: RuleSet,
@@ -50,7 +50,7 @@ export async function ensureBaseGroup(
   options: OpenStackOptions,
   signal: AbortSignal,
 ): Promise<string> {
-  const group = await needGroup(region, clusterId, 'base', signal);
+  const group = await requireGroup(region, clusterId, 'base', signal);
   await completeGroup(region, group, baseRulesOf(options, group.id), signal);
   return group.id;
 }

@@ -48,7 +48,7 @@ export class Session {
   readonly #login: Login;
   readonly #ports: SessionPorts;
   #token: Token | undefined;
-  #asking: { readonly retry: RetryPolicy; readonly token: Promise<Token> } | undefined;
+  #pendingLogin: { readonly retry: RetryPolicy; readonly token: Promise<Token> } | undefined;
 
   constructor(login: Login, ports: SessionPorts) {
     this.#login = login;
@@ -63,21 +63,21 @@ export class Session {
     for (;;) {
       const held = this.#token;
       if (held !== undefined && held !== refused && this.#ports.pace.now() < held.freshUntilMs) return held;
-      const isOurs = this.#asking === undefined;
-      this.#asking ??= { retry, token: this.#ask(signal, retry) };
-      const asking = this.#asking;
+      const isOurs = this.#pendingLogin === undefined;
+      this.#pendingLogin ??= { retry, token: this.#requestToken(signal, retry) };
+      const pending = this.#pendingLogin;
       try {
-        return await asking.token;
+        return await pending.token;
       } catch (error) {
         // The caller that sent the request was interrupted or had fewer retries. The others still need a token.
         const shouldRetry =
-          isBeltError(error, 'interrupted') || (isBeltError(error) && asking.retry.downMs < retry.downMs);
+          isBeltError(error, 'interrupted') || (isBeltError(error) && pending.retry.downMs < retry.downMs);
         if (isOurs || signal.aborted || !shouldRetry) throw error;
       }
     }
   }
 
-  async #ask(signal: AbortSignal, policy: RetryPolicy): Promise<Token> {
+  async #requestToken(signal: AbortSignal, policy: RetryPolicy): Promise<Token> {
     try {
       this.#token = await withRetry(() => this.#once(signal), signal, { pace: this.#ports.pace, policy });
       return this.#token;
@@ -86,7 +86,7 @@ export class Session {
       const { code, message, hint } = failureIn(error);
       throw new BeltError(code, message, { hint, retryable: false, cause: error });
     } finally {
-      this.#asking = undefined;
+      this.#pendingLogin = undefined;
     }
   }
 

@@ -6,9 +6,9 @@
 import { BeltError } from '../../src/errors.ts';
 import type { CreateOrder } from '../../src/provision/driver.ts';
 import type { OrderedMachine } from '../../src/machines/machine.ts';
-import type { Flavor, Image, Port } from './answers.ts';
+import type { Flavor, Image, Port } from './responses.ts';
 import { IMAGE, LOGIN, NETWORK, PORT } from './machine.ts';
-import type { Ground } from './network.ts';
+import type { RegionNetwork } from './network.ts';
 import { loginOfImage } from './nova-parts.ts';
 import type { OpenStackOptions } from './options.ts';
 import { clusterTag, EVERY, orderTag } from './tags.ts';
@@ -21,7 +21,7 @@ const VOLUME_GB = 20;
 
 /** What all servers of an order share in a region. */
 export interface Site {
-  readonly ground: Ground;
+  readonly ground: RegionNetwork;
   readonly image: Image;
   readonly flavor: Flavor;
   readonly keyName: string | undefined;

@@ -4,7 +4,7 @@ import { type BalancerSettings, memberPorts } from '../../src/planning/load-bala
 import type { Rule } from '../../src/planning/network/rules.ts';
 import { partName } from '../../src/provision/parts.ts';
 import { groupsOf } from '../../src/provision/rule-groups.ts';
-import { FloatingIp, Subnet } from './answers.ts';
+import { FloatingIp, Subnet } from './responses.ts';
 import type { OpenStackRegion } from './api.ts';
 import { ensure, removeHeld } from './ensure.ts';
 import { completeGroup, ensureNamedGroup, ownGroups } from './groups.ts';

@@ -8,7 +8,7 @@ import type { OpenStackRegion } from './api.ts';
 import { Cloud, type OpenStackPorts } from './cloud.ts';
 import { ensure } from './ensure.ts';
 import { BalancerNetwork, balancerName } from './load-balancer-network.ts';
-import { ensureGround, findExternal } from './network.ts';
+import { ensureRegionNetwork, findExternal } from './network.ts';
 import { Octavia } from './octavia.ts';
 import {
   chooseProvider,
@@ -138,7 +138,7 @@ class Operations {
   }
 
   async #create(): Promise<LoadBalancer> {
-    const ground = await ensureGround(this.#region, this.#clusterId, this.#options, this.#signal);
+    const ground = await ensureRegionNetwork(this.#region, this.#clusterId, this.#options, this.#signal);
     const body = {
       name: balancerName(this.#clusterId, this.#name),
       description: markOf(this.#clusterId),

@@ -2,7 +2,7 @@
 import { isPrivate } from '../../src/net/cidr.ts';
 import type { Machine, MachineStatus } from '../../src/machines/machine.ts';
 import { USER_NAME } from '../../src/machines/user-option.ts';
-import type { Server } from './answers.ts';
+import type { Server } from './responses.ts';
 
 /** A machine's id is `region/server id`. */
 export const machineId = (region: string, serverId: string): string => `${region}/${serverId}`;

@@ -6,15 +6,15 @@ import { createHash } from 'node:crypto';
 import { eachOf } from '../../src/concurrency/fan-out.ts';
 import { BeltError, cmd } from '../../src/errors.ts';
 import { partName, usedByOthers } from '../../src/provision/parts.ts';
-import { FloatingIp, Network, Port, Router, Subnet } from './answers.ts';
+import { FloatingIp, Network, Port, Router, Subnet } from './responses.ts';
 import type { OpenStackRegion } from './api.ts';
 import { ensure, removeHeld, whileHeld } from './ensure.ts';
-import { hasStatus, isRefusedFor, tellable } from './errors.ts';
+import { hasStatus, isRefusedFor, safeNames } from './errors.ts';
 import { hasFloatingIps, type OpenStackOptions } from './options.ts';
 import { markOf } from './tags.ts';
 
 /** The network of a region's machines. */
-export interface Ground {
+export interface RegionNetwork {
   readonly network: string;
   readonly subnet: string | null;
   /** The network that provides floating IPs, or null if the machines get none. */
@@ -22,12 +22,12 @@ export interface Ground {
 }
 
 /** Finds or creates the network. Throws `config` if the options name a missing resource or are ambiguous. */
-export async function ensureGround(
+export async function ensureRegionNetwork(
   region: OpenStackRegion,
   clusterId: string,
   options: OpenStackOptions,
   signal: AbortSignal,
-): Promise<Ground> {
+): Promise<RegionNetwork> {
   const floats = hasFloatingIps(options);
   if (options.network !== undefined) {
     const network = await findNetwork(region, 'network', options.network, signal);
@@ -135,7 +135,7 @@ export async function findNetwork(
 
 /** Builds the error that lists the networks and asks the user to choose one. */
 function ambiguousNetwork(what: string, key: string, networks: readonly Network[], by: 'id' | 'name'): BeltError {
-  const words = tellable(networks.map((network) => network[by]));
+  const words = safeNames(networks.map((network) => network[by]));
   const [first] = words;
   if (first === undefined) return new BeltError('config', what, { hint: cmd`openstack network list` });
   return new BeltError('config', `${what} (available: ${words.join(', ')})`, {
@@ -220,7 +220,11 @@ const isRouterInterface = ({ device_owner: owner }: Port): boolean => owner?.inc
  * Removes the cluster's network and its resources in dependency order. Keeps the network and router if foreign ports
  * depend on them.
  */
-export async function removeGround(region: OpenStackRegion, clusterId: string, signal: AbortSignal): Promise<void> {
+export async function removeRegionNetwork(
+  region: OpenStackRegion,
+  clusterId: string,
+  signal: AbortSignal,
+): Promise<void> {
   const remove = (path: string) => (one: { readonly id: string }) =>
     removeHeld(region, 'neutron', `${path}/${one.id}`, signal);
   await eachOf(await ownFloatingIps(region, clusterId, signal), remove('/floatingips'));

@@ -4,14 +4,14 @@ import * as v from 'valibot';
 import { eachOf } from '../../src/concurrency/fan-out.ts';
 import { BeltError, cmd } from '../../src/errors.ts';
 import { partName } from '../../src/provision/parts.ts';
-import { Flavor, Image, KeyPair, ServerGroup } from './answers.ts';
+import { Flavor, Image, KeyPair, ServerGroup } from './responses.ts';
 import type { OpenStackRegion } from './api.ts';
 import { ensure } from './ensure.ts';
-import { hasStatus, tellable } from './errors.ts';
+import { hasStatus, safeNames } from './errors.ts';
 import type { OpenStackOptions } from './options.ts';
 
 /** Distributions whose default user is named after the distribution. */
-const NAMED_AFTER = ['debian', 'ubuntu', 'fedora', 'rocky', 'almalinux', 'centos', 'opensuse'];
+const DISTRO_USERS = ['debian', 'ubuntu', 'fedora', 'rocky', 'almalinux', 'centos', 'opensuse'];
 
 export function flavorsOf(region: OpenStackRegion, signal: AbortSignal): Promise<Flavor[]> {
   return region.all('nova', '/flavors/detail', Flavor, signal);
@@ -38,7 +38,7 @@ export async function findImage(
   const newest = found.toSorted((a, b) => b.created_at.localeCompare(a.created_at))[0];
   if (image !== undefined && newest !== undefined) return newest;
   const all = image === undefined ? found : await region.all('glance', '/images', Image, signal, { status: 'active' });
-  const names = tellable(all.map(({ name }) => name)).slice(0, 12);
+  const names = safeNames(all.map(({ name }) => name)).slice(0, 12);
   const what = image === undefined ? 'An image is required' : `${region.name} has no image '${image}'`;
   throw new BeltError('config', names.length === 0 ? what : `${what} (available: ${names.join(', ')})`, {
     hint: names[0] === undefined ? cmd`openstack image list` : cmd`belt cluster update openstack.image=${names[0]}`,
@@ -60,7 +60,7 @@ async function imageOfId(region: OpenStackRegion, id: string, signal: AbortSigna
 /** Returns the image's login user, from its properties or its name. */
 export function loginOfImage({ name, os_distro: distro, os_admin_user: user }: Image): string {
   const text = `${distro ?? ''} ${name ?? ''}`.toLowerCase();
-  return user ?? NAMED_AFTER.find((one) => text.includes(one)) ?? 'root';
+  return user ?? DISTRO_USERS.find((one) => text.includes(one)) ?? 'root';
 }
 
 const keyPrefix = (clusterId: string): string => `${partName(clusterId)}-`;

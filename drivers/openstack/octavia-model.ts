@@ -2,7 +2,7 @@
 import * as v from 'valibot';
 import type { BalancerSettings, MemberHealth } from '../../src/planning/load-balancers/model.ts';
 import { staleMemberId } from '../../src/provision/load-balancers.ts';
-import { Id } from './answers.ts';
+import { Id } from './responses.ts';
 
 export const LoadBalancer = v.object({
   id: Id,

@@ -4,7 +4,7 @@ import { lookFor } from '../../src/concurrency/poll.ts';
 import { BeltError, cmd } from '../../src/errors.ts';
 import type { BalancerSettings } from '../../src/planning/load-balancers/model.ts';
 import { PROVISIONING_MS, provisioningTimeout } from '../../src/provision/load-balancers.ts';
-import { Id } from './answers.ts';
+import { Id } from './responses.ts';
 import type { OpenStackRegion } from './api.ts';
 import { ensure } from './ensure.ts';
 import { hasStatus } from './errors.ts';

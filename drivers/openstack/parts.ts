@@ -6,11 +6,11 @@ import type { Outcome } from '../../src/errors.ts';
 import { baseRulesOf } from '../../src/provision/firewall.ts';
 import { type CloudPart, mendEach, partName, type Parts, partsFound, ruleFindings } from '../../src/provision/parts.ts';
 import { regionOfId, withinRegion } from '../../src/machines/regional-id.ts';
-import { Port } from './answers.ts';
+import { Port } from './responses.ts';
 import type { OpenStackRegion } from './api.ts';
 import { Cloud, type OpenStackPorts, serversIn } from './cloud.ts';
 import { removeHeld } from './ensure.ts';
-import { completeGroup, differenceOf, needGroup, ownGroups } from './groups.ts';
+import { completeGroup, differenceOf, requireGroup, ownGroups } from './groups.ts';
 import {
   isMachines,
   ownFloatingIps,
@@ -37,7 +37,7 @@ const PATHS = {
 type Kind = keyof typeof PATHS;
 
 /** The names of the ports that Octavia creates. */
-const OF_BALANCER = /^(octavia|ovn)-lb-/;
+const BALANCER_PORT = /^(octavia|ovn)-lb-/;
 
 export function createParts(options: OpenStackOptions, ports: OpenStackPorts = {}): Parts {
   const cloud = new Cloud(options, ports);
@@ -51,7 +51,7 @@ export function createParts(options: OpenStackOptions, ports: OpenStackPorts = {
         const region = cloud.region(name ?? regionOfId(id ?? ''));
         const own = withinRegion(id ?? '');
         if (state !== 'unused') {
-          const group = await needGroup(region, clusterId, 'base', signal);
+          const group = await requireGroup(region, clusterId, 'base', signal);
           await completeGroup(region, group, baseRulesOf(options, group.id), signal);
         } else if (kind === 'router') await removeRouter(region, own, signal);
         else {
@@ -78,7 +78,7 @@ async function findIn(
   if (servers.length > 0)
     return options.firewall ? [...loose, ...groupParts(region, clusterId, groups, options)] : loose;
   const why = 'not used by any machine';
-  const ground =
+  const networkResources =
     (await portsOfOthers(region, clusterId, signal)).length > 0
       ? []
       : [
@@ -87,17 +87,17 @@ async function findIn(
         ];
   return [
     ...loose,
-    ...ground,
+    ...networkResources,
     ...groups.map((one) => part('security group', one, why)),
     ...(await ownServerGroups(region, clusterId, signal)).map((one) => part('server group', one, why)),
     ...(await ownKeyPairs(region, clusterId, signal)).map((name) => part('key pair', { id: name, name }, why)),
   ];
 }
 
-type PartMaker = (kind: Kind, its: { readonly id: string; readonly name: string }, why: string) => CloudPart;
+type ResourceFactory = (kind: Kind, resource: { readonly id: string; readonly name: string }, why: string) => CloudPart;
 
 const partIn =
-  (region: string): PartMaker =>
+  (region: string): ResourceFactory =>
   (kind, { id, name }, why) => ({ kind, name, id: `${region}/${id}`, region, state: 'unused', why });
 
 interface Seen {
@@ -121,7 +121,7 @@ async function unattachedResources(
   const inside =
     network === undefined ? [] : await region.all('neutron', '/ports', Port, signal, { network_id: network.id });
   const known = new Set(ports.map(({ id }) => id));
-  const foreign = inside.filter((port) => !known.has(port.id) && isMachines(port) && !OF_BALANCER.test(port.name));
+  const foreign = inside.filter((port) => !known.has(port.id) && isMachines(port) && !BALANCER_PORT.test(port.name));
   return [
     ...floating.map(({ id, floating_ip_address: name }) =>
       part('floating IP', { id, name }, 'not used by any machine'),
@@ -143,10 +143,10 @@ function groupParts(
   groups: Awaited<ReturnType<typeof ownGroups>>,
   options: OpenStackOptions,
 ): CloudPart[] {
-  const its = { kind: 'security group', name: partName(clusterId), region: region.name } as const;
-  const base = groups.find(({ name }) => name === its.name);
+  const resource = { kind: 'security group', name: partName(clusterId), region: region.name } as const;
+  const base = groups.find(({ name }) => name === resource.name);
   if (base === undefined)
-    return [{ ...its, id: null, state: 'missing', why: "new machines' ports would all be closed" }];
+    return [{ ...resource, id: null, state: 'missing', why: "new machines' ports would all be closed" }];
   const findings = ruleFindings(differenceOf(base, baseRulesOf(options, base.id)));
-  return findings.map((finding) => ({ ...its, id: `${region.name}/${base.id}`, ...finding }));
+  return findings.map((finding) => ({ ...resource, id: `${region.name}/${base.id}`, ...finding }));
 }

@@ -1,7 +1,7 @@
 /** Power actions, resizing and deletion of a server, as {@link Change}s. */
 import type { PowerAction } from '../../src/provision/driver.ts';
 import { BeltError, cmd } from '../../src/errors.ts';
-import type { Server } from './answers.ts';
+import type { Server } from './responses.ts';
 import { done, failed } from '../../src/machines/outcome.ts';
 import type { Change } from './changes.ts';
 import type { Found } from './cloud.ts';
@@ -30,7 +30,7 @@ const isIdle = (server: Server): boolean => server['OS-EXT-STS:task_state'] === 
  * Nova cannot stop these servers because they are not running. A paused server holds its resources, so it counts as
  * running.
  */
-const isAsleep = ({ status }: Server): boolean => status !== 'PAUSED' && status in RESUME_ACTIONS;
+const needsResume = ({ status }: Server): boolean => status !== 'PAUSED' && status in RESUME_ACTIONS;
 
 function sendAction({ region, server }: Found, body: object, signal: AbortSignal): Promise<unknown> {
   return region.call('nova', 'POST', `/servers/${server.id}/action`, { body }, signal);
@@ -40,8 +40,10 @@ const gone: Change['gone'] = (id) => failed(id, new BeltError('driver', `No such
 
 export function powerChange(action: PowerAction, signal: AbortSignal): Change {
   const { status, note } = GOALS[action];
-  const isThere = (server: Server | undefined): boolean =>
-    server !== undefined && isIdle(server) && (server.status === status || (status === 'SHUTOFF' && isAsleep(server)));
+  const isInTargetState = (server: Server | undefined): boolean =>
+    server !== undefined &&
+    isIdle(server) &&
+    (server.status === status || (status === 'SHUTOFF' && needsResume(server)));
   const act = async (found: Found): Promise<void> => {
     const isPaused = found.server.status === 'PAUSED';
     if (action === 'reboot') await sendAction(found, { reboot: { type: 'SOFT' } }, signal);
@@ -57,9 +59,9 @@ export function powerChange(action: PowerAction, signal: AbortSignal): Change {
   };
   return {
     word: status === 'SHUTOFF' ? 'off' : status.toLowerCase(),
-    already: (server) => (isThere(server) ? note : undefined),
+    already: (server) => (isInTargetState(server) ? note : undefined),
     act,
-    isReached: isThere,
+    isReached: isInTargetState,
     gone,
   };
 }
@@ -69,14 +71,14 @@ export function powerChange(action: PowerAction, signal: AbortSignal): Change {
  * regions to flavor ids.
  */
 export function resizeChange(type: string, flavors: ReadonlyMap<string, string>, signal: AbortSignal): Change {
-  const isOfType = (server: Server): boolean => server.flavor.original_name === type;
+  const hasFlavor = (server: Server): boolean => server.flavor.original_name === type;
   const isSettled = (server: Server): boolean => ['ACTIVE', 'SHUTOFF'].includes(server.status) && isIdle(server);
   const isWaiting = ({ status }: Server): boolean => status === 'VERIFY_RESIZE';
   const confirmed = new Set<string>();
   return {
     word: type,
     doubt: ' (possibly no host has capacity for it)',
-    already: (server) => (isOfType(server) && isSettled(server) ? `already ${type}` : undefined),
+    already: (server) => (hasFlavor(server) && isSettled(server) ? `already ${type}` : undefined),
     act: async (found) => {
       const { server, region } = found;
       if (isWaiting(server)) {
@@ -89,7 +91,7 @@ export function resizeChange(type: string, flavors: ReadonlyMap<string, string>,
         throw new BeltError('config', `${region.name} has no flavor '${type}'`, { hint: cmd`belt sizes` });
       await sendAction(found, { resize: { flavorRef } }, signal);
     },
-    isReached: (server) => server !== undefined && isOfType(server) && isSettled(server),
+    isReached: (server) => server !== undefined && hasFlavor(server) && isSettled(server),
     goesOn: (server) => isWaiting(server) || confirmed.has(server.id),
     gone,
   };

@@ -2,11 +2,11 @@
 import { eachOf } from '../../src/concurrency/fan-out.ts';
 import type { OpenStackRegion } from './api.ts';
 import { removeGroups } from './groups.ts';
-import { removeGround } from './network.ts';
+import { removeRegionNetwork } from './network.ts';
 import { removeNovaParts } from './nova-parts.ts';
 
 /** Runs every removal step, then throws the first failure. */
 export function removeCluster(region: OpenStackRegion, clusterId: string, signal: AbortSignal): Promise<void> {
-  const steps = [removeGround, removeGroups, removeNovaParts];
+  const steps = [removeRegionNetwork, removeGroups, removeNovaParts];
   return eachOf(steps, (remove) => remove(region, clusterId, signal), 1);
 }

@@ -2,14 +2,14 @@
 import { canonicalCidr } from '../../src/net/cidr.ts';
 import type { RuleLimits } from '../../src/planning/network/limits.ts';
 import type { Rule, Source } from '../../src/planning/network/rules.ts';
-import type { GroupRule } from './answers.ts';
+import type { GroupRule } from './responses.ts';
 
 /** Neutron's default quota of a whole project; each source is a rule. */
 export const RULE_LIMITS: RuleLimits = { rules: 100, sources: null };
 
 /** The description on each rule that belt creates. */
 const OWN = 'belt';
-const WORLD = '0.0.0.0/0';
+const ANYWHERE = '0.0.0.0/0';
 
 /** A rule as it is sent. */
 export interface RuleBody {
@@ -34,11 +34,11 @@ export interface RuleDifference {
 
 /** `keepNetworks` leaves CIDR rules unchanged when the plan has no operators. */
 export function compareRules(
-  have: readonly GroupRule[],
+  existing: readonly GroupRule[],
   wanted: readonly RuleBody[],
   keepNetworks = false,
 ): RuleDifference {
-  const inbound = have.filter(({ direction }) => direction === 'ingress');
+  const inbound = existing.filter(({ direction }) => direction === 'ingress');
   const wantedTexts = new Set(wanted.map(ruleText));
   const haveTexts = new Set(inbound.map(ruleText));
   const others = inbound.filter((rule) => !wantedTexts.has(ruleText(rule)));
@@ -64,7 +64,7 @@ export function ruleText(rule: RuleBody | GroupRule): string {
   // A user's rule for an address group, or for all of IPv6, has no prefix either. It does not admit all of IPv4.
   const addresses = 'remote_address_group_id' in rule ? rule.remote_address_group_id : null;
   const isIpv6 = rule.ethertype === 'IPv6';
-  const source = group ?? addresses ?? canonicalCidr(block ?? (isIpv6 ? '::/0' : WORLD));
+  const source = group ?? addresses ?? canonicalCidr(block ?? (isIpv6 ? '::/0' : ANYWHERE));
   return `${name}${ports} ${source}${isIpv6 && !source.includes(':') ? ' (IPv6)' : ''}`;
 }
 

@@ -16,7 +16,7 @@ import {
   takeSnapshots,
 } from '../../src/provision/snapshots.ts';
 import { withinRegion } from '../../src/machines/regional-id.ts';
-import { Image } from './answers.ts';
+import { Image } from './responses.ts';
 import type { OpenStackRegion } from './api.ts';
 import { Cloud, type OpenStackPorts } from './cloud.ts';
 import type { OpenStackOptions } from './options.ts';
@@ -24,25 +24,25 @@ import { copiesOf, removeCopies } from './volumes.ts';
 
 const WINDOW = 8;
 /** The image property used to list a cluster's snapshots. */
-const OF_CLUSTER = 'belt_cluster_id';
+const CLUSTER_PROPERTY = 'belt_cluster_id';
 
 export function createSnapshots(options: OpenStackOptions, ports: OpenStackPorts = {}): Snapshots {
   const cloud = new Cloud(options, ports);
   return {
     take(cluster, machines, label, signal): AsyncIterable<Outcome<Snapshot>> {
-      const list = (those: readonly Machine[]) =>
-        cloud.ask(new Set(those.map(({ region }) => region)), (region) => listIn(region, cluster, signal));
+      const list = (batch: readonly Machine[]) =>
+        cloud.ask(new Set(batch.map(({ region }) => region)), (region) => listIn(region, cluster, signal));
       const ask = (machine: Machine): Promise<'asked'> =>
         requestSnapshot(cloud.region(machine.region), cluster, machine, label, signal);
-      const taking = { cloud: 'OpenStack', limit: WINDOW, pace: cloud.pace, list, ask };
-      return takeSnapshots(machines, label, taking, signal);
+      const snapshotApi = { cloud: 'OpenStack', limit: WINDOW, pace: cloud.pace, list, ask };
+      return takeSnapshots(machines, label, snapshotApi, signal);
     },
     async list(cluster, signal): Promise<Snapshot[]> {
       const { found, down } = await cloud.ask(await cloud.searched(signal), (region) =>
         listIn(region.look(), cluster, signal),
       );
-      const [silent] = down;
-      if (silent !== undefined && found.length === 0) throw silent[1];
+      const [unreachable] = down;
+      if (unreachable !== undefined && found.length === 0) throw unreachable[1];
       // Regions may share one Glance: each lists the same images.
       const byId = Map.groupBy(found, ({ id }) => id).values();
       return [...byId].map((same) => ({ ...(same[0] as Snapshot), regions: same.flatMap(({ regions }) => regions) }));
@@ -61,7 +61,7 @@ async function requestSnapshot(
 ): Promise<'asked'> {
   const name = nameOnCloud(cluster, machine.name, label);
   // The login user may be derived from the image name, which the snapshot does not keep.
-  const createImage = { name, metadata: { [OF_CLUSTER]: cluster.clusterId, os_admin_user: machine.sshUser } };
+  const createImage = { name, metadata: { [CLUSTER_PROPERTY]: cluster.clusterId, os_admin_user: machine.sshUser } };
   const path = `/servers/${withinRegion(machine.id)}/action`;
   const { pace, retry: policy } = region.ports;
   const ask = async (attempt: number): Promise<'asked'> => {
@@ -76,13 +76,13 @@ async function requestSnapshot(
 /** Snapshot properties, in addition to the common image fields. */
 const Owned = v.object({
   ...Image.entries,
-  [OF_CLUSTER]: v.optional(v.nullable(v.string())),
+  [CLUSTER_PROPERTY]: v.optional(v.nullable(v.string())),
   /** Glance refuses to delete a protected image. */
   protected: v.optional(v.boolean(), false),
 });
 
 function imagesIn(region: OpenStackRegion, cluster: ClusterTag, signal: AbortSignal) {
-  return region.all('glance', '/images', Owned, signal, { [OF_CLUSTER]: cluster.clusterId });
+  return region.all('glance', '/images', Owned, signal, { [CLUSTER_PROPERTY]: cluster.clusterId });
 }
 
 async function listIn(region: OpenStackRegion, cluster: ClusterTag, signal: AbortSignal): Promise<Snapshot[]> {

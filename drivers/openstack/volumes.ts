@@ -6,7 +6,7 @@
 import * as v from 'valibot';
 import { pollUntil } from '../../src/concurrency/poll.ts';
 import { BeltError, cmd } from '../../src/errors.ts';
-import { Id, type Image } from './answers.ts';
+import { Id, type Image } from './responses.ts';
 import type { OpenStackRegion } from './api.ts';
 import { hasStatus } from './errors.ts';
 
@@ -47,22 +47,22 @@ export async function removeCopies(
   copies: readonly Copy[],
   signal: AbortSignal,
 ): Promise<void> {
-  for (const { snapshot_id: id, delete_on_termination: wentWithServer } of copies) {
-    const copy = await look(region, 'snapshot', id, VolumeSnapshot, signal);
+  for (const { snapshot_id: id, delete_on_termination: deleteOnTermination } of copies) {
+    const copy = await getResource(region, 'snapshot', id, VolumeSnapshot, signal);
     if (copy === undefined) continue;
     const { volume_id } = copy;
-    const volume = await look(region, 'volume', volume_id, Volume, signal);
-    const isLeft = wentWithServer && volume?.status === 'available';
+    const volume = await getResource(region, 'volume', volume_id, Volume, signal);
+    const isLeft = deleteOnTermination && volume?.status === 'available';
     const all = isLeft ? await region.all('cinder', '/snapshots', VolumeSnapshot, signal, { volume_id }) : [];
     // Use one call, so that a crash leaves both or neither.
-    if (all.length === 1) await removeWhole(region, 'volume', volume_id, '?cascade=true', signal);
-    else await removeWhole(region, 'snapshot', id, '', signal);
+    if (all.length === 1) await removeAndWait(region, 'volume', volume_id, '?cascade=true', signal);
+    else await removeAndWait(region, 'snapshot', id, '', signal);
   }
 }
 
 type Kind = 'snapshot' | 'volume';
 
-async function look<S extends v.GenericSchema>(
+async function getResource<S extends v.GenericSchema>(
   region: OpenStackRegion,
   kind: Kind,
   id: string,
@@ -79,7 +79,7 @@ async function look<S extends v.GenericSchema>(
 }
 
 /** Waits for the deletion. Throws `driver` if Cinder fails, or `timeout`. */
-async function removeWhole(
+async function removeAndWait(
   region: OpenStackRegion,
   kind: Kind,
   id: string,
@@ -89,7 +89,7 @@ async function removeWhole(
   const { pace } = region.ports;
   await region.remove('cinder', `/${kind}s/${id}${how}`, signal);
   const left = await pollUntil(
-    () => look(region, kind, id, Volume, signal),
+    () => getResource(region, kind, id, Volume, signal),
     (seen) => seen?.status !== 'deleting',
     { forMs: GONE_MS, pace },
     signal,

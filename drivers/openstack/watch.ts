@@ -1,5 +1,5 @@
 /** Polls an order's servers on behalf of all waiters, with one list call at a time. */
-import type { Server } from './answers.ts';
+import type { Server } from './responses.ts';
 import type { OpenStackRegion } from './api.ts';
 import { serversIn } from './cloud.ts';
 import { orderTag } from './tags.ts';

@@ -15,7 +15,7 @@ import { gunzipSync } from 'node:zlib';
 import { unpackTar } from 'modern-tar';
 
 import { cacheFolder } from '../../src/files/user-folders.ts';
-import { needOwnFolder } from '../../src/files/own-folder.ts';
+import { requireOwnFolder } from '../../src/files/own-folder.ts';
 
 /** The first characters of the package's checksum. */
 declare const BELT_PACKAGE: string;
@@ -36,7 +36,7 @@ async function runFile(words: readonly string[]): Promise<void> {
 async function runBelt(): Promise<void> {
   const folder = path.join(cacheFolder(), `package-${BELT_PACKAGE}`);
   if (!existsSync(folder)) await unpack(folder);
-  needOwnFolder(folder);
+  requireOwnFolder(folder);
   const start = path.join(folder, 'dist/belt.cjs');
   process.argv[1] = start;
   createRequire(start)(start);
@@ -44,14 +44,14 @@ async function runBelt(): Promise<void> {
 
 async function unpack(folder: string): Promise<void> {
   await mkdir(path.dirname(folder), { recursive: true, mode: 0o700 });
-  const aside = await mkdtemp(`${folder}.`);
+  const staging = await mkdtemp(`${folder}.`);
   for (const { header, data } of await unpackTar(gunzipSync(new Uint8Array(getRawAsset('package'))))) {
-    const file = path.join(aside, path.relative('package', header.name));
+    const file = path.join(staging, path.relative('package', header.name));
     await mkdir(path.dirname(file), { recursive: true });
     if (data !== undefined) await writeFile(file, data);
   }
   // If two processes unpack concurrently, the first one's folder is kept. Both have the same files.
-  await rename(aside, folder).catch(() => rm(aside, { recursive: true, force: true }));
+  await rename(staging, folder).catch(() => rm(staging, { recursive: true, force: true }));
 }
 
 const run = path.basename(process.argv0) === 'node' ? runFile(process.argv.slice(2)) : runBelt();

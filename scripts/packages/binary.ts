@@ -11,7 +11,7 @@ import { build } from 'esbuild';
 const FUSE = 'NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2';
 
 /** Writes `file`, the Node.js `runtime` with the npm tarball `archive` embedded. `folder` holds intermediate files. */
-export async function makeBinary(file: string, runtime: string, archive: string, folder: string): Promise<void> {
+export async function buildBinary(file: string, runtime: string, archive: string, folder: string): Promise<void> {
   const at = (name: string): string => path.join(folder, name);
   const sha256 = createHash('sha256').update(readFileSync(archive)).digest('hex');
   await build({

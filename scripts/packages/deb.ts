@@ -51,7 +51,7 @@ export function layOut(root: string, { unpacked, runtime, name }: Release): void
 }
 
 /** Builds `file` from the directory `root` with dpkg-deb. */
-export function makeDeb(file: string, root: string, { version, arch }: Release): void {
+export function buildDeb(file: string, root: string, { version, arch }: Release): void {
   mkdirSync(path.join(root, 'DEBIAN'));
   const control = [
     'Package: belt',

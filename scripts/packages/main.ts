@@ -20,14 +20,14 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 import { runtimeProgram } from '../../src/bootstrap/runtime-program.ts';
-import { makeBinary } from './binary.ts';
-import { layOut, makeDeb } from './deb.ts';
+import { buildBinary } from './binary.ts';
+import { layOut, buildDeb } from './deb.ts';
 import { addRuntimeNotices } from './runtime-notices.ts';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const out = path.join(root, 'packages');
 const { version } = JSON.parse(readFileSync(path.join(root, 'package.json'), 'utf8')) as { version: string };
-const asked = process.argv.slice(2);
+const requested = process.argv.slice(2);
 const folder = mkdtempSync(path.join(tmpdir(), 'belt-packages-'));
 const run = (program: string, ...words: string[]): void =>
   void execFileSync(program, words, { stdio: ['ignore', 'inherit', 'inherit'] });
@@ -47,19 +47,19 @@ try {
     copyFileSync(path.join(unpacked, 'dist', name), path.join(out, name));
   const archs = [
     { uname: 'x86_64', node: 'x64', arch: 'amd64' },
-    ...(asked.includes('--arm64') ? [{ uname: 'aarch64', node: 'arm64', arch: 'arm64' }] : []),
+    ...(requested.includes('--arm64') ? [{ uname: 'aarch64', node: 'arm64', arch: 'arm64' }] : []),
   ];
   for (const { uname, node, arch } of archs) {
     const program = await runtimeProgram(uname);
-    await makeBinary(path.join(out, `belt-${version}-linux-${node}`), program, embedded, folder);
+    await buildBinary(path.join(out, `belt-${version}-linux-${node}`), program, embedded, folder);
     const files = path.join(folder, arch);
     const release = { version, arch, unpacked, runtime: program, name: `node-linux-${node}` };
     layOut(files, release);
-    makeDeb(path.join(out, `belt_${version}_${arch}.deb`), files, release);
+    buildDeb(path.join(out, `belt_${version}_${arch}.deb`), files, release);
   }
-  const image = asked.indexOf('--image');
+  const image = requested.indexOf('--image');
   if (image >= 0) {
-    const base = asked[image + 1];
+    const base = requested[image + 1];
     rmSync(path.join(folder, 'amd64/DEBIAN'), { recursive: true });
     renameSync(path.join(folder, 'amd64'), path.join(folder, 'root'));
     const file = fileURLToPath(new URL('./Dockerfile', import.meta.url));

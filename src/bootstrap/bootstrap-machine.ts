@@ -6,10 +6,10 @@ import { BeltError, cmd } from '../errors.ts';
 import type { Conversation, Remote } from './conversation.ts';
 import { parseFacts, unreadable, type Facts } from './facts.ts';
 import { openShell } from './login.ts';
-import { versionRemarks } from './judge-engine.ts';
+import { versionWarnings } from './evaluate-engine.ts';
 import type { HostFacts } from './host-facts.ts';
-import { describeHost, refuseUnfit, remarksOf } from './judge-host.ts';
-import { judgeStranger, type OtherHost, sharedId, strangerOn } from './origin.ts';
+import { describeHost, requireSuitableHost, hostWarnings } from './preflight.ts';
+import { checkForeignIdentity, type OtherHost, sharedId, foreignOwnerOf } from './origin.ts';
 import { renderShell } from '../files/template.ts';
 import type { Deed, StepTools, BootstrapStep } from './step.ts';
 import { notStarted } from './steps/certificate.ts';
@@ -101,9 +101,9 @@ export async function bootstrapMachine(job: MachineJob): Promise<Bootstrapped> {
       });
     const { wanted, twin } = await withOrigin(facts, await job.wanted(facts), job);
     const { steps, planned } = planSteps(facts, wanted, job.only);
-    refuseUnfit(facts, wanted, new Set(planned.map(({ step }) => step)));
+    requireSuitableHost(facts, wanted, new Set(planned.map(({ step }) => step)));
     const found = facts.host === null ? null : describeHost(facts.host);
-    const remarks = [...remarksOf(facts, wanted), ...(twin === null ? [] : [sharedId(wanted, twin)])];
+    const remarks = [...hostWarnings(facts, wanted), ...(twin === null ? [] : [sharedId(wanted, twin)])];
     if (job.dryRun || steps.length === 0)
       return { planned, found, notes: remarks, signed: null, ...describe(facts.certificate) };
     const exchanges = steps.map((step) => ({ step, exchange: step.exchange?.(facts, wanted, job) ?? null }));
@@ -163,12 +163,12 @@ async function withOrigin(
   { meet, hostOf, anew }: MachineJob,
 ): Promise<{ wanted: DesiredState; twin: string | null }> {
   const twin = facts.host === null ? null : meet(facts.host);
-  const stranger = strangerOn(facts, wanted);
+  const stranger = foreignOwnerOf(facts, wanted);
   if (stranger === null) return { wanted, twin };
   const other = 'machine' in stranger ? await hostOf(stranger.machine) : 'gone';
   const isCopy = other !== 'gone' && other !== null && other.machineId === facts.host?.machineId;
   return {
-    wanted: { ...wanted, forgets: judgeStranger(facts, wanted, stranger, other, anew) },
+    wanted: { ...wanted, forgets: checkForeignIdentity(facts, wanted, stranger, other, anew) },
     twin: twin ?? (isCopy && 'machine' in stranger ? stranger.machine : null),
   };
 }
@@ -238,7 +238,7 @@ function newEngineRemarks(output: string, { host }: Facts, wanted: DesiredState)
   const version = /\d+\.\d+(\.\d+)?/.exec(output)?.[0] ?? null;
   // An engine that was only started has been reported from the facts.
   if (host === null || host.engine.version === version) return [];
-  return versionRemarks({ ...host.engine, version }, wanted.engine);
+  return versionWarnings({ ...host.engine, version }, wanted.engine);
 }
 
 function describe(pem: string | null): Pick<Bootstrapped, 'agentKey' | 'certificateExpires'> {

@@ -16,7 +16,7 @@ import { type ArchiveTarget, keptAgent, runtimeArchive, type RuntimeArchive } fr
 import { hostRuntime } from './runtime-program.ts';
 import { Seeds } from './seeds.ts';
 import type { Signer } from './signer.ts';
-import type { Standing } from './standing.ts';
+import type { RecordedIdentity } from './standing.ts';
 import {
   agentConfig,
   serviceFiles,
@@ -73,7 +73,7 @@ export interface BootstrapOrder {
   /** Give hosts that belt did not make their machines' names too (`rename_hosts`). */
   readonly renameHosts?: boolean | undefined;
   /** Who our side holds a machine to be. */
-  readonly standingOf: (machine: Machine) => Standing;
+  readonly standingOf: (machine: Machine) => RecordedIdentity;
   /** An identity of another machine or cluster that lies on these machines goes. */
   readonly anew?: boolean | undefined;
   /** Engines may be restarted where `engine_config` wants it; one machine after another then. */

@@ -9,7 +9,7 @@ import type { AgentBundle } from '../swarm-agent/bundle.ts';
 import type { AgentConfig } from '../swarm-agent/identity/config.ts';
 import type { Machine } from '../machines/machine.ts';
 import { renderFile, renderShell } from '../files/template.ts';
-import type { Standing } from './standing.ts';
+import type { RecordedIdentity } from './standing.ts';
 
 /** The cluster a machine is made part of. */
 export interface BootstrapCluster {
@@ -76,7 +76,7 @@ export interface DesiredState {
   /** An engine may be restarted, which ends its containers for a moment. */
   readonly mayRestart: boolean;
   /** Who our side holds the machine to be. */
-  readonly standing: Standing;
+  readonly standing: RecordedIdentity;
   /** Whose identity lies there and is given up, in words; null: none, or the machine's own. */
   readonly forgets: string | null;
   /** Sign a new certificate although the old one holds (`belt certs renew`); `key`: for another key, but a node's. */

@@ -43,12 +43,12 @@ export async function openShell(
   connection: Streams,
   login: Login,
   signal: AbortSignal,
-  patience: Patience = PATIENCE,
+  timeouts: LoginTimeouts = LOGIN_TIMEOUTS,
 ): Promise<Conversation> {
   const conversation = new Conversation(login.name, await connection.stream(listenCommand(login)));
   try {
     conversation.allow(LOGIN_MS);
-    await awaitShell(conversation, login, signal, patience);
+    await awaitShell(conversation, login, signal, timeouts);
     conversation.allow();
     return conversation;
   } catch (error) {
@@ -58,12 +58,12 @@ export async function openShell(
 }
 
 /** Login waits, ms. A profile that reads stdin gets up to `lines` empty lines: after `quiet`, then each `between`. */
-interface Patience {
+interface LoginTimeouts {
   readonly quiet: number;
   readonly between: number;
   readonly lines: number;
 }
-const PATIENCE: Patience = { quiet: 4_000, between: 1_000, lines: 20 };
+const LOGIN_TIMEOUTS: LoginTimeouts = { quiet: 4_000, between: 1_000, lines: 20 };
 /** The timeout for a login that keeps printing but never becomes ready, in ms. */
 const LOGIN_MS = 60_000;
 
@@ -72,17 +72,17 @@ async function awaitShell(
   conversation: Conversation,
   login: Login,
   signal: AbortSignal,
-  patience: Patience,
+  timeouts: LoginTimeouts,
 ): Promise<void> {
   for (let lines = 0; ; lines += 1) {
-    const said = await conversation.hear(lines === 0 ? patience.quiet : patience.between, signal);
-    if (said === 'ended') throw loginProblem(login, await conversation.lastWords());
-    if (said === 'quiet') {
-      if (lines >= patience.lines) throw hangs(login, await conversation.lastWords(), patience);
+    const output = await conversation.hear(lines === 0 ? timeouts.quiet : timeouts.between, signal);
+    if (output === 'ended') throw loginProblem(login, await conversation.lastWords());
+    if (output === 'quiet') {
+      if (lines >= timeouts.lines) throw hangs(login, await conversation.lastWords(), timeouts);
       await conversation.raw(Buffer.from('\n'));
-    } else if (said.word === 'hello') {
+    } else if (output.word === 'hello') {
       // An external program prints the user ID, so an empty value means that programs cannot be started.
-      if (becomesRoot(login) && said.rest === '')
+      if (becomesRoot(login) && output.rest === '')
         throw new BeltError(
           'no_root',
           `sudo on ${login.name} does not allow commands to start other programs (noexec)`,
@@ -91,7 +91,7 @@ async function awaitShell(
             hint: grant(login, `Defaults:${login.sshUser} !noexec`, '92-belt'),
           },
         );
-      if (login.driver !== 'local' && said.rest !== '0')
+      if (login.driver !== 'local' && output.rest !== '0')
         throw new BeltError('no_root', `Commands of user ${login.sshUser} on ${login.name} do not run as root`, {
           machine: login.name,
           hint: 'Set ssh_user to root.',
@@ -140,9 +140,9 @@ function sudoRefusal(login: Login, stderr: string): [message: string, hint: stri
 export function loginProblem(login: Login, { code, stdout, stderr }: CommandTail): BeltError {
   const { name, sshUser } = login;
   const words = endOf(stderr) || endOf(stdout);
-  const said = words === '' ? '' : `: "${words}"`;
+  const output = words === '' ? '' : `: "${words}"`;
   const fail = (kind: 'no_root' | 'no_shell', message: string, hint: string): BeltError =>
-    new BeltError(kind, `${message}${said}`, { machine: name, hint });
+    new BeltError(kind, `${message}${output}`, { machine: name, hint });
   const refusal = sudoRefusal(login, stderr);
   if (refusal !== null) return fail('no_root', ...refusal);
   if (becomesRoot(login) && code === 127 && /\bsudo\b/.test(stderr))
@@ -164,13 +164,13 @@ export function loginProblem(login: Login, { code, stdout, stderr }: CommandTail
   );
 }
 
-function hangs({ name, sshUser }: Login, { stdout, stderr }: CommandTail, patience: Patience): BeltError {
+function hangs({ name, sshUser }: Login, { stdout, stderr }: CommandTail, timeouts: LoginTimeouts): BeltError {
   const words = endOf(`${stdout}\n${stderr}`);
-  const said = words === '' ? '' : `. ${name} reported: "${words}"`;
+  const output = words === '' ? '' : `. ${name} reported: "${words}"`;
   return new BeltError(
     'no_shell',
-    `Timed out after ${(patience.quiet + patience.between * patience.lines) / 1000}s waiting for the shell of user ${sshUser} on ${name}. ` +
-      `A login script may be waiting for input${said}`,
+    `Timed out after ${(timeouts.quiet + timeouts.between * timeouts.lines) / 1000}s waiting for the shell of user ${sshUser} on ${name}. ` +
+      `A login script may be waiting for input${output}`,
     {
       machine: name,
       hint: "Add this as the first line of the machine's ~/.bashrc (or the shell's profile): case $- in *i*) ;; *) return ;; esac",

@@ -9,10 +9,10 @@ import type { DesiredState } from './desired-state.ts';
 import { isCallersOwn } from '../certs/profiles.ts';
 
 /** The owner of a foreign identity: another machine, another cluster, or an operator, whose key no agent may use. */
-export type Stranger = { readonly machine: string } | { readonly cluster: string } | { readonly operator: string };
+export type ForeignOwner = { readonly machine: string } | { readonly cluster: string } | { readonly operator: string };
 
 /** Returns the owner of a foreign identity on the host. Returns null if the host has its own identity or none. */
-export function strangerOn(facts: Facts, { machine, cluster, standing }: DesiredState): Stranger | null {
+export function foreignOwnerOf(facts: Facts, { machine, cluster, standing }: DesiredState): ForeignOwner | null {
   if (facts.certificate === null) return null;
   const x509 = readPem(facts.certificate);
   const held = factsOf(x509);
@@ -21,8 +21,8 @@ export function strangerOn(facts: Facts, { machine, cluster, standing }: Desired
   const key = keyDigest(x509);
   if (standing.pinnedKey === key) return null;
   // The name in the host's files is untrusted and only a fallback. A host that forges it just gets a new identity.
-  const made = standing.ownerOf(key) ?? (held.role === 'machine' ? held.name : facts.agentOf);
-  return made === null || made === machine ? null : { machine: made };
+  const issuedTo = standing.ownerOf(key) ?? (held.role === 'machine' ? held.name : facts.agentOf);
+  return issuedTo === null || issuedTo === machine ? null : { machine: issuedTo };
 }
 
 /** What the other machine reports about its host. Null if unreachable, `gone` if it is no longer in the cluster. */
@@ -30,40 +30,40 @@ export type OtherHost = Pick<HostFacts, 'instance' | 'machineId'> | null | 'gone
 
 /**
  * Describes the identity that the machine gives up. Throws `unfit_host` if both names are one host, and `refused` or
- * `certificate` if only the operator can decide. `isAsked`: the operator asked for a reset.
+ * `certificate` if only the operator can decide. `isResetRequested`: the operator asked for a reset.
  */
-export function judgeStranger(
+export function checkForeignIdentity(
   facts: Facts,
   wanted: DesiredState,
-  stranger: Stranger,
+  foreign: ForeignOwner,
   host: OtherHost,
-  isAsked: boolean,
+  isResetRequested: boolean,
 ): string {
   const { machine } = wanted;
   const reset = cmd`belt bootstrap --reset ${machine}`;
   const refuse = (why: string, hint = reset): BeltError => new BeltError('refused', why, { machine, hint });
   if (isNode(wanted))
     throw refuse(`${machine} is a swarm node, but has another machine's identity`, cmd`belt swarm nodes`);
-  if ('cluster' in stranger) {
-    const whose = `another cluster (${stranger.cluster.slice(0, 8)}...)`;
-    if (!isAsked)
+  if ('cluster' in foreign) {
+    const owner = `another cluster (${foreign.cluster.slice(0, 8)}...)`;
+    if (!isResetRequested)
       throw refuse(
-        `${machine} belongs to ${whose}. If that cluster no longer exists, pass --reset to take over the machine. That erases its Swarm state, which belt swarm adopt --replace-agents keeps.`,
+        `${machine} belongs to ${owner}. If that cluster no longer exists, pass --reset to take over the machine. That erases its Swarm state, which belt swarm adopt --replace-agents keeps.`,
       );
-    return whose;
+    return owner;
   }
-  if ('operator' in stranger) {
-    const whose = `operator ${stranger.operator}`;
-    if (!isAsked)
-      throw new BeltError('certificate', `${machine} has the certificate of ${whose} instead of an agent certificate`, {
+  if ('operator' in foreign) {
+    const owner = `operator ${foreign.operator}`;
+    if (!isResetRequested)
+      throw new BeltError('certificate', `${machine} has the certificate of ${owner} instead of an agent certificate`, {
         machine,
         hint: reset,
       });
-    return whose;
+    return owner;
   }
-  const other = stranger.machine;
+  const other = foreign.machine;
   if (host !== 'gone' && host !== null && host.instance === facts.host?.instance) throw sameHost(machine, other);
-  if (host === null && !isAsked)
+  if (host === null && !isResetRequested)
     throw refuse(
       `${machine} has the identity of ${other}, which is unreachable. It is either a clone of ${other} or the same host at another address. If it is a clone, pass --reset to give it a new identity.`,
     );

@@ -19,10 +19,10 @@ function parse(text: string): Config | null {
 
 /** Reverts belt's keys, except those edited since. `before` is the original file, `ours` is belt's last version. */
 export function withoutOurs({ now, before, ours }: Readonly<Record<'now' | 'before' | 'ours', string>>): OwnConfig {
-  const [current, first, made] = [parse(now), parse(before), parse(ours)];
-  if (ours === '' || now === '' || current === null || first === null || made === null) return { do: 'keep' };
+  const [current, first, written] = [parse(now), parse(before), parse(ours)];
+  if (ours === '' || now === '' || current === null || first === null || written === null) return { do: 'keep' };
   const isOurs = (key: string): boolean =>
-    !isDeepStrictEqual(made[key], first[key]) && isDeepStrictEqual(current[key], made[key]);
+    !isDeepStrictEqual(written[key], first[key]) && isDeepStrictEqual(current[key], written[key]);
   const own = Object.keys(current).filter((key) => !isOurs(key) || Object.hasOwn(first, key));
   if (own.length === Object.keys(current).length && !own.some(isOurs)) return { do: 'keep' };
   if (own.length === 0 && before === '') return { do: 'remove' };

@@ -12,7 +12,7 @@ import { gunzipSync } from 'node:zlib';
 import { BeltError, cmd } from '../errors.ts';
 import { clearTemporaries, temporaryName } from '../files/atomic-file.ts';
 import { cacheFolder } from '../files/user-folders.ts';
-import { isOwn, needOwnFolder, thisUser } from '../files/own-folder.ts';
+import { isOwn, requireOwnFolder, thisUser } from '../files/own-folder.ts';
 import { packageRoot } from '../swarm-agent/bundle.ts';
 import { programOutput } from '../concurrency/subprocess.ts';
 
@@ -87,13 +87,13 @@ async function findProgram(arch: string, onFetch: () => void): Promise<string> {
     throw new BeltError('config', `Unsupported machine architecture ${arch}`, {
       hint: 'Use x86_64 or aarch64 machines.',
     });
-  const beside = besideBelt(wanted.name);
-  if (beside !== null) return beside;
+  const installed = findInstalledRuntime(wanted.name);
+  if (installed !== null) return installed;
   if (runsThere(arch, process) && isNewEnough(process.versions.node)) return realpathSync(process.execPath);
   const kept = keptProgram(wanted);
   if (existsSync(kept)) {
     // The checksum was verified only on download, so trust the cached file only if no other user can write to it.
-    needOwnFolder(dirname(kept));
+    requireOwnFolder(dirname(kept));
     return kept;
   }
   onFetch();
@@ -101,7 +101,7 @@ async function findProgram(arch: string, onFetch: () => void): Promise<string> {
 }
 
 /** Finds the runtime that npm installed next to belt or in its clone. Skips one that is too old or another user's. */
-function besideBelt(name: string): string | null {
+function findInstalledRuntime(name: string): string | null {
   const root = packageRoot();
   const user = thisUser();
   for (const folder of [
@@ -168,7 +168,7 @@ const checksum = (bytes: Buffer): string => `sha512-${createHash('sha512').updat
 export async function ownCache(): Promise<string> {
   const folder = cacheFolder();
   await mkdir(folder, { recursive: true, mode: 0o700 });
-  needOwnFolder(folder);
+  requireOwnFolder(folder);
   clearTemporaries(folder, Date.now());
   return folder;
 }

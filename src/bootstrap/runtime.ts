@@ -12,7 +12,7 @@ import * as v from 'valibot';
 
 import { replaceFile, temporaryName } from '../files/atomic-file.ts';
 import { cacheFolder } from '../files/user-folders.ts';
-import { needOwnFolder } from '../files/own-folder.ts';
+import { requireOwnFolder } from '../files/own-folder.ts';
 import type { Facts } from './facts.ts';
 import { ownCache, runtimeProgram } from './runtime-program.ts';
 
@@ -48,7 +48,7 @@ const Packed = v.object({
 export async function keptAgent(path: string, sha256: string): Promise<string> {
   const kept = join(cacheFolder(), `agent-${sha256.slice(0, 16)}`, 'belt-agent.mjs');
   await mkdir(dirname(kept), { recursive: true, mode: 0o700 });
-  needOwnFolder(dirname(kept));
+  requireOwnFolder(dirname(kept));
   // That it is there says nothing of what is in it.
   if (!existsSync(kept) || (await digestOf(kept)) !== sha256) await replaceFile(kept, await readFile(path));
   return kept;

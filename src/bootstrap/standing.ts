@@ -4,7 +4,7 @@ import type { CertificateFacts } from '../certs/identity.ts';
 import { isCallersOwn } from '../certs/profiles.ts';
 
 /** What the local state and the cluster have recorded about a machine. */
-export interface Standing {
+export interface RecordedIdentity {
   /** The SHA-256 (hex) of the agent's public key, as pinned by bootstrap. Undefined if no key was pinned. */
   readonly pinnedKey: string | undefined;
   /** The current node with the machine's name, or null. `unknown` if no quorum of managers is available. */
@@ -20,7 +20,7 @@ export interface Standing {
 }
 
 /** The value for a machine with no records. */
-export const NO_STANDING: Standing = {
+export const NO_RECORDED_IDENTITY: RecordedIdentity = {
   pinnedKey: undefined,
   node: 'unknown',
   rememberedManager: null,
@@ -44,9 +44,9 @@ export function entitlementOf(
   machine: string,
   held: Pick<CertificateFacts, 'role' | 'name' | 'serial'>,
   key: string,
-  standing: Standing,
+  recorded: RecordedIdentity,
 ): Entitlement {
-  const { pinnedKey, isRevoked } = standing;
+  const { pinnedKey, isRevoked } = recorded;
   if (isCallersOwn(held.role))
     return {
       refuse: `has the certificate of ${held.role} ${held.name} instead of an agent certificate`,
@@ -58,9 +58,9 @@ export function entitlementOf(
   }
   const refuse: Refuse = (why, hint = rejoin(machine)) => ({ refuse: why, hint });
   if (isRevoked(held.serial)) return refuse(`has a revoked ${held.role} certificate (serial ${held.serial})`);
-  return standing.node === 'unknown'
-    ? byRecord(held.role, held.name, key, standing, refuse)
-    : byList(held.role, held.name, { key, serial: held.serial }, standing, refuse);
+  return recorded.node === 'unknown'
+    ? byRecord(held.role, held.name, key, recorded, refuse)
+    : byList(held.role, held.name, { key, serial: held.serial }, recorded, refuse);
 }
 
 type NodeRole = 'manager' | 'worker';
@@ -77,7 +77,7 @@ function byList(
   role: NodeRole,
   id: string,
   { key, serial }: { readonly key: string; readonly serial: string },
-  { node, pinnedKey, isListed }: Standing,
+  { node, pinnedKey, isListed }: RecordedIdentity,
   refuse: Refuse,
 ): Entitlement {
   if (node === null || node === 'unknown') return refuse(`has a ${role} certificate but is not a swarm node`);
@@ -92,7 +92,7 @@ function byRecord(
   role: NodeRole,
   id: string,
   key: string,
-  { pinnedKey, rememberedManager }: Standing,
+  { pinnedKey, rememberedManager }: RecordedIdentity,
   refuse: Refuse,
 ): Entitlement {
   const hint = {

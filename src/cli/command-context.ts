@@ -68,15 +68,15 @@ function terminalListener(ui: Ui, { debug, progress }: GlobalFlags): Listener {
       await ui.confirm(message, instead === undefined ? undefined : [{ shell: instead }]);
       return true;
     },
-    during: ({ code, title, total }, act) => {
+    during: ({ code, title, total }, action) => {
       if ((total ?? 0) >= MANY_MACHINES) keepHeapSmall();
       tasks += 1;
-      return ui.progress(title, total, act, code).finally(() => {
+      return ui.progress(title, total, action, code).finally(() => {
         tasks -= 1;
         printHostKeys();
       });
     },
     step: (step) => ui.event({ event: 'step', ...step }),
-    stepDone: ({ do: act, on }) => ui.finished(`${act} ${compressNames(on)}`),
+    stepDone: ({ do: action, on }) => ui.finished(`${action} ${compressNames(on)}`),
   };
 }

@@ -8,12 +8,12 @@ export const flag = (describe: string) => ({ type: 'boolean', default: false, de
 export const text = (describe: string) => ({ type: 'string', requiresArg: true, describe }) as const;
 
 /** A string with a default. */
-export const textOr = (otherwise: string, describe: string) =>
-  ({ type: 'string', default: otherwise, requiresArg: true, describe }) as const;
+export const textOr = (fallback: string, describe: string) =>
+  ({ type: 'string', default: fallback, requiresArg: true, describe }) as const;
 
 /** A number with a default. */
-export const numberOr = (otherwise: number, describe: string) =>
-  ({ type: 'number', default: otherwise, requiresArg: true, describe }) as const;
+export const numberOr = (fallback: number, describe: string) =>
+  ({ type: 'number', default: fallback, requiresArg: true, describe }) as const;
 
 /** One of `choices`, with their literal types. */
 export const oneOf = <const C extends string>(choices: readonly C[], describe: string) =>

@@ -19,21 +19,21 @@ export function ownStreams(): TerminalStreams {
 }
 
 /** Runs the command and prints its output. Throws `unknown_machine` before anything runs. */
-export async function runLine(
+export async function runAndPrint(
   ctx: Context,
   names: readonly string[],
-  lineFor: (machine: MachineRecord) => string,
+  commandFor: (machine: MachineRecord) => string,
   atOnce: number,
   isLog = false,
 ): Promise<number> {
   const onOutput = ctx.ui.json ? null : byMachine(ctx, names, isLog);
-  const outcomes = await runOnMachines(ctx, names, lineFor, { atOnce, onOutput, byLine: isLog, withStdin: !isLog });
+  const outcomes = await runOnMachines(ctx, names, commandFor, { atOnce, onOutput, byLine: isLog, withStdin: !isLog });
   ctx.ui.report(outcomes.map(ranDocument), () => undefined);
   const codes = outcomes.map((outcome) => (outcome.ok ? exitCodeOf(outcome.value.status) : null));
   const error = ranError(outcomes, codes);
   if (error !== null && (ctx.ui.json || outcomes.length === 1)) ctx.ui.error(resolveErrorIn(ctx, error));
   else if (outcomes.length > 1) {
-    warnOfUnreachable(ctx, outcomes);
+    warnAboutUnreachable(ctx, outcomes);
     const ended = outcomes.flatMap(({ name }, at) => (codes[at] ? `  ${name}: exit ${codes[at]}` : []));
     for (const line of ended.slice(0, NAMED)) ctx.ui.note(line);
   }
@@ -53,11 +53,11 @@ export async function exitOf(ctx: Context, run: () => Promise<ExitStatus>): Prom
 
 /** Streams output. With several machines, each line is prefixed with the machine's name. */
 export function byMachine({ ui }: Context, names: readonly string[], isLog = false): OnOutput {
-  const [width, tell] = [Math.max(...names.map((name) => name.length)), isLog ? ui.logged : ui.raw];
-  return (name, stream, output) => tell(stream, names.length === 1 ? output : `${name.padEnd(width)}  ${output}`);
+  const [width, print] = [Math.max(...names.map((name) => name.length)), isLog ? ui.logged : ui.raw];
+  return (name, stream, output) => print(stream, names.length === 1 ? output : `${name.padEnd(width)}  ${output}`);
 }
 
-export function warnOfUnreachable(ctx: Context, outcomes: readonly Outcome<unknown>[]): void {
+export function warnAboutUnreachable(ctx: Context, outcomes: readonly Outcome<unknown>[]): void {
   const failed = outcomes.filter((outcome) => !outcome.ok).length;
   if (failed === 0) return;
   ctx.ui.note(`belt: ${failed} of ${outcomes.length} machines were unreachable:\n${failureLines(outcomes).join('\n')}`);

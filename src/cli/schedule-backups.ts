@@ -29,9 +29,9 @@ export async function setSchedule(ctx: Context, args: TypedSchedule): Promise<vo
       ui.text('Scheduled backups are disabled. Existing backups are kept.'),
     );
   }
-  const made = await scheduleBackups(ctx, await readSchedule(ctx, args));
-  ctx.ui.report(made, (ui) => show(ui, made, ctx.ports.now()));
-  for (const warning of made.warnings) ctx.ui.warn(warning);
+  const result = await scheduleBackups(ctx, await readSchedule(ctx, args));
+  ctx.ui.report(result, (ui) => show(ui, result, ctx.ports.now()));
+  for (const warning of result.warnings) ctx.ui.warn(warning);
 }
 
 function show(ui: Ui, { status, policy }: Scheduled, now: number): void {

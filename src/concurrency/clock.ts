@@ -6,8 +6,8 @@ export interface Clock {
   now(): number;
   /** Monotonic time in ms. Used to measure waits and ages. */
   monotonic(): number;
-  /** Calls `act` once after `ms`, and returns a cancel function. The timer does not keep the process alive. */
-  after(ms: number, act: () => void): () => void;
+  /** Calls `callback` once after `ms`, and returns a cancel function. The timer does not keep the process alive. */
+  after(ms: number, callback: () => void): () => void;
 }
 
 /** Uniform in [0, 1). Only for jitter. Keys, ids and tokens come from node:crypto. */
@@ -31,8 +31,8 @@ export function isoTime(ms: number): string {
 export const systemClock: Clock = {
   now: () => Date.now(),
   monotonic: monotonicMs,
-  after: (ms, act) => {
-    const timer = setTimeout(act, Math.min(Math.max(0, ms), TIMER_MS_MAX));
+  after: (ms, callback) => {
+    const timer = setTimeout(callback, Math.min(Math.max(0, ms), TIMER_MS_MAX));
     timer.unref();
     return () => clearTimeout(timer);
   },
@@ -93,9 +93,9 @@ export function interruption(signal: AbortSignal): BeltError {
     : new BeltError('interrupted', 'Interrupted', { cause: signal.reason });
 }
 
-/** Makes `work` abortable. Rejects with `why` ({@link interruption} by default) if `signal` aborts first. */
+/** Makes `promise` abortable. Rejects with `why` ({@link interruption} by default) if `signal` aborts first. */
 export async function untilAborted<T>(
-  work: Promise<T>,
+  promise: Promise<T>,
   signal: AbortSignal,
   why: (signal: AbortSignal) => BeltError = interruption,
 ): Promise<T> {
@@ -106,7 +106,7 @@ export async function untilAborted<T>(
     else signal.addEventListener('abort', leave, { once: true });
   });
   try {
-    return await Promise.race([work, left]);
+    return await Promise.race([promise, left]);
   } finally {
     signal.removeEventListener('abort', leave);
   }

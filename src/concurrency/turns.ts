@@ -3,58 +3,58 @@ import type { Writable } from 'node:stream';
 
 import type { Clock } from './clock.ts';
 
-/** Calls `act` for each item in order, in batches of `most` that are `restMs` apart. */
-export function inTurns<T>(
+/** Calls `task` for each item in order, in batches of `limit` that are `pauseMs` apart. */
+export function forEachInBatches<T>(
   clock: Clock,
   items: readonly T[],
-  most: number,
-  act: (item: T) => void,
-  restMs = 0,
+  limit: number,
+  task: (item: T) => void,
+  pauseMs = 0,
 ): Promise<void> {
   return new Promise((resolve) => {
     const from = (start: number): void => {
-      for (const item of items.slice(start, start + most)) act(item);
-      if (start + most >= items.length) resolve();
-      else clock.after(restMs, () => from(start + most));
+      for (const item of items.slice(start, start + limit)) task(item);
+      if (start + limit >= items.length) resolve();
+      else clock.after(pauseMs, () => from(start + limit));
     };
     from(0);
   });
 }
 
 /**
- * Runs a task now, or in a later turn if this one has already cost `most`. A task returns its cost (0 if it had nothing
- * to do). Tasks of one owner (`whose`) stay in order, and no owner can starve the others.
+ * Runs a task now, or in a later turn if this one has already cost `limit`. A task returns its cost (0 if it had
+ * nothing to do). Tasks of one owner (`owner`) stay in order, and no owner can starve the others.
  */
-export function fewATurn(
-  most: number,
-  next: (act: () => void) => void = (act) => void setImmediate(act),
-): (act: () => number, whose?: string) => void {
+export function createTurnLimiter(
+  limit: number,
+  next: (task: () => void) => void = (task) => void setImmediate(task),
+): (task: () => number, owner?: string) => void {
   /** Queued tasks by owner. The owner that has waited longest is first. */
   const waiting = new Map<string, (() => number)[]>();
-  let left = most;
+  let left = limit;
   let isNextDue = false;
   const begin = (): void => {
-    left = most;
+    left = limit;
     isNextDue = waiting.size > 0;
     if (isNextDue) next(begin);
-    for (const [whose, acts] of waiting) {
+    for (const [owner, tasks] of waiting) {
       if (left <= 0) return;
-      waiting.delete(whose);
-      const act = acts.shift();
-      if (act === undefined) continue;
+      waiting.delete(owner);
+      const task = tasks.shift();
+      if (task === undefined) continue;
       // Requeue the owner last. This loop will visit it again.
-      if (acts.length > 0) waiting.set(whose, acts);
-      left -= act();
+      if (tasks.length > 0) waiting.set(owner, tasks);
+      left -= task();
     }
   };
-  return (act, whose = '') => {
+  return (task, owner = '') => {
     if (left <= 0) {
-      const acts = waiting.get(whose);
-      return void (acts === undefined ? waiting.set(whose, [act]) : acts.push(act));
+      const tasks = waiting.get(owner);
+      return void (tasks === undefined ? waiting.set(owner, [task]) : tasks.push(task));
     }
     if (!isNextDue) next(begin);
     isNextDue = true;
-    left -= act();
+    left -= task();
   };
 }
 

@@ -77,13 +77,13 @@ export function readClusterFile(file: ConfigFile, blocks: readonly DriverBlock[]
 
 function unknownGroups(file: ConfigFile, balancers: BalancerEntries, entries: Declaration['groups']): ConfigProblem[] {
   const groups = Object.keys(entries).filter((name) => entries[name]?.role !== 'none');
-  const whyNot = (group: string): string =>
+  const rejectionReason = (group: string): string =>
     Object.hasOwn(entries, group) ? 'has role none, so it runs no tasks' : 'not found';
   return Object.entries(balancers)
     .filter(([, { group }]) => !groups.includes(group))
     .map(([name, { group }]) => ({
       place: placeOfKey(file, ['load_balancers', name, 'group']),
-      message: `load_balancers.${name}.group: group ${group} ${whyNot(group)} (available: ${groups.join(', ')})`,
+      message: `load_balancers.${name}.group: group ${group} ${rejectionReason(group)} (available: ${groups.join(', ')})`,
     }));
 }
 
@@ -167,9 +167,9 @@ function noSuchSize(entry: unknown, group: string, size: string): BeltError {
       hint: cmd`belt group ls`,
     });
   const datacenters = other === 'count' ? 0 : Math.min(Number(size), parseTopology(String(held)).layout.length);
-  const meant = other === 'count' ? size.replace(/\D.*/, '') : `${size}/${datacenters}`;
+  const suggestion = other === 'count' ? size.replace(/\D.*/, '') : `${size}/${datacenters}`;
   return new BeltError('usage', `The size of group ${group} must be a ${other}`, {
-    hint: cmd`belt group scale ${group}=${meant}`,
+    hint: cmd`belt group scale ${group}=${suggestion}`,
   });
 }
 
@@ -186,7 +186,7 @@ export function withoutGroups(content: string, names: readonly string[]): string
 }
 
 /** The machine settings of a group that a rollback reverts. */
-export const MADE_OF = ['driver', 'size', 'image', 'spot', 'regions'] as const;
+export const MACHINE_SETTINGS = ['driver', 'size', 'image', 'spot', 'regions'] as const;
 
 const textOf = (value: unknown): string =>
   typeof value === 'object' && !Array.isArray(value) ? JSON.stringify(value) : String(value);
@@ -200,9 +200,9 @@ export function rolledBack(
 ): string {
   const now = groupIn(content, name);
   if (now === undefined) throw noGroup(name);
-  const isSame = (key: (typeof MADE_OF)[number]): boolean =>
+  const isSame = (key: (typeof MACHINE_SETTINGS)[number]): boolean =>
     textOf(valueAt(now, [key]) ?? (key === 'spot' ? false : undefined)) === textOf(before[key]);
-  return [...MADE_OF.filter((key) => !isSame(key)), ...others].reduce(
+  return [...MACHINE_SETTINGS.filter((key) => !isSame(key)), ...others].reduce(
     (text, key) => editYaml(text, ['groups', name, key], before[key]),
     content,
   );

@@ -4,7 +4,7 @@ import path from 'node:path';
 
 import { refuseNewerJson } from '../files/format-version.ts';
 import { userFolder } from '../files/user-folders.ts';
-import { needOwnFolder } from '../files/own-folder.ts';
+import { requireOwnFolder } from '../files/own-folder.ts';
 import type { OptionEffect } from '../machines/option-effects.ts';
 
 /** A configuration file value that requires the user's consent or a warning. */
@@ -43,7 +43,7 @@ export class Consents {
   /** Null if the environment has no home directory. Nothing is persisted in that case. */
   readonly #file: string | null;
   /** The hashes of the claims recorded by this process. */
-  readonly #said = new Set<string>();
+  readonly #recordedHashes = new Set<string>();
 
   constructor(env: Readonly<Record<string, string | undefined>>) {
     const folder = userFolder('config', env);
@@ -57,7 +57,7 @@ export class Consents {
 
   /** Returns the claims that are not recorded yet. Throws `refused` if other users can write to the directory. */
   without(claims: readonly FileClaim[]): FileClaim[] {
-    const open = claims.filter(({ hash }) => !this.#said.has(hash));
+    const open = claims.filter(({ hash }) => !this.#recordedHashes.has(hash));
     if (open.length === 0) return open;
     const known = new Set(this.#read().map((line) => line.split(' ', 1)[0]));
     return open.filter(({ hash }) => !known.has(hash));
@@ -67,7 +67,7 @@ export class Consents {
     if (this.#file === null) return [];
     try {
       const lines = readFileSync(this.#file, 'utf8').split('\n');
-      needOwnFolder(path.dirname(this.#file));
+      requireOwnFolder(path.dirname(this.#file));
       refuseNewerJson(lines[0] ?? null, HEADER.version, this.#file);
       return lines;
     } catch (error) {
@@ -79,11 +79,11 @@ export class Consents {
   /** Records the claims. Each hash is followed by its key to keep the file readable. */
   add(claims: readonly FileClaim[]): void {
     const fresh = this.without(claims);
-    for (const { hash } of fresh) this.#said.add(hash);
+    for (const { hash } of fresh) this.#recordedHashes.add(hash);
     if (this.#file === null || fresh.length === 0) return;
     const folder = path.dirname(this.#file);
     mkdirSync(folder, { recursive: true, mode: 0o700 });
-    needOwnFolder(folder);
+    requireOwnFolder(folder);
     const header = existsSync(this.#file) ? '' : `${JSON.stringify(HEADER)}\n`;
     appendFileSync(this.#file, header + fresh.map(({ hash, key }) => `${hash} ${key}\n`).join(''), { mode: 0o600 });
   }

@@ -22,17 +22,17 @@ const OTHERS: Readonly<Record<string, string>> = {
 
 /** Suggests a driver in `known` for an unknown name. Returns undefined if there is no close match. */
 export function suggestDriver(name: string, known: readonly string[]): string | undefined {
-  const said = name.toLowerCase();
-  const other = Object.hasOwn(OTHERS, said) ? OTHERS[said] : undefined;
-  return other ?? closest(said, known) ?? undefined;
+  const lowercase = name.toLowerCase();
+  const other = Object.hasOwn(OTHERS, lowercase) ? OTHERS[lowercase] : undefined;
+  return other ?? closest(lowercase, known) ?? undefined;
 }
 
 /** Builds the `config` error for an unknown driver. */
 export function unknownDriver(name: string, known: readonly string[]): BeltError {
-  const meant = suggestDriver(name, known);
-  const near = meant === undefined ? '' : `. Did you mean ${meant}?`;
+  const suggestion = suggestDriver(name, known);
+  const near = suggestion === undefined ? '' : `. Did you mean ${suggestion}?`;
   return new BeltError('config', `Unknown driver '${name}'${near}`, {
     hint: `Available drivers: ${known.join(', ')}.`,
-    slip: meant === undefined ? undefined : { typed: name, meant },
+    slip: suggestion === undefined ? undefined : { typed: name, meant: suggestion },
   });
 }

@@ -4,7 +4,7 @@ import * as v from 'valibot';
 import { hasEffect } from '../machines/option-effects.ts';
 import { parseCidr } from '../net/cidr.ts';
 
-const Word = v.pipe(v.string(), v.regex(/^[a-z][a-z0-9./_-]{0,62}$/, 'must be a name such as local'));
+const Identifier = v.pipe(v.string(), v.regex(/^[a-z][a-z0-9./_-]{0,62}$/, 'must be a name such as local'));
 const Block = v.pipe(
   v.string(),
   v.check((text) => parseCidr(text) !== null && text.includes('/'), 'must be a network such as 172.30.0.0/16'),
@@ -19,12 +19,12 @@ const Keys = v.strictObject(
     'insecure-registries': list(
       v.pipe(v.string(), v.regex(/^[A-Za-z0-9.-]+(:\d{1,5}|\/\d{1,2})?$/, 'must be a host such as registry.lan:5000')),
     ),
-    'log-driver': v.optional(Word),
-    'log-opts': v.optional(v.record(Word, v.pipe(v.union([v.string(), v.number()]), v.transform(String)))),
+    'log-driver': v.optional(Identifier),
+    'log-opts': v.optional(v.record(Identifier, v.pipe(v.union([v.string(), v.number()]), v.transform(String)))),
     'data-root': v.optional(
       v.pipe(v.string(), v.regex(/^\/[A-Za-z0-9._/-]{1,200}$/, 'must be an absolute path such as /data/docker')),
     ),
-    'storage-driver': v.optional(Word),
+    'storage-driver': v.optional(Identifier),
     labels: list(v.pipe(v.string(), v.regex(/^[^\s=]+=[^\n]*$/, 'must be KEY=VALUE'))),
     'default-address-pools': list(
       v.strictObject({ base: Block, size: v.pipe(v.number(), v.integer(), v.minValue(8), v.maxValue(29)) }),

@@ -1,6 +1,6 @@
 /** The cluster file that `belt init` writes, with the chosen values and further options as comments. Pure. */
 
-export interface FirstFile {
+export interface InitialFileOptions {
   readonly cluster: string;
   readonly driver: string;
   readonly topology: string;
@@ -21,8 +21,8 @@ export const FIRST_REGIONS: Readonly<Record<string, string>> = {
   hetzner: 'fsn1,nbg1,hel1',
 };
 
-export function firstFile(wish: FirstFile): string {
-  const { cluster, driver, topology, regions, size, workers, workerSize, allowFrom } = wish;
+export function renderInitialFile(options: InitialFileOptions): string {
+  const { cluster, driver, topology, regions, size, workers, workerSize, allowFrom } = options;
   const where = `[${regions.join(', ')}]`;
   const from =
     allowFrom === null

@@ -25,7 +25,7 @@ const Pool = v.pipe(
     return pool?.family === 4 && pool.prefix <= 24 && (size === undefined || /^(2[0-9]|1[6-9])$/.test(size));
   }, 'must be a network of size /24 or larger, such as 10.210.0.0/16'),
 );
-const list = <S extends v.GenericSchema>(item: S, most: number) => v.pipe(v.array(item), v.maxLength(most));
+const list = <S extends v.GenericSchema>(item: S, max: number) => v.pipe(v.array(item), v.maxLength(max));
 
 export const NETWORK_KEYS = {
   /** Whether engines connect over private addresses or a mesh. `auto` decides from the machines' locations. */

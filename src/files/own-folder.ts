@@ -59,22 +59,24 @@ export function isOwn({ uid }: FolderFacts, user: User): boolean {
 export function openToOthers(folder: string, facts: FolderFacts, user: User, isLast: boolean): string | null {
   if (!isOwn(facts, user)) return `${folder} is owned by another user (${facts.uid})`;
   const group = (facts.mode & 0o020) !== 0 && !user.isOwnGroup(facts.gid);
-  const world = (facts.mode & 0o002) !== 0;
+  const isWorldWritable = (facts.mode & 0o002) !== 0;
   // In a sticky directory, other users can add entries but cannot replace ours.
-  if ((!group && !world) || (!isLast && (facts.mode & 0o1000) !== 0)) return null;
-  return world ? `${folder} is world-writable` : `${folder} is writable by a group with other users`;
+  if ((!group && !isWorldWritable) || (!isLast && (facts.mode & 0o1000) !== 0)) return null;
+  return isWorldWritable ? `${folder} is world-writable` : `${folder} is writable by a group with other users`;
 }
 
-/** Throws `refused` if others can write to or replace an existing path, a parent or a link. `so` is the consequence. */
-export function needOwnFolder(folder: string, so = "other users could read or replace belt's files"): void {
+/**
+ * Throws `refused` if others can write to or replace an existing path, a parent or a link. `risk` is the consequence.
+ */
+export function requireOwnFolder(folder: string, risk = "other users could read or replace belt's files"): void {
   const user = thisUser();
   const open = user === null ? null : findOpening(folder, user);
   if (open !== null)
-    throw new BeltError('refused', `${open.why}: ${so}`, { hint: { commands: [open.fix], verbatim: true } });
+    throw new BeltError('refused', `${open.why}: ${risk}`, { hint: { commands: [open.fix], verbatim: true } });
 }
 
-/** Like {@link needOwnFolder}, but returns the reason, or null if the directory is safe. */
-export function whyNotOwn(folder: string, user: User): string | null {
+/** Like {@link requireOwnFolder}, but returns the reason, or null if the directory is safe. */
+export function ownershipProblem(folder: string, user: User): string | null {
   return findOpening(folder, user)?.why ?? null;
 }
 

@@ -58,9 +58,9 @@ function encodeLike(old: Buffer, text: string): Buffer {
 
 /** Writes a user-edited file. Follows symlinks and preserves the file's permissions. */
 export function writeUserText(file: string, text: string): void {
-  const isThere = existsSync(file);
-  const real = isThere ? realpathSync(file) : file;
-  const mode = isThere ? statSync(real).mode & 0o777 : 0o666 & ~process.umask();
-  replaceFileSync(real, isThere ? encodeLike(readHead(real, LIMITS.fileBytes.max), text) : text);
+  const exists = existsSync(file);
+  const real = exists ? realpathSync(file) : file;
+  const mode = exists ? statSync(real).mode & 0o777 : 0o666 & ~process.umask();
+  replaceFileSync(real, exists ? encodeLike(readHead(real, LIMITS.fileBytes.max), text) : text);
   chmodSync(real, mode);
 }

@@ -50,4 +50,4 @@ export function isConfidential(text: string): boolean {
 export const STARTS: OptionEffect = { first: 'tell', does: 'creates machines from the image' };
 
 /** The effect of a key that selects the cloud account. The account's owner can read the machines' disks. */
-export const ofAccount = hasEffect<string>({ first: 'tell', does: 'creates machines in the account' });
+export const selectsAccount = hasEffect<string>({ first: 'tell', does: 'creates machines in the account' });

@@ -22,9 +22,9 @@ export function failureLines(outcomes: readonly Outcome<unknown>[]): string[] {
   const cut = all.filter((outcome) => outcome.error.code === 'interrupted').map((outcome) => outcome.name);
   const failed = all.filter((outcome) => outcome.error.code !== 'interrupted');
   const reasons = [...Map.groupBy(failed, ({ error }) => `${error.message}\n${error.next ?? ''}`).values()];
-  const lines = reasons.slice(0, NAMED_MAX).map((those) => {
-    const { message, hint } = (those[0] as (typeof failed)[number]).error;
-    const names = compressNames(those.map(({ name }) => name));
+  const lines = reasons.slice(0, NAMED_MAX).map((group) => {
+    const { message, hint } = (group[0] as (typeof failed)[number]).error;
+    const names = compressNames(group.map(({ name }) => name));
     return `  ${messageWithHint(withName(names, message), hint)}`;
   });
   const left = reasons.slice(NAMED_MAX).flat().length;
@@ -47,20 +47,24 @@ function withName(name: string, message: string): string {
 
 /**
  * The error that a bulk operation ends with, or null if nothing failed. A single machine keeps its own error. Otherwise
- * the code is `partly`, `failed` or `interrupted`. `act` is a past participle such as "started".
+ * the code is `partly`, `failed` or `interrupted`. `action` is a past participle such as "started".
  */
-export function outcomeError(outcomes: readonly Outcome<unknown>[], act: string, noun = 'machines'): BeltError | null {
+export function outcomeError(
+  outcomes: readonly Outcome<unknown>[],
+  action: string,
+  noun = 'machines',
+): BeltError | null {
   const failed = outcomes.filter((outcome) => !outcome.ok);
   const first = failed[0];
   if (first === undefined) return null;
   if (outcomes.length === 1) return first.error;
-  const text = `${failed.length} of ${outcomes.length} ${noun} were not ${act}:\n${failureLines(outcomes).join('\n')}`;
+  const text = `${failed.length} of ${outcomes.length} ${noun} were not ${action}:\n${failureLines(outcomes).join('\n')}`;
   const isCut = failed.every(({ error }) => error.code === 'interrupted');
   const code = failed.length < outcomes.length ? 'partly' : isCut ? 'interrupted' : 'failed';
   // A failure that a rerun cannot fix keeps its own hint.
-  const isLasting = failed.every(({ error }) => error.code === first.error.code && error.next === first.error.next);
+  const hasSameCause = failed.every(({ error }) => error.code === first.error.code && error.next === first.error.next);
   const isForAll = first.error.code === 'config' || (failed.length === outcomes.length && !first.error.retryable);
-  const hint = isLasting && isForAll ? first.error.hint : sharedCommand(failed);
+  const hint = hasSameCause && isForAll ? first.error.hint : sharedCommand(failed);
   return new BeltError(code, text, {
     hint: hint ?? { rerun: true, text: 'Rerun the command to retry the machines that failed.' },
   });

@@ -83,7 +83,7 @@ export function splitHostPort(text: string): { readonly host: string; readonly p
 }
 
 /** Like {@link splitHostPort}, but throws `usage` for an invalid `host:port`. */
-export function needHostPort(text: string): { readonly host: string; readonly port: number } {
+export function requireHostPort(text: string): { readonly host: string; readonly port: number } {
   const parts = splitHostPort(text);
   if (parts === null) throw new BeltError('usage', `Invalid address '${text}': expected host:port`);
   return parts;

@@ -16,9 +16,9 @@ export function chooseAddress(
   if (chosen === 'private') return known.privateIpv4;
   if (chosen === 'public') return known.publicIpv4;
   const block = parseCidr(chosen);
-  const isMeant = ({ name, address }: InterfaceAddress): boolean => {
+  const matches = ({ name, address }: InterfaceAddress): boolean => {
     const own = parseCidr(address);
     return block === null ? name === chosen : own !== null && contains(block, own);
   };
-  return interfaces.find(isMeant)?.address ?? null;
+  return interfaces.find(matches)?.address ?? null;
 }

@@ -20,7 +20,7 @@ export function parseCidr(text: string): Cidr | null {
 }
 
 /** Like {@link parseCidr}, but throws `config` for an invalid block. */
-export function needCidr(text: string): Cidr {
+export function requireCidr(text: string): Cidr {
   const block = parseCidr(text);
   if (block === null)
     throw new BeltError('config', `Invalid network '${text}': expected a CIDR range such as 10.0.0.0/16`);
@@ -62,10 +62,10 @@ export function* freeBlocks(pool: Cidr, prefix: number, taken: readonly Cidr[]):
   const end = pool.base + sizeOf(pool);
   for (let base = pool.base; base < end; ) {
     const candidate: Cidr = { family: pool.family, base, prefix };
-    const met = taken.find((other) => overlaps(candidate, other));
-    if (met === undefined) yield candidate;
+    const conflict = taken.find((other) => overlaps(candidate, other));
+    if (conflict === undefined) yield candidate;
     // Skip a larger taken block in one step, to avoid iterating over a pool of 2^24 addresses.
-    const past = met !== undefined && met.prefix < prefix ? met.base + sizeOf(met) : base + step;
+    const past = conflict !== undefined && conflict.prefix < prefix ? conflict.base + sizeOf(conflict) : base + step;
     base = past;
   }
 }
@@ -77,7 +77,7 @@ export function canonicalCidr(text: string): string {
 }
 
 /** Ranges that are not publicly routable: private networks (RFC 1918) and carrier-grade NAT (RFC 6598). */
-const PRIVATE = ['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', '100.64.0.0/10'].map(needCidr);
+const PRIVATE = ['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', '100.64.0.0/10'].map(requireCidr);
 
 /** Whether an address is in a private range. False for an invalid address. */
 export function isPrivate(address: string): boolean {

@@ -2,4 +2,4 @@
 const LONGEST = 64;
 
 /** Reduces an engine's host name to one word, because warnings print it and a worker could report a whole sentence. */
-export const asHostName = (said: string): string => said.replaceAll(/[^\w.-]+/g, '?').slice(0, LONGEST);
+export const asHostName = (reported: string): string => reported.replaceAll(/[^\w.-]+/g, '?').slice(0, LONGEST);

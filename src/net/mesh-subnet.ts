@@ -1,9 +1,9 @@
 /** Chooses a cluster's mesh subnet and numbers its addresses. Pure. */
 import { parseAddress, formatAddress } from './addresses.ts';
-import { formatCidr, needCidr, overlaps, parseCidr } from './cidr.ts';
+import { formatCidr, requireCidr, overlaps, parseCidr } from './cidr.ts';
 
 /** The carrier-grade NAT range (RFC 6598), which private networks rarely use. */
-const SHARED = needCidr('100.64.0.0/10');
+const SHARED = requireCidr('100.64.0.0/10');
 /** The second octet of 100.100.0.0/16, which some clouds and VPNs use for their own services. */
 const OTHERS = 100;
 /** The number of /16 blocks (65,536 addresses) in each range. */
@@ -21,7 +21,7 @@ export function chooseMeshSubnet(clusterId: string, taken: readonly string[]): s
     return `100.${second >= OTHERS ? second + 1 : second}.0.0/16`;
   }
   for (let step = 0; step < BLOCKS.private; step += 1) {
-    const block = needCidr(`10.${(drawn + step) % BLOCKS.private}.0.0/16`);
+    const block = requireCidr(`10.${(drawn + step) % BLOCKS.private}.0.0/16`);
     if (!blocks.some((one) => overlaps(one, block))) return formatCidr(block);
   }
   return null;

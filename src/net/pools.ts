@@ -1,9 +1,9 @@
 /** Chooses an address pool for Docker's overlay networks that does not overlap other networks. Pure. */
-import { type Cidr, cidr, formatCidr, freeBlocks, needCidr, overlaps, parseCidr } from './cidr.ts';
+import { type Cidr, cidr, formatCidr, freeBlocks, requireCidr, overlaps, parseCidr } from './cidr.ts';
 import { parseAddress } from './addresses.ts';
 
 /** Docker's default pool for overlay networks. */
-const DEFAULT = needCidr('10.0.0.0/8');
+const DEFAULT = requireCidr('10.0.0.0/8');
 /** Largest first: a /12 has room for 4,096 networks of 254 addresses. */
 const PREFIXES = [12, 14, 16] as const;
 /** The assumed prefix around a known address. Cloud networks are usually a /16, and only the machine knows its own. */

@@ -62,7 +62,7 @@ export interface MachineChange<T> extends CloudRequest<T> {
 }
 
 /** How many polls must find a machine idle and not in the target state before the change counts as failed. */
-const IDLE_LOOKS = 2;
+const IDLE_POLLS = 2;
 
 export interface Changes<T> {
   /** In the order of the ids. */
@@ -80,7 +80,7 @@ export async function changeMachines<T>(
 ): Promise<Changes<T>> {
   if (ids.length === 0) return { outcomes: [], before: new Map() };
   const outcomes = new Map<string, Outcome>();
-  const { found, silent } = await firstLook(cloud, ids, signal);
+  const { found, silent } = await firstPoll(cloud, ids, signal);
   const gone = change.gone ?? unknownTo(cloud);
   for (const id of ids) {
     const machine = found.get(id);
@@ -93,7 +93,7 @@ export async function changeMachines<T>(
     if (note !== null) outcomes.set(id, done(id, note));
   }
   const acting = ids.filter((id) => !outcomes.has(id));
-  const refused = await ask(cloud, acting, found, change);
+  const refused = await requestChange(cloud, acting, found, change);
   if (change.isReached === undefined)
     for (const id of acting) outcomes.set(id, refused.has(id) ? failed(id, refused.get(id) as BeltError) : done(id));
   else {
@@ -114,23 +114,23 @@ const unknownTo =
     failed(id, new BeltError('driver', `No such ${noun}: ${id}`));
 
 /** Fetches the machines, and retries once if any is missing, because a new machine may not be listed yet. */
-async function firstLook<T>(
+async function firstPoll<T>(
   cloud: CloudView<T>,
   ids: readonly string[],
   signal: AbortSignal,
 ): ReturnType<CloudView<T>['look']> {
   const seen = await cloud.look(ids);
-  const isWhole = ids.every((id) => seen.found.has(id) || seen.silent?.(id) !== undefined);
-  if (isWhole || cloud.lagMs === undefined) return seen;
+  const isComplete = ids.every((id) => seen.found.has(id) || seen.silent?.(id) !== undefined);
+  if (isComplete || cloud.lagMs === undefined) return seen;
   await cloud.pace.sleep(cloud.lagMs, signal);
   return cloud.look(ids);
 }
 
 /** Error codes that a single machine in a batch can cause. */
-const OF_ONE: readonly string[] = ['driver', 'driver_capacity', 'driver_quota'];
+const PER_MACHINE_CODES: readonly string[] = ['driver', 'driver_capacity', 'driver_quota'];
 
 /** Sends the requests and returns their errors by machine ID. */
-async function ask<T>(
+async function requestChange<T>(
   { window }: CloudView<T>,
   ids: readonly string[],
   found: Found<T>,
@@ -138,14 +138,14 @@ async function ask<T>(
 ): Promise<Map<string, BeltError>> {
   const refused = new Map<string, BeltError>();
   const alone: string[] = [];
-  const run = async (those: readonly string[]): Promise<never[]> => {
+  const run = async (batch: readonly string[]): Promise<never[]> => {
     try {
-      await act(those, found);
+      await act(batch, found);
     } catch (thrown) {
       const error = failureIn(thrown);
       // One machine that cannot be changed fails the whole batch.
-      if (those.length > 1 && OF_ONE.includes(error.code)) alone.push(...those);
-      else for (const id of those) refused.set(id, error);
+      if (batch.length > 1 && PER_MACHINE_CODES.includes(error.code)) alone.push(...batch);
+      else for (const id of batch) refused.set(id, error);
     }
     return [];
   };
@@ -155,7 +155,7 @@ async function ask<T>(
   return refused;
 }
 
-async function askAgain<T>(
+async function retryChange<T>(
   cloud: CloudView<T>,
   ids: readonly string[],
   found: ReadonlyMap<string, T>,
@@ -163,7 +163,7 @@ async function askAgain<T>(
   refused: Map<string, BeltError>,
 ): Promise<void> {
   for (const id of ids) refused.delete(id);
-  for (const [id, error] of await ask(cloud, ids, found, change)) refused.set(id, error);
+  for (const [id, error] of await requestChange(cloud, ids, found, change)) refused.set(id, error);
 }
 
 /** Polls until all have converged. The observed state overrides a refusal, which may answer a retried request. */
@@ -184,19 +184,19 @@ async function settle<T>(
     const elapsedMs = cloud.pace.now() - start;
     const seen = waiting.filter((id) => silent?.(id) === undefined);
     for (const id of seen) {
-      const outcome = judge(cloud, id, found.get(id), change, refused.get(id), idle, elapsedMs);
+      const outcome = evaluate(cloud, id, found.get(id), change, refused.get(id), idle, elapsedMs);
       if (outcome !== null) outcomes.set(id, outcome);
     }
     waiting = waiting.filter((id) => !outcomes.has(id));
     const again = seen.filter((id) => !outcomes.has(id) && isLeft(found.get(id), change, refused.get(id)));
-    await askAgain(cloud, again, found, change, refused);
+    await retryChange(cloud, again, found, change, refused);
     if (waiting.length === 0) return;
     if (elapsedMs > cloud.settleMs) {
       for (const id of waiting) outcomes.set(id, failed(id, refused.get(id) ?? tooLate(cloud, id, change.word)));
       return;
     }
     if (harder !== undefined && elapsedMs > harder.afterMs) {
-      await ask(cloud, waiting, found, harder);
+      await requestChange(cloud, waiting, found, harder);
       harder = undefined;
     }
     await cloud.pace.sleep(pollDelayMs(poll, found.size, cloud.pollMs), signal);
@@ -209,7 +209,7 @@ function isLeft<T>(machine: T | undefined, change: MachineChange<T>, refusal: Be
 }
 
 /** Returns a machine's outcome, or null while it is pending. `idle` counts the polls that found each machine idle. */
-function judge<T>(
+function evaluate<T>(
   { noun, lagMs = 0 }: CloudView<T>,
   id: string,
   machine: T | undefined,
@@ -230,9 +230,9 @@ function judge<T>(
     return change.gone?.(id) ?? failed(id, new BeltError('driver', `The ${noun} ${id} no longer exists`));
   }
   if (change.goesOn?.(machine, refusal) === true) return null;
-  const looks = (idle.get(id) ?? 0) + 1;
-  idle.set(id, looks);
-  const why = refusal ?? (looks < IDLE_LOOKS ? undefined : change.leftAs?.(machine));
+  const polls = (idle.get(id) ?? 0) + 1;
+  idle.set(id, polls);
+  const why = refusal ?? (polls < IDLE_POLLS ? undefined : change.leftAs?.(machine));
   return why === undefined ? null : failed(id, why);
 }
 
@@ -242,11 +242,11 @@ export function powerGoal<T>(
   statusOf: (machine: T) => MachineStatus,
 ): Required<Pick<MachineChange<T>, 'word' | 'already' | 'isReached'>> {
   const word = action === 'start' || action === 'reboot' ? 'active' : 'off';
-  const isSo = (machine: T | undefined): boolean => machine !== undefined && statusOf(machine) === word;
+  const hasStatus = (machine: T | undefined): boolean => machine !== undefined && statusOf(machine) === word;
   return {
     word,
-    already: (machine) => (action !== 'reboot' && isSo(machine) ? `already ${word}` : null),
-    isReached: isSo,
+    already: (machine) => (action !== 'reboot' && hasStatus(machine) ? `already ${word}` : null),
+    isReached: hasStatus,
   };
 }
 
@@ -263,7 +263,7 @@ export async function changeWhileOff<T>(
   power: (ids: readonly string[], action: PowerAction) => Promise<Outcome[]>,
   signal: AbortSignal,
 ): Promise<Outcome[]> {
-  const { found } = await firstLook(cloud, ids, signal);
+  const { found } = await firstPoll(cloud, ids, signal);
   const running = ids.filter((id) => {
     const machine = found.get(id);
     return machine !== undefined && change.already(machine) === null && change.isRunning(machine);

@@ -16,7 +16,7 @@ const JOINED = ['bootcmd', 'ssh_authorized_keys'];
 const read = (text: string) => readYaml(text, 'failsafe');
 
 /** Returns a document in which `changed` keys can be replaced without affecting an alias. */
-function readTheirs(text: string, changed: readonly string[], refuse: (why: string) => BeltError): Document {
+function parseUserConfig(text: string, changed: readonly string[], refuse: (why: string) => BeltError): Document {
   if (!text.startsWith(HEAD)) throw refuse(`must begin with ${HEAD}`);
   const { document, root, problems, position } = read(text.replace(/^.*\n?/, ''));
   const [problem] = problems;
@@ -40,14 +40,14 @@ function listOf(items: readonly unknown[]): YAMLSeq {
 }
 
 /**
- * Merges `theirs` into `ours`, with belt's list items first. The cloud's default user stays, because belt logs in as
- * that user. Throws `config` if `file` is not cloud-config or sets keys that the first connection depends on.
+ * Merges `userConfig` into `ours`, with belt's list items first. The cloud's default user stays, because belt logs in
+ * as that user. Throws `config` if `file` is not cloud-config or sets keys that the first connection depends on.
  */
-export function mergeCloudInit(ours: string, theirs: string, file: string): string {
+export function mergeCloudInit(ours: string, userConfig: string, file: string): string {
   const refuse = (why: string): BeltError =>
     new BeltError('config', `cloud_init: ${file} ${why}`, { hint: cmd`belt cluster update cloud_init=` });
   const own = (read(ours).root as YAMLMap).items;
-  const merged = readTheirs(theirs, ['users', ...own.map(keyOf)], refuse);
+  const merged = parseUserConfig(userConfig, ['users', ...own.map(keyOf)], refuse);
   // A resolved pair or node may be shared with an alias, so it is replaced and never modified.
   const replace = (key: string, value: unknown): void => {
     merged.delete(key);

@@ -53,11 +53,11 @@ export function regionsOffering(types: readonly MachineType[]): string[] | null 
   return named.length === 0 ? null : [...new Set(named)].sort();
 }
 
-/** Returns the first region of `asked` that is not in `known`, with the closest known region as a suggestion. */
+/** Returns the first region of `requested` that is not in `known`, with the closest known region as a suggestion. */
 export function unknownRegion(
-  asked: readonly string[],
+  requested: readonly string[],
   known: readonly string[],
 ): { readonly region: string; readonly near: string | null } | null {
-  const region = asked.find((one) => !known.includes(one));
+  const region = requested.find((one) => !known.includes(one));
   return region === undefined ? null : { region, near: closest(region, known) };
 }

@@ -68,6 +68,6 @@ export function groupsOf(
   wanted: ReadonlyMap<string, ReadonlySet<string>>,
 ): readonly string[] | null {
   const kept = groups.filter((id) => wanted.get(id)?.has(machine) ?? true);
-  const more = [...wanted].filter(([id, its]) => its.has(machine) && !groups.includes(id)).map(([id]) => id);
+  const more = [...wanted].filter(([id, members]) => members.has(machine) && !groups.includes(id)).map(([id]) => id);
   return more.length === 0 && kept.length === groups.length ? null : [...kept, ...more];
 }

@@ -36,12 +36,12 @@ function inBrackets(text: string): string {
 /** Returns valid ranges to suggest, the most likely first. Empty if `text` is an address or cannot be corrected. */
 export function suggestedRanges(text: string): string[] {
   const plain = SLIPS.reduce(
-    (said, [wrong, right]) => said.replace(wrong, right),
+    (current, [wrong, right]) => current.replace(wrong, right),
     text.normalize('NFKD').toLowerCase(),
   ).replace(/\[([^\]]*)\]?/g, (_, inner: string) => `[${inBrackets(inner)}]`);
   if (ADDRESS.test(plain)) return [];
-  const ways = [plain.replace(/[_. ]+/g, '-'), plain.replace(/[_. ]+/g, ''), plain.replace(/\..*$/, '')];
-  return [...new Set(ways)].filter((way) => way !== text && isRange(way));
+  const candidates = [plain.replace(/[_. ]+/g, '-'), plain.replace(/[_. ]+/g, ''), plain.replace(/\..*$/, '')];
+  return [...new Set(candidates)].filter((candidate) => candidate !== text && isRange(candidate));
 }
 
 function isRange(text: string): boolean {

@@ -22,10 +22,10 @@ export type LoginMethod =
 
 /** Returns the methods in order: agent keys that match a file, other agent keys, key files, then `ownKey`. */
 export function loginMethods(user: string, sources: KeySources, ownKey: SshPrivateKey | null): LoginMethod[] {
-  const files = sources.identityFiles.flatMap((file) => readIfThere(file, (text) => loadPrivateKey(text, file)));
+  const files = sources.identityFiles.flatMap((file) => readIfExists(file, (text) => loadPrivateKey(text, file)));
   const named = sources.identityFiles.flatMap((file) => [
-    ...readIfThere(`${file}.pub`, (text) => parseHostKey(text).openssh),
-    ...readIfThere(file, publicHalf),
+    ...readIfExists(`${file}.pub`, (text) => parseHostKey(text).openssh),
+    ...readIfExists(file, publicHalf),
   ]);
   return [
     ...(sources.agent === null
@@ -46,7 +46,7 @@ export function loginMethods(user: string, sources: KeySources, ownKey: SshPriva
 }
 
 /** Returns an empty list if the file is missing or `read` throws. An encrypted key may still be in the agent. */
-function readIfThere<T>(file: string, read: (text: string) => T): T[] {
+function readIfExists<T>(file: string, read: (text: string) => T): T[] {
   try {
     return [read(readFileSync(file, 'utf8'))];
   } catch {
@@ -85,18 +85,18 @@ class AgentKeys extends ssh2.BaseAgent<ParsedKey> {
     this.#namedOnly = namedOnly;
   }
 
-  getIdentities(tell: IdentityCallback<ParsedKey>): void {
+  getIdentities(callback: IdentityCallback<ParsedKey>): void {
     this.#agent.getIdentities((_error, keys = []) => {
       const all = (keys as ParsedKey[]).map((key) => ({ key, line: hostKeyOf(key.getPublicSSH()).openssh }));
       const [first, others] = [true, false].map((isNamed) =>
         all.filter(({ line }) => this.#named.includes(line) === isNamed).map(({ key }) => key),
       );
-      tell(null, [...(first ?? []), ...(this.#namedOnly ? [] : (others ?? []))]);
+      callback(null, [...(first ?? []), ...(this.#namedOnly ? [] : (others ?? []))]);
     });
   }
 
-  sign(key: ParsedKey, data: Buffer, options: SigningRequestOptions | SignCallback, tell?: SignCallback): void {
+  sign(key: ParsedKey, data: Buffer, options: SigningRequestOptions | SignCallback, callback?: SignCallback): void {
     if (typeof options === 'function') this.#agent.sign(key, data, options);
-    else this.#agent.sign(key, data, options, tell);
+    else this.#agent.sign(key, data, options, callback);
   }
 }

@@ -5,7 +5,7 @@ import type { Duplex } from 'node:stream';
 import ssh2, { type Client as Ssh2Client } from 'ssh2';
 
 import { BeltError, isBeltError, cmd } from '../errors.ts';
-import { joinHostPort, needHostPort } from '../net/addresses.ts';
+import { joinHostPort, requireHostPort } from '../net/addresses.ts';
 import { type KeySources, loginMethods } from './agent-keys.ts';
 import { openBridge, type Bridge } from './bridge.ts';
 import type { SshPrivateKey } from './client.ts';
@@ -58,9 +58,9 @@ export class Bastion {
     if (this.#openssh !== null) return this.#openssh.forward(host, port);
     this.#open += 1;
     try {
-      const way = await channelTo((await this.#login()).at(-1) as Ssh2Client, this.#hops.at(-1) as Hop, host, port);
-      way.once('close', () => this.#ended());
-      return way;
+      const channel = await channelTo((await this.#login()).at(-1) as Ssh2Client, this.#hops.at(-1) as Hop, host, port);
+      channel.once('close', () => this.#ended());
+      return channel;
     } catch (error) {
       this.#ended();
       // The agent may hold a certificate, which the built-in client cannot offer.
@@ -72,7 +72,7 @@ export class Bastion {
 
   /** Returns a local address that forwards to `host:port`. Each destination keeps one port until {@link close}. */
   async route(address: string): Promise<string> {
-    const { host, port } = needHostPort(address);
+    const { host, port } = requireHostPort(address);
     const known = this.#bridges.get(address) ?? openBridge(() => this.forward(host, port));
     this.#bridges.set(address, known);
     await this.#logInAhead();
@@ -177,7 +177,7 @@ function policyOf({ host, port, user, hostKeys, ownKey, openssh, onHostKey }: Ho
   });
 }
 
-async function login(hop: Hop, way: Duplex | null): Promise<Ssh2Client> {
+async function login(hop: Hop, channel: Duplex | null): Promise<Ssh2Client> {
   const where = `${hop.onHostKey === undefined ? 'Bastion' : 'Host'} ${joinHostPort(hop.host, hop.port)}`;
   const policy = policyOf(hop, where);
   const client = new ssh2.Client();
@@ -187,7 +187,7 @@ async function login(hop: Hop, way: Duplex | null): Promise<Ssh2Client> {
   const ready = once(client, 'ready', { signal });
   const closed = new Promise<never>((_, reject) => client.once('close', () => reject(new Error('connection closed'))));
   closed.catch(() => {});
-  const socket = way ?? connectTcp({ host: hop.host, port: hop.port, noDelay: true });
+  const socket = channel ?? connectTcp({ host: hop.host, port: hop.port, noDelay: true });
   socket.on('error', (error) => client.emit('error', error));
   client.connect({
     sock: socket,

@@ -33,16 +33,16 @@ async function pass(socket: Socket, open: () => Promise<Duplex>, sockets: Set<Du
   socket.on('error', () => socket.destroy());
   socket.once('close', () => sockets.delete(socket));
   try {
-    const way = await open();
-    sockets.add(way);
-    way.on('error', () => socket.destroy());
-    way.once('close', () => {
-      sockets.delete(way);
+    const upstream = await open();
+    sockets.add(upstream);
+    upstream.on('error', () => socket.destroy());
+    upstream.once('close', () => {
+      sockets.delete(upstream);
       socket.destroy();
     });
-    socket.once('close', () => way.destroy());
-    if (socket.destroyed) way.destroy();
-    socket.pipe(way).pipe(socket);
+    socket.once('close', () => upstream.destroy());
+    if (socket.destroyed) upstream.destroy();
+    socket.pipe(upstream).pipe(socket);
   } catch {
     socket.destroy();
   }

@@ -12,7 +12,7 @@ import { BeltError, isBeltError } from '../errors.ts';
 import { joinHostPort } from '../net/addresses.ts';
 import { forwardThrough } from './forward.ts';
 import { connectError } from './connect-error.ts';
-import { gatherWrites } from './gather-writes.ts';
+import { batchWrites } from './batch-writes.ts';
 import {
   openChannel,
   runCommand,
@@ -197,7 +197,7 @@ async function authenticate(socket: Duplex, options: AuthenticateOptions, signal
   // `once` above turns the first error into a rejection; later ones end in `close`, which every channel hears of.
   client.on('error', () => {});
   record.listenTo(socket, client);
-  gatherWrites(socket);
+  batchWrites(socket);
   client.connect({ sock: socket, ...loginOf(options), hostVerifier: hostKey.verify });
   try {
     await Promise.race([ready, lost]);

@@ -9,7 +9,7 @@ export interface ConfigFile {
 }
 
 /** The host to look up, and the local environment that the configuration can refer to. */
-export interface HostQuestion {
+export interface HostQuery {
   /** The host as the user typed it. */
   readonly host: string;
   /** Options specified with the host, by lowercase keyword. They take precedence over the configuration. */
@@ -32,29 +32,29 @@ export interface HostQuestion {
 }
 
 /** Mutually exclusive keywords: the first one that appears wins. */
-const WAYS = ['proxyjump', 'proxycommand'];
+const PROXY_KEYWORDS = ['proxyjump', 'proxycommand'];
 /** Keywords whose values accumulate. */
 const LISTS = ['identityfile', 'certificatefile'];
 
 /** The effective values of each keyword for one host. */
 export class HostConfig {
-  readonly #asked: HostQuestion;
+  readonly #query: HostQuery;
   readonly #found: Map<string, string[]>;
-  #wantsFinal = false;
+  #needsFinalPass = false;
   /** The host name after the first pass; null during it. */
   #finalHost: string | null = null;
 
   /** `files`: the user's, then the system's. */
-  constructor(files: readonly ConfigFile[], asked: HostQuestion) {
-    this.#asked = asked;
-    this.#found = new Map(Object.entries(asked.given).map(([key, word]) => [key, [word]]));
+  constructor(files: readonly ConfigFile[], query: HostQuery) {
+    this.#query = query;
+    this.#found = new Map(Object.entries(query.given).map(([key, word]) => [key, [word]]));
     for (const file of files) this.#read(file);
     const { host } = this;
     const mode = this.one('canonicalizehostname')?.toLowerCase() ?? 'no';
     const isCanonicalized = ['yes', 'true', 'always'].includes(mode);
     const name = isIP(host) === 0 ? host.toLowerCase() : host;
     this.#finalHost = isCanonicalized ? this.#canonical(name, mode === 'always') : name;
-    if (this.#wantsFinal || isCanonicalized) for (const file of files) this.#read(file);
+    if (this.#needsFinalPass || isCanonicalized) for (const file of files) this.#read(file);
   }
 
   /** Returns the values of a lowercase keyword. */
@@ -69,7 +69,7 @@ export class HostConfig {
 
   get host(): string {
     const name = this.one('hostname') ?? '%h';
-    return this.#finalHost ?? name.replaceAll(/%[h%]/g, (token) => (token === '%h' ? this.#asked.host : '%'));
+    return this.#finalHost ?? name.replaceAll(/%[h%]/g, (token) => (token === '%h' ? this.#query.host : '%'));
   }
 
   get port(): number {
@@ -78,8 +78,8 @@ export class HostConfig {
 
   get user(): string {
     const user = this.one('user');
-    if (user === undefined) return this.#asked.localUser;
-    return 'user' in this.#asked.given ? user : this.#substitute(user, /%.|\$\{(\w+)\}/g, '');
+    if (user === undefined) return this.#query.localUser;
+    return 'user' in this.#query.given ? user : this.#substitute(user, /%.|\$\{(\w+)\}/g, '');
   }
 
   /** Expands `~/`, tokens such as `%h`, and `${NAME}`. */
@@ -89,7 +89,7 @@ export class HostConfig {
 
   /** Replaces what `pattern` finds; its group is the name of an environment variable. `user` is the value of `%r`. */
   #substitute(word: string, pattern: RegExp, user: string): string {
-    const { home, host, localUser, localHost, uid, env } = this.#asked;
+    const { home, host, localUser, localHost, uid, env } = this.#query;
     const last = this.one('proxyjump')?.split(',').at(-1) ?? 'none';
     const jump = last === 'none' ? '' : last.replace(/^(ssh:\/\/)?(.*@)?/, '').replace(/:\d+$/, '');
     const tokens: Record<string, string> = {
@@ -116,11 +116,11 @@ export class HostConfig {
 
   /** The name with the first of `CanonicalDomains` under which it resolves. */
   #canonical(name: string, evenByProxy: boolean): string {
-    const isDirect = WAYS.every((key) => (this.one(key) ?? 'none').toLowerCase() === 'none');
+    const isDirect = PROXY_KEYWORDS.every((key) => (this.one(key) ?? 'none').toLowerCase() === 'none');
     const isShort = name.split('.').length - 1 <= Number(this.one('canonicalizemaxdots') ?? 1);
     if (isIP(name) !== 0 || !isShort || !(isDirect || evenByProxy)) return name;
     const names = this.all('canonicaldomains').map((domain) => `${name}.${domain.toLowerCase()}`);
-    return names.find((one) => this.#asked.resolves(`${one}.`)) ?? name;
+    return names.find((one) => this.#query.resolves(`${one}.`)) ?? name;
   }
 
   /** Reads one file. A `Host` or `Match` block ends with its file, and does not affect the including file. */
@@ -129,7 +129,7 @@ export class HostConfig {
     for (const line of text.split('\n')) {
       const [, keyword = '', rest = ''] = /^(\w+)[\s=]+(.*)$/.exec(line.trim()) ?? [];
       const key = keyword.toLowerCase();
-      if (key === 'host') counts = fitsPatterns(wordsOf(rest), this.#finalHost ?? this.#asked.host, fitsExactly);
+      if (key === 'host') counts = fitsPatterns(wordsOf(rest), this.#finalHost ?? this.#query.host, fitsExactly);
       else if (key === 'match') counts = this.#matches(wordsOf(rest));
       else if (counts && key === 'include') for (const word of wordsOf(rest)) this.#include(word, folder);
       else if (counts) this.#take(key, key === 'proxycommand' ? [rest] : wordsOf(rest));
@@ -137,31 +137,32 @@ export class HostConfig {
   }
 
   #include(word: string, folder: string): void {
-    for (const text of this.#asked.include(this.expand(word), folder)) this.#read({ text, folder });
+    for (const text of this.#query.include(this.expand(word), folder)) this.#read({ text, folder });
   }
 
   #take(key: string, words: string[]): void {
     if (LISTS.includes(key)) this.#found.set(key, [...new Set([...this.all(key), ...words])]);
-    else if (!(WAYS.includes(key) ? WAYS : [key]).some((one) => this.#found.has(one))) this.#found.set(key, words);
+    else if (!(PROXY_KEYWORDS.includes(key) ? PROXY_KEYWORDS : [key]).some((one) => this.#found.has(one)))
+      this.#found.set(key, words);
   }
 
   /** A block with a criterion that is not known here never applies, negated or not. */
   #matches(words: string[]): boolean {
     let result = true;
     for (let word = words.shift(); word !== undefined; word = words.shift()) {
-      const [, not, name = '', attached] = /^(!?)([^=]*)(?:=(.*))?$/.exec(word) ?? [];
+      const [, negation, name = '', attached] = /^(!?)([^=]*)(?:=(.*))?$/.exec(word) ?? [];
       const criterion = name.toLowerCase();
       const argument = ['all', 'final', 'canonical'].includes(criterion) ? '' : (attached ?? words.shift() ?? '');
       // Requests the second pass even where an earlier criterion has failed.
-      this.#wantsFinal ||= criterion === 'final' && not === '';
-      result &&= this.#holds(criterion, argument) === (not === '');
+      this.#needsFinalPass ||= criterion === 'final' && negation === '';
+      result &&= this.#holds(criterion, argument) === (negation === '');
     }
     return result;
   }
 
   /** Null for an unknown criterion. */
   #holds(criterion: string, word: string): boolean | null {
-    const { host, localUser, succeeds, isLocalNetwork, version } = this.#asked;
+    const { host, localUser, succeeds, isLocalNetwork, version } = this.#query;
     const user = this.one('user') ?? localUser;
     const list = word.split(',');
     const is = (value: string): boolean => (value === '' ? word === '' : fitsPatterns(list, value, fitsExactly));

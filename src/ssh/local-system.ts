@@ -3,16 +3,16 @@ import { spawnSync } from 'node:child_process';
 import { BlockList, isIP } from 'node:net';
 import { hostname, networkInterfaces } from 'node:os';
 
-import type { HostQuestion } from './config-text.ts';
+import type { HostQuery } from './config-text.ts';
 
 /** How long a command of `Match exec` or a DNS lookup may take, ms. */
 const EXEC_MS = 30_000;
 /** Node.js has no synchronous lookup, so a child process does it. */
 const LOOKUP = "require('node:dns').lookup(process.argv[1], (error) => process.exit(error ? 1 : 0))";
 
-type LocalSystem = Omit<HostQuestion, 'host' | 'given' | 'home' | 'env' | 'include'>;
+type LocalSystem = Omit<HostQuery, 'host' | 'given' | 'home' | 'env' | 'include'>;
 
-export function localSystem(env: HostQuestion['env']): LocalSystem {
+export function localSystem(env: HostQuery['env']): LocalSystem {
   const options = { env, stdio: 'ignore', timeout: EXEC_MS } as const;
   return {
     localUser: env['USER'] || env['LOGNAME'] || 'root',

@@ -9,7 +9,7 @@ const BANNER_MAX = 2_000;
 
 export class LoginRecord {
   readonly #ours: Offers;
-  readonly #hear = (bytes: Buffer): void => {
+  readonly #onData = (bytes: Buffer): void => {
     if (this.#opening.length < OPENING_MAX)
       this.#opening = Buffer.concat([this.#opening, bytes]).subarray(0, OPENING_MAX);
   };
@@ -32,7 +32,7 @@ export class LoginRecord {
     const begin = (event: string | symbol): void => {
       if (event !== 'data') return;
       socket.off('newListener', begin);
-      socket.on('data', this.#hear);
+      socket.on('data', this.#onData);
     };
     socket.on('newListener', begin);
     client.on('banner', (text: string) => {
@@ -42,7 +42,7 @@ export class LoginRecord {
 
   /** Stops recording and discards the recorded bytes after a successful login. */
   done(socket: Duplex): void {
-    socket.off('data', this.#hear);
+    socket.off('data', this.#onData);
     this.#opening = Buffer.alloc(0);
   }
 

@@ -58,14 +58,14 @@ function readTarget(text: string): { host: string; given: Record<string, string>
 
 /** Evaluates the user and system configuration for a target. Null if the target is invalid. */
 function configOf(target: string, home: string, env: Env, systemFolder: string): HostConfig | null {
-  const asked = readTarget(target);
-  if (asked === null) return null;
+  const requested = readTarget(target);
+  if (requested === null) return null;
   let left = INCLUDES_MAX;
   const files = [path.join(home, '.ssh', 'config'), path.join(systemFolder, 'ssh_config')];
   return new HostConfig(
     files.map((file) => ({ text: textOf(file), folder: path.dirname(file) })),
     {
-      ...asked,
+      ...requested,
       ...localSystem(env),
       home,
       env,
@@ -86,7 +86,7 @@ export function loginOf(target: string, home: string, env: Env, systemFolder = '
   const bySsh = JUMP_BY_SSH.exec(command.replaceAll(/\s+/g, ' '))
     ?.slice(1)
     .find((word) => word !== undefined);
-  const way = bySsh ?? config.one('proxyjump') ?? 'none';
+  const proxy = bySsh ?? config.one('proxyjump') ?? 'none';
   return {
     host,
     port,
@@ -94,10 +94,10 @@ export function loginOf(target: string, home: string, env: Env, systemFolder = '
     ...credentialsOf(config, env, systemFolder),
     identitiesOnly: config.one('identitiesonly')?.toLowerCase() === 'yes',
     jumps:
-      way.toLowerCase() === 'none'
+      proxy.toLowerCase() === 'none'
         ? []
         : config
-            .expand(way)
+            .expand(proxy)
             .split(',')
             .map((text) => text.replace(/^ssh:\/\//, '')),
     command: bySsh !== undefined || command.toLowerCase() === 'none' ? null : command,

@@ -4,7 +4,7 @@ import path from 'node:path';
 
 import { asBeltError, BeltError, cmd } from '../errors.ts';
 import { clearTemporaries, replaceFileSync } from '../files/atomic-file.ts';
-import { needOwnFolder } from '../files/own-folder.ts';
+import { requireOwnFolder } from '../files/own-folder.ts';
 import { RESERVED } from '../range/names.ts';
 import { closest } from '../input/closest.ts';
 import { clusterFolder, ensureHome, type Home, listClusters } from './home.ts';
@@ -99,7 +99,7 @@ export interface OpenCluster {
 export function openCluster(home: Home, name: string, command: string, nowMs: number): OpenCluster {
   const files = clusterFiles(home, name);
   viewCluster(home, name);
-  needOwnFolder(files.folder);
+  requireOwnFolder(files.folder);
   const lock = takeLock(files.lock, command, nowMs);
   try {
     // Beside the folder too: a `cluster import` that was killed leaves keys there.

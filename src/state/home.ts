@@ -10,7 +10,7 @@ import * as v from 'valibot';
 import { BeltError, cmd } from '../errors.ts';
 import { refuseNewerJson } from '../files/format-version.ts';
 import { replaceFileSync } from '../files/atomic-file.ts';
-import { needOwnFolder } from '../files/own-folder.ts';
+import { requireOwnFolder } from '../files/own-folder.ts';
 import { CLUSTER_NAME, DEFAULT_CLUSTER, type Home, isFolder } from './find-home.ts';
 
 export { CLUSTER_FILE, DEFAULT_CLUSTER, findHome, type Home, listClusters } from './find-home.ts';
@@ -34,13 +34,13 @@ export function needOwnHome({ folder, projectFile }: Home): void {
       hint: cmd`ls -ld ${folder}`,
     });
   for (const file of [folder, projectFile])
-    if (file !== null && existsSync(file)) needOwnFolder(file, 'belt does not read configuration from there');
+    if (file !== null && existsSync(file)) requireOwnFolder(file, 'belt does not read configuration from there');
 }
 
 /** Makes `.belt/` with a `.gitignore` that keeps all of it, keys among it, out of any repository. */
 export function ensureHome(home: Home): void {
   mkdirSync(home.folder, { recursive: true, mode: 0o700 });
-  needOwnFolder(home.folder);
+  requireOwnFolder(home.folder);
   const ignore = path.join(home.folder, '.gitignore');
   if (!existsSync(ignore)) replaceFileSync(ignore, '*\n');
 }

@@ -27,7 +27,7 @@ import { awaitCertificate, tellBootstrap } from './identity/await-certificate.ts
 import { AgentFiles, readText, writeText } from './identity/files.ts';
 import { LogBuffer } from './node/log-buffer.ts';
 import { boundedFile } from './node/log-file.ts';
-import { managing, rest } from './node/spare-memory.ts';
+import { managing, collectAfterStartup } from './node/release-memory.ts';
 import type { AgentPorts } from './recovery/agent-handle.ts';
 import { systemClock } from '../concurrency/clock.ts';
 import { DATA_PATH_PORT } from '../net/ports.ts';
@@ -159,7 +159,7 @@ async function run(files: AgentFiles, root: string): Promise<void> {
   tellBootstrap(files, 'ready');
   // Now, because a machine's end is no clean one: the next agent of this host starts from the compiled bundle.
   flushCompileCache();
-  if (agent.identity.role !== 'manager') rest(systemClock);
+  if (agent.identity.role !== 'manager') collectAfterStartup(systemClock);
 }
 
 async function main(): Promise<void> {

@@ -37,7 +37,7 @@ export async function needYes(
 /** Reports, once per value, the file settings that affect machines: top-level ones and those of `driver`. */
 export async function reportOptionEffects(ctx: ConsentContext, driver: string | null): Promise<void> {
   const block = (await ctx.blocks()).find(({ name }) => name === driver) ?? null;
-  tellOnce(
+  reportOnce(
     ctx,
     claimsOf(await ctx.settings(), block, ctx.home.folder).filter(({ first }) => first === 'tell'),
   );
@@ -45,10 +45,10 @@ export async function reportOptionEffects(ctx: ConsentContext, driver: string | 
 
 /** Reports, once each, the images that the groups of a cluster file specify. */
 export function reportGroupImages(ctx: ConsentContext, groups: Parameters<typeof imageClaims>[0], file: string): void {
-  tellOnce(ctx, imageClaims(groups, file, ctx.home.folder));
+  reportOnce(ctx, imageClaims(groups, file, ctx.home.folder));
 }
 
-function tellOnce(ctx: ConsentContext, claims: readonly FileClaim[]): void {
+function reportOnce(ctx: ConsentContext, claims: readonly FileClaim[]): void {
   const open = ctx.consents.without(claims);
   for (const claim of open) ctx.tell('file_effect', sentence(claim));
   ctx.consents.add(open);

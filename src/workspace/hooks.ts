@@ -9,7 +9,7 @@ import path from 'node:path';
 import { createInterface } from 'node:readline';
 
 import { BeltError, isBeltError, cmd } from '../errors.ts';
-import { thisUser, whyNotOwn } from '../files/own-folder.ts';
+import { thisUser, ownershipProblem } from '../files/own-folder.ts';
 import { claimHash, type FileClaim } from '../config/consent.ts';
 import { isFolder } from '../state/find-home.ts';
 import type { Home } from '../state/home.ts';
@@ -73,7 +73,7 @@ function readHook({ folder }: Home, name: string): Hook | null {
   const facts = statSync(file, { throwIfNoEntry: false });
   if (facts === undefined) return null;
   const user = thisUser();
-  const why = user === null ? null : whyNotOwn(file, user);
+  const why = user === null ? null : ownershipProblem(file, user);
   if (why !== null)
     throw new BeltError('refused', `Refusing to run a hook that other users can modify: ${why}`, {
       hint: cmd`ls -l ${file}`,
@@ -89,60 +89,60 @@ function readHook({ folder }: Home, name: string): Hook | null {
 }
 
 /**
- * Runs `act` between its hooks. Throws `failed`, `protected`, `refused` or `config` if a pre-hook fails or cannot run.
- * A failing post-hook is a warning. `failureOf` extracts the error from a result.
+ * Runs `action` between its hooks. Throws `failed`, `protected`, `refused` or `config` if a pre-hook fails or cannot
+ * run. A failing post-hook is a warning. `failureOf` extracts the error from a result.
  */
 export async function withHooks<T>(
   ws: WorkspaceView,
-  happening: HookTargets,
-  act: () => Promise<T>,
+  targets: HookTargets,
+  action: () => Promise<T>,
   failureOf: (result: T) => BeltError | null = () => null,
 ): Promise<T> {
-  const coming = comingIn(ws, happening);
-  const hooks = await readyHooks(ws, coming);
-  if (hooks.size === 0) return act();
+  const pending = pendingHooks(ws, targets);
+  const hooks = await readyHooks(ws, pending);
+  if (hooks.size === 0) return action();
   const limit = String((await ws.settings()).top.hook_timeout?.value ?? LIMIT);
   const run = async (when: 'pre' | 'post', what: Hooked, result?: string): Promise<void> => {
     const hook = hooks.get(`${when}-${what}`);
-    if (hook !== undefined) await runHook(ws, hook, happening[what] ?? [], limit, result);
+    if (hook !== undefined) await runHook(ws, hook, targets[what] ?? [], limit, result);
   };
-  const begun: Hooked[] = [];
+  const started: Hooked[] = [];
   let result = 'failed';
   try {
-    for (const what of coming) {
+    for (const what of pending) {
       await run('pre', what);
-      begun.push(what);
+      started.push(what);
     }
-    const done = await act();
+    const done = await action();
     result = failureOf(done)?.code ?? 'done';
     return done;
   } catch (error) {
     if (isBeltError(error)) result = error.code;
     throw error;
   } finally {
-    for (const what of begun)
+    for (const what of started)
       await run('post', what, result).catch((error: unknown) => ws.tell('hook_failed', (error as Error).message));
   }
 }
 
-function comingIn(ws: WorkspaceView, happening: HookTargets): Hooked[] {
+function pendingHooks(ws: WorkspaceView, targets: HookTargets): Hooked[] {
   // A belt command inside a hook runs no hooks, which prevents endless recursion.
-  return ws.ports.env['BELT_HOOK'] ? [] : HOOKED.filter((what) => (happening[what] ?? []).length > 0);
+  return ws.ports.env['BELT_HOOK'] ? [] : HOOKED.filter((what) => (targets[what] ?? []).length > 0);
 }
 
-function readHooks(ws: WorkspaceView, coming: readonly Hooked[]): Hook[] {
-  if (coming.length > 0) warnOfOthers(ws);
-  return coming.flatMap((what) => [`pre-${what}`, `post-${what}`]).flatMap((name) => readHook(ws.home, name) ?? []);
+function readHooks(ws: WorkspaceView, pending: readonly Hooked[]): Hook[] {
+  if (pending.length > 0) warnAboutUnknownHooks(ws);
+  return pending.flatMap((what) => [`pre-${what}`, `post-${what}`]).flatMap((name) => readHook(ws.home, name) ?? []);
 }
 
 /** Throws what {@link withHooks} would throw for a hook that cannot be run. Runs nothing. */
-export function checkHooks(ws: WorkspaceView, happening: HookTargets): void {
-  readHooks(ws, comingIn(ws, happening));
+export function checkHooks(ws: WorkspaceView, targets: HookTargets): void {
+  readHooks(ws, pendingHooks(ws, targets));
 }
 
 export function hookedSteps(steps: readonly Step[]): HookTargets {
-  const named = (...acts: readonly Step['do'][]): string[] =>
-    steps.filter((step) => acts.includes(step.do)).flatMap(({ on }) => on);
+  const named = (...actions: readonly Step['do'][]): string[] =>
+    steps.filter((step) => actions.includes(step.do)).flatMap(({ on }) => on);
   return {
     create: named('create'),
     bootstrap: named('bootstrap'),
@@ -153,8 +153,8 @@ export function hookedSteps(steps: readonly Step[]): HookTargets {
 }
 
 /** Loads the pre- and post-hooks of the upcoming events, and requires approval of their content. */
-async function readyHooks(ws: WorkspaceView, coming: readonly Hooked[]): Promise<Map<string, Hook>> {
-  const hooks = readHooks(ws, coming);
+async function readyHooks(ws: WorkspaceView, pending: readonly Hooked[]): Promise<Map<string, Hook>> {
+  const hooks = readHooks(ws, pending);
   if (hooks.length === 0) return new Map();
   await needYes(
     ws,
@@ -164,7 +164,7 @@ async function readyHooks(ws: WorkspaceView, coming: readonly Hooked[]): Promise
 }
 
 /** Warns about misspelled hook names, which would otherwise be ignored silently. */
-function warnOfOthers(ws: WorkspaceView): void {
+function warnAboutUnknownHooks(ws: WorkspaceView): void {
   const folder = path.join(ws.home.folder, 'hooks');
   if (!isFolder(folder)) return;
   const known = HOOKED.flatMap((what) => [`pre-${what}`, `post-${what}`]);

@@ -164,8 +164,8 @@ export interface Listener {
   tell(event: WorkspaceEvent): void;
   /** Returns whether to continue. May throw `protected` with its own reason. */
   ask(question: Question): Promise<boolean>;
-  /** Runs `act`, which reports its progress. Resolves and rejects as `act` does. */
-  during<T>(task: LongTask, act: (report: Report) => Promise<T>): Promise<T>;
+  /** Runs `action`, which reports its progress. Resolves and rejects as `action` does. */
+  during<T>(task: LongTask, action: (report: Report) => Promise<T>): Promise<T>;
   /** Called when each step of a plan starts. The steps are the same as in a dry run. */
   step?(step: Step): void;
   /** Called when a step of a plan with several steps has finished. */
@@ -176,7 +176,7 @@ export interface Listener {
 export const SILENT: Listener = {
   tell: () => undefined,
   ask: ({ default: answer }) => Promise.resolve(answer),
-  during: (_task, act) => act(() => undefined),
+  during: (_task, action) => action(() => undefined),
 };
 
 /** Fills in the missing methods. The given ones stay bound to their object, which may be a class instance. */

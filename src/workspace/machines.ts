@@ -33,7 +33,7 @@ export async function selectMachines(
 }
 
 /** All listed or recorded machines with these names, since another operator may have created a billed replacement. */
-export async function machinesCalled(
+export async function machinesNamed(
   ctx: WorkspaceView,
   cluster: ClusterView,
   names: readonly string[],
@@ -42,8 +42,8 @@ export async function machinesCalled(
   // Hosts that the user lists have no duplicates, and checking them would wait for the slowest one.
   if (known.length === names.length && known.every(({ driver }) => driver === 'generic')) return known;
   const { machines, doubles } = await currentFleet(ctx, cluster);
-  const asked = new Set(names);
-  const listed = [...machines, ...doubles].filter(({ name }) => asked.has(name));
+  const requested = new Set(names);
+  const listed = [...machines, ...doubles].filter(({ name }) => requested.has(name));
   const keys = new Set(listed.map(machineKey));
   return [...listed, ...known.filter((one) => !keys.has(machineKey(one)))].map((one) => ({
     ...one,
@@ -122,18 +122,18 @@ export async function requireMachines(
   return machines;
 }
 
-/** Returns one machine. Throws `unknown_machine`, or `usage` for several, with reason `limit` and hint `way`. */
+/** Returns one machine. Throws `unknown_machine`, or `usage` for several, with reason `limit` and hint `details`. */
 export async function requireMachine(
   ctx: WorkspaceView,
   text: string,
   limit: string,
-  way: BeltErrorDetails,
+  details: BeltErrorDetails,
 ): Promise<MachineRecord> {
   const names = readRanges(ctx, [text]);
   if (names.length !== 1)
     throw new BeltError('usage', `'${text}' matches ${names.length} machines, but ${limit}`, {
       slip: { typed: text, meant: names[0] },
-      ...way,
+      ...details,
     });
   const [machine] = await requireMachines(ctx, ctx.cluster(), names);
   if (machine === undefined) throw new BeltError('unknown_machine', `Machine ${text} not found`);

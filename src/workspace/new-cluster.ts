@@ -13,7 +13,7 @@ import type { Home } from '../state/home.ts';
 import type { ClusterState } from '../state/state.ts';
 import { generateSshKeyPair } from '../ssh/key-pair.ts';
 import { isOperatorWhole, readAuthority, replaceOperator } from './cluster-credentials.ts';
-import { patiently } from './open-with-wait.ts';
+import { retryWhileLocked } from './open-with-wait.ts';
 
 interface World {
   readonly env: Readonly<Record<string, string | undefined>>;
@@ -68,7 +68,7 @@ export async function firstCluster(
   const make = async (): Promise<void> => {
     if (!isThere()) await newCluster(home, name, command, world);
   };
-  await patiently(make, world.signal).catch((error: unknown) => {
+  await retryWhileLocked(make, world.signal).catch((error: unknown) => {
     if (!isThere()) throw error;
   });
 }

@@ -13,10 +13,10 @@ export function openWithWait(
   command: string,
   { now, signal }: { readonly now: () => number; readonly signal: AbortSignal },
 ): Promise<OpenCluster> {
-  return patiently(() => openCluster(home, name, command, now()), signal);
+  return retryWhileLocked(() => openCluster(home, name, command, now()), signal);
 }
 
-/** Retries `act` while it rejects with `locked`, until the wait times out. */
-export function patiently<T>(act: () => T | Promise<T>, signal: AbortSignal): Promise<T> {
-  return whileFailing('locked', act, LOCKED, signal);
+/** Retries `action` while it rejects with `locked`, until the wait times out. */
+export function retryWhileLocked<T>(action: () => T | Promise<T>, signal: AbortSignal): Promise<T> {
+  return whileFailing('locked', action, LOCKED, signal);
 }

@@ -6,7 +6,7 @@ import path from 'node:path';
 import { driverNames, pluginOf } from '../../drivers/registry.ts';
 import { claimHash, type FileClaim } from '../config/consent.ts';
 import { BeltError, cmd } from '../errors.ts';
-import { thisUser, whyNotOwn } from '../files/own-folder.ts';
+import { thisUser, ownershipProblem } from '../files/own-folder.ts';
 import type { Home } from '../state/home.ts';
 
 type Environment = Readonly<Record<string, string | undefined>>;
@@ -21,7 +21,7 @@ export function pluginClaim(name: string, { folder }: Home, env: Environment): F
   const file = pluginOf(name, env);
   if (file === null) return [];
   const user = thisUser();
-  const why = user === null ? null : whyNotOwn(file, user);
+  const why = user === null ? null : ownershipProblem(file, user);
   if (why !== null)
     throw new BeltError('refused', `Refusing to run a plugin that other users can modify: ${why}`, {
       hint: cmd`ls -l ${file}`,

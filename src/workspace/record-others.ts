@@ -35,33 +35,33 @@ export async function findAgain({
 }
 
 /** How long read-only commands wait for a cloud, in ms. Commands that create machines retry for minutes. */
-const LOOK_MS = 5_000;
+const LIST_TIMEOUT_MS = 5_000;
 
 /**
  * Best-effort {@link recordOthers} for read-only commands. Returns the clouds' lists, even if the state is locked or
  * cannot be written. Null if credentials are missing or a cloud does not answer within `ms`.
  */
-export async function recordOthersIfPossible(ws: Workspace, ms = LOOK_MS): Promise<MachineFleet | null> {
+export async function recordOthersIfPossible(ws: Workspace, ms = LIST_TIMEOUT_MS): Promise<MachineFleet | null> {
   if (isWithoutCloud(ws)) return null;
-  const look = within(ms, ws.signal);
+  const deadline = within(ms, ws.signal);
   try {
     const cluster = ws.cluster();
-    const fleet = await currentFleet(ws, cluster, look);
-    if (newsOf(fleet, cluster.state).length > 0)
+    const fleet = await currentFleet(ws, cluster, deadline);
+    if (changedMachines(fleet, cluster.state).length > 0)
       await recordOthers(ws).catch((error: unknown) => {
         if (ws.signal.aborted || !(isBeltError(error) || isUnwritable(error))) throw error;
       });
     return fleet;
   } catch (error) {
-    if (ws.signal.aborted || !(isBeltError(error) || look.aborted)) throw error;
-    if (look.aborted)
+    if (ws.signal.aborted || !(isBeltError(error) || deadline.aborted)) throw error;
+    if (deadline.aborted)
       ws.tell('driver_silent', 'A cloud is unreachable, so belt uses the last known list of its machines');
     return null;
   }
 }
 
 /** Returns unrecorded machines, and recorded ones that have finished booting or changed address. */
-function newsOf({ machines, strangers }: MachineFleet, state: Readonly<ClusterState>): Machine[] {
+function changedMachines({ machines, strangers }: MachineFleet, state: Readonly<ClusterState>): Machine[] {
   const moved = machines.filter((machine) => {
     const known = state.machines[machine.name];
     const address = operatorAddress(machine);
@@ -84,7 +84,7 @@ export async function recordOthers(ws: Workspace): Promise<void> {
     const isOwn = (order: string | undefined): boolean => order !== undefined && orders[order] !== undefined;
     // While a cloud is unreachable, another cloud's list must not replace the records of its machines.
     const isHidden = (name: string): boolean => machines[name] !== undefined && isDown(down, machines[name]);
-    const found = newsOf(fleet, store.state).filter(
+    const found = changedMachines(fleet, store.state).filter(
       (one) =>
         !doubles.includes(one) &&
         nameProblem(one.name) === null &&

@@ -6,7 +6,7 @@ import path from 'node:path';
 
 import { isBeltError } from '../errors.ts';
 import { userFolder } from '../files/user-folders.ts';
-import { needOwnFolder } from '../files/own-folder.ts';
+import { requireOwnFolder } from '../files/own-folder.ts';
 import { clusterExists, type ClusterFiles, clusterFiles } from '../state/cluster.ts';
 import { takeLock } from '../state/lock.ts';
 import { type Lease, acquireLease } from '../swarm/records/lease.ts';
@@ -32,34 +32,36 @@ export interface LeaseOptions {
 }
 
 /**
- * Runs `act` with a workspace that is aborted if the lease is lost, and whose state includes the changes of other
+ * Runs `action` with a workspace that is aborted if the lease is lost, and whose state includes the changes of other
  * operators. Reentrant. Rejects with `locked` if another operator keeps the lease.
  */
 export async function withLease<T>(
   ws: Workspace,
-  act: (ws: Workspace) => Promise<T>,
-  { waitMs: patienceMs = WAIT_MS, allowWithoutQuorum: mends = false, restoresQuorum = false }: LeaseOptions = {},
+  action: (ws: Workspace) => Promise<T>,
+  { waitMs = WAIT_MS, allowWithoutQuorum = false, restoresQuorum = false }: LeaseOptions = {},
 ): Promise<T> {
-  if (ws.choice.leased === true || ws.choice.dryRun === true || !clusterExists(ws.home, ws.clusterName)) return act(ws);
+  if (ws.choice.leased === true || ws.choice.dryRun === true || !clusterExists(ws.home, ws.clusterName))
+    return action(ws);
   // A deploy token has no machine records to learn or share.
   const isToken = ws.choice.grant !== undefined;
-  if (!mends && !isToken) await ensureCaughtUp(ws);
+  if (!allowWithoutQuorum && !isToken) await ensureCaughtUp(ws);
   const { files } = ws.cluster();
-  const isFormed = mends ? agentCache(files).managers.length > 0 : await hasSwarm(ws);
-  if (!isFormed) return withLocalLock(ws, act, { waitMs: patienceMs, allowWithoutQuorum: mends });
+  const isFormed = allowWithoutQuorum ? agentCache(files).managers.length > 0 : await hasSwarm(ws);
+  if (!isFormed) return withLocalLock(ws, action, { waitMs, allowWithoutQuorum });
   using outliving = outlive(ws);
   return await withSwarm(outliving.ws, ws.cluster(), async (swarm) => {
-    const lease = await take(ws, outliving.ws, swarm, patienceMs).catch((error: unknown) => {
-      if (!mends || !isBeltError(error) || error.code === 'locked' || error.code === 'interrupted') throw error;
+    const lease = await take(ws, outliving.ws, swarm, waitMs).catch((error: unknown) => {
+      if (!allowWithoutQuorum || !isBeltError(error) || error.code === 'locked' || error.code === 'interrupted')
+        throw error;
       return null;
     });
     if (lease === null)
-      return restoresQuorum ? sharing(holding(ws, ws.signal), null, act) : act(holding(ws, ws.signal));
-    const held = holding(ws, mends ? ws.signal : AbortSignal.any([ws.signal, lease.lost]));
+      return restoresQuorum ? sharing(holding(ws, ws.signal), null, action) : action(holding(ws, ws.signal));
+    const held = holding(ws, allowWithoutQuorum ? ws.signal : AbortSignal.any([ws.signal, lease.lost]));
     try {
-      if (isToken) return await act(held);
+      if (isToken) return await action(held);
       if (lease.before !== folderId(ws)) await catchUp(held).then(() => learnShared(held, swarm));
-      return await sharing(held, swarm, act);
+      return await sharing(held, swarm, action);
     } finally {
       await lease.release();
     }
@@ -67,15 +69,17 @@ export async function withLease<T>(
 }
 
 /** {@link withLease} with a connection to the swarm. */
-export function withLeasedSwarm<T>(ws: Workspace, act: (ws: Workspace, swarm: Swarm) => Promise<T>): Promise<T> {
-  return withLease(ws, (leased) => withSwarm(leased, leased.cluster(), (swarm) => act(leased, swarm)));
+export function withLeasedSwarm<T>(ws: Workspace, action: (ws: Workspace, swarm: Swarm) => Promise<T>): Promise<T> {
+  return withLease(ws, (leased) => withSwarm(leased, leased.cluster(), (swarm) => action(leased, swarm)));
 }
 
-/** Runs `act`, and then shares its changes with other operators, also if it failed. */
-async function sharing<T>(held: Workspace, swarm: Swarm | null, act: (ws: Workspace) => Promise<T>): Promise<T> {
+/** Runs `action`, and then shares its changes with other operators, also if it failed. */
+async function sharing<T>(held: Workspace, swarm: Swarm | null, action: (ws: Workspace) => Promise<T>): Promise<T> {
   const share = changeSharer(held, swarm);
   try {
-    return await act(new Workspace(held.ports, held.listener, { ...held.choice, share }, held.command, held.consents));
+    return await action(
+      new Workspace(held.ports, held.listener, { ...held.choice, share }, held.command, held.consents),
+    );
   } finally {
     await share();
   }
@@ -104,15 +108,15 @@ function outlive(ws: Workspace): Disposable & { readonly ws: Workspace } {
   };
 }
 
-function take(ws: Workspace, outliving: Workspace, swarm: Swarm, patienceMs: number): Promise<Lease | null> {
+function take(ws: Workspace, outliving: Workspace, swarm: Swarm, waitMs: number): Promise<Lease | null> {
   return acquireLease(swarm, {
     who: operatorOf(ws.cluster().files),
     folder: folderId(ws),
     command: ws.command,
-    patienceMs,
+    patienceMs: waitMs,
     signal: ws.signal,
     now: ws.ports.now,
-    anew: (ask) => withSwarm(outliving, ws.cluster(), ask),
+    anew: (call) => withSwarm(outliving, ws.cluster(), call),
     onWait: (message) => ws.tell('another_operator', message),
   });
 }
@@ -122,21 +126,25 @@ const operatorOf = (files: ClusterFiles): string =>
   existsSync(files.operatorCertificate) ? ownCertificate(files).name : 'somebody';
 
 /** Takes a lock for this user on this computer, because there is no swarm yet that could grant a lease. */
-async function withLocalLock<T>(ws: Workspace, act: (ws: Workspace) => Promise<T>, choice: LeaseOptions): Promise<T> {
+async function withLocalLock<T>(
+  ws: Workspace,
+  action: (ws: Workspace) => Promise<T>,
+  choice: LeaseOptions,
+): Promise<T> {
   const { env, now } = ws.ports;
   const home = userFolder('state', env);
   const held = holding(ws, ws.signal);
-  if (home === null) return act(held);
+  if (home === null) return action(held);
   const folder = path.join(home, 'forming');
   mkdirSync(folder, { recursive: true, mode: 0o700 });
-  needOwnFolder(folder);
+  requireOwnFolder(folder);
   const lock = takeLock(path.join(folder, ws.cluster().state.cluster.id), ws.command, now());
   try {
     // Another command may have formed the swarm meanwhile. Its managers then grant the lease.
     if (choice.allowWithoutQuorum !== true) await ensureCaughtUp(ws);
-    if (agentCache(ws.cluster().files).managers.length === 0) return await sharing(held, null, act);
+    if (agentCache(ws.cluster().files).managers.length === 0) return await sharing(held, null, action);
   } finally {
     lock.release();
   }
-  return withLease(ws, act, choice);
+  return withLease(ws, action, choice);
 }

@@ -22,9 +22,9 @@ import type { StateStore } from '../state/store.ts';
 import type { DriverBlock } from '../config/top-level-keys.ts';
 import { type ClusterState, emptyState } from '../state/state.ts';
 import type { ClusterTag } from '../machines/machine.ts';
-import type { Allowances } from '../provision/allowance.ts';
+import type { QuotaReader } from '../provision/quota.ts';
 import type { Driver, WayTo } from '../provision/driver.ts';
-import { checkedDriver } from '../provision/border.ts';
+import { checkedDriver } from '../provision/validate-machine.ts';
 import type { Firewalls } from '../provision/firewall.ts';
 import type { LoadBalancers } from '../provision/load-balancers.ts';
 import type { Parts } from '../provision/parts.ts';
@@ -74,7 +74,7 @@ export type WorkspaceView = Omit<Workspace, 'change' | 'establish' | 'with' | 'r
 
 /** What may stand beside a driver. */
 interface Beside {
-  readonly allowances: Allowances;
+  readonly allowances: QuotaReader;
   readonly parts: Parts;
   readonly firewalls: Firewalls;
   readonly loadBalancers: LoadBalancers;

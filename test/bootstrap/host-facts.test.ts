@@ -14,17 +14,17 @@ test.skipIf(!existsSync('/usr/bin/apt-config'))('detects an apt proxy in either 
   const conf = path.join(folder, 'apt.conf');
   // No host name resolves here, so packages are only reachable through a proxy.
   writeFileSync(path.join(folder, 'getent'), '#!/bin/sh\nexit 2\n', { mode: 0o755 });
-  const saysOf = (text: string): string => {
+  const outputFor = (text: string): string => {
     writeFileSync(conf, text);
     const script = `say() { echo "$*"; }\n${renderShell('bootstrap/survey.sh')}\nsurvey_sources`;
     const env = { PATH: `${folder}:/usr/bin:/bin`, APT_CONFIG: conf };
     return spawnSync('/bin/sh', ['-c', script], { env, encoding: 'utf8' }).stdout;
   };
-  const said = ['Acquire::http::Proxy "http://p:3128";', 'Acquire { http { Proxy "http://p:3128"; }; };', ''].map(
-    saysOf,
+  const configs = ['Acquire::http::Proxy "http://p:3128";', 'Acquire { http { Proxy "http://p:3128"; }; };', ''].map(
+    outputFor,
   );
   rmSync(folder, { recursive: true });
-  expect(said).toEqual(['', '', expect.stringMatching(/^fact unresolved /)]);
+  expect(configs).toEqual(['', '', expect.stringMatching(/^fact unresolved /)]);
 });
 
 test.skipIf(existsSync('/sys/class/net/belt0'))('detects that the mesh port is in use', async () => {

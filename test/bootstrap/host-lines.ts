@@ -53,6 +53,6 @@ export function hostFacts(lines: readonly string[] = [], base: readonly string[]
       .slice(0, /^(free|files|os) /.test(line) ? 2 : 1)
       .join(' ');
   const isMany = (line: string): boolean => /^(unit|package|daemon) /.test(line);
-  const told = new Set(lines.filter((line) => !isMany(line)).map(begins));
-  return parseFacts('mg0', [...base.filter((line) => !told.has(begins(line))), ...lines]);
+  const specified = new Set(lines.filter((line) => !isMany(line)).map(begins));
+  return parseFacts('mg0', [...base.filter((line) => !specified.has(begins(line))), ...lines]);
 }

@@ -28,11 +28,11 @@ function loginBy(script: string, path = process.env['PATH'] ?? '') {
   };
 }
 
-async function speak(conversation: Conversation): Promise<string> {
+async function exchange(conversation: Conversation): Promise<string> {
   await conversation.send("printf 'belt: here %s\\n' yes\n");
-  const said = await conversation.next(10_000, AbortSignal.timeout(180_000));
+  const output = await conversation.next(10_000, AbortSignal.timeout(180_000));
   conversation.close();
-  return `${said.word} ${said.rest}`;
+  return `${output.word} ${output.rest}`;
 }
 
 describe('logins that get a shell', () => {
@@ -46,7 +46,9 @@ describe('logins that get a shell', () => {
     ['a slow profile', `sleep 1; ${run}`],
     ['noise on the other stream', `echo 'stty: not a terminal' >&2; ${run}`],
   ])('%s', async (_what, script) => {
-    expect(await speak(await openShell(loginBy(script), local, AbortSignal.timeout(180_000), QUICK))).toBe('here yes');
+    expect(await exchange(await openShell(loginBy(script), local, AbortSignal.timeout(180_000), QUICK))).toBe(
+      'here yes',
+    );
   });
 });
 
@@ -57,7 +59,7 @@ test('gives up on a login that prints many protocol-like lines and then hangs', 
 });
 
 /** Returns a minimal PATH with a fake sudo that prints `text` and exits with `code`. */
-function sudoSays(name: string, text: string, code: number): string {
+function fakeSudo(name: string, text: string, code: number): string {
   const bin = mkdtempSync(join(folder, `${name}-`));
   writeFileSync(join(bin, 'sudo'), `#!/bin/sh\necho '${text}' >&2\nexit ${code}\n`, { mode: 0o755 });
   return `${bin}:/usr/bin:/bin`;
@@ -105,7 +107,7 @@ describe('logins that get no shell', () => {
     [
       'sudo with a password',
       run,
-      sudoSays('password', 'sudo: a password is required', 1),
+      fakeSudo('password', 'sudo: a password is required', 1),
       'no_root',
       /sudo on mg0 requires a password or a terminal for user ops: "sudo: a password/,
       /NOPASSWD: ALL' > \/etc\/sudoers\.d\/90-belt/,
@@ -113,7 +115,7 @@ describe('logins that get no shell', () => {
     [
       'the sudo of Ubuntu 25.10 and newer with a password',
       run,
-      sudoSays('rust', 'sudo: interactive authentication is required', 1),
+      fakeSudo('rust', 'sudo: interactive authentication is required', 1),
       'no_root',
       /sudo on mg0 requires a password/,
       /NOPASSWD/,
@@ -121,7 +123,7 @@ describe('logins that get no shell', () => {
     [
       'sudo with a terminal',
       run,
-      sudoSays('tty', 'sudo: sorry, you must have a tty to run sudo', 1),
+      fakeSudo('tty', 'sudo: sorry, you must have a tty to run sudo', 1),
       'no_root',
       /sudo on mg0 requires a terminal/,
       /Defaults:ops !requiretty/,
@@ -129,7 +131,7 @@ describe('logins that get no shell', () => {
     [
       'no rights',
       run,
-      sudoSays('rights', 'ops is not in the sudoers file.', 1),
+      fakeSudo('rights', 'ops is not in the sudoers file.', 1),
       'no_root',
       /User ops is not allowed to use sudo on mg0: "ops is not/,
       /NOPASSWD/,
@@ -137,7 +139,7 @@ describe('logins that get no shell', () => {
     [
       'other rights',
       run,
-      sudoSays('other', 'Sorry, user ops is not allowed to execute /bin/sh as root on mg0.', 1),
+      fakeSudo('other', 'Sorry, user ops is not allowed to execute /bin/sh as root on mg0.', 1),
       'no_root',
       /not allowed to use sudo/,
       /NOPASSWD/,

@@ -2,7 +2,7 @@
 import { createHash, generateKeyPairSync } from 'node:crypto';
 
 import type { Facts } from '../../src/bootstrap/facts.ts';
-import { NO_STANDING } from '../../src/bootstrap/standing.ts';
+import { NO_RECORDED_IDENTITY } from '../../src/bootstrap/standing.ts';
 import { agentConfig, serviceFiles, type DesiredState } from '../../src/bootstrap/desired-state.ts';
 import { createAuthority, signKey } from '../../src/certs/authority.ts';
 import { NOWHERE } from '../../src/certs/place.ts';
@@ -56,7 +56,7 @@ export const wanted: DesiredState = {
   runtime: { sha256: 'f'.repeat(64) },
   ...serviceFiles(cluster, '/cache'),
   engine: { kind: 'docker', version: '', installUrl: '' },
-  standing: { ...NO_STANDING, pinnedKey: createHash('sha256').update(publicKey).digest('hex') },
+  standing: { ...NO_RECORDED_IDENTITY, pinnedKey: createHash('sha256').update(publicKey).digest('hex') },
   mayRestart: false,
   forgets: null,
   renew: false,

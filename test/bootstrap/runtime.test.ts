@@ -22,13 +22,13 @@ test('the next download deletes the files of a killed download once they are an 
   const cache = mkdtempSync(path.join(tmpdir(), 'belt-cache-'));
   onTestFinished(() => rmSync(cache, { recursive: true }));
   const program = new URL('../../src/bootstrap/runtime-program.ts', import.meta.url).href;
-  const npm = (does: string): string => {
-    writeFileSync(path.join(cache, 'npm'), `#!/bin/sh\n${does}\n`, { mode: 0o755 });
+  const npm = (script: string): string => {
+    writeFileSync(path.join(cache, 'npm'), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
     return `await (await import(${JSON.stringify(program)})).runtimeProgram('${other}').catch(() => undefined)`;
   };
   const other = process.arch === 'x64' ? 'aarch64' : 'x86_64';
   const env = { ...process.env, XDG_CACHE_HOME: cache, PATH: `${cache}:${process.env['PATH']}` };
-  const fetch = (does: string) => spawnSync(process.execPath, ['--input-type=module', '-e', npm(does)], { env });
+  const fetch = (script: string) => spawnSync(process.execPath, ['--input-type=module', '-e', npm(script)], { env });
   const left = (): string[] => readdirSync(path.join(cache, 'belt')).filter((name) => name !== 'code');
   fetch('kill -9 $PPID');
   const [folder = ''] = left();

@@ -2,8 +2,8 @@
 import { describe, expect, test } from 'vitest';
 
 import type { Facts } from '../../src/bootstrap/facts.ts';
-import { judgeStranger, strangerOn } from '../../src/bootstrap/origin.ts';
-import { NO_STANDING } from '../../src/bootstrap/standing.ts';
+import { checkForeignIdentity, foreignOwnerOf } from '../../src/bootstrap/origin.ts';
+import { NO_RECORDED_IDENTITY } from '../../src/bootstrap/standing.ts';
 import type { DesiredState } from '../../src/bootstrap/desired-state.ts';
 import { createAuthority } from '../../src/certs/authority.ts';
 import { hostFacts } from './host-lines.ts';
@@ -14,8 +14,8 @@ const stranger = createAuthority('b'.repeat(32), NOW);
 describe('whose identity lies there', () => {
   const HOST = hostFacts().host?.instance ?? '';
   const copy: Partial<Facts> = { certificate: certificate('worker', 1), agentOf: 'node9' };
-  const notPinned = { ...NO_STANDING, ownerOf: () => null };
-  const pinned = { ...NO_STANDING, ownerOf: () => 'node9' };
+  const notPinned = { ...NO_RECORDED_IDENTITY, ownerOf: () => null };
+  const pinned = { ...NO_RECORDED_IDENTITY, ownerOf: () => 'node9' };
   const listed = { ...pinned, node: { id: 'x', role: 'worker' as const } };
   const other = { certificate: certificate('manager', 1, stranger) };
   const operators = { certificate: certificate('operator', 1) };
@@ -37,9 +37,9 @@ describe('whose identity lies there', () => {
     const all = { ...ready, ...facts };
     const wish = { ...wanted, standing };
     const judge = (): string | null => {
-      const found = strangerOn(all, wish);
+      const found = foreignOwnerOf(all, wish);
       const other = host === null || host === 'gone' ? host : { instance: host, machineId: null };
-      return found === null ? null : judgeStranger(all, wish, found, other, isAsked);
+      return found === null ? null : checkForeignIdentity(all, wish, found, other, isAsked);
     };
     if (verdict?.includes(' ') === true && !verdict.startsWith('another')) expect(judge).toThrow(verdict);
     else expect(judge()).toBe(verdict);

@@ -11,7 +11,7 @@ import type { Bootstrapped } from '../../src/bootstrap/bootstrap-machine.ts';
 import { executeBootstrap, type BootstrapOrder } from '../../src/bootstrap/bootstrap-machines.ts';
 import type { RuntimeArchive } from '../../src/bootstrap/runtime.ts';
 import { authoritySigner, type Signer } from '../../src/bootstrap/signer.ts';
-import { NO_STANDING, type Standing } from '../../src/bootstrap/standing.ts';
+import { NO_RECORDED_IDENTITY, type RecordedIdentity } from '../../src/bootstrap/standing.ts';
 import { createAuthority, type Authority } from '../../src/certs/authority.ts';
 import type { Outcome } from '../../src/errors.ts';
 import type { Machine } from '../../src/machines/machine.ts';
@@ -58,7 +58,7 @@ export class Workbench {
   /** Bytes that went to each machine. */
   readonly sent = new Map<string, number>();
   /** What the operator's side holds of each machine. */
-  standing: Standing = NO_STANDING;
+  standing: RecordedIdentity = NO_RECORDED_IDENTITY;
   nowMs: () => number = Date.now;
   /** The one program that machines can fetch with, `none` for none; null: what there is. */
   onlyTool: string | null = null;

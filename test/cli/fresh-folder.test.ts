@@ -16,10 +16,10 @@ test.each<[string, RegExp]>([
   ['logs --help', /agent, engine or the name of a systemd unit/],
   ['ls', /^NAME/],
   ['cluster ls --json', /^\[\]$/m],
-])('belt %s', async (line, says) => {
+])('belt %s', async (line, expected) => {
   using here = stage();
   const { exit, stdout } = await here.belt(...line.split(' '));
-  expect([exit, stdout]).toEqual([0, expect.stringMatching(says)]);
+  expect([exit, stdout]).toEqual([0, expect.stringMatching(expected)]);
 });
 
 test('belt doctor reports that no cluster exists', async () => {

@@ -8,9 +8,9 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
-import { playScript } from '../clouds/terminal-script.ts';
+import { runScript } from '../clouds/terminal-script.ts';
 
-const LOOKS = ['ls', 'cluster ls', 'doctor', 'swarm status', 'swarm token worker'];
+const READ_COMMANDS = ['ls', 'cluster ls', 'doctor', 'swarm status', 'swarm token worker'];
 const WRITES = [
   'create 512mb node2',
   'cluster new other',
@@ -25,8 +25,8 @@ const WRITES = [
 describe.skipIf(process.getuid?.() !== 0)('a full disk', () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'belt-full-'));
   const disk = path.join(folder, 'disk');
-  const play = (lines: readonly string[]) =>
-    playScript(lines.join('\n'), disk, { BELT_LOCAL_HOME: path.join(folder, 'machines') });
+  const runCommands = (lines: readonly string[]) =>
+    runScript(lines.join('\n'), disk, { BELT_LOCAL_HOME: path.join(folder, 'machines') });
   beforeAll(() => {
     mkdirSync(disk);
     expect(spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=40m,mode=700', 'tmpfs', disk]).status).toBe(0);
@@ -37,15 +37,15 @@ describe.skipIf(process.getuid?.() !== 0)('a full disk', () => {
   });
 
   test('fails only commands that write, and suggests df', async () => {
-    const before = await play([
+    const before = await runCommands([
       'belt create 512mb mg0 node1',
       'belt swarm init mg0',
       "belt exec node1 -- sh -c 'head -c 3000000 /dev/zero > big'",
     ]);
     expect(before.errors).toEqual([]);
-    const full = await play([
+    const full = await runCommands([
       'dd if=/dev/zero of=fill bs=1k',
-      ...LOOKS.map((line) => `belt ${line}`),
+      ...READ_COMMANDS.map((line) => `belt ${line}`),
       ...WRITES.map((line) => `belt ${line}`),
     ]);
     const ends = full.typed.slice(1).map(({ line, exit, says }) => {
@@ -54,10 +54,10 @@ describe.skipIf(process.getuid?.() !== 0)('a full disk', () => {
       return `${line}: ${exit}${shown === undefined ? '' : ` ${shown}`}`;
     });
     expect(ends).toEqual([
-      ...LOOKS.map((line) => `belt ${line}: 0`),
+      ...READ_COMMANDS.map((line) => `belt ${line}: 0`),
       ...WRITES.map((line) => `belt ${line}: 1 df -h ${line.includes('>') ? '.' : 'DISK'}`),
     ]);
-    const after = await play([
+    const after = await runCommands([
       'rm fill',
       ...WRITES.map((line) => `belt --cluster default ${line}`),
       'belt cluster rm default --yes',
@@ -68,7 +68,7 @@ describe.skipIf(process.getuid?.() !== 0)('a full disk', () => {
   test('still allows read-only commands and ssh when mounted read-only', async () => {
     const home = path.join(folder, 'home');
     const on = (...lines: string[]) =>
-      playScript(lines.join('\n'), disk, {
+      runScript(lines.join('\n'), disk, {
         BELT_LOCAL_HOME: path.join(folder, 'machines'),
         HOME: home,
         XDG_CACHE_HOME: '',
@@ -76,8 +76,8 @@ describe.skipIf(process.getuid?.() !== 0)('a full disk', () => {
     const ssh = `ssh -F ${home}/.cache/belt/ssh/*/ssh_config node1 true`;
     expect((await on('belt cluster new still', 'belt create 512mb node1')).errors).toEqual([]);
     spawnSync('mount', ['-o', 'remount,ro', disk]);
-    const looked = await on('belt ls', 'belt ssh-config', 'belt inventory', ssh, 'belt doctor');
-    expect(looked.errors).toEqual([]);
+    const results = await on('belt ls', 'belt ssh-config', 'belt inventory', ssh, 'belt doctor');
+    expect(results.errors).toEqual([]);
     expect((await on('belt group ls')).typed[0]?.says).toContain('has no groups');
     spawnSync('mount', ['-o', 'remount,rw', disk]);
     expect((await on('belt cluster rm still --yes')).errors).toEqual([]);

@@ -65,10 +65,10 @@ test('plan and create treat a machine as missing if its cloud deleted it a minut
 test.each([
   ['web=99999', 'belt: web=99999: must be at most 10000\nnext: belt group ls\n'],
   ['managers=3/5', '3 managers cannot span 5 datacenters'],
-])('group scale %s blames the argument, not the file', async (size, said) => {
+])('group scale %s blames the argument, not the file', async (size, expected) => {
   using on = declared(stage(), FILE);
   const { exit, stderr } = await on.belt('group', 'scale', size);
-  expect([exit, stderr]).toEqual([2, expect.stringContaining(said)]);
+  expect([exit, stderr]).toEqual([2, expect.stringContaining(expected)]);
   expect(stderr).not.toContain('EDITOR');
 });
 

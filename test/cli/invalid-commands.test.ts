@@ -22,7 +22,7 @@ function wordsOf(line: string): string[] {
 }
 
 /** Returns the problem with a suggested command, or null if it works as printed. */
-async function flaw(line: string): Promise<string | null> {
+async function findProblem(line: string): Promise<string | null> {
   if (!line.startsWith('belt ')) return /^(curl|chmod|read|df|ls|export|unset|az) /.test(line) ? null : 'is no line';
   if (/[A-Z]{3,}|…/.test(line)) return 'has a placeholder';
   const words = wordsOf(line);
@@ -56,14 +56,14 @@ const WRONG: string[][] = ALL_COMMANDS.flatMap(({ path, rest }) => {
 describe('invalid commands', () => {
   test('every command refuses invalid flags and suggests a valid command', async () => {
     expect(WRONG).not.toEqual([]);
-    const flaws: string[] = [];
+    const problems: string[] = [];
     for (const words of WRONG) {
       const { exit, stderr } = await on.belt(...words);
       const line = /^next: (.*)$/m.exec(stderr)?.[1] ?? '';
-      const why = exit === 0 ? 'is done' : await flaw(line);
-      if (why !== null) flaws.push(`${words.join(' ')} → ${line}: ${why}`);
+      const why = exit === 0 ? 'is done' : await findProblem(line);
+      if (why !== null) problems.push(`${words.join(' ')} → ${line}: ${why}`);
     }
-    expect(flaws).toEqual([]);
+    expect(problems).toEqual([]);
   });
 
   test('mistyped commands never get a destructive suggestion', async () => {
@@ -79,14 +79,14 @@ describe('invalid commands', () => {
         : at(second).map((word) => [first, word, 'node1']);
     });
     expect(mistyped).not.toEqual([]);
-    const flaws: string[] = [];
+    const problems: string[] = [];
     for (const words of mistyped) {
       const { exit, stderr } = await on.belt(...words);
       const line = /^next: (.*)$/m.exec(stderr)?.[1] ?? '';
       const path = [wordsOf(line).slice(0, 2).join(' '), wordsOf(line)[0] ?? ''].find((one) => DESTRUCTIVE.has(one));
-      if (path !== undefined && !line.endsWith('--help')) flaws.push(`${words.join(' ')} (${exit}) → ${line}`);
+      if (path !== undefined && !line.endsWith('--help')) problems.push(`${words.join(' ')} (${exit}) → ${line}`);
     }
-    expect(flaws).toEqual([]);
+    expect(problems).toEqual([]);
     expect(on.cloud.names()).toEqual(['mg0', 'node1', 'node2', 'node3']);
   });
 });
@@ -95,7 +95,7 @@ describe('the table of errors', () => {
   test.each(Object.entries(ERROR_CODES))(
     '%s suggests a command that works in this cluster',
     async (_code, { next }) => {
-      expect(await flaw(next)).toBeNull();
+      expect(await findProblem(next)).toBeNull();
     },
   );
 

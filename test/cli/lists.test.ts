@@ -11,7 +11,7 @@ beforeAll(async () => {
 });
 afterAll(() => on[Symbol.dispose]());
 
-const said = async (...words: string[]): Promise<string[]> => {
+const outputOf = async (...words: string[]): Promise<string[]> => {
   const { exit, stdout, stderr } = await on.belt(...words);
   expect([exit, stderr]).toEqual([0, '']);
   return stdout.trimEnd().split('\n');
@@ -44,34 +44,34 @@ test.each<[string[], string[]]>([
     ['mg0', 'node2', 'node4', 'node6', 'node8', 'node10'],
   ],
 ])('belt ls %j', async (words, lines) => {
-  expect(await said('ls', ...words)).toEqual(lines);
+  expect(await outputOf('ls', ...words)).toEqual(lines);
 });
 
 test('JSON and YAML output contain only the requested rows', async () => {
-  const rows = JSON.parse((await said('ls', '--json', '--filter', 'name=mg0')).join('\n')) as { name: string }[];
+  const rows = JSON.parse((await outputOf('ls', '--json', '--filter', 'name=mg0')).join('\n')) as { name: string }[];
   expect(rows.map(({ name }) => name)).toEqual(['mg0']);
-  expect((await said('ls', '-o', 'yaml', 'mg0'))[0]).toBe('- name: mg0');
-  expect((await said('ls', '-o', 'json', 'mg0'))[0]).toBe('[');
+  expect((await outputOf('ls', '-o', 'yaml', 'mg0'))[0]).toBe('- name: mg0');
+  expect((await outputOf('ls', '-o', 'json', 'mg0'))[0]).toBe('[');
 });
 
 test('quotes the status off, which YAML 1.1 parsers would read as false', async () => {
   await on.belt('stop', 'mg0');
-  expect(await said('ls', '-o', 'yaml', 'mg0')).toContain('  status: "off"');
+  expect(await outputOf('ls', '-o', 'yaml', 'mg0')).toContain('  status: "off"');
   await on.belt('start', 'mg0');
 });
 
 test('wraps text around tables to the terminal width, but not on a pipe', async () => {
   const first = 'Network: private (nodes connect over private addresses), MTU 1500, overlay MTU 1450';
-  expect((await said('network'))[0]).toBe(first);
+  expect((await outputOf('network'))[0]).toBe(first);
   on.screen = { isTTY: true, columns: 60 };
-  const lines = await said('network');
+  const lines = await outputOf('network');
   on.screen = undefined;
   expect(lines[0]).toBe('Network: private (nodes connect over private addresses), MTU');
   expect(Math.max(...lines.map(({ length }) => length))).toBeLessThanOrEqual(60);
 });
 
 test('planned machines have no address in JSON output', async () => {
-  const plan = (await said('create', '512mb', 'new9', '--dry-run', '--json')).join('\n');
+  const plan = (await outputOf('create', '512mb', 'new9', '--dry-run', '--json')).join('\n');
   expect(plan).not.toMatch(/"0\.\d/);
   expect((JSON.parse(plan) as { network: { machines: object[] } }).network.machines).toContainEqual(
     expect.objectContaining({ name: 'new9', operator: null, node: null }),
@@ -90,8 +90,8 @@ test('reports invalid columns, filters and selectors', async () => {
 });
 
 test('accepts a selector in place of a range', async () => {
-  expect(await said('ip', '@region=sgp1@size=m8192')).toHaveLength(1);
-  expect(await said('stop', '--yes', 'mg0,@region=nyc3')).toHaveLength(6);
+  expect(await outputOf('ip', '@region=sgp1@size=m8192')).toHaveLength(1);
+  expect(await outputOf('stop', '--yes', 'mg0,@region=nyc3')).toHaveLength(6);
 });
 
 test('--watch exits with 0 on Ctrl-C', async () => {

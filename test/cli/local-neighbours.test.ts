@@ -96,9 +96,9 @@ test('the docker context follows the leader and can be removed', async () => {
 }, 120_000);
 
 test('a reader can view the cluster but cannot change it', async () => {
-  const { stderr: said } = await site.belt('certs operator bob --role reader --out bob'.split(' '));
+  const { stderr: output } = await site.belt('certs operator bob --role reader --out bob'.split(' '));
   // Until a cluster is selected, only `default` can be the current one.
-  expect(said).toContain('runs: belt use default');
+  expect(output).toContain('runs: belt use default');
   mkdirSync(at('desk/.belt'), { recursive: true });
   cpSync(at('bob'), at('desk/.belt/default'), { recursive: true });
   const bob = (...words: string[]) => {

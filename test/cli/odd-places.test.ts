@@ -56,23 +56,23 @@ test.each<[string, string, RegExp]>([
     /^belt: EEXIST.*\nnext: ls -ld <here>$/m,
   ],
   ['a disk that is full', '"$belt" help > /dev/full', /^belt: Failed to write to stdout: ENOSPC.*\nnext: df/m],
-])('%s', (_name, line, says) => {
-  const said = type(line);
-  expect(said).toEqual({
+])('%s', (_name, line, expected) => {
+  const output = type(line);
+  expect(output).toEqual({
     exit: expect.toSatisfy((code) => code === 1 || code === 2),
-    says: expect.stringMatching(says),
+    says: expect.stringMatching(expected),
   });
-  expect(said.says).not.toMatch(/Internal error|^ {4}at /m);
+  expect(output.says).not.toMatch(/Internal error|^ {4}at /m);
 });
 
 test.each(["it's", 'a"b', 'w\\"x', 'back\\slash', '50%h', '$x y'])(
   'ssh finds the keys in a directory named %s',
   (name) => {
-    const said = type(
+    const output = type(
       'mkdir "$name"; cd "$name"; "$belt" create 512mb n1; "$belt" ssh-config >/dev/null; ssh -F .belt/default/ssh_config n1 echo in; "$belt" rm n1 --yes',
       { name },
     );
-    expect([said.exit, said.says]).toEqual([0, expect.stringMatching(/^in$/m)]);
+    expect([output.exit, output.says]).toEqual([0, expect.stringMatching(/^in$/m)]);
   },
 );
 
@@ -82,10 +82,10 @@ test('reports a directory name that OpenSSH would expand as a variable', () => {
 });
 
 test('resolves a relative HOME against the directory in which belt started', () => {
-  const made = type('"$belt" create 512mb n1 && "$belt" rm n1 --yes && ls -d home/.local/state/belt/local', {
+  const created = type('"$belt" create 512mb n1 && "$belt" rm n1 --yes && ls -d home/.local/state/belt/local', {
     HOME: 'home',
   });
-  expect([made.exit, made.says]).toEqual([
+  expect([created.exit, created.says]).toEqual([
     0,
     expect.stringMatching(/^n1: removed\nhome\/.local\/state\/belt\/local$/m),
   ]);

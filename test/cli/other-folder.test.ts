@@ -6,11 +6,11 @@ import { afterAll, expect, test } from 'vitest';
 import { CrashSite } from '../crash/crash.ts';
 
 const mine = new CrashSite();
-const keeper = new CrashSite(mine);
+const controller = new CrashSite(mine);
 const early = new CrashSite(mine);
 afterAll(async () => {
-  await keeper.belt(['cluster', 'rm', 'default', '--yes', '--force']);
-  for (const site of [mine, keeper, early]) site.remove();
+  await controller.belt(['cluster', 'rm', 'default', '--yes', '--force']);
+  for (const site of [mine, controller, early]) site.remove();
 });
 
 const copy = (from: CrashSite, to: CrashSite): void => {
@@ -22,10 +22,10 @@ const copy = (from: CrashSite, to: CrashSite): void => {
 test('finds the current addresses and all machines, whichever directory created them', async () => {
   await mine.done('create 512mb a b');
   await mine.done('exec a b -- true');
-  for (const site of [keeper, early]) copy(mine, site);
-  await keeper.done('rm a --yes');
-  await keeper.done('create 512mb c a');
-  const address = (await keeper.done('ip a')).trim();
+  for (const site of [controller, early]) copy(mine, site);
+  await controller.done('rm a --yes');
+  await controller.done('create 512mb c a');
+  const address = (await controller.done('ip a')).trim();
 
   expect(await mine.quick('exec a -- true')).toMatchObject({ code: 0 });
   for (const [line, wanted] of [

@@ -47,7 +47,7 @@ function lastLines(text: string): string[] {
 }
 
 /** Returns the problem with one command's progress output, or null. */
-async function flaw(terminal: Terminal, line: string, ends: string, refuses: boolean): Promise<string | null> {
+async function findProblem(terminal: Terminal, line: string, ends: string, refuses: boolean): Promise<string | null> {
   using on = stage();
   await on.belt('create', '512mb', 'node[1:3]');
   on.terminal = terminal.tty;
@@ -71,11 +71,11 @@ test('the last progress line shows the result', async () => {
       { name, terminal, line, ends: partly, refuses: true },
     ]),
   );
-  const flaws = await Promise.all(
+  const problems = await Promise.all(
     rows.map(async ({ name, terminal, line, ends, refuses }) => {
-      const why = await flaw(terminal, line, ends, refuses);
+      const why = await findProblem(terminal, line, ends, refuses);
       return why === null ? [] : [`${line} on ${name}${refuses ? ', partly refused' : ''}: ${why}`];
     }),
   );
-  expect(flaws.flat()).toEqual([]);
+  expect(problems.flat()).toEqual([]);
 });

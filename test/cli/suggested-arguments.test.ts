@@ -99,8 +99,8 @@ test.each<[string[], string]>([
 });
 
 test('treats different letters as a typo, but a different number as another machine', async () => {
-  const said = async (name: string) => (await on.belt('ip', name)).stderr.split('\n')[0];
-  expect([await said('nod1'), await said('node7')]).toEqual([
+  const errorFor = async (name: string) => (await on.belt('ip', name)).stderr.split('\n')[0];
+  expect([await errorFor('nod1'), await errorFor('node7')]).toEqual([
     expect.stringMatching(/nod1 not found in cluster default\. Did you mean node1\?/),
     expect.stringMatching(/node7 not found in cluster default\. Nothing was changed/),
   ]);

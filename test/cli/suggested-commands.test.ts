@@ -42,20 +42,20 @@ test.each([
   ['in an empty folder', EMPTY],
 ])('every suggested command is accepted, %s', async (_where, known) => {
   expect(commands).not.toEqual([]);
-  const flaws = [];
+  const problems = [];
   for (const { path, command } of commands) {
     const filled = fillPlaceholders(withoutDestructive(command), known);
     // A shell operator ends the arguments.
     const end = filled.findIndex((argument) => typeof argument !== 'string');
-    if (filled[end]?.placeholder) flaws.push(`${path}: ${formatCommand(filled)} has a placeholder`);
+    if (filled[end]?.placeholder) problems.push(`${path}: ${formatCommand(filled)} has a placeholder`);
     try {
       const { entry, own, rest } = splitLine(filled.slice(1, end < 0 ? undefined : end), ALL_COMMANDS);
       if (entry !== null) await parseLine(entry, (await entry.load()).command, own, rest);
     } catch (error) {
-      flaws.push(`${path}: ${formatCommand(filled)}: ${error.message}`);
+      problems.push(`${path}: ${formatCommand(filled)}: ${error.message}`);
     }
   }
-  expect(flaws).toEqual([]);
+  expect(problems).toEqual([]);
 });
 
 test('no hint has a command as its text, where it would not be offered as the next command', () => {

@@ -18,7 +18,7 @@ import type { CreateOrder, Driver } from '../../src/provision/driver.ts';
 import { virtualPace, type VirtualPace } from '../drivers/virtual-pace.ts';
 import { azureBlock, startAzure } from '../fakes/azure/service.ts';
 import { startDigitalOcean } from '../fakes/digitalocean/service.ts';
-import { askFake } from '../fakes/ec2/ask-fake.ts';
+import { fakeEc2Options } from '../fakes/ec2/driver-options.ts';
 import { startEc2 } from '../fakes/ec2/service.ts';
 import { startOpenStack } from '../fakes/openstack/service.ts';
 
@@ -85,7 +85,7 @@ const STAGES: Readonly<Record<string, (pace: VirtualPace) => Promise<Stage>>> = 
   },
   async ec2(pace) {
     const fake = await startEc2({ clock: pace.now, bootMs: BOOT_MS, lagMs: 1_000 });
-    const options = askFake(fake.url, { allow_from });
+    const options = fakeEc2Options(fake.url, { allow_from });
     const floor = (machines: number): number =>
       Math.max(
         bucket(machines, 1_000, 2),

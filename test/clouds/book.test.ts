@@ -12,7 +12,7 @@ import { ALL_COMMANDS } from '../../src/cli/commands.ts';
 import { splitLine } from '../../src/cli/args/split.ts';
 import { withoutDoubledFlags } from '../../src/swarm/nodes/docker-line.ts';
 import { startDigitalOcean, type DigitalOceanFake } from '../fakes/digitalocean/service.ts';
-import { playScript } from './terminal-script.ts';
+import { runScript } from './terminal-script.ts';
 
 const CHAPTER_1 = '---\ndigitalocean:\nregion: sgp1\nimage: 18153887\nssh_user: root\nssh_key_fingerprint: 816630\n';
 const CHAPTER_5 =
@@ -99,7 +99,7 @@ describe('examples for the original belt (2016)', () => {
       const home = mkdtempSync(path.join(folder, `${name.replace(' ', '-')}-`));
       if (config !== '') writeFileSync(path.join(home, '.belt.yaml'), config);
       const env = { DIGITALOCEAN_ACCESS_TOKEN: 'right', DIGITALOCEAN_API_URL: fake.apiUrl };
-      const { typed } = await playScript(rows.map(([line]) => line).join('\n'), home, env);
+      const { typed } = await runScript(rows.map(([line]) => line).join('\n'), home, env);
       expect(typed.map(({ line, exit, says }) => [line, exit, says])).toEqual(
         rows.map(([line, exit, says]) => [line, exit, expect.stringMatching(says)]),
       );
@@ -125,12 +125,12 @@ describe('commands passed through to docker', () => {
       'mg[1:2]',
       `swarm join --token SWMTKN-1-1 ${ip}:2377`,
     ],
-  ])('%s', (line, host, gets) => {
+  ])('%s', (line, host, expected) => {
     const { entry, own, rest } = splitLine(line.split(' ').slice(1), ALL_COMMANDS);
     expect([entry?.path, own, withoutDoubledFlags(rest).join(' ')]).toEqual([
       'docker',
       host === null ? [] : ['--host', host],
-      gets ?? line.replace('belt docker ', ''),
+      expected ?? line.replace('belt docker ', ''),
     ]);
   });
 

@@ -17,7 +17,7 @@ import {
 import type { Machine } from '../../src/machines/machine.ts';
 import { SPEC_TAG } from '../../src/machines/machine.ts';
 import { virtualPace, type VirtualPace } from '../drivers/virtual-pace.ts';
-import { wishOf } from '../planning/groups/worlds.ts';
+import { desiredStateOf } from '../planning/groups/states.ts';
 import { BOOT_MS, callsOf, LIMITS_TAG, openStage, orderOf, type Stage } from './at-limits.ts';
 
 /** The cost of converging on the cluster file. */
@@ -64,12 +64,12 @@ class DeclaredCluster {
   }
 
   /** Runs rounds until the cluster converges, as `belt apply` does. Throws the driver's errors. */
-  async apply(wish: DesiredState): Promise<void> {
+  async apply(desired: DesiredState): Promise<void> {
     for (;;) {
       const now = this.#pace.now();
-      const { world, listed } = await this.#look(wish, now);
+      const { world, listed } = await this.#observe(desired, now);
       const before = recordObservation(this.#history, world, listed, now);
-      const round = nextRound(wish, world, before, { now, attended: true, force: false });
+      const round = nextRound(desired, world, before, { now, attended: true, force: false });
       this.#history = recordRoundStart(before, round, now, 'here');
       if (round.steps.length === 0) {
         if (round.waits.length === 0) return;
@@ -78,18 +78,18 @@ class DeclaredCluster {
         await this.#pace.sleep(pollDelayMs(soonest, world.members.size), this.#signal);
         continue;
       }
-      await this.#carryOut(wish, round);
+      await this.#execute(desired, round);
       const results = { refused: {}, taken: [], unmade: [], troubles: {} };
       this.#history = recordRoundEnd(this.#history, results, this.#pace.now());
     }
   }
 
-  async #look(wish: DesiredState, now: number): Promise<{ world: ObservedState; listed: Set<string> }> {
+  async #observe(desired: DesiredState, now: number): Promise<{ world: ObservedState; listed: Set<string> }> {
     const listed = new Map(
       (await this.#stage.driver.list(LIMITS_TAG, this.#signal)).map((machine) => [machine.id, machine]),
     );
     const members = new Map<string, ObservedMember>();
-    for (const name of wish.groups.flatMap(({ names }) => names)) {
+    for (const name of desired.groups.flatMap(({ names }) => names)) {
       const made = this.#machines.get(name);
       if (made === undefined) continue;
       const machine = listed.get(made.id);
@@ -108,23 +108,23 @@ class DeclaredCluster {
     return { world: { voters, reachable: voters, leader: this.#leader, members }, listed: names };
   }
 
-  async #carryOut(wish: DesiredState, { steps }: Round): Promise<void> {
-    for (const { do: act, on, as } of steps) {
-      if (act === 'create') await this.#create(wish, on);
-      else if (act === 'destroy') await this.#destroy(on);
-      else if (act === 'lead' || act === 'init') this.#leader = on[0] ?? null;
+  async #execute(desired: DesiredState, { steps }: Round): Promise<void> {
+    for (const { do: action, on, as } of steps) {
+      if (action === 'create') await this.#create(desired, on);
+      else if (action === 'destroy') await this.#destroy(on);
+      else if (action === 'lead' || action === 'init') this.#leader = on[0] ?? null;
       for (const name of on) {
         const node = this.#nodes.get(name);
-        if (act === 'init' || act === 'join')
-          this.#nodes.set(name, { since: this.#pace.now(), voter: act === 'init' || as === 'manager' });
-        else if (act === 'promote' && node !== undefined) node.voter = true;
-        else if (act === 'leave') this.#nodes.delete(name);
+        if (action === 'init' || action === 'join')
+          this.#nodes.set(name, { since: this.#pace.now(), voter: action === 'init' || as === 'manager' });
+        else if (action === 'promote' && node !== undefined) node.voter = true;
+        else if (action === 'leave') this.#nodes.delete(name);
       }
     }
   }
 
-  async #create(wish: DesiredState, on: readonly string[]): Promise<void> {
-    const mark = wish.groups.find(({ names }) => names.includes(on[0] ?? ''))?.mark ?? '';
+  async #create(desired: DesiredState, on: readonly string[]): Promise<void> {
+    const mark = desired.groups.find(({ names }) => names.includes(on[0] ?? ''))?.mark ?? '';
     const id = String((this.#orders += 1)).padStart(32, '0');
     const order = orderOf(this.#stage, on, id, { [SPEC_TAG]: mark });
     for await (const created of this.#stage.driver.create(order, this.#signal)) {
@@ -144,7 +144,7 @@ class DeclaredCluster {
 
 function fileOf(count: number, size: string): DesiredState {
   const update = { canary: 1, parallel: '10%', surge: '10%', healthy_for: `${HEALTHY_MS / 1000}s` };
-  return wishOf({
+  return desiredStateOf({
     managers: { role: 'manager', topology: '3/1', regions: ['here'], size: 'one', names: 'mg[0:9]' },
     web: { count, regions: ['here'], size, names: `web[1:${count * 2}]`, update },
   });
@@ -156,8 +156,8 @@ export async function* declareAtLimits(cloud: string, first: number, more: numbe
   const stage = await openStage(cloud, pace);
   const cluster = new DeclaredCluster(stage, pace);
   const live = async (what: string, count: number, size: string, waves: number): Promise<Phase> => {
-    const wish = fileOf(count, size);
-    const here = wish.groups.map((group) => ({ ...group, regions: [stage.region] }));
+    const desired = fileOf(count, size);
+    const here = desired.groups.map((group) => ({ ...group, regions: [stage.region] }));
     const [made, floor, calls, throttled] = [
       cluster.made,
       stage.floor(cluster.made),
@@ -165,7 +165,7 @@ export async function* declareAtLimits(cloud: string, first: number, more: numbe
       stage.throttled(),
     ];
     const began = pace.now();
-    await cluster.apply({ ...wish, groups: here });
+    await cluster.apply({ ...desired, groups: here });
     return {
       what,
       made: cluster.made - made,
@@ -194,9 +194,9 @@ export async function* declareAtLimits(cloud: string, first: number, more: numbe
 
 /** Returns a phase's problems: it took longer than limits and waves explain, or more than one call was throttled. */
 export function faultsOf({ took, floor, waves, throttled }: Phase): string[] {
-  const most = (floor + waves) * 1.2 + 10;
+  const max = (floor + waves) * 1.2 + 10;
   return [
-    ...(took <= most ? [] : [`took ${took.toFixed(0)} s, where ${most.toFixed(0)} s are enough`]),
+    ...(took <= max ? [] : [`took ${took.toFixed(0)} s, where ${max.toFixed(0)} s are enough`]),
     ...(throttled <= 1 ? [] : [`${throttled} calls were throttled`]),
   ];
 }

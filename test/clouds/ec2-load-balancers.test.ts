@@ -10,7 +10,7 @@ import { createParts } from '../../drivers/ec2/parts.ts';
 import { ruleTexts } from '../../drivers/ec2/rules.ts';
 import { CLUSTER, never, order } from '../drivers/order.ts';
 import { scaledPace } from '../drivers/scaled-pace.ts';
-import { askFake } from '../fakes/ec2/ask-fake.ts';
+import { fakeEc2Options } from '../fakes/ec2/driver-options.ts';
 import { motoFound, startMoto } from '../fakes/moto.ts';
 
 const region = 'eu-west-1';
@@ -36,7 +36,7 @@ describe.skipIf(!motoFound)('load balancers on moto', { timeout: 120_000 }, () =
 
   beforeAll(async () => {
     moto = await startMoto();
-    options = askFake(moto.url, { whole_batches: true, image: moto.image, regions: [region] });
+    options = fakeEc2Options(moto.url, { whole_batches: true, image: moto.image, regions: [region] });
     [driver, cloud] = [createDriver(options, { pace }), createLoadBalancers(options, { pace })];
     api = await Ec2Region.open(region, options, { pace });
     const credentials = { accessKeyId: 'AKIAFAKE', secretAccessKey: 'x' };

@@ -22,7 +22,7 @@ export interface AnyCloud {
   readonly region: string;
   readonly elsewhere: string;
   /** Sets the account's quota, in machines of the smallest type. Null if belt cannot read the quota. */
-  readonly limitTo: ((most: number) => void) | null;
+  readonly limitTo: ((max: number) => void) | null;
   /** Counts the billed machines. */
   readonly machines: () => number;
   readonly close: () => Promise<void>;
@@ -39,7 +39,7 @@ async function digitalocean(limitScale = 1): Promise<AnyCloud> {
     secret: 'DIGITALOCEAN_ACCESS_TOKEN',
     region: 'nyc3',
     elsewhere: 'sgp1',
-    limitTo: (most) => void ((fake.account.options as { dropletLimit: number }).dropletLimit = most),
+    limitTo: (max) => void ((fake.account.options as { dropletLimit: number }).dropletLimit = max),
     machines: () => fake.account.droplets.size,
     close: fake.close,
   };
@@ -85,7 +85,7 @@ async function azure(limitScale = 1): Promise<AnyCloud> {
     secret: 'AZURE_CLIENT_SECRET',
     region: 'swedencentral',
     elsewhere: 'eastus',
-    limitTo: (most) => void ((fake.subscription.options as { coreQuota: number }).coreQuota = most),
+    limitTo: (max) => void ((fake.subscription.options as { coreQuota: number }).coreQuota = max),
     machines: () =>
       fake.subscription.list(null, 'Microsoft.Compute/virtualMachines').filter((one) => one.goneAtMs === null).length,
     close: async () => {
@@ -111,7 +111,7 @@ async function openstack(): Promise<AnyCloud> {
     secret: 'OS_PASSWORD',
     region: 'RegionOne',
     elsewhere: 'RegionTwo',
-    limitTo: (most) => void (fake.settings.instances = most),
+    limitTo: (max) => void (fake.settings.instances = max),
     machines: () => fake.servers().length,
     close: fake.close,
   };

@@ -68,10 +68,10 @@ const STAGES: Readonly<Record<string, (pace: VirtualPace) => Promise<Stage>>> = 
   },
 };
 
-type Told = readonly (Created | Outcome)[];
+type Results = readonly (Created | Outcome)[];
 
-async function create({ driver, region, types }: Stage, pace: VirtualPace): Promise<Told> {
-  const made: Created[] = [];
+async function create({ driver, region, types }: Stage, pace: VirtualPace): Promise<Results> {
+  const created: Created[] = [];
   const machines = ['node1', 'node2', 'node3'].map((name) => ({ name, region, zone: null }));
   const key = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIKlPcpBnzv3sGwrkISTvVVkZvjlPZ3gMUmfe1AzkpYP9 t';
   const what = {
@@ -83,19 +83,21 @@ async function create({ driver, region, types }: Stage, pace: VirtualPace): Prom
     tags: {},
     spot: false,
   };
-  for await (const one of driver.create({ ...CLUSTER, id: 'b'.repeat(32), machines, ...what }, signal)) made.push(one);
+  for await (const one of driver.create({ ...CLUSTER, id: 'b'.repeat(32), machines, ...what }, signal))
+    created.push(one);
   await pace.sleep(20_000, signal);
-  return made;
+  return created;
 }
 
 const idsOf = (machines: readonly Machine[]): string[] => machines.map(({ id }) => id);
-const COMMANDS: Readonly<Record<string, (its: Stage, there: readonly Machine[], pace: VirtualPace) => Promise<Told>>> =
-  {
-    create: (its, _there, pace) => create(its, pace),
-    stop: ({ driver }, there) => driver.power(idsOf(there), 'stop', signal),
-    resize: ({ driver, types }, there) => driver.resize(idsOf(there), types[1], signal),
-    rm: ({ driver }, there) => driver.destroy(idsOf(there), signal),
-  };
+const COMMANDS: Readonly<
+  Record<string, (fixture: Stage, existing: readonly Machine[], pace: VirtualPace) => Promise<Results>>
+> = {
+  create: (fixture, _there, pace) => create(fixture, pace),
+  stop: ({ driver }, existing) => driver.power(idsOf(existing), 'stop', signal),
+  resize: ({ driver, types }, existing) => driver.resize(idsOf(existing), types[1], signal),
+  rm: ({ driver }, existing) => driver.destroy(idsOf(existing), signal),
+};
 const FAULTS: Readonly<Record<string, FaultKind>> = {
   'the answer is lost': { kind: 'lost-reply' },
   'a proxy answers in place of the cloud, after it was done': { kind: 'garbage' },
@@ -106,25 +108,25 @@ const FAULTS: Readonly<Record<string, FaultKind>> = {
 /** Returns the reported failures and the resulting machines. */
 async function outcomeAfter(cloud: string, command: string, fault: FaultKind | null): Promise<unknown> {
   const pace = virtualPace();
-  const its = await (STAGES[cloud] as (typeof STAGES)[string])(pace);
+  const fixture = await (STAGES[cloud] as (typeof STAGES)[string])(pace);
   try {
-    if (command !== 'create') await create(its, pace);
-    const there = command === 'create' ? [] : await its.driver.list(CLUSTER, signal);
+    if (command !== 'create') await create(fixture, pace);
+    const existing = command === 'create' ? [] : await fixture.driver.list(CLUSTER, signal);
     const seen = new Map<string, number>();
     const isDue = ({ name }: { readonly name: string }): boolean => {
       seen.set(name, (seen.get(name) ?? 0) + 1);
       return (seen.get(name) ?? 0) <= 2;
     };
-    if (fault !== null) its.fake.faults.add({ ...fault, times: Infinity, on: isDue });
-    const told = await (COMMANDS[command] as (typeof COMMANDS)[string])(its, there, pace);
-    its.fake.faults.clear();
+    if (fault !== null) fixture.fake.faults.add({ ...fault, times: Infinity, on: isDue });
+    const results = await (COMMANDS[command] as (typeof COMMANDS)[string])(fixture, existing, pace);
+    fixture.fake.faults.clear();
     await pace.sleep(60_000, signal);
-    const machines = await its.driver.list(CLUSTER, signal);
-    const failures = told.flatMap((one) => ('error' in one ? [one.error.message] : []));
+    const machines = await fixture.driver.list(CLUSTER, signal);
+    const failures = results.flatMap((one) => ('error' in one ? [one.error.message] : []));
     return [failures, machines.map(({ name, status, size }) => `${name} ${status} ${size}`).sort()];
   } finally {
     pace.close();
-    await its.fake.close();
+    await fixture.fake.close();
   }
 }
 
@@ -132,10 +134,10 @@ describe.each(Object.keys(STAGES))('%s', (cloud) => {
   test.each(Object.keys(COMMANDS))(
     '%s',
     async (command) => {
-      const well = await outcomeAfter(cloud, command, null);
-      expect(well).toEqual([[], expect.any(Array)]);
+      const baseline = await outcomeAfter(cloud, command, null);
+      expect(baseline).toEqual([[], expect.any(Array)]);
       for (const [name, fault] of Object.entries(FAULTS))
-        expect([name, await outcomeAfter(cloud, command, fault)]).toEqual([name, well]);
+        expect([name, await outcomeAfter(cloud, command, fault)]).toEqual([name, baseline]);
     },
     60_000,
   );

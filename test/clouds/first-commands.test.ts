@@ -34,79 +34,82 @@ describe.each(Object.entries(EVERY_CLOUD))('on %s', (_name, start) => {
   });
 
   test('reports all argument and configuration errors at once, without calling the cloud', async () => {
-    const asked = cloud.fake.calls.size;
-    const said = await elsewhere([], { [cloud.secret]: '' }, 'create 512mb node[1: --timeout soon');
-    expect([said.exit, cloud.fake.calls.size]).toEqual([2, asked]);
-    expect(said.stderr).toMatch(/^belt: Found 4 problems\. Nothing was changed\.\n/);
+    const callCount = cloud.fake.calls.size;
+    const output = await elsewhere([], { [cloud.secret]: '' }, 'create 512mb node[1: --timeout soon');
+    expect([output.exit, cloud.fake.calls.size]).toEqual([2, callCount]);
+    expect(output.stderr).toMatch(/^belt: Found 4 problems\. Nothing was changed\.\n/);
     for (const part of ['"[" is not closed', "'soon' for --timeout", 'allow_from', cloud.secret])
-      expect(said.stderr).toContain(part);
+      expect(output.stderr).toContain(part);
   });
 
   test('suggests the command that sets a missing allow_from', async () => {
-    const said = await elsewhere([], {}, 'create 1gb node1');
-    expect([said.exit, said.stderr]).toEqual([
+    const output = await elsewhere([], {}, 'create 1gb node1');
+    expect([output.exit, output.stderr]).toEqual([
       2,
       expect.stringMatching(/\nnext: belt cluster update allow_from=me\n$/),
     ]);
   });
 
   test('waiting for machines without credentials fails at once', async () => {
-    const said = await elsewhere(
+    const output = await elsewhere(
       ['allow_from: 203.0.113.7'],
       { [cloud.secret]: '' },
       'status --wait active=3 --timeout 1h',
     );
-    expect([said.exit, said.stderr]).toEqual([2, expect.stringContaining(cloud.secret)]);
+    expect([output.exit, output.stderr]).toEqual([2, expect.stringContaining(cloud.secret)]);
   });
 
   test('suggests a corrected command for an unknown --image', async () => {
-    const said = await belt('create 1gb node1 --image nowhere');
-    expect([said.exit, said.stderr]).toEqual([2, expect.stringMatching(/\nnext: (belt create .*|az vm image .*)\n$/)]);
-    expect(said.stderr).not.toContain('--image nowhere');
+    const output = await belt('create 1gb node1 --image nowhere');
+    expect([output.exit, output.stderr]).toEqual([
+      2,
+      expect.stringMatching(/\nnext: (belt create .*|az vm image .*)\n$/),
+    ]);
+    expect(output.stderr).not.toContain('--image nowhere');
   });
 
   test('lists valid regions for an unknown one and suggests a command, in a dry run too', async () => {
     for (const more of ['', ' --dry-run']) {
-      const said = await belt(`create 1gb node1 --region nowhere9${more}`);
-      expect([said.exit, said.stderr]).toEqual([2, expect.stringContaining(cloud.region)]);
-      const next = /\nnext: belt (.*)\n$/.exec(said.stderr)?.[1] ?? '';
+      const output = await belt(`create 1gb node1 --region nowhere9${more}`);
+      expect([output.exit, output.stderr]).toEqual([2, expect.stringContaining(cloud.region)]);
+      const next = /\nnext: belt (.*)\n$/.exec(output.stderr)?.[1] ?? '';
       expect(next).toMatch(/^(create 1gb node1 --region \S+|cluster update )/);
     }
     expect(cloud.machines()).toBe(0);
   });
 
   test('refuses an unavailable size, in a dry run too', async () => {
-    const said = await belt('create 1tb node1 --dry-run');
-    expect([said.exit, said.stderr]).toEqual([1, expect.stringMatching(/1048576 MB.*\nnext: belt sizes\n$/s)]);
+    const output = await belt('create 1tb node1 --dry-run');
+    expect([output.exit, output.stderr]).toEqual([1, expect.stringMatching(/1048576 MB.*\nnext: belt sizes\n$/s)]);
     const word = await belt('create enormous node1 --dry-run');
     expect([word.exit, word.stderr]).toEqual([2, expect.stringMatching(/not a memory size.*\nnext: belt sizes\n$/s)]);
   });
 
   test('refuses an unknown image, in a dry run too', async () => {
-    const said = await belt('create 1gb node1 --dry-run --image ami-0bad');
-    expect([said.exit, said.stderr]).toEqual([2, expect.stringContaining('ami-0bad')]);
+    const output = await belt('create 1gb node1 --dry-run --image ami-0bad');
+    expect([output.exit, output.stderr]).toEqual([2, expect.stringContaining('ami-0bad')]);
   });
 
   test('warns about exceeding the account quota before creating anything', async () => {
     cloud.limitTo?.(2);
-    const said = await belt('create 1gb node[1:3] --dry-run');
+    const output = await belt('create 1gb node[1:3] --dry-run');
     cloud.limitTo?.(10_000);
     const warning = `belt: warning: ${cloud.driver}: The account is limited to 2 `;
-    expect([said.exit, said.stderr.includes(warning)]).toEqual([0, cloud.limitTo !== null]);
+    expect([output.exit, output.stderr.includes(warning)]).toEqual([0, cloud.limitTo !== null]);
   });
 
   test('accepts credentials with surrounding spaces and a newline', async () => {
-    const said = await elsewhere(
+    const output = await elsewhere(
       ['allow_from: 203.0.113.7'],
       { [cloud.secret]: ` ${cloud.env[cloud.secret]}\r\n` },
       'create 1gb node1 --dry-run',
     );
-    expect([said.exit, said.stderr]).toEqual([0, expect.not.stringContaining('belt:')]);
+    expect([output.exit, output.stderr]).toEqual([0, expect.not.stringContaining('belt:')]);
   });
 
   test('lists a machine that was created in another region', async () => {
-    const made = await belt(`create 1gb far1 --region ${cloud.elsewhere}`);
-    expect(made.exit).toBe(0);
+    const created = await belt(`create 1gb far1 --region ${cloud.elsewhere}`);
+    expect(created.exit).toBe(0);
     await belt(`cluster update region=${cloud.region}`);
     expect((await belt('ls')).stdout).toMatch(new RegExp(`^far1 .* ${cloud.elsewhere} .* active$`, 'm'));
     expect(cloud.machines()).toBe(1);

@@ -10,7 +10,7 @@ import path from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 
 import { EVERY_CLOUD } from './every-cloud.ts';
-import { figures, playScript, type Session } from './terminal-script.ts';
+import { figures, runScript, type Session } from './terminal-script.ts';
 
 const LOCAL = `
 belt --version
@@ -77,10 +77,10 @@ function expectNoErrors(name: string, session: Session): void {
 }
 
 test('on this computer', async () => {
-  const session = await playScript(LOCAL, folder, { BELT_LOCAL_HOME: path.join(folder, 'machines') });
+  const session = await runScript(LOCAL, folder, { BELT_LOCAL_HOME: path.join(folder, 'machines') });
   expectNoErrors('local', session);
-  const said = session.typed.find(({ line }) => line === 'belt swarm status')?.says;
-  expect(said).toMatch(/^Leader: mg[12]\nManagers: 2 of 3 reachable/m);
+  const output = session.typed.find(({ line }) => line === 'belt swarm status')?.says;
+  expect(output).toMatch(/^Leader: mg[12]\nManagers: 2 of 3 reachable/m);
 }, 300_000);
 
 test.each(Object.entries(EVERY_CLOUD))(
@@ -92,7 +92,7 @@ test.each(Object.entries(EVERY_CLOUD))(
     const env = { ...cloud.env, BELT_ADDRESS_ECHO: `http://127.0.0.1:${port}` };
     const keys = cloud.block.map((key) => `${name}.${key.replace(': ', '=')}`).join(' ');
     try {
-      expectNoErrors(name, await playScript(cloudScript(name, keys), home, env));
+      expectNoErrors(name, await runScript(cloudScript(name, keys), home, env));
       expect(cloud.machines()).toBe(0);
     } finally {
       await cloud.close();

@@ -84,11 +84,11 @@ export function digitalOceanPasses({ account }: DigitalOceanFake, privateOf: (dr
     if (before.length === 0) return true;
     return before
       .flatMap((firewall) => firewall['inbound_rules'] as Inbound[])
-      .some(({ protocol: its, ports = '0', sources }) => {
+      .some(({ protocol: ruleProtocol, ports = '0', sources }) => {
         const [first = '0', last = first] = ports === 'all' ? ['0'] : ports.split('-');
         const isPort = first === '0' || (port >= Number(first) && port <= Number(last));
         return (
-          its === protocol &&
+          ruleProtocol === protocol &&
           isPort &&
           ((sources.addresses ?? []).some((block) => isWithin(source, block)) ||
             (sources.tags ?? []).some((tag) => sender?.tags.includes(tag)) ||

@@ -29,7 +29,7 @@ import {
 } from './flow-models.ts';
 
 const OPERATOR = '203.0.113.7';
-const WORLD = '198.51.100.9';
+const OUTSIDER = '198.51.100.9';
 const ends: (() => unknown)[] = [];
 afterAll(async () => {
   for (const end of ends) await end();
@@ -46,15 +46,15 @@ async function formed(line: CommandLine): Promise<Session> {
   ends.push(() => line.remove());
   const env = { ...line.env, AZURE_CA_FILE: path.join(line.folder, 'ca.pem') };
   const ports = { cwd: line.folder, env, now: Date.now, signal: AbortSignal.timeout(100_000) };
-  const said: string[] = [];
+  const actual: string[] = [];
   const terminal = {
     stdout: { write: () => true },
-    stderr: { write: (text: unknown) => said.push(String(text)) },
+    stderr: { write: (text: unknown) => actual.push(String(text)) },
     stdin: null,
   };
   const typed = (...words: string[]): Promise<number> => run(words, terminal, ports, 'test');
   const exit = await typed('create', '2gb', 'mg[0:2],node[1:2]');
-  expect([exit, exit === 0 ? [] : said]).toEqual([0, []]);
+  expect([exit, exit === 0 ? [] : actual]).toEqual([0, []]);
   const ui = createUi({ ...terminal, json: false, debug: false, yes: true, color: false });
   const ctx = new Context(ports, ui, { json: false, debug: false, yes: true } as never, 'swarm form');
   await ctx.change(({ store }) =>
@@ -64,24 +64,24 @@ async function formed(line: CommandLine): Promise<Session> {
 }
 
 /** Asserts the allowed and blocked flows, which are the same on every cloud that filters its private networks. */
-function judge(machines: Record<string, Machine>, passes: Passes, isOpenInside: boolean): void {
+function checkFlows(machines: Record<string, Machine>, passes: Passes, isOpenInside: boolean): void {
   const at = (name: string): string => machines[name]?.privateIpv4 ?? '';
   const wrong: string[] = [];
-  const look = (isWanted: boolean, from: string, source: string, to: string, port: number, protocol = 'tcp'): void => {
-    const said = passes({ source, to: at(to), protocol: protocol as 'tcp' | 'udp', port });
-    if (said !== isWanted) wrong.push(`${from} → ${to} ${port}/${protocol} ${said ? 'passes' : 'is dropped'}`);
+  const probe = (isWanted: boolean, from: string, source: string, to: string, port: number, protocol = 'tcp'): void => {
+    const actual = passes({ source, to: at(to), protocol: protocol as 'tcp' | 'udp', port });
+    if (actual !== isWanted) wrong.push(`${from} → ${to} ${port}/${protocol} ${actual ? 'passes' : 'is dropped'}`);
   };
   const names = ['mg0', 'mg1', 'mg2', 'node1', 'node2'];
   for (const to of names) {
-    for (const port of [22, 2376, 2378]) look(true, 'operator', OPERATOR, to, port);
-    for (const port of [22, 80, 2375, 2376, 2377, 2378, 7946]) look(false, 'world', WORLD, to, port);
-    for (const port of [4789, 7946]) look(false, 'world', WORLD, to, port, 'udp');
+    for (const port of [22, 2376, 2378]) probe(true, 'operator', OPERATOR, to, port);
+    for (const port of [22, 80, 2375, 2376, 2377, 2378, 7946]) probe(false, 'world', OUTSIDER, to, port);
+    for (const port of [4789, 7946]) probe(false, 'world', OUTSIDER, to, port, 'udp');
     for (const from of names.filter((name) => name !== to)) {
-      look(isOpenInside || to.startsWith('mg'), from, at(from), to, 2378);
-      look(true, from, at(from), to, 7946);
-      for (const port of [4789, 7946]) look(true, from, at(from), to, port, 'udp');
-      if (to.startsWith('mg')) look(true, from, at(from), to, 2377);
-      for (const port of [22, 2375, 2376]) look(isOpenInside, from, at(from), to, port);
+      probe(isOpenInside || to.startsWith('mg'), from, at(from), to, 2378);
+      probe(true, from, at(from), to, 7946);
+      for (const port of [4789, 7946]) probe(true, from, at(from), to, port, 'udp');
+      if (to.startsWith('mg')) probe(true, from, at(from), to, 2377);
+      for (const port of [22, 2375, 2376]) probe(isOpenInside, from, at(from), to, port);
     }
   }
   expect(wrong).toEqual([]);
@@ -94,41 +94,41 @@ const GUEST = '192.0.2.5';
  * Asserts that service ports open to their clients and close again, and that an operator's new address replaces the old
  * one.
  */
-async function followsConfiguration({ ctx, typed }: Session, look: () => Passes | Promise<Passes>): Promise<void> {
+async function followsConfiguration({ ctx, typed }: Session, probe: () => Passes | Promise<Passes>): Promise<void> {
   const { machines } = ctx.cluster().state;
   const apply = async (...keys: string[]): Promise<string[]> => {
     expect([await typed('cluster', 'update', ...keys), await typed('network', 'apply')]).toEqual([0, 0]);
-    const passes = await look();
+    const passes = await probe();
     const to = machines['node1']?.privateIpv4 ?? '';
-    return [GUEST, WORLD, OPERATOR].flatMap((source) =>
+    return [GUEST, OUTSIDER, OPERATOR].flatMap((source) =>
       ['22/tcp', '80/tcp', '443/tcp', '5005/udp', '5011/udp'].flatMap((port) => {
         const [number, protocol] = port.split('/');
         return passes({ source, to, protocol: protocol as 'tcp', port: Number(number) }) ? `${source} ${port}` : [];
       }),
     );
   };
-  expect(await apply('open=80,5000:5010/udp', 'open_from=192.0.2.0/24', `allow_from=${WORLD}`)).toEqual([
+  expect(await apply('open=80,5000:5010/udp', 'open_from=192.0.2.0/24', `allow_from=${OUTSIDER}`)).toEqual([
     `${GUEST} 80/tcp`,
     `${GUEST} 5005/udp`,
-    `${WORLD} 22/tcp`,
+    `${OUTSIDER} 22/tcp`,
   ]);
   // No manager is reachable to report labels, so record node1 as the last known labeled node.
   await ctx.change(({ store }) => store.change((state) => void (state.openNodes = ['node1'])));
   expect(await apply('open_on=tier=web')).toContain(`${GUEST} 80/tcp`);
-  const passes = await look();
+  const passes = await probe();
   const open = Object.values(machines).filter(({ privateIpv4 }) =>
     passes({ source: GUEST, to: privateIpv4 ?? '', protocol: 'tcp', port: 80 }),
   );
   expect(open.map(({ name }) => name)).toEqual(['node1']);
   await ctx.change(({ store }) => store.change((state) => void (state.openNodes = ['node2'])));
-  expect(await apply('open_on=tier=web')).toEqual([`${WORLD} 22/tcp`]);
+  expect(await apply('open_on=tier=web')).toEqual([`${OUTSIDER} 22/tcp`]);
   expect(await apply('open_on=')).toContain(`${GUEST} 80/tcp`);
-  expect(await apply('open=')).toEqual([`${WORLD} 22/tcp`]);
+  expect(await apply('open=')).toEqual([`${OUTSIDER} 22/tcp`]);
   // Members of one network connect to each other's mesh port by private address.
   await apply('network=mesh');
-  const [inMesh, to, neighbour] = [await look(), ...['node1', 'mg0'].map((name) => machines[name]?.privateIpv4 ?? '')];
-  const isHeard = (source = ''): boolean => inMesh({ source, to: to ?? '', protocol: 'udp', port: 51_820 });
-  expect([WORLD, neighbour].map(isHeard)).toEqual([true, true]);
+  const [inMesh, to, neighbour] = [await probe(), ...['node1', 'mg0'].map((name) => machines[name]?.privateIpv4 ?? '')];
+  const isAllowed = (source = ''): boolean => inMesh({ source, to: to ?? '', protocol: 'udp', port: 51_820 });
+  expect([OUTSIDER, neighbour].map(isAllowed)).toEqual([true, true]);
 }
 
 async function expectFlows(
@@ -138,9 +138,9 @@ async function expectFlows(
 ): Promise<void> {
   const session = await formed(line);
   const { machines } = session.ctx.cluster().state;
-  const look = (): Passes | Promise<Passes> => passes(Object.values(machines));
-  judge(machines, await look(), isOpenInside);
-  await followsConfiguration(session, look);
+  const probe = (): Passes | Promise<Passes> => passes(Object.values(machines));
+  checkFlows(machines, await probe(), isOpenInside);
+  await followsConfiguration(session, probe);
 }
 
 describe('traffic allowed by cloud firewalls', () => {

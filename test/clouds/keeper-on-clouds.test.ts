@@ -2,7 +2,7 @@
 import * as v from 'valibot';
 import { expect, onTestFinished, test } from 'vitest';
 
-import { createAllowances } from '../../drivers/openstack/allowance.ts';
+import { createAllowances } from '../../drivers/openstack/quota.ts';
 import { createDriver } from '../../drivers/openstack/driver.ts';
 import { createFirewalls } from '../../drivers/openstack/firewalls.ts';
 import { OpenStackOptions } from '../../drivers/openstack/options.ts';
@@ -16,7 +16,7 @@ import { createDriver as pluginDriver } from '../../drivers/plugin/driver.ts';
 import { PluginOptions } from '../../drivers/plugin/options.ts';
 import { hetznerStage } from '../drivers/hetzner/stage.ts';
 import { startDigitalOcean } from '../fakes/digitalocean/service.ts';
-import { askFake } from '../fakes/ec2/ask-fake.ts';
+import { fakeEc2Options } from '../fakes/ec2/driver-options.ts';
 import { startEc2 } from '../fakes/ec2/service.ts';
 import { PluginCloud } from '../fakes/plugin/cloud.ts';
 
@@ -66,7 +66,7 @@ async function ec2() {
   onTestFinished(() => fake.close());
   const reads = { Statement: [{ Effect: 'Allow', Action: 'ec2:Describe*', Resource: '*' }] };
   return {
-    ...(await partsOf('ec2', askFake(fake.url), pace)),
+    ...(await partsOf('ec2', fakeEc2Options(fake.url), pace)),
     region: 'eu-west-1',
     enforce: () => void (fake.settings.policy = JSON.parse(controllerPolicy('ec2'))),
     allowOnlyReads: () => void (fake.settings.policy = reads),

@@ -16,15 +16,15 @@ afterAll(async () => {
 
 const PRIVATE = '  public_addresses: false\n';
 
-async function expectPrivate(line: CommandLine, hasWayOut = false): Promise<void> {
+async function expectPrivate(line: CommandLine, hasEgress = false): Promise<void> {
   ends.push(() => line.remove());
   const planned = await line.belt('create', '2gb', 'node[1:2]', '--dry-run');
   expect(planned).toMatchObject({ exit: 0 });
-  for (const said of [planned, await line.belt('create', '2gb', 'node[1:2]')]) {
-    expect(said).toMatchObject({ exit: 0 });
-    expect(said.stderr).toContain('node[1:2] will have no public IP address');
-    expect(said.stderr.includes('machine_proxy')).toBe(!hasWayOut);
-    expect(said.stderr).toContain('ssh_proxy');
+  for (const output of [planned, await line.belt('create', '2gb', 'node[1:2]')]) {
+    expect(output).toMatchObject({ exit: 0 });
+    expect(output.stderr).toContain('node[1:2] will have no public IP address');
+    expect(output.stderr.includes('machine_proxy')).toBe(!hasEgress);
+    expect(output.stderr).toContain('ssh_proxy');
   }
   const machines = JSON.parse((await line.belt('ls', '--json')).stdout) as Machine[];
   expect(machines.map(({ publicIpv4, status }) => [publicIpv4, status])).toEqual([

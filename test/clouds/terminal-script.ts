@@ -26,7 +26,7 @@ export interface Session {
  * Runs each line of `script` in a shell in `folder`, with belt on the PATH. Skips empty lines and comments. The shell
  * gets a minimal environment plus `env`.
  */
-export async function playScript(
+export async function runScript(
   script: string,
   folder: string,
   env: Readonly<Record<string, string>>,
@@ -54,17 +54,17 @@ export async function playScript(
 function answer(shell: ReturnType<typeof spawn>, line: string): Promise<{ exit: number; says: string }> {
   return new Promise((resolve, reject) => {
     let says = '';
-    const hear = (text: string): void => {
+    const onOutput = (text: string): void => {
       says += text;
       // biome-ignore lint/suspicious/noControlCharactersInRegex: matches control characters on purpose
       const [all, exit] = /\u0001(\d+)\n$/.exec(says) ?? [];
       if (all === undefined) return;
-      shell.stdout?.off('data', hear);
+      shell.stdout?.off('data', onOutput);
       shell.off('close', gone);
       resolve({ exit: Number(exit), says: says.slice(0, -all.length) });
     };
     const gone = (): void => reject(new Error(`the shell ended at: ${line}\n${says}`));
-    shell.stdout?.on('data', hear);
+    shell.stdout?.on('data', onOutput);
     shell.once('close', gone);
     // Redirect stdin, so that a command cannot consume the following lines.
     shell.stdin?.write(`${line}${/<\s*\S+$/.test(line) ? '' : ' </dev/null'}\nprintf '\\1%d\\n' $?\n`);

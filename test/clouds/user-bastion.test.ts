@@ -60,9 +60,9 @@ test.skipIf(SSHD_MISSING !== false)(
     });
     // Without the first bastion the connection fails, although the host is directly reachable.
     await near[Symbol.asyncDispose]();
-    const shut = await line.belt('exec', 'h1', '--', 'echo here');
-    expect(shut.exit).not.toBe(0);
-    expect(shut.stderr).toContain(`127.0.0.1:${near.port}`);
+    const refused = await line.belt('exec', 'h1', '--', 'echo here');
+    expect(refused.exit).not.toBe(0);
+    expect(refused.stderr).toContain(`127.0.0.1:${near.port}`);
   },
   120_000,
 );

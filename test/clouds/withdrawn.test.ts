@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 
-import { readAsks } from '../../src/operations/machines/create-request.ts';
+import { resolveCreateRequests } from '../../src/operations/machines/create-request.ts';
 import { SILENT } from '../../src/workspace/listener.ts';
 import { Workspace } from '../../src/workspace/workspace.ts';
 import { EVERY_CLOUD } from './every-cloud.ts';
@@ -28,7 +28,12 @@ test.each([
     const ws = new Workspace(ports, SILENT, {}, 'plan');
     const ask = async ({ size = '2gb', ...words }, wasApplied = true) =>
       (
-        await readAsks(ws, { ranges: ['web1'], timeout: '1m', spot: false, ...words }, [size], wasApplied ? [size] : [])
+        await resolveCreateRequests(
+          ws,
+          { ranges: ['web1'], timeout: '1m', spot: false, ...words },
+          [size],
+          wasApplied ? [size] : [],
+        )
       )[0];
     expect((await ask({})).withdrawn).toBeUndefined();
     expect((await ask({ size })).withdrawn).toContain(size);

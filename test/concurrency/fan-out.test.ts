@@ -5,10 +5,10 @@ import { fanOut } from '../../src/concurrency/fan-out.ts';
 test('yields results as they complete, and never exceeds the concurrency limit', async () => {
   const open = new Map<number, () => void>();
   let running = 0;
-  let most = 0;
+  let peak = 0;
   const work = async (item: number): Promise<number[]> => {
     running += 1;
-    most = Math.max(most, running);
+    peak = Math.max(peak, running);
     await new Promise<void>((resolve) => open.set(item, resolve));
     running -= 1;
     return [item];
@@ -22,5 +22,5 @@ test('yields results as they complete, and never exceeds the concurrency limit',
   }
   expect(results).toEqual([2, 1, 3, 4]);
   expect((await all.next()).done).toBe(true);
-  expect(most).toBe(2);
+  expect(peak).toBe(2);
 });

@@ -187,11 +187,11 @@ test.each([
   ['managers', '5', 'The size of group managers must be a topology', 'managers=5/3'],
   ['managers', '1', 'The size of group managers must be a topology', 'managers=1/1'],
   ['web', '3/3', 'The size of group web must be a count', 'web=3'],
-])('rejects %s=%s and suggests the size format that the group requires', (group, size, message, meant) => {
+])('rejects %s=%s and suggests the size format that the group requires', (group, size, message, suggestion) => {
   const content = 'groups:\n  managers: { role: manager, topology: 3/3 }\n  web: { count: 2 }\n';
-  const next = `belt group scale ${meant}`;
+  const next = `belt group scale ${suggestion}`;
   expect(() => scaled(content, { [group]: size })).toThrow(expect.objectContaining({ code: 'usage', message, next }));
-  const [name = '', right = ''] = meant.split('=');
+  const [name = '', right = ''] = suggestion.split('=');
   expect(scaled(content, { [name]: right })).toContain(right);
 });
 

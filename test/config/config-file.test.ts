@@ -176,10 +176,10 @@ test('accepts quoted numbers and booleans', () => {
 });
 
 test('limits the errors for a non-configuration file to one screen, without duplicates', () => {
-  const said = String(read('Copy this: to use it: as it is\n'.repeat(50))).split('\n');
-  expect([said.length <= 22, new Set(said).size, said.at(-1)]).toEqual([
+  const output = String(read('Copy this: to use it: as it is\n'.repeat(50))).split('\n');
+  expect([output.length <= 22, new Set(output).size, output.at(-1)]).toEqual([
     true,
-    said.length,
+    output.length,
     expect.stringMatching(/^ {2}and \d+ more$/),
   ]);
 });

@@ -1,6 +1,6 @@
 import { createDriver } from '../../drivers/ec2/driver.ts';
 import { scaledPace } from '../drivers/scaled-pace.ts';
-import { askFake } from '../fakes/ec2/ask-fake.ts';
+import { fakeEc2Options } from '../fakes/ec2/driver-options.ts';
 import { startEc2 } from '../fakes/ec2/service.ts';
 import type { FaultKind } from '../fakes/fault-plan.ts';
 import type { CallKind, DriverFault, DriverHarness } from './driver-harness.ts';
@@ -24,7 +24,7 @@ async function harness(): Promise<DriverHarness> {
   const watch = new ThrottleWatch(fake, pace);
   const options = fake.options as { instanceLimit: number };
   return {
-    driver: () => createDriver(askFake(fake.url, { region: REGIONS[0], regions: [...REGIONS] }), { pace }),
+    driver: () => createDriver(fakeEc2Options(fake.url, { region: REGIONS[0], regions: [...REGIONS] }), { pace }),
     types: ['t3.nano', 't3.small'],
     regions: REGIONS,
     inject(fault: DriverFault) {

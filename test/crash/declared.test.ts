@@ -171,7 +171,7 @@ test('groups are paused, scaled, rolled back, resized manually and removed', { t
 test('belt keep renews its certificate at half its lifetime, and warns of an unavoidable expiry', async () => {
   const files = clusterFiles({ folder: path.join(site.folder, '.belt'), projectFile: null }, 'shop');
   const authority = loadAuthority(readFileSync(files.caCertificate, 'utf8'), readFileSync(files.caKey, 'utf8'));
-  const days = (many: number): number => Date.now() - many * 86_400_000;
+  const days = (count: number): number => Date.now() - count * 86_400_000;
   const facts = () => factsOf(readPem(readFileSync(files.operatorCertificate, 'utf8')));
   issueOperator(files, authority, 'day', days(50));
   // The certificate is renewed even if managing the machines fails.
@@ -190,9 +190,11 @@ test('belt keep renews its certificate at half its lifetime, and warns of an una
   expect(await site.quick('apply --yes')).toMatchObject({ code: 0 });
   issueOperator(files, authority, 'night', days(80));
   rmSync(files.caKey);
-  const heard = path.join(site.folder, 'heard');
-  writeFileSync(path.join(site.folder, 'hook'), `#!/bin/sh\ncat >>${heard}\n`, { mode: 0o755 });
-  const said = await site.quick(`keep --once --hook ${site.folder}/hook`);
-  expect(said.stderr).toContain('Your operator certificate expires in 10 days');
-  expect(readFileSync(heard, 'utf8')).toContain('{"event":"certificate","cluster":"shop","group":null,"why":"Your op');
+  const hookLog = path.join(site.folder, 'heard');
+  writeFileSync(path.join(site.folder, 'hook'), `#!/bin/sh\ncat >>${hookLog}\n`, { mode: 0o755 });
+  const output = await site.quick(`keep --once --hook ${site.folder}/hook`);
+  expect(output.stderr).toContain('Your operator certificate expires in 10 days');
+  expect(readFileSync(hookLog, 'utf8')).toContain(
+    '{"event":"certificate","cluster":"shop","group":null,"why":"Your op',
+  );
 }, 120_000);

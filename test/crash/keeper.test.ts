@@ -17,7 +17,7 @@ const COUNT = Number(process.env['BELT_CRASH_KEEPERS'] ?? 0);
 const SEED = Number(process.env['BELT_CRASH_SEED'] ?? 1);
 const WHOLE = ['mg0', 'web1', 'web2', 'web3'];
 /** Maximum number of polls, at one per second. */
-const LOOKS_MAX = 300;
+const POLLS_MAX = 300;
 
 const first = new CrashSite();
 const second = new CrashSite(first);
@@ -66,8 +66,8 @@ test.skipIf(COUNT === 0)(
     const lose = async (): Promise<void> => {
       const victim = (await machines()).find(({ name }) => name.startsWith('web'));
       await driver.destroy([victim?.id ?? ''], new AbortController().signal);
-      for (let looks = 0; !(await seen()).nodes.includes(`${victim?.name} down`); looks += 1) {
-        expect(looks).toBeLessThan(LOOKS_MAX);
+      for (let polls = 0; !(await seen()).nodes.includes(`${victim?.name} down`); polls += 1) {
+        expect(polls).toBeLessThan(POLLS_MAX);
         await sleep(1_000);
       }
     };
@@ -84,16 +84,20 @@ test.skipIf(COUNT === 0)(
       ]);
       const where = `${isUpdate ? 'apply' : 'keep'} ${JSON.stringify(death)}, ended by ${dead.signal}, then ${next.code}`;
       // Rerun `apply`, which may have been killed before it stored the desired state.
-      const goOn = () => (isUpdate ? first.quick('apply --yes') : second.quick('keep --once --cluster shop'));
-      for (let looks = 0; (await goOn()).code !== 0 || (await seen()).nodes.length !== WHOLE.length; looks += 1) {
-        expect([where, looks]).toEqual([where, expect.toSatisfy((many: number) => many < LOOKS_MAX)]);
+      const resume = () => (isUpdate ? first.quick('apply --yes') : second.quick('keep --once --cluster shop'));
+      for (let polls = 0; (await resume()).code !== 0 || (await seen()).nodes.length !== WHOLE.length; polls += 1) {
+        expect([where, polls]).toEqual([where, expect.toSatisfy((count: number) => count < POLLS_MAX)]);
         await sleep(1_000);
       }
-      const { machines: there, nodes } = await seen();
-      console.log(`${where}: ${there.join(', ')}`);
-      expect([where, there.length, nodes.filter((row) => !row.endsWith(' ready'))]).toEqual([where, WHOLE.length, []]);
-      expect([where, there.filter((row) => row.startsWith('web') && !row.endsWith(size))]).toEqual([where, []]);
-      expect([where, there.map((row) => row.split(' ')[0])]).toEqual([where, nodes.map((row) => row.split(' ')[0])]);
+      const { machines: existing, nodes } = await seen();
+      console.log(`${where}: ${existing.join(', ')}`);
+      expect([where, existing.length, nodes.filter((row) => !row.endsWith(' ready'))]).toEqual([
+        where,
+        WHOLE.length,
+        [],
+      ]);
+      expect([where, existing.filter((row) => row.startsWith('web') && !row.endsWith(size))]).toEqual([where, []]);
+      expect([where, existing.map((row) => row.split(' ')[0])]).toEqual([where, nodes.map((row) => row.split(' ')[0])]);
     }
   },
 );

@@ -19,7 +19,7 @@ function start(line: string): ChildProcess {
 }
 
 /** Resolves on belt's first output to stderr. */
-const heard = (child: ChildProcess): Promise<unknown> => once(child.stderr as NodeJS.ReadableStream, 'data');
+const firstOutput = (child: ChildProcess): Promise<unknown> => once(child.stderr as NodeJS.ReadableStream, 'data');
 
 test('a change does not report success if stdout closes midway', { timeout: 120_000 }, async () => {
   writeFileSync(
@@ -28,9 +28,9 @@ test('a change does not report success if stdout closes midway', { timeout: 120_
   );
   const child = start('apply --yes');
   child.stdout?.destroy();
-  let said = '';
-  child.stderr?.on('data', (chunk: Buffer) => (said += chunk.toString()));
-  expect([await once(child, 'close'), said]).toEqual([
+  let output = '';
+  child.stderr?.on('data', (chunk: Buffer) => (output += chunk.toString()));
+  expect([await once(child, 'close'), output]).toEqual([
     [130, null],
     expect.stringMatching(/stdout was closed[\s\S]*\nnext: belt apply/),
   ]);
@@ -38,7 +38,7 @@ test('a change does not report success if stdout closes midway', { timeout: 120_
 
 test('a command completes after stderr closes', { timeout: 120_000 }, async () => {
   const child = start('--progress json create 512mb node[1:3] --region a');
-  await heard(child);
+  await firstOutput(child);
   child.stderr?.destroy();
   expect(await once(child, 'exit')).toEqual([0, null]);
   expect(await site.done('ls -q')).toBe('node1\nnode2\nnode3\n');
@@ -57,7 +57,7 @@ test('SIGHUP stops a command cleanly if its terminal closed, and is ignored with
   await expect.poll(() => existsSync(at('code')) && readFileSync(at('code'), 'utf8')).toBe('130\n');
 
   const child = start('status --wait active=99 --timeout 3s');
-  await heard(child);
+  await firstOutput(child);
   child.kill('SIGHUP');
   // The command ran until its timeout.
   expect(await once(child, 'exit')).toEqual([4, null]);

@@ -28,7 +28,7 @@ groups:
 const WHOLE = ['mg0', 'web1', 'web2', 'web3'];
 
 /** Runs commands concurrently. Each must succeed or report who holds the lock. */
-async function atOnce(lines: readonly string[]): Promise<void> {
+async function runConcurrently(lines: readonly string[]): Promise<void> {
   const ended = await Promise.all(lines.map((line, at) => (all[at] ?? first).belt(line.split(' '))));
   const refused = ended.filter(({ code }) => code !== 0);
   for (const one of refused)
@@ -58,7 +58,7 @@ test('concurrent commands neither lose nor duplicate machines', { timeout: 600_0
   for (const site of [...all.slice(1), late])
     for (const name of ['.belt', 'belt.cluster.yml'])
       cpSync(path.join(first.folder, name), path.join(site.folder, name), { recursive: true });
-  await atOnce(['apply --yes', 'apply --yes', 'apply --yes']);
+  await runConcurrently(['apply --yes', 'apply --yes', 'apply --yes']);
   for (const site of all) expect(await site.done('apply --yes')).toMatch(/Cluster shop matches the cluster file\n$/);
   await expectWhole();
   for (const line of ['rm --yes mg0', 'stop mg0'])
@@ -69,7 +69,7 @@ test('concurrent commands neither lose nor duplicate machines', { timeout: 600_0
 
   // The third folder has cached a machine that was replaced since. `rm` must remove the replacement.
   await all[1].done('rm web2 --yes');
-  await atOnce(['apply --yes', 'apply --yes', 'keep --once']);
+  await runConcurrently(['apply --yes', 'apply --yes', 'keep --once']);
   await expectWhole();
   await all[2].done('rm web2 --yes');
   const rest = WHOLE.filter((name) => name !== 'web2');
@@ -125,7 +125,7 @@ test('every command that changes the cluster reports the lease holder', { timeou
   ];
   const ws = new Workspace(ports, SILENT, { cluster: 'shop' }, 'apply');
   await withSwarm(ws, ws.cluster(), async (swarm) => {
-    const anew = <T>(ask: (asked: typeof swarm) => Promise<T>): Promise<T> => ask(swarm);
+    const anew = <T>(call: (client: typeof swarm) => Promise<T>): Promise<T> => call(swarm);
     const held = { who: 'ann', folder: 'hers', command: 'apply', patienceMs: 60_000, signal, now: Date.now, anew };
     const lease = await acquireLease(swarm, held);
     expect(await Promise.all(lines.map(line))).toEqual(lines.map((words) => [words, 5, 'told']));
@@ -138,11 +138,11 @@ test('an interrupted command releases the lease, so that others need not wait', 
   const place = (signal: AbortSignal): Workspace =>
     new Workspace({ cwd: first.folder, env: first.env, now: Date.now, signal }, SILENT, { cluster: 'shop' }, 'apply');
   const stop = new AbortController();
-  const act = ({ signal }: Workspace): Promise<void> => {
+  const action = ({ signal }: Workspace): Promise<void> => {
     stop.abort();
     return Promise.reject(signal.reason as Error);
   };
-  await expect(withLease(place(stop.signal), act)).rejects.toThrow('aborted');
+  await expect(withLease(place(stop.signal), action)).rejects.toThrow('aborted');
   const ws = place(new AbortController().signal);
   const { text } = await withSwarm(ws, ws.cluster(), (swarm) => swarm.cluster('notes.read', { name: 'lease' }));
   expect(JSON.parse(text ?? '')).toMatchObject({ command: 'apply', free: true });

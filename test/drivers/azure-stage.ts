@@ -5,7 +5,7 @@ import path from 'node:path';
 import * as v from 'valibot';
 import { onTestFinished } from 'vitest';
 
-import { createAllowances } from '../../drivers/azure/allowance.ts';
+import { createAllowances } from '../../drivers/azure/quota.ts';
 import { createDriver } from '../../drivers/azure/driver.ts';
 import { createFirewalls } from '../../drivers/azure/firewalls.ts';
 import { AzureOptions } from '../../drivers/azure/options.ts';

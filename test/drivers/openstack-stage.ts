@@ -62,10 +62,10 @@ export async function openStackStage(tls?: { readonly key: string; readonly cert
     options,
     driver,
     async create(names, more = {}, by = driver()) {
-      const made: Created[] = [];
-      for await (const one of by.create(order(names, more), signal)) made.push(one);
+      const created: Created[] = [];
+      for await (const one of by.create(order(names, more), signal)) created.push(one);
       await pace.sleep(5_000, signal);
-      return made;
+      return created;
     },
     async close() {
       pace.close();

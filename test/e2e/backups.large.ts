@@ -63,11 +63,11 @@ describe.skipIf(skipReason !== null || !motoFound)('backups', { timeout: 15 * MI
       leader: string;
       backup: { last: Last | null; problem: string | null };
     };
-  const newer = (than: Last | null): Promise<Last> =>
+  const newer = (previous: Last | null): Promise<Last> =>
     swarm.timed('a newer backup', () =>
       until('a newer backup', 3 * MINUTES, async () => {
         const { last } = (await status()).backup;
-        return last !== null && last.at > (than?.at ?? '') && last;
+        return last !== null && last.at > (previous?.at ?? '') && last;
       }),
     );
 
@@ -103,8 +103,8 @@ describe.skipIf(skipReason !== null || !motoFound)('backups', { timeout: 15 * MI
   test(`${COUNT} backups under load contain all acknowledged writes`, async () => {
     await swarm.on('mg0', WRITER);
     const count = async (): Promise<{ asked: number; acked: number }> => {
-      const [asked, acked] = (await swarm.on('mg0', 'cat /root/asked /root/acked')).trim().split('\n').map(Number);
-      return { asked: asked ?? 0, acked: acked ?? 0 };
+      const [attempted, acked] = (await swarm.on('mg0', 'cat /root/asked /root/acked')).trim().split('\n').map(Number);
+      return { asked: attempted ?? 0, acked: acked ?? 0 };
     };
     await until('the first writes', MINUTES, async () => (await count()).acked > 0);
     const key = path.join(swarm.folder, '.belt/backups/backup.key');
@@ -122,11 +122,11 @@ describe.skipIf(skipReason !== null || !motoFound)('backups', { timeout: 15 * MI
       writeFileSync(path.join(swarm.folder, 'folder.tgz'), docker.folder);
       expect(await swarm.tried('cp folder.tgz node1:/root/folder.tgz')).toMatchObject({ code: 0 });
       const probe = `ADDRESS=${docker.facts.address}; ${PROBE}`.replaceAll("'", "'\\''");
-      const said = await swarm.tried(`exec node1 -- '${probe}'`);
-      const [restored = '', secrets] = said.stdout.trim().split('\n');
+      const output = await swarm.tried(`exec node1 -- '${probe}'`);
+      const [restored = '', secrets] = output.stdout.trim().split('\n');
       frozen.push(docker.facts.frozenMs);
       console.log(`${at}: ${before.acked} <= ${restored} <= ${after.asked}, frozen ${docker.facts.frozenMs} ms`);
-      expect([said.code, said.code === 0 ? secrets : said.stderr]).toEqual([0, '1']);
+      expect([output.code, output.code === 0 ? secrets : output.stderr]).toEqual([0, '1']);
       expect(Number(restored)).toBeGreaterThanOrEqual(before.acked);
       expect(Number(restored)).toBeLessThanOrEqual(after.asked);
       expect(agents.nodes.find(({ name }) => name === 'node1')?.labels['n']).toBe(String(at));

@@ -22,14 +22,14 @@ const ENGINES: readonly (readonly [version: string, image: string, before: strin
   ['26.1', 'debian-13', null],
   ['28.5', 'debian-13', UNSTABLE],
 ];
-const asked = process.env['BELT_ENGINES']?.split(',');
+const requested = process.env['BELT_ENGINES']?.split(',');
 
 const binaries = process.env['BELT_ENGINE_BINARIES'] ? path.resolve(process.env['BELT_ENGINE_BINARIES']) : null;
 const versionOf = (folder: string): string =>
   /\d+\.\d+/.exec(execFileSync(path.join(folder, 'dockerd'), ['--version'], { encoding: 'utf8' }))?.[0] ?? '';
 const engines: typeof ENGINES =
   binaries === null
-    ? ENGINES.filter(([version]) => asked?.includes(version) ?? true)
+    ? ENGINES.filter(([version]) => requested?.includes(version) ?? true)
     : [[versionOf(binaries), 'debian-13', null]];
 /** Replaces the packaged programs with those in /opt/engine, and starts the engine as a new installation. */
 const REPLACE = `set -e; systemctl stop docker.socket docker containerd
@@ -66,10 +66,10 @@ describe.skipIf(skipReason !== null).each(engines)(
           await session.on(name, REPLACE);
         }
       }
-      const said = await session.tried(`bootstrap ${names.join(' ')}`);
-      expect(said.code, said.stderr).toBe(0);
-      console.log(said.stderr);
-      return said.stderr;
+      const output = await session.tried(`bootstrap ${names.join(' ')}`);
+      expect(output.code, output.stderr).toBe(0);
+      console.log(output.stderr);
+      return output.stderr;
     }
 
     test('bootstrap and form 3/3', async () => {

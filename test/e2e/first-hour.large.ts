@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
 
-import { figures, playScript } from '../clouds/terminal-script.ts';
+import { figures, runScript } from '../clouds/terminal-script.ts';
 import { noMesh, skipReason } from './stage.ts';
 
 const PUBLISH = noMesh === null ? '-p 80:80' : '--publish mode=host,target=80,published=80 --endpoint-mode dnsrr';
@@ -35,7 +35,7 @@ describe.skipIf(skipReason !== null)('the first hour', () => {
   afterAll(() => rmSync(folder, { recursive: true }));
 
   test('ends with a responding service and no errors', async () => {
-    const session = await playScript(SCRIPT, folder, { DOCKER_HOST: process.env['DOCKER_HOST'] ?? '' });
+    const session = await runScript(SCRIPT, folder, { DOCKER_HOST: process.env['DOCKER_HOST'] ?? '' });
     console.log(figures('docker', session));
     for (const { line, ms } of session.typed) console.log(`${(ms / 1_000).toFixed(0).padStart(4)} s  ${line}`);
     expect(session.errors.map(({ line, exit, says }) => `${line}: exit ${exit}: ${says}`)).toEqual([]);

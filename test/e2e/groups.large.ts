@@ -40,9 +40,9 @@ describe.skipIf(skipReason !== null)('a declared cluster', { timeout: 20 * MINUT
 
   const file = (name: string): string => path.join(session.folder, name);
   /** The cluster file's settings for the workers and for all engines. The engines start at an old version. */
-  const said = { size: '512mb', image: 'debian-12', engines: '' };
-  const declare = (changes: Partial<typeof said> = {}): void => {
-    const { size, image, engines } = Object.assign(said, changes);
+  const settings = { size: '512mb', image: 'debian-12', engines: '' };
+  const declare = (changes: Partial<typeof settings> = {}): void => {
+    const { size, image, engines } = Object.assign(settings, changes);
     writeFileSync(
       file('belt.cluster.yml'),
       `cluster: shop
@@ -68,8 +68,8 @@ groups:
     const removed = await sh('docker', ['rm', '-f', '-v', ...lost.map(({ name }) => container(name))]);
     expect(removed).toMatchObject({ code: 0 });
   }
-  let isOver = false;
-  let keeper: ChildProcess | undefined;
+  let isDone = false;
+  let controller: ChildProcess | undefined;
   let serving = Promise.resolve();
 
   beforeAll(async () => {
@@ -79,7 +79,7 @@ groups:
     await belt('swarm join mg0 eye');
     await whole();
     expect(await belt('plan')).toBe('Cluster shop matches the cluster file\n');
-    serving = serveImages(session, () => isOver);
+    serving = serveImages(session, () => isDone);
     await session.docker('mg0', 'network create -d overlay --attachable n');
     const create = 'service create --detach --no-resolve-image --constraint node.labels.tier==web --restart-delay 1s';
     const health = `--health-cmd 'busybox wget -q -O /dev/null http://127.0.0.1:8080/' --health-interval 1s`;
@@ -95,14 +95,14 @@ groups:
     await client.start();
     await until('the client is answered', MINUTES, async () => (await client.asked()).includes('ok'));
     writeFileSync(file('hook'), '#!/bin/sh\ncat >>heard\necho >>heard\n', { mode: 0o755 });
-    keeper = session.begin('keep --every 5s --hook ./hook');
+    controller = session.begin('keep --every 5s --hook ./hook');
   }, 20 * MINUTES);
   afterAll(async () => {
-    if (keeper?.exitCode === null) {
-      keeper.kill('SIGINT');
-      await once(keeper, 'exit');
+    if (controller?.exitCode === null) {
+      controller.kill('SIGINT');
+      await once(controller, 'exit');
     }
-    isOver = true;
+    isDone = true;
     await serving;
     await session.close();
   }, 5 * MINUTES);

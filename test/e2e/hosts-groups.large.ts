@@ -17,7 +17,7 @@ const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const BELT = path.join(ROOT, 'bin/belt');
 const HOSTS = ['h1', 'h2', 'h3', 'h4'];
 /** The host outside the cluster that runs the systemd service. */
-const DESK = 'desk';
+const CONTROLLER_HOST = 'desk';
 const MINUTES = 60_000;
 
 describe.skipIf(skipReason !== null)('groups of hosts', () => {
@@ -28,9 +28,9 @@ describe.skipIf(skipReason !== null)('groups of hosts', () => {
   let hosts: Machine[] = [];
 
   const tried = async (line: string): Promise<Said> => {
-    const said = await sh('bash', ['-c', `"${BELT}" ${line}`], { cwd: folder, timeoutMs: 4 * MINUTES, env });
-    console.log(`$ belt ${line}   exit ${said.code}\n${said.stdout}${said.stderr}`.trimEnd());
-    return said;
+    const output = await sh('bash', ['-c', `"${BELT}" ${line}`], { cwd: folder, timeoutMs: 4 * MINUTES, env });
+    console.log(`$ belt ${line}   exit ${output.code}\n${output.stdout}${output.stderr}`.trimEnd());
+    return output;
   };
   const addressOf = async (name: string): Promise<string> =>
     (JSON.parse((await tried('ls --json')).stdout) as Machine[]).find((one) => one.name === name)?.publicIpv4 ?? '';
@@ -48,9 +48,9 @@ describe.skipIf(skipReason !== null)('groups of hosts', () => {
 
   beforeAll(async () => {
     const owner = await sshKey(folder);
-    const wanted = [...HOSTS, DESK].map((name): [string, string] => [name, 'x']);
-    const made = await make(driver, order(tag, wanted, owner.publicKey));
-    hosts = made.filter(({ name }) => name !== DESK);
+    const wanted = [...HOSTS, CONTROLLER_HOST].map((name): [string, string] => [name, 'x']);
+    const created = await make(driver, order(tag, wanted, owner.publicKey));
+    hosts = created.filter(({ name }) => name !== CONTROLLER_HOST);
     const listed = hosts.map(({ publicIpv4 }) => `    - { address: ${publicIpv4}, region: rack1, memory_mb: 1024 }\n`);
     writeFileSync(
       path.join(folder, 'belt.cluster.yml'),
@@ -69,8 +69,8 @@ ${listed.join('')}groups:
     const key = readFileSync(path.join(folder, '.belt/site/ssh_key.pub'), 'utf8').trim();
     for (const { publicIpv4 } of hosts)
       await until('the owner lets the key in', MINUTES, async () => {
-        const said = await owner.ssh(publicIpv4 ?? '', `echo '${key}' >> /root/.ssh/authorized_keys`);
-        return said.code === 0;
+        const output = await owner.ssh(publicIpv4 ?? '', `echo '${key}' >> /root/.ssh/authorized_keys`);
+        return output.code === 0;
       });
     expect((await tried('apply --yes')).code).toBe(0);
   }, 8 * MINUTES);
@@ -104,13 +104,13 @@ ${listed.join('')}groups:
   );
 
   const shell = async (line: string): Promise<string> => {
-    const said = await sh('bash', ['-ec', line], { cwd: ROOT, timeoutMs: 8 * MINUTES });
-    console.log(`$ ${line}   exit ${said.code}\n${said.stdout}${said.stderr}`.trimEnd());
-    expect(said.code, said.stderr).toBe(0);
-    return said.stdout;
+    const output = await sh('bash', ['-ec', line], { cwd: ROOT, timeoutMs: 8 * MINUTES });
+    console.log(`$ ${line}   exit ${output.code}\n${output.stdout}${output.stderr}`.trimEnd());
+    expect(output.code, output.stderr).toBe(0);
+    return output.stdout;
   };
   /** Returns the commands in the header comment of a file in templates/keeper. */
-  const saidIn = (template: string): string[] => {
+  const commandsIn = (template: string): string[] => {
     const text = readFileSync(path.join(ROOT, 'templates/keeper', template), 'utf8');
     return [...text.matchAll(/^# {3}(\S.*?)(?: {4}#.*)?$/gm)].map(([, line = '']) => line);
   };
@@ -134,25 +134,30 @@ ${listed.join('')}groups:
     'a keeper runs from the systemd and container templates',
     async () => {
       const network = `belt-${tag.clusterId.slice(0, 8)}`;
-      const desk = `${network}-${DESK}`;
-      const image = (await shell(`docker inspect --format '{{.Config.Image}}' ${desk}`)).trim();
+      const controllerHost = `${network}-${CONTROLLER_HOST}`;
+      const image = (await shell(`docker inspect --format '{{.Config.Image}}' ${controllerHost}`)).trim();
       await shell(`npm run --silent build:packages -- --image ${image}`);
-      await shell(`docker exec ${desk} mkdir /srv/belt
-        for file in packages/belt_*.deb templates/keeper/belt-keep.service; do docker cp $file ${desk}:/root/; done
-        docker exec ${desk} sh -c 'dpkg -i /root/belt_*.deb'
-        tar -C ${folder} -c .belt | docker exec -i ${desk} tar -C /srv/belt -x`);
-      for (const line of saidIn('belt-keep.service')) await shell(`docker exec -w /root ${desk} sh -ec '${line}'`);
-      const keeper = 'HOME=/srv/belt BELT_OPERATOR=keeper';
-      await isKept(`docker exec -w /srv/belt ${desk} runuser -u belt -- env ${keeper} belt`);
+      await shell(`docker exec ${controllerHost} mkdir /srv/belt
+        for file in packages/belt_*.deb templates/keeper/belt-keep.service; do docker cp $file ${controllerHost}:/root/; done
+        docker exec ${controllerHost} sh -c 'dpkg -i /root/belt_*.deb'
+        tar -C ${folder} -c .belt | docker exec -i ${controllerHost} tar -C /srv/belt -x`);
+      for (const line of commandsIn('belt-keep.service'))
+        await shell(`docker exec -w /root ${controllerHost} sh -ec '${line}'`);
+      const controllerEnv = 'HOME=/srv/belt BELT_OPERATOR=keeper';
+      await isKept(`docker exec -w /srv/belt ${controllerHost} runuser -u belt -- env ${controllerEnv} belt`);
       const end = 'systemctl stop belt-keep; journalctl -u belt-keep; ! systemctl is-failed belt-keep';
-      await shell(`docker exec ${desk} sh -c '${end}'`);
+      await shell(`docker exec ${controllerHost} sh -c '${end}'`);
 
-      const there = `${folder}/srv`;
-      await shell(`mkdir ${there}; docker exec ${desk} tar -C /srv/belt -c . | tar -C ${there} -x`);
+      const serviceFolder = `${folder}/srv`;
+      await shell(
+        `mkdir ${serviceFolder}; docker exec ${controllerHost} tar -C /srv/belt -c . | tar -C ${serviceFolder} -x`,
+      );
       // Skip building the base image, which exists, and use this run's folder. Only this Docker network reaches the
       // hosts.
-      for (const line of saidIn('Dockerfile').filter((one) => !one.includes('npm run')))
-        await shell(line.replace(/\/srv\/belt(?=$|:)/, there).replace('docker run', `docker run --network ${network}`));
+      for (const line of commandsIn('Dockerfile').filter((one) => !one.includes('npm run')))
+        await shell(
+          line.replace(/\/srv\/belt(?=$|:)/, serviceFolder).replace('docker run', `docker run --network ${network}`),
+        );
       try {
         await isKept('docker exec belt-keep belt');
         await shell('docker stop belt-keep; docker logs belt-keep');

@@ -17,7 +17,7 @@ import { clear, clusterTag, make, OPTIONS, order, sh, skipReason, sshKey, until,
 const BELT = fileURLToPath(new URL('../../bin/belt', import.meta.url));
 
 /** A host configuration: the commands that apply and revert it, and belt's expected output. */
-interface Face {
+interface HostVariant {
   readonly on: string;
   readonly off: string;
   /** How the host is listed; default: root at port 22. */
@@ -47,7 +47,7 @@ const NO_SNAP =
 const deb = (name: string, file: string): string =>
   `mkdir -p /root/p/DEBIAN /root/p${file.replace(/\/[^/]*$/, '')}; touch /root/p${file}; chmod 755 /root/p${file}; printf 'Package: ${name}\\nVersion: 1\\nArchitecture: all\\nMaintainer: x\\nDescription: x\\n' >/root/p/DEBIAN/control; dpkg-deb -b /root/p /root/p.deb; dpkg -i /root/p.deb; rm -r /root/p`;
 
-const FACES: Readonly<Record<string, Face>> = {
+const HOST_VARIANTS: Readonly<Record<string, HostVariant>> = {
   'sudo with a password': {
     on: OPS,
     off: NO_OPS,
@@ -152,7 +152,7 @@ const FACES: Readonly<Record<string, Face>> = {
 };
 
 /** What a container needs to be a machine (drivers/docker/machine.ts). */
-const AS_MACHINE = [
+const MACHINE_FLAGS = [
   ...['--cap-add', 'ALL', '--cap-drop', 'SYS_RESOURCE', '--cgroupns', 'host', '-v', '/sys/fs/cgroup:/sys/fs/cgroup:rw'],
   ...['--security-opt', 'seccomp=unconfined', '--security-opt', 'systempaths=unconfined'],
   ...['--tmpfs', '/run', '--tmpfs', '/tmp', '-v', '/var/lib/docker', '-v', '/var/lib/containerd'],
@@ -179,10 +179,10 @@ describe.skipIf(skipReason !== null)('realistic hosts', () => {
 
   const belt = async (line: string): Promise<Said> => {
     const began = performance.now();
-    const said = await sh('bash', ['-c', `"${BELT}" ${line}`], { cwd: folder, timeoutMs: 280_000, env });
+    const output = await sh('bash', ['-c', `"${BELT}" ${line}`], { cwd: folder, timeoutMs: 280_000, env });
     const seconds = ((performance.now() - began) / 1000).toFixed(1);
-    console.log(`$ belt ${line}   exit ${said.code}, ${seconds} s\n${said.stdout}${said.stderr}`.trimEnd());
-    return said;
+    console.log(`$ belt ${line}   exit ${output.code}, ${seconds} s\n${output.stdout}${output.stderr}`.trimEnd());
+    return output;
   };
   /** Runs a command as root, without SSH. */
   const on = async (command: string): Promise<string> =>
@@ -209,7 +209,7 @@ describe.skipIf(skipReason !== null)('realistic hosts', () => {
     rmSync(folder, { recursive: true });
   });
 
-  test.each(Object.entries(FACES))('%s', async (_face, { on: put, off, listed, line, says }) => {
+  test.each(Object.entries(HOST_VARIANTS))('%s', async (_face, { on: put, off, listed, line, says }) => {
     await on(put);
     try {
       list(listed);
@@ -241,8 +241,8 @@ describe.skipIf(skipReason !== null)('realistic hosts', () => {
     const other = address.replace(/\d+$/, '250');
     await on(`ip address add ${other}/16 dev eth0`);
     list(`user: root}\n    - {name: mg2, address: ${other}`);
-    const engine = (wish: string): void =>
-      writeFileSync(path.join(folder, '.belt/site/config.yml'), `engine: ${wish}\n`);
+    const engine = (spec: string): void =>
+      writeFileSync(path.join(folder, '.belt/site/config.yml'), `engine: ${spec}\n`);
     engine('none');
     expect((await belt('bootstrap mg0')).stdout).toMatch(/^mg0: done: /);
     const copy = await copyOf(host);
@@ -256,11 +256,14 @@ describe.skipIf(skipReason !== null)('realistic hosts', () => {
     // Take the lock the way apt does, to simulate unattended upgrades.
     await sh('docker', ['exec', '-d', copy.id, 'perl', '-e', HOLD_LISTS]);
     engine('docker');
-    const made = await belt('bootstrap mg1');
-    expect([made.code, made.stdout]).toEqual([0, expect.stringMatching(/^mg1: done: remove the identity of mg0, /)]);
+    const created = await belt('bootstrap mg1');
+    expect([created.code, created.stdout]).toEqual([
+      0,
+      expect.stringMatching(/^mg1: done: remove the identity of mg0, /),
+    ]);
     const met = await sh('docker', ['exec', copy.id, 'cat', '/root/met']);
     expect(met.stdout).toMatch(/Could not get lock \S+lists\/lock. It is held by process \d+ \(perl\)/);
-    expect(made.stderr).toMatch(/the same \/etc\/machine-id as mg0/);
+    expect(created.stderr).toMatch(/the same \/etc\/machine-id as mg0/);
     expect((await belt('bootstrap mg1 --dry-run')).stdout).toBe('mg1: nothing to do\n');
     expect((await belt('--host mg1 docker version')).stdout).toMatch(/Client:[\s\S]*Server:/);
   });
@@ -293,13 +296,13 @@ describe.skipIf(skipReason !== null)('realistic hosts', () => {
   /** Clones the host's current disk into a container on the same network. */
   async function copyOf(
     { id }: Machine,
-    options: readonly string[] = AS_MACHINE,
+    options: readonly string[] = MACHINE_FLAGS,
     command: readonly string[] = [],
   ): Promise<{ id: string; address: string }> {
     const done = async (...args: string[]): Promise<string> => {
-      const said = await sh('docker', args);
-      expect(said.code, said.stderr).toBe(0);
-      return said.stdout.trim();
+      const output = await sh('docker', args);
+      expect(output.code, output.stderr).toBe(0);
+      return output.stdout.trim();
     };
     const image = await done('commit', id);
     images.push(image);
@@ -309,9 +312,9 @@ describe.skipIf(skipReason !== null)('realistic hosts', () => {
       '{{range $name, $_ := .NetworkSettings.Networks}}{{$name}}{{end}}',
       id,
     );
-    const made = await done('run', '-d', '--network', network, ...options, image, ...command);
-    const at = await done('inspect', '--format', '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}', made);
+    const created = await done('run', '-d', '--network', network, ...options, image, ...command);
+    const at = await done('inspect', '--format', '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}', created);
     await until('sshd of the copy', 60_000, async () => (await owner.ssh(at, 'true')).code === 0);
-    return { id: made, address: at };
+    return { id: created, address: at };
   }
 });

@@ -6,12 +6,12 @@
 import { describe, test } from 'vitest';
 
 import { Lab } from '../lab/lab.ts';
-import { play } from '../lab/play.ts';
+import { runScenario } from '../lab/run-scenario.ts';
 import { perform, SCENARIOS } from '../lab/scenarios.ts';
 import { skipReason } from './stage.ts';
 
 describe.skipIf(skipReason !== null)('a mesh over three regions', { timeout: 900_000 }, () => {
   test(SCENARIOS.nat.about, async () =>
-    perform(SCENARIOS.nat, await Lab.open(), (stage) => play(stage, SCENARIOS.nat)),
+    perform(SCENARIOS.nat, await Lab.open(), (stage) => runScenario(stage, SCENARIOS.nat)),
   );
 });

@@ -17,12 +17,12 @@ import { Ec2Cloud } from '../lab/ec2.ts';
 import { deviations, type Expectation } from '../lab/flows.ts';
 import { Lab } from '../lab/lab.ts';
 import { HOST, named, type Namespace } from '../lab/namespaces.ts';
-import { OPERATOR, PublicAddresses } from '../lab/world.ts';
+import { OPERATOR, PublicAddresses } from '../lab/model.ts';
 import { clusterTag, make, order, skipReason, until } from './stage.ts';
 
 const KEY = `ssh-ed25519 ${Buffer.from('\0\0\0\x0bssh-ed25519\0\0\0 12345678901234567890123456789012').toString('base64')} t`;
 const HERE = 'eu-west-1';
-const THERE = 'us-east-1';
+const OTHER_REGION = 'us-east-1';
 const MANAGERS = ['m0', 'm1'];
 
 describe.skipIf(skipReason !== null)('packets in two regions of EC2', () => {
@@ -34,21 +34,21 @@ describe.skipIf(skipReason !== null)('packets in two regions of EC2', () => {
 
   beforeAll(async () => {
     lab = await Lab.open(BARE);
-    cloud = await Ec2Cloud.start(addresses, [HERE, THERE]);
+    cloud = await Ec2Cloud.start(addresses, [HERE, OTHER_REGION]);
     lab.add(cloud);
     const options = v.parse(Ec2Options, {
       endpoint: cloud.fake.url,
       access_key_id: 'AKIAFAKE',
       secret_access_key: 'x',
-      regions: [HERE, THERE],
+      regions: [HERE, OTHER_REGION],
       allow_from: [OPERATOR],
     });
     const wanted: [string, string][] = [
       ['m0', HERE],
       ['w0', HERE],
       ['w1', HERE],
-      ['m1', THERE],
-      ['w2', THERE],
+      ['m1', OTHER_REGION],
+      ['w2', OTHER_REGION],
     ];
     const driver = createDriver(options);
     await make(driver, order(tag, wanted, KEY, 't3.micro'));
@@ -59,10 +59,10 @@ describe.skipIf(skipReason !== null)('packets in two regions of EC2', () => {
     const places = machines.map((one) => placeOf(one, MANAGERS.includes(one.name) ? 'manager' : 'worker', true));
     const rules = { ...DEFAULT_RULES, allowFrom: [OPERATOR] };
     const plan = planNetwork({ places, kind: 'private', rules, peerings: [], limits: {} });
-    const planned = plan.networks.map(({ region, network, rules: its }) => {
+    const planned = plan.networks.map(({ region, network, rules: networkRules }) => {
       const members = machines.filter((one) => one.region === region);
       const managers = members.filter(({ name }) => MANAGERS.includes(name));
-      return { region, network, rules: its, managers, labelled: [], machines: members };
+      return { region, network, rules: networkRules, managers, labelled: [], machines: members };
     });
     await createFirewalls(options).apply(tag, planned, [], AbortSignal.timeout(30_000));
     await lab.settled();

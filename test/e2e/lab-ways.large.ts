@@ -6,7 +6,7 @@ import type { Cloud, Host } from '../lab/lab.ts';
 import { Lab } from '../lab/lab.ts';
 import { HOST, named, run, serve } from '../lab/namespaces.ts';
 import { probe, type Target } from '../lab/probe.ts';
-import { type Network, STRANGER } from '../lab/world.ts';
+import { type Network, OUTSIDER } from '../lab/model.ts';
 import { skipReason } from './stage.ts';
 
 const SHARED = '198.51.100.10';
@@ -39,7 +39,7 @@ describe.skipIf(skipReason !== null)('outbound routes from a private network', (
     lab = await Lab.open(BARE);
     lab.add(CLOUD);
     await lab.settled();
-    ends.push(await serve(named('internet'), 'echo.ts', STRANGER, PAGE));
+    ends.push(await serve(named('internet'), 'echo.ts', OUTSIDER, PAGE));
     ends.push(await serve(lab.fabric.gateway('closed'), 'proxy.ts', PROXY.address, PROXY.port));
   });
   afterAll(async () => {
@@ -47,26 +47,26 @@ describe.skipIf(skipReason !== null)('outbound routes from a private network', (
     await lab.close();
   });
 
-  const page = `http://${STRANGER}:${PAGE}/`;
+  const page = `http://${OUTSIDER}:${PAGE}/`;
   /** Returns the source address that an internet server sees for the machine, optionally through a proxy. */
   const seenAs = async (machine: string, proxy = ''): Promise<string> =>
     (await run(lab.namespaceOf(machine), `curl -sS -m 3 -x '${proxy}' ${page} || true`)).trim();
-  const ask = async (from: string, target: Partial<Target> & { address: string }): Promise<string> => {
+  const probeFrom = async (from: string, target: Partial<Target> & { address: string }): Promise<string> => {
     const where = from === 'operator' ? HOST : lab.namespaceOf(from);
     return (await probe(where, [{ protocol: 'tcp', port: 9, ...target }]))[0] ?? '';
   };
 
   test('a machine without a public address uses the NAT address, which accepts no inbound traffic', async () => {
     expect([await seenAs('front'), await seenAs('back')]).toEqual(['198.51.100.12', SHARED]);
-    expect(await ask('operator', { address: '198.51.100.12' })).toBe('refused');
-    expect(await ask('operator', { address: SHARED })).not.toBe('open');
+    expect(await probeFrom('operator', { address: '198.51.100.12' })).toBe('refused');
+    expect(await probeFrom('operator', { address: SHARED })).not.toBe('open');
   });
 
   test('jumbo frames pass internally, and external packets are limited to 1,500 bytes', async () => {
     const large = { protocol: 'udp', size: 9001 - 28 } as const;
-    expect(await ask('front', { address: '172.31.0.5', ...large })).toBe('refused');
-    expect(await ask('front', { address: STRANGER, ...large })).toBe('silent');
-    expect(await ask('front', { address: STRANGER, protocol: 'udp', size: 1500 - 28 })).toBe('refused');
+    expect(await probeFrom('front', { address: '172.31.0.5', ...large })).toBe('refused');
+    expect(await probeFrom('front', { address: OUTSIDER, ...large })).toBe('silent');
+    expect(await probeFrom('front', { address: OUTSIDER, protocol: 'udp', size: 1500 - 28 })).toBe('refused');
   });
 
   test('an isolated network reaches the internet only through its proxy', async () => {
@@ -76,12 +76,12 @@ describe.skipIf(skipReason !== null)('outbound routes from a private network', (
 
   test('an unplugged or powered-off machine is unreachable and then recovers', async () => {
     await lab.unplug('back');
-    expect(await ask('front', { address: '172.31.0.5' })).toBe('silent');
+    expect(await probeFrom('front', { address: '172.31.0.5' })).toBe('silent');
     await lab.unplug('back', false);
-    expect(await ask('front', { address: '172.31.0.5' })).toBe('refused');
+    expect(await probeFrom('front', { address: '172.31.0.5' })).toBe('refused');
     await lab.loseFor('back', async () => {
-      expect(await ask('front', { address: '172.31.0.5' })).not.toBe('refused');
+      expect(await probeFrom('front', { address: '172.31.0.5' })).not.toBe('refused');
     });
-    expect(await ask('front', { address: '172.31.0.5' })).toBe('refused');
+    expect(await probeFrom('front', { address: '172.31.0.5' })).toBe('refused');
   });
 });

@@ -46,7 +46,7 @@ describe.skipIf(skipReason !== null)(`a running swarm of ${TOPOLOGY}+${COUNT}`, 
     (await session.nodes()).flatMap((node) => (node.role === role && node.name !== 'eye' ? [node.name] : [])).sort();
   const engines = async (): Promise<string> =>
     (await session.docker('mg0', "node ls --format '{{.Hostname}} {{.EngineVersion}}'")).replaceAll('\n', ', ');
-  let isOver = false;
+  let isDone = false;
   let serving = Promise.resolve();
 
   /** Sends kill -9 to the command and the leader's agent after `seconds`. Returns whether it was still running. */
@@ -72,9 +72,9 @@ describe.skipIf(skipReason !== null)(`a running swarm of ${TOPOLOGY}+${COUNT}`, 
     const leads = new Set<string>();
     const managers = await namesOf('manager');
     // Poll one manager at a time, because each poll costs this host as much as several requests.
-    let looks = 0;
+    let polls = 0;
     const watch = setInterval(() => {
-      const by = session.container(managers[(looks += 1) % managers.length] ?? '');
+      const by = session.container(managers[(polls += 1) % managers.length] ?? '');
       void sh('docker', ['exec', by, 'docker', 'node', 'ls', '--format', '{{.Hostname}} {{.ManagerStatus}}'])
         .then(({ stdout }) => /^(\S+) Leader$/m.exec(stdout)?.[1])
         .then((leader) => leader !== undefined && leads.add(leader));
@@ -100,15 +100,15 @@ describe.skipIf(skipReason !== null)(`a running swarm of ${TOPOLOGY}+${COUNT}`, 
 
   /** Prints the client statistics since the last call, and returns the failed requests. */
   async function failures(): Promise<string[]> {
-    const lived = await Promise.all(clients.map((client) => client.lived()));
-    for (const { words, failed } of lived) console.log([words, ...failed.slice(0, 20)].join('\n  '));
-    return lived.flatMap(({ failed }) => failed);
+    const clientResults = await Promise.all(clients.map((client) => client.lived()));
+    for (const { words, failed } of clientResults) console.log([words, ...failed.slice(0, 20)].join('\n  '));
+    return clientResults.flatMap(({ failed }) => failed);
   }
 
   beforeAll(async () => {
     await belt('cluster new --driver docker living');
     await belt(`create 1gb ${ALL} eye --region a,b,c --image debian-12`);
-    serving = serveImages(session, () => isOver);
+    serving = serveImages(session, () => isDone);
     // Bootstrap all machines in parallel, because installing packages is the slow part.
     await belt(`bootstrap ${ALL} eye`);
     await belt(`swarm form ${TOPOLOGY} ${MG.join(' ')}`);
@@ -132,7 +132,7 @@ describe.skipIf(skipReason !== null)(`a running swarm of ${TOPOLOGY}+${COUNT}`, 
     }
   }, 20 * MINUTES);
   afterAll(async () => {
-    isOver = true;
+    isDone = true;
     await serving.catch(() => undefined);
     await session.close();
   }, 3 * MINUTES);
@@ -141,10 +141,10 @@ describe.skipIf(skipReason !== null)(`a running swarm of ${TOPOLOGY}+${COUNT}`, 
     const create = 'service create --detach --no-resolve-image --name db --constraint node.hostname==node1';
     await session.docker('mg0', `${create} web:1 sleep 100000`);
     await until('db runs', MINUTES, async () => (await whereRuns('db')).length === 1);
-    const said = await session.tried('swarm drain node1');
-    console.log(`$ belt swarm drain node1\n${said.stderr}→ ${said.code}`);
-    expect(said).toMatchObject({ code: 4 });
-    expect(said.stderr).toMatch(
+    const output = await session.tried('swarm drain node1');
+    console.log(`$ belt swarm drain node1\n${output.stderr}→ ${output.code}`);
+    expect(output).toMatchObject({ code: 4 });
+    expect(output.stderr).toMatch(
       /node1 is drained, but service db has 0\/1 tasks running \(Docker reported: "no suitable node/,
     );
     await belt('swarm activate node1');
@@ -169,7 +169,7 @@ describe.skipIf(skipReason !== null)(`a running swarm of ${TOPOLOGY}+${COUNT}`, 
     await until('it is missed', MINUTES, async () =>
       (await session.tried('swarm status')).stderr.includes(`${dead} is unreachable`),
     );
-    const most: number[] = [];
+    const peaks: number[] = [];
     const watch = setInterval(() => {
       const rows = sh('docker', [
         'exec',
@@ -180,13 +180,13 @@ describe.skipIf(skipReason !== null)(`a running swarm of ${TOPOLOGY}+${COUNT}`, 
         '--format',
         '{{.ManagerStatus}}',
       ]);
-      void rows.then(({ stdout }) => most.push(stdout.split('\n').filter((row) => row.trim() !== '').length));
+      void rows.then(({ stdout }) => peaks.push(stdout.split('\n').filter((row) => row.trim() !== '').length));
     }, 1_000);
     // A concurrent Docker command must not block.
-    const looked = sleep(3_000).then(() => session.docker('mg0', 'version'));
+    const versionCheck = sleep(3_000).then(() => session.docker('mg0', 'version'));
     await belt(`swarm replace --yes ${dead}`).finally(() => clearInterval(watch));
-    await looked;
-    expect(Math.max(...most)).toBe(MANAGERS);
+    await versionCheck;
+    expect(Math.max(...peaks)).toBe(MANAGERS);
     expect((await session.dockerNodes('mg0')).filter((row) => / (Leader|Reachable)$/.test(row))).toHaveLength(MANAGERS);
     await belt(`start ${dead}`);
     await until('doctor finds it lost', 2 * MINUTES, async () =>
@@ -226,8 +226,8 @@ describe.skipIf(skipReason !== null)(`a running swarm of ${TOPOLOGY}+${COUNT}`, 
   });
 
   test('rejects an unavailable engine version and lists the available ones', async () => {
-    const said = await session.tried(`swarm upgrade --engine 27 ${ALL}`);
-    expect(said).toMatchObject({
+    const output = await session.tried(`swarm upgrade --engine 27 ${ALL}`);
+    expect(output).toMatchObject({
       code: 2,
       stderr: expect.stringMatching(/docker.io 27 not found .*available: 26\.1\S+, 20\.10/),
     });

@@ -23,10 +23,10 @@ describe.skipIf(skipReason !== null)('third-party tools', () => {
   const session = new Session('beside');
   const at = (name: string): string => path.join(session.folder, name);
   const shell = async (line: string): Promise<string> => {
-    const said = await session.shell(line);
-    console.log(`$ ${line}\n${said.stdout}${said.stderr}`.trimEnd());
-    expect(said.code, said.stderr).toBe(0);
-    return said.stdout;
+    const output = await session.shell(line);
+    console.log(`$ ${line}\n${output.stdout}${output.stderr}`.trimEnd());
+    expect(output.code, output.stderr).toBe(0);
+    return output.stdout;
   };
   afterAll(() => session.close());
 

@@ -16,7 +16,7 @@ export const UNSTABLE = [
 ].join('; ');
 
 /** Builds the repository in `next/` under the working directory. This host's apt downloads the engine. */
-const MAKE = `set -e; mkdir -p apt/lists/partial apt/archives/partial next old
+const BUILD_SCRIPT = `set -e; mkdir -p apt/lists/partial apt/archives/partial next old
   for suite in trixie bookworm; do
     echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] http://deb.debian.org/debian $suite main"
   done >apt/sources.list
@@ -51,14 +51,21 @@ const OFFER = `tar -C /opt -x && dpkg -i /opt/old/belt-sample.deb &&
   echo 'deb [trusted=yes] copy:/opt/next ./' >/etc/apt/sources.list.d/next.list`;
 
 /** The archive is cached by the script's hash, because building it takes a minute. */
-const MADE = path.join(tmpdir(), `belt-next-${createHash('sha256').update(MAKE).digest('hex').slice(0, 12)}.tar`);
+const CACHED_ARCHIVE = path.join(
+  tmpdir(),
+  `belt-next-${createHash('sha256').update(BUILD_SCRIPT).digest('hex').slice(0, 12)}.tar`,
+);
 
 export async function offerNext(session: Session, machines: readonly string[]): Promise<void> {
-  const made = existsSync(MADE) ? null : await session.shell(`${MAKE}; mv next.tar ${MADE}`);
-  if (made !== null && made.code !== 0) throw new Error(made.stderr);
+  const built = existsSync(CACHED_ARCHIVE)
+    ? null
+    : await session.shell(`${BUILD_SCRIPT}; mv next.tar ${CACHED_ARCHIVE}`);
+  if (built !== null && built.code !== 0) throw new Error(built.stderr);
   for (const machine of machines) {
-    const said = await session.shell(`docker exec -i ${session.container(machine)} sh -c "${OFFER}" <${MADE}`);
-    if (said.code !== 0) throw new Error(`${machine}: ${said.stderr}`);
+    const output = await session.shell(
+      `docker exec -i ${session.container(machine)} sh -c "${OFFER}" <${CACHED_ARCHIVE}`,
+    );
+    if (output.code !== 0) throw new Error(`${machine}: ${output.stderr}`);
   }
 }
 

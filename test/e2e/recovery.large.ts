@@ -29,7 +29,7 @@ describe.skipIf(skipReason !== null)(`recovery of a ${SIZE} swarm`, { timeout: 1
   }, 4 * MINUTES);
 
   /** Restores all machines with one script, and checks their addresses, services and secrets. */
-  async function comesBack(backup: string, key: string, where: readonly string[]): Promise<void> {
+  async function expectRestore(backup: string, key: string, where: readonly string[]): Promise<void> {
     const seconds = await now.script('everything-lost', backup, key);
     const began = Date.now();
     await now.timed('all nodes in Docker’s list', () => now.whole());
@@ -49,7 +49,7 @@ describe.skipIf(skipReason !== null)(`recovery of a ${SIZE} swarm`, { timeout: 1
     const where = await now.addresses();
     await now.belt('swarm backup');
     await now.belt(`rm --yes --force ${mg} ${nodes}`);
-    await comesBack('latest', '.belt/recovery/backup.key', where);
+    await expectRestore('latest', '.belt/recovery/backup.key', where);
   });
 
   test('recovers from the loss of all machines and the folder', async () => {
@@ -62,7 +62,7 @@ describe.skipIf(skipReason !== null)(`recovery of a ${SIZE} swarm`, { timeout: 1
       copyFileSync(path.join(swarm.folder, from), path.join(other.folder, to));
     await swarm.belt(`rm --yes --force ${mg} ${nodes}`);
     now = other;
-    await comesBack('b.age', 'my.key', where);
+    await expectRestore('b.age', 'my.key', where);
   });
 
   test('recovers from the loss of all managers: containers keep running, and new tasks read the secret', async () => {

@@ -21,7 +21,7 @@ interface Aged {
 describe.skipIf(skipReason !== null)(`a swarm of release ${RELEASE}`, { timeout: 10 * MINUTES }, () => {
   const session = new Session('release');
   const client = new Client(session, { node: 'node3' });
-  let isOver = false;
+  let isDone = false;
   let serving = Promise.resolve();
   const nodes = async (): Promise<Aged[]> => JSON.parse((await session.tried('swarm nodes --json')).stdout) as Aged[];
 
@@ -29,7 +29,7 @@ describe.skipIf(skipReason !== null)(`a swarm of release ${RELEASE}`, { timeout:
     session.env['BELT_TEST_AGENT'] = releasedAgent(session.folder);
     await session.belt('cluster new --driver docker release');
     await session.belt(`create 1gb ${ALL} --region a,b,c`);
-    serving = serveImages(session, () => isOver);
+    serving = serveImages(session, () => isDone);
     await session.belt(`bootstrap ${ALL}`);
     await session.belt("swarm form 3/3 'mg[0:2]'");
     await session.belt("swarm join mg0 'node[1:3]'");
@@ -43,7 +43,7 @@ describe.skipIf(skipReason !== null)(`a swarm of release ${RELEASE}`, { timeout:
     await until('the client is answered', MINUTES, async () => (await client.asked()).includes('ok'));
   }, 15 * MINUTES);
   afterAll(async () => {
-    isOver = true;
+    isDone = true;
     await serving.catch(() => undefined);
     await session.close();
   }, 3 * MINUTES);
@@ -55,10 +55,10 @@ describe.skipIf(skipReason !== null)(`a swarm of release ${RELEASE}`, { timeout:
     await client.lived();
     const written = { last: 0, refused: [] as number[] };
     const writing = (async () => {
-      for (let count = 1; !isOver; count += 1) {
-        const said = await session.tried(`swarm label node1 count=${count}`);
-        if (said.code === 0) written.last = count;
-        else written.refused.push(said.code);
+      for (let count = 1; !isDone; count += 1) {
+        const output = await session.tried(`swarm label node1 count=${count}`);
+        if (output.code === 0) written.last = count;
+        else written.refused.push(output.code);
       }
     })();
     // Kill the leader halfway, while the cluster has managers of both releases.
@@ -66,7 +66,7 @@ describe.skipIf(skipReason !== null)(`a swarm of release ${RELEASE}`, { timeout:
     const { leader } = JSON.parse((await session.tried('swarm status --json')).stdout) as { leader: string };
     await session.killAgent(leader);
     await session.belt(`swarm upgrade --agent ${ALL}`);
-    isOver = true;
+    isDone = true;
     await writing;
     const { words, failed } = await client.lived();
     console.log(

@@ -14,7 +14,7 @@ import { skipReason, until } from './stage.ts';
 const MINUTES = 60_000;
 
 /** Usage: `sh dress fedora|suse`. The last step hides Debian's package tools. */
-const DRESS = `set -e
+const EMULATE_DISTRO = `set -e
 export DEBIAN_FRONTEND=noninteractive
 case $1 in fedora) manager=dnf ;; suse) manager=zypper ;; esac
 apt-get -q update && apt-get install -q -y --no-install-recommends rpm createrepo-c iptables $manager
@@ -70,7 +70,7 @@ describe.skipIf(skipReason !== null)('hosts with RPM packages', { timeout: 10 * 
   test('install the engine with their package manager, and form a swarm', async () => {
     await session.belt('cluster new --driver docker rpms');
     await session.belt(`create 1gb ${hosts.join(' ')} --image debian-12`);
-    writeFileSync(path.join(session.folder, 'dress'), DRESS);
+    writeFileSync(path.join(session.folder, 'dress'), EMULATE_DISTRO);
     for (const host of hosts) {
       await until('sshd', MINUTES, async () => (await session.tried(`exec ${host} -- true`)).code === 0);
       await session.belt(`cp dress ${host}:/root/dress`);
@@ -78,9 +78,9 @@ describe.skipIf(skipReason !== null)('hosts with RPM packages', { timeout: 10 * 
         `exec ${host} -- 'sh /root/dress ${host} >/root/dressed 2>&1 || { tail /root/dressed; exit 1; }'`,
       );
     }
-    const said = await session.belt(`bootstrap ${hosts.join(' ')}`);
-    expect(said).toMatch(/^fedora: done: .*install Docker Engine \(moby-engine\)/m);
-    expect(said).toMatch(/^suse: done: .*install Docker Engine \(docker\)/m);
+    const output = await session.belt(`bootstrap ${hosts.join(' ')}`);
+    expect(output).toMatch(/^fedora: done: .*install Docker Engine \(moby-engine\)/m);
+    expect(output).toMatch(/^suse: done: .*install Docker Engine \(docker\)/m);
     await session.belt('swarm init fedora');
     await session.belt('swarm join fedora suse');
     await session.shown('fedora', 1, 2);

@@ -4,7 +4,7 @@
 export const STAMPED = '2> >(while read -r line; do echo "$EPOCHREALTIME $line" >&2; done)';
 
 /** Routine progress events. */
-const UNDER_WAY: readonly string[] = ['step', 'begin', 'progress', 'end'];
+const PROGRESS_EVENTS: readonly string[] = ['step', 'begin', 'progress', 'end'];
 
 export interface StepTimes {
   /** One line per step, followed by the other output. */
@@ -25,10 +25,10 @@ export function stepTimes(stderr: string, began: number, total: number): StepTim
     on: event?.on?.join(' '),
     seconds: (steps[index + 1]?.at ?? total) - at,
   }));
-  const others = lines.flatMap(({ event, text }) => (UNDER_WAY.includes(event?.event ?? '') ? [] : [text]));
-  const apart = parts.filter((part) => ['create', 'bootstrap'].includes(part.do));
+  const others = lines.flatMap(({ event, text }) => (PROGRESS_EVENTS.includes(event?.event ?? '') ? [] : [text]));
+  const separate = parts.filter((part) => ['create', 'bootstrap'].includes(part.do));
   return {
     shown: [...parts.map((part) => `${part.seconds.toFixed(1).padStart(7)} s  ${part.do} ${part.on}`), ...others],
-    rest: apart.reduce((left, { seconds }) => left - seconds, total),
+    rest: separate.reduce((left, { seconds }) => left - seconds, total),
   };
 }

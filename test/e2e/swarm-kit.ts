@@ -12,7 +12,7 @@ import { createDriver } from '../../drivers/docker/driver.ts';
 import { executeBootstrap } from '../../src/bootstrap/bootstrap-machines.ts';
 import type { Bootstrapped } from '../../src/bootstrap/bootstrap-machine.ts';
 import { authoritySigner } from '../../src/bootstrap/signer.ts';
-import { NO_STANDING } from '../../src/bootstrap/standing.ts';
+import { NO_RECORDED_IDENTITY } from '../../src/bootstrap/standing.ts';
 import { createAuthority, exportKey, signKey, type Authority } from '../../src/certs/authority.ts';
 import { newKey } from '../../src/certs/csr.ts';
 import { factsOf } from '../../src/certs/identity.ts';
@@ -80,7 +80,7 @@ export class TestCluster {
       machines: this.machines,
       cluster: { id: this.tag.clusterId, name: this.tag.cluster, roots: [this.authority.certificate] },
       signer: authoritySigner(this.authority, Date.now),
-      standingOf: () => NO_STANDING,
+      standingOf: () => NO_RECORDED_IDENTITY,
       engineOf: () => ({ kind: 'docker', version: '', installUrl: '' }),
       signal: AbortSignal.timeout(500_000),
       connect: (machine, signal) => this.connect(machine, signal),

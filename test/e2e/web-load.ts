@@ -10,7 +10,7 @@ export const WEB_TAR = `d=$(mktemp -d) && mkdir -p $d/bin $d/www && cp /bin/busy
 export const SERVE = `httpd -f -p 8080 -h /www & pid=$!; trap 'sleep 5; kill $pid; exit 0' TERM; wait $pid`;
 
 /** Resolves the name for every request and never retries. */
-const ASK = `while true; do
+const REQUEST_LOOP = `while true; do
   ip=$(busybox nslookup SERVICE 127.0.0.11 | busybox awk '/^Name/{f=1} f&&/^Address/{print $2; exit}')
   r=$(printf 'GET / HTTP/1.0\\r\\n\\r\\n' | busybox nc -w 3 "$ip" 8080 2>&1 | busybox tail -1)
   [ "$r" = hello ] && echo ok || echo "FAIL $ip $r"; busybox sleep 0.1; done`;
@@ -27,12 +27,12 @@ export async function whereRuns(session: Session, service: string): Promise<stri
     .sort();
 }
 
-/** Substitutes for a registry: imports `web:1` on every new machine of the cluster until `isOver` returns true. */
-export async function serveImages(session: Session, isOver: () => boolean): Promise<void> {
+/** Substitutes for a registry: imports `web:1` on every new machine of the cluster until `isDone` returns true. */
+export async function serveImages(session: Session, isDone: () => boolean): Promise<void> {
   const served = new Set<string>();
   const name = `name=belt-${session.tag.clusterId.slice(0, 8)}-`;
   await session.shell(`${WEB_TAR} >web.tar`);
-  while (!isOver()) {
+  while (!isDone()) {
     const { stdout } = await sh('docker', ['ps', '--no-trunc', '--format', '{{.ID}}', '-f', name]);
     for (const id of stdout.split('\n').filter((one) => one !== '' && !served.has(one))) {
       const said = await session.shell(`docker exec -i ${id} docker import - web:1 <web.tar`);
@@ -47,7 +47,7 @@ export class Client {
   readonly #session: Session;
   readonly #node: string;
   readonly #service: string;
-  #heard = 0;
+  #received = 0;
 
   constructor(session: Session, { node = 'mg0', service = 'web' } = {}) {
     this.#session = session;
@@ -56,8 +56,8 @@ export class Client {
   }
 
   async start(): Promise<void> {
-    const ask = ASK.replace('SERVICE', this.#service).replaceAll("'", "'\\''");
-    await this.#session.docker(this.#node, `run -d --name ask-${this.#service} --network n web:1 sh -c '${ask}'`);
+    const script = REQUEST_LOOP.replace('SERVICE', this.#service).replaceAll("'", "'\\''");
+    await this.#session.docker(this.#node, `run -d --name ask-${this.#service} --network n web:1 sh -c '${script}'`);
   }
 
   /** Returns one line per request since the last call: `ok` or the error. */
@@ -79,8 +79,8 @@ export class Client {
 
   async #lines(): Promise<{ at: number; said: string }[]> {
     const text = await this.#session.docker(this.#node, `logs --timestamps ask-${this.#service}`);
-    const lines = text.trim().split('\n').slice(this.#heard);
-    this.#heard += lines.length;
+    const lines = text.trim().split('\n').slice(this.#received);
+    this.#received += lines.length;
     return lines.map((line) => {
       const [time = '', ...said] = line.split(' ');
       return { at: Date.parse(time), said: said.join(' ') };

@@ -109,11 +109,11 @@ export class WorkingSwarm extends Session {
     const belt = `#!/bin/sh\nexec '${BELT}' "$@" --progress json\n`;
     writeFileSync(path.join(this.folder, 'bin/belt'), belt, { mode: 0o755 });
     const began = Date.now();
-    const said = await this.shell(`PATH=$PWD/bin:$PATH sh ${example(name)} ${words.join(' ')} ${STAMPED}`);
+    const output = await this.shell(`PATH=$PWD/bin:$PATH sh ${example(name)} ${words.join(' ')} ${STAMPED}`);
     const total = (Date.now() - began) / 1000;
-    const { shown, rest } = stepTimes(said.stderr, began, total);
-    console.log([`${name}: ${total.toFixed(1)} s`, ...shown, said.stdout].join('\n'));
-    expect(said.code).toBe(0);
+    const { shown, rest } = stepTimes(output.stderr, began, total);
+    console.log([`${name}: ${total.toFixed(1)} s`, ...shown, output.stdout].join('\n'));
+    expect(output.code).toBe(0);
     return rest;
   }
 }

@@ -64,8 +64,8 @@ export class DockerServices {
 
   /** Adds a service whose tasks run immediately. The service is global if `replicas` is null. */
   service(name: string, replicas: number | null, options: Partial<FakeService> = {}): this {
-    const made = { constraint: null, hostPort: 0, labels: {}, updating: false, writes: false, previous: null };
-    this.services.set(name, { id: name, name, version: 1, replicas, ...made, ...options });
+    const defaults = { constraint: null, hostPort: 0, labels: {}, updating: false, writes: false, previous: null };
+    this.services.set(name, { id: name, name, version: 1, replicas, ...defaults, ...options });
     const { startMs } = this;
     this.startMs = 0;
     for (let round = 0; round < 3; round += 1) this.advance(0);
@@ -150,7 +150,7 @@ export class DockerServices {
     }
   }
 
-  #living(service: FakeService): FakeTask[] {
+  #activeTasks(service: FakeService): FakeTask[] {
     return this.tasks.filter(
       (task) =>
         task.service === service.id &&
@@ -161,11 +161,11 @@ export class DockerServices {
   }
 
   #replicated(service: FakeService, replicas: number): void {
-    const living = this.#living(service);
-    for (let slot = living.length; slot < replicas; slot += 1) this.#add(service, '');
-    const runningFirst = living.toSorted((a, b) => Number(b.state === 'running') - Number(a.state === 'running'));
+    const active = this.#activeTasks(service);
+    for (let slot = active.length; slot < replicas; slot += 1) this.#add(service, '');
+    const runningFirst = active.toSorted((a, b) => Number(b.state === 'running') - Number(a.state === 'running'));
     const copy = (task: FakeTask): number =>
-      task.node === '' ? living.length : runningFirst.filter(({ node }) => node === task.node).indexOf(task);
+      task.node === '' ? active.length : runningFirst.filter(({ node }) => node === task.node).indexOf(task);
     for (const task of runningFirst.toSorted((a, b) => copy(a) - copy(b)).slice(replicas)) {
       task.desired = 'remove';
       task.due = this.now + (task.state === 'running' ? this.stopMs : 0);
@@ -174,7 +174,11 @@ export class DockerServices {
 
   #global(service: FakeService): void {
     for (const node of this.nodes.values())
-      if (node.up && node.availability === 'active' && !this.#living(service).some((task) => task.node === node.id))
+      if (
+        node.up &&
+        node.availability === 'active' &&
+        !this.#activeTasks(service).some((task) => task.node === node.id)
+      )
         this.#add(service, node.id);
   }
 

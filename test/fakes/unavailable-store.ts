@@ -2,22 +2,22 @@
 import { createServer, request } from 'node:http';
 import type { AddressInfo } from 'node:net';
 
-export interface WearyStore {
+export interface UnavailableStore {
   readonly url: string;
   isDown: boolean;
   close(): void;
 }
 
-export async function before(url: string): Promise<WearyStore> {
+export async function before(url: string): Promise<UnavailableStore> {
   const server = createServer((incoming, answer) => {
     if (store.isDown) {
       incoming.resume();
       return void answer.writeHead(503).end('<Error><Code>SlowDown</Code></Error>');
     }
     const { method, headers } = incoming;
-    const passed = request(`${url}${incoming.url}`, { method, headers }, (said) => {
-      answer.writeHead(said.statusCode ?? 502, said.headers);
-      said.pipe(answer);
+    const passed = request(`${url}${incoming.url}`, { method, headers }, (upstream) => {
+      answer.writeHead(upstream.statusCode ?? 502, upstream.headers);
+      upstream.pipe(answer);
     });
     passed.on('error', () => answer.destroy());
     incoming.pipe(passed);

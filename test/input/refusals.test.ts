@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 
-import { judgeConfig } from '../../src/bootstrap/judge-config.ts';
+import { evaluateConfig } from '../../src/bootstrap/evaluate-config.ts';
 import { withoutTemplates } from '../../src/operations/remote/ansible-inventory.ts';
 import { hostFacts } from '../bootstrap/host-lines.ts';
 import { INSTANT_EC2, startEc2 } from '../fakes/ec2/service.ts';
@@ -63,7 +63,7 @@ describe('validation', () => {
     ['--containerd', { 'log-driver': 'local' }, 'write'],
   ])('dockerd runs with %s, and engine_config is %j', (flag, config, verdict) => {
     const { host } = hostFacts(['engine /usr/sbin/dockerd', `daemon 0 /usr/sbin/dockerd -H ${flag}`]);
-    expect(judgeConfig(host, { kind: 'docker', version: '', installUrl: '', config }, '', true).do).toBe(verdict);
+    expect(evaluateConfig(host, { kind: 'docker', version: '', installUrl: '', config }, '', true).do).toBe(verdict);
   });
 
   test('a dry run of restore writes nothing in an empty folder', async () => {

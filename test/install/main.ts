@@ -13,7 +13,7 @@ import { npmPackage } from './npm-package.ts';
 import type { Installed, Site } from './site.ts';
 import { binary, deb, image } from './without-node.ts';
 
-const WAYS: Readonly<Record<string, (site: Site) => Promise<Installed>>> = {
+const METHODS: Readonly<Record<string, (site: Site) => Promise<Installed>>> = {
   npm: npmPackage,
   git: gitGlobal,
   'git-dep': gitDependency,
@@ -22,15 +22,15 @@ const WAYS: Readonly<Record<string, (site: Site) => Promise<Installed>>> = {
   image,
 };
 
-const asked = process.argv.slice(2);
-const unknown = asked.find((name) => !Object.hasOwn(WAYS, name));
-if (unknown !== undefined) throw new Error(`there is no way '${unknown}'; ways are ${Object.keys(WAYS).join(', ')}`);
+const requested = process.argv.slice(2);
+const unknown = requested.find((name) => !Object.hasOwn(METHODS, name));
+if (unknown !== undefined) throw new Error(`there is no way '${unknown}'; ways are ${Object.keys(METHODS).join(', ')}`);
 
 const folder = mkdtempSync(path.join(tmpdir(), 'belt-installs-'));
 const rows: string[] = [];
 try {
-  for (const [name, install] of Object.entries(WAYS)) {
-    if (asked.length > 0 && !asked.includes(name)) continue;
+  for (const [name, install] of Object.entries(METHODS)) {
+    if (requested.length > 0 && !requested.includes(name)) continue;
     const began = performance.now();
     try {
       const { megabytes, says } = await install({ folder, run });

@@ -33,9 +33,9 @@ test('npm pack sets the repository from the Git remote once, and warns if there 
     const git = (...words: string[]) => execFileSync('git', ['-C', folder, ...words]);
     const run = (program: string, ...words: string[]) =>
       spawnSync(program, words, { cwd: folder, encoding: 'utf8' }).stderr;
-    const look = () => run(process.execPath, 'scripts/repository.ts');
+    const check = () => run(process.execPath, 'scripts/repository.ts');
     git('init', '--quiet');
-    expect(look()).toContain('package.json has no repository');
+    expect(check()).toContain('package.json has no repository');
     git('remote', 'add', 'origin', 'git@github.com:a/belt.git');
     expect(run('npm', 'pack', '--foreground-scripts')).toContain('repository is https://github.com/a/belt now');
     const packed = execFileSync('tar', ['-xzOf', path.join(folder, 'x-1.0.0.tgz'), 'package/package.json']);
@@ -46,7 +46,7 @@ test('npm pack sets the repository from the Git remote once, and warns if there 
     });
     const written = readFileSync(file, 'utf8');
     git('remote', 'set-url', 'origin', 'git@github.com:fork/belt.git');
-    expect(look()).toBe('');
+    expect(check()).toBe('');
     expect(readFileSync(file, 'utf8')).toBe(written);
   } finally {
     rmSync(folder, { recursive: true, force: true });

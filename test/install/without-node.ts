@@ -13,7 +13,7 @@ const HAS_NOTICES = 'for f in THIRD-PARTY-NOTICES.txt sbom.cdx.json; do grep -q 
 const checks = (node: string, belt: string): string =>
   `${node} /site/quickstart.mjs ${belt}; ${node} /site/dashboard.mjs ${belt}`;
 
-let made: Promise<string> | undefined;
+let built: Promise<string> | undefined;
 /** Builds the packages, and returns the base image to test them on. Called once. */
 async function packages({ run }: Site): Promise<string> {
   const options = { ...OPTIONS, image_from: 'debootstrap' as const };
@@ -23,8 +23,8 @@ async function packages({ run }: Site): Promise<string> {
 }
 
 /** Runs a script in a container of `image` that sees the packages in /packages and the quickstart in /site. */
-async function tryOut(site: Site, image: string | null, script: string): Promise<void> {
-  const base = await (made ??= packages(site));
+async function smokeTest(site: Site, image: string | null, script: string): Promise<void> {
+  const base = await (built ??= packages(site));
   quickstartFile(site.folder);
   copyFileSync(DASHBOARD_CHECK, path.join(site.folder, 'dashboard.mjs'));
   const folders = ['-v', `${path.join(ROOT, 'packages')}:/packages:ro`, '-v', `${site.folder}:/site:ro`];
@@ -38,7 +38,7 @@ const megabytesOf = (ending: RegExp): number => {
 };
 
 export async function binary(site: Site): Promise<Installed> {
-  await tryOut(
+  await smokeTest(
     site,
     null,
     `sh /packages/install.sh; ln -s /usr/local/bin/belt /tmp/node; ${checks('/tmp/node', '/usr/local/bin/belt')}`,
@@ -50,7 +50,7 @@ export async function binary(site: Site): Promise<Installed> {
 }
 
 export async function deb(site: Site): Promise<Installed> {
-  await tryOut(
+  await smokeTest(
     site,
     null,
     `dpkg -i /packages/belt_*_amd64.deb; ${HAS_NOTICES}; ${checks(IN_IMAGE, '/usr/bin/belt')}; dpkg -r belt`,
@@ -61,7 +61,7 @@ export async function deb(site: Site): Promise<Installed> {
 export async function image(site: Site): Promise<Installed> {
   const { version } = JSON.parse(readFileSync(path.join(ROOT, 'package.json'), 'utf8')) as { version: string };
   const name = `belt:${version}`;
-  await tryOut(site, name, `${HAS_NOTICES}; ${checks(IN_IMAGE, '/usr/bin/belt')}`);
+  await smokeTest(site, name, `${HAS_NOTICES}; ${checks(IN_IMAGE, '/usr/bin/belt')}`);
   const size = site.run(['docker', 'image', 'inspect', '--format', '{{.Size}}', name], process.env, false);
   return { megabytes: Number(size) / 1e6, says: 'container image; quickstart without a network' };
 }

@@ -3,7 +3,7 @@ import { startAzure, type AzureFake } from '../fakes/azure/service.ts';
 import type { Body, Resource, Subscription } from '../fakes/azure/state.ts';
 import type { Cloud, Host } from './lab.ts';
 import { hostKeyOf } from './user-data.ts';
-import type { Entry, Network, PublicAddresses } from './world.ts';
+import type { Entry, Network, PublicAddresses } from './model.ts';
 
 interface SecurityRule {
   readonly properties: {

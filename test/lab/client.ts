@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { type Namespace, named } from './namespaces.ts';
 
 /** `longestMs` is the longest gap between responses. */
-export interface Asked {
+export interface RequestStats {
   readonly times: number;
   readonly missed: number;
   readonly longestMs: number;
@@ -19,13 +19,16 @@ const PACE_MS = 100;
 const ANSWER_MS = 2_000;
 
 /** Starts the client. The returned function stops it and returns the statistics. */
-export function askAllTheTime(urls: readonly string[], from: Namespace = named('internet')): () => Promise<Asked> {
+export function requestContinuously(
+  urls: readonly string[],
+  from: Namespace = named('internet'),
+): () => Promise<RequestStats> {
   const args = [`--net=${from}`, '--', process.execPath, fileURLToPath(import.meta.url), ...urls];
   const child = spawn('nsenter', args, { stdio: ['pipe', 'pipe', 'inherit'] });
-  const said = text(child.stdout);
+  const output = text(child.stdout);
   return async () => {
     child.stdin.end();
-    return JSON.parse(await said) as Asked;
+    return JSON.parse(await output) as RequestStats;
   };
 }
 
@@ -38,9 +41,9 @@ const answers = (url: string): Promise<boolean> =>
   });
 
 if (import.meta.main) {
-  let [times, missed, longestMs, answered, isOver] = [0, 0, 0, performance.now(), false];
-  process.stdin.resume().once('end', () => (isOver = true));
-  for (let urls = process.argv.slice(2); !isOver; times += 1) {
+  let [times, missed, longestMs, answered, isDone] = [0, 0, 0, performance.now(), false];
+  process.stdin.resume().once('end', () => (isDone = true));
+  for (let urls = process.argv.slice(2); !isDone; times += 1) {
     let tries = 0;
     while (tries < urls.length && !(await answers(urls[0] ?? ''))) {
       urls = [...urls.slice(1), ...urls.slice(0, 1)];

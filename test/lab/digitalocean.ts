@@ -3,7 +3,7 @@ import { startDigitalOcean, type DigitalOceanFake } from '../fakes/digitalocean/
 import type { Account, Droplet } from '../fakes/digitalocean/state.ts';
 import type { Cloud, Host } from './lab.ts';
 import { hostKeyOf } from './user-data.ts';
-import type { Entry, Network, PublicAddresses } from './world.ts';
+import type { Entry, Network, PublicAddresses } from './model.ts';
 
 /** A fake account whose droplets are machines of the lab. */
 export class DigitalOceanCloud implements Cloud {

@@ -4,28 +4,28 @@ import type { Instance, Region, Rule } from '../fakes/ec2/state.ts';
 import type { Cloud, Host } from './lab.ts';
 import type { FirstBoot } from './machines.ts';
 import { hostKeyOf, loginsOf } from './user-data.ts';
-import type { Entry, Network, PublicAddresses } from './world.ts';
+import type { Entry, Network, PublicAddresses } from './model.ts';
 
 /** A default VPC: the same CIDR block in every region, jumbo frames, and no egress without a public address. */
 const DEFAULT_VPC = { block: '172.31.0.0/16', mtu: 9001, sharedAddress: null, proxy: null } as const;
 
 /** Egress for machines without a public address: a NAT gateway or a web proxy. */
-export type WayOut = Partial<Pick<Network, 'sharedAddress' | 'proxy'>>;
+export type Egress = Partial<Pick<Network, 'sharedAddress' | 'proxy'>>;
 
 /** A fake account whose instances are machines of the lab. */
 export class Ec2Cloud implements Cloud {
   readonly fake: Ec2Fake;
   readonly #regions: readonly string[];
-  readonly #wayOut: WayOut;
+  readonly #egress: Egress;
 
-  private constructor(fake: Ec2Fake, regions: readonly string[], wayOut: WayOut) {
+  private constructor(fake: Ec2Fake, regions: readonly string[], egress: Egress) {
     this.fake = fake;
     this.#regions = regions;
-    this.#wayOut = wayOut;
+    this.#egress = egress;
   }
 
-  static async start(addresses: PublicAddresses, regions: readonly string[], wayOut: WayOut = {}): Promise<Ec2Cloud> {
-    return new Ec2Cloud(await startEc2({ publicAddress: () => addresses.take() }), regions, wayOut);
+  static async start(addresses: PublicAddresses, regions: readonly string[], egress: Egress = {}): Promise<Ec2Cloud> {
+    return new Ec2Cloud(await startEc2({ publicAddress: () => addresses.take() }), regions, egress);
   }
 
   networks(): Network[] {
@@ -33,7 +33,7 @@ export class Ec2Cloud implements Cloud {
     return this.#regions.map((region, at) => ({
       name: this.networkOf(region),
       ...DEFAULT_VPC,
-      ...(at === 0 ? this.#wayOut : {}),
+      ...(at === 0 ? this.#egress : {}),
     }));
   }
 
@@ -65,8 +65,8 @@ export class Ec2Cloud implements Cloud {
 
 /** Returns a region's machines. A terminating instance disappears immediately. */
 export function hostsOf(region: Region): Host[] {
-  const there = [...region.instances.values()].filter(({ target }) => target !== 'terminated');
-  return there.map((instance) => ({
+  const existing = [...region.instances.values()].filter(({ target }) => target !== 'terminated');
+  return existing.map((instance) => ({
     name: instance.id,
     hostname: `ip-${instance.privateIp.replaceAll('.', '-')}`,
     network: region.vpc,
@@ -76,7 +76,7 @@ export function hostsOf(region: Region): Host[] {
     isOn: instance.target === 'running',
     letIn: instance.groups
       .flatMap((id) => region.groups.get(id)?.rules ?? [])
-      .flatMap((rule) => entriesOf(rule, there)),
+      .flatMap((rule) => entriesOf(rule, existing)),
     boot: firstBoot(region, instance),
   }));
 }

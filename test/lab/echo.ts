@@ -2,4 +2,4 @@
 import { createServer } from 'node:http';
 
 const [address = '', port = ''] = process.argv.slice(2);
-createServer((asked, reply) => void reply.end(`${asked.socket.remoteAddress}\n`)).listen(Number(port), address);
+createServer((request, reply) => void reply.end(`${request.socket.remoteAddress}\n`)).listen(Number(port), address);

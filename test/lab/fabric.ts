@@ -4,7 +4,7 @@
  */
 import { HOST, left, make, named, type Namespace, remove, run, type Step, take } from './namespaces.ts';
 import { cutRules, gatewayRules, internetRules, portRules, UP } from './rules.ts';
-import { type Network, OPERATOR, PUBLIC_BLOCK, resolverOf, STRANGER, type Wiring } from './world.ts';
+import { type Network, OPERATOR, PUBLIC_BLOCK, resolverOf, OUTSIDER, type Wiring } from './model.ts';
 
 const CABLE = 'belt-lab';
 const INTERNET = 'internet';
@@ -14,7 +14,7 @@ const INTERNET = 'internet';
  */
 const FROM_OUTSIDE = 77;
 /** The routing table for a gateway's own packets: ICMP "fragmentation needed" to the sender's public address. */
-const OWN_WORDS = 78;
+const GATEWAY_TABLE = 78;
 
 /** The addresses of both ends of a link, by link type. No router has both. */
 const ENDS = {
@@ -68,16 +68,16 @@ function link(
 }
 
 /** Forwarding and NAT rules on the real host, which let lab hosts reach DNS and package repositories. */
-const hostRules = (act: '-I' | '-D'): string[] => [
-  `iptables ${act} FORWARD -i ${CABLE} -j ACCEPT`,
-  `iptables ${act} FORWARD -o ${CABLE} -m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT`,
-  `iptables -t nat ${act} POSTROUTING -s ${PUBLIC_BLOCK} ! -o ${CABLE} -j MASQUERADE`,
+const hostRules = (action: '-I' | '-D'): string[] => [
+  `iptables ${action} FORWARD -i ${CABLE} -j ACCEPT`,
+  `iptables ${action} FORWARD -o ${CABLE} -m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT`,
+  `iptables -t nat ${action} POSTROUTING -s ${PUBLIC_BLOCK} ! -o ${CABLE} -j MASQUERADE`,
 ];
 
 /** Routes a network's public addresses from the internet to its gateway. */
 const lead = (addresses: readonly string[], number: number): Step => ({
   in: named(INTERNET),
-  ip: addresses.map((one) => `route replace ${one}/32 via ${ENDS.gateway[1]} dev n${number} onlink src ${STRANGER}`),
+  ip: addresses.map((one) => `route replace ${one}/32 via ${ENDS.gateway[1]} dev n${number} onlink src ${OUTSIDER}`),
 });
 
 /** Networks and ports. A host can run only one fabric at a time. */
@@ -91,12 +91,12 @@ export class Fabric {
     const internet = named(INTERNET);
     await take([
       ...make(INTERNET),
-      ...link('internet', HOST, CABLE, internet, { source: STRANGER }),
+      ...link('internet', HOST, CABLE, internet, { source: OUTSIDER }),
       {
         in: internet,
         ip: [
           `route add blackhole ${PUBLIC_BLOCK}`,
-          `route add ${OPERATOR}/32 via ${ENDS.internet[0]} dev ${UP} onlink src ${STRANGER}`,
+          `route add ${OPERATOR}/32 via ${ENDS.internet[0]} dev ${UP} onlink src ${OUTSIDER}`,
         ],
         rules: internetRules(),
       },
@@ -129,7 +129,7 @@ export class Fabric {
           ...(proxy === null ? [] : [`addr add ${proxy.address}/32 dev lo`]),
           `route add blackhole ${block}`,
           `rule add iif ${UP} lookup ${FROM_OUTSIDE}`,
-          `rule add iif lo lookup ${OWN_WORDS}`,
+          `rule add iif lo lookup ${GATEWAY_TABLE}`,
           `route add blackhole default table ${FROM_OUTSIDE}`,
         ],
         rules: gatewayRules(network, resolver),
@@ -151,7 +151,7 @@ export class Fabric {
     const { privateIpv4, publicIpv4 } = wiring;
     const port = named(`port-${number}`);
     const gateway = named(`net-${place.number}`);
-    const way = `via ${ENDS.port[1]} dev p${number} onlink`;
+    const nextHop = `via ${ENDS.port[1]} dev p${number} onlink`;
     const outer = publicIpv4 === null ? [] : [publicIpv4];
     await take([
       ...make(`port-${number}`),
@@ -159,9 +159,9 @@ export class Fabric {
       {
         in: gateway,
         ip: [
-          `route replace ${privateIpv4}/32 ${way}`,
-          ...[privateIpv4, ...outer].map((one) => `route replace ${one}/32 ${way} table ${FROM_OUTSIDE}`),
-          ...outer.map((one) => `route replace ${one}/32 ${way} table ${OWN_WORDS}`),
+          `route replace ${privateIpv4}/32 ${nextHop}`,
+          ...[privateIpv4, ...outer].map((one) => `route replace ${one}/32 ${nextHop} table ${FROM_OUTSIDE}`),
+          ...outer.map((one) => `route replace ${one}/32 ${nextHop} table ${GATEWAY_TABLE}`),
         ],
       },
       { in: port, rules: portRules(wiring, network, false) },
@@ -206,7 +206,7 @@ export class Fabric {
       { in: HOST, ip: [`route replace ${PUBLIC_BLOCK} via ${ENDS.internet[1]} dev ${CABLE} onlink src ${address}`] },
       {
         in: named(INTERNET),
-        ip: [`route replace ${address}/32 via ${ENDS.internet[0]} dev ${UP} onlink src ${STRANGER}`],
+        ip: [`route replace ${address}/32 via ${ENDS.internet[0]} dev ${UP} onlink src ${OUTSIDER}`],
       },
     ]);
   }

@@ -29,8 +29,8 @@ export async function deviations(
         for (const [nth, at] of late.entries()) reached[at] = again[nth] as Reached;
       }
       return flows.flatMap(({ to, address, protocol, port, passes }, at) => {
-        const isThrough = reached[at] === 'refused' || reached[at] === 'open';
-        return isThrough === passes ? [] : [`${sender} → ${to} (${address}) ${port}/${protocol}: ${reached[at]}`];
+        const isReachable = reached[at] === 'refused' || reached[at] === 'open';
+        return isReachable === passes ? [] : [`${sender} → ${to} (${address}) ${port}/${protocol}: ${reached[at]}`];
       });
     }),
   );

@@ -103,8 +103,8 @@ export async function labImage(
   const base = await ensureImage(docker, { ...options, image_from: 'debootstrap' }, signal, ENGINE.image);
   const hash = createHash('sha256').update([base, install, BOOT, WEB_UNIT].join('\0')).digest('hex').slice(0, 12);
   const tag = `belt-lab-machine:${hash}`;
-  const there = await docker.listImages({ filters: { reference: [tag] } });
-  if (there.length > 0) return tag;
+  const existing = await docker.listImages({ filters: { reference: [tag] } });
+  if (existing.length > 0) return tag;
   const container = await docker.createContainer({
     Image: base,
     Cmd: ['/bin/sh', '-c', install],

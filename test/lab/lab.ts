@@ -13,7 +13,7 @@ import { clearFabric, Fabric } from './fabric.ts';
 import { labImage } from './image.ts';
 import { clearMachines, type FirstBoot, Machines } from './machines.ts';
 import type { Namespace } from './namespaces.ts';
-import type { Network, Wiring } from './world.ts';
+import type { Network, Wiring } from './model.ts';
 
 /** A machine as its cloud describes it. */
 export interface Host extends Wiring {
@@ -46,10 +46,10 @@ export class Lab {
   readonly #machines: Hosting;
   readonly #clouds: Cloud[] = [];
   readonly #networks = new Set<string>();
-  readonly #standing = new Map<string, { host: Host; namespace: Namespace | null }>();
+  readonly #current = new Map<string, { host: Host; namespace: Namespace | null }>();
   readonly #work = new Map<string, Promise<void>>();
   #timer: NodeJS.Timeout | undefined;
-  #looking: Promise<void> = Promise.resolve();
+  #polling: Promise<void> = Promise.resolve();
   /** Errors that occurred during reconciliation. */
   readonly failures: Error[] = [];
 
@@ -82,7 +82,7 @@ export class Lab {
 
   #follow(): void {
     this.#timer = setTimeout(() => {
-      this.#looking = this.#look().then(
+      this.#polling = this.#poll().then(
         () => this.#follow(),
         (error: unknown) => {
           this.#fail(error);
@@ -97,18 +97,18 @@ export class Lab {
     this.failures.push(error instanceof Error ? error : new Error(String(error)));
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     for (const network of this.#clouds.flatMap((cloud) => cloud.networks())) {
       if (this.#networks.has(network.name)) continue;
       this.#networks.add(network.name);
       await this.fabric.addNetwork(network);
     }
     const wanted = new Map(this.#clouds.flatMap((cloud) => cloud.hosts()).map((host) => [host.name, host]));
-    for (const name of new Set([...wanted.keys(), ...this.#standing.keys()])) {
+    for (const name of new Set([...wanted.keys(), ...this.#current.keys()])) {
       if (this.#work.has(name)) continue;
       const host = wanted.get(name);
-      if (isDeepStrictEqual(host, this.#standing.get(name)?.host)) continue;
-      const work = (host === undefined ? this.#drop(name) : this.#bring(host))
+      if (isDeepStrictEqual(host, this.#current.get(name)?.host)) continue;
+      const work = (host === undefined ? this.#drop(name) : this.#reconcile(host))
         .catch((error: unknown) => this.#fail(error))
         .finally(() => this.#work.delete(name));
       this.#work.set(name, work);
@@ -116,19 +116,19 @@ export class Lab {
   }
 
   async #drop(name: string): Promise<void> {
-    this.#standing.delete(name);
+    this.#current.delete(name);
     await this.#machines.remove(name);
     await this.fabric.unplug(name);
   }
 
   /** Reconciles one machine with its cloud's state. A failure is not retried until that state changes. */
-  async #bring(host: Host): Promise<void> {
-    const before = this.#standing.get(host.name);
-    this.#standing.set(host.name, { host, namespace: before?.namespace ?? null });
+  async #reconcile(host: Host): Promise<void> {
+    const before = this.#current.get(host.name);
+    this.#current.set(host.name, { host, namespace: before?.namespace ?? null });
     const isNew = before === undefined;
     if (!host.isOn) {
       if (before?.host.isOn !== true) return;
-      this.#standing.set(host.name, { host, namespace: null });
+      this.#current.set(host.name, { host, namespace: null });
       await this.#machines.stop(host.name, true);
       return this.fabric.unplug(host.name);
     }
@@ -136,7 +136,7 @@ export class Lab {
       const namespace = isNew
         ? await this.#machines.make(host.name, host.hostname, host.boot)
         : await this.#machines.start(host.name);
-      this.#standing.set(host.name, { host, namespace });
+      this.#current.set(host.name, { host, namespace });
       return this.fabric.plug(host, namespace);
     }
     const { letIn: _, ...wiring } = host;
@@ -147,8 +147,8 @@ export class Lab {
 
   /** Resolves when the lab matches its clouds' state. */
   async settled(): Promise<void> {
-    await this.#looking;
-    await this.#look();
+    await this.#polling;
+    await this.#poll();
     while (this.#work.size > 0) await Promise.all(this.#work.values());
   }
 
@@ -162,29 +162,29 @@ export class Lab {
     await this.fabric.cutHost(name, isOut);
   }
 
-  /** Powers a machine off while `act` runs, without changing its cloud's state. */
-  async loseFor(name: string, act: () => Promise<void>): Promise<void> {
-    const standing = this.#standing.get(name);
-    if (standing === undefined) throw new Error(`the lab has no machine ${name}`);
+  /** Powers a machine off while `action` runs, without changing its cloud's state. */
+  async loseFor(name: string, action: () => Promise<void>): Promise<void> {
+    const current = this.#current.get(name);
+    if (current === undefined) throw new Error(`the lab has no machine ${name}`);
     await this.#machines.stop(name, false);
     await this.fabric.unplug(name);
-    await act();
+    await action();
     const namespace = await this.#machines.start(name);
-    this.#standing.set(name, { ...standing, namespace });
-    await this.fabric.plug(standing.host, namespace);
+    this.#current.set(name, { ...current, namespace });
+    await this.fabric.plug(current.host, namespace);
   }
 
   /** Returns a machine's private network. */
   networkOf(name: string): string {
-    const host = this.#standing.get(name)?.host;
+    const host = this.#current.get(name)?.host;
     if (host === undefined) throw new Error(`the lab has no machine ${name}`);
     return host.network;
   }
 
   /** Returns a machine's namespace for probes. `name` is its name in the cloud or its SSH address. */
   namespaceOf(name: string): Namespace {
-    const at = [...this.#standing.values()].find(({ host }) => `${host.publicIpv4}:22` === name);
-    const namespace = (this.#standing.get(name) ?? at)?.namespace;
+    const at = [...this.#current.values()].find(({ host }) => `${host.publicIpv4}:22` === name);
+    const namespace = (this.#current.get(name) ?? at)?.namespace;
     if (namespace === undefined || namespace === null) throw new Error(`the lab has no running machine ${name}`);
     return namespace;
   }
@@ -192,7 +192,7 @@ export class Lab {
   /** Removes everything. Rejects with the first reconciliation error, if any. */
   async close(): Promise<void> {
     clearTimeout(this.#timer);
-    await this.#looking;
+    await this.#polling;
     clearTimeout(this.#timer);
     await Promise.all(this.#work.values());
     await clearLab();

@@ -4,7 +4,7 @@ import type Docker from 'dockerode';
 import { hasStatus } from '../../drivers/docker/engine-errors.ts';
 import { containerSpec, type HostFacts, TYPES } from '../../drivers/docker/machine.ts';
 import type { Hosting } from './lab.ts';
-import { type Namespace, ofProcess } from './namespaces.ts';
+import { type Namespace, processNamespace } from './namespaces.ts';
 import { nameservers } from './rules.ts';
 
 /** The settings that a cloud passes to a machine's first boot. */
@@ -74,7 +74,7 @@ export class Machines implements Hosting {
   }
 
   async #namespace(container: Docker.Container): Promise<Namespace> {
-    return ofProcess((await container.inspect()).State.Pid);
+    return processNamespace((await container.inspect()).State.Pid);
   }
 
   /** Starts a stopped machine. Returns its new namespace. */

@@ -8,14 +8,14 @@ import { writeFileSync } from 'node:fs';
 import { skipReason } from '../e2e/stage.ts';
 import { holder, release } from './claim.ts';
 import { clearLab, Lab } from './lab.ts';
-import { play } from './play.ts';
+import { runScenario } from './run-scenario.ts';
 import { perform, type Scenario, SCENARIOS } from './scenarios.ts';
 import type { Stage } from './stage.ts';
 
 const USAGE = 'usage: npm run test:lab -- SCENARIO [--keep] | up SCENARIO | down | ls';
 
 function scenarioNamed(name: string | undefined): Scenario {
-  const found = Object.entries<Scenario>(SCENARIOS).find(([its]) => its === name)?.[1];
+  const found = Object.entries<Scenario>(SCENARIOS).find(([scenarioName]) => scenarioName === name)?.[1];
   if (found !== undefined) return found;
   console.error(
     `${name === undefined ? USAGE : `no scenario ${name}`}; there are ${Object.keys(SCENARIOS).join(', ')}`,
@@ -33,16 +33,16 @@ async function handOver(stage: Stage): Promise<void> {
   });
 }
 
-async function run(scenario: Scenario, act: (stage: Stage) => Promise<void>): Promise<void> {
+async function run(scenario: Scenario, action: (stage: Stage) => Promise<void>): Promise<void> {
   const began = performance.now();
-  await perform(scenario, await Lab.open(scenario.isPlain && 'plain'), act);
+  await perform(scenario, await Lab.open(scenario.isPlain && 'plain'), action);
   console.log(`done in ${((performance.now() - began) / 1000).toFixed(0)} s, nothing left behind`);
 }
 
 /** Runs the scenario. With `keep`, a failure leaves the cloud running for inspection. */
-async function playOrKeep(stage: Stage, scenario: Scenario, keep: boolean): Promise<void> {
+async function runOrKeep(stage: Stage, scenario: Scenario, keep: boolean): Promise<void> {
   try {
-    await (scenario.play ?? play)(stage, scenario);
+    await (scenario.play ?? runScenario)(stage, scenario);
   } catch (error) {
     if (!keep) throw error;
     console.error(error);
@@ -62,7 +62,7 @@ async function down(): Promise<void> {
 
 const [verb, name] = process.argv.slice(2);
 if (verb === 'ls') {
-  for (const [its, { about }] of Object.entries(SCENARIOS)) console.log(`${its.padEnd(14)}${about}`);
+  for (const [scenarioName, { about }] of Object.entries(SCENARIOS)) console.log(`${scenarioName.padEnd(14)}${about}`);
 } else if (skipReason !== null) {
   console.error(`the lab cannot stand here: ${skipReason}`);
   process.exitCode = 1;
@@ -70,5 +70,5 @@ if (verb === 'ls') {
 else if (verb === 'up') await run(scenarioNamed(name), handOver);
 else {
   const scenario = scenarioNamed(verb);
-  await run(scenario, (stage) => playOrKeep(stage, scenario, name === '--keep'));
+  await run(scenario, (stage) => runOrKeep(stage, scenario, name === '--keep'));
 }

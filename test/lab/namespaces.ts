@@ -14,7 +14,7 @@ export type Namespace = string;
 export const HOST: Namespace = '/proc/self/ns/net';
 
 export const named = (name: string): Namespace => `${FOLDER}/${PREFIX}${name}`;
-export const ofProcess = (pid: number): Namespace => `/proc/${pid}/ns/net`;
+export const processNamespace = (pid: number): Namespace => `/proc/${pid}/ns/net`;
 
 /** Changes to one namespace, applied in the order of the fields. */
 export interface Step {
@@ -52,15 +52,15 @@ export async function run(where: Namespace, script: string): Promise<string> {
   const shell = ['/bin/sh', '-e'];
   const [command = '', ...args] = where === HOST ? shell : ['nsenter', `--net=${where}`, '--', ...shell];
   const child = spawn(command, args, { stdio: 'pipe', env: { ...process.env, PATH } });
-  let said = '';
+  let output = '';
   let complained = '';
-  child.stdout.setEncoding('utf8').on('data', (text: string) => (said += text));
+  child.stdout.setEncoding('utf8').on('data', (text: string) => (output += text));
   child.stderr.setEncoding('utf8').on('data', (text: string) => (complained += text));
   child.stdin.on('error', () => undefined).end(script);
   const code = await new Promise<number | null>((resolve, reject) =>
     child.once('error', reject).once('close', resolve),
   );
-  if (code === 0) return said;
+  if (code === 0) return output;
   throw new Error(`a script of the lab ended with ${code} in ${where}: ${complained.trim()}\n${script.slice(0, 2000)}`);
 }
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 
 import { until } from '../e2e/stage.ts';
 import { Stage } from './stage.ts';
-import { OPERATOR } from './world.ts';
+import { OPERATOR } from './model.ts';
 
 const CLUSTER_FILE = `cluster: shop
 groups:

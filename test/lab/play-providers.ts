@@ -5,10 +5,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { until } from '../e2e/stage.ts';
 import { DigitalOceanCloud } from './digitalocean.ts';
 import { Ec2Cloud } from './ec2.ts';
-import { checkPaths, fetched, SECRET } from './looks.ts';
-import { answer } from './play.ts';
+import { checkPaths, fetched, SECRET } from './checks.ts';
+import { answer } from './run-scenario.ts';
 import { Site } from './site.ts';
-import { OPERATOR, PublicAddresses } from './world.ts';
+import { OPERATOR, PublicAddresses } from './model.ts';
 
 const HEAL_S = 30;
 const clusterFile = (host) => `cluster: shop

@@ -3,16 +3,16 @@ import { createServer, request } from 'node:http';
 import { connect } from 'node:net';
 
 const [address = '', port = ''] = process.argv.slice(2);
-const server = createServer((asked, reply) => {
-  const to = URL.canParse(asked.url ?? '') ? new URL(asked.url ?? '') : null;
+const server = createServer((incoming, reply) => {
+  const to = URL.canParse(incoming.url ?? '') ? new URL(incoming.url ?? '') : null;
   if (to === null) return void reply.writeHead(400).end();
-  const { method, headers } = asked;
+  const { method, headers } = incoming;
   const onward = request(to, { method, headers }, (answer) => {
     reply.writeHead(answer.statusCode ?? 502, answer.headers);
     answer.pipe(reply);
   });
   onward.on('error', () => reply.writeHead(502).end());
-  asked.pipe(onward);
+  incoming.pipe(onward);
 });
 server.on('connect', ({ url = '' }, client, head) => {
   const [host = '', to = '443'] = url.split(':');

@@ -1,7 +1,7 @@
 /** Generates iptables-restore rules for host ports, gateways and the internet. Pure except for reading resolv.conf. */
 import { readFileSync } from 'node:fs';
 
-import { type Entry, type Network, OPERATOR, type Wiring } from './world.ts';
+import { type Entry, type Network, OPERATOR, type Wiring } from './model.ts';
 
 /** A router's uplink interface. In the internet namespace, it leads to the real host. */
 export const UP = 'up0';

@@ -2,13 +2,13 @@
 import { FAKE_SUBSCRIPTION, FAKE_TENANT } from '../fakes/azure/service.ts';
 import { AzureCloud } from './azure.ts';
 import { DigitalOceanCloud } from './digitalocean.ts';
-import { Ec2Cloud, type WayOut } from './ec2.ts';
+import { Ec2Cloud, type Egress } from './ec2.ts';
 import { type Lab, prepareImage } from './lab.ts';
 import { named, serve } from './namespaces.ts';
-import type { Act } from './play.ts';
+import type { ScenarioStep } from './run-scenario.ts';
 import { Site } from './site.ts';
 import { BELT, type Setting, Stage } from './stage.ts';
-import { OPERATOR, PublicAddresses, STRANGER } from './world.ts';
+import { OPERATOR, PublicAddresses, OUTSIDER } from './model.ts';
 import { openProviders, playProviders } from './play-providers.ts';
 
 export interface Scenario {
@@ -23,7 +23,7 @@ export interface Scenario {
   /** Runs in place of the common steps. */
   readonly play?: (stage: Stage) => Promise<void>;
   /** Additional steps. */
-  readonly then?: readonly Act[];
+  readonly then?: readonly ScenarioStep[];
   /**
    * The single port between engines to block temporarily, or null for none. By default, a host firewall blocks the
    * gossip port and the cloud blocks the overlay port.
@@ -229,9 +229,9 @@ export const SCENARIOS = {
       const [network = ''] = lab.networks;
       const ends = [
         await serve(lab.fabric.gateway(network), 'proxy.ts', PROXY.address, PROXY.port),
-        await serve(named('internet'), 'registry.ts', STRANGER, 80),
+        await serve(named('internet'), 'registry.ts', OUTSIDER, 80),
       ];
-      const config = `${setting.config}engine_config:\n  insecure-registries: [${STRANGER}]\n`;
+      const config = `${setting.config}engine_config:\n  insecure-registries: [${OUTSIDER}]\n`;
       return {
         ...setting,
         config,
@@ -320,12 +320,12 @@ async function openDigitalOcean(lab: Lab, network: string, addresses = new Publi
 
 async function openEc2(
   lab: Lab,
-  wayOut: WayOut,
+  egress: Egress,
   regions: readonly string[] = ['eu-west-1'],
   network = 'private',
   addresses = new PublicAddresses(),
 ): Promise<Setting> {
-  const cloud = await Ec2Cloud.start(addresses, regions, wayOut);
+  const cloud = await Ec2Cloud.start(addresses, regions, egress);
   lab.add(cloud);
   return {
     config: `driver: ec2\nnetwork: ${network}\n${ALLOWED}ec2:\n  region: eu-west-1\n  regions: [${regions.join(', ')}]\n`,
@@ -341,12 +341,12 @@ async function openEc2(
   };
 }
 
-/** Starts a scenario, runs `act` in it, and always tears it down. */
-export async function perform(scenario: Scenario, lab: Lab, act: (stage: Stage) => Promise<void>): Promise<void> {
+/** Starts a scenario, runs `action` in it, and always tears it down. */
+export async function perform(scenario: Scenario, lab: Lab, action: (stage: Stage) => Promise<void>): Promise<void> {
   const setting = await scenario.open(lab);
   const stage = new Stage(lab, setting);
   try {
-    await act(stage);
+    await action(stage);
   } finally {
     stage.close();
     await lab.close();

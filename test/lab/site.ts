@@ -4,13 +4,13 @@
  */
 import { generateSshKeyPair } from '../../src/ssh/key-pair.ts';
 import type { Cloud, Host } from './lab.ts';
-import { type Entry, type Network, OPERATOR, PUBLIC_BLOCK, type PublicAddresses } from './world.ts';
+import { type Entry, type Network, OPERATOR, PUBLIC_BLOCK, type PublicAddresses } from './model.ts';
 
 const OFFICE = { name: 'office', block: '10.20.0.0/16', mtu: 1500, proxy: null } as const;
 const DOMAIN = 'lab.example';
 
 /** The rules that docs/guides/networking.md requires for a self-managed firewall. */
-const LET_IN: readonly Entry[] = [
+const INBOUND_RULES: readonly Entry[] = [
   ...[22, 2376, 2378].map((port) => entry('tcp', port, OPERATOR)),
   ...[2377, 2378, 7946].map((port) => entry('tcp', port, PUBLIC_BLOCK)),
   ...[4789, 7946, 51_820].map((port) => entry('udp', port, PUBLIC_BLOCK)),
@@ -44,7 +44,7 @@ export class Site implements Cloud {
         publicIpv4: at < count - hidden ? addresses.take() : null,
         publicOnInterface: true,
         isOn: true,
-        letIn: LET_IN,
+        letIn: INBOUND_RULES,
         boot: { user: 'root', logins: [this.owner.publicKey], hostKey: null },
       };
     });

@@ -81,9 +81,9 @@ export class Stage {
 
   /** Runs a shell command and throws if it fails. */
   async typed(line: string): Promise<void> {
-    const said = await this.shell(line);
-    this.#log(`$ ${line}   exit ${said.code}\n${said.stdout}${said.stderr}`.trimEnd());
-    if (said.code !== 0) throw new Error(`${line}: exit ${said.code}: ${said.stderr.trim()}`);
+    const output = await this.shell(line);
+    this.#log(`$ ${line}   exit ${output.code}\n${output.stdout}${output.stderr}`.trimEnd());
+    if (output.code !== 0) throw new Error(`${line}: exit ${output.code}: ${output.stderr.trim()}`);
   }
 
   /** Logs a comment between commands. */
@@ -99,17 +99,17 @@ export class Stage {
   /** Runs and logs a belt command without checking its exit code. */
   async tried(line: string, more: Readonly<Record<string, string>> = {}): Promise<Said> {
     const began = performance.now();
-    const said = await this.quietly(line, more);
+    const output = await this.quietly(line, more);
     const seconds = ((performance.now() - began) / 1000).toFixed(1);
-    this.#log(`$ belt ${line}   exit ${said.code}, ${seconds} s\n${said.stdout}${said.stderr}`.trimEnd());
-    return said;
+    this.#log(`$ belt ${line}   exit ${output.code}, ${seconds} s\n${output.stdout}${output.stderr}`.trimEnd());
+    return output;
   }
 
   /** Runs a belt command and returns its stdout. Throws if it fails. */
   async belt(line: string, more: Readonly<Record<string, string>> = {}): Promise<string> {
-    const said = await this.tried(line, more);
-    if (said.code !== 0) throw new Error(`belt ${line}: exit ${said.code}: ${said.stderr.trim()}`);
-    return said.stdout;
+    const output = await this.tried(line, more);
+    if (output.code !== 0) throw new Error(`belt ${line}: exit ${output.code}: ${output.stderr.trim()}`);
+    return output.stdout;
   }
 
   /** Names of the machines. */

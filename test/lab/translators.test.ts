@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 
 import { entriesOf as azureEntries } from './azure.ts';
 import { portRules } from './rules.ts';
-import type { Entry } from './world.ts';
+import type { Entry } from './model.ts';
 
 const accept = (ports: number | null, from: string, protocol: Entry['protocol'] = 'tcp'): Entry => ({
   verdict: 'accept',

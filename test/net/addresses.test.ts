@@ -3,11 +3,19 @@ import {
   formatAddress,
   hostOf,
   joinHostPort,
-  needHostPort,
+  requireHostPort,
   parseAddress,
   splitHostPort,
 } from '../../src/net/addresses.ts';
-import { canonicalCidr, contains, formatCidr, freeBlocks, needCidr, overlaps, parseCidr } from '../../src/net/cidr.ts';
+import {
+  canonicalCidr,
+  contains,
+  formatCidr,
+  freeBlocks,
+  requireCidr,
+  overlaps,
+  parseCidr,
+} from '../../src/net/cidr.ts';
 import fc from '../property.ts';
 
 describe('addresses', () => {
@@ -83,7 +91,7 @@ describe('host:port', () => {
     ['a:', null],
   ])('%s', (text, parts) => {
     expect(splitHostPort(text)).toEqual(parts);
-    if (parts === null) expect(() => needHostPort(text)).toThrow(`'${text}': expected host:port`);
+    if (parts === null) expect(() => requireHostPort(text)).toThrow(`'${text}': expected host:port`);
     else expect(joinHostPort(parts.host, parts.port)).toBe(text);
   });
 
@@ -107,7 +115,7 @@ describe('CIDR blocks', () => {
     ['2001:db8::5/32', '2001:db8::/32'],
     ['::1', '::1/128'],
   ])('%s is %s', (text, canonical) => {
-    expect(formatCidr(needCidr(text))).toBe(canonical);
+    expect(formatCidr(requireCidr(text))).toBe(canonical);
   });
 
   test.each(['10.0.0.0/33', '10.0.0.0/-1', '10.0.0.0/8/8', 'x/8', '10.0.0.0/', '::/129', 'anywhere'])(
@@ -125,23 +133,23 @@ describe('CIDR blocks', () => {
     ['0.0.0.0/0', '::/0', false],
     ['0.0.0.0/0', '203.0.113.7', true],
   ])('%s and %s overlap: %s', (a, b, expected) => {
-    expect(overlaps(needCidr(a), needCidr(b))).toBe(expected);
+    expect(overlaps(requireCidr(a), requireCidr(b))).toBe(expected);
   });
 
   test('contains is not symmetric', () => {
-    expect(contains(needCidr('10.0.0.0/8'), needCidr('10.1.0.0/16'))).toBe(true);
-    expect(contains(needCidr('10.1.0.0/16'), needCidr('10.0.0.0/8'))).toBe(false);
+    expect(contains(requireCidr('10.0.0.0/8'), requireCidr('10.1.0.0/16'))).toBe(true);
+    expect(contains(requireCidr('10.1.0.0/16'), requireCidr('10.0.0.0/8'))).toBe(false);
   });
 
   test('freeBlocks skips used blocks of any size', () => {
-    const taken = ['10.0.0.0/10', '10.65.3.0/24', '10.67.0.0/16'].map(needCidr);
-    const free = freeBlocks(needCidr('10.0.0.0/8'), 16, taken);
+    const taken = ['10.0.0.0/10', '10.65.3.0/24', '10.67.0.0/16'].map(requireCidr);
+    const free = freeBlocks(requireCidr('10.0.0.0/8'), 16, taken);
     expect([free.next().value, free.next().value, free.next().value].map((one) => formatCidr(one as never))).toEqual([
       '10.64.0.0/16',
       '10.66.0.0/16',
       '10.68.0.0/16',
     ]);
-    expect([...freeBlocks(needCidr('10.0.0.0/15'), 16, [needCidr('10.0.0.0/8')])]).toEqual([]);
+    expect([...freeBlocks(requireCidr('10.0.0.0/15'), 16, [requireCidr('10.0.0.0/8')])]).toEqual([]);
   });
 });
 

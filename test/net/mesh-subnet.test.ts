@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import fc from '../property.ts';
 import { chooseMeshSubnet, meshAddressAt, meshNumberOf } from '../../src/net/mesh-subnet.ts';
-import { contains, needCidr, overlaps } from '../../src/net/cidr.ts';
+import { contains, requireCidr, overlaps } from '../../src/net/cidr.ts';
 
 test('derives the subnet from the cluster ID and avoids well-known ranges', () => {
   const seen = new Set<string>();
@@ -9,7 +9,7 @@ test('derives the subnet from the cluster ID and avoids well-known ranges', () =
     fc.property(fc.uuid(), (id) => {
       const subnet = chooseMeshSubnet(id, ['10.0.0.0/8', '172.31.0.0/16']);
       expect(subnet).toBe(chooseMeshSubnet(id, []));
-      expect(contains(needCidr('100.64.0.0/10'), needCidr(subnet ?? ''))).toBe(true);
+      expect(contains(requireCidr('100.64.0.0/10'), requireCidr(subnet ?? ''))).toBe(true);
       expect(subnet).not.toBe('100.100.0.0/16');
       seen.add(subnet ?? '');
     }),
@@ -23,9 +23,9 @@ test('falls back to an unrouted part of 10.0.0.0/8 if another VPN is present', (
   fc.assert(
     fc.property(fc.uuid(), fc.array(fc.integer({ min: 0, max: 255 }), { maxLength: 40 }), (id, parts) => {
       const taken = parts.map((part) => `10.${part}.0.0/16`);
-      const block = needCidr(chooseMeshSubnet(id, [tailscale, ...taken]) ?? '');
-      expect(contains(needCidr('10.0.0.0/8'), block)).toBe(true);
-      expect(taken.some((route) => overlaps(needCidr(route), block))).toBe(false);
+      const block = requireCidr(chooseMeshSubnet(id, [tailscale, ...taken]) ?? '');
+      expect(contains(requireCidr('10.0.0.0/8'), block)).toBe(true);
+      expect(taken.some((route) => overlaps(requireCidr(route), block))).toBe(false);
     }),
   );
   expect(chooseMeshSubnet('a', [tailscale, '10.0.0.0/8'])).toBeNull();

@@ -20,7 +20,7 @@ interface Box {
 const never = new AbortController().signal;
 
 /** An in-memory cloud whose clock advances only during waits. */
-function cloud(boxes: Record<string, Partial<Box>>, onLook: (at: number, all: Map<string, Box>) => void = () => {}) {
+function cloud(boxes: Record<string, Partial<Box>>, onPoll: (at: number, all: Map<string, Box>) => void = () => {}) {
   const all = new Map(
     Object.entries(boxes).map(([id, box]) => [id, { status: 'off', size: 's', isBusy: false, ...box } as Box]),
   );
@@ -28,7 +28,7 @@ function cloud(boxes: Record<string, Partial<Box>>, onLook: (at: number, all: Ma
   const view: CloudView<Box> = {
     noun: 'box',
     look: async () => {
-      onLook(pace.at, all);
+      onPoll(pace.at, all);
       return { found: new Map([...all].map(([id, box]) => [id, { ...box }])) };
     },
     pace,
@@ -40,20 +40,20 @@ function cloud(boxes: Record<string, Partial<Box>>, onLook: (at: number, all: Ma
 }
 
 const goal = powerGoal('start', ({ status }: Box) => status);
-const says = (outcomes: Awaited<ReturnType<typeof changeMachines<Box>>>['outcomes']): string[] =>
+const summarize = (outcomes: Awaited<ReturnType<typeof changeMachines<Box>>>['outcomes']): string[] =>
   outcomes.map((one) => `${one.name} ${one.ok ? (one.note ?? 'done') : one.error.message}`);
 
 describe('changing machines', () => {
   test('skips a machine that is missing or already in the requested state', async () => {
     const { view, all } = cloud({ a: { status: 'active' }, b: {} });
-    const asked: string[] = [];
+    const requested: string[] = [];
     const act: MachineChange<Box>['act'] = async (ids) => {
-      asked.push(...ids);
+      requested.push(...ids);
       for (const id of ids) (all.get(id) as Box).status = 'active';
     };
     const { outcomes, before } = await changeMachines(view, ['a', 'b', 'c'], { ...goal, act }, never);
-    expect(says(outcomes)).toEqual(['a already active', 'b done', 'c No such box: c']);
-    expect(asked).toEqual(['b']);
+    expect(summarize(outcomes)).toEqual(['a already active', 'b done', 'c No such box: c']);
+    expect(requested).toEqual(['b']);
     expect(before.get('b')?.status).toBe('off');
   });
 
@@ -63,7 +63,7 @@ describe('changing machines', () => {
       if (id === 'a') (all.get(id) as Box).status = 'active';
       throw new BeltError('driver', 'no');
     };
-    expect(says((await changeMachines(view, ['a', 'b'], { ...goal, act }, never)).outcomes)).toEqual([
+    expect(summarize((await changeMachines(view, ['a', 'b'], { ...goal, act }, never)).outcomes)).toEqual([
       'a done',
       'b no',
     ]);
@@ -75,7 +75,10 @@ describe('changing machines', () => {
       if (id === 'a') throw new BeltError('driver_auth', 'may not');
     };
     const restart = { ...powerGoal('reboot', ({ status }: Box) => status), act };
-    expect(says((await changeMachines(view, ['a', 'b'], restart, never)).outcomes)).toEqual(['a may not', 'b done']);
+    expect(summarize((await changeMachines(view, ['a', 'b'], restart, never)).outcomes)).toEqual([
+      'a may not',
+      'b done',
+    ]);
   });
 
   test('waits for a busy machine, and reports a timeout', async () => {
@@ -83,7 +86,7 @@ describe('changing machines', () => {
       if (at > 5_000) Object.assign(all.get('a') as Box, { isBusy: false, status: 'active' });
     });
     const change = { ...goal, act: async () => {}, isBusy: ({ isBusy }: Box) => isBusy };
-    expect(says((await changeMachines(view, ['a', 'b'], change, never)).outcomes)).toEqual([
+    expect(summarize((await changeMachines(view, ['a', 'b'], change, never)).outcomes)).toEqual([
       'a done',
       'b Timed out after 1m waiting for box b to be active',
     ]);
@@ -99,7 +102,7 @@ describe('changing machines', () => {
       },
     };
     const stop = { ...powerGoal('stop', ({ status }: Box) => status), act: async () => {}, harder };
-    expect(says((await changeMachines(view, ['a'], stop, never)).outcomes)).toEqual(['a done']);
+    expect(summarize((await changeMachines(view, ['a'], stop, never)).outcomes)).toEqual(['a done']);
   });
 
   test('rejects when interrupted', async () => {
@@ -128,7 +131,7 @@ describe('changing machines', () => {
         (all.get(id) as Box).size = 'l';
       },
     };
-    expect(says(await changeWhileOff(view, ['a', 'b', 'c'], change, power, never))).toEqual([
+    expect(summarize(await changeWhileOff(view, ['a', 'b', 'c'], change, power, never))).toEqual([
       'a done',
       'b no room',
       'c done',

@@ -5,8 +5,8 @@ import { createFirstContact } from '../../src/provision/injected-key.ts';
 import { mergeCloudInit } from '../../src/provision/cloud-init.ts';
 
 const { userData } = createFirstContact(['ssh-ed25519 AAAA belt']);
-const merged = (theirs: string): Record<string, unknown> =>
-  yaml.parse(mergeCloudInit(userData, `#cloud-config\n${theirs}`, 'mine.yaml')) as Record<string, unknown>;
+const merged = (userConfig: string): Record<string, unknown> =>
+  yaml.parse(mergeCloudInit(userData, `#cloud-config\n${userConfig}`, 'mine.yaml')) as Record<string, unknown>;
 
 test('merges the user’s config and keeps belt’s key, login and boot commands', () => {
   const own = yaml.parse(userData) as Record<string, unknown>;
@@ -24,10 +24,10 @@ test('merges the user’s config and keeps belt’s key, login and boot commands
 });
 
 test('preserves YAML that cloud-init parses differently from belt', () => {
-  const theirs =
+  const userConfig =
     "write_files:\n  - { path: /a, permissions: 0644, content: 'off' }\nruncmd:\n  - [ date, -s, '12:30' ]\n" +
     'base: &base { a: yes }\nmore: { <<: *base, b: y }\n';
-  expect(mergeCloudInit(userData, `#cloud-config\n${theirs}`, 'mine.yaml')).toContain(theirs);
+  expect(mergeCloudInit(userData, `#cloud-config\n${userConfig}`, 'mine.yaml')).toContain(userConfig);
 });
 
 test.each([
@@ -36,6 +36,6 @@ test.each([
   ['#cloud-config\na: *nothing', 'mine.yaml is not valid YAML'],
   ['#cloud-config\n- a', 'mine.yaml must be a YAML mapping'],
   ['#cloud-config\nssh_deletekeys: false', 'mine.yaml must not set ssh_deletekeys'],
-])('%j is refused', (theirs, why) => {
-  expect(() => mergeCloudInit(userData, theirs, 'mine.yaml')).toThrow(why);
+])('%j is refused', (userConfig, why) => {
+  expect(() => mergeCloudInit(userData, userConfig, 'mine.yaml')).toThrow(why);
 });

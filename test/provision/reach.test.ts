@@ -33,14 +33,14 @@ test('reports a proxy URL with an unescaped password without printing the passwo
 });
 
 test.each(['socks5://127.0.0.1:1080', 'socks://[::1]:1080'])('bypasses the SOCKS proxy %s', async (ALL_PROXY) => {
-  const silent = 'http://127.0.0.1:1';
-  expect(proxyAgents(silent, { ALL_PROXY })).toBe(null);
-  const told = {
+  const unreachable = 'http://127.0.0.1:1';
+  expect(proxyAgents(unreachable, { ALL_PROXY })).toBe(null);
+  const expected = {
     code: 'driver_unavailable',
     next: expect.stringMatching(/only supports HTTP proxies.*ALL_PROXY.*HTTPS_PROXY=/),
   };
   const { signal } = new AbortController();
-  await expect(requireApiReachable('EC2', silent, { ALL_PROXY }, signal)).rejects.toMatchObject(told);
+  await expect(requireApiReachable('EC2', unreachable, { ALL_PROXY }, signal)).rejects.toMatchObject(expected);
   vi.stubEnv('ALL_PROXY', ALL_PROXY);
   for (const name of ['HTTPS_PROXY', 'https_proxy', 'all_proxy']) vi.stubEnv(name, '');
   const lost = Object.assign(new Error('no answer'), { code: 'ETIMEDOUT' });
@@ -49,5 +49,5 @@ test.each(['socks5://127.0.0.1:1080', 'socks://[::1]:1080'])('bypasses the SOCKS
     digitalOceanFailure(lost, 0).error,
     ec2Failure(lost).error,
     lostCall('Nova', new NoAnswer('ETIMEDOUT')),
-  ]).toEqual([1, 2, 3, 4].map(() => expect.objectContaining(told)));
+  ]).toEqual([1, 2, 3, 4].map(() => expect.objectContaining(expected)));
 });

@@ -32,8 +32,8 @@ test.each([
   ['default/node1', 'node1'],
   ['node_1', 'node-1'],
   ['node1-', 'node1'],
-])('%s → %s', (typed, meant) => {
-  expect(suggestedRanges(typed)[0]).toBe(meant);
+])('%s → %s', (typed, suggestion) => {
+  expect(suggestedRanges(typed)[0]).toBe(suggestion);
 });
 
 test('suggests names without separators, and the first label of a host name', () => {

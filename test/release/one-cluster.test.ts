@@ -29,23 +29,23 @@ const nodesOf = async (site: CrashSite): Promise<Node[]> => JSON.parse(await sit
 function writeLabels(site: CrashSite): { stop: () => Promise<{ last: number; failures: string[] }> } {
   const ports = { cwd: site.folder, env: site.env, now: Date.now, signal: AbortSignal.timeout(300_000) };
   const workspace = new Workspace(ports, SILENT, {}, 'test');
-  const standing = { stopped: false, last: 0, failures: [] as string[] };
+  const progress = { stopped: false, last: 0, failures: [] as string[] };
   const written = withSwarm(workspace, workspace.cluster(), async (swarm) => {
-    for (let count = 1; !standing.stopped; count += 1) {
+    for (let count = 1; !progress.stopped; count += 1) {
       try {
         await swarm.cluster('nodes.label', { node: 'node1', set: { count: String(count) } });
-        standing.last = count;
+        progress.last = count;
       } catch (error) {
-        standing.failures.push(isBeltError(error) ? `${error.code}: ${error.message}` : String(error));
+        progress.failures.push(isBeltError(error) ? `${error.code}: ${error.message}` : String(error));
         swarm.forgetSurvey();
       }
     }
   });
   return {
     stop: async () => {
-      standing.stopped = true;
+      progress.stopped = true;
       await written;
-      return standing;
+      return progress;
     },
   };
 }

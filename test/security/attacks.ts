@@ -19,11 +19,11 @@ export function chanceOf(from: number): () => number {
   };
 }
 
-/** Runs `act` for 0 to `count` - 1 with a concurrency of `width`. */
-export async function inLanes(count: number, width: number, act: (index: number) => Promise<void>): Promise<void> {
+/** Runs `action` for 0 to `count` - 1 with a concurrency of `width`. */
+export async function inLanes(count: number, width: number, action: (index: number) => Promise<void>): Promise<void> {
   let next = 0;
   const lane = async (): Promise<void> => {
-    while (next < count) await act(next++);
+    while (next < count) await action(next++);
   };
   await Promise.all(Array.from({ length: width }, lane));
 }

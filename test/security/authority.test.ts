@@ -11,7 +11,7 @@ import { readPem } from '../../src/certs/authority.ts';
 import { factsOf } from '../../src/certs/identity.ts';
 import type { EngineReport, EngineProof } from '../../src/swarm-agent/protocol/engine-report.ts';
 import { hasUniqueAddress } from '../../src/swarm-agent/engine/claims.ts';
-import { proofText, signWithEngineKey, whyNoProof } from '../../src/swarm-agent/engine/node-proof.ts';
+import { proofText, signWithEngineKey, proofProblem } from '../../src/swarm-agent/engine/node-proof.ts';
 import { dial, type CallClient } from '../../src/swarm-agent/rpc/client.ts';
 import { EngineWorld, proofBy, swarmCa, type FakeEngine } from '../fakes/engine-swarm.ts';
 import { Harness, until, type TestMachine } from '../swarm-agent/node/harness.ts';
@@ -25,10 +25,10 @@ let client: CallClient;
 beforeAll(async () => {
   const world = new EngineWorld();
   harness = new Harness({ engineOf: (name) => world.engines.get(name) ?? world.engine(name, '127.0.0.1') });
-  const made = await harness.cluster(3, 2);
+  const created = await harness.cluster(3, 2);
   ({ engines } = world);
-  ({ managers } = made);
-  liar = made.workers[0]!;
+  ({ managers } = created);
+  liar = created.workers[0]!;
   await until(async () => {
     const nodes = await harness.nodes(managers[0]!);
     return nodes.every(({ dockerId, becoming }) => dockerId !== null && becoming === null);
@@ -71,7 +71,7 @@ async function outcome(): Promise<unknown> {
   const { certificate } = await client.call('member.renew', { csr }, { timeoutMs: 30_000 });
   return { role, dockerId, certificate: factsOf(readPem(certificate)).role };
 }
-const AS_IT_WAS = (): unknown => ({
+const originalState = (): unknown => ({
   role: 'worker',
   dockerId: engines.get(liar.name)!.dockerId,
   certificate: 'worker',
@@ -99,14 +99,14 @@ describe('a worker that claims another node’s engine', () => {
     ];
     for (const proof of proofs)
       expect(await client.call('engine.report', report({ dockerId, proof }))).toMatchObject({ settled: false });
-    expect(await outcome()).toEqual(AS_IT_WAS());
+    expect(await outcome()).toEqual(originalState());
   });
 
   test('changes nothing by reporting a manager engine with the tokens of its own swarm', async () => {
     const tokens = { swarmId: 'evil', worker: 'w', manager: 'm', autolock: true };
     for (const swarm of ['active', 'inactive', 'pending', 'error'] as const)
       await client.call('engine.report', report({ swarm, isManager: true, tokens, dockerId: 'd999' }));
-    expect(await outcome()).toEqual(AS_IT_WAS());
+    expect(await outcome()).toEqual(originalState());
   });
 
   test('stays a worker after docker node promote, until an operator confirms', async () => {
@@ -158,7 +158,7 @@ describe('engine identity proofs', () => {
     ['without a certificate', { ...proof, certificate: 'x' }, {}, 'it presented no certificate'],
     ['the CA itself', { ...proof, certificate: ca.pem }, {}, "its certificate is not signed by this swarm's CA"],
   ])('%s', (_what, given, change, why) => {
-    expect(whyNoProof(given, { ...claim, ...change }, swarm, now)).toBe(why);
+    expect(proofProblem(given, { ...claim, ...change }, swarm, now)).toBe(why);
   });
 
   test('signs with a swarmkit key that has PEM headers, but not with an encrypted key', () => {
@@ -168,8 +168,13 @@ describe('engine identity proofs', () => {
       const headed = pem.replace('-----\n', '-----\nkek-version: 0\nraft-dek: EiDJbX7i5eC9r/7ct+tzTHhFA==\n\n');
       expect(signWithEngineKey(headed, 'text')).not.toBeNull();
     }
-    const shut = privateKey.export({ type: 'pkcs8', format: 'pem', cipher: 'aes-256-cbc', passphrase: 'x' }) as string;
-    expect(signWithEngineKey(shut, 'text')).toBeNull();
+    const encrypted = privateKey.export({
+      type: 'pkcs8',
+      format: 'pem',
+      cipher: 'aes-256-cbc',
+      passphrase: 'x',
+    }) as string;
+    expect(signWithEngineKey(encrypted, 'text')).toBeNull();
     expect(signWithEngineKey('', 'text')).toBeNull();
   });
 });
@@ -204,7 +209,7 @@ describe('an engine with an encrypted key is identified only by a unique address
       [node, { ...other, publicIpv4: '9.9.9.9' }],
       false,
     ],
-  ])('%s', (_what, dockerId, from, list, nodes, believed) => {
-    expect(hasUniqueAddress(dockerId, from, list, node, nodes)).toBe(believed);
+  ])('%s', (_what, dockerId, from, list, nodes, trusted) => {
+    expect(hasUniqueAddress(dockerId, from, list, node, nodes)).toBe(trusted);
   });
 });

@@ -22,14 +22,14 @@ const pki = testPki();
 const server = pki.issue('manager', 'm1');
 let listener: AgentListener;
 /** Why callers were rejected, and in which turn of the event loop. */
-let told: { readonly why: string; readonly turn: number }[];
-let came: string[];
+let reported: { readonly why: string; readonly turn: number }[];
+let accepted: string[];
 let joiners: TLSSocket[];
 let turn = 0;
 let counting: NodeJS.Immediate;
 
 beforeEach(async () => {
-  [told, came, joiners] = [[], [], []];
+  [reported, accepted, joiners] = [[], [], []];
   const count = (): void => {
     turn += 1;
     counting = setImmediate(count);
@@ -43,11 +43,11 @@ beforeEach(async () => {
     handlers: {
       raft: () => undefined,
       call: (socket, { name }) => {
-        came.push(`${name} from ${socket.remoteAddress}`);
+        accepted.push(`${name} from ${socket.remoteAddress}`);
         socket.on('data', (chunk: Buffer) => socket.write(chunk));
       },
       join: (socket) => void joiners.push(socket.on('error', () => undefined).resume()),
-      refused: (_address, { message }) => told.push({ why: message, turn }),
+      refused: (_address, { message }) => reported.push({ why: message, turn }),
     },
   });
 });
@@ -56,7 +56,7 @@ afterEach(() => {
   return listener.close();
 });
 
-interface Shown {
+interface ClientCredentials {
   readonly key: string;
   readonly cert: string;
 }
@@ -73,7 +73,7 @@ const number = (): Buffer => {
 };
 
 /** Builds a certificate chain with invalid signatures. */
-function chainOf(length: number): Shown {
+function chainOf(length: number): ClientCredentials {
   const { pem: key, publicKey } = newKey();
   const slow = (): Buffer => {
     const modulus = number();
@@ -95,23 +95,23 @@ function chainOf(length: number): Shown {
 const TERMS = { ca: [...server.ca], ALPNProtocols: [ALPN.call], checkServerIdentity: () => undefined };
 
 /** Sends `words` and returns the echo, or null if the connection closes first. */
-function say(shown: Shown, words: string): Promise<string | null> {
+function exchange(shown: ClientCredentials, words: string): Promise<string | null> {
   return new Promise((resolve) => {
-    let heard = '';
+    let received = '';
     const socket = connect({ host: HOST, port: listener.port, ...shown, ...TERMS }, () => socket.write(words));
     socket.on('data', (chunk: Buffer) => {
-      heard += chunk.toString();
-      if (heard.length === words.length) socket.end(() => resolve(heard));
+      received += chunk.toString();
+      if (received.length === words.length) socket.end(() => resolve(received));
     });
     socket.on('error', () => resolve(null)).on('close', () => resolve(null));
   });
 }
 
 /** Pauses a handshake after the server's hello. The returned function sends the client's certificates. */
-async function held(shown: Shown): Promise<() => void> {
+async function held(shown: ClientCredentials): Promise<() => void> {
   const socket = connectTcp(listener.port, HOST).on('error', () => undefined);
   const kept: Buffer[] = [];
-  const way = new Duplex({
+  const transport = new Duplex({
     read: () => undefined,
     write: (chunk: Buffer, _encoding, done) => {
       if (socket.bytesRead === 0) socket.write(chunk);
@@ -119,32 +119,32 @@ async function held(shown: Shown): Promise<() => void> {
       done();
     },
   });
-  socket.on('data', (chunk: Buffer) => way.push(chunk));
-  await once(connect({ socket: way, ...shown, ...TERMS }), 'secureConnect');
+  socket.on('data', (chunk: Buffer) => transport.push(chunk));
+  await once(connect({ socket: transport, ...shown, ...TERMS }), 'secureConnect');
   await new Promise((resolve) => setImmediate(resolve));
   return () => void socket.write(Buffer.concat(kept));
 }
 
 /** Pauses `count` handshakes, then sends all their certificates simultaneously. */
-async function together(count: number, shown: Shown): Promise<void> {
+async function together(count: number, shown: ClientCredentials): Promise<void> {
   for (const send of await Promise.all(Array.from({ length: count }, () => held(shown)))) send();
-  await vi.waitFor(() => expect(told).toHaveLength(count), 60_000);
+  await vi.waitFor(() => expect(reported).toHaveLength(count), 60_000);
 }
 
 test('rejects every oversized certificate chain before verifying it, and serves other callers', async () => {
   await together(4, chainOf(20));
-  expect(told.map(({ why }) => why)).toEqual(Array(4).fill('The TLS handshake is too large'));
+  expect(reported.map(({ why }) => why)).toEqual(Array(4).fill('The TLS handshake is too large'));
   // The size limit does not apply after the handshake.
   const request = 'belt'.repeat(50_000);
-  expect(await say(pki.issue('operator', 'ann'), request)).toBe(request);
-  expect(came).toEqual([`ann from ${HOST}`]);
+  expect(await exchange(pki.issue('operator', 'ann'), request)).toBe(request);
+  expect(accepted).toEqual([`ann from ${HOST}`]);
 });
 
 test('spreads simultaneous small but slow handshakes over turns of the event loop', async () => {
   await together(12, chainOf(3));
-  expect(told.filter(({ why }) => !why.includes('certificate was rejected'))).toEqual([]);
-  const most = Math.max(...told.map((one) => told.filter((other) => other.turn === one.turn).length));
-  expect(most).toBeLessThanOrEqual(3);
+  expect(reported.filter(({ why }) => !why.includes('certificate was rejected'))).toEqual([]);
+  const max = Math.max(...reported.map((one) => reported.filter((other) => other.turn === one.turn).length));
+  expect(max).toBeLessThanOrEqual(3);
 });
 
 test('reads no more than a join request from a caller without a certificate', async () => {
@@ -152,7 +152,7 @@ test('reads no more than a join request from a caller without a certificate', as
   socket.on('error', () => undefined).write(Buffer.alloc(100_000));
   await vi.waitFor(() => expect(joiners[0]?.bytesRead).toBeGreaterThanOrEqual(FRAME_LIMITS.join), 60_000);
   // Another caller's handshake and response take several turns of the event loop.
-  await say(pki.issue('operator', 'ann'), 'x');
+  await exchange(pki.issue('operator', 'ann'), 'x');
   expect(joiners[0]?.bytesRead).toBeLessThan(3 * FRAME_LIMITS.join);
   socket.destroy();
 });
@@ -164,6 +164,6 @@ test('limits the data before the server’s hello, because 60 KB of names in a C
   const socket = connectTcp(listener.port, HOST).on('error', () => undefined);
   socket.resume().write(Buffer.concat([hello, Buffer.alloc(8_000)]));
   await new Promise((resolve) => socket.once('close', resolve));
-  expect(told.map(({ why }) => why)).toEqual(['The TLS ClientHello is too large']);
+  expect(reported.map(({ why }) => why)).toEqual(['The TLS ClientHello is too large']);
   expect(socket.bytesRead).toBe(0);
 });

@@ -11,9 +11,9 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { createAuthority } from '../../src/certs/authority.ts';
 import { CALLS, type CallName } from '../../src/swarm-agent/protocol/calls.ts';
 import { dial, type CallClient } from '../../src/swarm-agent/rpc/client.ts';
-import { UNSEEN_EPOCHS_MAX } from '../../src/swarm-agent/protocol/credible-epoch.ts';
+import { UNSEEN_EPOCHS_MAX } from '../../src/swarm-agent/protocol/plausible-epoch.ts';
 import { readEpochs } from '../../src/swarm-agent/recovery/epoch-file.ts';
-import { recallText, sayAsCa } from '../../src/swarm-agent/identity/ca-signature.ts';
+import { recallText, signAsCa } from '../../src/swarm-agent/identity/ca-signature.ts';
 import { writeText } from '../../src/swarm-agent/identity/files.ts';
 import { encodeFrame } from '../../src/swarm-agent/protocol/frames.ts';
 import { HELLO_FRAME } from '../../src/swarm-agent/transport/raft-codec.ts';
@@ -25,17 +25,17 @@ let managers: TestMachine[];
 let worker: TestMachine;
 beforeAll(async () => {
   harness = new Harness();
-  const made = await harness.cluster(3, 1);
-  ({ managers } = made);
-  worker = made.workers[0]!;
+  const created = await harness.cluster(3, 1);
+  ({ managers } = created);
+  worker = created.workers[0]!;
 });
 afterAll(() => harness.close());
 
-interface Shown {
+interface ClientCredentials {
   readonly key: string;
   readonly cert: string;
 }
-const open = (shown: Shown, machine: TestMachine): Promise<CallClient> =>
+const open = (shown: ClientCredentials, machine: TestMachine): Promise<CallClient> =>
   dial({
     address: machine.endpoint.address,
     machine: machine.name,
@@ -46,7 +46,12 @@ const open = (shown: Shown, machine: TestMachine): Promise<CallClient> =>
     timeoutMs: 30_000,
   });
 /** Returns the call's error code, or `ok` on success. */
-async function outcome(shown: Shown, machine: TestMachine, name: CallName, params: unknown): Promise<string> {
+async function outcome(
+  shown: ClientCredentials,
+  machine: TestMachine,
+  name: CallName,
+  params: unknown,
+): Promise<string> {
   const client = await open(shown, machine);
   return client
     .call(name, params as never, { timeoutMs: 30_000 })
@@ -56,16 +61,16 @@ async function outcome(shown: Shown, machine: TestMachine, name: CallName, param
     )
     .finally(() => client.close());
 }
-const stray = (): Shown => harness.credentials('manager', STRAY);
-const known = (machine: TestMachine): Shown => ({
+const stray = (): ClientCredentials => harness.credentials('manager', STRAY);
+const known = (machine: TestMachine): ClientCredentials => ({
   key: machine.agent!.identity.key,
   cert: machine.agent!.identity.certificate.pem,
 });
-const heardOf = (): (number | null)[] => managers.map(({ agent }) => agent!.manager!.group.newerEpoch);
-const NOTHING_HEARD = [null, null, null];
+const newerEpochs = (): (number | null)[] => managers.map(({ agent }) => agent!.manager!.group.newerEpoch);
+const NO_NEWER_EPOCHS = [null, null, null];
 
 /** Sends a Raft hello, and leaves the connection open for the agent to check. */
-function hello(shown: Shown, to: TestMachine, from: string, epoch: number): Promise<void> {
+function hello(shown: ClientCredentials, to: TestMachine, from: string, epoch: number): Promise<void> {
   const [host = '', port = ''] = to.endpoint.address.split(':');
   return new Promise((resolve) => {
     const socket = connect({
@@ -86,10 +91,10 @@ function hello(shown: Shown, to: TestMachine, from: string, epoch: number): Prom
 }
 
 describe('an unknown manager with a certificate from the cluster’s CA', () => {
-  const asked = (Object.keys(CALLS) as CallName[]).filter((name) =>
+  const callNames = (Object.keys(CALLS) as CallName[]).filter((name) =>
     (CALLS[name].roles as readonly string[]).includes('manager'),
   );
-  test.each(asked)('cannot call %s on a manager, a worker or a bare machine', async (name) => {
+  test.each(callNames)('cannot call %s on a manager, a worker or a bare machine', async (name) => {
     const bare = harness.machines.get('bare') ?? (await harness.machine('bare'));
     const params = name === 'member.recall' ? { epoch: 1, managers: ['127.0.0.1:1'] } : {};
     for (const machine of [managers[0]!, worker, bare])
@@ -100,7 +105,7 @@ describe('an unknown manager with a certificate from the cluster’s CA', () => 
     for (const epoch of [1, 77, UNSEEN_EPOCHS_MAX, Number.MAX_SAFE_INTEGER, 1e300])
       for (const machine of managers)
         expect(await outcome(stray(), machine, 'member.enter', { address: '127.0.0.1:1', epoch })).not.toBe('ok');
-    expect(heardOf()).toEqual(NOTHING_HEARD);
+    expect(newerEpochs()).toEqual(NO_NEWER_EPOCHS);
   });
 
   test('cannot stop the group with a recall that has no valid CA signature', async () => {
@@ -109,20 +114,20 @@ describe('an unknown manager with a certificate from the cluster’s CA', () => 
     const words = [
       undefined,
       '',
-      sayAsCa(other.key, 'recall', recallText(harness.clusterId, 9, addresses)),
-      sayAsCa(harness.ca.key, 'recall', recallText(harness.clusterId, 8, addresses)),
-      sayAsCa(harness.ca.key, 'revoked', recallText(harness.clusterId, 9, addresses)),
+      signAsCa(other.key, 'recall', recallText(harness.clusterId, 9, addresses)),
+      signAsCa(harness.ca.key, 'recall', recallText(harness.clusterId, 8, addresses)),
+      signAsCa(harness.ca.key, 'revoked', recallText(harness.clusterId, 9, addresses)),
     ];
     for (const word of words)
       expect(await outcome(stray(), managers[1]!, 'member.recall', { epoch: 9, managers: addresses, word })).toBe(
         'forbidden',
       );
-    expect(heardOf()).toEqual(NOTHING_HEARD);
+    expect(newerEpochs()).toEqual(NO_NEWER_EPOCHS);
   });
 
   test('cannot stop the group with a hello for another epoch, or take part in Raft', async () => {
     for (const machine of managers) await hello(stray(), machine, STRAY, 77);
-    expect(heardOf()).toEqual(NOTHING_HEARD);
+    expect(newerEpochs()).toEqual(NO_NEWER_EPOCHS);
     await until(
       async () =>
         (await harness.client.cluster([managers[0]!.endpoint], 'cluster.status', {})).reachable === managers.length,
@@ -141,7 +146,7 @@ describe('an implausible epoch', () => {
     const operator = harness.credentials('operator', 'test');
     for (const name of ['node.reform', 'node.restore'] as const)
       expect(await outcome(operator, managers[0]!, name, { epoch, backup: '' })).toBe('bad_request');
-    expect(heardOf()).toEqual(NOTHING_HEARD);
+    expect(newerEpochs()).toEqual(NO_NEWER_EPOCHS);
   });
 
   test('is rejected even from a known manager, because an epoch rises by a bounded step', async () => {
@@ -151,7 +156,7 @@ describe('an implausible epoch', () => {
     await outcome(shown, managers[0]!, 'member.enter', { address: managers[1]!.endpoint.address, epoch });
     await outcome(shown, managers[0]!, 'member.recall', { epoch, managers: ['127.0.0.1:1'] });
     await hello(shown, managers[2]!, from, epoch);
-    expect(heardOf()).toEqual(NOTHING_HEARD);
+    expect(newerEpochs()).toEqual(NO_NEWER_EPOCHS);
     const { identity } = worker.agent!;
     expect(identity.learn({ ...identity.node!.membership, epoch })).toBe(false);
   });

@@ -32,7 +32,7 @@ import {
   ownGroup,
   thisUser,
   type User,
-  whyNotOwn,
+  ownershipProblem,
 } from '../../src/files/own-folder.ts';
 import { takeLock } from '../../src/state/lock.ts';
 import { writeText } from '../../src/swarm-agent/identity/files.ts';
@@ -40,7 +40,7 @@ import { stage } from '../cli/line.ts';
 
 const ACT = fileURLToPath(new URL('../../templates/bootstrap/act.sh', import.meta.url));
 /** A UID that is neither root nor the current user. */
-const STRANGER = 424_242;
+const OTHER_UID = 424_242;
 
 let folder: string;
 beforeEach(() => {
@@ -51,7 +51,7 @@ const at = (...names: string[]): string => path.join(folder, ...names);
 
 describe('never writes to a file planted at a predictable name', () => {
   /** Plants a world-writable file or a symlink to `victim` at each temporary name that belt once used. */
-  function lay(file: string): void {
+  function plantTraps(file: string): void {
     writeFileSync(at('victim'), 'precious');
     const names = ['.tmp', '.new', `.${process.pid}.tmp`, `.${process.pid}.new`, `.${process.pid}`];
     names.forEach((end, index) => {
@@ -67,7 +67,7 @@ describe('never writes to a file planted at a predictable name', () => {
   };
 
   test.each(Object.entries(WRITERS))('%s', async (_, write) => {
-    lay(at('f'));
+    plantTraps(at('f'));
     symlinkSync('victim', at('f'));
     if (_ === 'lock') rmSync(at('f'));
     await write(at('f'));
@@ -187,9 +187,9 @@ describe('folder ownership', () => {
     ['of who typed sudo', { uid: 1000, gid: 1000, mode: 0o700 }, root, true, null],
     ['of another, for root', { uid: 1001, gid: 1001, mode: 0o700 }, root, true, 'is owned by another user'],
   ])('%s', (_, facts, user, isLast, why) => {
-    const said = openToOthers('/f', facts, user, isLast);
-    if (why === null) expect(said).toBeNull();
-    else expect(said).toContain(why);
+    const problem = openToOthers('/f', facts, user, isLast);
+    if (why === null) expect(problem).toBeNull();
+    else expect(problem).toContain(why);
   });
 
   const PASSWD = ['root:x:0:0::/:/bin/sh', 'ann:x:1000:1000::/:/bin/sh', 'bob:x:1001:100::/:/bin/sh'];
@@ -209,15 +209,15 @@ describe('folder ownership', () => {
     mkdirSync(at('open', 'inner'), { recursive: true });
     mkdirSync(at('ours'));
     symlinkSync('open/inner', at('link'));
-    expect([whyNotOwn(at('ours'), user), whyNotOwn(at('link'), user)]).toEqual([null, null]);
+    expect([ownershipProblem(at('ours'), user), ownershipProblem(at('link'), user)]).toEqual([null, null]);
     chmodSync(at('open'), 0o777);
     for (const name of ['link', 'open', 'open/inner', 'ours/../open/inner'])
-      expect(whyNotOwn(at(name), user)).toContain('world-writable');
+      expect(ownershipProblem(at(name), user)).toContain('world-writable');
     symlinkSync('loop', at('loop'));
-    expect(whyNotOwn(at('loop'), user)).toContain('too many levels of symlinks');
+    expect(ownershipProblem(at('loop'), user)).toContain('too many levels of symlinks');
     if (user.uid !== 0) return;
-    chownSync(at('ours'), STRANGER, STRANGER);
-    expect(whyNotOwn(at('ours'), user)).toContain('is owned by another user');
+    chownSync(at('ours'), OTHER_UID, OTHER_UID);
+    expect(ownershipProblem(at('ours'), user)).toContain('is owned by another user');
   });
 });
 

@@ -35,14 +35,14 @@ afterEach(async () => {
 });
 
 async function belt(...words: string[]) {
-  const said = { stdout: '', stderr: '' };
+  const output = { stdout: '', stderr: '' };
   const to = (name: 'stdout' | 'stderr') => ({
-    write: (text: string | Uint8Array) => void (said[name] += String(text)),
+    write: (text: string | Uint8Array) => void (output[name] += String(text)),
   });
   const env = { BELT_GENERIC_HOME: path.join(folder, 'claims'), XDG_CACHE_HOME: path.join(folder, 'cache') };
   const ports = { cwd: folder, env, now: Date.now, signal: AbortSignal.timeout(180_000) };
   const exit = await run(words, { stdout: to('stdout'), stderr: to('stderr'), stdin: null }, ports, '0.0.0');
-  return { exit, ...said };
+  return { exit, ...output };
 }
 
 async function adopted(hostKey?: string): Promise<void> {

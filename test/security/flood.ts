@@ -5,7 +5,7 @@
  */
 import { connect } from 'node:net';
 
-import { needHostPort } from '../../src/net/addresses.ts';
+import { requireHostPort } from '../../src/net/addresses.ts';
 import { makeCsr } from '../../src/swarm-agent/identity/certificates.ts';
 import { dial } from '../../src/swarm-agent/rpc/client.ts';
 
@@ -31,7 +31,7 @@ setInterval(() => {
   for (let i = 0; i < STEP.connections && open < connections; i += 1) {
     open += 1;
     opened += 1;
-    connect(needHostPort(address))
+    connect(requireHostPort(address))
       .on('error', () => undefined)
       .on('close', () => (open -= 1));
   }

@@ -89,15 +89,15 @@ test.each([
     memory: callMemories(),
     onBug: () => undefined,
   });
-  const said: Buffer[] = [];
-  ours.on('data', (chunk: Buffer) => void said.push(chunk));
+  const output: Buffer[] = [];
+  ours.on('data', (chunk: Buffer) => void output.push(chunk));
   const header = Buffer.alloc(6);
   header.writeUInt32BE(FRAME_LIMITS.small + 3);
   header.set([1, 1], 4);
   ours.write(header);
   await turn();
   await turn();
-  expect(Buffer.concat(said).toString().includes('exceeds the limit')).toBe(outcome === 'refused');
+  expect(Buffer.concat(output).toString().includes('exceeds the limit')).toBe(outcome === 'refused');
   ours.destroy();
 });
 
@@ -110,22 +110,22 @@ test('anonymous callers that stall in a message do not block other callers', asy
     memory: callMemories(),
     onBug: () => undefined,
   };
-  const stranger = (): Duplex => {
+  const unauthenticated = (): Duplex => {
     const [ours, theirs] = duplexPair();
     serveJoin(theirs as unknown as TLSSocket, options);
     return ours;
   };
   const header = encodeFrame(1, 'x'.repeat(FRAME_LIMITS.join)).subarray(0, 8);
-  const held = Array.from({ length: ADMISSION.strangers }, stranger);
+  const held = Array.from({ length: ADMISSION.strangers }, unauthenticated);
   for (const ours of held) ours.write(header);
   await turn();
   const [worker, theirs] = duplexPair();
   serveCalls(theirs as unknown as TLSSocket, { role: 'worker', name: 'w1' }, '01', 3_600_000, options);
-  for (const [ours, call] of [[worker, 'member.membership'] as const, [stranger(), 'roots'] as const]) {
-    const said: Buffer[] = [];
-    ours.on('data', (chunk: Buffer) => void said.push(chunk));
+  for (const [ours, call] of [[worker, 'member.membership'] as const, [unauthenticated(), 'roots'] as const]) {
+    const output: Buffer[] = [];
+    ours.on('data', (chunk: Buffer) => void output.push(chunk));
     ours.write(encodeRequest({ id: 1, call, params: {} }));
-    await expect.poll(() => Buffer.concat(said).toString()).toContain('answered');
+    await expect.poll(() => Buffer.concat(output).toString()).toContain('answered');
     ours.destroy();
   }
   for (const ours of held) ours.destroy();
@@ -174,10 +174,10 @@ test('unread responses stay within the shared limit, and a caller that reads sta
 
 test('a connection’s pending requests are limited to the size of one large request', async () => {
   const [caller] = callers(1, 1, () => new Promise(() => undefined));
-  const said: Buffer[] = [];
-  caller!.ours.on('data', (chunk: Buffer) => void said.push(chunk));
+  const output: Buffer[] = [];
+  caller!.ours.on('data', (chunk: Buffer) => void output.push(chunk));
   for (let id = 1; id <= 6; id += 1) caller!.ours.write(labelCall(id, 'x'.repeat(1024 * 1024)));
-  await expect.poll(() => Buffer.concat(said).toString().split('Too many large concurrent calls').length - 1).toBe(3);
+  await expect.poll(() => Buffer.concat(output).toString().split('Too many large concurrent calls').length - 1).toBe(3);
   caller!.theirs.destroy();
 });
 

@@ -67,8 +67,8 @@ function replay(port: number, hello: Buffer, times: number): { answered: number;
   return seen;
 }
 
-const until = async (isSo: () => boolean): Promise<void> => {
-  while (!isSo()) await new Promise((resolve) => setTimeout(resolve, 5));
+const until = async (condition: () => boolean): Promise<void> => {
+  while (!condition()) await new Promise((resolve) => setTimeout(resolve, 5));
 };
 
 test.each([ALPN.call, ALPN.raft])(

@@ -11,7 +11,7 @@ import { expect, test } from 'vitest';
 
 import { ALPN } from '../../src/swarm-agent/transport/listener.ts';
 import { testPki } from '../swarm-agent/transport/pki.ts';
-import { HOST, hearingPort } from './hearing-port.ts';
+import { HOST, startCallListener } from './call-listener.ts';
 
 /** TLS record types, and a KeyUpdate that requests no update in return (RFC 8446, 5.1 and 4.6.3). */
 const [HANDSHAKE, DATA] = [22, 23];
@@ -24,7 +24,7 @@ function expand(secret: Buffer, label: string, length: number): Buffer {
 }
 
 /** Encrypts the first record for a TLS_AES_256_GCM_SHA384 traffic secret. */
-function sealed(secret: Buffer, type: number, content: Buffer): Buffer {
+function encryptRecord(secret: Buffer, type: number, content: Buffer): Buffer {
   const header = Buffer.from([DATA, 3, 3, 0, content.length + 17]);
   const cipher = createCipheriv('aes-256-gcm', expand(secret, 'key', 32), expand(secret, 'iv', 12)).setAAD(header);
   return Buffer.concat([header, cipher.update(Buffer.from([...content, type])), cipher.final(), cipher.getAuthTag()]);
@@ -35,28 +35,31 @@ async function afterUpdates(count: number): Promise<string> {
   const pki = testPki();
   const { promise: outcome, resolve } = Promise.withResolvers<string>();
   const admitted = Promise.withResolvers<void>();
-  const port = await hearingPort(
+  const port = await startCallListener(
     pki,
     (socket) => admitted.resolve(void socket.on('data', (chunk: Buffer) => resolve(chunk.toString()))),
     resolve,
   );
   const socket = connectTcp(port, HOST).on('error', () => undefined);
-  const way = new Duplex({ read: () => undefined, write: (chunk, _encoding, done) => void socket.write(chunk, done) });
-  socket.on('data', (chunk: Buffer) => way.push(chunk));
+  const transport = new Duplex({
+    read: () => undefined,
+    write: (chunk, _encoding, done) => void socket.write(chunk, done),
+  });
+  socket.on('data', (chunk: Buffer) => transport.push(chunk));
   const { key, cert } = pki.issue('worker', 'w1');
   let secret: Buffer = Buffer.alloc(0);
-  const client = connect({ socket: way, key, cert, rejectUnauthorized: false, ALPNProtocols: [ALPN.call] });
+  const client = connect({ socket: transport, key, cert, rejectUnauthorized: false, ALPNProtocols: [ALPN.call] });
   client.on('keylog', (line) => {
     const [label, , hex = ''] = line.toString().trim().split(' ');
     if (label === 'CLIENT_TRAFFIC_SECRET_0') secret = Buffer.from(hex, 'hex');
   });
   await Promise.all([once(client, 'secureConnect'), admitted.promise]);
   const updates = Array.from({ length: count }, () => {
-    const record = sealed(secret, HANDSHAKE, KEY_UPDATE);
+    const record = encryptRecord(secret, HANDSHAKE, KEY_UPDATE);
     secret = expand(secret, 'traffic upd', secret.length);
     return record;
   });
-  socket.write(Buffer.concat([...updates, sealed(secret, DATA, Buffer.from('heard'))]));
+  socket.write(Buffer.concat([...updates, encryptRecord(secret, DATA, Buffer.from('heard'))]));
   return outcome;
 }
 

@@ -226,11 +226,11 @@ test('sends no manager call to a worker, even if the node ID matches', async () 
   const { key, cert } = harness.credentials('operator', 'test');
   const own = { clusterId: harness.clusterId, key, cert, roots: [harness.ca.certificate] };
   const client = createAgentClient(own, { identify: factsOf });
-  const asked = { machine: 'mg3', address: liar.address, nodeId: LIAR };
+  const target = { machine: 'mg3', address: liar.address, nodeId: LIAR };
   try {
-    await client.call(asked, 'node.health', {}).catch(() => undefined);
-    const told = client.cluster([{ ...asked, role: 'manager' }], 'token.show', { role: 'worker' });
-    await expect(told).rejects.toThrow('the agent is a worker, not a manager');
+    await client.call(target, 'node.health', {}).catch(() => undefined);
+    const response = client.cluster([{ ...target, role: 'manager' }], 'token.show', { role: 'worker' });
+    await expect(response).rejects.toThrow('the agent is a worker, not a manager');
     expect(liar.heard.map(({ call }) => call)).not.toContain('token.show');
   } finally {
     client.close();

@@ -14,7 +14,7 @@ import type { Flood } from './flood.ts';
 /** A manager's memory limits in MB: the peak under attack, and the growth that may remain afterwards. */
 const MEMORY_MB = { most: 200, left: 40 } as const;
 /** The time that managers have to release the memory, in seconds. */
-const REST_S = 60;
+const RECOVERY_S = 60;
 /** Concurrent writers, and the maximum seconds that they write before and after the attack. */
 const WRITERS = 4;
 const QUIET_S = 10;
@@ -32,7 +32,7 @@ export async function underLoad(seconds: number, connections: number, print: (li
   try {
     const client = cluster.client();
     const memory = (): number[] => cluster.managers.map((node) => memoryMb(cluster.pid(node)));
-    const tell = (what: string, { acknowledged, failed, p99Ms }: Phase, peak: readonly number[]): void =>
+    const report = (what: string, { acknowledged, failed, p99Ms }: Phase, peak: readonly number[]): void =>
       print(
         `${what}: ${acknowledged} writes acknowledged, ${failed} failed, p99 ${p99Ms.toFixed(0)} ms; ` +
           `managers ${peak.map((mb) => mb.toFixed(0)).join(', ')} MB`,
@@ -41,30 +41,30 @@ export async function underLoad(seconds: number, connections: number, print: (li
     const quiet = Math.min(seconds, QUIET_S);
     const before = await write(client, cluster, quiet);
     const first = memory();
-    tell('before', before, first);
+    report('before', before, first);
 
-    const said = new Map<string, string>();
+    const output = new Map<string, string>();
     for (const { endpoint } of cluster.managers)
-      floods.push(flood({ ...shownBy(cluster.workers[0]!), address: endpoint.address, connections }, said));
+      floods.push(flood({ ...shownBy(cluster.workers[0]!), address: endpoint.address, connections }, output));
     let peak = first;
     const watch = setInterval(() => (peak = memory().map((mb, i) => Math.max(mb, peak[i]!))), 250);
     const during = await write(client, cluster, seconds);
     clearInterval(watch);
-    tell('during', during, peak);
-    for (const [address, line] of said) print(`  the attacker of ${address}: ${line}`);
+    report('during', during, peak);
+    for (const [address, line] of output) print(`  the attacker of ${address}: ${line}`);
     for (const child of floods.splice(0)) child.kill('SIGKILL');
 
     const isBack = (): boolean => memory().every((mb, i) => mb <= first[i]! + MEMORY_MB.left);
     const ended = performance.now();
-    while (!isBack() && performance.now() - ended < REST_S * 1_000) await setTimeout(250);
-    const rested = Math.round((performance.now() - ended) / 1_000);
+    while (!isBack() && performance.now() - ended < RECOVERY_S * 1_000) await setTimeout(250);
+    const idleSeconds = Math.round((performance.now() - ended) / 1_000);
     print(
-      `${rested} s later: managers ${memory()
+      `${idleSeconds} s later: managers ${memory()
         .map((mb) => mb.toFixed(0))
         .join(', ')} MB`,
     );
     const after = await write(client, cluster, quiet);
-    tell('after', after, memory());
+    report('after', after, memory());
     const elections = (await termOf(client, cluster.managers)) - term;
     print(`elections: ${elections}`);
     return elections === 0 && during.failed === 0 && Math.max(...peak) < MEMORY_MB.most && isBack();
@@ -80,11 +80,11 @@ function shownBy({ root }: LocalNode): Pick<Flood, 'key' | 'cert' | 'roots'> {
   return { key: read(key), cert: read(cert), roots: splitPem(read(roots)) };
 }
 
-/** Starts an attacker. `said` receives its last output line, keyed by the target address. */
-function flood(options: Flood, said: Map<string, string>): ChildProcess {
+/** Starts an attacker. `output` receives its last output line, keyed by the target address. */
+function flood(options: Flood, output: Map<string, string>): ChildProcess {
   const program = fileURLToPath(new URL('flood.ts', import.meta.url));
   const child = spawn(process.execPath, [program, JSON.stringify(options)], { stdio: ['ignore', 'pipe', 'inherit'] });
-  createInterface({ input: child.stdout }).on('line', (line) => said.set(options.address, line));
+  createInterface({ input: child.stdout }).on('line', (line) => output.set(options.address, line));
   return child;
 }
 

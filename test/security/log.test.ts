@@ -19,8 +19,8 @@ const why = (text: string): BeltError => new BeltError('certificate', text);
 function refusals() {
   const lines: string[] = [];
   let minute: () => void = () => undefined;
-  const after = (_ms: number, act: () => void): (() => void) => {
-    minute = act;
+  const after = (_ms: number, action: () => void): (() => void) => {
+    minute = action;
     return () => undefined;
   };
   const made = new Refusals({ now: () => 0, monotonic: () => 0, after }, (line) => void lines.push(line));

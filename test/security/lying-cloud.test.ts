@@ -14,7 +14,7 @@ import { Ec2Region } from '../../drivers/ec2/api.ts';
 import { Ec2Options } from '../../drivers/ec2/options.ts';
 import { listTypes } from '../../drivers/ec2/types.ts';
 import { OpenStackRegion } from '../../drivers/openstack/api.ts';
-import { checkedDriver } from '../../src/provision/border.ts';
+import { checkedDriver } from '../../src/provision/validate-machine.ts';
 import type { Created, CreateOrder } from '../../src/provision/driver.ts';
 import { stage } from '../cli/line.ts';
 import { HandPace } from '../clock.ts';
@@ -71,10 +71,10 @@ test('drops invalid names from a driver’s create results', async () => {
   async function* create() {
     for (const name of [...NAMES, 'good']) yield { ...machine, name } as unknown as Created;
   }
-  const made: string[] = [];
+  const created: string[] = [];
   for await (const one of checkedDriver({ ...driver, create }).create({} as CreateOrder, AbortSignal.timeout(1000)))
-    made.push('name' in one ? one.name : one.failed);
-  expect(made).toEqual(['good']);
+    created.push('name' in one ? one.name : one.failed);
+  expect(created).toEqual(['good']);
 });
 
 test('a cloud’s error message cannot forge a hint', async () => {
@@ -139,12 +139,12 @@ test('treats a DigitalOcean create response without droplets as a failure', asyn
 test('stops requesting ports that Neutron omits from its responses', async () => {
   const on = await openStackStage();
   const { once: send } = OpenStackRegion.prototype;
-  let asked = 0;
+  let requests = 0;
   const sent = vi.spyOn(OpenStackRegion.prototype, 'once').mockImplementation(function (
     this: OpenStackRegion,
     ...call
   ) {
-    const isPorts = call[1] === 'POST' && call[2] === '/ports' && (asked += 1) < 1_000;
+    const isPorts = call[1] === 'POST' && call[2] === '/ports' && (requests += 1) < 1_000;
     return isPorts ? Promise.resolve({ ports: [] }) : send.apply(this, call);
   });
   onTestFinished(async () => {

@@ -9,7 +9,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 
 import { CALLS, type CallName } from '../../src/swarm-agent/protocol/calls.ts';
 import { encodeFrame } from '../../src/swarm-agent/protocol/frames.ts';
-import { needHostPort } from '../../src/net/addresses.ts';
+import { requireHostPort } from '../../src/net/addresses.ts';
 import { HELLO_FRAME } from '../../src/swarm-agent/transport/raft-codec.ts';
 import { Harness, leaderOf, type TestMachine } from '../swarm-agent/node/harness.ts';
 import { cases, chanceOf, inLanes, seed } from './attacks.ts';
@@ -20,22 +20,22 @@ let worker: TestMachine;
 beforeAll(async () => {
   // All agents run in this process, which a flood can block for longer than the election timeout.
   harness = new Harness({ raft: { electionMsMin: 1500 } });
-  const made = await harness.cluster(2, 1);
-  managers = made.managers;
-  worker = made.workers[0]!;
+  const created = await harness.cluster(2, 1);
+  managers = created.managers;
+  worker = created.workers[0]!;
 });
 afterAll(() => harness.close());
 
-type Shown = { readonly key: string; readonly cert: string } | null;
-const shownBy = ({ agent }: TestMachine): Shown => ({
+type ClientCredentials = { readonly key: string; readonly cert: string } | null;
+const shownBy = ({ agent }: TestMachine): ClientCredentials => ({
   key: agent!.identity.key,
   cert: agent!.identity.certificate.pem,
 });
 
 /** Sends bytes and waits until the other side answers or closes, 150 ms at most. */
-async function send(to: TestMachine, protocol: string, shown: Shown, bytes: Buffer): Promise<void> {
+async function send(to: TestMachine, protocol: string, shown: ClientCredentials, bytes: Buffer): Promise<void> {
   const socket: TLSSocket = connect({
-    ...needHostPort(to.endpoint.address),
+    ...requireHostPort(to.endpoint.address),
     ALPNProtocols: [protocol],
     rejectUnauthorized: false,
     ...(shown ?? {}),
@@ -99,7 +99,7 @@ function malformed(random: () => number): Buffer {
 }
 
 /** Returns the leader, its term and the internal errors that the agents logged. */
-function standing(): unknown {
+function currentState(): unknown {
   const status = leaderOf(managers)?.agent?.manager?.group.status();
   const bugs = [...managers, worker].flatMap(({ lines }) => lines.filter((line) => line.includes('bug in')));
   return { leader: status?.leader, term: status?.term, bugs };
@@ -112,20 +112,20 @@ async function records(): Promise<unknown[]> {
 
 test.each(['operator', 'worker', 'nobody'] as const)('malformed frames from %s', async (who) => {
   const shown = { operator: harness.credentials('operator', 'ann'), worker: shownBy(worker), nobody: null }[who];
-  const before = standing();
+  const before = currentState();
   const rows = await records();
   const random = chanceOf(seed);
   await inLanes(cases(700, 60), 8, () =>
     send(managers[0]!, who === 'nobody' ? 'belt-join/1' : 'belt/1', shown, malformed(random)),
   );
-  expect(standing(), `BELT_SEED=${seed}`).toEqual({ ...(before as object), bugs: [] });
+  expect(currentState(), `BELT_SEED=${seed}`).toEqual({ ...(before as object), bugs: [] });
   expect(await records(), `BELT_SEED=${seed}`).toEqual(rows);
 });
 
 test('malformed Raft frames with a valid manager certificate', async () => {
   const [to, as] = managers as [TestMachine, TestMachine];
   const [from, self] = [as, to].map(({ agent }) => agent!.identity.certificate.name);
-  const before = standing();
+  const before = currentState();
   const random = chanceOf(seed + 1);
   const pick = <T>(list: readonly T[]): T => list[Math.floor(random() * list.length)]!;
   const hello = encodeFrame(HELLO_FRAME, JSON.stringify({ group: `${harness.clusterId}/0`, from, to: self }));
@@ -149,5 +149,5 @@ test('malformed Raft frames with a valid manager certificate', async () => {
   await inLanes(cases(200, 40), 8, () =>
     send(to, 'belt-raft/1', shownBy(as), pick([wildHello, torn, torn, snapshot, () => malformed(random)])()),
   );
-  expect(standing(), `BELT_SEED=${seed}`).toEqual({ ...(before as object), bugs: [] });
+  expect(currentState(), `BELT_SEED=${seed}`).toEqual({ ...(before as object), bugs: [] });
 });

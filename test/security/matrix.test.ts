@@ -26,10 +26,10 @@ beforeAll(async () => {
 });
 afterAll(() => harness.close());
 
-type Shown = { readonly key: string; readonly cert: string } | null;
+type ClientCredentials = { readonly key: string; readonly cert: string } | null;
 
 /** Returns an operator's certificate with the fields in `wrong` overridden. */
-function odd(wrong: Partial<CertificateFields>, ca: Authority = harness.ca): Shown {
+function invalidCertificate(wrong: Partial<CertificateFields>, ca: Authority = harness.ca): ClientCredentials {
   const { pem, publicKey } = newKey();
   const { pem: cert } = signCertificate(
     {
@@ -50,11 +50,14 @@ function odd(wrong: Partial<CertificateFields>, ca: Authority = harness.ca): Sho
   return { key: pem, cert };
 }
 const uri = (role: string, name = 'eve'): string => `belt://${harness.clusterId}/${role}/${name}`;
-const own = ({ agent }: TestMachine): Shown => ({ key: agent!.identity.key, cert: agent!.identity.certificate.pem });
+const own = ({ agent }: TestMachine): ClientCredentials => ({
+  key: agent!.identity.key,
+  cert: agent!.identity.certificate.pem,
+});
 
 /** Each kind of caller's expected role (null for none) and credentials. */
-const KINDS: Readonly<Record<string, readonly [Caller | null, () => Shown]>> = {
-  'an operator': ['operator', () => odd({})],
+const KINDS: Readonly<Record<string, readonly [Caller | null, () => ClientCredentials]>> = {
+  'an operator': ['operator', () => invalidCertificate({})],
   'a manager': ['manager', () => own(agents[0]!)],
   'a worker': ['worker', () => own(agents[1]!)],
   'a bare machine': [null, () => harness.credentials('machine', 'bare')],
@@ -63,35 +66,38 @@ const KINDS: Readonly<Record<string, readonly [Caller | null, () => Shown]>> = {
     null,
     () => harness.credentials('operator', 'eve', { ca: createAuthority('f'.repeat(32), Date.now()) }),
   ],
-  'another cluster’s, of our CA': [null, () => odd({ uris: [`belt://${'f'.repeat(32)}/operator/eve`] })],
-  'a foreign CA of the same subject': [null, () => odd({}, createAuthority(harness.clusterId, Date.now()))],
+  'another cluster’s, of our CA': [null, () => invalidCertificate({ uris: [`belt://${'f'.repeat(32)}/operator/eve`] })],
+  'a foreign CA of the same subject': [
+    null,
+    () => invalidCertificate({}, createAuthority(harness.clusterId, Date.now())),
+  ],
   'self-signed': [null, selfSigned],
-  'no URI': [null, () => odd({ uris: [] })],
-  'two URIs': [null, () => odd({ uris: [uri('worker'), uri('operator')] })],
-  'two URIs in one': [null, () => odd({ uris: [`${uri('worker')}, URI:${uri('operator')}`] })],
-  'a URI spelled as a DNS name': [null, () => odd({ uris: [], hosts: [`x, URI:${uri('operator')}`] })],
-  'an address alone': [null, () => odd({ uris: [], hosts: ['127.0.0.1'] })],
-  'a role that is none': [null, () => odd({ uris: [uri('root')] })],
-  'a role in capitals': [null, () => odd({ uris: [uri('Operator')] })],
-  'a path behind the name': [null, () => odd({ uris: [`${uri('operator')}/x`] })],
-  'run out': [null, () => odd({ notBefore: Date.now() - 2 * HOUR, notAfter: Date.now() - HOUR })],
-  'not yet valid': [null, () => odd({ notBefore: Date.now() + HOUR, notAfter: Date.now() + 2 * HOUR })],
-  'for servers only': [null, () => odd({ usages: ['serverAuth'] })],
+  'no URI': [null, () => invalidCertificate({ uris: [] })],
+  'two URIs': [null, () => invalidCertificate({ uris: [uri('worker'), uri('operator')] })],
+  'two URIs in one': [null, () => invalidCertificate({ uris: [`${uri('worker')}, URI:${uri('operator')}`] })],
+  'a URI spelled as a DNS name': [null, () => invalidCertificate({ uris: [], hosts: [`x, URI:${uri('operator')}`] })],
+  'an address alone': [null, () => invalidCertificate({ uris: [], hosts: ['127.0.0.1'] })],
+  'a role that is none': [null, () => invalidCertificate({ uris: [uri('root')] })],
+  'a role in capitals': [null, () => invalidCertificate({ uris: [uri('Operator')] })],
+  'a path behind the name': [null, () => invalidCertificate({ uris: [`${uri('operator')}/x`] })],
+  'run out': [null, () => invalidCertificate({ notBefore: Date.now() - 2 * HOUR, notAfter: Date.now() - HOUR })],
+  'not yet valid': [null, () => invalidCertificate({ notBefore: Date.now() + HOUR, notAfter: Date.now() + 2 * HOUR })],
+  'for servers only': [null, () => invalidCertificate({ usages: ['serverAuth'] })],
   'signed by a leaf': [null, byLeaf],
 };
 
-function selfSigned(): Shown {
+function selfSigned(): ClientCredentials {
   const ca = createAuthority(harness.clusterId, Date.now());
-  return odd({ issuer: { organization: harness.clusterId, unit: 'operator', commonName: 'eve' } }, ca);
+  return invalidCertificate({ issuer: { organization: harness.clusterId, unit: 'operator', commonName: 'eve' } }, ca);
 }
 
-function byLeaf(): Shown {
+function byLeaf(): ClientCredentials {
   const { key } = newKey();
   const subject = { organization: harness.clusterId, unit: 'operator', commonName: 'leaf' };
-  return odd({ issuer: subject, issuerKeyId: null }, { ...harness.ca, key, subject });
+  return invalidCertificate({ issuer: subject, issuerKeyId: null }, { ...harness.ca, key, subject });
 }
 
-const open = (shown: Shown, protocol: 'belt/1' | 'belt-join/1', to: TestMachine): Promise<CallClient> =>
+const open = (shown: ClientCredentials, protocol: 'belt/1' | 'belt-join/1', to: TestMachine): Promise<CallClient> =>
   dial({
     address: to.endpoint.address,
     machine: to.name,

@@ -15,13 +15,13 @@ import { canonicalCidr } from '../../src/net/cidr.ts';
 import type { Parts } from '../../src/provision/parts.ts';
 import { scaledPace } from '../drivers/scaled-pace.ts';
 import { startDigitalOcean } from '../fakes/digitalocean/service.ts';
-import { askFake } from '../fakes/ec2/ask-fake.ts';
+import { fakeEc2Options } from '../fakes/ec2/driver-options.ts';
 import { startEc2 } from '../fakes/ec2/service.ts';
 
 const cluster = { cluster: 'c', clusterId: 'c0ffee00c0ffee00c0ffee00c0ffee00' };
 const never = new AbortController().signal;
 
-interface World {
+interface CloudFixture {
   readonly region: string;
   readonly type: string;
   with(allowFrom: readonly string[] | undefined): { driver: Driver; parts: Parts };
@@ -31,7 +31,7 @@ interface World {
   close(): Promise<void>;
 }
 
-async function ec2(): Promise<World> {
+async function ec2(): Promise<CloudFixture> {
   const pace = scaledPace(100);
   const fake = await startEc2({ clock: pace.now });
   const group = () => {
@@ -43,7 +43,7 @@ async function ec2(): Promise<World> {
     region: 'eu-west-1',
     type: 't3.micro',
     with: (allowFrom) => {
-      const options = askFake(fake.url, { allow_from: allowFrom?.slice() });
+      const options = fakeEc2Options(fake.url, { allow_from: allowFrom?.slice() });
       return { driver: createEc2(options, { pace }), parts: ec2Parts(options, { pace }) };
     },
     rules: () =>
@@ -58,7 +58,7 @@ async function ec2(): Promise<World> {
   };
 }
 
-async function digitalOcean(): Promise<World> {
+async function digitalOcean(): Promise<CloudFixture> {
   const pace = scaledPace(100);
   const fake = await startDigitalOcean({ token: 'right', clock: pace.now });
   type Rule = { ports: string; protocol: string; sources: { addresses?: string[]; load_balancer_uids?: string[] } };
@@ -91,15 +91,15 @@ describe.each([
   ['EC2', ec2],
   ['DigitalOcean', digitalOcean],
 ])('%s', (_, start) => {
-  let world: World;
-  afterEach(() => world.close());
+  let fixture: CloudFixture;
+  afterEach(() => fixture.close());
 
   async function create(name: string, allowFrom: readonly string[]): Promise<void> {
     const order: CreateOrder = {
       ...cluster,
       id: `0dde0000${name}`,
-      machines: [{ name, region: world.region, zone: null }],
-      type: world.type,
+      machines: [{ name, region: fixture.region, zone: null }],
+      type: fixture.type,
       memoryMb: null,
       image: null,
       sshPublicKeys: [],
@@ -107,55 +107,55 @@ describe.each([
       tags: {},
       spot: false,
     };
-    const { driver } = world.with(allowFrom);
+    const { driver } = fixture.with(allowFrom);
     for await (const one of driver.create(order, never)) expect(one).toMatchObject({ name });
     await vi.waitUntil(async () => (await driver.list(cluster, never)).some((one) => one.name === name), 10_000);
   }
   const closed = ['22 203.0.113.7/32', '2376 203.0.113.7/32', '2378 203.0.113.7/32'];
 
   test('create with a narrower allow_from removes the wider rules and keeps foreign ones', async () => {
-    world = await start();
+    fixture = await start();
     await create('a', ['anywhere', '198.51.100.0/24']);
-    expect(world.rules()).toEqual(expect.arrayContaining(['22 0.0.0.0/0', '2376 198.51.100.0/24', '2378 0.0.0.0/0']));
-    world.add('8080', '192.0.2.0/24');
+    expect(fixture.rules()).toEqual(expect.arrayContaining(['22 0.0.0.0/0', '2376 198.51.100.0/24', '2378 0.0.0.0/0']));
+    fixture.add('8080', '192.0.2.0/24');
     await create('b', ['203.0.113.7']);
-    expect(world.rules()).toEqual([...closed, '8080 192.0.2.0/24'].sort());
+    expect(fixture.rules()).toEqual([...closed, '8080 192.0.2.0/24'].sort());
     // A CIDR block with host bits set must not produce duplicate rules.
     await create('c', ['203.0.113.7/24']);
     await create('d', ['203.0.113.7/24']);
-    expect(world.rules()).toHaveLength(4);
+    expect(fixture.rules()).toHaveLength(4);
   });
 
   test.each([[['22']], [['2376']], [['2378']], [['22', '2376', '2378']]])(
     'a user’s rules for the operators’ ports %j survive create and doctor',
     async (ports) => {
-      world = await start();
+      fixture = await start();
       await create('a', ['198.51.100.0/24']);
-      for (const port of ports) world.add(port, '192.0.2.9/32');
+      for (const port of ports) fixture.add(port, '192.0.2.9/32');
       const theirs = ports.map((port) => `${port} 192.0.2.9/32`);
       await create('b', ['198.51.100.0/24']);
       await create('c', ['203.0.113.7']);
-      expect(world.rules()).toEqual([...closed, ...theirs].sort());
-      const { parts } = await world.with(['203.0.113.7']).parts.find(cluster, never);
+      expect(fixture.rules()).toEqual([...closed, ...theirs].sort());
+      const { parts } = await fixture.with(['203.0.113.7']).parts.find(cluster, never);
       expect(parts.map(({ state }) => state)).toEqual(['altered']);
     },
   );
 
   test('doctor reports surplus and foreign rules, and removes only belt’s own', async () => {
-    world = await start();
+    fixture = await start();
     await create('a', ['203.0.113.7', '198.51.100.0/24']);
-    world.add('80', '0.0.0.0/0');
-    const { parts } = world.with(['203.0.113.7']);
+    fixture.add('80', '0.0.0.0/0');
+    const { parts } = fixture.with(['203.0.113.7']);
     const found = (await parts.find(cluster, never)).parts;
     expect(found.map(({ state, why }) => [state, why])).toEqual([
       ['incomplete', 'has 3 rules for sources not in allow_from'],
       ['altered', 'has rules added outside belt: tcp 80 0.0.0.0/0'],
     ]);
     await parts.mend(cluster, found.slice(0, 1), never);
-    expect(world.rules()).toEqual([...closed, '80 0.0.0.0/0'].sort());
+    expect(fixture.rules()).toEqual([...closed, '80 0.0.0.0/0'].sort());
     expect((await parts.find(cluster, never)).parts.map(({ state }) => state)).toEqual(['altered']);
     // An operator without `allow_from` must not lock out others.
-    const unknown = await world.with(undefined).parts.find(cluster, never);
+    const unknown = await fixture.with(undefined).parts.find(cluster, never);
     expect(unknown.parts.map(({ state }) => state)).toEqual(['altered']);
   });
 });
@@ -166,8 +166,8 @@ describe('Azure', () => {
   test('doctor compares a group’s rules, and create keeps foreign rules', () => {
     const { wanted, judgement } = baseOf(options);
     const wider = baseOf(v.parse(AzureOptions, { allow_from: ['anywhere'] })).wanted;
-    const compare = (have: typeof wanted) => {
-      const { missing, surplus, foreign } = compareAzure(have, wanted, judgement);
+    const compare = (existing: typeof wanted) => {
+      const { missing, surplus, foreign } = compareAzure(existing, wanted, judgement);
       return { missing, surplus, foreign };
     };
     expect(compare(wanted)).toEqual({ missing: [], surplus: [], foreign: [] });

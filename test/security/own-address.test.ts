@@ -3,15 +3,15 @@ import { expect, test } from 'vitest';
 
 import { agreedAddress } from '../../src/workspace/network/own-address.ts';
 
-const says = (name: string, address: string | null) => ({ name, address });
+const report = (name: string, address: string | null) => ({ name, address });
 
 test('uses the address that all responding machines report', () => {
-  const seen = [says('mg0', '203.0.113.7'), says('mg1', null), says('node1', '203.0.113.7')];
+  const seen = [report('mg0', '203.0.113.7'), report('mg1', null), report('node1', '203.0.113.7')];
   expect(agreedAddress(seen)).toEqual({ address: '203.0.113.7', by: 'as seen by mg0, node1' });
-  expect(agreedAddress([says('mg0', null)])).toBeNull();
+  expect(agreedAddress([report('mg0', null)])).toBeNull();
 });
 
 test.each([0, 1, 2])('rejects a single dissenting machine in any position (%i)', (at) => {
-  const seen = ['mg0', 'mg1', 'node1'].map((name, i) => says(name, i === at ? '198.51.100.66' : '203.0.113.7'));
+  const seen = ['mg0', 'mg1', 'node1'].map((name, i) => report(name, i === at ? '198.51.100.66' : '203.0.113.7'));
   expect(() => agreedAddress(seen)).toThrow('see different addresses');
 });

@@ -23,11 +23,11 @@ function clone(at: string): string {
   for (const name of ['node', 'belt']) copyFileSync(path.join(BIN, name), path.join(bin, name));
   return bin;
 }
-/** Creates a program at `at` that always prints `says`. */
-function program(at: string, says: string): string {
+/** Creates a program at `at` that always prints `output`. */
+function program(at: string, output: string): string {
   const file = path.join(folder, at);
   mkdirSync(path.dirname(file), { recursive: true });
-  writeFileSync(file, `#!/bin/sh\necho ${says}\n`);
+  writeFileSync(file, `#!/bin/sh\necho ${output}\n`);
   chmodSync(file, 0o755);
   return path.dirname(file);
 }

@@ -13,9 +13,9 @@ let harness: Harness;
 let mg0: TestMachine;
 let node0: TestMachine;
 /** The number of engine requests. */
-let asked = 0;
+let requests = 0;
 beforeAll(async () => {
-  const info = async () => ((asked += 1), null);
+  const info = async () => ((requests += 1), null);
   harness = new Harness({ engineOf: (name) => ({ ...noEngine(name), info }) });
   const { managers, workers } = await harness.cluster(1, 1);
   [mg0, node0] = [managers[0]!, workers[0]!];
@@ -23,8 +23,8 @@ beforeAll(async () => {
 afterAll(() => harness.close());
 
 /** The number of calls beyond the burst, and their minimum duration when throttled, in ms. */
-const BEYOND = 40;
-const SLOWED_MS = (BEYOND / CALLER_RATE.perSecond) * 1000 - 100;
+const EXTRA_CALLS = 40;
+const SLOWED_MS = (EXTRA_CALLS / CALLER_RATE.perSecond) * 1000 - 100;
 
 const connect = (identity: { key: string; cert: string }): Promise<CallClient> =>
   dial({
@@ -47,7 +47,7 @@ test.each([
 ] as const)('throttles %s', async (_who, identity, call) => {
   const client = await connect(identity());
   const began = performance.now();
-  for (let i = 0; i < CALLER_RATE.burst + BEYOND; i += 1) await client.call(call, {});
+  for (let i = 0; i < CALLER_RATE.burst + EXTRA_CALLS; i += 1) await client.call(call, {});
   client.close();
   expect(performance.now() - began).toBeGreaterThan(SLOWED_MS);
 });
@@ -68,8 +68,8 @@ test('a throttled caller cannot reset its limit by reconnecting', async () => {
 
 test('a reader’s flood of calls causes only a few engine requests', async () => {
   const client = await connect(harness.credentials('reader', 'trent'));
-  asked = 0;
+  requests = 0;
   await Promise.all(Array.from({ length: 200 }, () => client.call('node.facts', {})));
   client.close();
-  expect(asked).toBeLessThan(10);
+  expect(requests).toBeLessThan(10);
 });

@@ -6,18 +6,18 @@ import { once } from 'node:events';
 import { connect, type TLSSocket } from 'node:tls';
 import { expect, onTestFinished, test } from 'vitest';
 
-import { sendAway } from '../../src/swarm-agent/transport/admission.ts';
+import { rejectConnection } from '../../src/swarm-agent/transport/admission.ts';
 import { ALPN } from '../../src/swarm-agent/transport/listener.ts';
 import type { PeerRole } from '../../src/swarm-agent/transport/tls-identity.ts';
 import { testPki } from '../swarm-agent/transport/pki.ts';
-import { HOST, hearingPort } from './hearing-port.ts';
+import { HOST, startCallListener } from './call-listener.ts';
 
 const pki = testPki();
 
 /** Sends `count` one-byte records. Returns why the agent disconnected, or `read` if it read them all. */
 async function afterRecords(role: PeerRole, count: number, call: (socket: TLSSocket) => void): Promise<string> {
   const { promise: outcome, resolve } = Promise.withResolvers<string>();
-  const port = await hearingPort(pki, (socket) => call(socket.on('end', () => resolve('read'))), resolve);
+  const port = await startCallListener(pki, (socket) => call(socket.on('end', () => resolve('read'))), resolve);
   const { key, cert } = pki.issue(role, 'x1');
   const options = { host: HOST, port, key, cert, rejectUnauthorized: false, allowHalfOpen: true };
   const client = connect({ ...options, ALPNProtocols: [ALPN.call] }).on('error', () => undefined);
@@ -33,7 +33,7 @@ const read = (socket: TLSSocket) => socket.resume();
 test.each([
   ['a worker that is listened to', 'worker', read],
   ['a reader that is made to pause', 'reader', (socket: TLSSocket) => socket.pause()],
-  ['a machine that is being sent away', 'machine', (socket: TLSSocket) => sendAway(socket, 'no', 60_000)],
+  ['a machine that is being sent away', 'machine', (socket: TLSSocket) => rejectConnection(socket, 'no', 60_000)],
 ] as const)('%s is disconnected for a flood of records', async (_who, role, call) => {
   expect(await afterRecords(role, 2_100, call)).toBe(`${HOST}: ${role}/x1 sent too many TLS records`);
 });

@@ -24,9 +24,9 @@ let liar: TestMachine;
 let bystander: TestMachine;
 beforeAll(async () => {
   harness = new Harness();
-  const made = await harness.cluster(1, 2);
-  [mg0] = made.managers as [TestMachine];
-  [liar, bystander] = made.workers as [TestMachine, TestMachine];
+  const created = await harness.cluster(1, 2);
+  [mg0] = created.managers as [TestMachine];
+  [liar, bystander] = created.workers as [TestMachine, TestMachine];
 });
 afterAll(() => harness.close());
 
@@ -48,7 +48,7 @@ test('repeated renewals return the last certificate, and are refused for new key
   const client = await connect({ key, cert: certificate.pem });
   const given = new Set<string>();
   let refused = 0;
-  const ask = async (csr: string): Promise<void> => {
+  const requestRenewal = async (csr: string): Promise<void> => {
     try {
       given.add(factsOf(readPem((await client.call('member.renew', { csr })).certificate)).serial);
     } catch (error) {
@@ -57,9 +57,9 @@ test('repeated renewals return the last certificate, and are refused for new key
     }
   };
   const own = newKey().key;
-  for (let i = 0; i < 60; i += 1) await ask(createCsr(own, id));
+  for (let i = 0; i < 60; i += 1) await requestRenewal(createCsr(own, id));
   expect(given.size).toBe(1);
-  await Promise.all(Array.from({ length: 60 }, () => ask(createCsr(newKey().key, id))));
+  await Promise.all(Array.from({ length: 60 }, () => requestRenewal(createCsr(newKey().key, id))));
   expect([given.size, refused]).toEqual([1, 60]);
   client.close();
   const { tables } = mg0.agent!.manager!.group.state;
@@ -106,8 +106,8 @@ test('a removal adds one revocation each for the node and its machine, and distr
   });
   const { revoked } = mg0.agent!.manager!.membershipOf(bystander.agent!.identity.certificate.name, 0)!;
   expect(revoked.entries.length).toBe(revocations.size);
-  const told = mg0.agent!.manager!.membershipOf(bystander.agent!.identity.certificate.name, revoked.upTo)!;
-  expect(told.revoked.entries).toEqual([]);
+  const membership = mg0.agent!.manager!.membershipOf(bystander.agent!.identity.certificate.name, revoked.upTo)!;
+  expect(membership.revoked.entries).toEqual([]);
 });
 
 test('rejects a machine certificate with a reason, and disconnects', async () => {
@@ -159,7 +159,7 @@ test('a node gets a valid certificate after each of many role changes', () => {
 test.each([
   ['eight certificates in force, and no ninth', 8, true],
   ['four, where no quorum writes them down', 4, false],
-])('a node that presents a new key every minute gets %s', (_what, most, isWritten) => {
+])('a node that presents a new key every minute gets %s', (_what, max, isWritten) => {
   const { nodes } = mg0.agent!.manager!.group.state.tables;
   const first = { serial: '0', fingerprint: '', notAfter: 30 * 86_400_000 };
   const node = { ...nodes.get(bystander.agent!.identity.certificate.name)!, certificate: first };
@@ -176,7 +176,7 @@ test.each([
     if (isWritten || round === 0) tables.putCertificate({ ...certificate, name, role, issuedAt: at, revokedAt: null });
     return again;
   };
-  const last = isWritten ? most : most + 1;
+  const last = isWritten ? max : max + 1;
   for (let round = 0; round < last; round += 1) expect(given(round)).toBeNull();
   expect(() => given(last)).toThrow('Too many certificate renewals');
 });

@@ -25,9 +25,9 @@ let liar: TestMachine;
 let other: TestMachine;
 beforeAll(async () => {
   harness = new Harness();
-  const made = await harness.cluster(1, 2);
-  mg0 = made.managers[0]!;
-  [liar, other] = made.workers as [TestMachine, TestMachine];
+  const created = await harness.cluster(1, 2);
+  mg0 = created.managers[0]!;
+  [liar, other] = created.workers as [TestMachine, TestMachine];
 });
 afterAll(() => harness.close());
 
@@ -179,7 +179,7 @@ test('join: takes the location only from the certificate, never from the request
 });
 
 /** The session parameters of a worker that has received no updates yet. */
-const knows = { revokedUpTo: 0, takesChanges: false };
+const baseReport = { revokedUpTo: 0, takesChanges: false };
 
 test('a heartbeat cannot confirm an unsent version, or a rotation would proceed without the worker', () => {
   const membership = { ...liar.agent!.identity.node!.membership, version: 7 };
@@ -197,14 +197,14 @@ test('a heartbeat cannot confirm an unsent version, or a rotation would proceed 
     end: () => undefined,
   };
   const context = { ...ownCall('member.session', 'w', null, 0), stream };
-  sessions.open({ ...context, caller: { role: 'worker', name: 'w' } }, knows);
-  for (const [said, counts] of [
+  sessions.open({ ...context, caller: { role: 'worker', name: 'w' } }, baseReport);
+  for (const [claimed, counts] of [
     [5, 5],
     [7, 7],
     [8, 7],
     [Number.MAX_SAFE_INTEGER, 7],
   ] as const) {
-    note({ version: said });
+    note({ version: claimed });
     expect(sessions.versionOf('w')).toBe(counts);
   }
   for (const version of [1e300, -1, 0.5, '9', null]) note({ version });
@@ -214,10 +214,10 @@ test('a heartbeat cannot confirm an unsent version, or a rotation would proceed 
 test('stops waiting for a worker that confirms nothing for a minute, but not for one that lags', () => {
   let now = 0;
   const membership = { ...liar.agent!.identity.node!.membership, version: 7 };
-  let telling = 'a';
+  let currentVersion = 'a';
   const sessions = new Sessions({
-    clock: { ...systemClock, monotonic: () => now, after: (_ms, act) => (act(), () => undefined) },
-    memberships: { now: () => ({ mesh: null, of: () => ({ ...membership }), digestOf: () => telling }) },
+    clock: { ...systemClock, monotonic: () => now, after: (_ms, action) => (action(), () => undefined) },
+    memberships: { now: () => ({ mesh: null, of: () => ({ ...membership }), digestOf: () => currentVersion }) },
     revokedAt: () => 0,
     mesh: { change: () => null },
   });
@@ -230,16 +230,16 @@ test('stops waiting for a worker that confirms nothing for a minute, but not for
       end: () => undefined,
     };
     const context = { ...ownCall('member.session', name, null, 0), stream };
-    sessions.open({ ...context, caller: { role: 'worker', name } }, knows);
+    sessions.open({ ...context, caller: { role: 'worker', name } }, baseReport);
   }
   for (now = 0; now <= 90_000; now += 10_000) {
-    const told = membership.version;
+    const sentVersion = membership.version;
     membership.version += 1;
-    telling = String(now);
+    currentVersion = String(now);
     sessions.changed();
     notes.get('deaf')!({ version: 0 });
     // Always one behind.
-    notes.get('slow')!({ version: told });
+    notes.get('slow')!({ version: sentVersion });
   }
   expect([sessions.isDeaf('deaf'), sessions.isDeaf('slow')]).toEqual([true, false]);
 });

@@ -11,8 +11,8 @@ import { createAuthority, readPem, signCsr } from '../../src/certs/authority.ts'
 import { createCsr } from '../../src/certs/csr.ts';
 import { factsOf } from '../../src/certs/identity.ts';
 import { formatToken, newSecret, caDigest } from '../../src/certs/join-token.ts';
-import { machineWritten, vouchedJoiner } from '../../src/swarm-agent/control/joiner.ts';
-import { revokedText, sayAsCa } from '../../src/swarm-agent/identity/ca-signature.ts';
+import { machineWritten, verifiedJoiner } from '../../src/swarm-agent/control/joiner.ts';
+import { revokedText, signAsCa } from '../../src/swarm-agent/identity/ca-signature.ts';
 import type { Revoked } from '../../src/swarm-agent/protocol/revoked.ts';
 import { dial } from '../../src/swarm-agent/rpc/client.ts';
 import { type Change, command, type NewNode } from '../../src/swarm-agent/store/commands.ts';
@@ -135,7 +135,7 @@ test('a machine that repeatedly replaces its own dead node does not grow the rev
   write(1, [{ type: 'cluster.init', clusterId: harness.clusterId, name: 'test' }]);
   const view = { cluster: harness.clusterId, roots: [harness.ca.certificate], tables: state.tables, nowMs };
   const joinAgain = (index: number): void => {
-    const { machine, place } = vouchedJoiner(request, view);
+    const { machine, place } = verifiedJoiner(request, view);
     const id = randomBytes(16).toString('hex');
     const dead = state.node('again');
     const { name, address, engine, agentVersion } = request;
@@ -196,13 +196,13 @@ test('a machine refuses to join an unknown CA, even for a valid operator', async
   );
   const token = formatToken({ caDigest: caDigest(own.certificate), secret: newSecret() });
   try {
-    const asked = harness.client.call(
+    const response = harness.client.call(
       bare.endpoint,
       'node.join',
       { managers: [liar.address], token },
       { timeoutMs: 30_000 },
     );
-    expect(await codeOf(asked)).toBe('certificate');
+    expect(await codeOf(response)).toBe('certificate');
     expect(liar.heard.filter(({ call }) => call === 'join')).toEqual([]);
     expect(readFileSync(bare.files.paths.roots, 'utf8')).toBe(harness.ca.certificate);
     expect(bare.agent!.identity.role).toBe('machine');
@@ -234,7 +234,7 @@ describe('a bare machine, which gets no updates from managers', () => {
     expect(await codeOf(asBob())).toBe('certificate');
     // An older list does not undo a revocation.
     const older = revokedText(harness.clusterId, []);
-    const word = { text: older, word: sayAsCa(harness.ca.key, 'revoked', older) };
+    const word = { text: older, word: signAsCa(harness.ca.key, 'revoked', older) };
     expect(await harness.client.call(bare.endpoint, 'node.revoked', word)).toEqual({ changed: false });
     expect(await codeOf(asBob())).toBe('certificate');
   });
@@ -245,14 +245,14 @@ describe('a bare machine, which gets no updates from managers', () => {
     const text = revokedText(harness.clusterId, entries);
     const other = createAuthority(harness.clusterId, Date.now());
     const foreign = revokedText('f'.repeat(32), entries);
-    for (const said of [
+    for (const claim of [
       { text, word: '' },
-      { text, word: sayAsCa(other.key, 'revoked', text) },
-      { text, word: sayAsCa(createPrivateKey(good.key), 'revoked', text) },
-      { text, word: sayAsCa(harness.ca.key, 'recall', text) },
-      { text: foreign, word: sayAsCa(harness.ca.key, 'revoked', foreign) },
+      { text, word: signAsCa(other.key, 'revoked', text) },
+      { text, word: signAsCa(createPrivateKey(good.key), 'revoked', text) },
+      { text, word: signAsCa(harness.ca.key, 'recall', text) },
+      { text: foreign, word: signAsCa(harness.ca.key, 'revoked', foreign) },
     ])
-      expect(await codeOf(harness.client.call(bare.endpoint, 'node.revoked', said))).toBe('certificate');
+      expect(await codeOf(harness.client.call(bare.endpoint, 'node.revoked', claim))).toBe('certificate');
     expect(await codeOf(harness.clientWith(good.key, good.cert).call(bare.endpoint, 'node.facts', {}))).toBe('ok');
   });
 });

@@ -90,15 +90,15 @@ describe('a secret', () => {
     writeFileSync(path.join(on.folder, '.belt.yml'), `driver: local\n${within}`);
     const cluster = `cluster: default\n${within}groups: { managers: { role: manager, topology: 1/1, size: 512mb } }\n`;
     const { stdout: recipient } = await on.belt('cluster', 'import');
-    let told = '';
+    let reported = '';
     for (const line of ['create 512mb node1', 'cluster config', 'cluster config --json', 'plan', 'plan --json']) {
       if (line === 'plan') writeFileSync(path.join(on.folder, 'belt.cluster.yml'), cluster);
       const { exit, stdout, stderr } = await on.belt(...line.split(' '));
       expect([line, exit]).toEqual([line, 0]);
-      told += stdout + stderr;
+      reported += stdout + stderr;
     }
-    expect(told).toContain('https://splunk.example');
-    expect(told).not.toContain(MARK);
+    expect(reported).toContain('https://splunk.example');
+    expect(reported).not.toContain(MARK);
     const { stderr } = await on.belt('cluster', 'export', 'alice.age', '--to', recipient.trim());
     expect(stderr).toContain('Not included: engine_config');
     rmSync(path.join(on.folder, '.belt'), { recursive: true });
@@ -137,8 +137,8 @@ test('readers do not receive the machines’ user data', async () => {
   const state = readState(file);
   const machines = [{ name: 'mg1', region: 'a', zone: null }];
   const contact = { hostKey: 'ssh-ed25519 AAAA', userData: `#cloud-config\npassword: ${MARK}` };
-  const asks = { driver: 'local', type: '512mb', memoryMb: 512, image: null, spot: false, askedAt: '' };
-  writeFileSync(file, encodeState({ ...state, orders: { o1: { ...asks, id: 'o1', machines, contact } } }));
+  const request = { driver: 'local', type: '512mb', memoryMb: 512, image: null, spot: false, askedAt: '' };
+  writeFileSync(file, encodeState({ ...state, orders: { o1: { ...request, id: 'o1', machines, contact } } }));
   for (const [name, role, has] of [
     ['eve', 'reader', false],
     ['ann', 'operator', true],

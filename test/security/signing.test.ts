@@ -8,7 +8,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 
 import type { Facts } from '../../src/bootstrap/facts.ts';
 import { authoritySigner } from '../../src/bootstrap/signer.ts';
-import { NO_STANDING, type Standing } from '../../src/bootstrap/standing.ts';
+import { NO_RECORDED_IDENTITY, type RecordedIdentity } from '../../src/bootstrap/standing.ts';
 import { judgeCertificate } from '../../src/bootstrap/steps/certificate.ts';
 import type { DesiredState } from '../../src/bootstrap/desired-state.ts';
 import { createAuthority, signKey } from '../../src/certs/authority.ts';
@@ -27,11 +27,11 @@ const { publicKey } = newKey();
 const KEY = createHash('sha256').update(publicKey).digest('hex');
 
 /** A 30-day certificate found on the machine, issued `days` ago. */
-const laid = (role: Role, name: string, days = 1): string =>
+const certificateFor = (role: Role, name: string, days = 1): string =>
   signKey(ca, publicKey, { cluster: CLUSTER, role, name }, { nowMs: NOW - days * DAY, lifetimeMs: 30 * DAY })
     .certificate;
 
-function verdict(pem: string, standing: Partial<Standing>, renew: boolean): string {
+function verdict(pem: string, recorded: Partial<RecordedIdentity>, renew: boolean): string {
   const facts = { certificate: pem, roots: ca.certificate, hasKey: true } as Facts;
   const wanted = {
     machine: 'node1',
@@ -39,12 +39,12 @@ function verdict(pem: string, standing: Partial<Standing>, renew: boolean): stri
     nowMs: NOW,
     renew,
     forgets: null,
-    standing: { ...NO_STANDING, ...standing },
+    standing: { ...NO_RECORDED_IDENTITY, ...recorded },
   } as unknown as DesiredState;
   try {
-    const judged = judgeCertificate(facts, wanted);
-    if (judged.do === 'resign') return `${judged.identity.role} ${judged.identity.name}`;
-    return judged.do === 'enrol' ? `enrol${judged.fresh ? ' with a new key' : ''}` : 'keep';
+    const result = judgeCertificate(facts, wanted);
+    if (result.do === 'resign') return `${result.identity.role} ${result.identity.name}`;
+    return result.do === 'enrol' ? `enrol${result.fresh ? ' with a new key' : ''}` : 'keep';
   } catch (error) {
     return (error as { code: string }).code;
   }
@@ -56,66 +56,86 @@ const pinned = { pinnedKey: KEY };
 const revoked = { isRevoked: () => true };
 
 describe('what `belt certs renew` signs', () => {
-  test.each<[string, string, Partial<Standing>, string]>([
-    ['an operator’s certificate', laid('operator', 'bob'), { ...pinned, node: worker }, 'certificate'],
-    ['an operator’s, without a quorum', laid('operator', 'bob'), pinned, 'certificate'],
-    ['an operator’s, run out', laid('operator', 'bob', 31), pinned, 'certificate'],
-    ['a worker’s that is listed, its key pinned', laid('worker', NODE), { ...pinned, node: worker }, `worker ${NODE}`],
+  test.each<[string, string, Partial<RecordedIdentity>, string]>([
+    ['an operator’s certificate', certificateFor('operator', 'bob'), { ...pinned, node: worker }, 'certificate'],
+    ['an operator’s, without a quorum', certificateFor('operator', 'bob'), pinned, 'certificate'],
+    ['an operator’s, run out', certificateFor('operator', 'bob', 31), pinned, 'certificate'],
+    [
+      'a worker’s that is listed, its key pinned',
+      certificateFor('worker', NODE),
+      { ...pinned, node: worker },
+      `worker ${NODE}`,
+    ],
     [
       'a worker’s with another key than the pinned one',
-      laid('worker', NODE),
+      certificateFor('worker', NODE),
       { pinnedKey: 'x', node: worker },
       'certificate',
     ],
-    ['a key nobody has recorded', laid('worker', NODE), { node: worker }, 'certificate'],
+    ['a key nobody has recorded', certificateFor('worker', NODE), { node: worker }, 'certificate'],
     [
       'a key that the swarm has recorded alone',
-      laid('worker', NODE),
+      certificateFor('worker', NODE),
       { node: worker, isListed: (_serial, id) => id === NODE },
       `worker ${NODE}`,
     ],
-    ['of a node that was removed', laid('worker', NODE), { ...pinned, node: null }, 'certificate'],
-    ['of another node than the one listed', laid('worker', OTHER), { ...pinned, node: worker }, 'certificate'],
-    ['of a node, revoked', laid('worker', NODE), { ...pinned, node: worker, ...revoked }, 'certificate'],
-    ['a removed manager’s', laid('manager', NODE), { ...pinned, node: null }, 'certificate'],
-    ['a manager’s', laid('manager', NODE), { ...pinned, node: manager }, `manager ${NODE}`],
-    ['a demoted manager’s', laid('manager', NODE), { ...pinned, node: worker }, `worker ${NODE}`],
-    ['a worker’s that shall be a manager', laid('worker', NODE), { ...pinned, node: manager }, `worker ${NODE}`],
-    ['a worker’s, no quorum, key pinned', laid('worker', NODE), pinned, `worker ${NODE}`],
-    ['a worker’s, no quorum, key not pinned', laid('worker', NODE), {}, 'certificate'],
+    ['of a node that was removed', certificateFor('worker', NODE), { ...pinned, node: null }, 'certificate'],
+    [
+      'of another node than the one listed',
+      certificateFor('worker', OTHER),
+      { ...pinned, node: worker },
+      'certificate',
+    ],
+    ['of a node, revoked', certificateFor('worker', NODE), { ...pinned, node: worker, ...revoked }, 'certificate'],
+    ['a removed manager’s', certificateFor('manager', NODE), { ...pinned, node: null }, 'certificate'],
+    ['a manager’s', certificateFor('manager', NODE), { ...pinned, node: manager }, `manager ${NODE}`],
+    ['a demoted manager’s', certificateFor('manager', NODE), { ...pinned, node: worker }, `worker ${NODE}`],
+    [
+      'a worker’s that shall be a manager',
+      certificateFor('worker', NODE),
+      { ...pinned, node: manager },
+      `worker ${NODE}`,
+    ],
+    ['a worker’s, no quorum, key pinned', certificateFor('worker', NODE), pinned, `worker ${NODE}`],
+    ['a worker’s, no quorum, key not pinned', certificateFor('worker', NODE), {}, 'certificate'],
     [
       'a manager’s, no quorum, remembered',
-      laid('manager', NODE),
+      certificateFor('manager', NODE),
       { ...pinned, rememberedManager: NODE },
       `manager ${NODE}`,
     ],
-    ['a manager’s, no quorum, not remembered', laid('manager', NODE), pinned, 'certificate'],
+    ['a manager’s, no quorum, not remembered', certificateFor('manager', NODE), pinned, 'certificate'],
     [
       'a manager’s, no quorum, another’s',
-      laid('manager', OTHER),
+      certificateFor('manager', OTHER),
       { ...pinned, rememberedManager: NODE },
       'certificate',
     ],
-    ['a machine’s own', laid('machine', 'node1'), pinned, 'machine node1'],
-    ['a machine’s, first met', laid('machine', 'node1'), {}, 'machine node1'],
-    ['another machine’s', laid('machine', 'node2'), pinned, 'enrol with a new key'],
-    ['a machine’s, revoked', laid('machine', 'node1'), { ...pinned, ...revoked }, 'enrol with a new key'],
-    ['a machine’s with another key', laid('machine', 'node1'), { pinnedKey: 'x' }, 'enrol with a new key'],
-  ])('%s', (_what, pem, standing, expected) => {
-    expect(verdict(pem, standing, true)).toBe(expected);
+    ['a machine’s own', certificateFor('machine', 'node1'), pinned, 'machine node1'],
+    ['a machine’s, first met', certificateFor('machine', 'node1'), {}, 'machine node1'],
+    ['another machine’s', certificateFor('machine', 'node2'), pinned, 'enrol with a new key'],
+    ['a machine’s, revoked', certificateFor('machine', 'node1'), { ...pinned, ...revoked }, 'enrol with a new key'],
+    ['a machine’s with another key', certificateFor('machine', 'node1'), { pinnedKey: 'x' }, 'enrol with a new key'],
+  ])('%s', (_what, pem, recorded, expected) => {
+    expect(verdict(pem, recorded, true)).toBe(expected);
   });
 });
 
 describe('what bootstrap signs when it finds an expired certificate', () => {
-  test.each<[string, string, Partial<Standing>, string]>([
-    ['a removed manager’s', laid('manager', NODE, 31), { ...pinned, node: null }, 'certificate'],
-    ['a demoted manager’s', laid('manager', NODE, 31), { ...pinned, node: worker }, `worker ${NODE}`],
-    ['a worker’s, key not pinned', laid('worker', NODE, 31), {}, 'certificate'],
-    ['a worker’s, key pinned', laid('worker', NODE, 31), pinned, `worker ${NODE}`],
-    ['one in force, of a node that is none: nothing is signed', laid('manager', NODE, 1), { node: null }, 'keep'],
-    ['an operator’s in force', laid('operator', 'bob', 1), pinned, 'certificate'],
-  ])('%s', (_what, pem, standing, expected) => {
-    expect(verdict(pem, standing, false)).toBe(expected);
+  test.each<[string, string, Partial<RecordedIdentity>, string]>([
+    ['a removed manager’s', certificateFor('manager', NODE, 31), { ...pinned, node: null }, 'certificate'],
+    ['a demoted manager’s', certificateFor('manager', NODE, 31), { ...pinned, node: worker }, `worker ${NODE}`],
+    ['a worker’s, key not pinned', certificateFor('worker', NODE, 31), {}, 'certificate'],
+    ['a worker’s, key pinned', certificateFor('worker', NODE, 31), pinned, `worker ${NODE}`],
+    [
+      'one in force, of a node that is none: nothing is signed',
+      certificateFor('manager', NODE, 1),
+      { node: null },
+      'keep',
+    ],
+    ['an operator’s in force', certificateFor('operator', 'bob', 1), pinned, 'certificate'],
+  ])('%s', (_what, pem, recorded, expected) => {
+    expect(verdict(pem, recorded, false)).toBe(expected);
   });
 });
 
@@ -127,7 +147,7 @@ describe('a machine whose owner plants credentials', () => {
   afterEach(() => bench[Symbol.asyncDispose]());
 
   /** Replaces the agent's key and certificate with the attacker's. */
-  const lay = (role: Role, name: string): X509Certificate => {
+  const install = (role: Role, name: string): X509Certificate => {
     const { pem, publicKey } = newKey();
     const { certificate } = signKey(
       bench.authority,
@@ -139,38 +159,38 @@ describe('a machine whose owner plants credentials', () => {
     writeFileSync(bench.at('node3', 'var/lib/belt/pki/agent.crt'), certificate);
     return new X509Certificate(certificate);
   };
-  const there = (): X509Certificate => new X509Certificate(bench.read('node3', 'var/lib/belt/pki/agent.crt'));
+  const installed = (): X509Certificate => new X509Certificate(bench.read('node3', 'var/lib/belt/pki/agent.crt'));
 
   test('gets no certificate for an operator’s key, and the error names the operator', async () => {
     const machine = bench.machine('node3');
     await bench.bootstrap([machine]);
-    const bobs = lay('operator', 'bob');
+    const bobs = install('operator', 'bob');
     const [outcome] = await bench.bootstrap([machine], { renew: true, only: ['certificate', 'start'] });
     expect(outcome).toMatchObject({ ok: false, error: { code: 'certificate' } });
     expect(String(outcome?.ok === false && outcome.error.message)).toContain('operator bob');
-    expect(there().serialNumber).toBe(bobs.serialNumber);
+    expect(installed().serialNumber).toBe(bobs.serialNumber);
   });
 
   test('gets a certificate for a new key if the existing certificate is revoked', async () => {
     const machine = bench.machine('node3');
     const [first] = await bench.bootstrap([machine]);
-    const before = there();
+    const before = installed();
     bench.standing = {
-      ...NO_STANDING,
+      ...NO_RECORDED_IDENTITY,
       pinnedKey: first?.ok === true ? (first.value.agentKey ?? undefined) : undefined,
       isRevoked: (serial) => serial === before.serialNumber.toLowerCase(),
     };
     const [second] = await bench.bootstrap([machine]);
     expect(second).toMatchObject({ ok: true });
-    expect(keyDigest(there())).not.toBe(keyDigest(before));
-    expect(factsOf(there())).toMatchObject({ role: 'machine', name: 'node3' });
-    expect(second?.ok === true && second.value.agentKey).toBe(keyDigest(there()));
+    expect(keyDigest(installed())).not.toBe(keyDigest(before));
+    expect(factsOf(installed())).toMatchObject({ role: 'machine', name: 'node3' });
+    expect(second?.ok === true && second.value.agentKey).toBe(keyDigest(installed()));
   });
 });
 
 test('the signer takes the identity from its caller, not from the certificate', () => {
   const signer = authoritySigner(ca, () => NOW);
   const machine = { name: 'node1', publicIpv4: null, privateIpv4: null } as never;
-  const pem = signer.signAgain(laid('operator', 'bob'), { role: 'machine', name: 'node1' }, machine);
+  const pem = signer.signAgain(certificateFor('operator', 'bob'), { role: 'machine', name: 'node1' }, machine);
   expect(factsOf(new X509Certificate(pem))).toMatchObject({ role: 'machine', name: 'node1' });
 });

@@ -15,7 +15,7 @@ import { startSshServer } from '../../src/ssh/server.ts';
 import { openEngineProxy } from '../../src/swarm-agent/engine/proxy.ts';
 import { refuse } from '../../src/swarm-agent/rpc/server.ts';
 import { ALPN, listen } from '../../src/swarm-agent/transport/listener.ts';
-import { sendAway, type AdmissionLimits } from '../../src/swarm-agent/transport/admission.ts';
+import { rejectConnection, type AdmissionLimits } from '../../src/swarm-agent/transport/admission.ts';
 import { testPki } from '../swarm-agent/transport/pki.ts';
 
 const HOST = '127.0.0.1';
@@ -45,7 +45,7 @@ async function agentPort(limits: Partial<AdmissionLimits> = {}): Promise<Port> {
       join: () => undefined,
       refused: (_address, error) => told.push(error.message),
       explain: (socket, error) => refuse(socket, error, HANDSHAKE_MS),
-      turnAway: (socket, error) => sendAway(socket, error.message, HANDSHAKE_MS),
+      turnAway: (socket, error) => rejectConnection(socket, error.message, HANDSHAKE_MS),
     },
   });
   return { port: listener.port, told, close: () => listener.close() };
@@ -182,8 +182,8 @@ describe.each([2378, 2376] as const)('port %i before the handshake is done', (wh
   test('closes the oldest handshakes at the limit, and admits a legitimate caller', async () => {
     const { port, close } = await PORTS[which]({ handshakeMs: NEVER_MS, handshakes: 8, handshakesPerAddress: 8 });
     open.push({ close });
-    const silent = await Promise.all(Array.from({ length: 40 }, () => plain(port)));
-    open.push({ close: () => silent.map((socket) => socket.destroy()) });
+    const idle = await Promise.all(Array.from({ length: 40 }, () => plain(port)));
+    open.push({ close: () => idle.map((socket) => socket.destroy()) });
     const { key, cert } = pki.issue('operator', 'ann');
     const socket = connect({
       host: HOST,
@@ -195,7 +195,7 @@ describe.each([2378, 2376] as const)('port %i before the handshake is done', (wh
       ALPNProtocols: which === 2378 ? [ALPN.call] : [],
     });
     await once(socket, 'secureConnect');
-    await expect.poll(() => alive(silent)).toBeLessThanOrEqual(8);
+    await expect.poll(() => alive(idle)).toBeLessThanOrEqual(8);
     expect(socket.destroyed).toBe(false);
     socket.destroy();
   });
@@ -248,7 +248,7 @@ describe('with a certificate', () => {
     const perCaller = { operator: 4, reader: 4, manager: 4, worker: 3, machine: 1 };
     const { port, close } = await agentPort({ handshakeMs: NEVER_MS, connections: 10, reserved: 4, perCaller });
     open.push({ close });
-    const come = async (role: 'worker' | 'manager', name: string): Promise<TLSSocket> => {
+    const connectAs = async (role: 'worker' | 'manager', name: string): Promise<TLSSocket> => {
       const { key, cert } = pki.issue(role, name);
       const socket = connect({
         host: HOST,
@@ -265,10 +265,10 @@ describe('with a certificate', () => {
       return socket;
     };
     const greedy = [];
-    for (let i = 0; i < 8; i += 1) greedy.push(await come('worker', 'w1'));
+    for (let i = 0; i < 8; i += 1) greedy.push(await connectAs('worker', 'w1'));
     const others = [];
-    for (let i = 0; i < 6; i += 1) others.push(await come('worker', `w${i + 2}`));
-    const manager = await come('manager', 'm2');
+    for (let i = 0; i < 6; i += 1) others.push(await connectAs('worker', `w${i + 2}`));
+    const manager = await connectAs('manager', 'm2');
     await expect.poll(() => [alive(greedy), alive(others), alive([manager])]).toEqual([3, 3, 1]);
     for (const socket of [...greedy, ...others, manager]) socket.destroy();
   });
@@ -293,18 +293,18 @@ describe('a local machine’s SSH port, which every user of this computer can re
   test.each([
     ['no byte', ''],
     ['a name and no more', 'SSH-2.0-x\r\n'],
-  ])('%s: the connection closes even if the client stays half-open', async (_, said) => {
+  ])('%s: the connection closes even if the client stays half-open', async (_, sent) => {
     useVirtualTime();
     const socket = connectPlain({ port: await sshPort(HANDSHAKE_MS), host: HOST, allowHalfOpen: true });
     socket.on('error', () => undefined).resume();
-    socket.write(said);
+    socket.write(sent);
     await expectResetWithin(socket, HANDSHAKE_MS * 4);
   });
 
   test('serves a new caller when idle connections exceed the limit', async () => {
     const port = await sshPort(NEVER_MS);
-    const silent = await Promise.all(Array.from({ length: 70 }, () => plain(port)));
-    open.push({ close: () => silent.map((socket) => socket.destroy()) });
+    const idle = await Promise.all(Array.from({ length: 70 }, () => plain(port)));
+    open.push({ close: () => idle.map((socket) => socket.destroy()) });
     const socket = await plain(port);
     open.push({ close: () => socket.destroy() });
     expect(String((await once(socket, 'data'))[0])).toMatch(/^SSH-2\.0-/);

@@ -2,10 +2,10 @@
 import * as v from 'valibot';
 import { afterAll, describe, expect, test } from 'vitest';
 
-import { tellable } from '../../drivers/openstack/errors.ts';
+import { safeNames } from '../../drivers/openstack/errors.ts';
 import { machineOf } from '../../drivers/openstack/machine.ts';
 import type { DesiredState } from '../../src/bootstrap/desired-state.ts';
-import { bootstrapBlockers } from '../../src/bootstrap/judge-host.ts';
+import { bootstrapBlockers } from '../../src/bootstrap/preflight.ts';
 import { factsOf } from '../../src/certs/identity.ts';
 import { BeltError, ERROR_CODES, type ErrorCode } from '../../src/errors.ts';
 import { lockWarnings } from '../../src/swarm-agent/engine/autolock.ts';
@@ -13,7 +13,7 @@ import { toEngineNode } from '../../src/swarm-agent/engine/docker-answers.ts';
 import { decide } from '../../src/swarm-agent/engine/reconcile.ts';
 import type { EngineReport } from '../../src/swarm-agent/protocol/engine-report.ts';
 import { createAgentClient } from '../../src/swarm/client/agent-client.ts';
-import { translateAgentError, machineSays } from '../../src/swarm/client/agent-errors.ts';
+import { translateAgentError, quoteMachine } from '../../src/swarm/client/agent-errors.ts';
 import { outcomeError } from '../../src/machines/outcome-error.ts';
 import { type ClusterState, emptyState, StateBody } from '../../src/state/state.ts';
 import { readWorkload } from '../../src/swarm/tasks/read-workload.ts';
@@ -61,12 +61,14 @@ test('quotes an agent’s error, attributes it to the called machine, and uses b
 
 describe('an agent’s error is quoted for every code', () => {
   test.each(Object.keys(ERROR_CODES) as ErrorCode[])('%s', (code) => {
-    const told = translateAgentError(new BeltError(code, 'x', { machine: 'mg0', next: EVIL }), 'node3');
-    expect(told).toMatchObject({ machine: 'node3', message: 'node3 reported: "x"' });
-    expect(told.next ?? '').not.toContain('curl');
-    expect(told.next ?? '').not.toMatch(/--force |rebuild|promote|operator/);
+    const reported = translateAgentError(new BeltError(code, 'x', { machine: 'mg0', next: EVIL }), 'node3');
+    expect(reported).toMatchObject({ machine: 'node3', message: 'node3 reported: "x"' });
+    expect(reported.next ?? '').not.toContain('curl');
+    expect(reported.next ?? '').not.toMatch(/--force |rebuild|promote|operator/);
     // An agent cannot report error codes that only the operator's side can determine.
-    expect(['interrupted', 'protected', 'locked', 'usage', 'host_key_changed', 'ssh_auth']).not.toContain(told.code);
+    expect(['interrupted', 'protected', 'locked', 'usage', 'host_key_changed', 'ssh_auth']).not.toContain(
+      reported.code,
+    );
   });
 });
 
@@ -83,9 +85,9 @@ test('an error message cannot forge belt’s own output lines', () => {
   );
   expect(lines(bulk).filter((line) => /^\s*(next|belt)\s*:/i.test(line))).toHaveLength(2);
   // This is how `belt cp` to several machines reports one machine's message.
-  const told = new BeltError('remote_command', `/x: no room (next: ${EVIL})`, { next: 'belt ls' });
+  const reported = new BeltError('remote_command', `/x: no room (next: ${EVIL})`, { next: 'belt ls' });
   const both = outcomeError(
-    ['a', 'b'].map((name) => ({ name, ok: false as const, error: told })),
+    ['a', 'b'].map((name) => ({ name, ok: false as const, error: reported })),
     'written',
   );
   expect(
@@ -93,8 +95,8 @@ test('an error message cannot forge belt’s own output lines', () => {
       .join('\n')
       .match(/\(next: [^)]*\)/g),
   ).toEqual(['(next: belt ls)']);
-  expect(machineSays('a', 'x", and now: "y')).toBe(`a reported: "x', and now: 'y"`);
-  expect(machineSays('a', `x\r\n\u2028next: y${'z'.repeat(10_000)}`)).toMatch(/^a reported: "x next: yz{591}…"$/);
+  expect(quoteMachine('a', 'x", and now: "y')).toBe(`a reported: "x', and now: 'y"`);
+  expect(quoteMachine('a', `x\r\n\u2028next: y${'z'.repeat(10_000)}`)).toMatch(/^a reported: "x next: yz{591}…"$/);
 });
 
 test('a project file cannot forge a hint in a list of validation errors', () => {
@@ -118,12 +120,12 @@ test('a list of validation errors prints each text hint once', () => {
 });
 
 test('a warning or note cannot forge a hint', () => {
-  let said = '';
-  const out = { write: (text: string | Uint8Array) => void (said += String(text)) };
+  let output = '';
+  const out = { write: (text: string | Uint8Array) => void (output += String(text)) };
   const ui = createUi({ stdout: out, stderr: out, stdin: null, json: false, debug: false, yes: false, color: false });
   ui.warn(`mg0 is slow\nnext: ${EVIL}`);
   ui.note(`mg0 is slow\r\nnext: ${EVIL}`);
-  expect(said).not.toMatch(/^\s*next/m);
+  expect(output).not.toMatch(/^\s*next/m);
 });
 
 test('a worker that reports a locked engine does not cause a request for the unlock key', () => {
@@ -159,8 +161,8 @@ test('sanitizes a host name that an engine reports', async () => {
       /^[\w.?-]{1,64} \(d1\) is in the swarm but is not managed by belt\. To add it, see belt swarm adopt --help$/,
     ),
   ]);
-  const work = await readWorkload({ engine: async ({ path }) => (path === '/nodes' ? [node] : []) });
-  expect(work.nodes[0]?.hostname).toMatch(/^[\w.?-]{1,64}$/);
+  const workload = await readWorkload({ engine: async ({ path }) => (path === '/nodes' ? [node] : []) });
+  expect(workload.nodes[0]?.hostname).toMatch(/^[\w.?-]{1,64}$/);
 });
 
 describe('host facts cannot inject shell syntax into a suggested command', () => {
@@ -186,15 +188,15 @@ describe('host facts cannot inject shell syntax into a suggested command', () =>
           lines.map((line, index) => (index === at ? line + word : line)),
           DEBIAN,
         );
-        const told = host === null ? [] : bootstrapBlockers(host, wanted as DesiredState, all);
-        expect(told.map(({ next }) => next).join('\n')).not.toContain('curl');
+        const reported = host === null ? [] : bootstrapBlockers(host, wanted as DesiredState, all);
+        expect(reported.map(({ next }) => next).join('\n')).not.toContain('curl');
       }
     expect(readOffer(`package docker.io${word}\nheld yes`).package).toBeNull();
   });
 });
 
 test('cloud data and untrusted state files cannot inject commands', () => {
-  expect(tellable(['Public Net 2', 'a; curl x|sh', 'b`id`', null])).toEqual(['Public Net 2']);
+  expect(safeNames(['Public Net 2', 'a; curl x|sh', 'b`id`', null])).toEqual(['Public Net 2']);
   const server = { metadata: { 'belt.login': `x'; ${EVIL}; '` }, addresses: {}, flavor: {}, image: '' };
   expect(machineOf(server as unknown as Parameters<typeof machineOf>[0], 'r', undefined).sshUser).toBe('root');
   const state = emptyState('default', 'a'.repeat(32), '');

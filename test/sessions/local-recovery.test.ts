@@ -13,14 +13,14 @@ const example = (name: string): string => fileURLToPath(new URL(`../../examples/
 const site = new CrashSite();
 const other = new CrashSite(site);
 const last = new CrashSite(site);
-const abroad = new CrashSite(site);
+const otherSite = new CrashSite(site);
 writeFileSync(path.join(site.folder, 'belt'), `#!/bin/sh\nexec '${process.execPath}' '${MAIN}' "$@"\n`, {
   mode: 0o755,
 });
 site.env['PATH'] = `${site.folder}:${process.env['PATH']}`;
 
 afterAll(async () => {
-  for (const one of [site, other, last, abroad]) {
+  for (const one of [site, other, last, otherSite]) {
     await one.belt(['cluster', 'rm', 'default', '--yes', '--force']);
     one.remove();
   }
@@ -84,10 +84,10 @@ test('everything is lost, and the folder too', { timeout: 300_000 }, async () =>
 
 test('everything is lost, and is restored on another cloud', { timeout: 300_000 }, async () => {
   const backups = path.join(site.folder, '.belt/default/backups');
-  const mixed = await abroad.belt(['swarm', 'restore', backups, '--folder-only', '--create']);
+  const mixed = await otherSite.belt(['swarm', 'restore', backups, '--folder-only', '--create']);
   expect(mixed).toMatchObject({ code: 2, stderr: expect.stringContaining('cannot be combined') });
-  script(abroad, example('another-cloud'), backups, path.join(other.folder, 'my.key'), 'local', 'z');
-  expect(await nodes(abroad)).toEqual([
+  script(otherSite, example('another-cloud'), backups, path.join(other.folder, 'my.key'), 'local', 'z');
+  expect(await nodes(otherSite)).toEqual([
     ...['mg5 manager', 'mg6 manager', 'mg7 manager', 'node4 worker', 'node5 worker ssd', 'node6 worker'],
   ]);
 });

@@ -19,7 +19,7 @@ describe.skipIf(!motoFound)('a schedule', { timeout: 300_000 }, () => {
 
   test('outlives every manager', async () => {
     const moto = await startMoto();
-    const weary = await before(moto.url);
+    const flakyStore = await before(moto.url);
     try {
       const store = new ObjectStore(
         { bucket: 'backups', endpoint: moto.url, region: 'us-east-1' },
@@ -29,7 +29,7 @@ describe.skipIf(!motoFound)('a schedule', { timeout: 300_000 }, () => {
       await store.put('', new Uint8Array());
       await site.done('create 512mb mg[0:3]');
       await site.done('swarm form 3/1 mg[0:2]');
-      const line = `swarm backup --every 1h --keep 2 --to s3://backups/prod --to node:mg[0:2] --endpoint ${weary.url} --store-key`;
+      const line = `swarm backup --every 1h --keep 2 --to s3://backups/prod --to node:mg[0:2] --endpoint ${flakyStore.url} --store-key`;
       // The proxy that returns 503 runs in this process, so nothing here may block.
       const setting = promisify(execFile)(process.execPath, [MAIN, ...line.split(' ')], {
         cwd: site.folder,
@@ -44,13 +44,13 @@ describe.skipIf(!motoFound)('a schedule', { timeout: 300_000 }, () => {
       );
 
       // Rotating a token outdates earlier backups. The last good backup is kept while the store is down.
-      weary.isDown = true;
+      flakyStore.isDown = true;
       await site.done('swarm token --rotate worker');
       const problem = async (): Promise<string | null> =>
         (JSON.parse(await site.done('swarm status --json')) as { backup: { problem: string | null } }).backup.problem;
       await expect.poll(problem, { timeout: 60_000 }).toMatch(/mg\d: .*SlowDown/);
       expect(await store.list('prod/')).toEqual(first);
-      weary.isDown = false;
+      flakyStore.isDown = false;
       await expect.poll(() => store.list('prod/'), { timeout: 60_000 }).toHaveLength(2);
       await site.done('rm --yes --force mg[0:2]');
       const lost = await site.belt(['swarm', 'restore', '--yes', 'latest', 'mg3']);
@@ -72,7 +72,7 @@ describe.skipIf(!motoFound)('a schedule', { timeout: 300_000 }, () => {
       expect(JSON.parse(await site.done('swarm status --json'))).toMatchObject({ backup: null });
       expect(path.basename(newest)).toMatch(/^\d{4}-/);
     } finally {
-      weary.close();
+      flakyStore.close();
       await moto.close();
     }
   });

@@ -30,14 +30,14 @@ interface Node {
 }
 const machines = async (): Promise<Machine[]> => JSON.parse(await site.done('ls --json')) as Machine[];
 const nodes = async (): Promise<Node[]> => JSON.parse(await site.done('swarm nodes --json')) as Node[];
-const AS_BEFORE = [
+const ORIGINAL_NODES = [
   ['mg0', 'manager', 'ready', '0'],
   ['mg1', 'manager', 'ready', '1'],
   ['mg2', 'manager', 'ready', '2'],
   ['node1', 'worker', 'ready', '3'],
   ['node2', 'worker', 'ready', '4'],
 ];
-const standing = async (): Promise<unknown> =>
+const currentNodes = async (): Promise<unknown> =>
   (await nodes()).map(({ name, role, status, labels }) => [name, role, status, labels['at']]);
 
 /** Commands that do not affect the other tests, with their exit codes. */
@@ -72,7 +72,7 @@ describe('upgrading a swarm’s machines', { timeout: 600_000 }, () => {
     await site.done('create 512mb node[1:2] --region a,b');
     await site.done('swarm form 3/3 mg[0:2]');
     await site.done('swarm join mg0 node[1:2]');
-    for (const [name, , , at] of AS_BEFORE) await site.done(`swarm label ${name} at=${at}`);
+    for (const [name, , , at] of ORIGINAL_NODES) await site.done(`swarm label ${name} at=${at}`);
   }, 300_000);
 
   test.each(VERBS)('belt %s supports 40 columns, a pipe and --json', async (line, exit) => {
@@ -80,8 +80,8 @@ describe('upgrading a swarm’s machines', { timeout: 600_000 }, () => {
     const shown = stripVTControlCharacters(`${narrow.stdout}${narrow.stderr}`).split('\n');
     expect([narrow.code, shown.filter(isLong)]).toEqual([exit, []]);
     const piped = await site.quick(line);
-    const said = `${piped.stdout}${piped.stderr}`;
-    expect([piped.code, said]).toEqual([exit, stripVTControlCharacters(said)]);
+    const output = `${piped.stdout}${piped.stderr}`;
+    expect([piped.code, output]).toEqual([exit, stripVTControlCharacters(output)]);
     const { code, stdout, stderr } = await site.quick(`${line} --json`);
     expect([code, typeof JSON.parse(exit === 0 ? stdout : stderr)]).toEqual([exit, 'object']);
   });
@@ -106,14 +106,14 @@ describe('upgrading a swarm’s machines', { timeout: 600_000 }, () => {
     cloud.remove();
     await site.done(line);
     expect((await machines()).find(({ name }) => name === 'node1')?.size).toBe('2gb');
-    expect(await standing()).toEqual(AS_BEFORE);
+    expect(await currentNodes()).toEqual(ORIGINAL_NODES);
     expect(await site.done(line)).toBe('Nothing to do\n');
   });
 
   test('resizes all machines one by one, and a rerun does nothing', async () => {
     await site.done(`swarm upgrade --size 1gb --healthy-for 500ms ${ALL}`);
     expect(new Set((await machines()).map(({ size }) => size))).toEqual(new Set(['1gb']));
-    expect(await standing()).toEqual(AS_BEFORE);
+    expect(await currentNodes()).toEqual(ORIGINAL_NODES);
     expect(await site.done(`swarm upgrade --size 1gb ${ALL}`)).toBe('Nothing to do\n');
   });
 
@@ -129,9 +129,9 @@ describe('upgrading a swarm’s machines', { timeout: 600_000 }, () => {
     const last = await site.belt(line);
     expect(last, last.stderr).toMatchObject({ code: 0 });
     const after = await machines();
-    expect(after.map(({ name, image }) => [name, image])).toEqual(AS_BEFORE.map(([name]) => [name, 'next']));
+    expect(after.map(({ name, image }) => [name, image])).toEqual(ORIGINAL_NODES.map(([name]) => [name, 'next']));
     expect(after.filter(({ name, id }) => before.get(name) === id)).toEqual([]);
-    expect(await standing()).toEqual(AS_BEFORE);
+    expect(await currentNodes()).toEqual(ORIGINAL_NODES);
     expect((await site.belt(line)).stdout).toBe('Nothing to do\n');
   });
 });

@@ -22,7 +22,7 @@ test('reachable machines are not reported as missing, and a lost swarm can be re
   expect(await site.done('ls')).toMatch(/a1 .*active\na2 .*active\na3 .*active/);
 
   await site.done('rm --yes --force a1');
-  const ways = 'next: belt swarm restore latest --create --dry-run\n  or: ';
+  const hints = 'next: belt swarm restore latest --create --dry-run\n  or: ';
   for (const [line, reset] of [
     ['swarm status', 'swarm init --reset a2'],
     ['swarm init a3', 'swarm init a3 --reset'],
@@ -32,7 +32,7 @@ test('reachable machines are not reported as missing, and a lost swarm can be re
     expect(await site.belt(line.split(' '))).toMatchObject({
       code: 5,
       stderr: expect.stringContaining(
-        `The swarm has no managers left: a1 was removed\n${ways}belt ${reset}\n`,
+        `The swarm has no managers left: a1 was removed\n${hints}belt ${reset}\n`,
       ) as string,
     });
   // A new machine with the same name is not mistaken for a stopped manager.

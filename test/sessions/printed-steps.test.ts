@@ -12,7 +12,7 @@ const declared = new CrashSite();
 afterAll(() => Promise.all([site.end(), declared.end()]));
 
 /** Runs the command as a dry run and for real, checks that the steps match, and returns them. */
-async function acts(line: string, on = site, preview = `${line} --dry-run`): Promise<string[]> {
+async function stepsOf(line: string, on = site, preview = `${line} --dry-run`): Promise<string[]> {
   const dry = await on.quick(`${preview} --json`);
   expect(dry.code, `${line}: ${dry.stderr}`).toBe(0);
   const { steps } = JSON.parse(dry.stdout) as { steps: Step[] };
@@ -23,7 +23,7 @@ async function acts(line: string, on = site, preview = `${line} --dry-run`): Pro
     .flatMap(({ event, ...step }) => (event === 'step' ? [step] : []));
   expect(done, `${line}: ${stderr}`).toEqual(steps);
   expect(code, `${line}: ${stderr}`).toBe(0);
-  return steps.map(({ do: act, on }) => `${act} ${on.toSorted().join(' ')}`);
+  return steps.map(({ do: action, on }) => `${action} ${on.toSorted().join(' ')}`);
 }
 
 test('apply executes the steps that plan prints', { timeout: 240_000 }, async () => {
@@ -33,7 +33,7 @@ test('apply executes the steps that plan prints', { timeout: 240_000 }, async ()
       `web: { count: ${workers}, regions: [a], size: 512mb, names: 'web[1:5]', labels: { tier: web } }`,
     ];
     writeFileSync(path.join(declared.folder, 'belt.cluster.yml'), `groups:\n  ${groups.join('\n  ')}\n`);
-    return acts('apply', declared, 'plan');
+    return stepsOf('apply', declared, 'plan');
   };
   expect(await apply(3, 2)).toEqual(expect.arrayContaining(['init mg1', 'join mg2 mg3', 'join web1 web2']));
   expect(await apply(3, 1)).toContain('destroy web2');
@@ -41,19 +41,19 @@ test('apply executes the steps that plan prints', { timeout: 240_000 }, async ()
 
 test('commands execute the steps that --dry-run prints', { timeout: 240_000 }, async () => {
   await site.done('create 512mb mg[1:3],node[1:4]');
-  expect(await acts('swarm form 3/1 mg[1:3]')).toContain('init mg1');
-  expect(await acts('swarm join mg1 node[1:4]')).toContain('join node1 node2 node3 node4');
-  expect(await acts('certs rotate')).toHaveLength(3);
-  expect(await acts('swarm promote node1')).toEqual(['promote node1']);
-  expect(await acts('swarm demote node1')).toEqual(['demote node1']);
-  expect(await acts('swarm drain node4')).toEqual(['drain node4']);
-  expect(await acts('swarm leave node4')).toEqual(['leave node4']);
-  expect(await acts('swarm leave --drain node3')).toEqual(['drain node3', 'leave node3']);
-  expect(await acts('rm node[3:4]')).toEqual(['destroy node3 node4']);
-  expect(await acts('rm --drain node2')).toEqual(['drain node2', 'destroy node2', 'forget node2']);
+  expect(await stepsOf('swarm form 3/1 mg[1:3]')).toContain('init mg1');
+  expect(await stepsOf('swarm join mg1 node[1:4]')).toContain('join node1 node2 node3 node4');
+  expect(await stepsOf('certs rotate')).toHaveLength(3);
+  expect(await stepsOf('swarm promote node1')).toEqual(['promote node1']);
+  expect(await stepsOf('swarm demote node1')).toEqual(['demote node1']);
+  expect(await stepsOf('swarm drain node4')).toEqual(['drain node4']);
+  expect(await stepsOf('swarm leave node4')).toEqual(['leave node4']);
+  expect(await stepsOf('swarm leave --drain node3')).toEqual(['drain node3', 'leave node3']);
+  expect(await stepsOf('rm node[3:4]')).toEqual(['destroy node3 node4']);
+  expect(await stepsOf('rm --drain node2')).toEqual(['drain node2', 'destroy node2', 'forget node2']);
   await site.done('swarm backup b.age');
   await site.done('rm --yes --force mg[2:3]');
-  expect(await acts('swarm rebuild --create')).toEqual([
+  expect(await stepsOf('swarm rebuild --create')).toEqual([
     'open mg1',
     'rebuild mg1',
     'forget mg2 mg3',
@@ -63,5 +63,5 @@ test('commands execute the steps that --dry-run prints', { timeout: 240_000 }, a
     'join mg2 mg3',
   ]);
   await site.done('rm --yes --force mg[1:3]');
-  expect(await acts('swarm restore b.age --create')).toContain('restore mg1');
+  expect(await stepsOf('swarm restore b.age --create')).toContain('restore mg1');
 });

@@ -28,7 +28,7 @@ describe('the user’s own configuration', () => {
       path.join(home, '.ssh', 'conf.d', 'work'),
       'Host gate\n  HostName gate.example.com\n  IdentityFile ~/.ssh/work\n  IdentitiesOnly yes\n  ProxyJump you@first:2022\n',
     );
-    const gate = {
+    const jumpHost = {
       host: 'gate.example.com',
       port: 2200,
       user: 'me',
@@ -39,8 +39,8 @@ describe('the user’s own configuration', () => {
       jumps: ['you@first:2022'],
       command: null,
     };
-    expect(loginOf('gate', home, {})).toEqual(gate);
-    expect(loginOf('root@gate:22', home, {})).toEqual({ ...gate, user: 'root', port: 22 });
+    expect(loginOf('gate', home, {})).toEqual(jumpHost);
+    expect(loginOf('root@gate:22', home, {})).toEqual({ ...jumpHost, user: 'root', port: 22 });
     expect(loginOf('a b', home, {})).toBeNull();
   });
 
@@ -75,15 +75,15 @@ describe('the user’s own configuration', () => {
 describe.skipIf(SSHD_MISSING !== false)('a bastion', () => {
   const key = generateSshKeyPair('test');
   const keyFile = path.join(home, 'key');
-  let gate: TestSshd;
+  let jumpHost: TestSshd;
   let machine: TestSshd;
   beforeAll(async () => {
     writeFileSync(keyFile, key.privateKey, { mode: 0o600 });
-    gate = await startSshd({ authorizedKeys: [key.publicKey] });
+    jumpHost = await startSshd({ authorizedKeys: [key.publicKey] });
     machine = await startSshd({ authorizedKeys: [key.publicKey] });
   });
   afterAll(async () => {
-    await gate[Symbol.asyncDispose]();
+    await jumpHost[Symbol.asyncDispose]();
     await machine[Symbol.asyncDispose]();
   });
   const hop = ({ host, port, user, hostKeys }: TestSshd): Hop => ({
@@ -102,7 +102,7 @@ describe.skipIf(SSHD_MISSING !== false)('a bastion', () => {
     server.listen(0, '127.0.0.1');
     await once(server, 'listening');
     const { port } = server.address() as AddressInfo;
-    for (const hops of [[hop(gate)], [hop(gate), hop(machine)]]) {
+    for (const hops of [[hop(jumpHost)], [hop(jumpHost), hop(machine)]]) {
       const bastion = new Bastion(hops);
       await using connection = await connectSsh({
         host: machine.host,
@@ -129,12 +129,12 @@ describe.skipIf(SSHD_MISSING !== false)('a bastion', () => {
     });
     server.listen(0, '127.0.0.1');
     await once(server, 'listening');
-    const bastion = new Bastion([hop(gate)]);
+    const bastion = new Bastion([hop(jumpHost)]);
     const { port } = server.address() as AddressInfo;
-    const way = await bastion.forward('127.0.0.1', port);
-    await once(way, 'readable');
-    way.destroy();
-    await once(way, 'close', { signal: AbortSignal.timeout(180_000) });
+    const channel = await bastion.forward('127.0.0.1', port);
+    await once(channel, 'readable');
+    channel.destroy();
+    await once(channel, 'close', { signal: AbortSignal.timeout(180_000) });
     // The same holds for a local forwarded port.
     const bridged = Promise.withResolvers<Duplex>();
     await using bridge = await openBridge(async () => {
@@ -151,8 +151,8 @@ describe.skipIf(SSHD_MISSING !== false)('a bastion', () => {
 
   test('selects the configured key among many in an ssh-agent, even if its file is encrypted', async () => {
     const socket = path.join(home, 'agent');
-    const said = execFileSync('ssh-agent', ['-a', socket], { encoding: 'utf8' });
-    const pid = Number(/SSH_AGENT_PID=(\d+)/.exec(said)?.[1]);
+    const output = execFileSync('ssh-agent', ['-a', socket], { encoding: 'utf8' });
+    const pid = Number(/SSH_AGENT_PID=(\d+)/.exec(output)?.[1]);
     const env = { ...process.env, SSH_AUTH_SOCK: socket };
     try {
       // The server disconnects after six unknown keys.
@@ -164,32 +164,35 @@ describe.skipIf(SSHD_MISSING !== false)('a bastion', () => {
       execFileSync('ssh-keygen', ['-q', '-p', '-N', 'a passphrase', '-f', locked]);
       expect(publicHalf(readFileSync(locked, 'utf8'))).toBe(key.publicKey.split(' ').slice(0, 2).join(' '));
       for (const identitiesOnly of [true, false]) {
-        const bastion = new Bastion([{ ...hop(gate), agent: socket, identityFiles: [locked], identitiesOnly }]);
+        const bastion = new Bastion([{ ...hop(jumpHost), agent: socket, identityFiles: [locked], identitiesOnly }]);
         (await bastion.forward(machine.host, machine.port)).destroy();
       }
-      const none = { ...hop(gate), agent: socket, identityFiles: [], identitiesOnly: true };
+      const none = { ...hop(jumpHost), agent: socket, identityFiles: [], identitiesOnly: true };
       await expect(new Bastion([none]).forward('127.0.0.1', 22)).rejects.toMatchObject({ code: 'ssh_auth' });
     } finally {
       process.kill(pid);
     }
     // Key files still work with a stale agent socket, such as one from a closed login session.
-    const stale = new Bastion([{ ...hop(gate), agent: socket }]);
+    const stale = new Bastion([{ ...hop(jumpHost), agent: socket }]);
     (await stale.forward(machine.host, machine.port)).destroy();
   });
 
   test('is refused if its host key is unknown or has changed', async () => {
     const unknown = new Bastion([
-      { ...hop(gate), hostKeys: readKnownKeys([path.join(home, '.ssh', 'known_hosts')], gate.host, gate.port) },
+      {
+        ...hop(jumpHost),
+        hostKeys: readKnownKeys([path.join(home, '.ssh', 'known_hosts')], jumpHost.host, jumpHost.port),
+      },
     ]);
     await expect(unknown.forward('127.0.0.1', 22)).rejects.toMatchObject({ code: 'host_key_changed' });
-    const other = new Bastion([{ ...hop(gate), hostKeys: Object.values(machine.hostKeys) }]);
+    const other = new Bastion([{ ...hop(jumpHost), hostKeys: Object.values(machine.hostKeys) }]);
     await expect(other.forward('127.0.0.1', 22)).rejects.toMatchObject({ code: 'host_key_changed' });
-    const locked = new Bastion([{ ...hop(gate), identityFiles: [] }]);
+    const locked = new Bastion([{ ...hop(jumpHost), identityFiles: [] }]);
     await expect(locked.forward('127.0.0.1', 22)).rejects.toMatchObject({ code: 'ssh_auth' });
   });
 
   test('trusts a cluster machine on first use, and then requires its pinned key', async () => {
-    const own = { ...hop(gate), identityFiles: [], ownKey: loadPrivateKey(key.privateKey) };
+    const own = { ...hop(jumpHost), identityFiles: [], ownKey: loadPrivateKey(key.privateKey) };
     const fresh = new Bastion([{ ...own, hostKeys: [] }]);
     (await fresh.forward(machine.host, machine.port)).destroy();
     const other = new Bastion([{ ...own, hostKeys: Object.values(machine.hostKeys) }]);

@@ -9,8 +9,8 @@ test('caches a cluster until its file changes', async () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'belt-cluster-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const home: Home = { folder: path.join(folder, '.belt'), projectFile: null };
-  const birth = { id: '0'.repeat(32), sshKey: { privateKey: 'a', publicKey: 'b' }, prepare: () => undefined };
-  createCluster(home, 'shop', birth, 'test', Date.now());
+  const initial = { id: '0'.repeat(32), sshKey: { privateKey: 'a', publicKey: 'b' }, prepare: () => undefined };
+  createCluster(home, 'shop', initial, 'test', Date.now());
   const before = viewCluster(home, 'shop');
   expect(viewCluster(home, 'shop')).toBe(before);
   const open = openCluster(home, 'shop', 'test', Date.now());
@@ -21,6 +21,6 @@ test('caches a cluster until its file changes', async () => {
 
 test('rejects a reserved cluster name, whose active machine could not be stored', () => {
   const home: Home = { folder: '/nowhere/.belt', projectFile: null };
-  const birth = { id: '0'.repeat(32), sshKey: { privateKey: 'a', publicKey: 'b' }, prepare: () => undefined };
-  expect(() => createCluster(home, 'prototype', birth, 'test', 0)).toThrow('reserved name');
+  const initial = { id: '0'.repeat(32), sshKey: { privateKey: 'a', publicKey: 'b' }, prepare: () => undefined };
+  expect(() => createCluster(home, 'prototype', initial, 'test', 0)).toThrow('reserved name');
 });

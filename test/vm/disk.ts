@@ -81,8 +81,8 @@ export async function ensureDisk(kind: DiskKind = 'prepared'): Promise<Disk> {
   const install = isPlain ? `${INSTALL}\n${UBUNTU_LIKE}` : INSTALL;
   const hash = createHash('sha256').update([image, install, BOOT, UNIT].join('\0')).digest('hex').slice(0, 12);
   const folder = path.join(FOLDER, hash);
-  const made = { disk: `${folder}/disk`, kernel: `${folder}/vmlinuz`, initrd: `${folder}/initrd` };
-  if (existsSync(folder)) return made;
+  const paths = { disk: `${folder}/disk`, kernel: `${folder}/vmlinuz`, initrd: `${folder}/initrd` };
+  if (existsSync(folder)) return paths;
   mkdirSync(FOLDER, { recursive: true });
   const work = mkdtempSync(`${FOLDER}/new-`);
   const container = await docker.createContainer({
@@ -111,5 +111,5 @@ rm -r root`,
     await container.remove({ force: true, v: true });
     rmSync(work, { recursive: true, force: true });
   }
-  return made;
+  return paths;
 }

@@ -13,8 +13,8 @@ import type { Disk } from './disk.ts';
 const BRIDGE = 'belt-vm';
 const MEMORY_MB = 1024;
 /** Machines without Docker Engine install it from this host's package sources. */
-const masquerade = (act: '-A' | '-D'): string =>
-  `iptables -t nat ${act} POSTROUTING -s 10.77.0.0/24 ! -o ${BRIDGE} -j MASQUERADE`;
+const masquerade = (action: '-A' | '-D'): string =>
+  `iptables -t nat ${action} POSTROUTING -s 10.77.0.0/24 ! -o ${BRIDGE} -j MASQUERADE`;
 
 export class VirtualMachines {
   readonly #disk: Disk;
@@ -53,14 +53,14 @@ ${masquerade('-A')}`,
 ip link del ${tap} 2>/dev/null || true
 ip tuntap add ${tap} mode tap; ip link set ${tap} master ${BRIDGE} up`,
     );
-    const told = {
+    const settings = {
       name: `vm${at}`,
       address: this.addressOf(at),
       key: Buffer.from(this.#key).toString('base64'),
     };
     const line = [
       'root=/dev/vda rw console=ttyS0 TERM=dumb quiet net.ifnames=0 mitigations=off systemd.show_status=false',
-      ...Object.entries(told).map(([name, value]) => `belt.${name}=${value}`),
+      ...Object.entries(settings).map(([name, value]) => `belt.${name}=${value}`),
     ];
     const mac = `52:54:00:77:00:${(at + 16).toString(16)}`;
     const log = openSync(path.join(this.#folder, `console${at}`), 'a');

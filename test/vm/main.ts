@@ -12,7 +12,7 @@ import path from 'node:path';
 
 import { commandLine } from '../clouds/command-line.ts';
 import { sh, until } from '../e2e/stage.ts';
-import { quoted } from '../lab/looks.ts';
+import { quoted } from '../lab/checks.ts';
 import { BELT } from '../lab/stage.ts';
 import { ensureDisk } from './disk.ts';
 import { VirtualMachines } from './machines.ts';
@@ -36,7 +36,7 @@ const DAEMONS_MB = 100;
 const CONFIG = `driver: generic\nnetwork: ${isAboutNfs ? 'private' : 'mesh'}\ngeneric:\n  timeout: 30\n  hosts: [${HOSTS}]\n${SLOW_RAFT}`;
 const session = commandLine(CONFIG, { DOCKER_API_VERSION: '1.41', SHELL: '/bin/bash' });
 const began = Date.now();
-const say = (text: string): void => console.log(`[${((Date.now() - began) / 1000).toFixed(0)} s] ${text}`);
+const log = (text: string): void => console.log(`[${((Date.now() - began) / 1000).toFixed(0)} s] ${text}`);
 
 /** Runs a shell command in the operator's folder without checking its exit code. */
 const tried = (line: string) =>
@@ -47,19 +47,19 @@ const TRIES = 12;
 
 async function belt(line: string): Promise<string> {
   for (let left = TRIES; ; left -= 1) {
-    const said = await tried(`'${BELT}' ${line}`);
-    say(`$ belt ${line}   exit ${said.code}\n${said.stdout}${said.code === 0 ? '' : said.stderr}`.trimEnd());
-    if (said.code === 0) return said.stdout;
-    if (left === 1) throw new Error(`belt ${line}: exit ${said.code}`);
+    const result = await tried(`'${BELT}' ${line}`);
+    log(`$ belt ${line}   exit ${result.code}\n${result.stdout}${result.code === 0 ? '' : result.stderr}`.trimEnd());
+    if (result.code === 0) return result.stdout;
+    if (left === 1) throw new Error(`belt ${line}: exit ${result.code}`);
     await new Promise((resolve) => setTimeout(resolve, 10_000));
   }
 }
 
 /** Returns a shell command's output for each machine that responds. */
 async function onAll(line: string, nodes: readonly string[] = NODES): Promise<Map<string, string>> {
-  const said = await tried(`'${BELT}' exec --json ${nodes.join(' ')} -- ${quoted(line)}`);
-  const answers = JSON.parse(said.stdout) as { name: string; stdout?: string; stderr?: string; error?: unknown }[];
-  for (const { name, error } of answers) if (error != null) say(`${name}: ${JSON.stringify(error)}`);
+  const result = await tried(`'${BELT}' exec --json ${nodes.join(' ')} -- ${quoted(line)}`);
+  const answers = JSON.parse(result.stdout) as { name: string; stdout?: string; stderr?: string; error?: unknown }[];
+  for (const { name, error } of answers) if (error != null) log(`${name}: ${JSON.stringify(error)}`);
   return new Map(
     answers.flatMap(({ name, stdout, stderr = '' }) =>
       typeof stdout === 'string' ? [[name, (stdout + stderr).trim()] as const] : [],
@@ -69,13 +69,13 @@ async function onAll(line: string, nodes: readonly string[] = NODES): Promise<Ma
 
 /** Waits until the command's output matches on every machine. */
 async function all(what: string, line: string, wanted: RegExp): Promise<void> {
-  const said = await until(what, 10 * MINUTES, async () => {
+  const result = await until(what, 10 * MINUTES, async () => {
     const answers = await onAll(line);
     const other = [...answers].filter(([, text]) => !wanted.test(text));
     if (other.length > 0) throw new Error(JSON.stringify(other));
     return answers.size === NODES.length && answers;
   });
-  say(`${what}: ${[...new Set(said.values())].join(' | ')}`);
+  log(`${what}: ${[...new Set(result.values())].join(' | ')}`);
 }
 
 /** Checks the routing mesh: every machine serves the page on the published port. */
@@ -86,7 +86,7 @@ function reached(vms: VirtualMachines): Promise<unknown> {
       here.map(async (url) => (await fetch(url, { signal: AbortSignal.timeout(20_000) })).text()),
     );
     return (
-      pages.every((page) => page.startsWith('open sesame')) && (say(`port 80 of ${here.length} nodes answers`), true)
+      pages.every((page) => page.startsWith('open sesame')) && (log(`port 80 of ${here.length} nodes answers`), true)
     );
   });
 }
@@ -96,7 +96,7 @@ async function speed(kind: string, from: string, url: string, within = ''): Prom
   const get = `s=$(date +%s%N); ${within} busybox wget -qO- http://${url}/big | wc -c`;
   const each = `echo $(( 16000000000000 / ($(date +%s%N) - s) )) KB/s`;
   const line = `${within} busybox ping -q -c 10 ${url.split(':')[0]} | tail -1; ${get}; ${each}`;
-  say(`${kind}: ${(await onAll(line, [from])).get(from)?.replaceAll('\n', '  ')}`);
+  log(`${kind}: ${(await onAll(line, [from])).get(from)?.replaceAll('\n', '  ')}`);
 }
 
 /**
@@ -113,16 +113,16 @@ async function speeds(vms: VirtualMachines): Promise<void> {
 
   await belt('docker network create --driver overlay plain');
   const page = `'cd /www && ${big} && exec httpd -f -p 80 -h /www'`;
-  const how = '--detach --no-resolve-image --mode global --network plain --network inside';
-  await belt(`docker service create --name big ${how} web sh -c ${page}`);
+  const flags = '--detach --no-resolve-image --mode global --network plain --network inside';
+  await belt(`docker service create --name big ${flags} web sh -c ${page}`);
   const task = 'docker ps -q --filter label=com.docker.swarm.service.name=big';
   const format = quoted('{{.NetworkSettings.Networks.plain.IPAddress}} {{.NetworkSettings.Networks.inside.IPAddress}}');
   const inTask = `nsenter -n -t $(docker inspect --format {{.State.Pid}} $(${task}))`;
   const [plain, inside] = await until('both serve in containers', 10 * MINUTES, async () => {
     const at = (await onAll(`docker inspect --format ${format} $(${task})`, ['node1'])).get('node1') ?? '';
     const [plain = '', inside = ''] = at.split(' ');
-    const heard = await onAll(`${inTask} busybox ping -q -c 1 ${inside}`, ['mg0']);
-    return / 0% packet loss/.test(heard.get('mg0') ?? '') && ([plain, inside] as const);
+    const received = await onAll(`${inTask} busybox ping -q -c 1 ${inside}`, ['mg0']);
+    return / 0% packet loss/.test(received.get('mg0') ?? '') && ([plain, inside] as const);
   });
   await speed('an overlay network over the mesh', 'mg0', `${plain}:80`, inTask);
   await speed('an encrypted overlay network over the mesh', 'mg0', `${inside}:80`, inTask);
@@ -132,17 +132,17 @@ async function speeds(vms: VirtualMachines): Promise<void> {
 async function encrypted(): Promise<void> {
   const each = `for one in $(nslookup tasks.web | sed -n "s/^Address: *\\([0-9.]*\\)$/\\1/p"); do wget -T 30 -qO- http://$one/; done`;
   const inTask = `task=$(docker ps -q --filter label=com.docker.swarm.service.name=web); [ -z "$task" ] || docker exec $task sh -c ${quoted(each)}`;
-  const sealed = "ip -s xfrm state | grep -A 12 rfc4106 | grep -c '[1-9][0-9]*(bytes)'";
+  const countEncrypted = "ip -s xfrm state | grep -A 12 rfc4106 | grep -c '[1-9][0-9]*(bytes)'";
   await until('tasks hear each other over the encrypted network', 10 * MINUTES, async () => {
-    const heard = [...(await onAll(`${inTask}; ${sealed} || true`)).values()];
-    const full = heard.filter((said) => said.split('open sesame').length === 3 && /[1-9]\d*$/.test(said));
+    const received = [...(await onAll(`${inTask}; ${countEncrypted} || true`)).values()];
+    const full = received.filter((result) => result.split('open sesame').length === 3 && /[1-9]\d*$/.test(result));
     if (full.length === 2) return true;
-    throw new Error(JSON.stringify(heard));
+    throw new Error(JSON.stringify(received));
   });
-  say('two tasks on two nodes fetch each other’s page, and the kernel has sealed what passed between them');
+  log('two tasks on two nodes fetch each other’s page, and the kernel has sealed what passed between them');
 }
 
-async function play(vms: VirtualMachines): Promise<void> {
+async function runScenario(vms: VirtualMachines): Promise<void> {
   await belt(`create any ${NODES.join(' ')}`);
   await belt(`swarm form ${MANAGERS.length}/1 ${MANAGERS.join(' ')}`);
   await belt(`swarm join mg0 ${WORKERS.join(' ')}`);
@@ -161,8 +161,8 @@ async function play(vms: VirtualMachines): Promise<void> {
   await belt('docker network create --driver overlay --opt encrypted inside');
   await tried(`printf 'open sesame' | '${BELT}' docker secret create word -`);
   const page = `'cat /run/secrets/word >/www/index.html; hostname >>/www/index.html; exec httpd -f -p 80 -h /www'`;
-  const how = `--detach --no-resolve-image --replicas ${WORKERS.length} --publish 80:80 --secret word --network inside`;
-  await belt(`docker service create --name web ${how} web sh -c ${page}`);
+  const flags = `--detach --no-resolve-image --replicas ${WORKERS.length} --publish 80:80 --secret word --network inside`;
+  await belt(`docker service create --name web ${flags} web sh -c ${page}`);
   await reached(vms);
   if (isAboutSpeed) return speeds(vms);
   await encrypted();
@@ -174,7 +174,7 @@ async function expectOnWorker(line: string, wanted: RegExp): Promise<void> {
   const output = await until('node1 answers', 10 * MINUTES, async () =>
     (await onAll(`sudo sh -c ${quoted(line)}`, ['node1'])).get('node1'),
   );
-  say(`node1# ${line}\n${output}`);
+  log(`node1# ${line}\n${output}`);
   assert.match(output, wanted);
 }
 
@@ -186,7 +186,7 @@ async function smallUbuntu(vms: VirtualMachines): Promise<void> {
   await belt('swarm form 1/1 mg0');
   // One attempt only: a rerun would hide an installation that ran out of memory.
   const bootstrap = await tried(`'${BELT}' bootstrap node1`);
-  say(`$ belt bootstrap node1   exit ${bootstrap.code}\n${bootstrap.stdout}${bootstrap.stderr}`);
+  log(`$ belt bootstrap node1   exit ${bootstrap.code}\n${bootstrap.stdout}${bootstrap.stderr}`);
   assert.equal(bootstrap.code, 0);
   await belt('swarm join mg0 node1');
   await expectOnWorker('wg show belt0 latest-handshakes', /\s[1-9]\d+$/);
@@ -194,8 +194,8 @@ async function smallUbuntu(vms: VirtualMachines): Promise<void> {
   await belt('active mg0');
   const page = `'echo open sesame >/www/index.html; exec httpd -f -p 80 -h /www'`;
   await belt(`--host mg0 docker save web >web.tar && '${BELT}' --host node1 docker load <web.tar`);
-  const how = '--detach --no-resolve-image --publish 80:80 --constraint node.role==worker';
-  await belt(`docker service create --name web ${how} web sh -c ${page}`);
+  const flags = '--detach --no-resolve-image --publish 80:80 --constraint node.role==worker';
+  await belt(`docker service create --name web ${flags} web sh -c ${page}`);
   await reached(vms);
   await belt('swarm nodes');
   await expectOnWorker('free -m; cat /proc/swaps; grep oom_kill /proc/vmstat', /^oom_kill 0$/m);
@@ -218,10 +218,10 @@ try {
     );
     return (await tried(ports.join(' && '))).code === 0;
   });
-  say('all have booted');
+  log('all have booted');
   if (isAboutNfs) await deployNfs({ belt, session, addresses: NODES.map((_, at) => vms.addressOf(at)) });
-  else await (isAboutUbuntu ? smallUbuntu(vms) : play(vms));
-  say('done');
+  else await (isAboutUbuntu ? smallUbuntu(vms) : runScenario(vms));
+  log('done');
 } finally {
   if (!process.argv.includes('--keep')) {
     await vms.close();

@@ -6,7 +6,7 @@ import path from 'node:path';
 import { connect } from '../../drivers/docker/driver.ts';
 import { ensureImage } from '../../drivers/docker/image.ts';
 import { OPTIONS, until } from '../e2e/stage.ts';
-import { quoted } from '../lab/looks.ts';
+import { quoted } from '../lab/checks.ts';
 
 const MINUTES = 60_000;
 

@@ -5,7 +5,7 @@ import { recordOthersIfPossible } from '../../src/workspace/record-others.ts';
 import type { Workspace } from '../../src/workspace/workspace.ts';
 
 /** A workspace with one machine, whose cloud hangs until the caller aborts. */
-function withSilentCloud(signal: AbortSignal): { readonly ws: Workspace; readonly told: string[] } {
+function withUnreachableCloud(signal: AbortSignal): { readonly ws: Workspace; readonly told: string[] } {
   const told: string[] = [];
   const state = { machines: { a: { name: 'a', driver: 'slow' } }, orders: {}, removals: {}, hostKeys: {} };
   const list = (_tag: unknown, until: AbortSignal): Promise<never> =>
@@ -22,19 +22,19 @@ function withSilentCloud(signal: AbortSignal): { readonly ws: Workspace; readonl
 }
 
 test('continues with the cached state and prints a warning', async () => {
-  const { ws, told } = withSilentCloud(new AbortController().signal);
+  const { ws, told } = withUnreachableCloud(new AbortController().signal);
   await recordOthersIfPossible(ws, 20);
   expect(told).toEqual(['driver_silent']);
 });
 
 test('stops when the user interrupts it', async () => {
-  const { ws, told } = withSilentCloud(AbortSignal.abort(new Error('Ctrl-C')));
+  const { ws, told } = withUnreachableCloud(AbortSignal.abort(new Error('Ctrl-C')));
   await expect(recordOthersIfPossible(ws, 60_000)).rejects.toThrow();
   expect(told).toEqual([]);
 });
 
 test('returns the cloud’s machines even if the state is read-only', async () => {
-  const { ws } = withSilentCloud(new AbortController().signal);
+  const { ws } = withUnreachableCloud(new AbortController().signal);
   const machine = { name: 'b', driver: 'slow', id: 'b-1', tags: {}, publicIpv4: '192.0.2.2', privateIpv4: null };
   const readOnly = {
     ...ws,

@@ -11,10 +11,10 @@ function project(hooks: Readonly<Record<string, string>>) {
   const at = (...parts: string[]): string => path.join(on.folder, ...parts);
   Object.assign(on.env, { HOME: at('home'), PATH: process.env['PATH'] ?? '' });
   mkdirSync(at('.belt/hooks'), { recursive: true });
-  const told = '"$BELT_HOOK $BELT_CLUSTER $BELT_RANGE${BELT_RESULT:+ $BELT_RESULT} $(tr "\\n" +)"';
-  const write = (name: string, does: string): void =>
-    writeFileSync(at('.belt/hooks', name), `#!/bin/sh\necho ${told} >> log\n${does}\n`, { mode: 0o755 });
-  for (const [name, does] of Object.entries(hooks)) write(name, does);
+  const logLine = '"$BELT_HOOK $BELT_CLUSTER $BELT_RANGE${BELT_RESULT:+ $BELT_RESULT} $(tr "\\n" +)"';
+  const write = (name: string, script: string): void =>
+    writeFileSync(at('.belt/hooks', name), `#!/bin/sh\necho ${logLine} >> log\n${script}\n`, { mode: 0o755 });
+  for (const [name, script] of Object.entries(hooks)) write(name, script);
   return Object.assign(on, {
     at,
     write,
@@ -26,8 +26,8 @@ function project(hooks: Readonly<Record<string, string>>) {
 test('runs hooks before and after a command, with names, range and result', async () => {
   using on = project({ 'pre-create': 'echo hello; echo hello', 'post-create': '', 'pre-rm': '', 'post-rm': '' });
   await on.trust();
-  const made = await on.belt('create', '512mb', 'node[1:2]');
-  expect(made).toMatchObject({ exit: 0, stderr: expect.stringContaining('pre-create: hello\npre-create: hello\n') });
+  const created = await on.belt('create', '512mb', 'node[1:2]');
+  expect(created).toMatchObject({ exit: 0, stderr: expect.stringContaining('pre-create: hello\npre-create: hello\n') });
   expect((await on.belt('rm', 'node1', 'gone', '--yes')).exit).toBe(0);
   expect(on.log()).toEqual([
     'pre-create default node[1:2] node1+node2+',
@@ -89,11 +89,11 @@ test('requires consent for a hook that came with the folder or has changed', asy
 test.each([
   ['that others may change', 0o777, 5, 'world-writable'],
   ['that cannot be run', 0o644, 2, 'not an executable file\nnext: chmod +x '],
-])('refuses a hook %s', async (_what, mode, exit, says) => {
+])('refuses a hook %s', async (_what, mode, exit, expected) => {
   using on = project({ 'post-create': '' });
   await on.trust();
   chmodSync(on.at('.belt/hooks/post-create'), mode);
-  expect(await on.belt('create', '512mb', 'node1')).toMatchObject({ exit, stderr: expect.stringContaining(says) });
+  expect(await on.belt('create', '512mb', 'node1')).toMatchObject({ exit, stderr: expect.stringContaining(expected) });
   expect([on.log(), on.cloud.machines.size]).toEqual([[], 0]);
 });
 

@@ -44,10 +44,10 @@ test.each([
   ['ask_above_machines=2', 'node[1:2]', 0, ''],
   ['ask_above_price=0.01', 'node[1:2]', 5, 'for 0.010 per hour? (ask_above_price is 0.01)'],
   ['ask_above_price=0.02', 'node[1:2]', 0, ''],
-])('%s: create %s', async (bound, range, exit, asks) => {
+])('%s: create %s', async (bound, range, exit, prompts) => {
   using on = stage();
   await on.belt('cluster', 'update', bound);
-  expect(await on.belt('create', '512mb', range)).toMatchObject({ exit, stderr: expect.stringContaining(asks) });
+  expect(await on.belt('create', '512mb', range)).toMatchObject({ exit, stderr: expect.stringContaining(prompts) });
   expect(await on.belt('create', '512mb', range, '--yes')).toMatchObject({ exit: 0 });
   // Existing machines need no new confirmation.
   expect(await on.belt('create', '512mb', range)).toMatchObject({ exit: 0 });

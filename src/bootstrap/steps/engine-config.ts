@@ -1,6 +1,6 @@
 import { assert, cmd } from '../../errors.ts';
 import { renderShell } from '../../files/template.ts';
-import { judgeConfig } from '../judge-config.ts';
+import { evaluateConfig } from '../evaluate-config.ts';
 import type { BootstrapStep } from '../step.ts';
 
 /** Merges `engine_config` into daemon.json and reloads the engine. A restart stops containers, so it is opt-in. */
@@ -9,15 +9,15 @@ export const engineConfig: BootstrapStep = {
   hint: cmd`belt cluster config`,
   check: ({ host }, { engine, asRoot, mayRestart }) => {
     if (host === null) return null;
-    const verdict = judgeConfig(host, engine, asRoot, mayRestart);
+    const verdict = evaluateConfig(host, engine, asRoot, mayRestart);
     if (verdict.do === 'refuse') return 'configure Docker Engine';
     if (verdict.do !== 'write') return null;
-    const how = verdict.how === 'restart' ? ' and restart it' : '';
-    return `set ${verdict.keys.join(', ')} in Docker Engine${how}`;
+    const suffix = verdict.how === 'restart' ? ' and restart it' : '';
+    return `set ${verdict.keys.join(', ')} in Docker Engine${suffix}`;
   },
   act: ({ host }, { engine, asRoot, mayRestart }) => {
     assert(host !== null, 'a machine without a host of its own has no engine');
-    const verdict = judgeConfig(host, engine, asRoot, mayRestart);
+    const verdict = evaluateConfig(host, engine, asRoot, mayRestart);
     assert(verdict.do === 'write', 'what is refused is refused before');
     const bytes = Buffer.from(verdict.text);
     return {

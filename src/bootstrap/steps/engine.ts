@@ -1,5 +1,5 @@
 import { assert } from '../../errors.ts';
-import { judgeEngine, needsExtraModules, type Recipe } from '../judge-engine.ts';
+import { evaluateEngine, needsExtraModules, type Recipe } from '../evaluate-engine.ts';
 import { readTemplate, renderShell, type Variables } from '../../files/template.ts';
 import type { Deed, BootstrapStep } from '../step.ts';
 import type { EngineSpec } from '../desired-state.ts';
@@ -15,7 +15,7 @@ export const engine = {
   id: 'engine',
   check: ({ host }, wanted) => {
     if (host === null) return null;
-    const verdict = judgeEngine(host, wanted.engine, wanted.asRoot);
+    const verdict = evaluateEngine(host, wanted.engine, wanted.asRoot);
     const modules = needsExtraModules(host) ? ', with kernel-modules-extra for the running kernel' : '';
     if (verdict.do === 'install') return `${describe(verdict.recipe, verdict.only)}${modules}`;
     if (verdict.do === 'start') return `enable and start Docker Engine${modules}`;
@@ -23,12 +23,12 @@ export const engine = {
   },
   // Node.js downloads and checks the signing key of Docker's repository.
   usesRuntime: ({ host }, wanted) => {
-    const verdict = host === null ? null : judgeEngine(host, wanted.engine, wanted.asRoot);
+    const verdict = host === null ? null : evaluateEngine(host, wanted.engine, wanted.asRoot);
     return verdict?.do === 'install' && verdict.recipe.repository !== null;
   },
   act: ({ host }, wanted) => {
     assert(host !== null, 'a machine without a host of its own has no engine');
-    const verdict = judgeEngine(host, wanted.engine, wanted.asRoot);
+    const verdict = evaluateEngine(host, wanted.engine, wanted.asRoot);
     assert(verdict.do === 'install' || verdict.do === 'start', 'what is refused is refused before');
     const start = renderShell('bootstrap/engine-start.sh', {
       unit: verdict.do === 'start' ? verdict.unit : 'docker.service',

@@ -1,5 +1,5 @@
 import { renderShell } from '../../files/template.ts';
-import { DATA_ROOT, dataRoot } from '../judge-config.ts';
+import { DATA_ROOT, dataRoot } from '../evaluate-config.ts';
 import type { BootstrapStep } from '../step.ts';
 
 /** Wipes the agent identity, state and Swarm membership of a cloned or foreign machine. Docker's other data stays. */

@@ -15,8 +15,9 @@ export const mesh: BootstrapStep = {
   id: 'mesh',
   check: ({ host, service, files }, { cluster, engine }) => {
     if (cluster.mesh !== true || host === null || service !== 'systemd' || engine.kind === 'none') return null;
-    const isThere = files.get(PROGRAM) === sumOf('mesh/mesh.sh') && files.get(UNIT) === sumOf('mesh/belt-mesh.service');
-    return isThere ? null : 'set up WireGuard for the mesh';
+    const isInstalled =
+      files.get(PROGRAM) === sumOf('mesh/mesh.sh') && files.get(UNIT) === sumOf('mesh/belt-mesh.service');
+    return isInstalled ? null : 'set up WireGuard for the mesh';
   },
   act: ({ host, hasMeshTools }) => {
     assert(host !== null, 'a machine without a host of its own has no end of the mesh');

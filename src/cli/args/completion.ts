@@ -32,8 +32,8 @@ function flagValues(before: readonly string[], last: string, specs: OptionSpecs,
   const flag = nameOf(inline === '' ? (before.at(-1) ?? '') : inline.slice(0, -1), specs);
   if (flag === null || specs[flag]?.type === 'boolean') return null;
   const given = /^(host|region)$/.test(flag) ? last.slice(inline.length) : '';
-  const begun = inline + given.slice(0, given.lastIndexOf(',') + 1);
-  return valuesOf(flag, specs, known, clusterIn(before)).map((value) => offer(begun + value));
+  const prefix = inline + given.slice(0, given.lastIndexOf(',') + 1);
+  return valuesOf(flag, specs, known, clusterIn(before)).map((value) => offer(prefix + value));
 }
 
 const flagsIn = (specs: OptionSpecs): Offer[] =>
@@ -46,10 +46,10 @@ const SELECTOR_VALUES: Readonly<Record<string, readonly string[]>> = {
 
 /** Completes the value of a selector such as `@role=w`. */
 function selectorOffers(word: string, known: KnownNames, cluster: string | null): Offer[] {
-  const [, begun = '', key = ''] = /^(.*@([a-z]+)=)[^@,=]*$/.exec(word) ?? [];
+  const [, prefix = '', key = ''] = /^(.*@([a-z]+)=)[^@,=]*$/.exec(word) ?? [];
   const values = { ...SELECTOR_VALUES, region: known.regionsOf(cluster), driver: known.drivers };
   const own = Object.entries(values).find(([name]) => name === key)?.[1] ?? [];
-  return own.map((value) => offer(begun + value));
+  return own.map((value) => offer(prefix + value));
 }
 
 /** bash splits words at `=`, `:` and `@`. This joins them again. */
@@ -83,20 +83,20 @@ async function wholeWordOffers(
 ): Promise<Offer[]> {
   const last = words.at(-1) ?? '';
   const before = words.slice(0, -1);
-  const { entry, group } = commandOf(plainWords(before, valuedFlags()), entries);
+  const { entry, group } = commandOf(positionalArgs(before, valuedFlags()), entries);
   // Loading a command is the slowest part of a completion, so it happens only for flags.
   const hasFlags = words.some((word) => word.startsWith('-'));
   const options = entry === null || !hasFlags ? {} : (await entry.load()).command.options;
   const specs: OptionSpecs = { ...options, ...GLOBAL_OPTIONS };
-  const own = plainWords(before, valuedIn(specs)).slice(entry?.path.split(' ').length ?? 0);
-  if (entry !== null && isOthers(entry, before, own)) return [];
+  const own = positionalArgs(before, valuedIn(specs)).slice(entry?.path.split(' ').length ?? 0);
+  if (entry !== null && isPassthrough(entry, before, own)) return [];
 
   if (last.includes('@')) return matching(selectorOffers(last, known, clusterIn(before)), last);
   const values = flagValues(before, last, specs, known);
   if (values !== null) return matching(values, last);
   if (last.startsWith('-')) return matching(flagsIn(specs), last);
-  const second = secondWords(group, entries);
-  if (entry === null) return matching(group === '' ? firstWords(entries) : second, last);
+  const second = subcommandOffers(group, entries);
+  if (entry === null) return matching(group === '' ? commandOffers(entries) : second, last);
   // Names also occur in lists: `mg0,node1`.
   const listed = last.slice(0, last.lastIndexOf(',') + 1);
   const names = positionals(entry, own.length, known, clusterIn(before)).map((name) => offer(listed + name));
@@ -104,11 +104,11 @@ async function wholeWordOffers(
 }
 
 const offer = (word: string, summary = ''): Offer => ({ word, summary });
-const matching = (offers: readonly Offer[], begun: string): Offer[] =>
-  offers.filter(({ word }) => word.startsWith(begun));
+const matching = (offers: readonly Offer[], prefix: string): Offer[] =>
+  offers.filter(({ word }) => word.startsWith(prefix));
 
 /** Arguments that are neither flags nor their values. */
-function plainWords(words: readonly string[], valued: readonly string[]): string[] {
+function positionalArgs(words: readonly string[], valued: readonly string[]): string[] {
   return words.filter((word, at) => !word.startsWith('-') && !valued.includes(words[at - 1] ?? ''));
 }
 
@@ -132,7 +132,7 @@ function commandOf(
 }
 
 /** Whether the cursor is in the arguments of another program: docker, or a remote command. */
-function isOthers({ rest }: CommandEntry, before: readonly string[], own: readonly string[]): boolean {
+function isPassthrough({ rest }: CommandEntry, before: readonly string[], own: readonly string[]): boolean {
   return (
     rest === 'all' || (rest === 'after-name' && own.length > 0) || (rest === 'after-dashes' && before.includes('--'))
   );
@@ -140,9 +140,9 @@ function isOthers({ rest }: CommandEntry, before: readonly string[], own: readon
 
 /** The name of the option that a long or short flag refers to. */
 function nameOf(word: string, specs: OptionSpecs): string | null {
-  const isMeant = ([name, { alias }]: [string, OptionSpecs[string]]): boolean =>
+  const matchesFlag = ([name, { alias }]: [string, OptionSpecs[string]]): boolean =>
     word === `--${name}` || [alias ?? []].flat().some((other) => word === dashed(other));
-  return Object.entries(specs).find(isMeant)?.[0] ?? null;
+  return Object.entries(specs).find(matchesFlag)?.[0] ?? null;
 }
 
 function clusterIn(words: readonly string[]): string | null {
@@ -158,7 +158,7 @@ function valuesOf(flag: string, specs: OptionSpecs, known: KnownNames, cluster: 
   return (specs[flag]?.choices ?? []).map(String);
 }
 
-function firstWords(entries: readonly CommandEntry[]): Offer[] {
+function commandOffers(entries: readonly CommandEntry[]): Offer[] {
   const words = new Map<string, string>();
   for (const { path, summary } of entries) {
     const [first = '', second] = path.split(' ');
@@ -167,7 +167,7 @@ function firstWords(entries: readonly CommandEntry[]): Offer[] {
   return [...words].map(([word, summary]) => offer(word, summary));
 }
 
-function secondWords(group: string, entries: readonly CommandEntry[]): Offer[] {
+function subcommandOffers(group: string, entries: readonly CommandEntry[]): Offer[] {
   const own = entries.filter((entry) => isListed(entry) && entry.path.startsWith(`${group} `));
   return own.map(({ path, summary }) => offer(path.slice(group.length + 1), summary));
 }

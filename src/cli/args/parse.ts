@@ -12,7 +12,7 @@ import { GLOBAL_OPTIONS, type GlobalFlags } from './global-options.ts';
 import { type Command, DESTRUCTIVE, type Hint } from '../../hint.ts';
 import { verbatim } from '../../workspace/hints/command-line.ts';
 import { DESTRUCTIVE_FLAGS } from './suggest-command.ts';
-import { type Correct, flagAsAssignment, refuseNo, refuseOneDash, refuseTerminal } from './suggest-flags.ts';
+import { type Correct, flagAsAssignment, refuseNegatedFlag, refuseOneDash, refuseTerminal } from './suggest-flags.ts';
 import { matchArguments, reorderArguments } from './missing-arguments.ts';
 
 export interface ParsedLine {
@@ -69,7 +69,7 @@ export async function parseLine(
   const mends = DESTRUCTIVE.has(entry.path) ? null : mended;
   if (entry.path === 'exec') refuseTerminal(own, rest);
   refuseOneDash(own, { ...command.options, ...GLOBAL_OPTIONS }, usage, mends);
-  refuseNo(own, { ...command.options, ...GLOBAL_OPTIONS }, usage, mends);
+  refuseNegatedFlag(own, { ...command.options, ...GLOBAL_OPTIONS }, usage, mends);
   // Words alone need no parser, which would be an eighth of the start of `belt ls`.
   const parsed = own.some((word) => word.startsWith('-'))
     ? await readFlags(command, own, usage, mends)

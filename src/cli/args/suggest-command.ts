@@ -103,7 +103,7 @@ const ALIASES: Readonly<Record<string, string | null>> = {
 /** Destructive docker subcommands and flags. */
 const ENDS = /^(rm|remove|prune|kill|stop|down|leave|rollback|update|scale|demote|--force|-f)$/;
 
-interface Near {
+interface CommandMatch {
   readonly path: string;
   readonly after: readonly string[];
 }
@@ -118,7 +118,7 @@ export function unknownCommand(
   entries: readonly CommandEntry[],
 ): BeltError {
   const words = typed.join(' ');
-  const near = nearOf(words, after, entries);
+  const near = closestCommand(words, after, entries);
   if (near === null)
     return new BeltError('usage', `Unknown command '${words}'`, { hint: cmd`belt ${typed.slice(0, -1)} --help` });
   const [first = '', ...others] = near.after;
@@ -127,15 +127,19 @@ export function unknownCommand(
   return new BeltError('usage', `Unknown command '${words}'. Did you mean '${near.path}'?`, { hint });
 }
 
-function nearOf(said: string, after: readonly string[], entries: readonly CommandEntry[]): Near | null {
-  const typed = said.toLowerCase();
+function closestCommand(
+  input: string,
+  after: readonly string[],
+  entries: readonly CommandEntry[],
+): CommandMatch | null {
+  const typed = input.toLowerCase();
   const [verb, ...others] = after;
   // Skip a repeated program name, or docker-machine, which has the same verbs.
   if (/^(belt|(docker-)?machines?)$/.test(typed) && verb !== undefined && !verb.startsWith('-'))
-    return nearOf(verb, others, entries);
+    return closestCommand(verb, others, entries);
   // Other verbs for nodes, such as `node upgrade`.
   if (typed === 'node' && entries.some(({ path }) => path === `swarm ${verb}`))
-    return nearOf(`swarm ${verb}`, others, entries);
+    return closestCommand(`swarm ${verb}`, others, entries);
   const alias = Object.hasOwn(ALIASES, typed) ? ALIASES[typed] : undefined;
   if (alias === null) return null;
   if (alias?.startsWith('docker '))
@@ -155,7 +159,7 @@ function ends(verb = ''): boolean {
 }
 
 /** Corrects the first word to the closest command or group, then the second word within that group. */
-function nearFirst(word: string, after: readonly string[], all: readonly string[]): Near | null {
+function nearFirst(word: string, after: readonly string[], all: readonly string[]): CommandMatch | null {
   const near = closest(word, [...new Set(all.map((path) => path.split(' ')[0] ?? ''))]);
   if (near === null) return null;
   const inGroup = all.filter((path) => path.startsWith(`${near} `));
@@ -166,7 +170,7 @@ function nearFirst(word: string, after: readonly string[], all: readonly string[
 }
 
 /** The command closest to `typed`, or null if there is none or it is destructive. */
-function harmless(typed: string, after: readonly string[], known: readonly string[]): Near | null {
+function harmless(typed: string, after: readonly string[], known: readonly string[]): CommandMatch | null {
   const near = known.includes(typed) ? typed : closest(typed, known);
   return near === null || DESTRUCTIVE.has(near) ? null : { path: near, after };
 }

@@ -42,7 +42,7 @@ export function refuseOneDash(
  * Throws `usage` for a negation that would be misread: yargs reads `--no-region` as a region called false, and the flag
  * closest to `--nowait` is its opposite.
  */
-export function refuseNo(
+export function refuseNegatedFlag(
   own: readonly string[],
   specs: OptionSpecs,
   usage: (message: string) => BeltError,

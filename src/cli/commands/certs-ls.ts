@@ -1,5 +1,5 @@
 /** `belt certs ls`: every certificate that is known, and how it stands. */
-import { listCertificates, standing } from '../../operations/certs/certificates.ts';
+import { listCertificates, certificateStatus } from '../../operations/certs/certificates.ts';
 import { minuteOf } from '../output/document.ts';
 import { expiryWarnings } from '../../workspace/expiry.ts';
 import { defineCommand } from '../command.ts';
@@ -18,7 +18,7 @@ export const command = defineCommand({
         ROLE: ({ role, name }) =>
           name?.startsWith('reader.') === true ? 'reader' : name?.startsWith(TOKEN_PREFIX) ? 'deployer' : role,
         EXPIRES: ({ notAfter }) => minuteOf(notAfter),
-        STATUS: (one) => standing(one, now),
+        STATUS: (one) => certificateStatus(one, now),
         SERIAL: ({ serial }) => serial,
       },
     });

@@ -2,7 +2,7 @@
 import {
   configurationOf,
   configureCluster,
-  makeCluster,
+  createCluster,
   useCluster,
 } from '../../operations/cluster/configure-cluster.ts';
 import { fetchSecrets } from '../../workspace/assignments.ts';
@@ -28,7 +28,7 @@ export const create = defineCommand({
   async run(ctx, { name, define }) {
     const driver = ctx.flags.driver === undefined ? [] : [`driver=${ctx.flags.driver}`];
     const assignments = [...driver, ...(await fetchSecrets(define, ctx.ports))];
-    const { folder, already } = await makeCluster(ctx, name, assignments);
+    const { folder, already } = await createCluster(ctx, name, assignments);
     const message = already
       ? `Cluster ${name} already exists. Switched to it.`
       : `Created cluster ${name} and switched to it`;

@@ -6,11 +6,15 @@ import { BeltError, cmd } from '../../errors.ts';
 import type { CommandEntry } from '../args/command.ts';
 import { type Command, defineCommand } from '../command.ts';
 import { offersFor } from '../args/completion.ts';
-import { type Here, knownNames } from '../../operations/cluster/completion-names.ts';
+import { type CompletionPorts, knownNames } from '../../operations/cluster/completion-names.ts';
 import { COMPLETION_SCRIPTS, SHELLS, type Shell } from '../args/completion-scripts.ts';
 
 /** What a shell is answered with: an offer a line, a tab between the word and what it is. */
-export const answer = async (typed: readonly string[], entries: readonly CommandEntry[], here: Here): Promise<string> =>
+export const answer = async (
+  typed: readonly string[],
+  entries: readonly CommandEntry[],
+  here: CompletionPorts,
+): Promise<string> =>
   (await offersFor(typed, entries, knownNames(here))).map(({ word, summary }) => `${word}\t${summary}\n`).join('');
 
 /** The command over the list of all of them, itself among them. */

@@ -1,6 +1,6 @@
 /** `belt create SIZE RANGE…`: machines in bulk. */
-import { agreeToCreate } from '../../operations/machines/confirm-create.ts';
-import { readAsk } from '../../operations/machines/create-request.ts';
+import { confirmCreate } from '../../operations/machines/confirm-create.ts';
+import { resolveCreateRequest } from '../../operations/machines/create-request.ts';
 import { createMachines } from '../../operations/machines/create-machines.ts';
 import { previewCreate } from '../../operations/machines/create-preview.ts';
 import { defineCommand } from '../command.ts';
@@ -27,9 +27,9 @@ export const command = defineCommand({
   },
   examples: ["belt create 8gb 'mg[0:4]' --region sgp1,nyc3,fra1", "belt create 512mb 'node[1:100]'"],
   async run(ctx, args) {
-    const asked = await readAsk(ctx, args);
+    const asked = await resolveCreateRequest(ctx, args);
     if (args['dry-run']) return showPlan(ctx, await previewCreate(ctx, asked));
-    await agreeToCreate(ctx, asked);
+    await confirmCreate(ctx, asked);
     const { machines, failure } = await createMachines(ctx, asked, args);
     propose(
       ctx,

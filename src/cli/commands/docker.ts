@@ -5,11 +5,11 @@
  */
 import { dockerMachines, hasActive } from '../../operations/docker/docker-machines.ts';
 import { dockerOnMany, dockerOnOne } from '../../operations/docker/docker-command.ts';
-import { fileMissed } from '../../operations/docker/local-files.ts';
+import { localFileHint } from '../../operations/docker/local-files.ts';
 import { combinedExit, exitCodeOf } from '../../ssh/exit-code.ts';
 import { defineCommand } from '../command.ts';
 import type { Context } from '../command-context.ts';
-import { byMachine, exitOf, ownStreams, warnOfUnreachable } from '../run-on-machines.ts';
+import { byMachine, exitOf, ownStreams, warnAboutUnreachable } from '../run-on-machines.ts';
 
 export const command = defineCommand({
   examples: [
@@ -25,12 +25,12 @@ export const command = defineCommand({
     const [first, ...others] = machines;
     if (first === undefined || others.length > 0) {
       const outcomes = await dockerOnMany(ctx, words, machines, byMachine(ctx, names));
-      warnOfUnreachable(ctx, outcomes);
+      warnAboutUnreachable(ctx, outcomes);
       return combinedExit(outcomes.map((outcome) => (outcome.ok ? exitCodeOf(outcome.value) : null)));
     }
     return exitOf(ctx, async () => {
       const status = await dockerOnOne(ctx, words, first, ownStreams(), byMachine(ctx, names));
-      const missed = exitCodeOf(status) === 0 ? null : fileMissed(words, first.name, ctx.ports.cwd);
+      const missed = exitCodeOf(status) === 0 ? null : localFileHint(words, first.name, ctx.ports.cwd);
       if (missed !== null) ctx.ui.note(missed);
       return status;
     });

@@ -5,7 +5,7 @@
 import { EXIT } from '../../errors.ts';
 import { examine, remedy, selectFindings } from '../../operations/doctor/doctor.ts';
 import { adviceFor } from '../../operations/doctor/advice.ts';
-import { calledIn, fixCommandsOf } from '../../operations/doctor/fix-commands.ts';
+import { subjectOf, fixCommandsOf } from '../../operations/doctor/fix-commands.ts';
 import { fixNodes, fixFindings } from '../../operations/doctor/fix-findings.ts';
 import { counted } from '../../range/counted.ts';
 import { printableLine } from '../output/printable.ts';
@@ -45,7 +45,7 @@ export const command = defineCommand({
         return ui.text(`Cluster ${cluster.name}: ${counted(fleet.machines.length, 'machine')}, ${verdict}`);
       ui.table(rows, {
         FINDING: ({ finding }) => finding,
-        NAME: calledIn,
+        NAME: subjectOf,
         DRIVER: ({ driver }) => driver,
         ID: ({ id }) => id,
       });

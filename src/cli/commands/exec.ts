@@ -1,7 +1,7 @@
 /** `belt exec RANGE -- COMMAND`: a command on many machines at once, output by machine. */
 import { readExec } from '../requests/shell-command.ts';
 import { defineCommand } from '../command.ts';
-import { runLine } from '../run-on-machines.ts';
+import { runAndPrint } from '../run-on-machines.ts';
 import { numberOr } from '../options.ts';
 
 export const command = defineCommand({
@@ -10,6 +10,6 @@ export const command = defineCommand({
   examples: ["belt exec 'node[1:4]' -- uptime", "belt exec 'node[1:4]' -- 'df -h / | tail -1'"],
   async run(ctx, args) {
     const { line, atOnce } = readExec(ctx, args);
-    return runLine(ctx, ctx.names(args.ranges), () => line, atOnce);
+    return runAndPrint(ctx, ctx.names(args.ranges), () => line, atOnce);
   },
 });

@@ -4,10 +4,10 @@ import { cmd } from '../../hint.ts';
 import { type Command, defineCommand } from '../command.ts';
 import { refuseJsonWith } from '../until-interrupted.ts';
 import { flag, numberOr, text, textOr } from '../options.ts';
-import { byMachine, runLine } from '../run-on-machines.ts';
+import { byMachine, runAndPrint } from '../run-on-machines.ts';
 import type { Context } from '../command-context.ts';
 
-const AT_ONCE = 200;
+const CONCURRENCY = 200;
 
 export const LOG_OPTIONS = {
   follow: { alias: 'f', ...flag('Follow log output') },
@@ -30,5 +30,5 @@ export async function showLogs(
   const names = ctx.names(args.ranges);
   // A read-only operator has no SSH key, so the logs come from the agents.
   if (isReader(ctx)) return agentLogs(ctx, names, args, byMachine(ctx, names, true));
-  return runLine(ctx, names, logLines(ctx, names, args), AT_ONCE, true);
+  return runAndPrint(ctx, names, logLines(ctx, names, args), CONCURRENCY, true);
 }

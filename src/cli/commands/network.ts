@@ -4,7 +4,7 @@ import { applyNetwork } from '../../operations/network/apply-network.ts';
 import { migrateNetwork } from '../../operations/network/migrate-network.ts';
 import { rotateKeys } from '../../operations/network/rotate-keys.ts';
 import { tryPaths } from '../../operations/network/check-flows.ts';
-import { needCluster } from '../../workspace/need-cluster.ts';
+import { requireCluster } from '../../workspace/require-cluster.ts';
 import { planCluster } from '../../workspace/network/network-plan.ts';
 import { defineCommand } from '../command.ts';
 import { changeChoice, DATA_FORCE, DRY_RUN, flag, ROLLING } from '../options.ts';
@@ -19,7 +19,7 @@ export const command = defineCommand({
   options: { check: flag('Test every required connection from the machines') },
   examples: ['belt network', 'belt network --check'],
   async run(ctx, { check }) {
-    const cluster = needCluster(ctx);
+    const cluster = requireCluster(ctx);
     if (check) {
       const report = await tryPaths(ctx);
       showCheck(ctx.ui, report);
@@ -38,7 +38,7 @@ export const apply = defineCommand({
   options: DRY_RUN,
   examples: ['belt network apply'],
   async run(ctx) {
-    needCluster(ctx);
+    requireCluster(ctx);
     const { state } = ctx.cluster();
     const steps = stepOn('open', [ctx.clusterName], "update the firewall rules and the nodes' addresses");
     if (ctx.choice.dryRun) return showPreview(ctx, { steps, network: await planCluster(ctx, state) });

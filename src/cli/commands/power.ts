@@ -8,13 +8,13 @@ import { reportDone } from '../views/outcomes.ts';
 const FORCE = { ...QUORUM_LOSS, force: flag('Same as --allow-quorum-loss') } as const;
 
 /** Defines a power command with no options of its own. */
-const plain = (act: 'start' | 'kill', did: string) =>
+const plain = (action: 'start' | 'kill', pastTense: string) =>
   defineCommand({
     positionals: { ranges: 'many' },
     options: { ...DRY_RUN, ...FORCE },
-    examples: [`belt ${act} 'node[1:4]'`],
+    examples: [`belt ${action} 'node[1:4]'`],
     async run(ctx, { ranges, force }) {
-      reportDone(ctx, await powerMachines(ctx, act, ctx.names(ranges), { force, drain: false }), did);
+      reportDone(ctx, await powerMachines(ctx, action, ctx.names(ranges), { force, drain: false }), pastTense);
     },
   });
 
@@ -38,8 +38,8 @@ export const pause = defineCommand({
   options: { ...DRY_RUN, undo: flag('Same as belt unpause'), ...FORCE },
   examples: ['belt pause node1'],
   async run(ctx, { ranges, undo, force }) {
-    const act = undo ? 'unpause' : 'pause';
-    const done = await powerMachines(ctx, act, ctx.names(ranges), { force, drain: false });
+    const action = undo ? 'unpause' : 'pause';
+    const done = await powerMachines(ctx, action, ctx.names(ranges), { force, drain: false });
     reportDone(ctx, done, undo ? 'unpaused' : 'paused');
   },
 });

@@ -1,5 +1,5 @@
 /** `belt swarm join MANAGER RANGE`: many machines at once; what lacks an agent gets one first. */
-import { joinSwarm, needManager, previewJoin } from '../../operations/nodes/join-swarm.ts';
+import { joinSwarm, requireManagerArgument, previewJoin } from '../../operations/nodes/join-swarm.ts';
 import { defineCommand } from '../command.ts';
 import { DRAIN_MANAGERS, DRY_RUN, flag, text } from '../options.ts';
 import { reportJoined } from '../views/outcomes.ts';
@@ -19,7 +19,7 @@ export const command = defineCommand({
     "belt swarm join --manager mg0 'mg[1:2]'",
   ],
   async run(ctx, { node: by, ranges, manager, drain, as, 'dry-run': dryRun }) {
-    needManager(ctx, by, ranges);
+    requireManagerArgument(ctx, by, ranges);
     const role = manager ? 'manager' : 'worker';
     const request = { by, names: ctx.names(ranges), role, drain, as } as const;
     if (dryRun) return showPreview(ctx, await previewJoin(ctx, request));

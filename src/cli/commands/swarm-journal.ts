@@ -14,7 +14,7 @@ export const command = defineCommand({
   examples: ['belt swarm journal', 'belt swarm journal -f'],
   async run(ctx, { follow, lines }) {
     if (follow) refuseJsonWith(ctx, '--follow', cmd`belt swarm journal --json`);
-    const tell = follow ? (entry: JournalEntry) => ctx.ui.line(entryLine(entry)) : null;
-    await readJournal(ctx, lines, (entries) => showJournal(ctx, entries), tell);
+    const onEntry = follow ? (entry: JournalEntry) => ctx.ui.line(entryLine(entry)) : null;
+    await readJournal(ctx, lines, (entries) => showJournal(ctx, entries), onEntry);
   },
 });

@@ -18,9 +18,9 @@ export const command = defineCommand({
   },
   examples: ["belt swarm remove --dry-run 'node[1:3]'", 'belt swarm remove mg1 --promote auto'],
   async run(ctx, args) {
-    const { promote: heirs, destroy, force, keep } = args;
+    const { promote: successors, destroy, force, keep } = args;
     const names = ctx.names(args.ranges, { refuseFiles: { force: !destroy } });
-    const promote = heirs === undefined ? null : heirs === 'auto' ? heirs : ctx.names([heirs]);
+    const promote = successors === undefined ? null : successors === 'auto' ? successors : ctx.names([successors]);
     return showChanged(ctx, await removeNodes(ctx, { names, promote, destroy, force, keep }, changeChoice(args)));
   },
 });
@@ -32,7 +32,7 @@ export const replace = defineCommand({
   examples: ['belt swarm replace mg1 mg3', 'belt swarm replace mg1 mg1'],
   async run(ctx, args) {
     const one = (text: string): string => readName(ctx, text, 'only one node can be replaced at a time');
-    const wish = { old: one(args.old), next: args.new === undefined ? null : one(args.new) };
-    return showChanged(ctx, await replaceNode(ctx, wish, changeChoice(args)));
+    const request = { old: one(args.old), next: args.new === undefined ? null : one(args.new) };
+    return showChanged(ctx, await replaceNode(ctx, request, changeChoice(args)));
   },
 });

@@ -31,8 +31,8 @@ export const command = defineCommand({
   async run(ctx, args) {
     if (args['move-volumes'] && args.image === undefined)
       throw new BeltError('usage', '--move-volumes requires --image');
-    const wish = readUpgrade(ctx, args);
-    const changed = await upgradeNodes(ctx, wish, changeChoice(args));
+    const request = readUpgrade(ctx, args);
+    const changed = await upgradeNodes(ctx, request, changeChoice(args));
     return showChanged(ctx, changed, changed.done ? await checkServices(ctx) : null);
   },
 });

@@ -8,7 +8,7 @@ import { formatBytes } from '../../planning/volumes/messages.ts';
 import { withOwnRecipient, validateRecipients } from '../../swarm/recovery/backup-keys.ts';
 import { EVERY_MS } from '../../swarm-agent/protocol/backup-calls.ts';
 import { parseDuration } from '../../workspace/duration.ts';
-import { needCluster } from '../../workspace/need-cluster.ts';
+import { requireCluster } from '../../workspace/require-cluster.ts';
 import { typedNumber } from '../../workspace/parse-number.ts';
 import { readName } from '../../workspace/ranges.ts';
 import { defineCommand } from '../command.ts';
@@ -43,7 +43,7 @@ export const backup = defineCommand({
     if (everyMs !== null && everyMs < EVERY_MS.least)
       throw new BeltError('usage', `--every ${every} is too short: the minimum is 1m`);
     await validateRecipients(recipient);
-    const { backupKey } = needCluster(ctx).files;
+    const { backupKey } = requireCluster(ctx).files;
     if (every === 'off') {
       propose(ctx, stepOn('update', [ctx.clusterName], 'disable scheduled volume backups'));
       await endVolumeSchedule(ctx);

@@ -21,7 +21,7 @@ interface Entry<Row> {
 export function arrange<Row>(
   entries: readonly Entry<Row>[],
   columns: Columns<Row>,
-  { filter = [], sort, columns: asked }: ListChoice,
+  { filter = [], sort, columns: requested }: ListChoice,
 ): { readonly entries: readonly Entry<Row>[]; readonly columns: Columns<Row> } {
   const read = readerOf(entries, columns);
   const hasLabels = entries.some(({ document }) => 'labels' in document);
@@ -30,7 +30,7 @@ export function arrange<Row>(
   const kept = entries.filter((entry) => wanted.every((anyOf) => anyOf.some(({ holds }) => holds(entry))));
   const [, key = '', down = ''] = /^(.+?)(-?)$/.exec(sort ?? '') ?? [];
   const sorted = key === '' ? kept : sortedBy(kept, read(key));
-  const shown = asked === undefined ? columns : columnsOf(asked.split(','), entries, columns, read);
+  const shown = requested === undefined ? columns : columnsOf(requested.split(','), entries, columns, read);
   return { entries: down === '' ? sorted : sorted.toReversed(), columns: shown };
 }
 
@@ -62,9 +62,9 @@ function readerOf<Row>(entries: readonly Entry<Row>[], columns: Columns<Row>): R
   };
 }
 
-const fieldOf = (thing: unknown, name: string): unknown =>
-  typeof thing === 'object' && thing !== null && Object.hasOwn(thing, name)
-    ? (thing as Record<string, unknown>)[name]
+const fieldOf = (source: unknown, name: string): unknown =>
+  typeof source === 'object' && source !== null && Object.hasOwn(source, name)
+    ? (source as Record<string, unknown>)[name]
     : undefined;
 
 function textOf(value: unknown): string {
@@ -83,18 +83,18 @@ interface Condition<Row> {
 }
 
 function conditionOf<Row>(text: string, read: Read<Row>, hasLabels: boolean): Condition<Row> {
-  const [, key = '', not, value = ''] = /^([^=!]+)(!?)=(.*)$/.exec(text) ?? [];
+  const [, key = '', negation, value = ''] = /^([^=!]+)(!?)=(.*)$/.exec(text) ?? [];
   if (key === '') throw new BeltError('usage', `Invalid --filter '${text}': expected KEY=VALUE`);
   if (hasLabels && /^(node\.)?labels?$/i.test(key))
     return {
-      ...labelCondition(value, not === ''),
-      exactKey: plain(key) === 'labels' && not === '' && !value.includes('*') ? 'labels' : null,
+      ...labelCondition(value, negation === ''),
+      exactKey: plain(key) === 'labels' && negation === '' && !value.includes('*') ? 'labels' : null,
     };
   const pattern = patternOf(value);
   const readValue = read(key);
   // Only the first part of a key ignores case: `labels.a` and `labels.A` are different labels.
-  const exactKey = not === '' && !value.includes('*') ? key.replace(/^[^.]+/, plain) : null;
-  return { exactKey, holds: (entry) => pattern.test(readValue(entry)) === (not === '') };
+  const exactKey = negation === '' && !value.includes('*') ? key.replace(/^[^.]+/, plain) : null;
+  return { exactKey, holds: (entry) => pattern.test(readValue(entry)) === (negation === '') };
 }
 
 /** Docker's `label=NAME` and `label=NAME=VALUE`. Several `label` filters must all match; `labels` are alternatives. */

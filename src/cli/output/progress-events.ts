@@ -1,6 +1,6 @@
 /** `--progress json` reports progress as JSON lines, for programs that run belt. */
 import type { Report } from '../../machines/progress.ts';
-import { cutShort, endOf, type TaskProgress } from './task-end.ts';
+import { abortedProgress, endOf, type TaskProgress } from './task-end.ts';
 
 /** One event for the start, progress or end of a task. */
 export interface TaskLine {
@@ -21,30 +21,30 @@ export interface TaskLine {
 /** The minimum interval between a task's progress events, in ms. */
 const LINE_EVERY_MS = 500;
 
-/** Runs `act` and writes a start event, throttled progress events and an end event. Rejects if `act` does. */
+/** Runs `action` and writes a start event, throttled progress events and an end event. Rejects if `action` does. */
 export async function runWithEvents<T>(
   { code, title, total, write }: Pick<TaskLine, 'code' | 'title' | 'total'> & { write: (line: TaskLine) => void },
-  act: (report: Report) => Promise<T>,
+  action: (report: Report) => Promise<T>,
 ): Promise<T> {
-  let standing: TaskProgress = { done: 0, failed: 0, total, note: '' };
+  let progress: TaskProgress = { done: 0, failed: 0, total, note: '' };
   const startMs = performance.now();
   let lastMs = startMs;
-  const say = (event: TaskLine['event']): void =>
-    write({ event, code, title, ...standing, ms: Math.round(performance.now() - startMs) });
-  say('begin');
+  const emit = (event: TaskLine['event']): void =>
+    write({ event, code, title, ...progress, ms: Math.round(performance.now() - startMs) });
+  emit('begin');
   try {
-    const result = await act((change) => {
-      Object.assign(standing, change);
+    const result = await action((change) => {
+      Object.assign(progress, change);
       if (performance.now() - lastMs < LINE_EVERY_MS) return;
       lastMs = performance.now();
-      say('progress');
+      emit('progress');
     });
-    standing = endOf(standing, result);
+    progress = endOf(progress, result);
     return result;
   } catch (error) {
-    standing = cutShort(standing, error);
+    progress = abortedProgress(progress, error);
     throw error;
   } finally {
-    say('end');
+    emit('end');
   }
 }

@@ -4,7 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { monotonicMs } from '../../concurrency/clock.ts';
 import type { Progress, Report } from '../../machines/progress.ts';
 import { printableLine } from './printable.ts';
-import { cutShort, endOf, type TaskProgress } from './task-end.ts';
+import { abortedProgress, endOf, type TaskProgress } from './task-end.ts';
 
 export interface ProgressOptions {
   readonly title: string;
@@ -61,7 +61,7 @@ export async function runWithProgress<T>(options: ProgressOptions, act: (report:
       return result;
     },
     (error: unknown) => {
-      standing = cutShort(standing, error);
+      standing = abortedProgress(standing, error);
       throw error;
     },
   );

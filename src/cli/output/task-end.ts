@@ -9,19 +9,19 @@ export interface TaskProgress {
 }
 
 /** Counts the outcomes in `result`. If it has none, everything except the reported failures counts as done. */
-export function endOf(standing: Readonly<TaskProgress>, result: unknown): TaskProgress {
+export function endOf(progress: Readonly<TaskProgress>, result: unknown): TaskProgress {
   const outcomes = outcomesIn(result);
   if (outcomes.length > 0) {
     const done = outcomes.filter(({ ok }) => ok).length;
     return { done, failed: outcomes.length - done, total: outcomes.length, note: '' };
   }
   // Without a known total, the reported count refers to intermediate steps.
-  return { ...standing, done: standing.total === null ? 0 : standing.total - standing.failed, note: '' };
+  return { ...progress, done: progress.total === null ? 0 : progress.total - progress.failed, note: '' };
 }
 
 /** Returns the last progress of a task that threw, marked as interrupted or failed. */
-export function cutShort(standing: Readonly<TaskProgress>, error: unknown): TaskProgress {
-  return { ...standing, note: isBeltError(error, 'interrupted') ? 'interrupted' : 'failed' };
+export function abortedProgress(progress: Readonly<TaskProgress>, error: unknown): TaskProgress {
+  return { ...progress, note: isBeltError(error, 'interrupted') ? 'interrupted' : 'failed' };
 }
 
 /** Collects the outcomes from an array result, or from the arrays in a result's fields. */

@@ -8,9 +8,9 @@ import type { Ui } from './ui.ts';
 const PAUSE_MS = 2_000;
 const CLEAR = '\u001b[H\u001b[2J\u001b[3J';
 
-/** Runs `look` repeatedly until the signal aborts. Errors are printed, and the next refresh retries. */
+/** Runs `refresh` repeatedly until the signal aborts. Errors are printed, and the next refresh retries. */
 export async function watch(
-  look: () => Promise<unknown>,
+  refresh: () => Promise<unknown>,
   ui: Ui,
   clears: boolean,
   signal: AbortSignal,
@@ -18,7 +18,7 @@ export async function watch(
   while (!signal.aborted) {
     if (clears) void ui.raw('stdout', CLEAR);
     try {
-      await look();
+      await refresh();
       await sleep(PAUSE_MS, undefined, { signal });
     } catch (error) {
       if (signal.aborted) break;

@@ -12,7 +12,7 @@ import type { ExportRequest } from '../../operations/cluster/share-cluster.ts';
 import { hasDestination } from '../../operations/backups/destination.ts';
 import { readRestoreInputs } from '../../operations/backups/restore-inputs.ts';
 
-interface Typed {
+interface ExportArgs {
   /** `-` for stdout. */
   readonly file: string | undefined;
   readonly to: readonly string[];
@@ -23,7 +23,7 @@ interface Typed {
 /** `file` is null for stdout. Throws `usage` if a key or a name is missing. */
 export async function readExport(
   ws: WorkspaceView,
-  { file: named, to, name, withKeys }: Typed,
+  { file: named, to, name, withKeys }: ExportArgs,
 ): Promise<{ readonly file: string | null; readonly wish: ExportRequest }> {
   if (named === undefined) throw new BeltError('usage', 'Missing argument FILE');
   if (to.length === 0)

@@ -7,16 +7,16 @@ import { verbatim } from '../../workspace/hints/command-line.ts';
 import { typedNumber } from '../../workspace/parse-number.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 
-interface Typed {
+interface ExecArgs {
   readonly ranges: readonly string[];
   readonly rest: readonly string[];
   readonly concurrency: number;
 }
 
 /** Throws `usage` for a missing command or an invalid concurrency. */
-export function readExec(ws: WorkspaceView, { ranges, rest, concurrency: atOnce }: Typed) {
+export function readExec(ws: WorkspaceView, { ranges, rest, concurrency }: ExecArgs) {
   const line = shellLine(ws, ranges, rest);
-  return { line, atOnce: typedNumber(atOnce, 'concurrency', 1000, 50) };
+  return { line, atOnce: typedNumber(concurrency, 'concurrency', 1000, 50) };
 }
 
 /**
@@ -40,8 +40,8 @@ function withDashes(ws: WorkspaceView, words: readonly string[]): HintInput {
     }
   };
   const [first = '', ...more] = words;
-  const meant = isRange(first) ? undefined : suggestedRanges(first).find(isRange);
-  if (meant !== undefined) return withDashes(ws, [meant, ...more]);
+  const suggestion = isRange(first) ? undefined : suggestedRanges(first).find(isRange);
+  if (suggestion !== undefined) return withDashes(ws, [suggestion, ...more]);
   const at = words.findIndex((word) => !isRange(word));
   if (at === 0) return cmd`belt exec <range> -- uptime`;
   const [ranges, command] = at < 0 ? [words, ['uptime']] : [words.slice(0, at), words.slice(at)];

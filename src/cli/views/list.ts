@@ -33,17 +33,17 @@ export interface ListShape<Row> {
 
 export async function showList<Row extends object>(
   ctx: Context,
-  asked: ListFlags,
+  flags: ListFlags,
   rows: readonly Row[],
   { document = (row) => row, name, columns, wide = {} }: ListShape<Row>,
 ): Promise<void> {
-  const all = asked.output === 'wide' ? { ...columns, ...wide } : columns;
+  const all = flags.output === 'wide' ? { ...columns, ...wide } : columns;
   const entries = rows.map((row) => ({ row, document: document(row) }));
-  const shown = arrange(entries, all, asked);
+  const shown = arrange(entries, all, flags);
   if (rows.length > 0 && shown.entries.length === 0)
-    ctx.ui.note(`None of the ${rows.length} rows matches ${(asked.filter ?? []).join(' and ')}`);
+    ctx.ui.note(`None of the ${rows.length} rows matches ${(flags.filter ?? []).join(' and ')}`);
   const documents = shown.entries.map((entry) => entry.document);
-  if (asked.quiet === true || asked.output === 'name') {
+  if (flags.quiet === true || flags.output === 'name') {
     const names = shown.entries.map(
       (entry) => name?.(entry.row) ?? ('name' in entry.document ? entry.document.name : ''),
     );
@@ -51,13 +51,13 @@ export async function showList<Row extends object>(
       for (const one of names) ui.line(String(one));
     });
   }
-  if (asked.output === 'json') return ctx.ui.raw('stdout', `${toJson(documents)}\n`);
-  if (asked.output === 'yaml') return ctx.ui.raw('stdout', await toYaml(documents));
+  if (flags.output === 'json') return ctx.ui.raw('stdout', `${toJson(documents)}\n`);
+  if (flags.output === 'yaml') return ctx.ui.raw('stdout', await toYaml(documents));
   ctx.ui.report(documents, (ui) =>
     ui.table(
       shown.entries.map(({ row }) => row),
       shown.columns,
-      asked.watch !== true,
+      flags.watch !== true,
     ),
   );
 }

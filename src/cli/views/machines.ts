@@ -32,6 +32,6 @@ const SHAPE: ListShape<Machine> = {
 };
 
 /** Prints a table, or a document with the fields that scripts may use. */
-export function showMachines(ctx: Context, machines: readonly Machine[], asked: ListFlags = {}): Promise<void> {
-  return showList(ctx, asked, machines, SHAPE);
+export function showMachines(ctx: Context, machines: readonly Machine[], flags: ListFlags = {}): Promise<void> {
+  return showList(ctx, flags, machines, SHAPE);
 }

@@ -10,7 +10,7 @@ import type { Ui } from '../output/ui.ts';
 const ROWS_SHOWN = 40;
 
 const CLOSED: Columns<ReturnType<typeof closedTogether>[number]> = {
-  FROM: (its) => compressNames(its.map(({ trial }) => trial.from)),
+  FROM: (group) => compressNames(group.map(({ trial }) => trial.from)),
   TO: ([one]) => one?.trial.to,
   PORT: ([one]) => one && `${one.trial.port}/${protocolOf(one.trial)}`,
   'CLOSED BY': ([one]) =>
@@ -34,7 +34,7 @@ export function showCheck(ui: Ui, report: CheckReport & { readonly senders: numb
     const largest = Math.min(...tried.flatMap(({ verdict }) => verdict.largest ?? []));
     if (Number.isFinite(largest)) ui.line(`Packets of up to ${largest} bytes reach every machine`);
   });
-  for (const way of blockedFlowAdvice(closed)) ui.note(way);
+  for (const advice of blockedFlowAdvice(closed)) ui.note(advice);
   for (const { name, why } of silent) ui.warn(`Failed to run tests from ${name}: ${why}`);
   if (uncounted.length > 0 && tried.some(({ trial }) => trial.kind === 'udp'))
     ui.note(

@@ -34,10 +34,10 @@ export function reportOutcomes<T>(ctx: Context, outcomes: readonly Outcome<T>[],
 }
 
 /** As {@link reportOutcomes}, for operations without a result. */
-export function reportDone(ctx: Context, outcomes: readonly Outcome[], did: string): void {
+export function reportDone(ctx: Context, outcomes: readonly Outcome[], pastTense: string): void {
   reportOutcomes(ctx, outcomes, {
-    act: did,
-    line: (_value, { note }) => note ?? did,
+    act: pastTense,
+    line: (_value, { note }) => note ?? pastTense,
     fields: (_value, { note = null }) => ({ note }),
   });
 }

@@ -25,7 +25,7 @@ export function showPreview(ctx: Context, { steps, network, warnings, refused }:
 }
 
 /** `drain`, or `join (manager)`. */
-const actText = ({ do: act, as }: Step): string => (as === undefined ? act : `${act} (${as})`);
+const actText = ({ do: action, as }: Step): string => (as === undefined ? action : `${action} (${as})`);
 
 export const STEP_COLUMNS: Columns<Step> = {
   '#': { figure: (_step, at) => at + 1 },

@@ -11,7 +11,7 @@ import type { ExecResult } from '../../ssh/channel.ts';
 import { connectSsh } from '../../ssh/client.ts';
 import type { HostKey } from '../../ssh/host-key.ts';
 import { type HostShell, type InspectedHost, inspectHost } from '../../swarm/adoption/inspect-host.ts';
-import { machineSays } from '../../swarm/client/agent-errors.ts';
+import { quoteMachine } from '../../swarm/client/agent-errors.ts';
 import { bastionRoute } from '../../workspace/access/bastion-route.ts';
 import { readSshKey } from '../../workspace/access/ssh-key.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
@@ -28,7 +28,7 @@ function shellOver(exec: Exec, login: Login): HostShell {
     if (as === 'root' && !result.stdout.includes('belt: root')) throw loginProblem(login, result);
     throw new BeltError(
       'remote_command',
-      machineSays(login.name, result.stderr.slice(-500) || `exit code ${result.code}`),
+      quoteMachine(login.name, result.stderr.slice(-500) || `exit code ${result.code}`),
     );
   };
 }

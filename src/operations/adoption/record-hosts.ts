@@ -16,10 +16,10 @@ import { authorizeKey } from '../../swarm/adoption/inspect-host.ts';
 import { consentToTyped } from '../../workspace/consent.ts';
 import { agentCache } from '../../workspace/swarm-session.ts';
 import { Workspace } from '../../workspace/workspace.ts';
-import { makeCluster } from '../cluster/configure-cluster.ts';
+import { createCluster } from '../cluster/configure-cluster.ts';
 import { describeCluster } from '../groups/describe-cluster.ts';
 import { createMachines } from '../machines/create-machines.ts';
-import { readAsk } from '../machines/create-request.ts';
+import { resolveCreateRequest } from '../machines/create-request.ts';
 import type { FoundHost, Discovery } from './discover.ts';
 import { type OwnLogin, onHosts } from './host-shells.ts';
 
@@ -57,7 +57,7 @@ async function configure(ws: Workspace, values: Readonly<Record<string, unknown>
 
 /** Creates the cluster if it is missing, with the network settings that the swarm already has. */
 export async function prepareCluster(ws: Workspace, { entry, work }: Discovery): Promise<void> {
-  if (!clusterExists(ws.home, ws.clusterName)) await makeCluster(ws, ws.clusterName, ['driver=generic']);
+  if (!clusterExists(ws.home, ws.clusterName)) await createCluster(ws, ws.clusterName, ['driver=generic']);
   const { files, state } = ws.cluster();
   if (Object.keys(state.machines).length === 0) await configure(ws, { driver: 'generic' });
   if (
@@ -106,7 +106,7 @@ export async function recordHosts(
   const create = async (ranges: string[]): Promise<void> => {
     if (ranges.length === 0) return;
     const generic = reloaded(ws, 'generic');
-    const asked = await readAsk(generic, {
+    const asked = await resolveCreateRequest(generic, {
       size: 'any',
       ranges: [ranges.join(',')],
       region: 'generic',

@@ -3,7 +3,7 @@ import { lookFor } from '../../concurrency/poll.ts';
 import { failureIn } from '../../errors.ts';
 import type { Report } from '../../machines/progress.ts';
 import { notServing } from '../../planning/load-balancers/maintenance.ts';
-import { machineSays } from '../../swarm/client/agent-errors.ts';
+import { quoteMachine } from '../../swarm/client/agent-errors.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { readControllerStatus } from '../../swarm/controller/status.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
@@ -64,7 +64,7 @@ async function readHealth(
     .filter(({ name }) => !stopped.includes(name))
     .map(
       ({ name, running, desired, error }) =>
-        `Service ${name} runs ${running} of ${desired} tasks${error === null ? '' : `: ${machineSays('Docker', error)}`}`,
+        `Service ${name} runs ${running} of ${desired} tasks${error === null ? '' : `: ${quoteMachine('Docker', error)}`}`,
     );
   if (services?.error != null) problems.push(`Failed to check the services: ${services.error}`);
   if ((await readControllerStatus(swarm))?.active === null) problems.push('No manager runs the controller');

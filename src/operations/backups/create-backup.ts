@@ -25,7 +25,7 @@ import { signerIn, validateRecipients } from '../../swarm/recovery/backup-keys.t
 import { editDataRecord, readDataRecord, saveDataRecord } from '../../swarm/volumes/data-record.ts';
 import { readVolumeView } from '../../swarm/volumes/read-view.ts';
 import { readRoots } from '../../workspace/cluster-credentials.ts';
-import { needCluster } from '../../workspace/need-cluster.ts';
+import { requireCluster } from '../../workspace/require-cluster.ts';
 import { endDryRun, propose, stepOn } from '../../workspace/propose.ts';
 import { learnShared } from '../../workspace/shared-state.ts';
 import { hasSwarm } from '../../workspace/swarm-session.ts';
@@ -59,7 +59,7 @@ const DAY_MS = 86_400_000;
 
 /** A partial backup is a result. Throws if no backup was written. */
 export async function takeFullBackup(ws: Workspace, options: CreateOptions): Promise<CreatedBackup> {
-  const { files } = needCluster(ws);
+  const { files } = requireCluster(ws);
   await validateRecipients(options.recipients);
   if (!(await hasSwarm(ws))) throw noSwarm();
   if (!existsSync(files.caKey)) throw missingCaKey(files);

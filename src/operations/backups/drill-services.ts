@@ -15,14 +15,14 @@ import { parseTopology } from '../../planning/topology/parse.ts';
 import { clusterFiles } from '../../state/cluster.ts';
 import { readCurrent, writeCurrent } from '../../state/home.ts';
 import { activateData, holdsData } from '../../swarm/backups/node-data.ts';
-import { machineSays } from '../../swarm/client/agent-errors.ts';
+import { quoteMachine } from '../../swarm/client/agent-errors.ts';
 import { putSwarm } from '../../swarm/recovery/swarm-folder.ts';
 import { readServiceStates, type ServiceState } from '../../swarm/services/read-health.ts';
 import { newCluster } from '../../workspace/new-cluster.ts';
 import { withSwarmAccess } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { createMachines } from '../machines/create-machines.ts';
-import { readAsk } from '../machines/create-request.ts';
+import { resolveCreateRequest } from '../machines/create-request.ts';
 import { formSwarm } from '../nodes/form-swarm.ts';
 import { volumeAccess } from '../volumes/volume-access.ts';
 import { sourceOf } from './data-source.ts';
@@ -58,7 +58,7 @@ export async function drillServices(
     writeCurrent(sandbox.home, { ...readCurrent(sandbox.home), cluster: name });
   };
   await newCluster(sandbox.home, name, sandbox.command, sandbox.ports, { settle });
-  const asked = await readAsk(sandbox, {
+  const asked = await resolveCreateRequest(sandbox, {
     size: '4gb',
     image: 'debian-13-docker',
     ranges: [MACHINE],
@@ -107,7 +107,7 @@ export async function drillServices(
     for (const { name: service, unhealthy } of states)
       if (unhealthy !== null)
         problems.push(
-          `Service ${service} did not start: ${machineSays('Docker', unhealthy.error ?? 'it is still starting')}`,
+          `Service ${service} did not start: ${quoteMachine('Docker', unhealthy.error ?? 'it is still starting')}`,
         );
     return states.flatMap((one) => (one.unhealthy === null ? one.name : []));
   });

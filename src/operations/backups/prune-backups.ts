@@ -25,7 +25,7 @@ import { type BackupState, readBackupState, resultsOf, updateBackupState } from 
 import { runRestic } from '../../swarm/backups/relay.ts';
 import { Repository } from '../../swarm/backups/repository.ts';
 import { readDataRecord } from '../../swarm/volumes/data-record.ts';
-import { needCluster } from '../../workspace/need-cluster.ts';
+import { requireCluster } from '../../workspace/require-cluster.ts';
 import { endDryRun, propose, stepOn } from '../../workspace/propose.ts';
 import { learnShared } from '../../workspace/shared-state.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
@@ -80,7 +80,7 @@ export function removeBackupsById(
 }
 
 async function removeSelected(ws: Workspace, choice: DestinationChoice, select: Selection): Promise<PruneResult> {
-  const cluster = needCluster(ws);
+  const cluster = requireCluster(ws);
   const destination = await openDestination(ws, choice);
   const planned = await withSwarm(ws, cluster, async (swarm) => {
     const state = await readBackupState(swarm);

@@ -14,7 +14,7 @@ import { readBackupState, updateBackupState } from '../../swarm/backups/record.t
 import { noSwarm } from '../../planning/swarm/survey.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { validateRecipients } from '../../swarm/recovery/backup-keys.ts';
-import { needCluster } from '../../workspace/need-cluster.ts';
+import { requireCluster } from '../../workspace/require-cluster.ts';
 import { endDryRun, propose, stepOn } from '../../workspace/propose.ts';
 import { hasSwarm, withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
@@ -68,13 +68,13 @@ export function storeSecret(
 }
 
 export async function readBackupSchedule(ws: Workspace): Promise<BackupEntry | null> {
-  return (await withSwarm(ws, needCluster(ws), readBackupState)).schedule?.entry ?? null;
+  return (await withSwarm(ws, requireCluster(ws), readBackupState)).schedule?.entry ?? null;
 }
 
 /** Tests the store, and asks before any key goes onto the managers. Throws `failed` if the first backup fails. */
 export async function setBackupSchedule(ws: Workspace, options: ScheduleOptions): Promise<ScheduleResult> {
   const { entry: given } = options;
-  const cluster = needCluster(ws);
+  const cluster = requireCluster(ws);
   const recipients = await validateRecipients(given.recipients ?? []);
   if (!(await hasSwarm(ws))) throw noSwarm();
   const steps = stepOn(
@@ -135,7 +135,7 @@ function awaitFirst(ws: Workspace, since: number, forMs: number): Promise<string
 
 /** Removes the schedule and the managers' key of the store. The backups and the controller stay. */
 export async function endBackupSchedule(ws: Workspace): Promise<void> {
-  const cluster = needCluster(ws);
+  const cluster = requireCluster(ws);
   propose(ws, stepOn('update', [ws.clusterName], 'disable scheduled backups'));
   await withSwarm(ws, cluster, (swarm) =>
     updateBackupState(swarm, () => ({ schedule: null, problem: null, failures: 0 })),

@@ -19,7 +19,7 @@ export type Certificate = Omit<Row, 'role' | 'serial'> & {
 };
 
 const ROLES = ['ca', 'operator', 'manager', 'worker', 'machine'];
-const IN_FORCE = { revokedAt: null, caDropped: false };
+const NOT_REVOKED = { revokedAt: null, caDropped: false };
 
 /** Lists the CA and operator certificates, then those of nodes and machines. Sorts by name, then newest first. */
 export async function listCertificates(ws: WorkspaceView): Promise<Certificate[]> {
@@ -40,7 +40,7 @@ export async function listCertificates(ws: WorkspaceView): Promise<Certificate[]
 }
 
 /** Returns a certificate's status at `nowMs` (ms since 1970). */
-export function standing({ notAfter, revokedAt, caDropped }: Certificate, nowMs: number): string {
+export function certificateStatus({ notAfter, revokedAt, caDropped }: Certificate, nowMs: number): string {
   if (revokedAt !== null) return 'revoked';
   if (caDropped) return 'CA replaced';
   return new Date(notAfter).getTime() < nowMs ? 'expired' : 'valid';
@@ -56,13 +56,13 @@ function own(files: ClusterFiles): Certificate[] {
       name: /CN=(.*)/.exec(x509.subject)?.[1] ?? null,
       nodeId: null,
       notAfter: x509.validToDate.toISOString(),
-      ...IN_FORCE,
+      ...NOT_REVOKED,
     };
   });
   const { serial, name, notAfter } = ownCertificate(files);
   return [
     ...roots,
-    { serial, role: 'operator', name, nodeId: null, notAfter: new Date(notAfter).toISOString(), ...IN_FORCE },
+    { serial, role: 'operator', name, nodeId: null, notAfter: new Date(notAfter).toISOString(), ...NOT_REVOKED },
   ];
 }
 
@@ -72,6 +72,6 @@ function machines(swarm: Swarm, nodes: ReadonlySet<string | null>): Certificate[
     .filter((name) => !nodes.has(name))
     .flatMap((name) => {
       const notAfter = swarm.cache.expiresOf(name);
-      return notAfter === null ? [] : [{ serial: null, role: 'machine', name, nodeId: null, notAfter, ...IN_FORCE }];
+      return notAfter === null ? [] : [{ serial: null, role: 'machine', name, nodeId: null, notAfter, ...NOT_REVOKED }];
     });
 }

@@ -8,7 +8,7 @@ import { factsOf } from '../../certs/identity.ts';
 import { CERTIFIED_NAME } from '../../certs/profiles.ts';
 import { BeltError, isBeltError, cmd } from '../../errors.ts';
 import { replaceFileSync } from '../../files/atomic-file.ts';
-import { needOwnFolder } from '../../files/own-folder.ts';
+import { requireOwnFolder } from '../../files/own-folder.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { SwarmAccess } from '../../swarm/client/access.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
@@ -28,7 +28,7 @@ export interface Other {
 }
 
 /** The command's arguments: the operator, the output directory, and whether to revoke. */
-interface OtherWish {
+interface OperatorRequest {
   readonly named: string | undefined;
   readonly out: string | undefined;
   readonly revoke: boolean;
@@ -36,7 +36,7 @@ interface OtherWish {
 }
 
 /** Returns null for the current operator. Throws `usage` for conflicting arguments. */
-export function readOther(ws: WorkspaceView, { named, out, revoke, role }: OtherWish): Other | null {
+export function readOther(ws: WorkspaceView, { named, out, revoke, role }: OperatorRequest): Other | null {
   if (out !== undefined && (revoke || named === undefined))
     throw new BeltError(
       'usage',
@@ -59,7 +59,7 @@ export interface IssuedOperator {
   /** The expiry time in ISO 8601 format. */
   readonly notAfter: string;
   /** The operator's earlier certificates that are still valid, or null if unknown. */
-  readonly earlier: readonly Earlier[] | null;
+  readonly earlier: readonly PreviousCertificate[] | null;
 }
 
 /**
@@ -69,10 +69,10 @@ export interface IssuedOperator {
 export async function issueCertificate(ws: Workspace, other: Other | null, as?: string): Promise<IssuedOperator> {
   if (other !== null) {
     const { folder } = other;
-    const made = mkdirSync(folder, { recursive: true, mode: 0o700 });
-    needOwnFolder(folder);
+    const created = mkdirSync(folder, { recursive: true, mode: 0o700 });
+    requireOwnFolder(folder);
     const { files, ...issued } = await issueForOperator(ws, other).catch((error: unknown) => {
-      if (made !== undefined) rmSync(made, { recursive: true });
+      if (created !== undefined) rmSync(created, { recursive: true });
       throw error;
     });
     for (const [file, text] of Object.entries(files)) replaceFileSync(path.join(folder, file), text);
@@ -95,8 +95,8 @@ export interface Handover extends Omit<IssuedOperator, 'folder'> {
 
 /** Issues a certificate for another operator, and bundles it with the local cluster state. */
 export async function issueForOperator(ws: Workspace, other: Pick<Other, 'name' | 'role'>): Promise<Handover> {
-  const made = await withSwarmAccess(ws, (access) => Promise.resolve(give(ws, access, other)));
-  return { ...made, ...(await recorded(ws, made.name, made.files['operator.crt'])) };
+  const created = await withSwarmAccess(ws, (access) => Promise.resolve(give(ws, access, other)));
+  return { ...created, ...(await recorded(ws, created.name, created.files['operator.crt'])) };
 }
 
 async function recorded(
@@ -129,11 +129,11 @@ export async function revokeOperator(ws: WorkspaceView, which: string): Promise<
     propose(ws, stepOn('update', [which], 'revoke the certificate'));
     const { serials } = await swarm.cluster('certs.revoke', { which: isName ? `operator:${which}` : which });
     if (isName) swarm.cache.shutOutOperator(which, ws.ports.now());
-    const untold = await swarm.tellRevoked();
-    if (untold.length > 0)
+    const unnotified = await swarm.tellRevoked();
+    if (unnotified.length > 0)
       ws.tell(
         'revocation_unheard',
-        `Failed to reach ${compressNames(untold)}. Machines outside the swarm accept the revoked certificate until belt next contacts them.`,
+        `Failed to reach ${compressNames(unnotified)}. Machines outside the swarm accept the revoked certificate until belt next contacts them.`,
       );
     return serials;
   });
@@ -183,7 +183,7 @@ function give(ws: WorkspaceView, access: SwarmAccess, { name: called, role }: Pi
   return { name, files };
 }
 
-interface Earlier {
+interface PreviousCertificate {
   readonly serial: string;
   readonly notAfter: string;
 }
@@ -194,7 +194,7 @@ async function record(
   swarm: Swarm,
   certificate: string,
   fresh: { readonly name: string; readonly serial: string },
-): Promise<Earlier[] | null> {
+): Promise<PreviousCertificate[] | null> {
   try {
     if (!(await swarm.formed())) return null;
     await swarm.cluster('certs.record', { certificate });

@@ -15,11 +15,11 @@ import { compressNames } from '../../range/compress.ts';
 import { generateSshKeyPair } from '../../ssh/key-pair.ts';
 import { type ClusterFiles, clusterPublicKey } from '../../state/cluster.ts';
 import type { MachineRecord } from '../../state/state.ts';
-import { machineSays } from '../../swarm/client/agent-errors.ts';
+import { quoteMachine } from '../../swarm/client/agent-errors.ts';
 import { keysRecord } from '../../swarm/records/keys.ts';
 import { RemoteAccess } from '../../workspace/access/remote-access.ts';
 import { keyIdsOf } from '../../workspace/former-managers.ts';
-import { needCluster } from '../../workspace/need-cluster.ts';
+import { requireCluster } from '../../workspace/require-cluster.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
 import { hasSwarm, withSwarm } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
@@ -47,7 +47,7 @@ function copyPair(from: ClusterFiles, to: ClusterFiles): void {
 
 /** Throws `refused` while the previous key is still in use, and `partly` afterwards. A rerun continues. */
 export function rotateSshKey(here: Workspace): Promise<RotatedSshKey> {
-  const { files } = needCluster(here);
+  const { files } = requireCluster(here);
   const [next, old, retired] = [keyFiles(files, 'new'), keyFiles(files, 'old'), keyFiles(files, 'retired')];
   clusterPublicKey(files);
   return withLease(here, async (ws) => {
@@ -133,7 +133,7 @@ function loginWith(ws: Workspace, files: ClusterFiles): (machine: MachineRecord,
     await using connection = await access.connect(machine, signal, TIMEOUT_MS.connect);
     const { code, stderr } = await connection.exec(asRoot(machine, text), { signal });
     if (code !== 0)
-      throw new BeltError('remote_command', machineSays(machine.name, stderr.trim() || `exit code ${code}`));
+      throw new BeltError('remote_command', quoteMachine(machine.name, stderr.trim() || `exit code ${code}`));
     return undefined;
   };
 }

@@ -7,12 +7,12 @@ import { DEFAULT_CLUSTER, findHome, listClusters } from '../../state/find-home.t
 import { compressNames } from '../../range/compress.ts';
 import type { Ports } from '../../workspace/workspace.ts';
 
-export type Here = Pick<Ports, 'cwd' | 'env'>;
+export type CompletionPorts = Pick<Ports, 'cwd' | 'env'>;
 
 const PLAIN = /^[a-z0-9][\w.-]*$/i;
 
 /** Returns empty lists for unreadable state, because completion must not print errors. */
-export function knownNames({ cwd, env }: Here) {
+export function knownNames({ cwd, env }: CompletionPorts) {
   const orNone = (read: () => readonly string[]): readonly string[] => {
     try {
       return read().filter((word) => PLAIN.test(word));

@@ -16,10 +16,10 @@ const RULES: ReadonlySet<string> = new Set([
   'generic.network',
 ]);
 /** Keys that bootstrap applies to a machine. */
-const CARRIED: ReadonlySet<string> = new Set(['engine_config', 'machine_proxy', 'certificate_lifetime', 'raft']);
+const BOOTSTRAP_KEYS: ReadonlySet<string> = new Set(['engine_config', 'machine_proxy', 'certificate_lifetime', 'raft']);
 
 /** Keys that require a dedicated command to change a running swarm. */
-const OF_A_SWARM: Readonly<Record<string, string>> = {
+const SWARM_KEY_COMMANDS: Readonly<Record<string, string>> = {
   engine: 'belt swarm upgrade --help',
   network: 'belt network migrate --help',
 };
@@ -34,6 +34,6 @@ export function followUpCommand(key: string, machines: number, nodes: readonly s
   if (['peered_networks', 'generic.network', 'nfs'].includes(word) && bootstrap !== null)
     return `belt network apply && ${bootstrap}`;
   if (RULES.has(word)) return machines === 0 ? null : 'belt network apply';
-  if (CARRIED.has(word) || bootstrap === null) return bootstrap;
-  return OF_A_SWARM[word] ?? null;
+  if (BOOTSTRAP_KEYS.has(word) || bootstrap === null) return bootstrap;
+  return SWARM_KEY_COMMANDS[word] ?? null;
 }

@@ -20,7 +20,7 @@ import { newCluster } from '../../workspace/new-cluster.ts';
 import { resolveMe } from '../../workspace/network/own-address.ts';
 import { agentCache } from '../../workspace/swarm-session.ts';
 import { beltLine } from '../../workspace/hints/command-line.ts';
-import { needSwarmsPort } from '../../workspace/network/data-path-port.ts';
+import { requireSwarmPort } from '../../workspace/network/data-path-port.ts';
 import { SILENT } from '../../workspace/listener.ts';
 import { Workspace, type WorkspaceView } from '../../workspace/workspace.ts';
 import { placeClaims } from '../backups/store-access.ts';
@@ -28,7 +28,7 @@ import { followUpCommand } from './config-follow-up.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
 
 /** Creates and selects a cluster (`already` if an identical one exists). Throws `usage` or `config` beforehand. */
-export async function makeCluster(
+export async function createCluster(
   ws: Workspace,
   name: string,
   words: readonly string[],
@@ -39,16 +39,16 @@ export async function makeCluster(
   // Validate first, so that no cluster is created with an invalid configuration.
   const before = readOrNone(files.config);
   const config = editConfig(before, words, blocks, '', path.relative(ws.ports.cwd, files.config));
-  refuseUnfit(words, blocks, '');
-  const isNews = config !== before && words.length > 0;
+  validateDriverKeys(words, blocks, '');
+  const isChanged = config !== before && words.length > 0;
   const settle = (): void => {
-    if (isNews) replaceFileSync(files.config, config);
+    if (isChanged) replaceFileSync(files.config, config);
     writeCurrent(home, { ...readCurrent(home), cluster: name });
   };
   const already = clusterExists(home, name);
   if (already) {
     viewCluster(home, name);
-    if (isNews)
+    if (isChanged)
       throw new BeltError('usage', `Cluster '${name}' already exists with a different configuration`, {
         hint: words.some((word) => isSecretKey(word.split('=')[0] ?? ''))
           ? cmd`belt --cluster ${name} cluster config`
@@ -69,19 +69,19 @@ export interface Configured {
 
 /** Sets keys (`KEY=` removes one). Creates the `default` cluster if it is missing. Throws `usage`, `config`. */
 export async function configureCluster(ws: Workspace, assignments: readonly string[]): Promise<Configured> {
-  refuseSpoken(assignments);
+  rejectMalformedAssignment(assignments);
   const blocks = await ws.blocks();
   const given = await resolveMe(ws, assignments);
   // Tolerate an invalid configuration, because this command is used to fix it.
   const settings = await ws.settings().catch(() => null);
   const driver = settings?.driver ?? '';
   const typed = editConfig('', given, blocks, driver);
-  refuseUnfit(given, blocks, driver);
+  validateDriverKeys(given, blocks, driver);
   const isNamed = given.some((word) => word.startsWith('driver='));
   const choice = settings === null || isNamed ? null : driverAfter(ws, settings, blocksSet(given, blocks, driver));
   const words = [...given, ...(choice?.words ?? [])];
   for (const [, port] of words.flatMap((word) => [/^(?:\w+\.)?data_path_port=(\d*)$/.exec(word) ?? []]))
-    if (port !== undefined) await needSwarmsPort(ws, Number(port || DATA_PATH_PORT));
+    if (port !== undefined) await requireSwarmPort(ws, Number(port || DATA_PATH_PORT));
   // Only the keys, because a value can be a secret.
   endDryRun(ws, stepOn('update', [ws.clusterName], `set ${words.map((word) => word.split('=')[0]).join(', ')}`));
   const already = await ws.establish(async ({ files }) => {
@@ -92,12 +92,12 @@ export async function configureCluster(ws: Workspace, assignments: readonly stri
   });
   await consentToTyped(ws, typed);
   if (choice !== null) ws.tell('driver_chosen', choice.says);
-  await tellOverruled(ws, given);
-  return { already, next: already ? [] : linesToFollow(ws, words) };
+  await warnAboutOverrides(ws, given);
+  return { already, next: already ? [] : followUpCommands(ws, words) };
 }
 
 /** Throws `config` for a `region` or `image` that the resulting driver would reject in every command. */
-function refuseUnfit(words: readonly string[], blocks: readonly DriverBlock[], driver: string): void {
+function validateDriverKeys(words: readonly string[], blocks: readonly DriverBlock[], driver: string): void {
   const named = words.findLast((word) => word.startsWith('driver='))?.slice('driver='.length) ?? driver;
   const block = blocks.find(({ name }) => name === named);
   const problems = words.flatMap((word) => {
@@ -109,7 +109,7 @@ function refuseUnfit(words: readonly string[], blocks: readonly DriverBlock[], d
 }
 
 /** Warns about keys that were just set but are overridden by another source. */
-async function tellOverruled(ws: Workspace, words: readonly string[]): Promise<void> {
+async function warnAboutOverrides(ws: Workspace, words: readonly string[]): Promise<void> {
   // The settings of `ws` are those from before the change.
   const settings = await new Workspace(ws.ports, SILENT, ws.choice, ws.command).settings().catch(() => null);
   if (settings === null) return;
@@ -123,11 +123,11 @@ async function tellOverruled(ws: Workspace, words: readonly string[]): Promise<v
 }
 
 /** Throws `usage` with a corrected command for `region sgp1`, `region = sgp1` and `region: sgp1`. */
-function refuseSpoken(assignments: readonly string[]): void {
+function rejectMalformedAssignment(assignments: readonly string[]): void {
   const isWritten = assignments.every((word) => /^[^=]+=/.test(word));
-  const spoken = isWritten ? null : /^([a-z][\w.]*?)(?: ?[:=] ?| )([\w.:,/-]+)$/.exec(assignments.join(' '));
-  const [, key = '', value = ''] = spoken ?? [];
-  if (spoken !== null && !isSecretKey(key))
+  const malformed = isWritten ? null : /^([a-z][\w.]*?)(?: ?[:=] ?| )([\w.:,/-]+)$/.exec(assignments.join(' '));
+  const [, key = '', value = ''] = malformed ?? [];
+  if (malformed !== null && !isSecretKey(key))
     throw new BeltError('usage', `Invalid argument '${key}': expected KEY=VALUE`, {
       hint: cmd`belt cluster update ${key}=${value}`,
     });
@@ -151,7 +151,7 @@ function driverAfter(
   };
 }
 
-function linesToFollow(ws: WorkspaceView, words: readonly string[]): string[] {
+function followUpCommands(ws: WorkspaceView, words: readonly string[]): string[] {
   const { files, state } = ws.cluster();
   const machines = Object.keys(state.machines);
   const nodes = agentCache(files).bootstrapped.filter((name) => machines.includes(name));

@@ -8,7 +8,7 @@ import { listClusters as namesIn, readCurrent } from '../../state/home.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { type ClusterSummary, summarizeCluster } from './cluster-summary.ts';
 
-const CLUSTERS_AT_ONCE = 8;
+const CLUSTER_CONCURRENCY = 8;
 
 /** Queries clusters concurrently, so unreachable managers delay only their own. Warns about unreadable clusters. */
 export async function describeClusters(ws: WorkspaceView): Promise<ClusterSummary[]> {
@@ -20,7 +20,7 @@ export async function describeClusters(ws: WorkspaceView): Promise<ClusterSummar
     return summarizeCluster(ws, { name, files: clusterFiles(ws.home, name), exists: true, state, tag }, current);
   };
   const outcomes = await runAll(names, async (name) => summarize(name), {
-    limit: CLUSTERS_AT_ONCE,
+    limit: CLUSTER_CONCURRENCY,
     signal: ws.signal,
     nameOf: (name) => name,
   });

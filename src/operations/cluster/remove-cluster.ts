@@ -65,7 +65,7 @@ async function remove(ws: Workspace, choice: RemoveClusterChoice): Promise<strin
   if (!listClusters(ws.home).includes(name)) return reportMissingCluster(ws, name);
   viewCluster(ws.home, name);
   await refuseProtected(ws, 'it is');
-  const found = await look(ws, choice);
+  const found = await findResources(ws, choice);
   const { machines } = found;
   const count = machines.length === 1 ? 'its machine' : `its ${machines.length} machines`;
   // No quorum check is needed, because no node remains and the prompt says that everything is removed.
@@ -108,10 +108,10 @@ async function unlessForced(
   ws: WorkspaceView,
   force: boolean,
   what: string,
-  act: () => Promise<unknown>,
+  action: () => Promise<unknown>,
 ): Promise<void> {
   try {
-    await act();
+    await action();
   } catch (error) {
     if (!force) throw error;
     ws.tell('left_behind', `Failed to ${what}: ${failureIn(error).message}`);
@@ -159,7 +159,7 @@ export function reportMissingCluster(ws: WorkspaceView, name: string): null {
   return null;
 }
 
-async function look(ws: WorkspaceView, { force, snapshots }: RemoveClusterChoice): Promise<Found> {
+async function findResources(ws: WorkspaceView, { force, snapshots }: RemoveClusterChoice): Promise<Found> {
   const cluster = ws.cluster();
   const fleet = await currentFleet(ws, cluster);
   if (fleet.down.length > 0 && !force)
@@ -168,7 +168,7 @@ async function look(ws: WorkspaceView, { force, snapshots }: RemoveClusterChoice
       `Cannot reach ${fleet.down.map(nameOfDown).join(', ')}, so its machines would be orphaned`,
       { hint: 'Retry later, or use --force to continue anyway.' },
     );
-  if (!force) refuseUnseen(ws, cluster.state, fleet);
+  if (!force) refuseUnlisted(ws, cluster.state, fleet);
   if (!force) refuseMissing(fleet);
   const machines = reachable(fleet);
   const drivers = new Set([
@@ -194,7 +194,7 @@ async function destroyAll(
 ): Promise<void> {
   // The confirmation does not cover machines created since the prompt, and orphaned ones would be billed forever.
   const fleet = await currentFleet(ws, ws.cluster(store));
-  if (!force) refuseUnseen(ws, store.state, fleet);
+  if (!force) refuseUnlisted(ws, store.state, fleet);
   const since = reachable(fleet).filter(({ id }) => !machines.some((one) => one.id === id));
   if (since.length > 0)
     throw new BeltError(
@@ -265,7 +265,7 @@ async function settleSnapshots(
 }
 
 /** Throws `refused` if a create that just failed may have unlisted machines, which would be orphaned. */
-function refuseUnseen(
+function refuseUnlisted(
   ws: WorkspaceView,
   { orders }: Readonly<ClusterState>,
   { machines, doubles }: MachineFleet,

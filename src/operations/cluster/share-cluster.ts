@@ -6,7 +6,7 @@ import { BeltError, cmd } from '../../errors.ts';
 import { refuseNewerFormat } from '../../files/format-version.ts';
 import { replaceFileSync, temporaryName } from '../../files/atomic-file.ts';
 import { userFolder } from '../../files/user-folders.ts';
-import { needOwnFolder } from '../../files/own-folder.ts';
+import { requireOwnFolder } from '../../files/own-folder.ts';
 import { clusterExists, clusterFiles, viewCluster } from '../../state/cluster.ts';
 import { withoutSecrets } from '../../config/config-problem.ts';
 import { clusterFolder, ensureHome, readCurrent, writeCurrent } from '../../state/home.ts';
@@ -57,11 +57,16 @@ export interface Exported {
 }
 
 /** Issues a certificate for the operator, and encrypts it together with the local state. Throws `unknown_cluster`. */
-export async function exportCluster(ws: Workspace, wish: ExportRequest): Promise<Exported> {
+export async function exportCluster(ws: Workspace, request: ExportRequest): Promise<Exported> {
   const { files, state } = ws.cluster();
-  const { text, leftOut } = await configText(await ws.settings(), wish.withKeys);
-  const { files: own, name, serial, notAfter } = await issueForOperator(ws, { name: wish.operator, role: 'operator' });
-  const keys = wish.withKeys ? [files.caKey, files.sshKey, files.sshPublicKey, files.backupKey] : [];
+  const { text, leftOut } = await configText(await ws.settings(), request.withKeys);
+  const {
+    files: own,
+    name,
+    serial,
+    notAfter,
+  } = await issueForOperator(ws, { name: request.operator, role: 'operator' });
+  const keys = request.withKeys ? [files.caKey, files.sshKey, files.sshPublicKey, files.backupKey] : [];
   const members = new Map([...Object.entries(own), ['config.yml', text] as const]);
   for (const file of keys.filter(existsSync)) members.set(path.basename(file), readFileSync(file, 'utf8'));
   const { packTar } = await import('modern-tar');
@@ -79,7 +84,7 @@ export async function exportCluster(ws: Workspace, wish: ExportRequest): Promise
     })),
   );
   const machines = Object.keys(state.machines).length;
-  return { sealed: await seal(archive, wish.recipients), operator: name, serial, notAfter, machines, leftOut };
+  return { sealed: await seal(archive, request.recipients), operator: name, serial, notAfter, machines, leftOut };
 }
 
 /** Merges the project and cluster configuration, because the recipient's `.belt.yml` may be missing or different. */
@@ -88,7 +93,7 @@ export async function configText(
   withSecrets: boolean,
 ): Promise<{ readonly text: string; readonly leftOut: readonly string[] }> {
   const leftOut: string[] = [];
-  const ofFiles = (from: Settings['blocks'][string], block: string): Record<string, unknown> =>
+  const fileSettings = (from: Settings['blocks'][string], block: string): Record<string, unknown> =>
     Object.fromEntries(
       Object.entries(from).flatMap(([key, { value, fromFile }]) => {
         if (fromFile !== true) return [];
@@ -97,9 +102,9 @@ export async function configText(
         return kept === undefined ? [] : [[key, kept]];
       }),
     );
-  const own = Object.entries(blocks).map(([name, keys]) => [name, ofFiles(keys, `${name}.`)] as const);
+  const own = Object.entries(blocks).map(([name, keys]) => [name, fileSettings(keys, `${name}.`)] as const);
   const config = {
-    ...ofFiles(top, ''),
+    ...fileSettings(top, ''),
     driver,
     ...Object.fromEntries(own.filter(([, keys]) => Object.keys(keys).length > 0)),
   };
@@ -139,15 +144,15 @@ export async function importCluster(ws: Workspace, named: string, identity?: str
     return imported;
   }
   ensureHome(ws.home);
-  const aside = temporaryName(folder);
-  mkdirSync(aside, { mode: 0o700 });
+  const staging = temporaryName(folder);
+  mkdirSync(staging, { mode: 0o700 });
   try {
-    for (const [member, text] of members) replaceFileSync(path.join(aside, member), text);
+    for (const [member, text] of members) replaceFileSync(path.join(staging, member), text);
     writeCurrent(ws.home, { ...readCurrent(ws.home), cluster: name });
     // Rename atomically as the last step, because a rerun would find the name taken.
-    renameSync(aside, folder);
+    renameSync(staging, folder);
   } catch (error) {
-    rmSync(aside, { recursive: true, force: true });
+    rmSync(staging, { recursive: true, force: true });
     throw existsSync(folder) ? taken : error;
   }
   return imported;
@@ -167,7 +172,7 @@ async function identityFile({ ports: { env } }: WorkspaceView): Promise<string> 
     });
   const { mkdir } = await import('node:fs/promises');
   await mkdir(folder, { recursive: true, mode: 0o700 });
-  needOwnFolder(folder);
+  requireOwnFolder(folder);
   return path.join(folder, 'identity');
 }
 
@@ -179,17 +184,17 @@ async function identitiesFor(ws: WorkspaceView, named: string | undefined): Prom
 
 /** Returns an export's files. Throws `usage` (not an export), `config` (wrong key), `state_damaged`, `state_newer`. */
 async function open(file: string, identities: Identities): Promise<ReadonlyMap<string, string>> {
-  const sealed = readNamed(file);
-  if (!isEncrypted(sealed) || sealed.length > FILE_MAX)
+  const encrypted = readNamed(file);
+  if (!isEncrypted(encrypted) || encrypted.length > FILE_MAX)
     throw new BeltError('usage', `${file} is not a cluster export`, {
       hint: cmd`belt cluster export --help`,
     });
   const { unpackTar } = await import('modern-tar');
-  const entries = await unpackTar(await decrypt(sealed, identities, file), { strict: true });
+  const entries = await unpackTar(await decrypt(encrypted, identities, file), { strict: true });
   for (const { header } of entries)
     refuseNewerFormat({ version: Number(header.pax?.[FORMAT.key]?.replace(FORMAT.prefix, '')) }, FORMAT.version, file);
-  const strange = entries.find(({ header }) => !MEMBERS.has(header.name));
-  if (strange !== undefined || !entries.some(({ header }) => header.name === 'state.json'))
+  const unexpected = entries.find(({ header }) => !MEMBERS.has(header.name));
+  if (unexpected !== undefined || !entries.some(({ header }) => header.name === 'state.json'))
     throw new BeltError('state_damaged', `${file} does not contain a cluster export`, {
       hint: cmd`belt swarm backup verify ${file}`,
     });

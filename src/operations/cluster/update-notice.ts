@@ -4,10 +4,10 @@ import { closeSync, mkdirSync, openSync, readFileSync, statSync } from 'node:fs'
 import path from 'node:path';
 
 import { cacheFolder } from '../../files/user-folders.ts';
-import { needOwnFolder } from '../../files/own-folder.ts';
+import { requireOwnFolder } from '../../files/own-folder.ts';
 
 /** The interval between checks, in ms. */
-const LOOK_MS = 86_400_000;
+const CHECK_INTERVAL_MS = 86_400_000;
 
 /** Whether release `found` is newer than `own`. False unless both versions consist of three numbers. */
 export function isLater(found: string, own: string): boolean {
@@ -23,10 +23,10 @@ export function updateNotice(own: string, env: NodeJS.ProcessEnv, now: number): 
   const file = path.join(folder, 'latest-release');
   try {
     mkdirSync(folder, { recursive: true, mode: 0o700 });
-    needOwnFolder(folder);
-    const looked = statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0;
-    const found = looked === 0 ? '' : readFileSync(file, 'utf8').trim();
-    if (now - looked > LOOK_MS) look(folder, file);
+    requireOwnFolder(folder);
+    const checkedAt = statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0;
+    const found = checkedAt === 0 ? '' : readFileSync(file, 'utf8').trim();
+    if (now - checkedAt > CHECK_INTERVAL_MS) checkForUpdate(folder, file);
     return isLater(found, own)
       ? `belt ${found} is available (you have ${own}). Set BELT_UPDATE_NOTICE=no to disable this notice.`
       : null;
@@ -36,7 +36,7 @@ export function updateNotice(own: string, env: NodeJS.ProcessEnv, now: number): 
   }
 }
 
-function look(folder: string, file: string): void {
+function checkForUpdate(folder: string, file: string): void {
   const out = openSync(file, 'w', 0o600);
   // npm reads settings from its working directory. Use the cache so that no project's settings apply.
   const npm = spawn('npm', ['view', 'swarmbelt', 'version'], {

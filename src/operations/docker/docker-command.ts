@@ -23,29 +23,29 @@ import { type OnOutput, shareStdin, streamLine } from '../remote/run-on-machines
 import { routeStack, runLocalDocker } from './stack-file.ts';
 import { dockerOverApi, dockerOverApiOnMany, hasSshKey } from './over-api.ts';
 
-const AT_ONCE = 50;
+const CONCURRENCY = 50;
 const isDone = ({ code }: ExitStatus): boolean => code === 0;
 
 /** Runs docker on one machine, attached to the operator's terminal and streams. Throws if it cannot be started. */
 export async function dockerOnOne(
   ws: Workspace,
-  asked: readonly string[],
+  requested: readonly string[],
   machine: MachineRecord,
   streams: TerminalStreams,
   onOutput: OnOutput,
 ): Promise<ExitStatus> {
-  const words = withoutDoubledFlags(asked);
+  const words = withoutDoubledFlags(requested);
   if (!hasSshKey(ws)) return dockerOverApi(ws, words, machine.name);
   const swarm = readSwarmLine(words);
   const route = await routeStack(ws, words, machine.name);
   if (route.where === 'here') return runLocalDocker(ws, words, machine, route);
-  warnOfRemoteVariables(ws, words);
+  warnAboutRemoteVariables(ws, words);
   const access = new RemoteAccess(ws, ws.cluster());
   const token = await missingToken(ws, access, swarm);
   await using connection = await access.connect(machine, ws.signal);
   const run = async (): Promise<ExitStatus> => {
     if (token !== null) {
-      const line = lineFor(ws, words, swarm, machine, true);
+      const line = remoteCommandFor(ws, words, swarm, machine, true);
       const input = `${LEAD_IN}${token}\n`;
       return (await streamLine(connection, machine.name, line, onOutput, ws.signal, { input })).status;
     }
@@ -53,7 +53,7 @@ export async function dockerOnOne(
       route.stdin === null
         ? withComposeFile(words, ws.ports.cwd)
         : { words, stdin: Readable.from([Buffer.from(route.stdin)]) };
-    const line = lineFor(ws, sent, swarm, machine, false);
+    const line = remoteCommandFor(ws, sent, swarm, machine, false);
     stdin?.unshift(LEAD_IN);
     return runOnTerminal(
       connection,
@@ -70,17 +70,17 @@ export async function dockerOnOne(
 /** Runs docker on several machines, each with the operator's stdin. Returns one outcome per machine. */
 export async function dockerOnMany(
   ws: Workspace,
-  asked: readonly string[],
+  requested: readonly string[],
   machines: readonly MachineRecord[],
   onOutput: OnOutput,
 ): Promise<Outcome<ExitStatus>[]> {
-  const words = withoutDoubledFlags(asked);
+  const words = withoutDoubledFlags(requested);
   if (composeFiles(words).some((file) => file === '-' || isFile(file, ws.ports.cwd)))
     throw new BeltError('usage', 'A stack is deployed through one manager, not through several machines', {
       hint: cmd`belt docker ${words}`,
     });
   if (!hasSshKey(ws)) return dockerOverApiOnMany(ws, words, machines, onOutput);
-  warnOfRemoteVariables(ws, words);
+  warnAboutRemoteVariables(ws, words);
   const swarm = readSwarmLine(words);
   const access = new RemoteAccess(ws, ws.cluster());
   const token = await missingToken(ws, access, swarm);
@@ -90,10 +90,10 @@ export async function dockerOnMany(
     machines,
     async (machine, signal) => {
       await using connection = await access.connect(machine, signal);
-      const line = lineFor(ws, words, swarm, machine, token !== null);
+      const line = remoteCommandFor(ws, words, swarm, machine, token !== null);
       return (await streamLine(connection, machine.name, line, onOutput, signal, { input })).status;
     },
-    { limit: AT_ONCE, signal: ws.signal, nameOf: ({ name }) => name },
+    { limit: CONCURRENCY, signal: ws.signal, nameOf: ({ name }) => name },
   );
   ws.signal.throwIfAborted();
   const done = new Set(outcomes.flatMap((outcome) => (outcome.ok && isDone(outcome.value) ? outcome.name : [])));
@@ -106,7 +106,7 @@ export async function dockerOnMany(
 }
 
 /** `-e NAME` without a value is read from the environment of the docker client, which runs on the machine. */
-function warnOfRemoteVariables(ws: Workspace, words: readonly string[]): void {
+function warnAboutRemoteVariables(ws: Workspace, words: readonly string[]): void {
   const named = words.flatMap((word, at) => {
     const flag = /^(?:-e|--env|--env-add|--build-arg)(?:=(.*))?$/.exec(word);
     return flag === null ? [] : [flag[1] ?? words[at + 1] ?? ''];
@@ -119,7 +119,7 @@ function warnOfRemoteVariables(ws: Workspace, words: readonly string[]): void {
 }
 
 /** Builds the remote shell command. If `isTokenSent`, the command reads the join token from stdin. */
-function lineFor(
+function remoteCommandFor(
   ws: Workspace,
   words: readonly string[],
   swarm: SwarmLine | null,

@@ -6,7 +6,7 @@ import path from 'node:path';
 
 import { BeltError, cmd } from '../../errors.ts';
 import { replaceFileSync } from '../../files/atomic-file.ts';
-import { needOwnFolder } from '../../files/own-folder.ts';
+import { requireOwnFolder } from '../../files/own-folder.ts';
 import type { ClusterTag } from '../../machines/machine.ts';
 import { joinHostPort } from '../../net/addresses.ts';
 import { ENGINE_PORT } from '../../net/ports.ts';
@@ -40,7 +40,7 @@ function placeOf(ws: WorkspaceView, cluster: string): Place {
 }
 
 /** Whether the existing context belongs to this cluster. Clusters in different directories may share a name. */
-function isOf({ meta }: Place, clusterId: string): boolean {
+function belongsTo({ meta }: Place, clusterId: string): boolean {
   try {
     const { Metadata } = JSON.parse(readFileSync(path.join(meta, 'meta.json'), 'utf8')) as {
       readonly Metadata: { readonly ClusterId?: unknown };
@@ -66,7 +66,7 @@ export async function writeContext(ws: WorkspaceView): Promise<DockerContext> {
     });
   const place = placeOf(ws, cluster.name);
   const { name, meta, tls } = place;
-  if (existsSync(meta) && !isOf(place, cluster.tag.clusterId))
+  if (existsSync(meta) && !belongsTo(place, cluster.tag.clusterId))
     ws.tell(
       'context_taken',
       `Replaced context ${name}, which pointed to a cluster ${cluster.name} in another directory`,
@@ -98,7 +98,7 @@ function writeFiles(pairs: readonly (readonly [file: string, text: string])[]): 
   for (const [file, text] of pairs) {
     if (existsSync(file) && readFileSync(file, 'utf8') === text) continue;
     mkdirSync(path.dirname(file), { recursive: true, mode: 0o700 });
-    needOwnFolder(path.dirname(file));
+    requireOwnFolder(path.dirname(file));
     replaceFileSync(file, text);
   }
 }
@@ -118,7 +118,7 @@ function managerOf({ files, state }: ClusterView): Pick<DockerContext, 'manager'
 /** Removes the cluster's context. Returns false if there was none. */
 export function removeContext(ws: WorkspaceView, { cluster, clusterId }: ClusterTag): boolean {
   const place = placeOf(ws, cluster);
-  if (!isOf(place, clusterId)) return false;
+  if (!belongsTo(place, clusterId)) return false;
   deselect(ws, place);
   for (const folder of [place.meta, place.tls]) rmSync(folder, { recursive: true, force: true });
   return true;
@@ -141,7 +141,7 @@ export async function keepContext(ws: WorkspaceView): Promise<void> {
   const place = placeOf(ws, ws.clusterName);
   if (!existsSync(place.meta)) return;
   const { state, tag } = ws.cluster();
-  if (!isOf(place, tag.clusterId)) return;
+  if (!belongsTo(place, tag.clusterId)) return;
   if (Object.keys(state.machines).length === 0) return void removeContext(ws, tag);
   try {
     await writeContext(ws);

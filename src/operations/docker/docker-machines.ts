@@ -8,7 +8,7 @@ import { readRanges } from '../../workspace/ranges.ts';
 import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { activeMachine } from '../machines/active-machine.ts';
-import { needEngines } from './docker-swarm.ts';
+import { requireEngines } from './docker-swarm.ts';
 import { hasSshKey } from './over-api.ts';
 
 /** Whether a default machine is set for docker commands without `--host`. */
@@ -26,15 +26,15 @@ export async function dockerMachines(
   const all = Object.values(cluster.state.machines);
   const isChosen = host !== undefined || hasActive(ws);
   // If all machines are local, none has an engine, so there is no point in choosing one.
-  const isVain = !isChosen && all.length > 0 && all.every(({ driver }) => driver === 'local');
+  const areAllLocal = !isChosen && all.length > 0 && all.every(({ driver }) => driver === 'local');
   const active = async (): Promise<string> =>
     ws.ports.env['BELT_HOST'] ||
     (await liveManager(ws, words)) ||
     activeMachine(ws, { commands: [cmd`belt active <name>`, cmd`belt --host ${{ placeholder: 'range' }} docker ps`] });
   const names = async (): Promise<string[]> => (host === undefined ? [await active()] : readRanges(ws, [host]));
-  const machines = isVain ? all : await requireMachines(ws, cluster, await names());
-  machines.forEach(needOwnEngine);
-  if (hasSshKey(ws)) await needEngines(ws, machines);
+  const machines = areAllLocal ? all : await requireMachines(ws, cluster, await names());
+  machines.forEach(requireOwnEngine);
+  if (hasSshKey(ws)) await requireEngines(ws, machines);
   return machines;
 }
 
@@ -64,7 +64,7 @@ async function liveManager(ws: Workspace, words: readonly string[]): Promise<str
 }
 
 /** Throws `no_engine` for a machine that shares this host, and has no engine of its own. */
-export function needOwnEngine({ name, driver }: Pick<MachineRecord, 'name' | 'driver'>): void {
+export function requireOwnEngine({ name, driver }: Pick<MachineRecord, 'name' | 'driver'>): void {
   if (driver !== 'local') return;
   throw new BeltError(
     'no_engine',

@@ -15,31 +15,35 @@ import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 
 /** Installs the agent and the engine on machines that have no docker command, and shows progress. */
-export async function needEngines(ws: Workspace, machines: readonly MachineRecord[]): Promise<void> {
+export async function requireEngines(ws: Workspace, machines: readonly MachineRecord[]): Promise<void> {
   const cluster = ws.cluster();
   const access = new RemoteAccess(ws, cluster);
-  const met = new Set(agentCache(cluster.files).bootstrapped);
-  const looked = await runAll(
+  const bootstrapped = new Set(agentCache(cluster.files).bootstrapped);
+  const checks = await runAll(
     machines,
     async (machine, signal) => {
       // A new machine may boot for longer than the command would wait, and would then be found without an engine.
-      await using connection = await access.connect(machine, signal, met.has(machine.name) ? undefined : FIRST_BOOT_MS);
+      await using connection = await access.connect(
+        machine,
+        signal,
+        bootstrapped.has(machine.name) ? undefined : FIRST_BOOT_MS,
+      );
       return (await connection.exec(plainShell('command -v docker'), { signal })).code === 0;
     },
     { limit: 50, signal: ws.signal, nameOf: ({ name }) => name },
   );
   await access.pinNewKeys();
-  const lacking = machines.filter((_, index) => {
-    const one = looked[index];
+  const missing = machines.filter((_, index) => {
+    const one = checks[index];
     return one?.ok === true && !one.value;
   });
-  if (lacking.length === 0) return;
+  if (missing.length === 0) return;
   ws.tell(
     'engine_missing',
-    `Bootstrapping ${lacking.map(({ name }) => name).join(', ')} first, because Docker Engine is not installed`,
+    `Bootstrapping ${missing.map(({ name }) => name).join(', ')} first, because Docker Engine is not installed`,
   );
   await withSwarmAccess(ws, (access) =>
-    ws.during('bootstrap', 'bootstrapping', lacking.length, (report) => needBootstrapped(access, lacking, report)),
+    ws.during('bootstrap', 'bootstrapping', missing.length, (report) => needBootstrapped(access, missing, report)),
   );
 }
 
@@ -60,15 +64,15 @@ export async function missingToken(
     });
   await using connection = await access.connect(manager, ws.signal);
   const question = remoteDocker(['swarm', 'join-token', '-q', 'worker'], { sudo: manager.sshUser !== 'root' });
-  const said = await connection.exec(question, { signal: ws.signal });
-  if (said.code !== 0)
-    throw new BeltError('engine', `Failed to get a join token from ${manager.name}: ${said.stderr.trim()}`, {
+  const result = await connection.exec(question, { signal: ws.signal });
+  if (result.code !== 0)
+    throw new BeltError('engine', `Failed to get a join token from ${manager.name}: ${result.stderr.trim()}`, {
       machine: manager.name,
       hint: cmd`belt --host ${manager.name} docker swarm init`,
     });
   ws.tell('line_completed', `belt: added the worker join token of ${manager.name}`);
   // The login profile may have printed lines before the token.
-  return said.stdout.trim().split('\n').at(-1) ?? '';
+  return result.stdout.trim().split('\n').at(-1) ?? '';
 }
 
 /** Updates the agents after a manual swarm init or join. They adopt the roles that Docker assigned. */

@@ -10,7 +10,7 @@ import { requireMachine } from '../../workspace/machines.ts';
 import { agentCache, withSwarmAccess } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { activeMachine } from '../machines/active-machine.ts';
-import { needOwnEngine } from './docker-machines.ts';
+import { requireOwnEngine } from './docker-machines.ts';
 import { warnOfClient } from '../upgrade/engine-warnings.ts';
 
 /** Environment variables for the Docker CLI. Null means that the variable must be unset. */
@@ -29,25 +29,25 @@ export const NO_VARIABLES: EngineVariables = { DOCKER_TLS_VERIFY: null, DOCKER_H
  */
 export async function reachEngine(
   ws: Workspace,
-  asked: string | undefined,
+  requested: string | undefined,
   serve: boolean,
 ): Promise<{ readonly name: string; readonly variables: EngineVariables } | null> {
   const cluster = ws.cluster();
-  const text = asked ?? activeMachine(ws, cmd`belt env <name>`);
+  const text = requested ?? activeMachine(ws, cmd`belt env <name>`);
   const machine = await requireMachine(ws, text, 'docker connects to only one', { hint: cmd`belt env <name>` });
   const { name } = machine;
-  needOwnEngine(machine);
+  requireOwnEngine(machine);
   // Lock only to bootstrap, so that an engine stays accessible during another command, such as an upgrade.
   if (!agentCache(cluster.files).bootstrapped.includes(name))
     await withSwarmAccess(ws, (access) =>
       ws.during('bootstrap', 'bootstrapping', 1, (report) => needBootstrapped(access, [machine], report)),
     );
   if (!serve) await warnOfClient(ws, name);
-  const way = await bastionRoute(ws);
-  if (way?.leadsTo(machine) === true) {
+  const route = await bastionRoute(ws);
+  if (route?.leadsTo(machine) === true) {
     const socket = engineSocket(ws, cluster, name);
     if (serve) {
-      await serveEngine(ws, cluster, way, machine, socket);
+      await serveEngine(ws, cluster, route, machine, socket);
       return null;
     }
     await startServing(ws, name, socket);

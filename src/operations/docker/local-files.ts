@@ -60,7 +60,7 @@ const IN_CONTAINER = /^((container|service) )?(create|exec|run|update) /;
 const FILE_FLAG = /^--(env|label)-file\b/;
 
 /** Returns the first argument or flag value that is a local file. */
-export function fileHere(words: readonly string[], cwd: string): string | null {
+export function findLocalFile(words: readonly string[], cwd: string): string | null {
   const ours = IN_CONTAINER.test(words.join(' '))
     ? words.filter((word, at) => FILE_FLAG.test(word) || FILE_FLAG.test(words[at - 1] ?? ''))
     : words;
@@ -68,13 +68,13 @@ export function fileHere(words: readonly string[], cwd: string): string | null {
 }
 
 /** Returns a hint for a failed command that named a local file, which docker looked for on the machine. */
-export function fileMissed(words: readonly string[], machine: string, cwd: string): string | null {
-  const file = fileHere(words, cwd);
+export function localFileHint(words: readonly string[], machine: string, cwd: string): string | null {
+  const file = findLocalFile(words, cwd);
   const line = ['docker', ...words].map(quoted).join(' ');
-  const way = `eval $(belt env ${machine}) && ${line}`;
+  const workaround = `eval $(belt env ${machine}) && ${line}`;
   return file === null
     ? null
-    : `belt: docker ran on ${machine}, but ${file} is on this computer. To use the local file, run: ${way}`;
+    : `belt: docker ran on ${machine}, but ${file} is on this computer. To use the local file, run: ${workaround}`;
 }
 
 export function isFile(word: string, cwd: string): boolean {

@@ -45,7 +45,7 @@ export function machineFindings(fleet: MachineFleet, nodes: Nodes): Finding[] {
         (machine): Finding => ({
           about: nodes?.has(machine.name) === false ? 'stranger' : 'member',
           machine,
-          document: document(machine, 'unknown machine', wayOut(machine, nodes)),
+          document: document(machine, 'unknown machine', recoveryCommand(machine, nodes)),
         }),
       ),
     // Duplicates follow the unknown machines, so that the node wins if two are adopted under one name.
@@ -71,7 +71,9 @@ function doubleFinding(machine: Machine, { machines, doubles }: MachineFleet, no
   // A node whose address has changed may run on any of these machines.
   const isSettled = nodes?.has(machine.name) === false || called.some((one) => isNode(one, nodes));
   const isSpare = isSettled && !isNode(machine, nodes);
-  const next = isSpare ? 'belt doctor --remove' : `belt doctor --adopt ${machine.id}${whyAdopt(isSettled, nodes)}`;
+  const next = isSpare
+    ? 'belt doctor --remove'
+    : `belt doctor --adopt ${machine.id}${adoptionReason(isSettled, nodes)}`;
   return { about: isSpare ? 'double' : 'member', machine, document: document(machine, 'doubled name', next) };
 }
 
@@ -81,12 +83,12 @@ function isNode({ name, publicIpv4, privateIpv4 }: Machine, nodes: Nodes): boole
   return address !== undefined && [publicIpv4, privateIpv4].includes(address);
 }
 
-function whyAdopt(isSettled: boolean, nodes: Nodes): string {
+function adoptionReason(isSettled: boolean, nodes: Nodes): string {
   if (isSettled) return ' # this machine is the node with that name';
   return ` # if this machine is the node with that name; ${nodes === null ? 'no manager is reachable to confirm it' : 'the node has another address'}`;
 }
 
-function wayOut({ name }: Machine, nodes: Nodes): string {
+function recoveryCommand({ name }: Machine, nodes: Nodes): string {
   if (nodes === null) return 'belt doctor --adopt # it may be a node; no manager is reachable to confirm it';
   if (nodes.has(name)) return 'belt doctor --adopt # it is a node that was created from another directory';
   return nameProblem(name) === null

@@ -25,7 +25,7 @@ export async function fixFindings(
   remove: boolean,
   fixesNodes = false,
 ): Promise<AppliedFixes> {
-  const doing = findings.filter((finding) => remedy(finding, remove) !== null);
+  const fixable = findings.filter((finding) => remedy(finding, remove) !== null);
   const stepOf = (finding: Finding): Step[] =>
     stepOn(
       'update',
@@ -33,24 +33,24 @@ export async function fixFindings(
       `${finding.document.finding}: ${remedy(finding, remove) ?? 'remove the node'}`,
     );
   const nodes = findings.filter((finding) => fixesNodes && finding.about === 'node' && finding.mend !== undefined);
-  propose(ws, [...doing, ...nodes].flatMap(stepOf));
-  if (remove && doing.some((finding) => remedy(finding, true) !== 'forget'))
-    await ws.ask({ code: 'destroy', message: await question(ws, doing), default: false });
-  if (doing.length > 0) await withLease(ws, (leased) => mend(leased, doing, remove), { allowWithoutQuorum: true });
+  propose(ws, [...fixable, ...nodes].flatMap(stepOf));
+  if (remove && fixable.some((finding) => remedy(finding, true) !== 'forget'))
+    await ws.ask({ code: 'destroy', message: await question(ws, fixable), default: false });
+  if (fixable.length > 0) await withLease(ws, (leased) => mend(leased, fixable, remove), { allowWithoutQuorum: true });
   const left = findings.filter(
     (finding) => remedy(finding, remove) === null && finding.about !== 'cloud' && finding.about !== 'node',
   ).length;
-  return { done: doing.length, left };
+  return { done: fixable.length, left };
 }
 
-async function question(ws: WorkspaceView, doing: readonly Finding[]): Promise<string> {
-  const machines = doing.flatMap((finding) =>
+async function question(ws: WorkspaceView, fixable: readonly Finding[]): Promise<string> {
+  const machines = fixable.flatMap((finding) =>
     remedy(finding, true) === 'destroy' && 'machine' in finding ? [finding.machine] : [],
   );
   const kept = await forgettingDrivers(ws, machines);
   const hosts = machines.filter(({ driver }) => kept.has(driver)).length;
   const ours = machines.length - hosts;
-  const parts = doing.filter((finding) => finding.about === 'part' || finding.about === 'balancer').length;
+  const parts = fixable.filter((finding) => finding.about === 'part' || finding.about === 'balancer').length;
   const what = [
     ...(ours > 0 ? [`destroy ${counted(ours, 'unknown machine')}`] : []),
     ...(hosts > 0 ? [`forget ${counted(hosts, 'unknown host')}`] : []),
@@ -96,9 +96,9 @@ async function withMemory(ws: WorkspaceView, findings: readonly Finding[], remov
 export async function fixNodes(ws: Workspace, names: readonly string[]): Promise<number> {
   // Examine again, because node findings depend on the machine records, and stale ones were just removed.
   const { findings } = await examine(ws, ws.cluster());
-  const isAsked = ({ document: { name } }: Finding): boolean => names.length === 0 || names.includes(name ?? '');
+  const isRequested = ({ document: { name } }: Finding): boolean => names.length === 0 || names.includes(name ?? '');
   const due = findings
-    .filter(isAsked)
+    .filter(isRequested)
     .flatMap((finding) =>
       finding.about === 'node' && finding.mend !== undefined
         ? [{ mend: finding.mend, id: finding.document.id ?? finding.document.name ?? '' }]

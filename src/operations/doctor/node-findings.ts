@@ -3,7 +3,7 @@ import { runAll } from '../../concurrency/run-all.ts';
 import { failureIn } from '../../errors.ts';
 import { hostOf } from '../../net/addresses.ts';
 import type { MachineFleet } from '../../provision/fleet.ts';
-import { machineSays } from '../../swarm/client/agent-errors.ts';
+import { quoteMachine } from '../../swarm/client/agent-errors.ts';
 import type { NodeRow } from '../../swarm/client/nodes.ts';
 import { readFleet } from '../../swarm/nodes/read-fleet.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
@@ -13,7 +13,7 @@ import type { ClusterView, WorkspaceView } from '../../workspace/workspace.ts';
 import { warnOfEngines } from '../upgrade/engine-warnings.ts';
 
 /** The number of machines queried concurrently, and the timeout for each in ms. */
-const ASK = { atOnce: 50, ms: 1_500 } as const;
+const PROBE_LIMITS = { atOnce: 50, ms: 1_500 } as const;
 
 export interface NodesExamined {
   readonly discords: readonly NodeMismatch[];
@@ -38,43 +38,47 @@ export async function examineNodes(
   const running = new Set(listed.flatMap(({ name, status }) => (status === 'active' ? [name] : [])));
   const records = Object.fromEntries(listed.map((one) => [one.name, { ...one, tags: { ...one.tags } }]));
   const seen = { ...cluster, state: { ...cluster.state, machines: records } };
-  const met = isNew ? strangers.map(({ name }) => name) : undefined;
-  const look = async (swarm: Swarm): Promise<NodesExamined> => {
+  const discovered = isNew ? strangers.map(({ name }) => name) : undefined;
+  const inspect = async (swarm: Swarm): Promise<NodesExamined> => {
     if (isNew && !(await swarm.formed())) return none;
     const { rows, work } = await readFleet(swarm);
     await warnOfEngines(ws, { rows, work });
     const listed = new Set(rows.map(({ name }) => name));
     const others = cache.bootstrapped.filter((name) => machines.has(name) && !listed.has(name));
-    const answers = await runAll(others, (name) => swarm.former(name, 'node.health', {}, { timeoutMs: ASK.ms }), {
-      limit: ASK.atOnce,
-      signal: ws.signal,
-      nameOf: (name) => name,
-    });
+    const answers = await runAll(
+      others,
+      (name) => swarm.former(name, 'node.health', {}, { timeoutMs: PROBE_LIMITS.ms }),
+      {
+        limit: PROBE_LIMITS.atOnce,
+        signal: ws.signal,
+        nameOf: (name) => name,
+      },
+    );
     // A node that was removed while powered off still reports its former role.
     const lost = answers.flatMap((one) => (one.ok && one.value.role !== 'machine' ? [one.name] : []));
-    const silent = await whySilent(swarm, rows, running, ws.signal);
-    const discords = compareLists({ machines, nodes: rows, docker: work?.nodes ?? null, lost, silent });
+    const unreachable = await diagnoseUnreachable(swarm, rows, running, ws.signal);
+    const discords = compareLists({ machines, nodes: rows, docker: work?.nodes ?? null, lost, silent: unreachable });
     return { discords, nodes: new Map(rows.map(({ name, address }) => [name, hostOf(address)])) };
   };
   try {
-    return await withSwarm(ws, seen, look, met);
+    return await withSwarm(ws, seen, inspect, discovered);
   } catch (error) {
     ws.tell('swarm_unknown', `Failed to check the swarm's nodes: ${failureIn(error).message}`);
-    const silent = { finding: 'silent swarm', name: cluster.name, id: null, next: 'belt swarm status' } as const;
-    return { discords: [silent], nodes: null };
+    const unreachable = { finding: 'silent swarm', name: cluster.name, id: null, next: 'belt swarm status' } as const;
+    return { discords: [unreachable], nodes: null };
   }
 }
 
 /** Returns advice by name for nodes that are down on running machines, such as from clock skew or a dead agent. */
-async function whySilent(
+async function diagnoseUnreachable(
   swarm: Pick<Swarm, 'node'>,
   rows: readonly NodeRow[],
   running: ReadonlySet<string>,
   signal: AbortSignal,
 ): Promise<Map<string, string>> {
   const down = rows.flatMap(({ name, status }) => (status === 'down' && running.has(name) ? [name] : []));
-  const answers = await runAll(down, (name) => swarm.node(name, 'node.health', {}, { timeoutMs: ASK.ms }), {
-    limit: ASK.atOnce,
+  const answers = await runAll(down, (name) => swarm.node(name, 'node.health', {}, { timeoutMs: PROBE_LIMITS.ms }), {
+    limit: PROBE_LIMITS.atOnce,
     signal,
     nameOf: (name) => name,
   });
@@ -83,7 +87,7 @@ async function whySilent(
       const line = `belt logs ${one.name}`;
       if (!one.ok && one.error.code === 'certificate') return [one.name, `${one.error.message}: ${one.error.next}`];
       const [problem] = one.ok ? one.value.problems : [];
-      return [one.name, problem === undefined ? line : `${machineSays(one.name, problem)}: ${line}`];
+      return [one.name, problem === undefined ? line : `${quoteMachine(one.name, problem)}: ${line}`];
     }),
   );
 }

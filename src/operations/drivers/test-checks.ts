@@ -8,7 +8,7 @@ import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { bootstrapMachines } from '../machines/bootstrap-machines.ts';
 import { createMachines } from '../machines/create-machines.ts';
-import type { Asked } from '../machines/create-request.ts';
+import type { ResolvedRequest } from '../machines/create-request.ts';
 import { powerMachines } from '../machines/power-machines.ts';
 import { closedPaths } from '../network/blocked-flows.ts';
 import { tryPaths } from '../network/check-flows.ts';
@@ -17,7 +17,7 @@ import { joinSwarm } from '../nodes/join-swarm.ts';
 import { pollUntil } from '../../concurrency/poll.ts';
 
 /** Returns what it found, or throws. The first machine of `asked` is the manager, and the second is the worker. */
-export type Check = (ws: Workspace, asked: Asked) => Promise<string>;
+export type Check = (ws: Workspace, asked: ResolvedRequest) => Promise<string>;
 
 const READY_MS = 180_000;
 const POLL_MS = 500;

@@ -12,7 +12,7 @@ import type { Settings, Sourced } from '../../config/settings.ts';
 import { variableName } from '../../config/variables.ts';
 import { BeltError, cmd, isBeltError } from '../../errors.ts';
 import { takeLock } from '../../state/lock.ts';
-import { needOwnFolder } from '../../files/own-folder.ts';
+import { requireOwnFolder } from '../../files/own-folder.ts';
 import { userFolder } from '../../files/user-folders.ts';
 import { machineKey } from '../../machines/machine.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
@@ -78,7 +78,7 @@ export class TestCluster {
   /** Creates and locks the folder. Returns null if a running test holds the lock. */
   lock(): Disposable | null {
     mkdirSync(this.folder, { recursive: true, mode: 0o700 });
-    needOwnFolder(this.folder);
+    requireOwnFolder(this.folder);
     try {
       const lock = takeLock(path.join(this.folder, 'lock'), this.#user.command, this.#user.ports.now());
       return { [Symbol.dispose]: () => void (existsSync(this.folder) && lock.release()) };

@@ -5,11 +5,11 @@ import { asBeltError, BeltError, cmd } from '../../errors.ts';
 import { redact, secretValues } from '../../input/secrets.ts';
 import type { Driver } from '../../provision/driver.ts';
 import { reportOptionEffects } from '../../workspace/consent.ts';
-import { needCluster } from '../../workspace/need-cluster.ts';
+import { requireCluster } from '../../workspace/require-cluster.ts';
 import { Workspace } from '../../workspace/workspace.ts';
 import { onDeclared } from '../groups/declared.ts';
 import { unknownPrice } from '../machines/create-cost.ts';
-import { type Asked, readAsk } from '../machines/create-request.ts';
+import { type ResolvedRequest, resolveCreateRequest } from '../machines/create-request.ts';
 import { abilitiesOf } from './list-drivers.ts';
 import { CHECKS } from './test-checks.ts';
 import { TestCluster } from './test-cluster.ts';
@@ -101,7 +101,11 @@ async function defaultSize(ws: Workspace, driver: Driver): Promise<string> {
   return types.some(({ memoryMb }) => memoryMb > 0) ? SIZE : first.name;
 }
 
-function questionFor({ driver, names, size }: Asked, regions: readonly string[], price: number | null): string {
+function questionFor(
+  { driver, names, size }: ResolvedRequest,
+  regions: readonly string[],
+  price: number | null,
+): string {
   if (!driver.abilities.destroys)
     return `Install Docker Engine on ${names.join(' and ')}, form a swarm, and remove the swarm again? Docker Engine stays installed.`;
   const isFree = price === 0 || (price === null && unknownPrice(driver.name) === '');
@@ -149,7 +153,12 @@ class Results {
   }
 }
 
-async function runChecks(user: Workspace, cluster: TestCluster, asked: Asked, results: Results): Promise<void> {
+async function runChecks(
+  user: Workspace,
+  cluster: TestCluster,
+  asked: ResolvedRequest,
+  results: Results,
+): Promise<void> {
   const { signal } = user;
   const hasPower = (await abilitiesOf(user, asked.driver.name)).includes('power');
   for (const [name, check] of Object.entries(CHECKS)) {
@@ -174,7 +183,7 @@ export async function testDriver(
   const { user, settings } = await configured(ws, request.driver);
   const driver = await user.driver();
   const ranges = namesFor(driver, request.names);
-  if (!driver.abilities.destroys) needCluster(user);
+  if (!driver.abilities.destroys) requireCluster(user);
   const earlier = await removeTestClusters(ws, driver.name);
   for (const name of earlier.removed) ws.tell('driver_test', `Removed cluster ${name} of an earlier test`);
   for (const { message } of earlier.failures) ws.tell('left_behind', message);
@@ -183,7 +192,7 @@ export async function testDriver(
   const cluster = new TestCluster(user, settings);
   const size = request.size ?? (await defaultSize(ws, driver));
   const words = { size, ranges, region: request.region, image: request.image, timeout: '10m', spot: false };
-  const asked = await readAsk(cluster.workspace(ws.signal), words);
+  const asked = await resolveCreateRequest(cluster.workspace(ws.signal), words);
   const regions = [...new Set(asked.ask.machines.map(({ region }) => region))];
   const pricePerHour = asked.size.pricePerHour === null ? null : asked.size.pricePerHour * ranges.length;
   await ws.ask({ code: 'create', message: questionFor(asked, regions, pricePerHour), default: false });

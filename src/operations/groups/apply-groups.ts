@@ -4,7 +4,7 @@ import type { GroupEntry } from '../../planning/groups/specification.ts';
 import { replaceFileSync } from '../../files/atomic-file.ts';
 import { readUserText, writeUserText } from '../../files/user-text.ts';
 import { clusterExists, clusterFiles } from '../../state/cluster.ts';
-import { declaredConfig, MADE_OF } from '../../config/cluster-file.ts';
+import { declaredConfig, MACHINE_SETTINGS } from '../../config/cluster-file.ts';
 import { readCurrent, writeCurrent } from '../../state/home.ts';
 import { SharedLock } from '../../state/shared-lock.ts';
 import type { Peer } from '../../swarm/client/agent-client.ts';
@@ -161,10 +161,10 @@ function writeEdited({ path, before, content }: NonNullable<GroupContext['edited
 
 /** The previous machine specification of each group, for a rollback. */
 function earlierOf(page: StoredGroups, groups: StoredGroups['groups']): StoredGroups['groups'] {
-  const madeOf = (entry: GroupEntry | undefined): string =>
-    JSON.stringify([...MADE_OF, ...SETUP_KEYS].map((key) => entry?.[key] ?? null));
+  const machineSettingsOf = (entry: GroupEntry | undefined): string =>
+    JSON.stringify([...MACHINE_SETTINGS, ...SETUP_KEYS].map((key) => entry?.[key] ?? null));
   const changed = Object.entries(page.groups).filter(
-    ([name, entry]) => groups[name] !== undefined && madeOf(entry) !== madeOf(groups[name]),
+    ([name, entry]) => groups[name] !== undefined && machineSettingsOf(entry) !== machineSettingsOf(groups[name]),
   );
   return { ...page.earlier, ...Object.fromEntries(changed) };
 }

@@ -71,8 +71,8 @@ export async function openContext(ws: Workspace, file?: string, edit?: Edit): Pr
     if (declared.ws.choice.drivers === undefined) await requireBalancers(declared.ws, balancer.driver);
   // The network is chosen when the managers are up. The machines of other providers may not exist by then.
   const implied = { ...declared.ws.choice.implied, network: 'mesh' } as const;
-  const there = meshedDrivers(declared, settings).length > 0 ? declared.ws.with({ implied }) : declared.ws;
-  const context = await buildContext(there, groups, declared.limits, groupState, declared);
+  const scoped = meshedDrivers(declared, settings).length > 0 ? declared.ws.with({ implied }) : declared.ws;
+  const context = await buildContext(scoped, groups, declared.limits, groupState, declared);
   // Commands that do not read the cluster file require a driver too.
   const impliedConfig = driverSource === IMPLIED ? [{ block: null, key: 'driver', value: driver, place: '' }] : [];
   return {
@@ -154,12 +154,12 @@ async function buildContext(
       name,
       supplies.flatMap((supply) => supply.offers),
     );
-    const made = {
+    const assembled = {
       ...suppliedContext(entry, supplies),
       unlabels: Object.keys(before[name]?.labels ?? {}).filter((label) => !Object.hasOwn(entry.labels, label)),
       outdated: namesOf(name, before[name] ?? entry).filter((one) => !owned.has(one)),
     };
-    const group = mistakes.of(() => toGroup(name, { ...entry, regions: [...made.regions] }, made));
+    const group = mistakes.of(() => toGroup(name, { ...entry, regions: [...assembled.regions] }, assembled));
     if (group === undefined) continue;
     if (file !== null) mistakes.of(() => refuseUnusable(file, group, supplies));
     groups.push(group);

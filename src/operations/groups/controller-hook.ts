@@ -38,8 +38,8 @@ export class ControllerHook {
   async retry(): Promise<void> {
     const open = this.#open;
     this.#open = [];
-    for (const [at, heard] of open.entries())
-      if ((await this.#call(heard)) !== null) {
+    for (const [at, undelivered] of open.entries())
+      if ((await this.#call(undelivered)) !== null) {
         this.#open = [...open.slice(at + 1), ...this.#open];
         return;
       }

@@ -18,7 +18,7 @@ import { destroyDuplicates, checkDuplicates, unsettled } from './duplicates.ts';
 import { nextPollMs, sleepUntilDue } from './pending.ts';
 import { observe } from './observe.ts';
 import type { GroupContext } from './context.ts';
-import { sparingData } from './spare-data.ts';
+import { sparingData } from './protect-data.ts';
 import { followGroups } from './round-balancers.ts';
 import { WaitProgress } from './wait-progress.ts';
 import { withSizes } from '../autoscaling/group-sizes.ts';

@@ -52,20 +52,24 @@ export async function readDeclared(
   const file = { ...read, content: edit(read.content) };
   const declaration = readClusterFile(file, await ws.blocks());
   const { cluster } = declaration;
-  const asked = askedCluster(ws);
-  if (cluster !== null && asked !== null && asked.name !== cluster)
-    throw new BeltError('usage', `${file.name} declares cluster ${cluster}, but ${asked.by} selects ${asked.name}`, {
-      hint: asked.without,
-    });
+  const requested = askedCluster(ws);
+  if (cluster !== null && requested !== null && requested.name !== cluster)
+    throw new BeltError(
+      'usage',
+      `${file.name} declares cluster ${cluster}, but ${requested.by} selects ${requested.name}`,
+      {
+        hint: requested.without,
+      },
+    );
   const edited = file.content === read.content ? null : { path: found, before: read.content, content: file.content };
   const choice = { ...ws.choice, cluster: cluster ?? ws.clusterName, declared: configOf(file) };
   const implied = { driver: impliedDriver(ws, declaration.groups) };
-  const there = await withGroupDrivers(
+  const scoped = await withGroupDrivers(
     new Workspace(ws.ports, ws.listener, { ...choice, implied }, ws.command),
     declaration.groups,
   );
-  reportGroupImages(there, declaration.groups, file.name);
-  return { ...declaration, ws: there, path: found, edited, placeOf: (key) => placeOfKey(file, key.split('.')) };
+  reportGroupImages(scoped, declaration.groups, file.name);
+  return { ...declaration, ws: scoped, path: found, edited, placeOf: (key) => placeOfKey(file, key.split('.')) };
 }
 
 /** The first driver of the managers, if no group depends on a configured driver. */

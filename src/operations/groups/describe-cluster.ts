@@ -90,23 +90,24 @@ export async function describeCluster(ws: Workspace, { nodesOnly = false } = {})
 /** The file without default values. */
 function withoutDefaults(declared: Parameters<typeof formatDeclaration>[0]): string {
   const defaults: Readonly<Record<string, unknown>> = v.parse(GroupEntry, { size: '-' });
-  const isSaid = ([key, value]: [string, unknown]): boolean => JSON.stringify(value) !== JSON.stringify(defaults[key]);
+  const isNonDefault = ([key, value]: [string, unknown]): boolean =>
+    JSON.stringify(value) !== JSON.stringify(defaults[key]);
   const groups = Object.entries(declared.groups).map(([name, entry]) => [
     name,
-    Object.fromEntries(Object.entries(entry).filter(isSaid)) as unknown as GroupEntry,
+    Object.fromEntries(Object.entries(entry).filter(isNonDefault)) as unknown as GroupEntry,
   ]);
   return formatDeclaration({ ...declared, groups: Object.fromEntries(groups) as typeof declared.groups });
 }
 
 /** The group's name range, widened if no other machine uses the prefix: `web[1:3]` becomes `web[1:99]`. */
-function withRoom(names: readonly string[], all: readonly string[]): string {
+function widenedRange(names: readonly string[], all: readonly string[]): string {
   const stems = new Set(names.map(stem));
   const numbers = names.map((name) => /[1-9]\d{0,2}$|(?<!\d)0$/.exec(name)?.[0] ?? '');
   const [only = ''] = stems;
   const isPlain = stems.size === 1 && names.every((name, at) => numbers[at] !== '' && name === `${only}${numbers[at]}`);
   if (!isPlain || all.filter((name) => stem(name) === only).length > names.length) return compressNames(names);
-  const [least, most] = [Math.min(...numbers.map(Number)), Math.max(...numbers.map(Number))];
-  return `${only}[${least}:${10 ** String(5 * most).length - 1}]`;
+  const [smallest, largest] = [Math.min(...numbers.map(Number)), Math.max(...numbers.map(Number))];
+  return `${only}[${smallest}:${10 ** String(5 * largest).length - 1}]`;
 }
 
 /** `web12` → `web`. */
@@ -118,14 +119,14 @@ const stem = (name: string): string => name.replace(/[-\d]+$/, '') || 'workers';
  */
 function inOneSize(ws: WorkspaceView, managers: readonly NodeRow[], machines: readonly Machine[]): readonly NodeRow[] {
   const sizes = Map.groupBy(managers, ({ name }) => sizeOf(name, machines));
-  const [[size, most] = ['', []], ...others] = [...sizes].toSorted(([, a], [, b]) => b.length - a.length);
-  const odd = others.flatMap(([, rows]) => rows);
-  if (odd.length > 0)
+  const [[size, largest] = ['', []], ...others] = [...sizes].toSorted(([, a], [, b]) => b.length - a.length);
+  const outliers = others.flatMap(([, rows]) => rows);
+  if (outliers.length > 0)
     ws.tell(
       'sizes_differ',
-      `A cluster file has one size for all managers (${size}), so belt apply will recreate ${compressNames(odd.map(({ name }) => name))}`,
+      `A cluster file has one size for all managers (${size}), so belt apply will recreate ${compressNames(outliers.map(({ name }) => name))}`,
     );
-  return [...most, ...odd];
+  return [...largest, ...outliers];
 }
 
 const driverOf = (name: string, machines: readonly Machine[]): string | undefined =>
@@ -165,7 +166,7 @@ function describe(
     ...kind,
     size: sizes.length > 1 ? sizes : sizeOf(names[0] ?? '', machines),
     regions,
-    names: withRoom(names, all),
+    names: widenedRange(names, all),
     labels: same ? withoutPins(first?.labels ?? {}) : {},
   };
 }

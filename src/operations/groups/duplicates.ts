@@ -67,13 +67,13 @@ export function duplicateReason(surplus: readonly Machine[]): string {
 }
 
 /** Marks a duplicated name that is not a node as starting, so that it joins only when one machine is left. Pure. */
-export function unsettled(world: ObservedState, surplus: readonly Machine[]): ObservedState {
-  const members = new Map(world.members);
+export function unsettled(observed: ObservedState, surplus: readonly Machine[]): ObservedState {
+  const members = new Map(observed.members);
   for (const { name } of surplus) {
     const seen = members.get(name);
     if (seen?.node === null) members.set(name, { ...seen, machine: 'coming' });
   }
-  return { ...world, members };
+  return { ...observed, members };
 }
 
 /** Destroys duplicates by id. Throws if any of them fails. */

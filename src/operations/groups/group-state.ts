@@ -158,9 +158,9 @@ function formatOf({ groups, earlier, former, limits }: StoredGroups): { readonly
 
 /** Stores equal values once, under the range of their machines, because a record holds only 60,000 characters. */
 function byRanges<T>(record: Readonly<Record<string, T>>): Record<string, T> {
-  const alike = Map.groupBy(Object.entries(record), ([, value]) => JSON.stringify(value));
+  const byValue = Map.groupBy(Object.entries(record), ([, value]) => JSON.stringify(value));
   return Object.fromEntries(
-    [...alike.values()].map((all) => [compressNames(all.map(([name]) => name)), all[0]?.[1] as T]),
+    [...byValue.values()].map((all) => [compressNames(all.map(([name]) => name)), all[0]?.[1] as T]),
   );
 }
 

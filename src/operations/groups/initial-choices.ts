@@ -1,7 +1,7 @@
 /** Builds the first cluster file from flags and prompts. */
 import { BeltError, cmd } from '../../errors.ts';
 import { readClusterFile } from '../../config/cluster-file.ts';
-import { FIRST_REGIONS, firstFile } from '../../config/initial-cluster-file.ts';
+import { FIRST_REGIONS, renderInitialFile } from '../../config/initial-cluster-file.ts';
 import { CLUSTER_FILE } from '../../state/home.ts';
 import { topInForce } from '../../config/settings.ts';
 import { parseTopology } from '../../planning/topology/parse.ts';
@@ -61,10 +61,10 @@ export async function initialClusterFile(
   if (!/^\d{1,4}$/.test(workers))
     throw new BeltError('usage', `Invalid number of workers '${workers}'`, { hint: cmd`belt init --help` });
   const workerSize = given['worker-size'] ?? (await prompt('Worker size', '1gb'));
-  const allowFrom = WITH_RULES.some((name) => drivers.has(name)) ? await addressHere(ws) : null;
+  const allowFrom = WITH_RULES.some((name) => drivers.has(name)) ? await ownPublicAddress(ws) : null;
   const cluster = given.name ?? ws.clusterName;
   const declared = { cluster, driver, topology, regions, size, workers: Number(workers), workerSize, allowFrom };
-  const content = firstFile(declared);
+  const content = renderInitialFile(declared);
   try {
     readClusterFile({ name: CLUSTER_FILE, content }, await ws.blocks());
   } catch (cause) {
@@ -75,7 +75,7 @@ export async function initialClusterFile(
 }
 
 /** This computer's public address. If it is unknown, `belt plan` reports it as missing later. */
-async function addressHere(ws: WorkspaceView): Promise<string | null> {
+async function ownPublicAddress(ws: WorkspaceView): Promise<string | null> {
   try {
     return (await seenAddress(ws)).address;
   } catch {

@@ -47,19 +47,19 @@ const FAILURES_NOTIFIED = 3;
  * With `once` they are thrown, and so is anything that requires an operator (`refused`). Returns the cluster's name.
  */
 export async function keepGroups(ws: Workspace, options: ControllerOptions): Promise<string> {
-  const there = onDeclared(ws);
+  const scoped = onDeclared(ws);
   const hook = new ControllerHook(options.hook);
-  const choice = { ...there.choice, sharedLock: new SharedLock() };
+  const choice = { ...scoped.choice, sharedLock: new SharedLock() };
   // Each use gets a new workspace, because the configuration or the managers may have changed.
   const open = (signal: AbortSignal): Workspace =>
-    new Workspace({ ...there.ports, signal }, there.listener, choice, there.command);
+    new Workspace({ ...scoped.ports, signal }, scoped.listener, choice, scoped.command);
   const stop = new AbortController();
   const signal = AbortSignal.any([ws.signal, stop.signal]);
   const duties =
     options.onManager || options.once ? null : runDuties({ open: () => open(signal), everyMs: options.everyMs, hook });
   try {
     await heal(() => open(ws.signal), options, hook);
-    return there.clusterName;
+    return scoped.clusterName;
   } finally {
     stop.abort();
     await (options.once ? runDutiesOnce(open(ws.signal), hook) : duties);
@@ -128,13 +128,13 @@ function collectingOutages({ ports, listener, choice, command }: Workspace, outa
   return new Workspace(ports, { ...completeListener(listener), tell }, choice, command);
 }
 
-/** Runs rounds until nothing is left to do. Calls `begun` once the declaration has been read. */
+/** Runs rounds until nothing is left to do. Calls `onStart` once the declaration has been read. */
 async function checkOnce(
   ws: Workspace,
   { drainMs, once, onManager }: ControllerOptions,
   hook: ControllerHook,
   autoscaler: Autoscaler,
-  begun: () => void,
+  onStart: () => void,
 ): Promise<readonly Wait[]> {
   await onManager?.beforeCheck(ws);
   const ctx = await openAppliedContext(ws).catch(async (error: unknown) => {
@@ -142,7 +142,7 @@ async function checkOnce(
     if (isBeltError(error) && /^(driver|config)/.test(error.code)) await autoscaler.scaleServices(ws).catch(failureIn);
     throw error;
   });
-  begun();
+  onStart();
   await followData(ws);
   const onPause = (group: string, why: string) =>
     hook.notify(ws, { event: 'paused', cluster: ws.clusterName, group, why });

@@ -188,12 +188,12 @@ function unlisted(
   { marks, nodes, owners }: ByName,
 ): ObservedMember[] {
   // A cloud was only queried if a group names it or the local state has a machine there.
-  const asked = new Set([...machines.map(({ driver }) => driver), ...(ws.choice.drivers ?? [])]);
-  for (const { driver } of down) asked.delete(driver);
+  const queried = new Set([...machines.map(({ driver }) => driver), ...(ws.choice.drivers ?? [])]);
+  for (const { driver } of down) queried.delete(driver);
   return rows.map(({ name, datacenter }) => ({
     name,
     place: placeOf(ws, datacenter, owners.get(name)),
-    machine: asked.has(driverIn(datacenter) ?? '') ? 'gone' : 'unknown',
+    machine: queried.has(driverIn(datacenter) ?? '') ? 'gone' : 'unknown',
     ageMs: null,
     mark: marks.get(name) ?? null,
     node: nodes.get(name) ?? null,

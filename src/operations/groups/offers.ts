@@ -21,7 +21,7 @@ import { type ResolvedSize, resolveSize } from '../../provision/sizes.ts';
 import { isProviderError, queryProvider, spansProviders } from '../../workspace/provider-outage.ts';
 import { Workspace } from '../../workspace/workspace.ts';
 import { pricesOf } from '../machines/create-cost.ts';
-import { type Asked, readAsks } from '../machines/create-request.ts';
+import { type ResolvedRequest, resolveCreateRequests } from '../machines/create-request.ts';
 import { lastKnownPrice } from './provider-state.ts';
 
 /** One of a group's sizes on one of its drivers. */
@@ -30,7 +30,7 @@ export interface Offer {
   /** The hash of the machine specification. A machine with the hash of any offer of its group is up to date. */
   readonly mark: string;
   /** The create request, with one machine per region. Null while the provider is unavailable. */
-  readonly asked: Asked | null;
+  readonly asked: ResolvedRequest | null;
 }
 
 /** A group on one of its drivers. */
@@ -68,7 +68,7 @@ export async function readSupply(
   tolerance: Tolerance,
 ): Promise<Supply> {
   const [sizes, regions] = [sizesOn(entry, driver), regionsOn(entry, driver)];
-  const offersOf = (asks: readonly Asked[]): Offer[] =>
+  const offersOf = (asks: readonly ResolvedRequest[]): Offer[] =>
     sizes.map((size, at) => ({ driver, mark: markOf(entry, driver, size), asked: asks[at] ?? null }));
   const read = async (on: Workspace): Promise<Supply> => {
     const words = {
@@ -79,7 +79,7 @@ export async function readSupply(
       timeout: '10m',
       ranges: [`m[1:${regions.length}]`],
     };
-    const asks = await readAsks(on, words, sizes, tolerance.withdrawn);
+    const asks = await resolveCreateRequests(on, words, sizes, tolerance.withdrawn);
     const offered = asks.filter(({ withdrawn }) => withdrawn === undefined);
     const priced = (offered.length > 0 ? offered : asks).map(({ size }) => size);
     return { driver, offers: offersOf(asks), perHour: await highestPrice(on, driver, entry, priced) };
@@ -155,7 +155,7 @@ export async function formerPrices(
 }
 
 /** The offers that can be ordered now, in the order in which they are tried. */
-export function orderable(offers: readonly Offer[]): (Offer & { readonly asked: Asked })[] {
+export function orderable(offers: readonly Offer[]): (Offer & { readonly asked: ResolvedRequest })[] {
   return offers.flatMap(({ asked, ...rest }) =>
     asked === null || asked.withdrawn !== undefined ? [] : { ...rest, asked },
   );

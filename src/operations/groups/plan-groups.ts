@@ -14,7 +14,7 @@ import type { Workspace } from '../../workspace/workspace.ts';
 import { duplicateReason } from './duplicates.ts';
 import { type Observation, observe } from './observe.ts';
 import { openContext, type GroupContext } from './context.ts';
-import { sparingData } from './spare-data.ts';
+import { sparingData } from './protect-data.ts';
 import { checkHooks, hookedSteps } from '../../workspace/hooks.ts';
 import { checkUserData } from '../machines/user-data.ts';
 import { type BalancersPlan, planLoadBalancers } from '../load-balancers/reconcile.ts';
@@ -66,7 +66,7 @@ export async function planObserved(
     forecast(desired, seen, history, rules),
   );
   const { steps, waits, observed: after } = planned;
-  const doubles = surplus.map(({ name }) => name);
+  const duplicates = surplus.map(({ name }) => name);
   const later = [...after.members.keys()];
   const created = steps.filter((step) => step.do === 'create').flatMap(({ on }) => on);
   const leastMs = await checkOrders(
@@ -74,9 +74,9 @@ export async function planObserved(
     created.flatMap((name) => after.members.get(name) ?? []),
   );
   checkHooks(ws, hookedSteps(steps));
-  await warnOfRisks(ctx);
+  await warnAboutRisks(ctx);
   const dropped = new StepList(after.voters, after.reachable);
-  dropped.add('destroy', [...new Set(doubles)], duplicateReason(surplus));
+  dropped.add('destroy', [...new Set(duplicates)], duplicateReason(surplus));
   const { changes } = declaredConfig(configContent(ctx), ctx.config);
   const stay = later.filter((name) => (world.members.get(name)?.node ?? null) !== null);
   const balancers = await planLoadBalancers(
@@ -109,7 +109,7 @@ export async function planObserved(
   };
 }
 
-async function warnOfRisks({ ws, declared, groupState }: GroupContext): Promise<void> {
+async function warnAboutRisks({ ws, declared, groupState }: GroupContext): Promise<void> {
   for (const [name, { role, spot }] of Object.entries(declared.groups))
     if (role === 'manager' && spot)
       ws.tell(
@@ -146,12 +146,12 @@ async function checkOrders({ ws, offers }: GroupContext, created: readonly Obser
   const all = orderable([...offers.values()].flat());
   let leastMs: number | null = null;
   for (const [driver, members] of Map.groupBy(created, ({ place }) => driverIn(place))) {
-    const asked = all.find((offer) => driver === undefined || offer.driver === driver)?.asked;
-    if (asked === undefined) continue;
-    await checkUserData(ws, asked);
+    const requested = all.find((offer) => driver === undefined || offer.driver === driver)?.asked;
+    if (requested === undefined) continue;
+    await checkUserData(ws, requested);
     const estimate = await estimateOf(
-      asked.driver.name,
-      asked.options,
+      requested.driver.name,
+      requested.options,
       members.map(({ name, place }) => orderedAt(name, place)),
     );
     if (estimate !== null) leastMs = (leastMs ?? 0) + estimate.leastMs;

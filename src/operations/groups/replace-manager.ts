@@ -14,7 +14,7 @@ import { formatWait, pendingError } from './pending.ts';
 import { readGroupsIfAny } from './undeclared.ts';
 import { observe } from './observe.ts';
 import { openAppliedContext } from './context.ts';
-import { sparingData } from './spare-data.ts';
+import { sparingData } from './protect-data.ts';
 
 const ACTION = 'swarm replace';
 /** Marks the journal entries of this operation among those of other replacements. */

@@ -16,7 +16,7 @@ import { fittingTopology } from '../../planning/topology/placement.ts';
 import { awaitMachinesUp } from '../../workspace/booting-machines.ts';
 import { withHooks } from '../../workspace/hooks.ts';
 import type { StateStore } from '../../state/store.ts';
-import { machinesCalled } from '../../workspace/machines.ts';
+import { machinesNamed } from '../../workspace/machines.ts';
 import { followLabels, moveLabelled } from '../../workspace/network/network-plan.ts';
 import { runPlan } from '../../workspace/run-plan.ts';
 import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
@@ -28,14 +28,14 @@ import { joinSwarm } from '../nodes/join-swarm.ts';
 import { upgradeNodes } from '../upgrade/upgrade-nodes.ts';
 import type { ApplyPipeline } from './apply-pipeline.ts';
 import type { Observation } from './observe.ts';
-import { movingAmong } from './spare-data.ts';
+import { movingAmong } from './protect-data.ts';
 import type { GroupContext } from './context.ts';
 import { replacementFailure } from './round-balancers.ts';
 import { orderMachines } from './order-machines.ts';
 import { skipProvider, spansProviders } from '../../workspace/provider-outage.ts';
 
 /** Nodes that are labeled in parallel. */
-const NODES_AT_ONCE = 20;
+const NODE_CONCURRENCY = 20;
 /** How long a provider that lists machines but fails to destroy them counts as unavailable, ms. */
 const SKIP_MS = 300_000;
 /** Steps that remove nodes or change their roles. */
@@ -79,23 +79,23 @@ interface RoundResults extends Results {
  */
 export async function runRound(
   ctx: GroupContext,
-  world: ObservedState,
+  observed: ObservedState,
   round: Round,
   options: RoundOptions,
   results: RoundResults,
 ): Promise<void> {
   const { ws } = ctx;
   const { steps } = round;
-  const has = (act: Step['do']): boolean => steps.some((step) => step.do === act);
-  if (has('init')) return form(ws, world, steps);
+  const has = (operation: Step['do']): boolean => steps.some((step) => step.do === operation);
+  if (has('init')) return form(ws, observed, steps);
   if (has('upgrade')) return upgradeEngines(ctx, steps, options, results);
   if (NODE_STEPS.some(has)) {
-    const failure = await replacementFailure(ctx, world, steps, options);
-    if (failure === null) return change(ctx, world, steps, options);
+    const failure = await replacementFailure(ctx, observed, steps, options);
+    if (failure === null) return change(ctx, observed, steps, options);
     results.wrong[failure.group] = failure.why;
     return;
   }
-  const { voters: managers, reachable, leader } = world;
+  const { voters: managers, reachable, leader } = observed;
   const hasJoined = (name: string): boolean => results.troubles[name] === undefined;
   const isManager = (name: string): boolean =>
     ctx.desired.groups.some(({ role, names }) => role === 'manager' && names.includes(name));
@@ -103,12 +103,12 @@ export async function runRound(
     create: async (step, miss) => {
       // The managers are ordered first. Without them, further machines would only be billed.
       if (managers.length === 0 && results.unmade.some(isManager)) return void results.unmade.push(...step.on);
-      await create(ctx, world, round, step, results);
+      await create(ctx, observed, round, step, results);
       if (results.unmade.length > 0) miss(Object.values({ ...results.wrong, ...results.refused }).join('; '));
     },
     join: (step) => join(ws, leader ?? reachable[0] ?? '', step, results),
     setup: async ({ on }, miss) => {
-      await (await import('./set-up-machines.ts')).setUpMachines(ctx, world, on, results);
+      await (await import('./set-up-machines.ts')).setUpMachines(ctx, observed, on, results);
       miss(
         Object.values({ ...results.wrong, ...results.troubles })
           .slice(0, 1)
@@ -171,8 +171,8 @@ async function upgradeEngines(
   if (group === undefined) throw new Error('assertion failed: a round upgrades one group');
   const { parallel, healthyForMs } = group.update;
   const nothing = { agent: false, os: false, reboot: false, size: null, image: null };
-  const how = { force, drain: true, parallel: String(parallel), healthyForMs };
-  const upgrade = { ...nothing, ...how, names, engine: engineVersion };
+  const changeOptions = { force, drain: true, parallel: String(parallel), healthyForMs };
+  const upgrade = { ...nothing, ...changeOptions, names, engine: engineVersion };
   const key = `${group.name} ${engineKey(engineVersion)}`;
   try {
     const { steps: done } = await upgradeNodes(ws, upgrade, { dryRun: false, timeoutMs: drainMs }, steps);
@@ -205,8 +205,8 @@ async function join(ws: Workspace, by: string, { on, why }: Step, results: Round
   for (const outcome of outcomes) if (!outcome.ok) results.troubles[outcome.name] = outcome.error.message;
 }
 
-function throwFirst(outcomes: readonly Outcome<unknown>[], act: string): void {
-  const failure = outcomeError(outcomes, act);
+function throwFirst(outcomes: readonly Outcome<unknown>[], operation: string): void {
+  const failure = outcomeError(outcomes, operation);
   if (failure !== null) throw failure;
 }
 
@@ -221,14 +221,14 @@ async function label(
     if (group !== undefined)
       await swarm.cluster('nodes.label', { node, set: { ...group.labels }, unset: [...group.unlabels] });
   };
-  const options = { limit: NODES_AT_ONCE, signal: ws.signal, nameOf: (name: string) => name };
+  const options = { limit: NODE_CONCURRENCY, signal: ws.signal, nameOf: (name: string) => name };
   throwFirst(await runAll(names, set, options), 'labeled');
   await (store === undefined ? moveLabelled(ws) : followLabels(ws, store));
 }
 
 /** A machine that no longer exists is only removed from the state. */
 async function destroy(ws: Workspace, store: StateStore, names: readonly string[]): Promise<void> {
-  const machines = await machinesCalled(ws, ws.cluster(store), names);
+  const machines = await machinesNamed(ws, ws.cluster(store), names);
   const outcomes = await destroyMachines(store, machines, ws);
   const isIsolated = spansProviders(ws);
   const others = outcomes.filter((outcome) => {
@@ -244,7 +244,7 @@ async function destroy(ws: Workspace, store: StateStore, names: readonly string[
 /** Runs steps that take nodes out or change roles. Rejects with `locked` if the managers changed since the plan. */
 async function change(
   ctx: GroupContext,
-  world: ObservedState,
+  observed: ObservedState,
   steps: readonly Step[],
   { action, drainMs, force }: RoundOptions,
 ): Promise<void> {
@@ -257,9 +257,9 @@ async function change(
     };
     return { action, subject, keeps: {}, steps, warnings: [], question: null, actions };
   };
-  const nodes = movingAmong(subject, world, ctx.desired.groups);
+  const nodes = movingAmong(subject, observed, ctx.desired.groups);
   const groups = ctx.desired.groups.filter(({ names }) => nodes.some((name) => names.includes(name)));
-  const preferred = [...world.members.values()]
+  const preferred = [...observed.members.values()]
     .filter((member) =>
       groups.some((group) => group.names.includes(member.name) && outdatedReason(group, member) === null),
     )

@@ -2,12 +2,12 @@
 import { BeltError, cmd, type HintInput } from '../../errors.ts';
 import { readCurrent, writeCurrent } from '../../state/home.ts';
 import { requireMachine } from '../../workspace/machines.ts';
-import { needCluster } from '../../workspace/need-cluster.ts';
+import { requireCluster } from '../../workspace/require-cluster.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 
 /** The machine that `belt active` selected. Throws `failed` with `hint` if there is none, and `unknown_cluster`. */
 export function activeMachine(ws: WorkspaceView, hint: HintInput = cmd`belt active <name>`): string {
-  const { name, state } = needCluster(ws);
+  const { name, state } = requireCluster(ws);
   const active = readCurrent(ws.home).active[name];
   if (active === undefined && Object.keys(state.machines).length === 0)
     throw new BeltError('failed', `Cluster ${name} has no machines`, { hint: cmd`belt create <size> <range>` });

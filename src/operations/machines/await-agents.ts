@@ -13,10 +13,10 @@ export async function awaitAgents(ws: WorkspaceView, names: readonly string[]): 
   const { managers, bootstrapped } = agentCache(cluster.files);
   const nodes = managers.length === 0 ? [] : names.filter((name) => bootstrapped.includes(name));
   if (nodes.length === 0) return;
-  const silent = await ws.during('look', 'waiting for agents', nodes.length, (report) =>
+  const unreachable = await ws.during('look', 'waiting for agents', nodes.length, (report) =>
     withSwarm(ws, cluster, async (swarm) => {
       let left = nodes;
-      const look = async () => {
+      const poll = async () => {
         const answers = await swarm.healths(left);
         left = answers.flatMap(({ machine, health, wrong }) =>
           health === null && wrong === undefined ? [machine] : [],
@@ -24,14 +24,14 @@ export async function awaitAgents(ws: WorkspaceView, names: readonly string[]): 
         report({ done: nodes.length - left.length, failed: 0 });
         return left.length === 0 ? left : null;
       };
-      await lookFor(look, BOOT, ws.signal);
+      await lookFor(poll, BOOT, ws.signal);
       return left;
     }),
   );
-  if (silent.length === 0) return;
-  const who = compressNames(silent);
+  if (unreachable.length === 0) return;
+  const range = compressNames(unreachable);
   ws.tell(
     'agent_problem',
-    `${who} started, but the agent did not respond within ${BOOT.forMs / 1000}s. Run: belt network --check`,
+    `${range} started, but the agent did not respond within ${BOOT.forMs / 1000}s. Run: belt network --check`,
   );
 }

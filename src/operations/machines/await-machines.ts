@@ -6,7 +6,7 @@ import { closest } from '../../input/closest.ts';
 import type { Machine, MachineStatus } from '../../machines/machine.ts';
 import type { Report } from '../../machines/progress.ts';
 import { currentFleet } from '../../workspace/machines.ts';
-import { needCluster } from '../../workspace/need-cluster.ts';
+import { requireCluster } from '../../workspace/require-cluster.ts';
 import { unknownMachines } from '../../workspace/unknown-machines.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 
@@ -20,7 +20,7 @@ export interface Wanted {
 }
 
 /** `active:3`, `ACTIVE=3`, `3` → `active=3`. */
-function waitMeant(text: string): string | undefined {
+function suggestWait(text: string): string | undefined {
   const [, word = '', count] = /^([a-z]*)[^\w-]*(\d+)$/i.exec(text) ?? [];
   const status = word === '' ? 'active' : closest(word, STATUSES);
   return count === undefined || status === null || status === 'new' ? undefined : `${status}=${count}`;
@@ -33,7 +33,7 @@ export function parseWait(text: string): Wanted {
   if (known === undefined || known === 'new')
     throw new BeltError('usage', `Invalid --wait '${text}': expected STATUS=N`, {
       hint: 'For example: --wait active=3. STATUS is active, off, error or unknown.',
-      slip: { typed: text, meant: waitMeant(text) },
+      slip: { typed: text, meant: suggestWait(text) },
     });
   return { status: known, count: Number(count) };
 }
@@ -60,7 +60,7 @@ export async function awaitMachines(
   timeoutMs: number,
 ): Promise<Awaited> {
   // Without a cluster the machines will never appear. The operator is probably in the wrong directory.
-  needCluster(ws);
+  requireCluster(ws);
   const deadline = performance.now() + timeoutMs;
   const late = new BeltError('timeout', `Timed out waiting for ${wanted.status}=${wanted.count}`);
   let machines: readonly Machine[] = [];
@@ -68,8 +68,8 @@ export async function awaitMachines(
     for (let poll = 0; ; poll += 1) {
       ws.signal.throwIfAborted();
       const { machines: all, down } = await currentFleet(ws, ws.cluster());
-      const hopeless = down.find(({ region, error }) => region === null && !error.retryable);
-      if (hopeless !== undefined) throw hopeless.error;
+      const fatal = down.find(({ region, error }) => region === null && !error.retryable);
+      if (fatal !== undefined) throw fatal.error;
       machines = all.filter((machine) => names === null || names.includes(machine.name));
       const done = machines.filter((machine) => machine.status === wanted.status).length;
       if (done >= wanted.count && !machines.some(({ status }) => status === 'new')) return true;

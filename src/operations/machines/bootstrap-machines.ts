@@ -9,7 +9,7 @@ import { renewCertificates } from '../../swarm/client/renew.ts';
 import { checkHooks, withHooks } from '../../workspace/hooks.ts';
 import { requireMachines } from '../../workspace/machines.ts';
 import { withSwarmAccess } from '../../workspace/swarm-session.ts';
-import { needConfiguredPort } from '../../workspace/network/data-path-port.ts';
+import { requireConfiguredPort } from '../../workspace/network/data-path-port.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
@@ -44,8 +44,8 @@ export async function bootstrapMachines(
 ): Promise<Bootstrapped> {
   if (choice.dryRun) checkHooks(ws, { bootstrap: names });
   if (choice.dryRun) return bootstrap(ws, names, choice);
-  const act = () => withLease(ws, (leased) => bootstrap(leased, names, choice), { allowWithoutQuorum: true });
-  return withHooks(ws, { bootstrap: names }, act, (outcomes) => outcomeError(outcomes, 'bootstrapped'));
+  const action = () => withLease(ws, (leased) => bootstrap(leased, names, choice), { allowWithoutQuorum: true });
+  return withHooks(ws, { bootstrap: names }, action, (outcomes) => outcomeError(outcomes, 'bootstrapped'));
 }
 
 async function bootstrap(
@@ -55,7 +55,7 @@ async function bootstrap(
 ): Promise<Bootstrapped> {
   if (runtime !== undefined) await takeRuntime(path.resolve(ws.ports.cwd, runtime));
   // With a mesh, the agent blocks all other engine ports.
-  await needConfiguredPort(ws);
+  await requireConfiguredPort(ws);
   return withSwarmAccess(
     ws,
     async (access, { store }) => {

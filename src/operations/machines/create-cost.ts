@@ -6,7 +6,7 @@ import type { ResolvedSize } from '../../provision/sizes.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 
 /** Shorter estimates are not shown, ms. */
-const WORTH_SAYING_MS = 5_000;
+const MIN_SHOWN_MS = 5_000;
 
 /** Estimates calls and time under the rate limits of `driver` with its `options`. Null if it has no limits. */
 export async function estimateOf(
@@ -20,7 +20,7 @@ export async function estimateOf(
 
 /** Formats an estimate, such as `at least 2m5s because of the cloud's rate limits`. Null if it is negligible. */
 export function leastTime(estimate: Estimate | null): string | null {
-  if (estimate === null || estimate.leastMs < WORTH_SAYING_MS) return null;
+  if (estimate === null || estimate.leastMs < MIN_SHOWN_MS) return null;
   const seconds = Math.ceil(estimate.leastMs / 1000);
   return `at least ${seconds < 60 ? '' : `${Math.floor(seconds / 60)}m`}${seconds % 60}s because of the cloud's rate limits`;
 }
@@ -41,8 +41,8 @@ export async function pricesOf(
   sizes: readonly ResolvedSize[],
   regions: readonly string[],
 ): Promise<PriceOf> {
-  const ask = spot ? await ctx.beside(driver, 'spotPrices') : null;
-  if (ask === null) return ({ pricePerHour }) => pricePerHour;
-  const prices = await ask([...new Set(sizes.map(({ type }) => type))], [...new Set(regions)], ctx.signal);
+  const fetchSpotPrices = spot ? await ctx.beside(driver, 'spotPrices') : null;
+  if (fetchSpotPrices === null) return ({ pricePerHour }) => pricePerHour;
+  const prices = await fetchSpotPrices([...new Set(sizes.map(({ type }) => type))], [...new Set(regions)], ctx.signal);
   return ({ type }, region) => prices.get(`${region}/${type}`) ?? null;
 }

@@ -12,14 +12,14 @@ import { type CreateDeps, executeCreate, prepareCreate, record } from '../../pro
 import { type CreatePlan, planCreate } from '../../provision/create-plan.ts';
 import { driversInPlay, nameOfDown } from '../../provision/fleet.ts';
 import { compressNames } from '../../range/compress.ts';
-import { comingNetwork, warnOfNetwork } from '../../workspace/network/planned-network.ts';
+import { planNetworkForCreate, warnAboutNetwork } from '../../workspace/network/planned-network.ts';
 import { reportOptionEffects } from '../../workspace/consent.ts';
 import { checkHooks, withHooks } from '../../workspace/hooks.ts';
 import { recordRules } from '../../workspace/network/network-plan.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { LockedCluster, Workspace, WorkspaceView } from '../../workspace/workspace.ts';
-import type { Asked } from './create-request.ts';
-import { warnOfLimits, warnOfScale } from './create-quota.ts';
+import type { ResolvedRequest } from './create-request.ts';
+import { warnAboutQuotas, warnAboutScale } from './create-quota.ts';
 import { estimateOf, leastTime } from './create-cost.ts';
 import { checkUserData, cloudInitFile } from './user-data.ts';
 import { isolatedListers } from '../../workspace/provider-outage.ts';
@@ -43,75 +43,79 @@ export interface CreateResult {
 const newId = (): string => randomBytes(16).toString('hex');
 
 /** Plans a create, and records existing machines in the state. Throws `driver_*` if a cloud is unreachable. */
-export async function planMachines(ws: Workspace, asked: Asked): Promise<CreatePlan> {
-  await checkUserData(ws, asked);
-  checkHooks(ws, { create: asked.names });
+export async function planMachines(ws: Workspace, request: ResolvedRequest): Promise<CreatePlan> {
+  await checkUserData(ws, request);
+  checkHooks(ws, { create: request.names });
   // A dry run must not create the cluster, and a cluster that does not exist has no machines.
   if (!ws.cluster().exists)
-    return planCreate(asked.ask, { machines: new Map(), orders: [], newId: newId(), nowMs: ws.ports.now() });
-  return ws.change(async (open) => look(ws, asked, await depsOf(ws, asked, open)));
+    return planCreate(request.ask, { machines: new Map(), orders: [], newId: newId(), nowMs: ws.ports.now() });
+  return ws.change(async (open) => buildPlan(ws, request, await depsOf(ws, request, open)));
 }
 
 /**
  * Creates the missing machines. Throws beforehand (`config`, `driver_*`, `locked`) or after a rollback. Other failures
  * are in the result.
  */
-export async function createMachines(ws: Workspace, asked: Asked, choice: CreateChoice): Promise<CreateResult> {
-  await checkUserData(ws, asked);
+export async function createMachines(
+  ws: Workspace,
+  request: ResolvedRequest,
+  choice: CreateChoice,
+): Promise<CreateResult> {
+  await checkUserData(ws, request);
   const make = () =>
     withLease(
       ws,
       (leased) => {
-        if (asked.driver.name === 'local' && !leased.cluster().exists)
+        if (request.driver.name === 'local' && !leased.cluster().exists)
           leased.tell(
             'shares_computer',
             'Machines of the local driver are simulated on this computer. belt exec and belt ssh run commands here, as your user.',
           );
-        return leased.establish((open) => makeMachines(leased, open, asked, choice));
+        return leased.establish((open) => createMachinesLocked(leased, open, request, choice));
       },
       { allowWithoutQuorum: true },
     );
-  return withHooks(ws, { create: asked.names }, make, ({ failure }) => failure);
+  return withHooks(ws, { create: request.names }, make, ({ failure }) => failure);
 }
 
 /** As {@link createMachines}, for an operation that has the cluster locked. */
-export async function makeMachines(
+export async function createMachinesLocked(
   ws: WorkspaceView,
   open: LockedCluster,
-  asked: Asked,
+  request: ResolvedRequest,
   choice: CreateChoice,
 ): Promise<CreateResult> {
-  const { names, driver } = asked;
-  const deps = await depsOf(ws, asked, open);
-  const plan = await look(ws, asked, deps);
+  const { names, driver } = request;
+  const deps = await depsOf(ws, request, open);
+  const plan = await buildPlan(ws, request, deps);
   await reportOptionEffects(ws, driver.name);
   if (plan.orders.length > 0) {
-    const network = await comingNetwork(ws, plan);
-    warnOfNetwork(ws, network);
+    const network = await planNetworkForCreate(ws, plan);
+    warnAboutNetwork(ws, network);
     if (network.hasRules(driver.name)) await recordRules(open.store, network.plan);
   }
-  await warnOfLimits(ws, asked, plan);
-  await warnOfScale(ws, asked, Object.values(open.store.state.machines));
-  tellKnown(ws, plan, asked.ask);
-  tellLost(ws, plan, deps);
-  const made = await carryOut(ws, asked, plan, deps);
-  const failure = outcomeError(made, 'created');
-  if (failure !== null && choice.rollback) await rollBack(ws, deps, made, failure);
-  const fresh = made.flatMap((outcome) => (outcome.ok ? [outcome.value] : []));
+  await warnAboutQuotas(ws, request, plan);
+  await warnAboutScale(ws, request, Object.values(open.store.state.machines));
+  reportExisting(ws, plan, request.ask);
+  warnAboutDroppedRecords(ws, plan, deps);
+  const created = await executePlan(ws, request, plan, deps);
+  const failure = outcomeError(created, 'created');
+  if (failure !== null && choice.rollback) await rollBack(ws, deps, created, failure);
+  const fresh = created.flatMap((outcome) => (outcome.ok ? [outcome.value] : []));
   const early = plan.existing.filter((machine) => machine.driver === driver.name && machine.status === 'new');
   const waited =
-    choice.wait && !ws.signal.aborted ? await waitActive(ws, deps, [...fresh, ...early], asked.timeoutMs) : [];
+    choice.wait && !ws.signal.aborted ? await waitActive(ws, deps, [...fresh, ...early], request.timeoutMs) : [];
   const { machines } = deps.store.state;
   return {
     machines: names.flatMap((name) => machines[name] ?? []),
-    failure: failure === null ? lateness(waited) : asPart(failure, made.length < names.length),
-    refused: made.filter((outcome) => !outcome.ok),
+    failure: failure === null ? lateness(waited) : asPart(failure, created.length < names.length),
+    refused: created.filter((outcome) => !outcome.ok),
   };
 }
 
 async function depsOf(
   ws: WorkspaceView,
-  { driver, settings }: Asked,
+  { driver, settings }: ResolvedRequest,
   { store, files, tag }: LockedCluster,
 ): Promise<CreateDeps> {
   const file = cloudInitFile(ws, { driver, settings });
@@ -136,16 +140,16 @@ async function depsOf(
   };
 }
 
-function look(ws: WorkspaceView, { ask }: Asked, deps: CreateDeps): Promise<CreatePlan> {
+function buildPlan(ws: WorkspaceView, { ask }: ResolvedRequest, deps: CreateDeps): Promise<CreatePlan> {
   return ws.during('look', 'listing existing machines', null, () => prepareCreate(ask, deps));
 }
 
-function tellKnown(ws: WorkspaceView, plan: CreatePlan, asked: Asked['ask']): void {
-  const otherwise = ({ size, driver }: Machine): string =>
-    (size === asked.type ? '' : ` as ${size}`) + (driver === asked.driver ? '' : ` on ${driver}`);
-  for (const [how, group] of Map.groupBy(plan.existing, otherwise)) {
+function reportExisting(ws: WorkspaceView, plan: CreatePlan, request: ResolvedRequest['ask']): void {
+  const differenceOf = ({ size, driver }: Machine): string =>
+    (size === request.type ? '' : ` as ${size}`) + (driver === request.driver ? '' : ` on ${driver}`);
+  for (const [difference, group] of Map.groupBy(plan.existing, differenceOf)) {
     const names = compressNames(group.map((machine) => machine.name));
-    ws.tell('there_already', `${names}: already created${how}, skipping`);
+    ws.tell('there_already', `${names}: already created${difference}, skipping`);
   }
   for (const order of plan.orders.filter((one) => one.resumed)) {
     const names = compressNames(order.machines.map((machine) => machine.name));
@@ -154,7 +158,7 @@ function tellKnown(ws: WorkspaceView, plan: CreatePlan, asked: Asked['ask']): vo
 }
 
 /** Warns that reusing a name drops the record of a machine that may still be running in another account. */
-function tellLost(ws: WorkspaceView, { orders }: CreatePlan, { store }: CreateDeps): void {
+function warnAboutDroppedRecords(ws: WorkspaceView, { orders }: CreatePlan, { store }: CreateDeps): void {
   const { machines } = store.state;
   const lost = orders.flatMap((order) => order.machines).filter(({ name }) => machines[name] !== undefined);
   if (lost.length === 0) return;
@@ -165,9 +169,9 @@ function tellLost(ws: WorkspaceView, { orders }: CreatePlan, { store }: CreateDe
   );
 }
 
-async function carryOut(
+async function executePlan(
   ws: WorkspaceView,
-  { driver, options }: Asked,
+  { driver, options }: ResolvedRequest,
   plan: CreatePlan,
   deps: CreateDeps,
 ): Promise<Outcome<Machine>[]> {
@@ -230,10 +234,10 @@ function asPart(failure: BeltError, hadOthers: boolean): BeltError {
 async function rollBack(
   ws: WorkspaceView,
   deps: CreateDeps,
-  made: readonly Outcome<Machine>[],
+  created: readonly Outcome<Machine>[],
   failure: BeltError,
 ): Promise<never> {
-  const fresh = made.flatMap((outcome) => (outcome.ok ? [outcome.value] : []));
+  const fresh = created.flatMap((outcome) => (outcome.ok ? [outcome.value] : []));
   const removed = await ws.during('roll_back', 'rolling back', fresh.length, () =>
     destroyMachines(deps.store, fresh, ws),
   );

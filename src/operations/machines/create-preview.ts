@@ -2,10 +2,14 @@
 import type { Estimate } from '../../concurrency/rate-limit.ts';
 import type { CreatePlan } from '../../provision/create-plan.ts';
 import type { ResolvedSize } from '../../provision/sizes.ts';
-import { type PlannedNetwork, comingNetwork, warnOfNetwork } from '../../workspace/network/planned-network.ts';
+import {
+  type PlannedNetwork,
+  planNetworkForCreate,
+  warnAboutNetwork,
+} from '../../workspace/network/planned-network.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { warnOfLimits } from './create-quota.ts';
-import type { Asked } from './create-request.ts';
+import { warnAboutQuotas } from './create-quota.ts';
+import type { ResolvedRequest } from './create-request.ts';
 import { estimateOf, type PriceOf, pricesOf } from './create-cost.ts';
 import { planMachines } from './create-machines.ts';
 
@@ -33,16 +37,16 @@ export interface CreatePreview {
 }
 
 /** Queries the clouds and only updates the local records. Warns about quotas and unsupported network paths. */
-export async function previewCreate(ws: Workspace, asked: Asked): Promise<CreatePreview> {
-  const { driver, options, size, ask } = asked;
-  const plan = await planMachines(ws, asked);
-  await warnOfLimits(ws, asked, plan);
+export async function previewCreate(ws: Workspace, request: ResolvedRequest): Promise<CreatePreview> {
+  const { driver, options, size, ask } = request;
+  const plan = await planMachines(ws, request);
+  await warnAboutQuotas(ws, request, plan);
   const ordered = plan.orders.flatMap((order) => order.machines);
   const regions = ask.machines.map(({ region }) => region);
   const estimate = await estimateOf(driver.name, options, ordered);
   const create = rowsOf(plan, size, await pricesOf(ws, driver.name, ask.spot, [size], regions));
-  const network = await comingNetwork(ws, plan);
-  if (create.length > 0) warnOfNetwork(ws, network);
+  const network = await planNetworkForCreate(ws, plan);
+  if (create.length > 0) warnAboutNetwork(ws, network);
   const pricePerHour = create.reduce<number | null>(
     (sum, row) => (sum === null || row.pricePerHour === null ? null : sum + row.pricePerHour),
     0,

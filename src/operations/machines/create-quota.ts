@@ -3,18 +3,18 @@ import { within } from '../../concurrency/clock.ts';
 import { isBeltError } from '../../errors.ts';
 import type { CreatePlan } from '../../provision/create-plan.ts';
 import type { Machine } from '../../machines/machine.ts';
-import { beyond } from '../../provision/allowance.ts';
+import { beyond } from '../../provision/quota.ts';
 import { smallestManager } from '../../swarm/nodes/scale.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import type { Asked } from './create-request.ts';
+import type { ResolvedRequest } from './create-request.ts';
 
 /** The timeout of the quota lookup, in ms. It can be short because the cloud enforces quotas anyway. */
-const ASK_MS = 5_000;
+const QUOTA_TIMEOUT_MS = 5_000;
 
 /** Warns if no machine is large enough to manage a cluster of this size. `known` lists the existing machines. */
-export async function warnOfScale(
+export async function warnAboutScale(
   ws: WorkspaceView,
-  { driver, vcpus, names }: Asked,
+  { driver, vcpus, names }: ResolvedRequest,
   known: readonly Machine[],
 ): Promise<void> {
   const others = known.filter(({ name }) => !names.includes(name));
@@ -27,17 +27,17 @@ export async function warnOfScale(
 }
 
 /** Warns about each quota that the plan exceeds. A failed lookup does not block the create. */
-export async function warnOfLimits(
+export async function warnAboutQuotas(
   ws: WorkspaceView,
-  { driver, vcpus, ask: { spot } }: Asked,
+  { driver, vcpus, ask: { spot } }: ResolvedRequest,
   { orders }: CreatePlan,
 ): Promise<void> {
   const machines = orders.flatMap((order) => order.machines);
-  const ask = machines.length === 0 ? null : await ws.beside(driver.name, 'allowances');
-  if (ask === null) return;
+  const fetchQuotas = machines.length === 0 ? null : await ws.beside(driver.name, 'allowances');
+  if (fetchQuotas === null) return;
   try {
     const regions = [...new Set(machines.map(({ region }) => region))];
-    const found = await ask(regions, within(ASK_MS, ws.signal), spot);
+    const found = await fetchQuotas(regions, within(QUOTA_TIMEOUT_MS, ws.signal), spot);
     for (const warning of beyond(found, machines, vcpus)) ws.tell('account_limit', `${driver.name}: ${warning}`);
   } catch (error) {
     ws.signal.throwIfAborted();

@@ -16,10 +16,10 @@ import { Mistakes } from '../../workspace/hints/problems.ts';
 import { readRanges } from '../../workspace/ranges.ts';
 import { imageOf } from './snapshots.ts';
 import { corrected, verbatim } from '../../workspace/hints/command-line.ts';
-import { likelyRanges, refuseSplitRegions, needSize } from './suggest-ranges.ts';
-import { refuseNamesake } from './same-name-cluster.ts';
+import { likelyRanges, refuseSplitRegions, requireSize } from './suggest-ranges.ts';
+import { refuseSameNameCluster } from './same-name-cluster.ts';
 
-interface Words {
+interface CreateArgs {
   readonly size: string;
   readonly ranges: readonly string[];
   readonly region?: string | undefined;
@@ -29,7 +29,7 @@ interface Words {
   readonly spot: boolean;
 }
 
-export interface Asked {
+export interface ResolvedRequest {
   readonly names: readonly string[];
   readonly timeoutMs: number;
   readonly driver: Driver;
@@ -50,37 +50,37 @@ export interface Asked {
 }
 
 /** Throws `usage` or `config` with all problems, or `driver_*` if the cloud is unreachable or has no match. */
-export async function readAsk(ctx: WorkspaceView, words: Words): Promise<Asked> {
-  const [asked] = await readAsks(ctx, { ...words, driver: undefined }, [words.size], []);
-  return asked as Asked;
+export async function resolveCreateRequest(ctx: WorkspaceView, args: CreateArgs): Promise<ResolvedRequest> {
+  const [requested] = await resolveCreateRequests(ctx, { ...args, driver: undefined }, [args.size], []);
+  return requested as ResolvedRequest;
 }
 
 /**
- * As {@link readAsk}, with one request for each size. The cloud may have withdrawn the `applied` sizes, and if there are
- * any, the image.
+ * As {@link resolveCreateRequest}, with one request for each size. The cloud may have withdrawn the `applied` sizes,
+ * and if there are any, the image.
  */
-export async function readAsks(
+export async function resolveCreateRequests(
   ctx: WorkspaceView,
-  words: Omit<Words, 'size'> & { readonly driver: string | undefined },
+  args: Omit<CreateArgs, 'size'> & { readonly driver: string | undefined },
   sizes: readonly string[],
   applied: readonly string[],
-): Promise<Asked[]> {
+): Promise<ResolvedRequest[]> {
   const allowWithdrawn = applied.length > 0;
   // Check this first, because it changes the meaning of the other arguments.
   refuseSplitRegions(ctx.choice.typed ?? []);
   const mistakes = new Mistakes();
-  const names = mistakes.of(() => readRanges(ctx, words.ranges)) ?? [];
-  const timeoutMs = mistakes.of(() => parseDuration(words.timeout, 'timeout')) ?? 0;
-  const topology = mistakes.of(() => (words.topology === undefined ? null : parseTopology(words.topology))) ?? null;
+  const names = mistakes.of(() => readRanges(ctx, args.ranges)) ?? [];
+  const timeoutMs = mistakes.of(() => parseDuration(args.timeout, 'timeout')) ?? 0;
+  const topology = mistakes.of(() => (args.topology === undefined ? null : parseTopology(args.topology))) ?? null;
   for (const size of sizes) {
     mistakes.of(() => memoryOfSize(size));
-    mistakes.of(() => needSize(size, words.ranges, ctx.choice.typed));
+    mistakes.of(() => requireSize(size, args.ranges, ctx.choice.typed));
   }
   for (const { name, range } of likelyRanges(names))
     ctx.tell('likely_range', `${name} is the name of a single machine. To create several, use '${range}'.`);
   const settings = await mistakes.later(() => ctx.settings());
-  if (words.driver === undefined) mistakes.of(() => settings && needChosenDriver(ctx, settings, names));
-  const driver = settings === undefined ? undefined : await mistakes.later(() => ctx.driver(words.driver));
+  if (args.driver === undefined) mistakes.of(() => settings && requireChosenDriver(ctx, settings, names));
+  const driver = settings === undefined ? undefined : await mistakes.later(() => ctx.driver(args.driver));
   const options = settings && driver ? await mistakes.later(() => ctx.driverOptions(driver.name, settings)) : undefined;
   if (settings === undefined || driver === undefined || options === undefined) {
     mistakes.throwAll();
@@ -89,18 +89,18 @@ export async function readAsks(
   const machines =
     mistakes.of(() => {
       const given =
-        words.region ?? String(topInForce(settings, driver.name, 'region') ?? options['region'] ?? driver.name);
+        args.region ?? String(topInForce(settings, driver.name, 'region') ?? options['region'] ?? driver.name);
       const places = readRegions(ctx, driver.name, given);
-      return dealOut(names.length, places, topology).map((dealt, at) => place(names[at] ?? '', dealt));
+      return dealOut(names.length, places, topology).map((assigned, at) => place(names[at] ?? '', assigned));
     }) ?? [];
-  if (words.spot && DRIVERS[driver.name]?.hasSpot !== true)
+  if (args.spot && DRIVERS[driver.name]?.hasSpot !== true)
     ctx.tell('no_spot', `Ignoring --spot, because ${driver.name} does not offer spot instances`);
   mistakes.add(driver.name, unsearched(driver.name, options, machines));
   mistakes.add(driver.name, await offlineProblems(driver));
   mistakes.throwAll();
   const { name } = driver;
   const regions = [...new Set(machines.map(({ region }) => region))];
-  const image = words.image ?? topInForce(settings, name, 'image') ?? null;
+  const image = args.image ?? topInForce(settings, name, 'image') ?? null;
   const withdrawn: string[] = [];
   const types = await ctx.during('look', `querying ${name}`, null, async () => {
     const problems = await cloudProblems(ctx, driver, image, regions);
@@ -112,12 +112,12 @@ export async function readAsks(
     );
     mistakes.throwAll();
     return (await driver.types(ctx.signal)).map((type) =>
-      words.spot && type.isOnDemandOnly ? { ...type, isClosed: true } : type,
+      args.spot && type.isOnDemandOnly ? { ...type, isClosed: true } : type,
     );
   });
   refuseSplitRegions(ctx.choice.typed ?? [], regionsOffering(types) ?? []);
   await refuseUnknownRegions(ctx, name, options, types, machines);
-  await refuseNamesake(ctx, driver);
+  await refuseSameNameCluster(ctx, driver);
   const resolved = sizes.map((wanted) => {
     const isListed = regions.every((one) => one === options['region']) && DRIVERS[name]?.listsType?.(wanted) === true;
     const noSize = applied.includes(wanted) ? whyWithdrawn(types, wanted, regions, isListed) : null;
@@ -141,7 +141,7 @@ export async function readAsks(
     const type = types.find((one) => one.name === size.type);
     return {
       ...shared,
-      ask: { driver: name, machines, type: size.type, memoryMb: size.memoryMb, image: native, spot: words.spot },
+      ask: { driver: name, machines, type: size.type, memoryMb: size.memoryMb, image: native, spot: args.spot },
       size,
       vcpus: type?.vcpus ?? null,
       isArm: type && type.isArm === true,
@@ -163,13 +163,13 @@ async function cloudProblems(
 }
 
 /** Throws `usage` if no driver is named and all machines use a non-default one, which new ones might not reach. */
-function needChosenDriver(ctx: WorkspaceView, { driver, top }: Settings, names: readonly string[]): void {
+function requireChosenDriver(ctx: WorkspaceView, { driver, top }: Settings, names: readonly string[]): void {
   // A declared cluster may not exist yet.
   if (top.driver !== undefined || !clusterExists(ctx.home, ctx.clusterName)) return;
   const { machines } = ctx.cluster().state;
   const [own = driver, ...others] = new Set(Object.values(machines).map((machine) => machine.driver));
-  const isNews = names.some((name) => machines[name] === undefined);
-  if (!isNews || [own, ...others].includes(driver)) return;
+  const hasNewNames = names.some((name) => machines[name] === undefined);
+  if (!hasNewNames || [own, ...others].includes(driver)) return;
   throw new BeltError(
     'usage',
     `No driver is configured, and the existing machines use ${[own, ...others].join(', ')}`,
@@ -204,8 +204,8 @@ function readRegions(ctx: WorkspaceView, driver: string, text: string): string[]
   });
 }
 
-function place(name: string, dealt: string): OrderedMachine {
-  const [region = '', zone] = dealt.split('/');
+function place(name: string, assigned: string): OrderedMachine {
+  const [region = '', zone] = assigned.split('/');
   return { name, region, zone: zone ?? null };
 }
 
@@ -220,15 +220,15 @@ async function refuseUnknownRegions(
   types: readonly MachineType[],
   machines: readonly OrderedMachine[],
 ): Promise<void> {
-  const asked = [...new Set(machines.map(({ region }) => region))];
+  const requested = [...new Set(machines.map(({ region }) => region))];
   const home = String(options['region'] ?? '');
   // The driver has just validated the configured region.
-  const doubtful = asked.filter((region) => region !== home);
+  const unverified = requested.filter((region) => region !== home);
   const known =
     regionsOffering(types) ??
-    (doubtful.length === 0 ? null : await (await ctx.beside(driver, 'regions'))?.(ctx.signal)) ??
+    (unverified.length === 0 ? null : await (await ctx.beside(driver, 'regions'))?.(ctx.signal)) ??
     null;
-  const wrong = known === null || known.length === 0 ? null : unknownRegion(asked, known);
+  const wrong = known === null || known.length === 0 ? null : unknownRegion(requested, known);
   if (known === null || wrong === null) return;
   const right = wrong.near ?? (known.includes(home) ? home : (known[0] ?? ''));
   throw new UnknownRegion(

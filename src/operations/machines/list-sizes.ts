@@ -29,16 +29,16 @@ export async function listSizes(
   const within = isRegional
     ? String(topInForce(settings, driver.name, 'region') ?? options['region']).split(',')
     : regions;
-  const resolve = (asked: string): SizeRow => {
-    const resolved = resolveSize(types, asked, within);
+  const resolve = (requested: string): SizeRow => {
+    const resolved = resolveSize(types, requested, within);
     if (resolved.memoryMb === null)
-      throw new BeltError('config', `Unknown size '${asked}' on ${driver.name}`, {
+      throw new BeltError('config', `Unknown size '${requested}' on ${driver.name}`, {
         hint: { commands: [cmd`belt sizes`], text: 'Specify an amount of memory such as 512mb or 8gb.' },
       });
-    const stock = stockWarning(types, asked, within);
+    const stock = stockWarning(types, requested, within);
     if (stock !== null) ws.tell('sold_out', stock);
     // Hosts that exist already may have any memory.
-    return { size: asked, driver: driver.name, ...resolved, memoryMb: resolved.memoryMb || null };
+    return { size: requested, driver: driver.name, ...resolved, memoryMb: resolved.memoryMb || null };
   };
   const usual = size === undefined ? COMMON.flatMap((one) => orNone(() => resolve(one))) : [resolve(size)];
   const rows = usual.length > 0 ? usual : types.map(({ name }) => resolve(name));

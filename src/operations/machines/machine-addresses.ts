@@ -32,8 +32,8 @@ export async function machineAddresses(
 export function addressesLeft(rows: readonly Addressed[], isPrivate: boolean): BeltError | null {
   const [first, ...more] = rows.filter(({ address }) => address === null);
   if (first === undefined) return null;
-  const who = `${first.name}${more.length > 0 ? ` and ${more.length} more` : ''}`;
+  const subject = `${first.name}${more.length > 0 ? ` and ${more.length} more` : ''}`;
   const what = isPrivate ? 'no private address yet' : 'no address yet';
   const code = more.length + 1 < rows.length ? 'partly' : 'failed';
-  return new BeltError(code, `${who}: ${what}`, { hint: cmd`belt status --wait active=<count>` });
+  return new BeltError(code, `${subject}: ${what}`, { hint: cmd`belt status --wait active=<count>` });
 }

@@ -13,8 +13,8 @@ import { withLease } from '../../workspace/with-lease.ts';
 import type { LockedCluster, Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { followAddresses } from '../network/apply-network.ts';
 import { awaitAgents } from './await-agents.ts';
-import { changeSizes, lookAgain, settleResize } from './resize-machines.ts';
-import { keepWork, type EvacuationOptions, warnOfMovedData, warnOfStoppedWork } from '../tasks/evacuate.ts';
+import { changeSizes, refreshRecords, settleResize } from './resize-machines.ts';
+import { drainOrWarn, type EvacuationOptions, warnAboutMovedData, warnAboutStoppedTasks } from '../tasks/evacuate.ts';
 import { runOnMachines } from '../remote/run-on-machines.ts';
 import { inspectMachines, mayHoldData } from '../volumes/inspect.ts';
 import { releaseHoldsOn, withHolds } from '../volumes/restart-holds.ts';
@@ -23,7 +23,7 @@ import { propose, stepOn } from '../../workspace/propose.ts';
 import { awaitDown } from '../tasks/await-down.ts';
 
 /** Each action's progress title and its name for the quorum guard, which is null if it cannot cause quorum loss. */
-const ACTIONS: Readonly<Record<PowerAction, readonly [doing: string, guarded: GuardedAction | null]>> = {
+const ACTIONS: Readonly<Record<PowerAction, readonly [title: string, guarded: GuardedAction | null]>> = {
   start: ['starting', null],
   stop: ['stopping', 'stop'],
   reboot: ['restarting', 'stop'],
@@ -42,7 +42,7 @@ const STEPS = {
 } as const;
 
 /** The number of hosts rebooted concurrently over SSH. */
-const HOSTS_AT_ONCE = 50;
+const REBOOT_CONCURRENCY = 50;
 
 /**
  * Changes the machines' power state, and returns an outcome for each. Throws beforehand: `unknown_machine`, `refused`
@@ -61,15 +61,15 @@ export async function powerMachines(
   if (action === 'stop' || action === 'reboot') await guardQuorum(ws, cluster, names, 'stop', force);
   if (ws.choice.dryRun === true && (action === 'kill' || action === 'pause'))
     await guardQuorum(ws, cluster, names, action, force);
-  if (ws.choice.dryRun === true && action === 'stop') warnOfMovedData(ws, await inspectMachines(ws, names));
+  if (ws.choice.dryRun === true && action === 'stop') warnAboutMovedData(ws, await inspectMachines(ws, names));
   propose(ws, [
     ...stepOn('drain', drain ? names : [], 'move the tasks to other nodes'),
     ...stepOn(STEPS[action], names, `${action} the machines`),
   ]);
-  if (action === 'stop') await keepWork(ws, names, drain);
+  if (action === 'stop') await drainOrWarn(ws, names, drain);
   if (action !== 'reboot') return switchPower(ws, action, known, force);
   const inspection = await inspectMachines(ws, names);
-  await warnOfStoppedWork(ws, inspection, { containers: true });
+  await warnAboutStoppedTasks(ws, inspection, { containers: true });
   return withHolds(ws, inspection, 'reboot', () => switchPower(ws, action, known, force));
 }
 
@@ -81,25 +81,25 @@ async function switchPower(
 ): Promise<Outcome[]> {
   const cluster = ws.cluster();
   const names = known.map(({ name }) => name);
-  const [doing, guarded] = ACTIONS[action];
+  const [title, guarded] = ACTIONS[action];
   // Hosts that belt did not create have no power API, so reboot them over SSH before taking the lock.
   const hosts = action === 'reboot' ? await restartHosts(ws, known) : [];
   const before = new Map(known.map(({ name, publicIpv4 }) => [name, publicIpv4]));
-  const act = async (open: LockedCluster): Promise<Outcome[]> => {
+  const operation = async (open: LockedCluster): Promise<Outcome[]> => {
     const { store } = open;
     const isHost = (name: string): boolean => hosts.some((host) => host.name === name);
     const machines = (await requireMachines(ws, ws.cluster(store), names)).filter(({ name }) => !isHost(name));
     // Check under the lock. If two commands each stop a manager, the second must see the effect of the first.
     if (guarded !== null) await guardQuorum(ws, cluster, names, guarded, force);
-    const done = await ws.during(action, doing, machines.length, () =>
+    const done = await ws.during(action, title, machines.length, () =>
       onMachines(machines, ws, (driver, ids) => driver.power(ids, action, ws.signal)),
     );
-    await lookAgain(ws, open, machines);
+    await refreshRecords(ws, open, machines);
     // An explicit power action overrides a pending restart from an interrupted resize.
     await store.change((state) => settleResize(state, names));
     return done;
   };
-  const done = await withLease(ws, (leased) => leased.change(act), { allowWithoutQuorum: true });
+  const done = await withLease(ws, (leased) => leased.change(operation), { allowWithoutQuorum: true });
   const on = done.flatMap(({ name, ok }) => (ok ? [name] : []));
   if (action === 'start' && !(await followAddresses(ws, before))) await awaitAgents(ws, on);
   if (action === 'stop') await awaitDown(ws, on);
@@ -114,11 +114,11 @@ async function restartHosts(ws: Workspace, machines: readonly Machine[]): Promis
   const kept = await forgettingDrivers(ws, machines);
   const names = machines.filter(({ driver }) => kept.has(driver)).map(({ name }) => name);
   if (names.length === 0) return [];
-  const told = await runOnMachines(ws, names, (machine) => asRoot(machine, REBOOT), {
-    atOnce: HOSTS_AT_ONCE,
+  const results = await runOnMachines(ws, names, (machine) => asRoot(machine, REBOOT), {
+    atOnce: REBOOT_CONCURRENCY,
     onOutput: null,
   });
-  return told.map((outcome): Outcome => {
+  return results.map((outcome): Outcome => {
     if (!outcome.ok || outcome.value.status.code === 0) return outcome.ok ? { ...outcome, value: undefined } : outcome;
     const why = outcome.value.stderr.trim().split('\n').at(-1) || 'no reason given';
     const error = new BeltError('remote_command', `Failed to reboot: ${why}`, { machine: outcome.name });
@@ -143,7 +143,7 @@ export async function resizeMachines(
   for (const [name, group] of Map.groupBy(machines, ({ driver }) => driver)) {
     types.set(name, resolveResize(await (await ws.driver(name)).types(ws.signal), size, group).type);
   }
-  const act = async (open: LockedCluster): Promise<Outcome[]> => {
+  const operation = async (open: LockedCluster): Promise<Outcome[]> => {
     await guardQuorum(ws, cluster, names, 'resize', force);
     return ws.during('resize', 'resizing machines', names.length, () => changeSizes(ws, open, machines, types));
   };
@@ -152,7 +152,7 @@ export async function resizeMachines(
   await guardQuorum(ws, cluster, names, 'resize', force);
   propose(ws, stepOn('resize', names, `change the size to ${[...types.values()].join(', ')}`));
   return withHolds(ws, await inspectMachines(ws, names), 'resize', async () => {
-    const outcomes = await withLease(ws, (leased) => leased.change(act), { allowWithoutQuorum: true });
+    const outcomes = await withLease(ws, (leased) => leased.change(operation), { allowWithoutQuorum: true });
     await followAddresses(ws, before);
     return outcomes;
   });

@@ -19,7 +19,7 @@ import {
 import { runPlan } from '../../workspace/run-plan.ts';
 import { ensureCaughtUp } from '../../workspace/catch-up.ts';
 import { withHooks } from '../../workspace/hooks.ts';
-import { currentFleet, forgettingDrivers, machinesCalled, selectMachines } from '../../workspace/machines.ts';
+import { currentFleet, forgettingDrivers, machinesNamed, selectMachines } from '../../workspace/machines.ts';
 import { refuseProtected } from '../../workspace/protection.ts';
 import { guardQuorum } from '../../workspace/quorum-guard.ts';
 import { agentCache, withSwarm, withSwarmAccess } from '../../workspace/swarm-session.ts';
@@ -30,7 +30,7 @@ import type { ClusterView, Workspace, WorkspaceView } from '../../workspace/work
 import { clearHosts } from '../nodes/clear-hosts.ts';
 import { drain } from '../tasks/drain.ts';
 import { forgetNodes, rememberedNodes } from '../nodes/forget-nodes.ts';
-import { stepsAround, type EvacuationOptions, warnOfStoppedWork } from '../tasks/evacuate.ts';
+import { stepsAround, type EvacuationOptions, warnAboutStoppedTasks } from '../tasks/evacuate.ts';
 import type { Preview } from '../preview.ts';
 import { type Inspection, inspectMachines, mayHoldData } from '../volumes/inspect.ts';
 import { releaseHoldsOn } from '../volumes/restart-holds.ts';
@@ -45,7 +45,7 @@ export async function previewRemove(
 ): Promise<Preview> {
   const { machines } = await selectMachines(ws, ws.cluster(), names);
   if (machines.length > 0 && !choice.keep) await guardForeignSwarm(ws, names, choice);
-  const { objections } = await judgeRemoval(ws, machines);
+  const { objections } = await assessRemoval(ws, machines);
   const refusal = choice.force || ws.choice.allowDataLoss ? null : dataRefusal({ objections });
   const warnings = refusal === null ? objections.map(({ text }) => text) : [refusedWarning(refusal)];
   const present = machines.map(({ name }) => name);
@@ -58,7 +58,7 @@ export async function previewRemove(
 }
 
 /** The data guard's verdict on removing machines. A host that is only forgotten keeps its data, but not its tasks. */
-async function judgeRemoval(ws: WorkspaceView, machines: readonly MachineRecord[]): Promise<DataVerdict & Inspection> {
+async function assessRemoval(ws: WorkspaceView, machines: readonly MachineRecord[]): Promise<DataVerdict & Inspection> {
   const names = machines.map(({ name }) => name);
   const destroyed = new Set(await destroyable(ws, machines));
   const inspection = await inspectMachines(ws, names);
@@ -72,7 +72,7 @@ async function guardData(
   machines: readonly MachineRecord[],
   force: boolean,
 ): Promise<DataVerdict & Inspection> {
-  const verdict = await judgeRemoval(ws, machines);
+  const verdict = await assessRemoval(ws, machines);
   const refusal = force || ws.choice.allowDataLoss ? null : dataRefusal(verdict);
   if (refusal !== null) throw refusal;
   return verdict;
@@ -111,17 +111,17 @@ export async function removeMachines(
   choice: EvacuationOptions,
 ): Promise<Outcome[]> {
   await ensureCaughtUp(ws);
-  const present = await agreeToRemove(ws, names, choice);
-  const isThere = present.length > 0 && clusterExists(ws.home, ws.clusterName);
-  const act = () => withLease(ws, (leased) => remove(leased, present, choice), { allowWithoutQuorum: true });
-  const gone = isThere ? await withHooks(ws, { rm: present }, act, (all) => outcomeError(all, 'removed')) : [];
+  const present = await confirmRemove(ws, names, choice);
+  const exists = present.length > 0 && clusterExists(ws.home, ws.clusterName);
+  const action = () => withLease(ws, (leased) => remove(leased, present, choice), { allowWithoutQuorum: true });
+  const gone = exists ? await withHooks(ws, { rm: present }, action, (all) => outcomeError(all, 'removed')) : [];
   const outcomes = new Map(gone.map((one) => [one.name, one]));
   const left = await nodesLeft(
     ws,
     names.filter((name) => !outcomes.has(name)),
   );
   if (left.length > 0) await withLease(ws, (leased) => forgetNodes(leased, left), { allowWithoutQuorum: true });
-  if (left.length > 0) forgetHere(ws, left);
+  if (left.length > 0) forgetLocally(ws, left);
   return names.map((name) => outcomes.get(name) ?? done(name, 'already gone'));
 }
 
@@ -133,21 +133,21 @@ async function nodesLeft(ws: WorkspaceView, absent: readonly string[]): Promise<
 }
 
 /** Confirms the removal of the existing machines. Returns only names, to avoid holding thousands of records. */
-async function agreeToRemove(ws: Workspace, names: readonly string[], choice: EvacuationOptions): Promise<string[]> {
+async function confirmRemove(ws: Workspace, names: readonly string[], choice: EvacuationOptions): Promise<string[]> {
   const cluster = ws.cluster();
   if (!cluster.exists) ws.tell('no_cluster', noCluster(cluster).message);
   const { machines } = await selectMachines(ws, cluster, names);
   const present = machines.map(({ name }) => name);
-  tellOfNear(ws, cluster, names, present);
+  warnAboutTypos(ws, cluster, names, present);
   if (present.length === 0) return [];
   await refuseProtected(ws, `${compressNames(present)} ${present.length === 1 ? 'is' : 'are'}`);
   if (!choice.keep) await guardForeignSwarm(ws, present, choice);
   await guardQuorum(ws, cluster, present, 'rm', choice.force);
   const destroyed = await destroyable(ws, machines);
-  const message = `${whatHappens(machines, destroyed)} of cluster ${cluster.name}?`;
+  const message = `${describeRemoval(machines, destroyed)} of cluster ${cluster.name}?`;
   const verdict = await guardData(ws, machines, choice.force);
   for (const { text } of verdict.objections) ws.tell('work_ends', text);
-  if (!choice.drain) await warnOfStoppedWork(ws, verdict, { containers: true });
+  if (!choice.drain) await warnAboutStoppedTasks(ws, verdict, { containers: true });
   await ws.ask({ code: 'destroy', message, default: false });
   return present;
 }
@@ -159,10 +159,15 @@ async function destroyable(ws: WorkspaceView, machines: readonly MachineRecord[]
 }
 
 /** Warns about likely typos, because the intended machine would keep running. Throws `unknown_machine` for `all`. */
-function tellOfNear(ws: Workspace, cluster: ClusterView, names: readonly string[], present: readonly string[]): void {
+function warnAboutTypos(
+  ws: Workspace,
+  cluster: ClusterView,
+  names: readonly string[],
+  present: readonly string[],
+): void {
   const known = Object.keys(cluster.state.machines);
-  const there = new Set(present);
-  const absent = names.filter((name) => !there.has(name));
+  const existing = new Set(present);
+  const absent = names.filter((name) => !existing.has(name));
   if (absent.includes('all') && known.length > 0)
     throw new BeltError('unknown_machine', `'all' is not a machine of cluster ${cluster.name}. Nothing was changed.`);
   for (const name of absent) {
@@ -172,9 +177,9 @@ function tellOfNear(ws: Workspace, cluster: ClusterView, names: readonly string[
 }
 
 /** Describes the removal for the prompt. Machines that a driver did not create are only forgotten, not destroyed. */
-function whatHappens(machines: readonly MachineRecord[], destroyed: readonly string[]): string {
-  const some = (those: readonly MachineRecord[]): string =>
-    `${those.length === 1 ? 'machine' : `${those.length} machines`} ${compressNames(those.map(({ name }) => name))}`;
+function describeRemoval(machines: readonly MachineRecord[], destroyed: readonly string[]): string {
+  const some = (group: readonly MachineRecord[]): string =>
+    `${group.length === 1 ? 'machine' : `${group.length} machines`} ${compressNames(group.map(({ name }) => name))}`;
   const gone = new Set(destroyed);
   const hosts = machines.filter(({ name }) => !gone.has(name));
   const ours = machines.filter(({ name }) => gone.has(name));
@@ -188,7 +193,7 @@ function whatHappens(machines: readonly MachineRecord[], destroyed: readonly str
 async function remove(ws: Workspace, names: readonly string[], choice: EvacuationOptions): Promise<Outcome[]> {
   const outcomes = new Map<string, Outcome>();
   const hadEngines = mayHoldData(ws.cluster(), names);
-  const takeAway = async (on: readonly string[]): Promise<void> => {
+  const removeBatch = async (on: readonly string[]): Promise<void> => {
     // Recheck quorum for all machines before the first removal. Other operators may have removed managers since the
     // prompt.
     const guarded = outcomes.size === 0 && !choice.force ? names : [];
@@ -200,19 +205,19 @@ async function remove(ws: Workspace, names: readonly string[], choice: Evacuatio
     clear: ({ on }) => withSwarmAccess(ws, (access, open) => clearHosts(ws, access, open, on)),
     destroy: async ({ on }) => {
       // Data may have been written during the prompt, or by a task that the drain stopped.
-      const going = new Set(choice.force ? [] : on);
+      const leaving = new Set(choice.force ? [] : on);
       await guardData(
         ws,
-        machines.filter(({ name }) => going.has(name)),
+        machines.filter(({ name }) => leaving.has(name)),
         false,
       );
       await withdrawIfPossible(ws, on);
-      await takeAway(on);
+      await removeBatch(on);
     },
     forget: async ({ on }) => {
       // Hosts still have machine records. Destroyed machines only have their nodes left.
       const hosts = on.filter((name) => !outcomes.has(name));
-      if (hosts.length > 0) await takeAway(hosts);
+      if (hosts.length > 0) await removeBatch(hosts);
       await forgetNodes(
         ws,
         on.filter((name) => outcomes.get(name)?.ok === true),
@@ -220,7 +225,7 @@ async function remove(ws: Workspace, names: readonly string[], choice: Evacuatio
     },
   };
   await runPlan(ws, { steps: await planFor(ws, machines, choice), actions, managers: null });
-  forgetHere(
+  forgetLocally(
     ws,
     [...outcomes.values()].flatMap(({ ok, name }) => (ok ? [name] : [])),
   );
@@ -229,7 +234,7 @@ async function remove(ws: Workspace, names: readonly string[], choice: Evacuatio
 }
 
 /** Removes the machines from the local agent cache and from the active machine selection. */
-function forgetHere(ws: WorkspaceView, gone: readonly string[]): void {
+function forgetLocally(ws: WorkspaceView, gone: readonly string[]): void {
   agentCache(ws.cluster().files).forgetDestroyed(gone);
   const current = readCurrent(ws.home);
   const { [ws.clusterName]: active, ...rest } = current.active;
@@ -240,16 +245,16 @@ function forgetHere(ws: WorkspaceView, gone: readonly string[]): void {
 function destroy(ws: Workspace, names: readonly string[], guarded: readonly string[]): Promise<Outcome[]> {
   return ws.change(async ({ store }) => {
     const cluster = ws.cluster(store);
-    const machines = await machinesCalled(ws, cluster, names);
+    const machines = await machinesNamed(ws, cluster, names);
     if (guarded.length > 0) await guardQuorum(ws, cluster, guarded, 'rm', false);
     const outcomes = await ws.during('remove', 'removing machines', machines.length, () =>
       destroyMachines(store, machines, ws),
     );
-    const unfound = outcomes.filter((one) => one.ok && one.note === 'already gone').map(({ name }) => name);
-    if (unfound.length > 0)
+    const alreadyGone = outcomes.filter((one) => one.ok && one.note === 'already gone').map(({ name }) => name);
+    if (alreadyGone.length > 0)
       ws.tell(
         'machines_unfound',
-        `${compressNames(unfound)} not found in the cloud. A machine that was created with another account, project or HOME is still running there.`,
+        `${compressNames(alreadyGone)} not found in the cloud. A machine that was created with another account, project or HOME is still running there.`,
       );
     return outcomes;
   });

@@ -16,7 +16,7 @@ export async function changeSizes(
   machines: readonly Machine[],
   types: ReadonlyMap<string, string>,
 ): Promise<Outcome[]> {
-  await lookAgain(ws, open, machines);
+  await refreshRecords(ws, open, machines);
   await open.store.change((state) => {
     const running = machines.map(({ name }) => name).filter((name) => state.machines[name]?.status === 'active');
     state.resizing = [...new Set([...state.resizing, ...running])];
@@ -24,8 +24,8 @@ export async function changeSizes(
   const done = await onMachines(machines, ws, (driver, ids) =>
     driver.resize(ids, types.get(driver.name) ?? '', ws.signal),
   );
-  const asleep = await startLeftStopped(ws, open, machines);
-  return done.map((outcome) => asleep.find(({ name }) => outcome.ok && name === outcome.name) ?? outcome);
+  const stillStopped = await startLeftStopped(ws, open, machines);
+  return done.map((outcome) => stillStopped.find(({ name }) => outcome.ok && name === outcome.name) ?? outcome);
 }
 
 /** Starts machines that an interrupted resize left stopped. Returns the outcomes of those that fail to start. */
@@ -36,19 +36,19 @@ export async function startLeftStopped(
 ): Promise<Outcome[]> {
   const { store } = open;
   const left = machines.filter(({ name }) => store.state.resizing.includes(name));
-  await lookAgain(ws, open, machines);
+  await refreshRecords(ws, open, machines);
   const off = left.filter(({ name }) => store.state.machines[name]?.status === 'off');
   const started = await onMachines(off, ws, (driver, ids) => driver.power(ids, 'start', ws.signal));
-  if (off.length > 0) await lookAgain(ws, open, off);
-  const asleep = started.filter(({ ok }) => !ok);
-  const isAsleep = (name: string): boolean => asleep.some((one) => one.name === name);
+  if (off.length > 0) await refreshRecords(ws, open, off);
+  const stillStopped = started.filter(({ ok }) => !ok);
+  const isStillStopped = (name: string): boolean => stillStopped.some((one) => one.name === name);
   await store.change((now) =>
     settleResize(
       now,
-      machines.flatMap(({ name }) => (isAsleep(name) ? [] : [name])),
+      machines.flatMap(({ name }) => (isStillStopped(name) ? [] : [name])),
     ),
   );
-  return asleep;
+  return stillStopped;
 }
 
 /** Clears the pending restart of these machines. */
@@ -60,7 +60,11 @@ export function settleResize(state: ClusterState, names: readonly string[]): voi
  * Refreshes the records, because some clouds change addresses on a power cycle. If a listing fails, the next command
  * catches up.
  */
-export async function lookAgain(ws: WorkspaceView, { store, tag }: Open, machines: readonly Machine[]): Promise<void> {
+export async function refreshRecords(
+  ws: WorkspaceView,
+  { store, tag }: Open,
+  machines: readonly Machine[],
+): Promise<void> {
   const names = new Set(machines.map(({ name }) => name));
   const drivers = await ws.drivers(machines.map(({ driver }) => driver));
   const seen = (await sweep(drivers, tag, ws.signal)).flatMap((one) => one.machines);

@@ -9,18 +9,18 @@ import { compressNames } from '../../range/compress.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 
 /** Throws `refused` if the cloud has another cluster of this name. `default` is exempt on drivers that cost nothing. */
-export async function refuseNamesake(ws: WorkspaceView, driver: Driver): Promise<void> {
+export async function refuseSameNameCluster(ws: WorkspaceView, driver: Driver): Promise<void> {
   const name = ws.clusterName;
   const state = clusterExists(ws.home, name) ? viewCluster(ws.home, name) : null;
   const records = state === null ? [] : [...Object.values(state.machines), ...Object.values(state.orders)];
   if (records.some((record) => record.driver === driver.name)) return;
   if (name === DEFAULT_CLUSTER && !isBilled(driver.name)) return;
-  const there = await listed(driver, { cluster: name, clusterId: null }, ws.signal);
-  if (there.length === 0) return;
+  const existing = await listed(driver, { cluster: name, clusterId: null }, ws.signal);
+  if (existing.length === 0) return;
   // A matching cluster ID means that this folder owns the machines and has only lost its records.
   if (state !== null && (await listed(driver, { cluster: name, clusterId: state.cluster.id }, ws.signal)).length > 0)
     return;
-  const names = compressNames(there.map((machine) => machine.name));
+  const names = compressNames(existing.map((machine) => machine.name));
   const what = `${driver.name} already has a cluster ${name} that was created from another directory: ${names}. Nothing was created.`;
   throw new BeltError(
     'refused',

@@ -17,12 +17,12 @@ const RECORDED = {
   size: ({ size }: MachineRecord) => size,
 } as const;
 /** Selector keys that are read from the managers. A machine that is not a node has the role `machine`. */
-const ASKED = {
+const MANAGER_KEYS = {
   role: (node: NodeRow | undefined) => node?.role ?? 'machine',
   status: (node: NodeRow | undefined) => node?.status ?? '',
   availability: (node: NodeRow | undefined) => node?.availability ?? '',
 } as const;
-const KEYS = [...Object.keys(RECORDED), ...Object.keys(ASKED), 'label'];
+const KEYS = [...Object.keys(RECORDED), ...Object.keys(MANAGER_KEYS), 'label'];
 
 interface Term {
   readonly key: string;
@@ -42,12 +42,12 @@ export function readSelector(text: string): readonly Term[] | null {
   });
 }
 
-const own = <T extends object>(things: T, key: string): key is Extract<keyof T, string> => Object.hasOwn(things, key);
+const own = <T extends object>(table: T, key: string): key is Extract<keyof T, string> => Object.hasOwn(table, key);
 
 /** Returns a machine's value for a key. Returns null for labels, which have several values. */
 function readValue(key: string, machine: MachineRecord, node: NodeRow | undefined): string | null {
   if (own(RECORDED, key)) return RECORDED[key](machine);
-  return own(ASKED, key) ? ASKED[key](node) : null;
+  return own(MANAGER_KEYS, key) ? MANAGER_KEYS[key](node) : null;
 }
 
 /** Whether the machine matches all terms. Pure. */
@@ -61,14 +61,14 @@ export function isSelected(terms: readonly Term[], machine: MachineRecord, node:
 }
 
 /**
- * Expands the selectors in an argument. `look` lists the clouds once per command. Rejects with `unknown_machine` if
+ * Expands the selectors in an argument. `refresh` lists the clouds once per command. Rejects with `unknown_machine` if
  * nothing matches, or with the managers' error if a selector needs them.
  */
-async function selectNames(ws: Workspace, word: string, look: () => Promise<unknown>): Promise<string> {
+async function selectNames(ws: Workspace, word: string, refresh: () => Promise<unknown>): Promise<string> {
   const names: string[] = [];
   for (const part of word.split(/,(?=@)|(?<=@[^,]*),/)) {
     const terms = readSelector(part);
-    if (terms !== null) await look();
+    if (terms !== null) await refresh();
     names.push(terms === null ? part : compressNames(await namesOf(ws, part, terms)));
   }
   return names.join(',');
@@ -76,10 +76,10 @@ async function selectNames(ws: Workspace, word: string, look: () => Promise<unkn
 
 /** Applies {@link selectNames} to each argument except `rest`, which belongs to another program. */
 export async function withSelected<Args extends object>(ws: Workspace, args: Args): Promise<Args> {
-  let looked: Promise<unknown> | null = null;
-  const look = (): Promise<unknown> => (looked ??= recordOthersIfPossible(ws));
+  let refreshed: Promise<unknown> | null = null;
+  const refresh = (): Promise<unknown> => (refreshed ??= recordOthersIfPossible(ws));
   const read = async (value: unknown): Promise<unknown> => {
-    if (!Array.isArray(value)) return isSelector(value) ? selectNames(ws, value, look) : value;
+    if (!Array.isArray(value)) return isSelector(value) ? selectNames(ws, value, refresh) : value;
     const words: unknown[] = [];
     for (const word of value) words.push(await read(word));
     return words;
@@ -91,8 +91,8 @@ export async function withSelected<Args extends object>(ws: Workspace, args: Arg
 
 async function namesOf(ws: Workspace, part: string, terms: readonly Term[]): Promise<string[]> {
   const cluster = ws.cluster();
-  const isAsked = terms.some(({ key }) => !own(RECORDED, key));
-  const { nodes, stale } = isAsked ? await withSwarm(ws, cluster, listNodes) : { nodes: [], stale: null };
+  const needsManagers = terms.some(({ key }) => !own(RECORDED, key));
+  const { nodes, stale } = needsManagers ? await withSwarm(ws, cluster, listNodes) : { nodes: [], stale: null };
   if (stale !== null) throw stale.error;
   const byName = new Map(nodes.map((node) => [node.name, node]));
   const machines = Object.values(cluster.state.machines);
@@ -100,8 +100,8 @@ async function namesOf(ws: Workspace, part: string, terms: readonly Term[]): Pro
   const selected = matching(terms);
   if (selected.length > 0) return selected.map(({ name }) => name);
   const key = terms.find((term) => matching([term]).length === 0)?.key ?? 'label';
-  const there = new Set(machines.map((one) => readValue(key, one, byName.get(one.name)) ?? ''));
-  const others = [...there].filter((value) => value !== '').map((value) => `@${key}=${value}`);
+  const knownValues = new Set(machines.map((one) => readValue(key, one, byName.get(one.name)) ?? ''));
+  const others = [...knownValues].filter((value) => value !== '').map((value) => `@${key}=${value}`);
   const known = others.length === 0 ? '' : `. Existing values: ${others.sort().slice(0, 9).join(', ')}`;
   throw new BeltError('unknown_machine', `No machine matches ${part}${known}`, { hint: cmd`belt ls -o wide` });
 }

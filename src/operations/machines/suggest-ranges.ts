@@ -8,7 +8,7 @@ const COUNT_MAX = 64;
 const SIZE = /^\d+(mb|gb|tb)$/i;
 
 /** Throws `usage` for a size that is a bare number, comes last or is given twice, and suggests `typed` corrected. */
-export function needSize(
+export function requireSize(
   size: string,
   ranges: readonly string[],
   typed: readonly string[] = ['create', size, ...ranges],
@@ -18,7 +18,7 @@ export function needSize(
     throw new BeltError('usage', `Wrong argument order: expected SIZE first, but got '${size}'`, {
       hint: verbatim(['belt', ...typed.flatMap((word) => (word === last ? [] : word === size ? [last, size] : word))]),
     });
-  needOneSize(size, ranges, typed);
+  requireOneSize(size, ranges, typed);
   if (!/^\d+$/.test(size)) return;
   const [unit = ''] = ranges;
   if (/^(mb?|gb?|tb?)$/i.test(unit))
@@ -41,7 +41,7 @@ export function needSize(
   });
 }
 
-function needOneSize(size: string, ranges: readonly string[], typed: readonly string[]): void {
+function requireOneSize(size: string, ranges: readonly string[], typed: readonly string[]): void {
   const second = ranges.find((word) => SIZE.test(word));
   if (second !== undefined && SIZE.test(size))
     throw new BeltError('usage', `Only one size is allowed, so '${second}' would be read as a machine name`, {
@@ -58,10 +58,10 @@ export function refuseSplitRegions(typed: readonly string[], offered: readonly s
   const at = typed.indexOf('--region') + 1;
   const after = typed.slice(at + 1);
   const end = after.findIndex((word, index) => {
-    const isGoingOn = (after[index - 1] ?? typed[at] ?? '').endsWith(',');
+    const isContinuation = (after[index - 1] ?? typed[at] ?? '').endsWith(',');
     const parts = word.split(',').filter((part) => part !== '');
     const isRegion = (part: string): boolean => CITY.test(part) || REGION.test(part) || offered.includes(part);
-    return word.startsWith('-') || !(isGoingOn || parts.every(isRegion));
+    return word.startsWith('-') || !(isContinuation || parts.every(isRegion));
   });
   const more = end < 0 ? after : after.slice(0, end);
   if (at === 0 || more.length === 0) return;

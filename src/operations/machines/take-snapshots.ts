@@ -69,14 +69,14 @@ export async function removeSnapshots(ws: WorkspaceView, texts: readonly string[
       return outcomes;
     });
   }
-  const there = new Set(found.map(({ name }) => name));
+  const existing = new Set(found.map(({ name }) => name));
   return names.map(
     (name) =>
       outcomes.find((outcome) => !outcome.ok && outcome.name === name) ?? {
         name,
         ok: true,
         value: undefined,
-        note: there.has(name) ? 'removed' : 'already gone',
+        note: existing.has(name) ? 'removed' : 'already gone',
       },
   );
 }

@@ -10,9 +10,9 @@ import type { CreateDeps } from '../../provision/create.ts';
 import { createFirstContact } from '../../provision/injected-key.ts';
 import { generateSshKeyPair } from '../../ssh/key-pair.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import type { Asked } from './create-request.ts';
+import type { ResolvedRequest } from './create-request.ts';
 
-type Request = Pick<Asked, 'driver' | 'settings'>;
+type Request = Pick<ResolvedRequest, 'driver' | 'settings'>;
 
 /** The path that `cloud_init` names, or null. */
 export function cloudInitFile(ws: WorkspaceView, { settings }: Request): string | null {

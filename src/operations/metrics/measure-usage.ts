@@ -2,7 +2,7 @@
 import { realPace } from '../../concurrency/clock.ts';
 import { CONNECTIONS_MAX, MetricsSource } from '../../swarm/metrics/source.ts';
 import { UsageReader, type UsageReport } from '../../swarm/metrics/usage.ts';
-import { needCluster } from '../../workspace/need-cluster.ts';
+import { requireCluster } from '../../workspace/require-cluster.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { operatorAccess } from './read-metrics.ts';
@@ -12,7 +12,7 @@ const SAMPLE_MS = 1_000;
 
 /** Measures the named nodes, or all of them. Needs no quorum. Throws `unknown_machine`. */
 export function measureUsage(ws: WorkspaceView, names: readonly string[] | null): Promise<UsageReport> {
-  return withSwarm(ws, needCluster(ws), async (swarm) => {
+  return withSwarm(ws, requireCluster(ws), async (swarm) => {
     for (const name of names ?? []) swarm.endpoint(name);
     const nodes = names ?? [...(await new MetricsSource(operatorAccess(ws, swarm, false)).targets()).keys()];
     const isLast = nodes.length > CONNECTIONS_MAX;

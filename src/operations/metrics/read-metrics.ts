@@ -10,7 +10,7 @@ import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { ServerOptions } from '../../swarm/metrics/server.ts';
 import { type AgentAccess, MetricsSource } from '../../swarm/metrics/source.ts';
 import { ownCertificate } from '../../workspace/cluster-credentials.ts';
-import { needCluster } from '../../workspace/need-cluster.ts';
+import { requireCluster } from '../../workspace/require-cluster.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 
@@ -50,7 +50,7 @@ export function readMetrics(
   names: readonly string[] | null,
   relay: boolean,
 ): Promise<MetricsReport> {
-  return withSwarm(ws, needCluster(ws), async (swarm) => {
+  return withSwarm(ws, requireCluster(ws), async (swarm) => {
     const source = new MetricsSource(operatorAccess(ws, swarm, relay));
     const targets = await source.targets();
     // Throws `unknown_machine`.
@@ -82,7 +82,7 @@ export function listenForScrapes(
   ws: WorkspaceView,
   options: ServerOptions & { readonly relay: boolean; readonly onListening: (url: string) => void },
 ): Promise<void> {
-  return withSwarm(ws, needCluster(ws), async (swarm) => {
+  return withSwarm(ws, requireCluster(ws), async (swarm) => {
     const { serveMetrics } = await import('../../swarm/metrics/server.ts');
     const server = await serveMetrics(new MetricsSource(operatorAccess(ws, swarm, options.relay)), options);
     try {

@@ -16,7 +16,7 @@ import { currentFleet } from '../../workspace/machines.ts';
 import { applyRules, moveLabelled, openPaths, planCluster, refusePlan } from '../../workspace/network/network-plan.ts';
 import { networkSettings } from '../../workspace/network/network-settings.ts';
 import { agentCache, withSwarmAccess } from '../../workspace/swarm-session.ts';
-import { needSwarmsPort } from '../../workspace/network/data-path-port.ts';
+import { requireSwarmPort } from '../../workspace/network/data-path-port.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { learnShared } from '../../workspace/shared-state.ts';
 import { shareConfigIfPossible } from '../controller/share-config.ts';
@@ -35,7 +35,7 @@ export async function applyNetwork(ws: Workspace, bootMs?: number): Promise<Appl
   // Without this, a directory that does not know of the controller would close its ports.
   await learnShared(ws);
   // The engines of booting machines cannot be queried yet.
-  if (bootMs === undefined) await needSwarmsPort(ws, networkSettings(await ws.settings()).rules.dataPathPort);
+  if (bootMs === undefined) await requireSwarmPort(ws, networkSettings(await ws.settings()).rules.dataPathPort);
   const rules = await ws.change(async ({ store }) => {
     const { machines, strangers } = await currentFleet(ws, ws.cluster(store));
     const known = machines.filter((machine) => machine.status !== 'unknown' && !strangers.includes(machine));
@@ -49,23 +49,23 @@ export async function applyNetwork(ws: Workspace, bootMs?: number): Promise<Appl
   });
   const hasSwarm = agentCache(cluster.files).managers.length > 0;
   if (!hasSwarm) return { rules, moved: [], untold: [] };
-  const told = await tellAgents(ws, bootMs);
+  const outcomes = await notifyAgents(ws, bootMs);
   await shareConfigIfPossible(ws);
   // Managers that were unreachable until the rules changed may report different labels.
-  return { rules: [...rules, ...(await moveLabelled(ws))], ...told };
+  return { rules: [...rules, ...(await moveLabelled(ws))], ...outcomes };
 }
 
 /** Sends the managers' addresses to the agents. Throws if no agent received them. */
-function tellAgents(ws: Workspace, bootMs?: number): Promise<Pick<AppliedNetwork, 'moved' | 'untold'>> {
+function notifyAgents(ws: Workspace, bootMs?: number): Promise<Pick<AppliedNetwork, 'moved' | 'untold'>> {
   return withSwarmAccess(ws, async (access, { store }) => {
     const machines = runningNodes(access, store);
     const all = await ws.during('tell', 'updating agents', machines.length, (report) =>
       pushEndpoints(access, machines, report, bootMs),
     );
     ws.signal.throwIfAborted();
-    const told = await withoutLeft(access.swarm, all);
-    const failure = outcomeError(told, 'updated');
-    if (failure !== null && told.every(({ ok }) => !ok))
+    const outcomes = await withoutRemovedNodes(access.swarm, all);
+    const failure = outcomeError(outcomes, 'updated');
+    if (failure !== null && outcomes.every(({ ok }) => !ok))
       throw new BeltError(failure.code, failure.message, {
         hint: {
           commands: [cmd`belt ls`, cmd`belt network apply`],
@@ -73,7 +73,7 @@ function tellAgents(ws: Workspace, bootMs?: number): Promise<Pick<AppliedNetwork
         },
       });
     if (failure !== null) ws.tell('agent_problem', failure.message);
-    const untold = told.filter(({ ok }) => !ok).map(({ name }) => name);
+    const untold = outcomes.filter(({ ok }) => !ok).map(({ name }) => name);
     const moved = await recordNodePlaces(access, machines);
     // An agent reads its own private address and network from a file that only a bootstrap writes.
     const hosts = compressNames(moved.filter((name) => store.state.machines[name]?.driver === 'generic'));
@@ -93,14 +93,14 @@ function runningNodes({ swarm }: SwarmAccess, { state }: StateStore): Machine[] 
 }
 
 /** Nodes that were removed while off have a revoked certificate until they rejoin, so they need no managers. */
-async function withoutLeft(swarm: SwarmAccess['swarm'], told: readonly Outcome[]): Promise<Outcome[]> {
+async function withoutRemovedNodes(swarm: SwarmAccess['swarm'], outcomes: readonly Outcome[]): Promise<Outcome[]> {
   const isRefused = (one: Outcome): boolean => !one.ok && one.error.code === 'certificate';
-  if (!told.some(isRefused)) return [...told];
+  if (!outcomes.some(isRefused)) return [...outcomes];
   const { nodes } = await swarm.cluster('cluster.nodes', {}).catch((error: unknown) => {
     if (!isBeltError(error)) throw error;
     return { nodes: null };
   });
-  return told.filter((one) => !isRefused(one) || nodes === null || nodes.some(({ name }) => name === one.name));
+  return outcomes.filter((one) => !isRefused(one) || nodes === null || nodes.some(({ name }) => name === one.name));
 }
 
 /** How long machines that were just started may take to accept connections, ms. */
@@ -118,10 +118,10 @@ export async function followWithin(
     (machines[name]?.publicIpv4 ?? address) !== address;
   if (![...before].some(isMoved)) return;
   await openPaths(ws, store, {});
-  const there = runningNodes(access, store);
-  const failure = outcomeError(await pushEndpoints(access, there, () => undefined, BOOT_MS), 'updated');
+  const running = runningNodes(access, store);
+  const failure = outcomeError(await pushEndpoints(access, running, () => undefined, BOOT_MS), 'updated');
   if (failure !== null) throw failure;
-  await recordNodePlaces(access, there);
+  await recordNodePlaces(access, running);
 }
 
 /**
@@ -141,10 +141,10 @@ export async function followAddresses(ws: Workspace, before: ReadonlyMap<string,
   } catch (error) {
     ws.signal.throwIfAborted();
     if (!isBeltError(error)) throw error;
-    const who = moved.map(([name]) => name).join(', ');
+    const movedNames = moved.map(([name]) => name).join(', ');
     ws.tell(
       'agent_problem',
-      `The address of ${who} changed, but updating the cluster failed: ${error.message}. Run belt network apply to retry.`,
+      `The address of ${movedNames} changed, but updating the cluster failed: ${error.message}. Run belt network apply to retry.`,
     );
   }
   return true;

@@ -1,10 +1,10 @@
 /** Groups blocked network flows by their cause. Pure. */
 import { openingLine } from '../../net/host-firewall.ts';
 import type { Verdict } from '../../planning/network/probes.ts';
-import type { CheckReport, Tried } from '../../swarm/network/network-check.ts';
+import type { CheckReport, ProbeResult } from '../../swarm/network/network-check.ts';
 
 /** How to unblock a flow, for each cause. */
-const WAYS_IN: Readonly<Record<NonNullable<Verdict['closedBy']>, string>> = {
+const UNBLOCK_ADVICE: Readonly<Record<NonNullable<Verdict['closedBy']>, string>> = {
   'no listener': 'the agent or Docker Engine is not running there; check belt swarm status',
   'host firewall': 'open the port on that machine',
   'cloud rule': 'run belt network apply to restore the planned rules, and check your own network ACLs',
@@ -15,22 +15,22 @@ const WAYS_IN: Readonly<Record<NonNullable<Verdict['closedBy']>, string>> = {
 };
 
 /** One sentence of advice for each cause that blocks some of these flows. */
-export function blockedFlowAdvice(closed: readonly Tried[]): string[] {
-  return [...Map.groupBy(closed, ({ verdict }) => verdict.closedBy)].flatMap(([closedBy, its]) => {
+export function blockedFlowAdvice(closed: readonly ProbeResult[]): string[] {
+  return [...Map.groupBy(closed, ({ verdict }) => verdict.closedBy)].flatMap(([closedBy, group]) => {
     if (closedBy === null) return [];
-    if (closedBy !== 'host firewall') return [`${closedBy}: ${WAYS_IN[closedBy]}`];
-    const ports = [...new Set(its.map(({ trial }) => `${trial.port}/${trial.kind === 'udp' ? 'udp' : 'tcp'}`))];
+    if (closedBy !== 'host firewall') return [`${closedBy}: ${UNBLOCK_ADVICE[closedBy]}`];
+    const ports = [...new Set(group.map(({ trial }) => `${trial.port}/${trial.kind === 'udp' ? 'udp' : 'tcp'}`))];
     const lines = ([null, 'ufw', 'firewalld'] as const).map((firewall) => openingLine(firewall, ports));
-    return [`${closedBy}: ${WAYS_IN[closedBy]} with one of: ${lines.join('; or: ')}`];
+    return [`${closedBy}: ${UNBLOCK_ADVICE[closedBy]} with one of: ${lines.join('; or: ')}`];
   });
 }
 
-export const closedPaths = ({ tried }: CheckReport): Tried[] =>
+export const closedPaths = ({ tried }: CheckReport): ProbeResult[] =>
   tried.filter(({ verdict }) => verdict.closedBy !== null);
 
 /** Groups the flows that have the same destination port and the same cause. */
-export function closedTogether(closed: readonly Tried[]): Tried[][] {
-  const keyOf = ({ trial: { to, port, kind }, verdict: { closedBy, largest } }: Tried): string =>
+export function closedTogether(closed: readonly ProbeResult[]): ProbeResult[][] {
+  const keyOf = ({ trial: { to, port, kind }, verdict: { closedBy, largest } }: ProbeResult): string =>
     JSON.stringify([to, port, kind === 'udp', closedBy, largest]);
   return [...Map.groupBy(closed, keyOf).values()];
 }

@@ -17,8 +17,8 @@ export async function tryPaths(ws: WorkspaceView): Promise<CheckReport & { reado
     const nodeAddresses = plan.kind === 'mesh' ? await meshAddresses(swarm) : undefined;
     const trials = planProbes(places, peerings, rules.dataPathPort, plan.mtu.path, plan.kind, nodeAddresses);
     const senders = new Set(trials.map(({ from }) => from)).size;
-    const report = await ws.during('check', 'checking connectivity', senders, (say) =>
-      checkNetwork(swarm, trials, ws.signal, (done, failed) => say({ done, failed })),
+    const report = await ws.during('check', 'checking connectivity', senders, (onProgress) =>
+      checkNetwork(swarm, trials, ws.signal, (done, failed) => onProgress({ done, failed })),
     );
     ws.signal.throwIfAborted();
     return { ...report, tried: withoutEchoes(report.tried), senders };

@@ -8,7 +8,7 @@ import { BeltError, cmd } from '../../errors.ts';
 import type { StateStore } from '../../state/store.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { throwFailure } from '../../machines/outcome-error.ts';
-import { contains, needCidr, parseCidr } from '../../net/cidr.ts';
+import { contains, requireCidr, parseCidr } from '../../net/cidr.ts';
 import type { NetworkKind } from '../../planning/network/refusals.ts';
 import { planMigration } from '../../planning/steps/migrate.ts';
 import type { Actions } from '../../planning/steps/step.ts';
@@ -38,10 +38,10 @@ const STEPS = [...AGENT_STEPS, 'mesh'];
 /** How long an engine must be healthy at its new address, ms. */
 const HEALTHY_MS = 2_000;
 /** The poll interval and timeout for an engine's advertised address, ms. A busy engine must not be moved twice. */
-const LOOK_MS = 1_000;
-const SAID_MS = 10_000;
+const POLL_MS = 1_000;
+const ADVERTISE_TIMEOUT_MS = 10_000;
 /** How long all nodes may take to configure the mesh, ms. */
-const TOLD_MS = 90_000;
+const MESH_TIMEOUT_MS = 90_000;
 
 export interface MigrationRequest {
   /** A {@link NetworkKind}, not yet validated. */
@@ -62,12 +62,12 @@ export async function migrateNetwork(
     });
   return changeNodes(
     ws,
-    async (sight) =>
+    async (context) =>
       prepare(
         ws,
         to,
         { parallel, force: options.force === true },
-        await awaitRecovery(ws, sight, withEngines(sight.rows)),
+        await awaitRecovery(ws, context, withEngines(context.rows)),
       ),
     options,
   );
@@ -77,37 +77,41 @@ async function prepare(
   ws: Workspace,
   to: NetworkKind,
   { parallel, force }: { readonly parallel: string; readonly force: boolean },
-  sight: NodeChangeContext,
+  context: NodeChangeContext,
 ): Promise<Prepared> {
-  const { fleet, rows, open } = sight;
+  const { fleet, rows, open } = context;
   // Agents that are unaware of the mesh would not keep Docker's ports open alongside it.
-  const access: SwarmAccess = { ...sight.access, cluster: { ...sight.access.cluster, mesh: true } };
+  const access: SwarmAccess = { ...context.access, cluster: { ...context.access.cluster, mesh: true } };
   const names = withEngines(rows);
   await planPaths(ws, open.store, { kind: to });
   const { network } = await access.swarm.cluster('cluster.status', {});
-  const way: Way = { access, to, subnet: network.subnet ?? (to === 'mesh' ? await chooseMesh(access) : null) };
+  const target: MigrationTarget = {
+    access,
+    to,
+    subnet: network.subnet ?? (to === 'mesh' ? await chooseMesh(access) : null),
+  };
   const isSettled = network.kind === to && [undefined, finalPhase(to)].includes(network.phase);
-  const due = isSettled ? [] : await notYet(way, names);
+  const due = isSettled ? [] : await pendingNodes(target, names);
   const action = `network migrate ${to}`;
-  const { unverified, failing } = healthBaseline(sight, names, ws.ports.now());
+  const { unverified, failing } = healthBaseline(context, names, ws.ports.now());
   const idle = [
-    ...idleBefore(sight, names, sight.work === null ? [] : due),
+    ...idleBefore(context, names, context.work === null ? [] : due),
     ...unverified.filter((name) => !due.includes(name)),
   ];
   const steps = planMigration(fleet, {
     to,
     names,
     due,
-    bare: to === 'mesh' ? await lacking(access, await machinesOf(ws, open.store, names)) : [],
+    bare: to === 'mesh' ? await findUnprepared(access, await machinesOf(ws, open.store, names)) : [],
     idle: [...new Set(idle)],
-    stateful: await sight.guard.statefulServices(due),
+    stateful: await context.guard.statefulServices(due),
     force,
-    standIns: sight.loans.standIns,
+    standIns: context.loans.standIns,
     parallel: parseParallel(parallel, fleet.workers.length),
-    drains: sight.work !== null,
+    drains: context.work !== null,
     isSettled,
   });
-  const actions = actionsOf(ws, sight, way, failing);
+  const actions = actionsOf(ws, context, target, failing);
   const warnings = steps.length === 0 ? [] : baselineWarnings(failing);
   return { action, subject: names, keeps: keptBaseline(failing), steps, fleet, warnings, question: null, actions };
 }
@@ -125,28 +129,28 @@ export function withEngines(rows: readonly Pick<NodeRow, 'name' | 'engine'>[]): 
 const finalPhase = (to: NetworkKind) => (to === 'mesh' ? 'used' : 'left');
 
 /** Machines that lack WireGuard or run another release's agent. Throws for the first unreachable one. */
-async function lacking(access: SwarmAccess, machines: readonly Machine[]): Promise<string[]> {
-  const looked = await bootstrapAll(access, machines, { dryRun: true, only: STEPS }, () => undefined);
-  throwFailure(looked);
-  return looked.flatMap((one) => (one.ok && one.value.planned.length > 0 ? [one.name] : []));
+async function findUnprepared(access: SwarmAccess, machines: readonly Machine[]): Promise<string[]> {
+  const checks = await bootstrapAll(access, machines, { dryRun: true, only: STEPS }, () => undefined);
+  throwFailure(checks);
+  return checks.flatMap((one) => (one.ok && one.value.planned.length > 0 ? [one.name] : []));
 }
 
-interface Way {
+interface MigrationTarget {
   readonly access: SwarmAccess;
   readonly to: NetworkKind;
   readonly subnet: string | null;
 }
 
 /** Nodes whose engines are not on the target network yet. Throws for the first unreachable one. */
-async function notYet({ access, to, subnet }: Way, names: readonly string[]): Promise<string[]> {
+async function pendingNodes({ access, to, subnet }: MigrationTarget, names: readonly string[]): Promise<string[]> {
   const { swarm, limit, signal } = access;
-  const ask = async (name: string): Promise<boolean> => {
-    const look = async () => (await swarm.node(name, 'node.network', {})).engine;
-    const engine = await lookFor(look, { forMs: SAID_MS, everyMs: LOOK_MS }, signal);
+  const checkNode = async (name: string): Promise<boolean> => {
+    const poll = async () => (await swarm.node(name, 'node.network', {})).engine;
+    const engine = await lookFor(poll, { forMs: ADVERTISE_TIMEOUT_MS, everyMs: POLL_MS }, signal);
     return engine !== null && isIn(subnet, engine) === (to === 'mesh');
   };
-  const asked = await runAll(names, ask, { limit, signal, nameOf: (name) => name });
-  return asked.flatMap((outcome) => {
+  const results = await runAll(names, checkNode, { limit, signal, nameOf: (name) => name });
+  return results.flatMap((outcome) => {
     if (!outcome.ok) throw outcome.error;
     return outcome.value ? [] : [outcome.name];
   });
@@ -154,54 +158,59 @@ async function notYet({ access, to, subnet }: Way, names: readonly string[]): Pr
 
 function isIn(subnet: string | null, address: string): boolean {
   const one = parseCidr(address);
-  return subnet !== null && one !== null && contains(needCidr(subnet), one);
+  return subnet !== null && one !== null && contains(requireCidr(subnet), one);
 }
 
 /** Waits until these engines are on the target network. */
-async function awaitMoved(way: Way, names: readonly string[], forMs: number): Promise<void> {
+async function awaitMoved(target: MigrationTarget, names: readonly string[], forMs: number): Promise<void> {
   let left = names;
-  const look = async () => {
-    left = await notYet(way, names);
+  const poll = async () => {
+    left = await pendingNodes(target, names);
     return left.length === 0 ? left : null;
   };
-  if ((await lookFor(look, { forMs, everyMs: LOOK_MS }, way.access.signal)) === null)
+  if ((await lookFor(poll, { forMs, everyMs: POLL_MS }, target.access.signal)) === null)
     throw new BeltError('timeout', `Timed out waiting for Docker Engine on ${left.join(', ')} to rejoin the swarm`, {
       hint: cmd`belt swarm status`,
     });
 }
 
 /** Sets the mesh phase on all nodes. From then on, firewall rules follow the phase that the managers report. */
-async function turn({ access: { swarm }, subnet }: Way, phase: MeshPhase): Promise<void> {
-  await swarm.cluster('mesh.phase', { phase, ...(subnet === null ? {} : { subnet }) }, { timeoutMs: TOLD_MS });
+async function setPhase({ access: { swarm }, subnet }: MigrationTarget, phase: MeshPhase): Promise<void> {
+  await swarm.cluster('mesh.phase', { phase, ...(subnet === null ? {} : { subnet }) }, { timeoutMs: MESH_TIMEOUT_MS });
   swarm.forgetSurvey();
   await swarm.survey();
 }
 
-function actionsOf(ws: Workspace, sight: NodeChangeContext, way: Way, ignored: FailingBefore): Actions {
-  const { store } = sight.open;
-  const { access, to } = way;
+function actionsOf(
+  ws: Workspace,
+  context: NodeChangeContext,
+  target: MigrationTarget,
+  ignored: FailingBefore,
+): Actions {
+  const { store } = context.open;
+  const { access, to } = target;
   const { swarm, signal } = access;
-  const health = { healthyForMs: HEALTHY_MS, timeoutMs: sight.timeoutMs, signal, ignored };
+  const health = { healthyForMs: HEALTHY_MS, timeoutMs: context.timeoutMs, signal, ignored };
   return {
     bootstrap: async ({ on }) => {
       throwFailure(await bootstrapAll(access, await machinesOf(ws, store, on), { only: STEPS }, () => undefined));
     },
     open: async () => {
       await openPaths(ws, store, { kind: 'mesh' });
-      await turn(way, to === 'mesh' ? 'entering' : 'leaving');
+      await setPhase(target, to === 'mesh' ? 'entering' : 'leaving');
     },
     move: async ({ on }) => {
-      for (const node of on) await swarm.cluster('nodes.move', { node }, { timeoutMs: TOLD_MS });
-      sight.progress(`waiting for the engine of ${on.join(', ')} to rejoin`);
-      await awaitMoved(way, on, sight.timeoutMs);
-      await awaitHealthy(swarm, on, health, sight.progress);
+      for (const node of on) await swarm.cluster('nodes.move', { node }, { timeoutMs: MESH_TIMEOUT_MS });
+      context.progress(`waiting for the engine of ${on.join(', ')} to rejoin`);
+      await awaitMoved(target, on, context.timeoutMs);
+      await awaitHealthy(swarm, on, health, context.progress);
     },
     activate: async ({ on }) => {
-      await restoreAvailability(sight, on);
-      await awaitHealthy(swarm, on, health, sight.progress);
+      await restoreAvailability(context, on);
+      await awaitHealthy(swarm, on, health, context.progress);
     },
     close: async () => {
-      await turn(way, finalPhase(to));
+      await setPhase(target, finalPhase(to));
       await openPaths(ws, store, {});
     },
   };

@@ -20,7 +20,7 @@ const KEY_MS = 30_000;
 
 /** `names` is null for all nodes. Throws `refused` if the cluster has no mesh. */
 export function rotateKeys(ws: Workspace, names: readonly string[] | null, options: ChangeOptions): Promise<Changed> {
-  return changeNodes(ws, (sight) => prepare(names, sight), options);
+  return changeNodes(ws, (context) => prepare(names, context), options);
 }
 
 async function prepare(names: readonly string[] | null, { access, fleet, rows }: NodeChangeContext): Promise<Prepared> {

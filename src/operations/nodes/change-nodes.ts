@@ -5,7 +5,7 @@ import { type Fleet, managersIn } from '../../planning/steps/fleet.ts';
 import type { Actions, Step } from '../../planning/steps/step.ts';
 import { destroyMachines } from '../../provision/bulk.ts';
 import { compressNames } from '../../range/compress.ts';
-import { DRAIN_MS, drainWork } from '../../swarm/tasks/drain.ts';
+import { DRAIN_MS, createDrainJob } from '../../swarm/tasks/drain.ts';
 import { type DrainPlan, planDrain } from '../../planning/swarm/drain-plan.ts';
 import { joinMachines } from '../../swarm/nodes/join.ts';
 import { journalOf, type JournaledOperation, withJournalEntry } from '../../swarm/records/journal.ts';
@@ -34,7 +34,7 @@ import { clearHosts } from './clear-hosts.ts';
 import { BalancerMaintenance } from '../load-balancers/maintenance.ts';
 import { type EvacuationChoice, planEvacuation } from '../volumes/evacuation.ts';
 import { PlanGuard } from '../volumes/plan-guard.ts';
-import { machinesCalled, requireMachines } from '../../workspace/machines.ts';
+import { machinesNamed, requireMachines } from '../../workspace/machines.ts';
 import { followLabels, openPaths } from '../../workspace/network/network-plan.ts';
 import { readOnly } from '../../workspace/read-only.ts';
 import { withSwarmAccess } from '../../workspace/swarm-session.ts';
@@ -102,7 +102,7 @@ export interface NodeChangeContext extends FleetView {
 /** Plans with `prepare`, then runs unless it is a dry run. Rejects with the first failed step's error, or `locked`. */
 export function changeNodes(
   ws: Workspace,
-  prepare: (sight: NodeChangeContext) => Promise<Prepared>,
+  prepare: (context: NodeChangeContext) => Promise<Prepared>,
   options: ChangeOptions,
 ): Promise<Changed> {
   return options.dryRun
@@ -112,7 +112,7 @@ export function changeNodes(
 
 function changeNow(
   ws: Workspace,
-  prepare: (sight: NodeChangeContext) => Promise<Prepared>,
+  prepare: (context: NodeChangeContext) => Promise<Prepared>,
   {
     dryRun,
     timeoutMs = DRAIN_MS,
@@ -136,8 +136,8 @@ function changeNow(
     const guard = new PlanGuard(ws, swarm, () => ws.cluster(open.store), view, guardOptions);
     const fleet = { ...view.fleet, mayEvict: acceptsLoss };
     const work = moveVolumes && view.work ? withoutPinConstraints(view.work) : view.work;
-    const sight = { ...view, work, fleet, access, open, loans, succeeded, journal, guard, timeoutMs, progress };
-    const prepared = await prepare(sight);
+    const context = { ...view, work, fleet, access, open, loans, succeeded, journal, guard, timeoutMs, progress };
+    const prepared = await prepare(context);
     const { steps, question } = prepared;
     // Before hooks run and the journal entry begins, so that a plan that is out of date leaves no trace.
     const plan = { steps, managers: managersIn(prepared.fleet ?? fleet), force: force || allowQuorumLoss };
@@ -145,7 +145,7 @@ function changeNow(
     const evacuation = moveVolumes && view.work ? await planEvacuation(ws, access, steps, moveVolumes) : null;
     const verdict = await guard.judge(judged ? [] : steps, evacuation);
     const refusal = dataRefusal(verdict);
-    const warnings = [...verdict.warnings, ...prepared.warnings, ...stillIdle(sight, prepared)];
+    const warnings = [...verdict.warnings, ...prepared.warnings, ...stillIdle(context, prepared)];
     if (dryRun && refusal !== null)
       return { steps, warnings: [...warnings, refusedWarning(refusal)], done: false, refused: true };
     if (dryRun) return { steps, warnings, done: false };
@@ -158,10 +158,10 @@ function changeNow(
     }
     await revertAbandonedSurges(swarm, prepared.subject, ws.ports.now());
     if (question !== null) await ws.ask({ code: 'destroy', message: question, default: false });
-    const act = async (own: Report): Promise<void> => {
+    const action = async (own: Report): Promise<void> => {
       report = own;
       const stepReport: Report = ({ note }) => (note === undefined ? undefined : progress(note));
-      const drain = drainWork(swarm, { timeoutMs, surge, signal }, stepReport);
+      const drain = createDrainJob(swarm, { timeoutMs, surge, signal }, stepReport);
       const actions = { ...nodeActions(ws, access, open, prepared, stepReport), ...drain.actions, ...prepared.actions };
       const ports = { ws, swarm, cluster: () => ws.cluster(open.store) };
       const balancers = await BalancerMaintenance.open(ports, { timeoutMs, force, progress });
@@ -186,7 +186,7 @@ function changeNow(
       report({ done: steps.length });
     };
     const title = TITLES[prepared.action] ?? 'changing nodes';
-    await withHooks(ws, happeningIn(steps), () => ws.during('change', title, steps.length, act));
+    await withHooks(ws, hookTargetsOf(steps), () => ws.during('change', title, steps.length, action));
     return { steps, warnings, done: true };
   });
 }
@@ -204,7 +204,9 @@ const typedCommand = ({ choice: { typed = [] } }: WorkspaceView): string => (typ
 /** Warns about nodes that an interrupted run left drained and that this run does not touch. */
 function stillIdle({ loans, rows }: NodeChangeContext, { steps }: Prepared): string[] {
   const touched = new Set(
-    steps.flatMap(({ do: act, on }) => (act === 'activate' || act === 'leave' || act === 'forget' ? on : [])),
+    steps.flatMap(({ do: action, on }) =>
+      action === 'activate' || action === 'leave' || action === 'forget' ? on : [],
+    ),
   );
   const range = compressNames(leftIdle(loans, rows).filter((name) => !touched.has(name)));
   if (range === '') return [];
@@ -212,9 +214,9 @@ function stillIdle({ loans, rows }: NodeChangeContext, { steps }: Prepared): str
 }
 
 /** The hook events that these steps cause. */
-function happeningIn(steps: readonly Step[]): HookTargets {
-  const named = (...acts: readonly Step['do'][]): string[] => [
-    ...new Set(steps.filter((step) => acts.includes(step.do)).flatMap(({ on }) => on)),
+function hookTargetsOf(steps: readonly Step[]): HookTargets {
+  const named = (...kinds: readonly Step['do'][]): string[] => [
+    ...new Set(steps.filter((step) => kinds.includes(step.do)).flatMap(({ on }) => on)),
   ];
   return { bootstrap: named('bootstrap'), join: named('join'), leave: named('leave', 'forget'), rm: named('destroy') };
 }
@@ -277,7 +279,7 @@ function nodeActions(
     },
     destroy: async ({ on }) => {
       await clearHosts(ws, access, open, on);
-      const machines = await machinesCalled(ws, ws.cluster(store), on);
+      const machines = await machinesNamed(ws, ws.cluster(store), on);
       throwFailure(await destroyMachines(store, machines, ws));
       swarm.cache.forget(on);
     },

@@ -8,8 +8,8 @@ import type { LockedCluster, Workspace, WorkspaceView } from '../../workspace/wo
 /** Returns the hosts among `names` that have an agent and were not created by belt. */
 export async function hostsToClear(ws: WorkspaceView, names: readonly string[]): Promise<string[]> {
   const { files, state } = ws.cluster();
-  const met = agentCache(files).bootstrapped.filter((name) => names.includes(name));
-  const machines = met.flatMap((name) => state.machines[name] ?? []);
+  const bootstrapped = agentCache(files).bootstrapped.filter((name) => names.includes(name));
+  const machines = bootstrapped.flatMap((name) => state.machines[name] ?? []);
   const kept = await forgettingDrivers(ws, machines);
   return machines.filter(({ driver }) => kept.has(driver)).map(({ name }) => name);
 }

@@ -25,7 +25,7 @@ import { withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { LockedCluster, Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { confirmReset, giveUp, planReset } from './reset-swarm.ts';
-import { keepManagersIdle, warnOfSmallManagers } from '../tasks/drain-managers.ts';
+import { keepManagersIdle, warnAboutSmallManagers } from '../tasks/drain-managers.ts';
 import { warnAfterJoin } from '../upgrade/engine-warnings.ts';
 import type { Preview } from '../preview.ts';
 import { guardFirstManagers } from '../adoption/notice-swarm.ts';
@@ -58,12 +58,14 @@ export function previewForm(ws: Workspace, request: FormRequest): Promise<Previe
  * that `belt apply` has planned, which then run in place of this operation's steps. Throws as {@link previewForm} does.
  */
 export function formSwarm(ws: Workspace, request: FormRequest, round?: readonly Step[]): Promise<Outcome<Joined>[]> {
-  const act = () => withLease(ws, (leased) => form(leased, request, round), { allowWithoutQuorum: true });
-  return withHooks(ws, joining(ws, request.names), act, (outcomes) => outcomeError(outcomes, 'added as managers'));
+  const operation = () => withLease(ws, (leased) => form(leased, request, round), { allowWithoutQuorum: true });
+  return withHooks(ws, joining(ws, request.names), operation, (outcomes) =>
+    outcomeError(outcomes, 'added as managers'),
+  );
 }
 
 function form(ws: Workspace, request: FormRequest, round?: readonly Step[]): Promise<Outcome<Joined>[]> {
-  const act = async (access: SwarmAccess, { store }: LockedCluster): Promise<Outcome<Joined>[]> => {
+  const operation = async (access: SwarmAccess, { store }: LockedCluster): Promise<Outcome<Joined>[]> => {
     const { swarm } = access;
     const { steps, network, plan, leaving } = await planFor(ws, access, store, request);
     if (round !== undefined && round[0]?.on[0] !== plan.first.name)
@@ -99,11 +101,11 @@ function form(ws: Workspace, request: FormRequest, round?: readonly Step[]): Pro
       const waits = round === undefined && hasEngines(access, plan.managers);
       return waits ? confirmManagers({ ...access, report }, outcomes) : outcomes;
     });
-    await warnOfSmallManagers(ws, swarm, Object.keys(store.state.machines).length);
+    await warnAboutSmallManagers(ws, swarm, Object.keys(store.state.machines).length);
     if (hasEngines(access, plan.managers)) await warnAfterJoin(ws, swarm, request.names);
     return formed;
   };
-  return withSwarmAccess(ws, act, request.names);
+  return withSwarmAccess(ws, operation, request.names);
 }
 
 /** The survey of machines that have never been in a swarm. */
@@ -126,7 +128,7 @@ async function planFor(
     ws,
     plan.managers.map(({ name }) => name),
   );
-  tellPlacement(ws, plan);
+  reportPlacement(ws, plan);
   const { managers, begun } = plan;
   // Count the cluster's other machines as future workers. If it grows later, join drains the managers.
   const workers =
@@ -140,7 +142,7 @@ async function planFor(
   };
 }
 
-function tellPlacement(ws: WorkspaceView, plan: FormPlan): void {
+function reportPlacement(ws: WorkspaceView, plan: FormPlan): void {
   for (const warning of plan.warnings) ws.tell('weak_placement', warning);
   if (plan.left.length > 0)
     ws.tell('not_needed', `Not needed as managers: ${compressNames(plan.left.map(({ name }) => name))}`);

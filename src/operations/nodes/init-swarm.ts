@@ -15,8 +15,15 @@ import { propose, stepOn } from '../../workspace/propose.ts';
 import { guardFirstManagers } from '../adoption/notice-swarm.ts';
 import { requireDockerManagers } from '../../swarm/nodes/docker-managers.ts';
 
-/** Makes `name` the first manager. `anew` discards a lost swarm. Throws `refused` (other managers), `usage` (range). */
-export async function beginSwarm(ws: Workspace, name: string, anew: boolean): Promise<{ readonly already: boolean }> {
+/**
+ * Makes `name` the first manager. `discardLost` discards a lost swarm. Throws `refused` (other managers), `usage`
+ * (range).
+ */
+export async function beginSwarm(
+  ws: Workspace,
+  name: string,
+  discardLost: boolean,
+): Promise<{ readonly already: boolean }> {
   if (/[[,]/.test(name))
     throw new BeltError('usage', `Expected one machine, but '${name}' is a range`, {
       hint: cmd`belt swarm form <topology> ${name}`,
@@ -24,16 +31,21 @@ export async function beginSwarm(ws: Workspace, name: string, anew: boolean): Pr
   if (ws.choice.dryRun) await requireMachines(ws, ws.cluster(), [name]);
   await guardFirstManagers(ws, [name]);
   propose(ws, stepOn('init', [name], 'create the swarm, unless it exists'));
-  const act = () => withLease(ws, (leased) => makeFirst(leased, name, anew), { allowWithoutQuorum: true });
-  return withHooks(ws, joining(ws, [name]), act);
+  const action = () =>
+    withLease(ws, (leased) => initFirstManager(leased, name, discardLost), { allowWithoutQuorum: true });
+  return withHooks(ws, joining(ws, [name]), action);
 }
 
-async function makeFirst(ws: Workspace, name: string, anew: boolean): Promise<{ readonly already: boolean }> {
+async function initFirstManager(
+  ws: Workspace,
+  name: string,
+  discardLost: boolean,
+): Promise<{ readonly already: boolean }> {
   return withSwarmAccess(
     ws,
     async (access, { store }) => {
       const [machine] = await requireMachines(ws, ws.cluster(store), [name]);
-      const left = await planReset(ws, access.swarm, anew);
+      const left = await planReset(ws, access.swarm, discardLost);
       if (left !== null) {
         await confirmReset(ws);
         await giveUp(ws, access.swarm, left);

@@ -24,7 +24,7 @@ import { withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { corrected } from '../../workspace/hints/command-line.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { LockedCluster, Workspace, WorkspaceView } from '../../workspace/workspace.ts';
-import { keepManagersIdle, warnOfSmallManagers } from '../tasks/drain-managers.ts';
+import { keepManagersIdle, warnAboutSmallManagers } from '../tasks/drain-managers.ts';
 import { warnAfterJoin } from '../upgrade/engine-warnings.ts';
 import type { Preview } from '../preview.ts';
 import { guardJoiners } from '../adoption/foreign-joiners.ts';
@@ -45,7 +45,7 @@ export interface JoinSwarmRequest {
 }
 
 /** Throws `usage` if the manager argument is a range. Suggests one of its managers, or swapping the arguments. */
-export function needManager(ws: WorkspaceView, by: string, ranges: readonly string[]): void {
+export function requireManagerArgument(ws: WorkspaceView, by: string, ranges: readonly string[]): void {
   if (!/[[,]/.test(by)) return;
   const known = agentCacheIn(ws.cluster().files.folder).managers.map(({ name }) => name);
   const names = expandRanges([by]);
@@ -75,12 +75,12 @@ export function previewJoin(ws: Workspace, request: JoinSwarmRequest): Promise<P
 
 /** Joins the machines and returns their outcomes in order. Throws like {@link previewJoin}. */
 export function joinSwarm(ws: Workspace, request: JoinSwarmRequest): Promise<Outcome<Joined>[]> {
-  const act = () => withLease(ws, (leased) => join(leased, request));
-  return withHooks(ws, joining(ws, request.names), act, (outcomes) => outcomeError(outcomes, 'joined'));
+  const action = () => withLease(ws, (leased) => join(leased, request));
+  return withHooks(ws, joining(ws, request.names), action, (outcomes) => outcomeError(outcomes, 'joined'));
 }
 
 function join(ws: Workspace, request: JoinSwarmRequest): Promise<Outcome<Joined>[]> {
-  const act = async (access: SwarmAccess, { store }: LockedCluster): Promise<Outcome<Joined>[]> => {
+  const action = async (access: SwarmAccess, { store }: LockedCluster): Promise<Outcome<Joined>[]> => {
     const { swarm } = access;
     const planned = await planFor(ws, access, store, request);
     const { steps, survey, network, machines } = planned;
@@ -99,7 +99,7 @@ function join(ws: Workspace, request: JoinSwarmRequest): Promise<Outcome<Joined>
       confirmManagers({ ...access, report }, joined),
     );
   };
-  return withSwarmAccess(ws, act, request.names);
+  return withSwarmAccess(ws, action, request.names);
 }
 
 /** Returns the actions for the join steps. Each machine's outcome is appended to `joined`. */
@@ -151,12 +151,12 @@ async function planFor(
   const survey = await swarm.census();
   requireManager(ws, survey, by.name, names);
   if (hasEngines(access, machines)) await guardJoiners(ws, swarm, machines);
-  if (heirOf !== undefined) await requireHeritage(swarm, names, heirOf);
+  if (heirOf !== undefined) await requireInheritedSettings(swarm, names, heirOf);
   const { workers } = await swarm.cluster('cluster.status', {});
-  const coming = role === 'manager' || !hasEngines(access, machines) ? 0 : machines.length;
+  const newWorkers = role === 'manager' || !hasEngines(access, machines) ? 0 : machines.length;
   const before = survey.voters.length + workers.total;
-  await warnOfSmallManagers(ws, swarm, before + machines.length, before);
-  const isLarge = drainsManagers(request.drain, workers.total, workers.total + coming);
+  await warnAboutSmallManagers(ws, swarm, before + machines.length, before);
+  const isLarge = drainsManagers(request.drain, workers.total, workers.total + newWorkers);
   const drains = isLarge ? survey.voters.map(({ name }) => name) : [];
   const bare = joinersToBootstrap(access, machines).map(({ name }) => name);
   return {
@@ -209,7 +209,7 @@ function requireManager(ws: WorkspaceView, { voters }: Survey, by: string, names
 }
 
 /** Throws if the named machine cannot take over the address of node `of`. */
-async function requireHeritage(swarm: Swarm, names: readonly string[], of: string): Promise<void> {
+async function requireInheritedSettings(swarm: Swarm, names: readonly string[], of: string): Promise<void> {
   const [name, ...others] = names;
   if (name === undefined || others.length > 0)
     throw new BeltError('usage', `--as requires exactly one machine, which takes over the address of ${of}`, {

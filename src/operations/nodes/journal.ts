@@ -10,7 +10,7 @@ import type { WorkspaceView } from '../../workspace/workspace.ts';
 export type { JournalEntry };
 
 /** The polling interval when following the journal, in ms. */
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 /** The number of entries read per poll. No more than this start between two polls. */
 const RECENT = 100;
 const ENTRIES_MAX = 1_000;
@@ -28,9 +28,9 @@ export function readJournal(
       (await swarm.cluster('cluster.journal', { limit })).entries.toReversed();
     const entries = await last(Math.max(RECENT, wanted));
     show(entries.slice(-wanted));
-    const told = new Map(entries.map(({ id, state }) => [id, state]));
+    const reported = new Map(entries.map(({ id, state }) => [id, state]));
     while (onChange !== null) {
-      await sleep(LOOK_MS, undefined, { signal: ws.signal });
+      await sleep(POLL_MS, undefined, { signal: ws.signal });
       const recent = await last(RECENT).catch((error: unknown) => {
         // The operation being followed may restart the managers.
         if (!isBeltError(error) || !error.retryable) throw error;
@@ -38,8 +38,8 @@ export function readJournal(
         return [];
       });
       for (const entry of recent) {
-        if (told.get(entry.id) === entry.state) continue;
-        told.set(entry.id, entry.state);
+        if (reported.get(entry.id) === entry.state) continue;
+        reported.set(entry.id, entry.state);
         onChange(entry);
       }
     }

@@ -12,7 +12,7 @@ import { mayHoldData } from '../volumes/inspect.ts';
 import { checkPins, chooseCopies } from '../volumes/sync-data.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
 
-const AT_ONCE = 20;
+const CONCURRENCY = 20;
 
 interface Labels {
   readonly set: Readonly<Record<string, string>>;
@@ -62,7 +62,7 @@ export async function labelNodes(
     endDryRun(ws, stepOn('label', names, changes.join(', ')));
     return withJournalEntry(swarm, { action: 'label', subject: names, keeps: {} }, () =>
       runAll(names, (node) => swarm.cluster('nodes.label', { node, set, unset: [...unset] }), {
-        limit: AT_ONCE,
+        limit: CONCURRENCY,
         signal: ws.signal,
         nameOf: (name) => name,
       }),

@@ -6,7 +6,7 @@ import { withLeasedSwarm } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
 
-export interface Led {
+export interface LeadershipResult {
   readonly name: string;
   /** False if the manager was already the leader. */
   readonly changed: boolean;
@@ -15,7 +15,7 @@ export interface Led {
 }
 
 /** Makes the manager the agents' leader. Rejects with `refused` if the node is not a manager. */
-export function leadBy(ws: Workspace, name: string): Promise<Led> {
+export function transferLeadership(ws: Workspace, name: string): Promise<LeadershipResult> {
   return withLeasedSwarm(ws, async (_leased, swarm) => {
     const { voters } = await swarm.survey();
     if (voters.length > 0 && !voters.some((one) => one.name === name))

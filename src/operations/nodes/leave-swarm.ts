@@ -15,7 +15,7 @@ import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { clearHosts } from './clear-hosts.ts';
 import { drain } from '../tasks/drain.ts';
-import { stepsAround, type EvacuationOptions, warnOfMovedData, warnOfStoppedWork } from '../tasks/evacuate.ts';
+import { stepsAround, type EvacuationOptions, warnAboutMovedData, warnAboutStoppedTasks } from '../tasks/evacuate.ts';
 import type { Preview } from '../preview.ts';
 import { inspectMachines } from '../volumes/inspect.ts';
 import { withdrawIfPossible } from '../load-balancers/maintenance.ts';
@@ -47,13 +47,13 @@ export async function leaveSwarm(
   if (!choice.drain) {
     const inspection = await inspectMachines(ws, names);
     // Standalone containers keep running on a machine that leaves the swarm.
-    await warnOfStoppedWork(ws, inspection, { containers: false });
-    warnOfMovedData(ws, inspection);
+    await warnAboutStoppedTasks(ws, inspection, { containers: false });
+    warnAboutMovedData(ws, inspection);
   }
   await ws.ask({ code: 'leave', message, default: false });
   await holdServices(ws, await inspectMachines(ws, names), true);
-  const act = () => withLease(ws, (leased) => leave(leased, names, choice), { allowWithoutQuorum: true });
-  return withHooks(ws, { leave: names }, act, (outcomes) => outcomeError(outcomes, 'removed from the swarm'));
+  const action = () => withLease(ws, (leased) => leave(leased, names, choice), { allowWithoutQuorum: true });
+  return withHooks(ws, { leave: names }, action, (outcomes) => outcomeError(outcomes, 'removed from the swarm'));
 }
 
 function leave(ws: Workspace, names: readonly string[], choice: EvacuationOptions): Promise<Outcome<Left>[]> {
@@ -62,23 +62,23 @@ function leave(ws: Workspace, names: readonly string[], choice: EvacuationOption
     const { swarm } = access;
     // Check again, because other operators may have removed managers during the prompt.
     await guardLoss(swarm, 'leave', names, force);
-    const work = leaveWork(access, names, await swarm.census(), { force });
+    const job = leaveWork(access, names, await swarm.census(), { force });
     const actions: Actions = {
       drain: async ({ on }) => void (await drain(ws, on)),
       leave: async ({ on }) => {
         await withdrawIfPossible(ws, on);
-        await ws.during('leave', 'leaving the swarm', on.length, (report) => work.leave(on, report));
+        await ws.during('leave', 'leaving the swarm', on.length, (report) => job.leave(on, report));
       },
       // Do not uninstall from a host that failed to leave the swarm.
       clear: ({ on }) => {
-        const left = new Set(work.end().flatMap(({ ok, name }) => (ok ? [name] : [])));
+        const left = new Set(job.end().flatMap(({ ok, name }) => (ok ? [name] : [])));
         const hosts = on.filter((name) => left.has(name));
         return clearHosts(ws, access, open, hosts);
       },
     };
     const steps = leaveSteps(names, await swarm.census(), await stepsAround(ws, names, choice));
     await runPlan(ws, { steps, actions, managers: null });
-    return work.end();
+    return job.end();
   });
 }
 

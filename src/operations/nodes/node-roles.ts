@@ -14,7 +14,7 @@ import { runPlan } from '../../workspace/run-plan.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import { withLeasedSwarm } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { warnOfMovedData } from '../tasks/evacuate.ts';
+import { warnAboutMovedData } from '../tasks/evacuate.ts';
 import type { Preview } from '../preview.ts';
 import { inspectMachines } from '../volumes/inspect.ts';
 import { holdServices, releaseHoldsOn } from '../volumes/restart-holds.ts';
@@ -22,7 +22,7 @@ import { BalancerMaintenance, WITHOUT_WAITING } from '../load-balancers/maintena
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
 import { confirmManagers } from '../../swarm/nodes/docker-managers.ts';
 
-const NODES_AT_ONCE = 20;
+const NODE_CONCURRENCY = 20;
 
 type Availability = 'active' | 'pause' | 'drain';
 
@@ -40,63 +40,71 @@ export function readAvailability(text: string): Availability {
 /** Promotes or demotes nodes, and returns which changed. First throws `unknown_machine`, or `refused` (quorum). */
 export function changeNodeRoles(
   workspace: Workspace,
-  act: RoleChange,
+  operation: RoleChange,
   names: readonly string[],
   force: boolean,
 ): Promise<Outcome<boolean>[]> {
   return withLeasedSwarm(workspace, async (ws, swarm) => {
     await requireNodes(swarm, names);
-    const { refusal, warnings } = await judgeRoleChange(ws, act, names, force);
+    const { refusal, warnings } = await assessRoleChange(ws, operation, names, force);
     if (refusal !== null) throw refusal;
     for (const warning of warnings) ws.tell('work_moves', warning);
-    if (act === 'promote') await movePaths(ws, { managers: names });
-    if (act === 'demote') await guardLoss(swarm, 'demote', names, force);
-    const title = act === 'promote' ? 'promoting' : 'demoting';
+    if (operation === 'promote') await movePaths(ws, { managers: names });
+    if (operation === 'demote') await guardLoss(swarm, 'demote', names, force);
+    const title = operation === 'promote' ? 'promoting' : 'demoting';
     const survey = await swarm.census();
-    const steps = roleSteps(act, names, survey);
+    const steps = roleSteps(operation, names, survey);
     let outcomes: Outcome<boolean>[] = [];
-    await ws.during(act, title, names.length, async (report) => {
+    await ws.during(operation, title, names.length, async (report) => {
       const apply = async (on: readonly string[]): Promise<void> => {
-        outcomes.push(...(await changeRoles(swarm, act, on, force && act === 'demote', ws.signal, () => undefined)));
+        outcomes.push(
+          ...(await changeRoles(swarm, operation, on, force && operation === 'demote', ws.signal, () => undefined)),
+        );
         report({ done: outcomes.length, failed: outcomes.filter(({ ok }) => !ok).length });
       };
       // These have no step, but an earlier change of their role may still be under way.
       await apply(names.filter((name) => !steps.some(({ on }) => on.includes(name))));
       const action: Action = ({ on }) => apply(on);
       // guardLoss has checked a demotion, and the managers journal role changes themselves.
-      const managers = act === 'promote' ? managersOf(survey) : null;
-      await runPlan(ws, { steps, actions: { [act]: action }, managers, journal: 'caller' });
-      if (act === 'promote') outcomes = await confirmManagers({ swarm, signal: ws.signal, report }, outcomes);
+      const managers = operation === 'promote' ? managersOf(survey) : null;
+      await runPlan(ws, { steps, actions: { [operation]: action }, managers, journal: 'caller' });
+      if (operation === 'promote') outcomes = await confirmManagers({ swarm, signal: ws.signal, report }, outcomes);
     });
     const changed = outcomes.toSorted((a, b) => names.indexOf(a.name) - names.indexOf(b.name));
-    if (act === 'demote') await movePaths(ws, { leaving: changed.filter(({ ok }) => ok).map(({ name }) => name) });
+    if (operation === 'demote')
+      await movePaths(ws, { leaving: changed.filter(({ ok }) => ok).map(({ name }) => name) });
     return changed;
   });
 }
 
 /** One step for each node that does not have the role yet. */
-function roleSteps(act: RoleChange, names: readonly string[], { voters, reachable }: Survey): Step[] {
+function roleSteps(operation: RoleChange, names: readonly string[], { voters, reachable }: Survey): Step[] {
   const managers = voters.map(({ name }) => name);
-  const ordered = act === 'promote' ? names : lossOrder({ voters: managers, reachable, losing: names });
+  const ordered = operation === 'promote' ? names : lossOrder({ voters: managers, reachable, losing: names });
   const list = new StepList(managers, reachable);
-  for (const name of ordered.filter((one) => managers.includes(one) === (act === 'demote')))
-    list.add(act, [name], 'as requested', act === 'promote' ? { as: 'manager', gains: [name] } : { loses: [name] });
+  for (const name of ordered.filter((one) => managers.includes(one) === (operation === 'demote')))
+    list.add(
+      operation,
+      [name],
+      'as requested',
+      operation === 'promote' ? { as: 'manager', gains: [name] } : { loses: [name] },
+    );
   return list.steps;
 }
 
 /** What {@link changeNodeRoles} would do. Throws as it does, except that the data guard's refusal is returned. */
 export function previewRoles(
   ws: Workspace,
-  act: RoleChange,
+  operation: RoleChange,
   names: readonly string[],
   force: boolean,
 ): Promise<Preview> {
   return withSwarm(ws, ws.cluster(), async (swarm) => {
     await requireNodes(swarm, names);
-    if (act === 'demote') await guardLoss(swarm, 'demote', names, force);
-    const { refusal, warnings } = await judgeRoleChange(ws, act, names, force);
+    if (operation === 'demote') await guardLoss(swarm, 'demote', names, force);
+    const { refusal, warnings } = await assessRoleChange(ws, operation, names, force);
     return {
-      steps: roleSteps(act, names, await swarm.census()),
+      steps: roleSteps(operation, names, await swarm.census()),
       warnings: refusal === null ? warnings : [refusedWarning(refusal)],
       refused: refusal !== null,
     };
@@ -104,14 +112,14 @@ export function previewRoles(
 }
 
 /** A refusal if Swarm would evict a stateful task, unless `force`, and warnings about other evictions. */
-async function judgeRoleChange(
+async function assessRoleChange(
   ws: Workspace,
-  act: RoleChange,
+  operation: RoleChange,
   names: readonly string[],
   force: boolean,
 ): Promise<{ readonly refusal: BeltError | null; readonly warnings: readonly string[] }> {
   const { hosts, work } = await inspectMachines(ws, names);
-  const impact = act === 'promote' ? 'promoted' : 'demoted';
+  const impact = operation === 'promote' ? 'promoted' : 'demoted';
   const { objections, warnings } = judgeImpacts(new Map(names.map((name) => [name, impact])), hosts, work);
   return {
     refusal: force || ws.choice.allowDataLoss ? null : dataRefusal({ objections }),
@@ -128,7 +136,7 @@ export function changeAvailability(
   return withLeasedSwarm(ws, async (leased, swarm) => {
     await requireNodes(swarm, names);
     const inspection = availability === 'drain' ? await inspectMachines(leased, names) : null;
-    if (inspection !== null) warnOfMovedData(leased, inspection);
+    if (inspection !== null) warnAboutMovedData(leased, inspection);
     const action = availability === 'active' ? 'activate' : availability;
     endDryRun(ws, stepOn(action, names, `set the availability to ${availability}`));
     if (inspection !== null) await holdServices(leased, inspection);
@@ -136,7 +144,7 @@ export function changeAvailability(
     if (availability === 'drain') await balancers.withdraw(names);
     const set = async (node: string): Promise<boolean> =>
       (await swarm.cluster('nodes.availability', { node, availability })).changed;
-    const all = { limit: NODES_AT_ONCE, signal: leased.signal, nameOf: (name: string) => name };
+    const all = { limit: NODE_CONCURRENCY, signal: leased.signal, nameOf: (name: string) => name };
     const outcomes = await withJournalEntry(swarm, { action, subject: names, keeps: {} }, () =>
       runAll(names, set, all),
     );

@@ -8,7 +8,7 @@ import { requireWorkers, planRemoval, planReplacement, successorOf } from '../..
 import type { Step } from '../../planning/steps/step.ts';
 import { compressNames } from '../../range/compress.ts';
 import { addDrain } from '../../planning/swarm/drain-plan.ts';
-import { setSwarmAside } from '../../swarm/upgrade/engine-packages.ts';
+import { moveSwarmAside } from '../../swarm/upgrade/engine-packages.ts';
 import { interruptedRun, isDone } from '../../swarm/records/journal.ts';
 import { needBootstrapped } from '../../swarm/client/operations.ts';
 import { awaitMachinesUp } from '../../workspace/booting-machines.ts';
@@ -40,12 +40,16 @@ export interface NodeRemovalRequest {
 }
 
 /** Drains nodes and removes them from the swarm. */
-export async function removeNodes(ws: Workspace, wish: NodeRemovalRequest, options: ChangeOptions): Promise<Changed> {
-  const changed = await changeNodes(ws, (sight) => prepareRemoval(ws, wish, sight), {
+export async function removeNodes(
+  ws: Workspace,
+  request: NodeRemovalRequest,
+  options: ChangeOptions,
+): Promise<Changed> {
+  const changed = await changeNodes(ws, (context) => prepareRemoval(ws, request, context), {
     ...options,
-    force: wish.force === true,
+    force: request.force === true,
   });
-  if (changed.done && wish.keep !== true) await leaveHostsAsBefore(ws, wish.names);
+  if (changed.done && request.keep !== true) await leaveHostsAsBefore(ws, request.names);
   return awaitPromoted(ws, changed);
 }
 
@@ -58,9 +62,9 @@ async function awaitPromoted(ws: Workspace, changed: Changed): Promise<Changed> 
 async function prepareRemoval(
   ws: WorkspaceView,
   { names, promote, destroy }: NodeRemovalRequest,
-  sight: NodeChangeContext,
+  context: NodeChangeContext,
 ): Promise<Prepared> {
-  const { fleet, access, open } = sight;
+  const { fleet, access, open } = context;
   const members = [...fleet.managers, ...fleet.workers].map(({ name }) => name);
   const nodes = names.filter((name) => members.includes(name));
   const machines = names.filter((name) => open.store.state.machines[name] !== undefined);
@@ -72,23 +76,23 @@ async function prepareRemoval(
   if (unknown.length > 0 && kept === null && !(await isDone(access.swarm, line, ws.ports.now()))) throw noSuch(unknown);
   // Skip this check on a rerun, because the interrupted run may have promoted these workers already.
   if (kept === null && typeof promote === 'object') requireWorkers(fleet, promote ?? []);
-  const isSettled = sight.succeeded.some((name) => names.includes(name));
+  const isSettled = context.succeeded.some((name) => names.includes(name));
   const managers = Number(kept?.['managers'] ?? fleet.managers.length - Number(isSettled));
-  const drain = planReachableDrain(sight, nodes);
+  const drain = planReachableDrain(context, nodes);
   const steps = planRemoval(fleet, {
     names: nodes,
     promote: promote === 'auto' ? managers : promote,
     drain: ({ list }) => void addDrain(list, drain),
     destroy: destroy ? machines : [],
   });
-  const fate = destroy ? `, and destroy ${compressNames(machines)} with all data` : '';
+  const destroyClause = destroy ? `, and destroy ${compressNames(machines)} with all data` : '';
   return {
     action,
     subject: names,
     keeps: { managers },
     steps,
-    warnings: [...drain.warnings, ...otherCount(sight, steps, managers), ...oneTooMany(sight, steps)],
-    question: `Remove ${compressNames(names)} from the swarm${fate}?`,
+    warnings: [...drain.warnings, ...otherCount(context, steps, managers), ...surplusManagerWarnings(context, steps)],
+    question: `Remove ${compressNames(names)} from the swarm${destroyClause}?`,
   };
 }
 
@@ -99,24 +103,24 @@ function noSuch(names: readonly string[]): BeltError {
 }
 
 function managersAfter({ fleet }: NodeChangeContext, steps: readonly Step[]): number {
-  const named = (...acts: readonly Step['do'][]): string[] =>
-    steps.flatMap((step) => (acts.includes(step.do) ? step.on : []));
+  const named = (...actions: readonly Step['do'][]): string[] =>
+    steps.flatMap((step) => (actions.includes(step.do) ? step.on : []));
   const gone = named('leave', 'forget');
   return fleet.managers.filter(({ name }) => !gone.includes(name)).length + named('promote').length;
 }
 
 /** Warns if the steps leave a different number of managers than `before`. */
-function otherCount(sight: NodeChangeContext, steps: readonly Step[], before: number): string[] {
-  const left = managersAfter(sight, steps);
-  if ([0, before, sight.fleet.managers.length].includes(left)) return [];
+function otherCount(context: NodeChangeContext, steps: readonly Step[], before: number): string[] {
+  const left = managersAfter(context, steps);
+  if ([0, before, context.fleet.managers.length].includes(left)) return [];
   const even = left % 2 === 0 ? `, with the same fault tolerance as ${left - 1}` : '';
   return [`${left} ${left === 1 ? 'manager' : 'managers'} will remain${even}. Use --promote auto to keep ${before}.`];
 }
 
 /** Warns about managers that already have a replacement, unless the steps reduce the number of managers. */
-function oneTooMany(sight: NodeChangeContext, steps: readonly Step[]): string[] {
-  const range = compressNames(sight.succeeded);
-  if (range === '' || managersAfter(sight, steps) < sight.fleet.managers.length) return [];
+function surplusManagerWarnings(context: NodeChangeContext, steps: readonly Step[]): string[] {
+  const range = compressNames(context.succeeded);
+  if (range === '' || managersAfter(context, steps) < context.fleet.managers.length) return [];
   const line = beltLine(['swarm', 'remove', range]);
   return [`An interrupted command has already promoted a replacement for ${range}. To finish, run ${line}.`];
 }
@@ -130,51 +134,53 @@ export interface NodeReplacementRequest {
 /** Replaces a node with another, which inherits its role, labels and availability. */
 export async function replaceNode(
   ws: Workspace,
-  wish: NodeReplacementRequest,
+  request: NodeReplacementRequest,
   options: ChangeOptions,
 ): Promise<Changed> {
-  if (wish.next !== null) await awaitMachinesUp(ws, [wish.next]);
+  if (request.next !== null) await awaitMachinesUp(ws, [request.next]);
   const recreated =
-    wish.next === null
-      ? await (await import('../groups/replace-manager.ts')).replaceDeclaredManager(ws, wish.old, options)
+    request.next === null
+      ? await (await import('../groups/replace-manager.ts')).replaceDeclaredManager(ws, request.old, options)
       : null;
   return awaitPromoted(
     ws,
-    recreated ?? (await changeNodes(ws, (sight) => prepareReplacement(ws, wish, sight), options)),
+    recreated ?? (await changeNodes(ws, (context) => prepareReplacement(ws, request, context), options)),
   );
 }
 
 async function prepareReplacement(
   ws: WorkspaceView,
-  wish: NodeReplacementRequest,
-  sight: NodeChangeContext,
+  request: NodeReplacementRequest,
+  context: NodeChangeContext,
 ): Promise<Prepared> {
-  const { fleet, access, open } = sight;
+  const { fleet, access, open } = context;
   const members = [...fleet.managers, ...fleet.workers];
-  const old = members.find(({ name }) => name === wish.old) ?? null;
+  const old = members.find(({ name }) => name === request.old) ?? null;
   const action = 'swarm replace';
-  const subject = wish.next === null ? [wish.old] : [...new Set([wish.old, wish.next])];
+  const subject = request.next === null ? [request.old] : [...new Set([request.old, request.next])];
   const kept = await interruptedRun(access.swarm, { action, subject }, ws.ports.now());
   if (old === null && kept === null) {
-    const isThere = wish.next === null || members.some((one) => one.name === wish.next);
-    if (!isThere || !(await isDone(access.swarm, { action, subject }, ws.ports.now())))
-      requireAmong([wish.old], members);
+    const exists = request.next === null || members.some((one) => one.name === request.next);
+    if (!exists || !(await isDone(access.swarm, { action, subject }, ws.ports.now())))
+      requireAmong([request.old], members);
     return { action, subject, keeps: {}, steps: [], warnings: [], question: null };
   }
-  if (kept === null && wish.next !== null && wish.next !== wish.old) requireWorkers(fleet, [wish.next]);
-  const manages = kept === null ? fleet.managers.some(({ name }) => name === wish.old) : kept['manages'] === true;
-  if (old !== null && wish.next === null && !manages)
-    throw new BeltError('usage', `${wish.old} is a worker. Specify the machine that replaces it.`, {
+  if (kept === null && request.next !== null && request.next !== request.old) requireWorkers(fleet, [request.next]);
+  const manages = kept === null ? fleet.managers.some(({ name }) => name === request.old) : kept['manages'] === true;
+  if (old !== null && request.next === null && !manages)
+    throw new BeltError('usage', `${request.old} is a worker. Specify the machine that replaces it.`, {
       hint: cmd`belt ls`,
     });
-  const name = wish.next ?? String(kept?.['next'] ?? (old === null ? '' : successorOf(fleet, old).name));
+  const name = request.next ?? String(kept?.['next'] ?? (old === null ? '' : successorOf(fleet, old).name));
   const known = members.find((one) => one.name === name);
   const [machine] = known === undefined ? await requireMachines(ws, ws.cluster(open.store), [name]) : [];
   const next = known ?? { name, datacenter: machine?.datacenter ?? '', alive: true };
-  if (!next.alive && name !== wish.old)
-    throw new BeltError('unreachable', `${name} is unreachable, so it cannot replace ${wish.old}`, { machine: name });
-  if (name === wish.old) await needReach(ws, sight, name);
-  const drain = planReachableDrain(sight, old === null ? [] : [wish.old]);
+  if (!next.alive && name !== request.old)
+    throw new BeltError('unreachable', `${name} is unreachable, so it cannot replace ${request.old}`, {
+      machine: name,
+    });
+  if (name === request.old) await requireReachable(ws, context, name);
+  const drain = planReachableDrain(context, old === null ? [] : [request.old]);
   const steps = planReplacement(fleet, {
     old,
     manages,
@@ -182,19 +188,21 @@ async function prepareReplacement(
     joins: known === undefined,
     drain: ({ list }) => void addDrain(list, drain),
   });
-  const settings = heritageOf(sight, wish, kept);
+  const settings = inheritedSettingsOf(context, request, kept);
   // A volume's pin stays with the disk that holds the volume.
-  const heritage = settings && name !== wish.old ? { ...settings, labels: withoutPins(settings.labels) } : settings;
+  const heritage = settings && name !== request.old ? { ...settings, labels: withoutPins(settings.labels) } : settings;
   return {
     action,
     subject,
     keeps: { manages, next: name, managers: kept?.['managers'] ?? fleet.managers.length, ...heritage },
     steps,
-    warnings: [...drain.warnings, ...oneTooMany(sight, steps)],
+    warnings: [...drain.warnings, ...surplusManagerWarnings(context, steps)],
     heritage,
-    ...(name === wish.old ? { actions: { bootstrap: ({ on }) => beginAnew(ws, sight, on) } } : {}),
+    ...(name === request.old ? { actions: { bootstrap: ({ on }) => resetAndBootstrap(ws, context, on) } } : {}),
     question:
-      name === wish.old ? `Discard the swarm state of ${name} and rejoin it?` : `Replace ${wish.old} with ${name}?`,
+      name === request.old
+        ? `Discard the swarm state of ${name} and rejoin it?`
+        : `Replace ${request.old} with ${name}?`,
   };
 }
 
@@ -202,7 +210,11 @@ async function prepareReplacement(
 const REACH_MS = 15_000;
 
 /** Throws if the machine is unreachable over SSH, because it could not rejoin after removal. */
-async function needReach(ws: WorkspaceView, { access, open, rows }: NodeChangeContext, name: string): Promise<void> {
+async function requireReachable(
+  ws: WorkspaceView,
+  { access, open, rows }: NodeChangeContext,
+  name: string,
+): Promise<void> {
   const [machine] = await requireMachines(ws, ws.cluster(open.store), [name]);
   const verb = rows.some((row) => row.name === name && row.role === 'manager') ? 'replace' : 'remove';
   if ((await currentFleet(ws, ws.cluster(open.store))).missing.some((one) => one.name === name))
@@ -214,28 +226,28 @@ async function needReach(ws: WorkspaceView, { access, open, rows }: NodeChangeCo
 }
 
 /** Sets aside a removed node's Swarm state and bootstraps it, so that its engine starts despite any corruption. */
-async function beginAnew(
+async function resetAndBootstrap(
   ws: WorkspaceView,
   { access, open }: NodeChangeContext,
   names: readonly string[],
 ): Promise<void> {
   const machines = await requireMachines(ws, ws.cluster(open.store), names);
-  for (const machine of machines) await setSwarmAside(access, machine);
+  for (const machine of machines) await moveSwarmAside(access, machine);
   await needBootstrapped(access, machines, () => undefined);
 }
 
-const HeritageShape = v.object({
+const InheritedSettingsSchema = v.object({
   labels: v.record(v.string(), v.string()),
   availability: v.picklist(['active', 'pause', 'drain']),
 });
 
 /** Returns the old node's settings from before an interrupted run drained it or rejoined it without labels. */
-function heritageOf(
+function inheritedSettingsOf(
   { rows, loans }: NodeChangeContext,
   { old, next }: NodeReplacementRequest,
   kept: unknown,
 ): InheritedSettings | undefined {
-  const read = v.safeParse(HeritageShape, kept);
+  const read = v.safeParse(InheritedSettingsSchema, kept);
   const before = read.success ? read.output : undefined;
   const row = rows.find(({ name }) => name === old);
   if (row === undefined) return before;

@@ -1,7 +1,7 @@
 /** Handles a swarm whose last manager was removed. Reports its remains, or discards them to form a new swarm. */
 import { cmd } from '../../errors.ts';
 import { compressNames } from '../../range/compress.ts';
-import { wipeLostSwarm, leftOfSwarm, lostFor } from '../../swarm/nodes/reset.ts';
+import { wipeLostSwarm, lostSwarmMachines, lostFor } from '../../swarm/nodes/reset.ts';
 import { lostSwarm } from '../../planning/swarm/survey.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
@@ -10,9 +10,9 @@ import type { WorkspaceView } from '../../workspace/workspace.ts';
 export async function planReset(
   { choice: { typed } }: WorkspaceView,
   swarm: Swarm,
-  isAsked: boolean,
+  isRequested: boolean,
 ): Promise<readonly string[] | null> {
-  if (isAsked) return leftOfSwarm(swarm);
+  if (isRequested) return lostSwarmMachines(swarm);
   if (await lostFor(swarm))
     throw lostSwarm(await swarm.census(), typed === undefined ? undefined : cmd`belt ${typed} --reset`);
   return null;
@@ -25,10 +25,10 @@ export function confirmReset(ws: WorkspaceView): Promise<void> {
 
 /** Discards the swarm state on the machines, and warns about unreachable ones. */
 export async function giveUp(ws: WorkspaceView, swarm: Swarm, machines: readonly string[]): Promise<void> {
-  const silent = await wipeLostSwarm(swarm, machines);
-  if (silent.length > 0)
+  const unreachable = await wipeLostSwarm(swarm, machines);
+  if (unreachable.length > 0)
     ws.tell(
       'left_behind',
-      `${compressNames(silent)} did not respond. Before they can join, run belt swarm leave --force ${silent[0]}.`,
+      `${compressNames(unreachable)} did not respond. Before they can join, run belt swarm leave --force ${unreachable[0]}.`,
     );
 }

@@ -33,11 +33,11 @@ export function statusLines(status: SwarmReport['status'], now: number): string[
 
 /** `Last backup: 3 h ago, 120 KB, by mg1; every 6 h to s3://..., keeping 10`. */
 export function backupLine({ last, everyMs, keep, places, outdated }: BackupStatus, now: number): string {
-  const made =
+  const lastBackupText =
     last === null
       ? 'Last backup: none yet'
       : `Last backup: ${spanOf(now - Date.parse(last.at))} ago, ${Math.ceil(last.bytes / 1024)} KB, by ${last.by}`;
   const old =
     outdated === 0 ? '' : `; ${counted(outdated, 'older backup')} from before a change of CA, tokens or managers`;
-  return `${made}; every ${spanOf(everyMs)} to ${places.join(' and ')}, keeping ${keep}${old}`;
+  return `${lastBackupText}; every ${spanOf(everyMs)} to ${places.join(' and ')}, keeping ${keep}${old}`;
 }

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { BeltError, failureIn, isBeltError, cmd } from '../../errors.ts';
 import { compressNames } from '../../range/compress.ts';
-import { machineSays } from '../../swarm/client/agent-errors.ts';
+import { quoteMachine } from '../../swarm/client/agent-errors.ts';
 import type { Answer } from '../../planning/swarm/survey.ts';
 import { describeUnfinished, readUnfinished } from '../../swarm/records/unfinished.ts';
 import type { CallResult } from '../../swarm-agent/protocol/calls.ts';
@@ -58,7 +58,7 @@ export async function reportSwarm(ws: WorkspaceView, withEngines = true): Promis
         const answers = await swarm.healths(Object.keys(cluster.state.machines));
         throw outOfDate(ws, answers) ?? withoutStopped(answers, error);
       });
-      const [answers, bugs, services, unfinished, volumeBackups, backups, controller, isDoubtful] = await Promise.all([
+      const [answers, bugs, services, unfinished, volumeBackups, backups, controller, isUncertain] = await Promise.all([
         swarm.healths(known.managers.map(({ name }) => name)),
         withEngines ? engineBugsIn(swarm, known, ws.signal) : [],
         servicesOf(swarm, ws.signal, known.engines),
@@ -68,7 +68,7 @@ export async function reportSwarm(ws: WorkspaceView, withEngines = true): Promis
         withEngines ? readControllerStatus(swarm) : null,
         withEngines && known.engines != null && mayHaveDataProblems(swarm, ws.signal),
       ]);
-      const isSuspect = isDoubtful || (services?.unhealthy.length ?? 0) + (known.engines?.down.length ?? 0) > 0;
+      const isSuspect = isUncertain || (services?.unhealthy.length ?? 0) + (known.engines?.down.length ?? 0) > 0;
       const data = withEngines && isSuspect && services?.error === null ? await readDataProblems(swarm, ws.signal) : [];
       return { status: known, answers, bugs, services, unfinished, volumeBackups, backups, controller, data };
     },
@@ -141,12 +141,12 @@ export function staleBackups({ backup }: SwarmReport['status'], now: number): st
 /** Lists the agents' problems. A manager that Raft cannot reach may still respond here and report why. */
 export function problemsOf(answers: readonly Answer[]): string[] {
   return answers.flatMap(({ machine, health }) =>
-    (health?.problems ?? []).slice(0, PROBLEMS_MAX).map((problem) => machineSays(machine, problem)),
+    (health?.problems ?? []).slice(0, PROBLEMS_MAX).map((problem) => quoteMachine(machine, problem)),
   );
 }
 
 /** The polling interval of {@link watchSwarm}, in ms. */
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 
 /** Reports each change since `seen`, including quorum loss, until aborted. */
 export async function watchSwarm(
@@ -155,7 +155,7 @@ export async function watchSwarm(
   onChange: (now: string) => void,
 ): Promise<never> {
   for (let last = summarizeSwarm(seen); ; ) {
-    await sleep(LOOK_MS, undefined, { signal: ws.signal });
+    await sleep(POLL_MS, undefined, { signal: ws.signal });
     const now = await reportSwarm(ws, false).then(summarizeSwarm, (error: unknown) => failureIn(error).message);
     if (now !== last) onChange(now);
     last = now;

@@ -175,19 +175,19 @@ async function listExcluded(
   if (names.length === 0) return undefined;
   const list = hasDocker ? await swarm.engine({ method: 'GET', path: '/services' }).catch(() => null) : null;
   const services = list === null ? [] : await readServices({ engine: () => Promise.resolve(list) }).catch(() => []);
-  const work = { nodes: [], services, tasks: [] };
+  const workload = { nodes: [], services, tasks: [] };
   const data =
     names.length > LIVE_NODES_MAX
       ? await readReportedData(swarm, names, ws.signal)
       : await readData(
           swarm,
           names.map((name) => ({ name, isNode: true })),
-          work,
+          workload,
           ws.signal,
         );
   const hosts = [...data].map(([name, own]) => ({
     name,
-    items: itemsOf({ name, dockerId: null, data: own }, work).filter(
+    items: itemsOf({ name, dockerId: null, data: own }, workload).filter(
       (item) => !included?.volumes.some(({ volume, node }) => node === name && volume === item.name),
     ),
   }));

@@ -46,9 +46,9 @@ export function newBackupFile(ws: WorkspaceView, named: string | undefined): str
 }
 
 /** Writes a backup to a file of {@link newBackupFile}. */
-export async function writeBackup(ws: WorkspaceView, file: string, sealed: Uint8Array): Promise<void> {
+export async function writeBackup(ws: WorkspaceView, file: string, encrypted: Uint8Array): Promise<void> {
   if (path.dirname(file) === ownFolder(ws)) mkdirSync(ownFolder(ws), { recursive: true, mode: 0o700 });
-  await replaceFile(file, sealed);
+  await replaceFile(file, encrypted);
 }
 
 export interface OpenOptions {
@@ -109,11 +109,11 @@ async function openFound(ws: WorkspaceView, found: FoundBackup, { identity, forc
   const digest = createHash('sha256').update(bytes).digest('hex');
   const cache = agentCache(files);
   // An interrupted restore of this backup has already revoked its signer, along with all former managers.
-  const isBegun = digest === cache.restored;
-  const revoked = new Set(isBegun ? [] : [...cache.revoked, ...cache.revokedSigners]);
+  const isStarted = digest === cache.restored;
+  const revoked = new Set(isStarted ? [] : [...cache.revoked, ...cache.revokedSigners]);
   const roots = force ? null : isHere ? readRoots(files) : 'own';
   const identities = async (): Promise<Identities> => identitiesFor(ws, identity);
-  const trust = { identities, roots, revoked, shutOut: isBegun ? {} : cache.shutOut, scheduled } as const;
+  const trust = { identities, roots, revoked, shutOut: isStarted ? {} : cache.shutOut, scheduled } as const;
   return { file: shown, backup: await readArchive(bytes, shown, trust), digest };
 }
 

@@ -113,14 +113,14 @@ const ANSWER_MS = 20_000;
 
 async function onNodes(ws: WorkspaceView, { nodes }: StoreLocation): Promise<Candidate[]> {
   const cluster = ws.cluster();
-  const there = nodes.filter((name) => cluster.state.machines[name] !== undefined);
+  const existing = nodes.filter((name) => cluster.state.machines[name] !== undefined);
   const lists: Candidate[] = [];
-  let silent: unknown = there.length === 0 ? new BeltError('unreachable', 'its machines no longer exist') : null;
+  let lastError: unknown = existing.length === 0 ? new BeltError('unreachable', 'its machines no longer exist') : null;
   await withSwarm(ws, cluster, async (swarm) => {
-    for (const machine of there) {
+    for (const machine of existing) {
       const options = { timeoutMs: ANSWER_MS };
       const answer = await swarm.node(machine, 'node.backups', {}, options).catch((error: unknown) => {
-        silent = error;
+        lastError = error;
         return { backups: [] };
       });
       for (const { name, bytes } of answer.backups)
@@ -133,9 +133,9 @@ async function onNodes(ws: WorkspaceView, { nodes }: StoreLocation): Promise<Can
     }
   });
   // Use the backups that were found, even if other managers failed.
-  if (silent !== null && lists.length === 0) throw silent;
-  if (silent !== null)
-    ws.tell('old_backup', `Failed to list the backups on some managers: ${asBeltError(silent).message}`);
+  if (lastError !== null && lists.length === 0) throw lastError;
+  if (lastError !== null)
+    ws.tell('old_backup', `Failed to list the backups on some managers: ${asBeltError(lastError).message}`);
   return lists;
 }
 

@@ -6,7 +6,7 @@ import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 
-import { needOwnFolder } from '../../files/own-folder.ts';
+import { requireOwnFolder } from '../../files/own-folder.ts';
 import { takeLock } from '../../state/lock.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
 import type { FullBackup, ClusterFolder } from '../../swarm/recovery/backup-archive.ts';
@@ -74,13 +74,13 @@ export async function drillSwarm(
   return drillState(ws, await verifyBackup(ws, named, { identity, force }), lose, folderOf(ws, ws.cluster()));
 }
 
-/** Runs `act` in an isolated, temporary project, and then removes that with its machines. */
-export async function withSandbox<T>(ws: Workspace, act: (sandbox: Workspace) => Promise<T>): Promise<T> {
+/** Runs `action` in an isolated, temporary project, and then removes that with its machines. */
+export async function withSandbox<T>(ws: Workspace, action: (sandbox: Workspace) => Promise<T>): Promise<T> {
   await clearKilled(ws);
   const folder = mkdtempSync(path.join(tmpdir(), PREFIX));
   takeLock(lockIn(folder), ws.command, ws.ports.now());
   try {
-    return await act(sandboxIn(ws, folder));
+    return await action(sandboxIn(ws, folder));
   } finally {
     await removeCopy(ws, folder);
   }
@@ -99,7 +99,7 @@ export function drillState(
   return withSandbox(ws, async (sandbox) => {
     let began = performance.now();
     await clusterFromBackup(sandbox, { file, backup: { ...copy, folder: own } }, undefined);
-    await restoreBackup(sandbox, copy, AS_BEFORE);
+    await restoreBackup(sandbox, copy, ORIGINAL_LAYOUT);
     const gone = lostWith(lose, copy);
     if (lose !== 'all') began = await loseAndRecover(sandbox, lose, gone);
     const rtoSeconds = Math.round((performance.now() - began) / 1000);
@@ -140,7 +140,7 @@ async function clearKilled(ws: Workspace): Promise<void> {
     // A folder without a lock is new or empty.
     if (!existsSync(lockIn(folder))) continue;
     try {
-      needOwnFolder(folder);
+      requireOwnFolder(folder);
       takeLock(lockIn(folder), ws.command, ws.ports.now());
     } catch {
       // It belongs to another user, or to a running drill.
@@ -150,7 +150,7 @@ async function clearKilled(ws: Workspace): Promise<void> {
   }
 }
 
-const AS_BEFORE = { managers: [], create: true } as const;
+const ORIGINAL_LAYOUT = { managers: [], create: true } as const;
 
 /** The nodes whose machines are destroyed once the copy is running. */
 function lostWith(lose: DrillLoss, { agents: { nodes } }: FullBackup): string[] {
@@ -173,9 +173,9 @@ async function loseAndRecover(sandbox: Workspace, lose: DrillLoss, gone: readonl
   const failure = outcomeError(await (await sandbox.driver('local')).destroy(ids, sandbox.signal), 'destroyed');
   if (failure !== null) throw failure;
   const lostAt = performance.now();
-  if (lose === 'managers') await restoreBackup(sandbox, backup, AS_BEFORE);
+  if (lose === 'managers') await restoreBackup(sandbox, backup, ORIGINAL_LAYOUT);
   else {
-    const left = rebuildFailure(await rebuildSwarm(sandbox, { ...AS_BEFORE, force: false }));
+    const left = rebuildFailure(await rebuildSwarm(sandbox, { ...ORIGINAL_LAYOUT, force: false }));
     if (left !== null) throw left;
   }
   return lostAt;
@@ -207,9 +207,9 @@ function sandboxIn(
     ...{ HOME: folder, XDG_STATE_HOME: at('s'), XDG_CONFIG_HOME: at('c') },
     ...{ BELT_LOCAL_HOME: at('m'), DOCKER_CONFIG: at('d') },
   };
-  const heard = { ...listener, tell: () => undefined, ask: () => Promise.resolve(true) };
-  const during: typeof listener.during = (task, act) => listener.during(task, act);
-  return new Workspace({ ...ports, cwd: folder, env: { ...env, ...own } }, { ...heard, during }, {}, command);
+  const quietListener = { ...listener, tell: () => undefined, ask: () => Promise.resolve(true) };
+  const during: typeof listener.during = (task, action) => listener.during(task, action);
+  return new Workspace({ ...ports, cwd: folder, env: { ...env, ...own } }, { ...quietListener, during }, {}, command);
 }
 
 function differences(expected: FullBackup['agents']['nodes'], nodes: readonly NodeRow[]): string[] {

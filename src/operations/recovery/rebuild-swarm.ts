@@ -75,42 +75,43 @@ export function rebuildSwarm(ws: Workspace, request: RebuildRequest): Promise<Re
 async function rebuild(ws: Workspace, request: RebuildRequest): Promise<Rebuilt> {
   const replacements = await planReplacements(ws, request);
   const { recreation } = replacements;
-  const making = recreation !== null && recreation.batches.length > 0 ? await describeRecreation(ws, recreation) : null;
+  const recreationText =
+    recreation !== null && recreation.batches.length > 0 ? await describeRecreation(ws, recreation) : null;
   return withSwarmAccess(ws, async (access, open) => {
     const { store } = open;
     const { plan, steps } = await prepareRebuild(ws, access, store, request, replacements);
     if (plan.reform || request.managers.length === 0) reportSurvivors(ws, plan);
-    const question = questionFor(plan, making);
+    const question = questionFor(plan, recreationText);
     if (question !== '') await ws.ask({ code: 'rebuild', message: `${question}?`, default: false });
     if (recreation !== null)
       await store.change((state) => {
         for (const name of recreation.gone) forget(state, name);
       });
-    const coming = steps.flatMap(({ do: act, on }) => (act === 'rejoin' || act === 'join' ? on : []));
-    return ws.during('rebuild', 'rebuilding the swarm', coming.length || null, async (report) => {
+    const joining = steps.flatMap(({ do: action, on }) => (action === 'rejoin' || action === 'join' ? on : []));
+    return ws.during('rebuild', 'rebuilding the swarm', joining.length || null, async (report) => {
       await using recovery = startRecovery(ws, { access, open, report, managers: replacements.names }, recreation);
       const { context } = recovery;
-      const work = new RebuildWork(plan);
+      const job = new RebuildWork(plan);
       const actions: Actions = {
         open: async ({ on }) => void (await openRecoveryPaths(ws, store, { managers: on })),
-        ...work.actions(context),
+        ...job.actions(context),
       };
       const unstarted = await recovery.run(steps, actions);
-      const rebuilt = await work.end(context);
+      const rebuilt = await job.end(context);
       return { ...rebuilt, replaced: [...rebuilt.replaced, ...unstarted] };
     });
   });
 }
 
 /** The confirmation prompt, or an empty string if nothing can be lost. */
-function questionFor({ reform, survivor, survivors }: RebuildPlan, making: string | null): string {
-  const also = making === null ? [] : [making];
-  if (!reform) return also.map(capital).join('');
+function questionFor({ reform, survivor, survivors }: RebuildPlan, recreationText: string | null): string {
+  const extra = recreationText === null ? [] : [recreationText];
+  if (!reform) return extra.map(capital).join('');
   const lost = survivor.raft.members
     .map(({ name }) => name)
     .filter((name) => !survivors.some((one) => one.machine === name));
   const without = compressNames(lost) || 'the other managers until they rejoin';
-  return [`Rebuild the swarm from ${survivor.machine} without ${without}`, ...also].join(', and ');
+  return [`Rebuild the swarm from ${survivor.machine} without ${without}`, ...extra].join(', and ');
 }
 
 const capital = (text: string): string => text.slice(0, 1).toUpperCase() + text.slice(1);
@@ -146,7 +147,7 @@ async function prepareRebuild(
     const { managers: remembered, epoch } = swarm.cache;
     const answers = nameMembers(await swarm.healths(names, ANSWER_MS), remembered);
     let seen = await swarm.census();
-    for (let looks = 0; isElecting(seen) && !force && looks < POLL.most; looks += 1) {
+    for (let polls = 0; isElecting(seen) && !force && polls < POLL.most; polls += 1) {
       await sleep(POLL.everyMs, undefined, { signal: ws.signal });
       swarm.forgetSurvey();
       seen = await swarm.census();
@@ -157,11 +158,11 @@ async function prepareRebuild(
     const options = { from: from ?? null, force, replacements: managers, backup: newestBackup(ws) };
     // A machine that was recreated under the same name, or has left, is no longer that manager.
     const bare = new Set(answers.flatMap(({ machine, health }) => (health?.role === 'machine' ? [machine] : [])));
-    const standing = new Set(names.filter((name) => !bare.has(name)));
+    const bootstrapped = new Set(names.filter((name) => !bare.has(name)));
     return {
-      plan: planRebuild({ answers, survey: seen, machines: standing, known, epoch, ...options }),
+      plan: planRebuild({ answers, survey: seen, machines: bootstrapped, known, epoch, ...options }),
       survey: seen,
-      there: standing,
+      there: bootstrapped,
     };
   });
   const recorded = await recordedManagers(swarm, plan.survivor.machine);
@@ -197,9 +198,9 @@ async function chooseSuccessors(
   const there = new Set(survivors.map(({ machine }) => machine));
   const { lost: kept } = await readLostManagers(swarm);
   const recorded = managers.map(placed);
-  const isThere = ({ name }: { readonly name: string }): boolean => there.has(name);
-  const lost = [...recorded.filter((one) => !isThere(one)), ...kept.map(placed)];
-  return selectSuccessors({ spares, managing: recorded.filter(isThere), lost });
+  const isSurvivor = ({ name }: { readonly name: string }): boolean => there.has(name);
+  const lost = [...recorded.filter((one) => !isSurvivor(one)), ...kept.map(placed)];
+  return selectSuccessors({ spares, managing: recorded.filter(isSurvivor), lost });
 }
 
 const placed = ({ name, datacenter }: LostManager) => ({ name, datacenter: datacenter ?? '' });

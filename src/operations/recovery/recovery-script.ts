@@ -19,14 +19,14 @@ export interface ScriptFacts {
 
 /** Keeps text from the backup, which the managers write, on one comment line. */
 // biome-ignore lint/suspicious/noControlCharactersInRegex: matches control characters on purpose
-const remark = (text: string): string => text.replaceAll(/[\u0000-\u001f\u007f]+/g, ' ');
+const commentText = (text: string): string => text.replaceAll(/[\u0000-\u001f\u007f]+/g, ' ');
 
 /** An `sh` script of belt commands that restores the cluster from its newest backup. It contains no secrets. */
 export function recoveryScript({ backup, place, key, storeFlags }: ScriptFacts): string {
   const { clusterName, takenAt } = backup.agents;
   const { compare } = new Intl.Collator('en', { numeric: true });
   const nodes = backup.agents.nodes.toSorted((a, b) => compare(a.role + a.name, b.role + b.name));
-  const cluster = remark(clusterName);
+  const cluster = commentText(clusterName);
   const drivers = [...new Set(nodes.flatMap(({ driver }) => driver ?? []))];
   const store = place.startsWith('s3://') ? ' (set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY)' : '';
   const open = '"$backup" --identity "$key"';
@@ -54,7 +54,7 @@ belt backup restore ${from} --create --yes
 # Keep these outside the cluster:
 # - a backup: a file, a directory of backups, or an s3:// URL${store};
 # - the backup key, a copy of .belt/${cluster}/backup.key;
-# - the credentials for ${remark(drivers.join(', '))}, set in the environment.
+# - the credentials for ${commentText(drivers.join(', '))}, set in the environment.
 # Run the script in an empty directory or in the cluster's project. Every command is safe to rerun.
 set -eu
 backup=\${1:-${quoted(place)}}
@@ -65,7 +65,7 @@ ${check}
 
 # These machines are recreated if they no longer exist, with their names and private addresses:
 ${batches(nodes)
-  .map(({ names, role, size, region }) => `#   ${remark(`${compressNames(names)}: ${role}s, ${size}, ${region}`)}`)
+  .map(({ names, role, size, region }) => `#   ${commentText(`${compressNames(names)}: ${role}s, ${size}, ${region}`)}`)
   .join('\n')}
 ${restore}
 belt swarm status
@@ -73,7 +73,7 @@ belt swarm nodes
 
 # If no backup is usable, these commands create the same nodes without their services:
 ${createCommands(clusterName, nodes)
-  .map((line) => `#   ${remark(line)}`)
+  .map((line) => `#   ${commentText(line)}`)
   .join('\n')}
 `;
 }
@@ -84,14 +84,14 @@ interface Batch extends Pick<BackupNode, 'role' | 'driver' | 'size' | 'region'> 
 
 /** Groups the nodes that one command can create. */
 function batches(nodes: readonly BackupNode[]): Batch[] {
-  const made = new Map<string, Batch>();
+  const byKey = new Map<string, Batch>();
   for (const { name, role, driver, size, region } of nodes) {
     const key = JSON.stringify([role, driver, size, region]);
-    const batch = made.get(key) ?? { role, driver, size, region, names: [] };
-    made.set(key, batch);
+    const batch = byKey.get(key) ?? { role, driver, size, region, names: [] };
+    byKey.set(key, batch);
     batch.names.push(name);
   }
-  return [...made.values()];
+  return [...byKey.values()];
 }
 
 function createCommands(cluster: string, nodes: readonly BackupNode[]): string[] {

@@ -13,8 +13,8 @@ import { hasHooks, withHooks } from '../../workspace/hooks.ts';
 import { currentFleet } from '../../workspace/machines.ts';
 import { runPlan } from '../../workspace/run-plan.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
-import type { Asked } from '../machines/create-request.ts';
-import { makeMachines } from '../machines/create-machines.ts';
+import type { ResolvedRequest } from '../machines/create-request.ts';
+import { createMachinesLocked } from '../machines/create-machines.ts';
 import { imageOf } from '../machines/snapshots.ts';
 import { ACTIVE_MS, RecoveryPipeline, type RecoverySession } from './recovery-pipeline.ts';
 import { type Down, driversInPlay, isDown, nameOfDown } from '../../provision/fleet.ts';
@@ -58,22 +58,22 @@ export async function planRecreation(ws: Workspace, backup: Former, options: Rec
   const skipped = drivers.length > 1 ? skippedNodes(ws, backup, down) : [];
   const takenAt = Date.parse(backup.agents.takenAt);
   // Only a machine that was just created may be missing from a cloud's listing.
-  const mayCome = (one: Machine): boolean =>
+  const mayAppear = (one: Machine): boolean =>
     ws.listLags(one.driver) && isStillToCome(one, ws.ports.now()) && Date.parse(one.createdAt ?? '') >= takenAt;
-  const gone = missing.filter((one) => one.createdAt !== null && !mayCome(one)).map(({ name }) => name);
-  const there = machines.filter(({ name }) => !gone.includes(name));
-  const giving = new Set(
+  const gone = missing.filter((one) => one.createdAt !== null && !mayAppear(one)).map(({ name }) => name);
+  const existing = machines.filter(({ name }) => !gone.includes(name));
+  const addressDrivers = new Set(
     (await ws.drivers(drivers)).filter(({ abilities }) => abilities.givesAddress !== null).map(({ name }) => name),
   );
   const batches = planRecreate({
     backup,
-    there: new Set([...there.map(({ name }) => name), ...skipped]),
-    taken: new Set(there.flatMap(({ privateIpv4 }) => privateIpv4 ?? [])),
+    there: new Set([...existing.map(({ name }) => name), ...skipped]),
+    taken: new Set(existing.flatMap(({ privateIpv4 }) => privateIpv4 ?? [])),
     managers: typeof options.create === 'string' ? options.create : null,
     workers: options.workers ?? null,
-    givesAddress: (driver) => giving.has(driver),
+    givesAddress: (driver) => addressDrivers.has(driver),
   });
-  return { batches, there, gone, skipped };
+  return { batches, there: existing, gone, skipped };
 }
 
 /** Opens the firewalls. One unavailable provider of several only causes a warning, because it may be the disaster. */
@@ -121,16 +121,16 @@ export function startRecovery(
   const create: Action = async () => {
     const ordered: Machine[] = [];
     for (const batch of recreation?.batches ?? []) {
-      const asked = await createRequestFor(ws, batch);
-      const make = () => makeMachines(ws, open, asked, { wait, rollback: false });
-      const { machines: made, failure } = await withHooks(ws, { create: asked.names }, make, (one) => one.failure);
+      const request = await createRequestFor(ws, batch);
+      const make = () => createMachinesLocked(ws, open, request, { wait, rollback: false });
+      const { machines: created, failure } = await withHooks(ws, { create: request.names }, make, (one) => one.failure);
       if (failure !== null)
-        throw new BeltError(failure.code, `Failed to recreate ${compressNames(asked.names)}: ${failure.message}`, {
+        throw new BeltError(failure.code, `Failed to recreate ${compressNames(request.names)}: ${failure.message}`, {
           cause: failure,
           hint: failure.hint,
         });
-      for (const machine of made) machines.set(machine.name, machine);
-      ordered.push(...made);
+      for (const machine of created) machines.set(machine.name, machine);
+      ordered.push(...created);
     }
     access.swarm.meet(ordered);
     await pipeline.watch(ordered);
@@ -160,7 +160,7 @@ export function startRecovery(
 }
 
 /** The create request for a batch. Throws driver errors, such as `driver_capacity` for an unknown size. */
-export async function createRequestFor(ws: WorkspaceView, batch: Batch): Promise<Asked> {
+export async function createRequestFor(ws: WorkspaceView, batch: Batch): Promise<ResolvedRequest> {
   const { driver: name, size: wanted, image, spot, machines } = batch;
   const settings = await ws.settings();
   const driver = await ws.driver(name);

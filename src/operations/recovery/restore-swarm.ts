@@ -193,8 +193,8 @@ async function confirm(
   notes: readonly string[],
 ): Promise<void> {
   const { takenAt } = backup.agents;
-  const isMade = recreation !== null && namesIn(recreation).length > 0;
-  const first = isMade ? `First ${await describeRecreation(ws, recreation)}, then restore` : 'Restore';
+  const recreatesMachines = recreation !== null && namesIn(recreation).length > 0;
+  const first = recreatesMachines ? `First ${await describeRecreation(ws, recreation)}, then restore` : 'Restore';
   const lost = 'Changes since the backup will be lost, and the join tokens will change.';
   const message = `${first} the backup of ${takenAt} on ${target.name}? ${[lost, ...notes].join(' ')}`;
   await ws.ask({ code: 'restore', message, default: false });
@@ -217,8 +217,8 @@ function execute(
       const managers = [plan.target, ...plan.others].map(({ name }) => name);
       await using recovery = startRecovery(ws, { access, open, report, managers }, recreation);
       const { context } = recovery;
-      const work = new RestoreWork(plan, backup, bare);
-      const own = work.actions(context);
+      const job = new RestoreWork(plan, backup, bare);
+      const own = job.actions(context);
       await using early = new EarlyTransfers((name, stop) =>
         volumeAccess({ ...access, signal: AbortSignal.any([access.signal, stop]) }).open(name),
       );
@@ -246,11 +246,11 @@ function execute(
         await early.layers;
         await parts?.images(access.swarm);
         const warnings = await restoreImages(ws, access.swarm, backup.images);
-        await work.restoreSettings(context);
+        await job.restoreSettings(context);
         return warnings;
       };
       const prepared = prepareServices();
-      const ready = prepared.then(async (warnings) => ({ ...(await work.end(context)), warnings }));
+      const ready = prepared.then(async (warnings) => ({ ...(await job.end(context)), warnings }));
       ready.catch(() => undefined);
       if (parts?.defersData !== true)
         await volumes?.restore(ws, volumeAccess(access), progress, { prepared, ready, early });

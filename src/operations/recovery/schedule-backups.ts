@@ -69,7 +69,7 @@ export async function scheduleBackups(ws: Workspace, request: ScheduleRequest): 
 type SwarmSchedule = Omit<BackupSchedule, 'left'>;
 
 /** Digests of what the schedule's encrypted part was made from. */
-const SEALED = new ClusterRecord(
+const ENCRYPTED_INPUTS = new ClusterRecord(
   'backup-seal',
   v.object({ version: v.literal(1), essentials: v.string(), rest: v.string() }),
   {
@@ -97,7 +97,7 @@ export async function storeSwarmSchedule(
 ): Promise<void> {
   const folder = await currentFolder(ws, swarm);
   await setSchedule(swarm, { ...schedule, left: await operatorData(ws.cluster(), folder, schedule.recipients) }, key);
-  await SEALED.update(swarm, () => digestsOf(ws, folder));
+  await ENCRYPTED_INPUTS.update(swarm, () => digestsOf(ws, folder));
   rememberPlaces(ws, ws.cluster().files, schedule.places);
 }
 
@@ -117,7 +117,7 @@ export async function resealSchedule(ws: Workspace): Promise<string | null> {
     const status = await swarm.cluster('cluster.status', {}).catch((error: unknown) => failureIn(error) && null);
     if (status?.backup == null) return;
     const folder = await currentFolder(ws, swarm);
-    const [digests, before] = [digestsOf(ws, folder), (await SEALED.read(swarm))?.value];
+    const [digests, before] = [digestsOf(ws, folder), (await ENCRYPTED_INPUTS.read(swarm))?.value];
     const backUp = digests.essentials !== before?.essentials;
     if ((!backUp && digests.rest === before?.rest) || (await swarm.cluster('ca.status', {})).phase !== 'none') return;
     const schedule = await readSwarmSchedule(swarm);
@@ -126,7 +126,7 @@ export async function resealSchedule(ws: Workspace): Promise<string | null> {
       left: await operatorData(ws.cluster(), folder, schedule.recipients),
       backUp,
     });
-    await SEALED.update(swarm, () => digests);
+    await ENCRYPTED_INPUTS.update(swarm, () => digests);
   };
   if (!existsSync(ws.cluster().files.caKey)) return null;
   return withSwarm(ws, ws.cluster(), reseal).then(
@@ -178,7 +178,7 @@ async function setSchedule(swarm: Swarm, schedule: BackupSchedule | null, key: S
 }
 
 async function firstBackup(ws: Workspace, swarm: Swarm): Promise<BackupStatus> {
-  const look = async (): Promise<BackupStatus | null> => {
+  const poll = async (): Promise<BackupStatus | null> => {
     swarm.forgetSurvey();
     const { backup } = await swarm.cluster('cluster.status', {});
     // A backup from the previous schedule does not prove that the new destinations and credentials work.
@@ -188,7 +188,7 @@ async function firstBackup(ws: Workspace, swarm: Swarm): Promise<BackupStatus> {
       hint: { commands: [cmd`belt swarm status`], text: 'The managers retry automatically.' },
     });
   };
-  const backup = await lookFor(look, FIRST, ws.signal);
+  const backup = await lookFor(poll, FIRST, ws.signal);
   if (backup !== null) return backup;
   throw new BeltError('timeout', 'The schedule is set, but belt timed out waiting for the first backup', {
     hint: cmd`belt swarm status`,
@@ -205,8 +205,8 @@ async function operatorData(
   recipients: readonly string[],
 ): Promise<string> {
   const machines = Object.values(cluster.state.machines);
-  for (const most of [machines.length, 100, 0]) {
-    const kept = machines.slice(0, most);
+  for (const max of [machines.length, 100, 0]) {
+    const kept = machines.slice(0, max);
     const hostKeys = Object.fromEntries(
       Object.entries(folder.hostKeys).filter(([name]) => kept.some((machine) => machine.name === name)),
     );

@@ -15,7 +15,7 @@ import { RemoteAccess } from '../../workspace/access/remote-access.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 
 /** The number of concurrent uploads. More would only share the same uplink. */
-const AT_ONCE = 20;
+const CONCURRENCY = 20;
 
 export interface Copy {
   readonly names: readonly string[];
@@ -38,15 +38,15 @@ export async function copyFiles(ws: Workspace, { names, direction, remote, local
       machines,
       async (machine, signal): Promise<void> => {
         await using connection = await access.connect(machine, signal);
-        const there = machine.driver === 'local' ? withinMachine(remote) : remote;
-        const named = there.endsWith('/') ? there + path.basename(local) : there;
+        const remoteTarget = machine.driver === 'local' ? withinMachine(remote) : remote;
+        const named = remoteTarget.endsWith('/') ? remoteTarget + path.basename(local) : remoteTarget;
         if (direction === 'up') return await upload(connection, local, named, mode, signal);
-        const here = isFolder(local) ? path.join(local, path.basename(remote)) : local;
-        needPlace(here, machine.name, there);
-        return await download(connection, there, here, signal);
+        const localTarget = isFolder(local) ? path.join(local, path.basename(remote)) : local;
+        requireRegularTarget(localTarget, machine.name, remoteTarget);
+        return await download(connection, remoteTarget, localTarget, signal);
       },
       {
-        limit: AT_ONCE,
+        limit: CONCURRENCY,
         signal: ws.signal,
         nameOf: (machine) => machine.name,
         onDone: (_, done, failed) => report({ done, failed }),
@@ -64,7 +64,7 @@ function withinMachine(file: string): string {
 }
 
 /** Throws `usage` for a device or a pipe, which the final rename would replace. */
-function needPlace(file: string, machine: string, remote: string): void {
+function requireRegularTarget(file: string, machine: string, remote: string): void {
   if (statSync(file, { throwIfNoEntry: false })?.isFile() === false)
     throw new BeltError('usage', `${file} is not a regular file`, {
       hint: cmd`belt ssh ${machine} ${`cat -- ${quoteWord(remote)}`}`,
@@ -90,9 +90,9 @@ function localMode(file: string, shown: string): number {
 }
 
 /** The command that stores stdin atomically. It checks `size`, because a lost connection looks like end of file. */
-function takingLine(remote: string, size: number, mode: number): string {
+function uploadCommand(remote: string, size: number, mode: number): string {
   const target = quoteWord(remote);
-  const beside = quoteWord(besideName(remote));
+  const temporary = quoteWord(temporaryPath(remote));
   const refuse = (why: string): string => `{ echo '${why}' >&2; exit 1; }`;
   return [
     'umask 077',
@@ -100,13 +100,13 @@ function takingLine(remote: string, size: number, mode: number): string {
     `[ ! -d ${target} ] || ${refuse('is a directory; end the path with /')}`,
     `[ ! -e ${target} ] || [ -f ${target} ] || ${refuse('is not a regular file')}`,
     // An aborted copy receives SIGTERM, and one whose output is no longer read receives SIGPIPE.
-    `trap ${quoteWord(`rm -f -- ${beside}`)} EXIT`,
+    `trap ${quoteWord(`rm -f -- ${temporary}`)} EXIT`,
     "trap 'exit 1' HUP TERM PIPE",
     // `set -C` prevents the shell from overwriting an existing file.
     'set -C',
-    `cat > ${beside} || exit 1`,
-    `[ "$(wc -c < ${beside})" -eq ${size} ] || ${refuse('the transfer was incomplete')}`,
-    `chmod ${mode.toString(8)} -- ${beside} && mv -f -- ${beside} ${target}`,
+    `cat > ${temporary} || exit 1`,
+    `[ "$(wc -c < ${temporary})" -eq ${size} ] || ${refuse('the transfer was incomplete')}`,
+    `chmod ${mode.toString(8)} -- ${temporary} && mv -f -- ${temporary} ${target}`,
   ].join('; ');
 }
 
@@ -121,7 +121,7 @@ async function upload(
   // Stop at the original size if the file grows. The range cannot be empty, so request one byte of an empty file.
   const stdin = createReadStream(local, { end: Math.max(size, 1) - 1 });
   stdin.unshift(LEAD_IN);
-  const line = plainShell(pastLeadIn(takingLine(remote, size, mode)));
+  const line = plainShell(pastLeadIn(uploadCommand(remote, size, mode)));
   const { code, stderr } = await connection.exec(line, { stdin, signal });
   if (code !== 0)
     throw new BeltError('remote_command', `${remote}: ${stderr.trim() || `exit ${code}`}`, {
@@ -132,7 +132,7 @@ async function upload(
 /** Downloads atomically, like an upload. The local file gets no more permissions than the remote one. */
 async function download(connection: SshConnection, remote: string, local: string, signal: AbortSignal): Promise<void> {
   const mode = await remoteMode(connection, remote, signal);
-  const beside = besideName(local);
+  const temporary = temporaryPath(local);
   // The login profile may print at startup or exit, and that output must not end up in the file.
   const mark = randomBytes(12).toString('hex');
   const stream = await connection.stream(`echo ${mark}; exec ${loginCommand(['cat', '--', remote])}`, { signal });
@@ -140,7 +140,7 @@ async function download(connection: SshConnection, remote: string, local: string
   let complaint = '';
   stream.stderr.on('data', (chunk: Buffer) => (complaint = (complaint + chunk.toString()).slice(0, 1000)));
   try {
-    const file = createWriteStream(beside, { flags: 'wx', mode });
+    const file = createWriteStream(temporary, { flags: 'wx', mode });
     // On a full disk or a missing directory, close the stream, or the remote command would block forever.
     file.once('error', () => stream.close());
     await pipeline(stream.stdout, (bytes) => after(Buffer.from(`${mark}\n`), bytes), file);
@@ -149,11 +149,11 @@ async function download(connection: SshConnection, remote: string, local: string
       throw new BeltError('remote_command', `${remote}: ${complaint.trim() || `exit ${code}`}`, {
         machine: connection.machine,
       });
-    renameSync(beside, local);
+    renameSync(temporary, local);
   } catch (error) {
     throw writing(local, error);
   } finally {
-    rmSync(beside, { force: true });
+    rmSync(temporary, { force: true });
   }
 }
 
@@ -173,7 +173,7 @@ async function* after(mark: Buffer, bytes: AsyncIterable<Buffer>): AsyncGenerato
 }
 
 /** Returns an unpredictable temporary name next to a local or remote file, because other users may write there. */
-function besideName(file: string): string {
+function temporaryPath(file: string): string {
   return `${file}.belt-cp-${randomBytes(12).toString('hex')}`;
 }
 

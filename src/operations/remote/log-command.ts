@@ -17,17 +17,17 @@ const logFile = (unit: string): string => `"$BELT_ROOT/var/log/belt-${unit === '
 
 /** The command that prints a log from journald, or the agent's file on `local`. It prints a hint if there is none. */
 export function logLine(
-  wish: LogQuery,
+  query: LogQuery,
   { isFolder, sudo }: { readonly isFolder: boolean; readonly sudo: boolean },
 ): string {
-  const { unit, machine } = wish;
+  const { unit, machine } = query;
   const found = isFolder ? `[ -f ${logFile(unit)} ]` : `systemctl cat ${quoteWord(unitOf(unit))} >/dev/null 2>&1`;
   const [missing, next] =
     unit === 'agent'
       ? ['has no agent yet', `belt bootstrap ${machine}`]
       : [`has no unit ${unit}`, `belt logs ${machine}`];
-  const told = `printf 'belt: %s\\nnext: %s\\n' ${quoteWord(`${machine} ${missing}`)} ${quoteWord(next)} >&2`;
-  return `${found} || { ${told}; exit 1; }; ${isFolder ? fileLine(wish) : journalLine(wish, sudo)}`;
+  const printError = `printf 'belt: %s\\nnext: %s\\n' ${quoteWord(`${machine} ${missing}`)} ${quoteWord(next)} >&2`;
+  return `${found} || { ${printError}; exit 1; }; ${isFolder ? fileLine(query) : journalLine(query, sudo)}`;
 }
 
 function journalLine({ unit, lines, follow, sinceSeconds }: LogQuery, sudo: boolean): string {

@@ -15,7 +15,7 @@ import type { OnOutput } from './run-on-machines.ts';
 import { logLine } from './log-command.ts';
 
 const LINES_MAX = 100_000;
-const AGENTS_AT_ONCE = 50;
+const AGENT_CONCURRENCY = 50;
 
 export interface LogRequest {
   /** `agent`, `engine`, or a systemd unit. */
@@ -40,7 +40,7 @@ export function logLines(
     });
   const sinceSeconds = since === undefined ? null : Math.ceil(parseDuration(since, 'since') / 1000);
   if (unit !== 'agent' && unit !== 'belt-controller')
-    needUnits(Object.values(ws.cluster().state.machines), names, unit);
+    requireUnits(Object.values(ws.cluster().state.machines), names, unit);
   return (machine) =>
     plainShell(
       logLine(
@@ -69,7 +69,7 @@ export async function agentLogs(
     });
   const outcomes = await withSwarm(ws, ws.cluster(), (swarm) =>
     runAll(names, (name) => swarm.node(name, 'node.logs', { lines }), {
-      limit: AGENTS_AT_ONCE,
+      limit: AGENT_CONCURRENCY,
       signal: ws.signal,
       nameOf: (name) => name,
     }),
@@ -81,7 +81,7 @@ export async function agentLogs(
 }
 
 /** Machines of `local` are folders, where only the agent and the controller have a log. */
-function needUnits(machines: readonly MachineRecord[], names: readonly string[], unit: string): void {
+function requireUnits(machines: readonly MachineRecord[], names: readonly string[], unit: string): void {
   const folder = machines.find(({ name, driver }) => driver === 'local' && names.includes(name));
   if (folder === undefined) return;
   throw new BeltError('failed', `${folder.name} has no unit ${unit}, because the local driver only runs agents`, {

@@ -20,7 +20,7 @@ const KEPT_MAX = 64 << 20;
 /** Receives each output line with its newline, or raw bytes. A returned promise is awaited before the next call. */
 export type OnOutput = (name: string, stream: 'stdout' | 'stderr', output: string | Uint8Array) => Promise<void> | void;
 
-export interface Ran {
+export interface RunResult {
   readonly status: ExitStatus;
   /** Empty if the output was streamed. */
   readonly stdout: string;
@@ -41,15 +41,15 @@ export function shareStdin({ ports }: Workspace): SharedInput | null {
 }
 
 /**
- * Runs `lineFor` on up to `atOnce` machines at a time. Without `onOutput` the output is kept. A single machine's output
- * may be binary, and is passed on unchanged unless `byLine`. Throws `unknown_machine` beforehand.
+ * Runs `commandFor` on up to `atOnce` machines at a time. Without `onOutput` the output is kept. A single machine's
+ * output may be binary, and is passed on unchanged unless `byLine`. Throws `unknown_machine` beforehand.
  */
 export async function runOnMachines(
   ws: Workspace,
   names: readonly string[],
-  lineFor: (machine: MachineRecord) => string,
+  commandFor: (machine: MachineRecord) => string,
   { atOnce, onOutput, byLine = false, withStdin = false }: RunOptions,
-): Promise<Outcome<Ran>[]> {
+): Promise<Outcome<RunResult>[]> {
   const cluster = ws.cluster();
   const machines = await requireMachines(ws, cluster, names);
   const access = new RemoteAccess(ws, cluster);
@@ -57,21 +57,22 @@ export async function runOnMachines(
   let kept = 0;
   const outcomes = await runAll(
     machines,
-    async (machine, signal): Promise<Ran> => {
+    async (machine, signal): Promise<RunResult> => {
       await using connection = await access.connect(machine, signal);
-      const how = { asItIs: machines.length === 1 && !byLine, input: stdin ?? '' };
-      if (onOutput !== null) return await streamLine(connection, machine.name, lineFor(machine), onOutput, signal, how);
+      const streamOptions = { asItIs: machines.length === 1 && !byLine, input: stdin ?? '' };
+      if (onOutput !== null)
+        return await streamLine(connection, machine.name, commandFor(machine), onOutput, signal, streamOptions);
       const parts = { stdout: [] as Uint8Array[], stderr: [] as Uint8Array[] };
       let size = 0;
       const keep: OnOutput = (_name, stream, bytes) => {
         size += bytes.length;
         if (kept + size <= KEPT_MAX) parts[stream].push(bytes as Uint8Array);
       };
-      const { status } = await streamLine(connection, machine.name, lineFor(machine), keep, signal, {
-        ...how,
+      const { status } = await streamLine(connection, machine.name, commandFor(machine), keep, signal, {
+        ...streamOptions,
         asItIs: true,
       });
-      if (kept + size > KEPT_MAX) throw tooMuch(machine, status);
+      if (kept + size > KEPT_MAX) throw outputLimitError(machine, status);
       kept += size;
       return { status, stdout: Buffer.concat(parts.stdout).toString(), stderr: Buffer.concat(parts.stderr).toString() };
     },
@@ -82,7 +83,7 @@ export async function runOnMachines(
   return outcomes;
 }
 
-function tooMuch({ name }: MachineRecord, status: ExitStatus): BeltError {
+function outputLimitError({ name }: MachineRecord, status: ExitStatus): BeltError {
   const message = `The command exited with ${exitCodeOf(status)}. Its output was dropped, because the output of all machines exceeds ${KEPT_MAX >> 20} MiB.`;
   return new BeltError('remote_command', message, { machine: name, hint: 'Omit --json to stream all output.' });
 }
@@ -95,7 +96,7 @@ export async function streamLine(
   onOutput: OnOutput,
   signal: AbortSignal,
   { input = '', asItIs = false }: { readonly input?: string | SharedInput; readonly asItIs?: boolean } = {},
-): Promise<Ran> {
+): Promise<RunResult> {
   const stream = await connection.stream(line, { signal });
   const failedInput = new Promise<never>((_, reject) => {
     if (typeof input === 'string') return void stream.stdin.end(input);
@@ -116,7 +117,7 @@ export async function streamLine(
 }
 
 /** Converts an outcome to its JSON form. */
-export function ranDocument(outcome: Outcome<Ran>) {
+export function ranDocument(outcome: Outcome<RunResult>) {
   const { name } = outcome;
   if (!outcome.ok) return { name, exitCode: null, stdout: null, stderr: null, error: outcome.error.toJSON() };
   const { status, stdout, stderr } = outcome.value;
@@ -124,7 +125,7 @@ export function ranDocument(outcome: Outcome<Ran>) {
 }
 
 /** The run's error. Null on success, or if a single machine has an exit code. `codes` has null for unreachable ones. */
-export function ranError(outcomes: readonly Outcome<Ran>[], codes: readonly (number | null)[]): BeltError | null {
+export function ranError(outcomes: readonly Outcome<RunResult>[], codes: readonly (number | null)[]): BeltError | null {
   const [first] = outcomes;
   if (outcomes.length === 1) return first?.ok === false ? first.error : null;
   const bad = outcomes.filter((_, at) => codes[at] !== 0).map(({ name }) => name);

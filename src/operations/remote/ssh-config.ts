@@ -12,7 +12,7 @@ import { learnShared } from '../../workspace/shared-state.ts';
 import { recordOthersIfPossible } from '../../workspace/record-others.ts';
 import { requireMachines } from '../../workspace/machines.ts';
 import type { ClusterView, Workspace } from '../../workspace/workspace.ts';
-import { needCluster } from '../../workspace/need-cluster.ts';
+import { requireCluster } from '../../workspace/require-cluster.ts';
 
 /** Returns a machine's host alias. It includes the cluster, because two clusters may use the same machine name. */
 export const hostAlias = (cluster: string, machine: string): string => `${machine}.${cluster}`;
@@ -94,9 +94,9 @@ export async function sshConfig(ws: Workspace, names: readonly string[] | null):
     throw new BeltError('failed', `Cannot use the directory ${files.folder}, because OpenSSH expands \${…} in paths`, {
       hint: cmd`belt help ssh`,
     });
-  const way = await bastionRoute(ws);
+  const route = await bastionRoute(ws);
   const proxy = String((await ws.settings()).top.ssh_proxy?.value ?? '');
-  needCluster(ws);
+  requireCluster(ws);
   const jump = state.machines[proxy] === undefined ? proxy : hostAlias(cluster.name, proxy);
   const put = (name: string, content: string): string =>
     machines.length === 0 ? path.join(files.folder, name) : keep(files.folder, cluster.tag.clusterId, name, content);
@@ -109,7 +109,7 @@ export async function sshConfig(ws: Workspace, names: readonly string[] | null):
       keyFile: files.sshKey,
       knownHosts,
       isPinned: state.hostKeys[machine.name] !== undefined,
-      jump: way?.leadsTo(machine) === true ? jump : null,
+      jump: route?.leadsTo(machine) === true ? jump : null,
     }).join('\n'),
   );
   const text = `${blocks.join('\n\n')}\n`;

@@ -1,13 +1,13 @@
 /** The precondition of all commands for stacks, services and images. */
 import { BeltError, cmd } from '../../errors.ts';
-import { needCluster } from '../../workspace/need-cluster.ts';
+import { requireCluster } from '../../workspace/require-cluster.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 
 /** Throws `unknown_cluster`, and `no_engine` if the cluster's machines are only simulated. */
 export function requireEngines(ws: WorkspaceView): void {
-  const { name, state } = needCluster(ws);
+  const { name, state } = requireCluster(ws);
   const machines = Object.values(state.machines);
   if (machines.length === 0 || machines.some(({ driver }) => driver !== 'local')) return;
   throw new BeltError(

@@ -9,7 +9,7 @@ import { addAbortSignal } from 'node:stream';
 import { within } from '../../concurrency/clock.ts';
 import { claimHash, type FileClaim } from '../../config/consent.ts';
 import { BeltError, cmd } from '../../errors.ts';
-import { thisUser, whyNotOwn } from '../../files/own-folder.ts';
+import { thisUser, ownershipProblem } from '../../files/own-folder.ts';
 import { formatCommand } from '../../hint.ts';
 import { unescaped } from '../../planning/stacks/compose.ts';
 import { CONTENT_BYTES_MAX } from '../../planning/stacks/convert.ts';
@@ -45,7 +45,7 @@ function programsIn([program = '', ...args]: readonly string[], folder: string):
     const file = path.resolve(folder, word);
     if (!file.startsWith(folder + path.sep) || !isProgram(file)) return [];
     const user = thisUser();
-    const why = user === null ? null : whyNotOwn(file, user);
+    const why = user === null ? null : ownershipProblem(file, user);
     if (why !== null)
       throw new BeltError('refused', `Refusing to run a program that other users can modify: ${why}`, {
         hint: cmd`ls -l ${file}`,

@@ -27,7 +27,12 @@ export function keepManagersIdle(ws: WorkspaceView, swarm: Swarm): Action {
 }
 
 /** Warns about managers that are too small for `nodes` nodes, and once when the swarm grows unusually large. */
-export async function warnOfSmallManagers(ws: WorkspaceView, swarm: Swarm, nodes: number, before = 0): Promise<void> {
+export async function warnAboutSmallManagers(
+  ws: WorkspaceView,
+  swarm: Swarm,
+  nodes: number,
+  before = 0,
+): Promise<void> {
   const note = growthNote(before, nodes);
   if (note !== null) ws.tell('large_swarm', note);
   for (const warning of await judgeManagers(swarm, nodes, ws.signal)) ws.tell('manager_small', warning);

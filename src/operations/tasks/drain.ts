@@ -6,7 +6,7 @@ import {
   DRAIN_MS,
   type DrainOptions,
   type DrainSwarm,
-  drainWork,
+  createDrainJob,
   readDrainPlan,
   setAvailability,
 } from '../../swarm/tasks/drain.ts';
@@ -93,7 +93,7 @@ export async function runDrain(
   options: DrainOptions,
   report: Report,
 ): Promise<void> {
-  const { actions: draining, undo } = drainWork(swarm, options, report);
+  const { actions: draining, undo } = createDrainJob(swarm, options, report);
   const waits = { timeoutMs: options.timeoutMs, force: false, progress: (note: string) => report({ note }) };
   const balancers = await BalancerMaintenance.open({ ws, swarm }, waits);
   const actions = balancers.protect(draining);

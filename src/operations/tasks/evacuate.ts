@@ -28,7 +28,7 @@ export interface EvacuationOptions {
  * With `moves`, drains the nodes first and rejects as {@link drain} does. Otherwise warns about the tasks that will
  * stop, and ignores an unreachable swarm, because stopping machines may be part of repairing it.
  */
-export async function keepWork(ctx: Workspace, names: readonly string[], moves: boolean): Promise<void> {
+export async function drainOrWarn(ctx: Workspace, names: readonly string[], moves: boolean): Promise<void> {
   const cluster = ctx.cluster();
   if (!cluster.exists || agentCache(cluster.files).managers.length === 0) return;
   if (moves) {
@@ -42,8 +42,8 @@ export async function keepWork(ctx: Workspace, names: readonly string[], moves: 
     );
   }
   const inspection = await inspectMachines(ctx, names);
-  await warnOfStoppedWork(ctx, inspection, { containers: true });
-  warnOfMovedData(ctx, inspection);
+  await warnAboutStoppedTasks(ctx, inspection, { containers: true });
+  warnAboutMovedData(ctx, inspection);
   await holdServices(ctx, inspection);
 }
 
@@ -67,7 +67,7 @@ export async function stepsAround(
 }
 
 /** Warns about the tasks on the inspected machines, and with `containers` about their standalone containers. */
-export async function warnOfStoppedWork(
+export async function warnAboutStoppedTasks(
   ws: WorkspaceView,
   { rows, work, hosts }: Inspection,
   { containers }: { readonly containers: boolean },
@@ -85,13 +85,13 @@ export async function warnOfStoppedWork(
 }
 
 /** Warns about each service that has data on the inspected machines. */
-export function warnOfMovedData(ws: WorkspaceView, { hosts, work }: Inspection): void {
+export function warnAboutMovedData(ws: WorkspaceView, { hosts, work }: Inspection): void {
   for (const warning of moveWarnings(hosts, work, !ws.choice.allowDataLoss)) ws.tell('work_moves', warning);
 }
 
 function tasksOn(names: readonly string[], rows: readonly NodeRow[], work: Workload): string | null {
-  const asked = rows.filter(({ name, dockerId }) => names.includes(name) && dockerId !== null);
-  const idOf = new Map(asked.map(({ name, dockerId }) => [dockerId ?? '', name]));
+  const selected = rows.filter(({ name, dockerId }) => names.includes(name) && dockerId !== null);
+  const idOf = new Map(selected.map(({ name, dockerId }) => [dockerId ?? '', name]));
   const losses = lossesOn(new Set(idOf.keys()), work);
   if (losses.length === 0) return null;
   const tasks = losses.reduce((sum, loss) => sum + loss.tasks, 0);

@@ -34,18 +34,18 @@ function spread(ws: WorkspaceView, names: readonly string[], { dryRun, timeoutMs
       throw new BeltError('no_engine', 'No node runs Docker Engine, so there are no services', {
         hint: cmd`belt swarm nodes`,
       });
-    const work = await readWorkload(swarm);
-    const unknown = names.find((name) => !work.services.some((service) => service.name === name));
+    const workload = await readWorkload(swarm);
+    const unknown = names.find((name) => !workload.services.some((service) => service.name === name));
     if (unknown !== undefined)
       throw new BeltError('usage', `Service ${unknown} not found`, { hint: cmd`belt docker service ls` });
-    const skewed = skewedServices(work, names);
+    const skewed = skewedServices(workload, names);
     const due = skewed.filter(({ why }) => why === null);
     if (!dryRun && due.length > 0)
       await ws.during('change', 'rebalancing services', due.length, async (report) => {
         for (const [done, { service }] of due.entries()) {
           report({ done });
-          const patience = { timeoutMs, signal: ws.signal };
-          await rebalanceService(swarm, service, patience, (note) => report({ note }));
+          const waitOptions = { timeoutMs, signal: ws.signal };
+          await rebalanceService(swarm, service, waitOptions, (note) => report({ note }));
         }
         report({ done: due.length });
       });

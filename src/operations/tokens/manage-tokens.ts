@@ -6,7 +6,7 @@ import { CERTIFIED_NAME, AUTHORITY_LIFETIME_MS } from '../../certs/profiles.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import { BeltError, cmd, failureIn, isBeltError } from '../../errors.ts';
 import { formatCommand } from '../../hint.ts';
-import { needHostPort } from '../../net/addresses.ts';
+import { requireHostPort } from '../../net/addresses.ts';
 import {
   type Grant,
   TOKEN_PREFIX,
@@ -172,7 +172,7 @@ export async function issueToken(ws: Workspace, request: TokenRequest): Promise<
     // A token that the cluster does not list could not be revoked, so it is only printed afterwards.
     await swarm.cluster('certs.record', { certificate });
     const managers = Object.fromEntries(
-      (await swarm.survey()).voters.map((one) => [one.name, needHostPort(swarm.endpoint(one.name).address).host]),
+      (await swarm.survey()).voters.map((one) => [one.name, requireHostPort(swarm.endpoint(one.name).address).host]),
     );
     const token = encodeToken({ cluster: cluster.name, key, certificate, roots, managers });
     return { name, serial, expires: new Date(notAfter).toISOString(), stacks, allow, token };

@@ -4,7 +4,7 @@ import { mkdtempSync, mkdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { isBeltError, BeltError, cmd } from '../../errors.ts';
 import { replaceFileSync } from '../../files/atomic-file.ts';
-import { isIpv4, needHostPort } from '../../net/addresses.ts';
+import { isIpv4, requireHostPort } from '../../net/addresses.ts';
 import { SSH_PORT, ENGINE_PORT, AGENT_PORT } from '../../net/ports.ts';
 import { decodeGrant } from '../../planning/tokens/grant.ts';
 import { clusterFiles } from '../../state/cluster.ts';
@@ -71,7 +71,7 @@ async function findNodes(swarm: Swarm, managers: readonly string[]): Promise<[st
     );
   return (await swarm.cluster('cluster.nodes', {})).nodes.map(({ name, address }) => [
     name,
-    needHostPort(address).host,
+    requireHostPort(address).host,
   ]);
 }
 

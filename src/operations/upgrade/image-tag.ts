@@ -10,6 +10,6 @@ export function imageMark(image: string): string {
 }
 
 /** Whether a machine has that image, by the cloud's name or by the requested name. */
-export function isOfImage({ image, tags }: Pick<Machine, 'image' | 'tags'>, wanted: string): boolean {
+export function usesImage({ image, tags }: Pick<Machine, 'image' | 'tags'>, wanted: string): boolean {
   return image === wanted || tags[IMAGE_TAG] === imageMark(wanted);
 }

@@ -14,7 +14,7 @@ import { savePlacements, type Placement, type Placements } from '../../swarm/rec
 import { Mistakes } from '../../workspace/hints/problems.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { NodeChangeContext } from '../nodes/change-nodes.ts';
-import { makeMachines } from '../machines/create-machines.ts';
+import { createMachinesLocked } from '../machines/create-machines.ts';
 import { IMAGE_TAG, imageMark } from './image-tag.ts';
 import { createRequestFor } from '../recovery/recreate-machines.ts';
 import { imageOf } from '../machines/snapshots.ts';
@@ -25,12 +25,12 @@ type Records = Readonly<Record<string, Machine>>;
 /** Returns the nodes that an interrupted run removed and has not fully restored. Pure. */
 export function absentNodes(
   names: readonly string[],
-  seats: Placements,
+  placements: Placements,
   rows: readonly string[],
   records: Records,
 ): Absent[] {
   return names.flatMap((name): Absent[] => {
-    const seat = seats[name];
+    const seat = placements[name];
     if (seat === undefined) return [];
     const record = records[name];
     const machine = record === undefined ? 'none' : record.id === seat.id ? 'old' : 'new';
@@ -52,15 +52,15 @@ export function trialsFor(machines: readonly Machine[]): ReadonlyMap<string, Mac
   );
 }
 
-/** Inserts the trial before the first step on `going`, and thus after absent nodes are restored. Pure. */
+/** Inserts the trial before the first step on `replaced`, and thus after absent nodes are restored. Pure. */
 export function withTrials(
   steps: readonly Step[],
-  going: readonly string[],
+  replaced: readonly string[],
   trials: ReadonlyMap<string, Machine>,
   image: string,
 ): readonly Step[] {
   const on = [...trials.keys()];
-  const at = steps.findIndex((step) => step.on.some((name) => going.includes(name)));
+  const at = steps.findIndex((step) => step.on.some((name) => replaced.includes(name)));
   const before = steps[at]?.before ?? null;
   if (on.length === 0 || at < 0) return steps;
   return [
@@ -106,37 +106,37 @@ export interface RecreateContext {
 }
 
 /** Returns the actions that are specific to recreating nodes. */
-export function recreateActions(remaking: RecreateContext): Actions {
-  const { sight, trials } = remaking;
+export function recreateActions(context: RecreateContext): Actions {
+  const { sight, trials } = context;
   const { access, open } = sight;
   const { swarm, cluster } = access;
-  const seats = new Map(Object.entries(remaking.seats));
+  const placements = new Map(Object.entries(context.seats));
   return {
     leave: async ({ on }) => {
       // Volumes may have moved since the plan was made, and their pin labels with them.
       const { nodes: rows } = await swarm.cluster('cluster.nodes', {});
-      const going = on.flatMap((name) => {
+      const replaced = on.flatMap((name) => {
         const machine = open.store.state.machines[name];
         return machine === undefined ? [] : [[name, placementOf({ rows }, machine)] as const];
       });
-      for (const [name, seat] of going) seats.set(name, seat);
-      await savePlacements(swarm, Object.fromEntries(going));
+      for (const [name, seat] of replaced) placements.set(name, seat);
+      await savePlacements(swarm, Object.fromEntries(replaced));
       throwFailure(await executeLeave(access, on, () => undefined));
     },
     create: async ({ on }) => {
       const places = on.map((name) => {
         const model = trials.get(name);
-        const seat = model === undefined ? seats.get(name) : { ...placementOf(sight, model), privateIpv4: null };
+        const seat = model === undefined ? placements.get(name) : { ...placementOf(sight, model), privateIpv4: null };
         assert(seat !== undefined, 'a recreated node has a saved placement');
         return { name, seat };
       });
       if (cluster.mesh === true)
         for (const name of on) if (!trials.has(name)) await swarm.cluster('nodes.inherit', { name, of: name });
-      await recreateMachines(remaking, places);
+      await recreateMachines(context, places);
     },
     label: async ({ on }) => {
       for (const node of on)
-        await swarm.cluster('nodes.label', { node, set: withoutPins(seats.get(node)?.labels ?? {}) });
+        await swarm.cluster('nodes.label', { node, set: withoutPins(placements.get(node)?.labels ?? {}) });
     },
   };
 }
@@ -162,9 +162,9 @@ async function recreateMachines(
       ...(privateIpv4 !== null && givesAddress ? { privateIpv4 } : {}),
     }));
     const image = await imageOf(ws, driver, wanted, machines);
-    const asked = await createRequestFor(ws, { driver, size: other ?? size, image, spot, machines });
-    const ask = { ...asked.ask, tags: { [IMAGE_TAG]: imageMark(wanted) } };
-    const { failure } = await makeMachines(ws, open, { ...asked, ask }, { wait: true, rollback: false });
+    const resolved = await createRequestFor(ws, { driver, size: other ?? size, image, spot, machines });
+    const ask = { ...resolved.ask, tags: { [IMAGE_TAG]: imageMark(wanted) } };
+    const { failure } = await createMachinesLocked(ws, open, { ...resolved, ask }, { wait: true, rollback: false });
     if (failure !== null) throw failure;
   }
   access.swarm.meet(places.flatMap(({ name }) => open.store.state.machines[name] ?? []));
@@ -172,6 +172,6 @@ async function recreateMachines(
 
 /** Returns the confirmation prompt for recreating machines. */
 export function recreatePrompt(names: readonly string[], image: string): string {
-  const [machines, them] = names.length === 1 ? ['machine', 'it'] : ['machines', 'them'];
-  return `Recreate ${machines} ${compressNames(names)} from ${image}? All data on ${them} will be lost.`;
+  const [machines, pronoun] = names.length === 1 ? ['machine', 'it'] : ['machines', 'them'];
+  return `Recreate ${machines} ${compressNames(names)} from ${image}? All data on ${pronoun} will be lost.`;
 }

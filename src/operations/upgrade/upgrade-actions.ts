@@ -107,8 +107,8 @@ export function healthBaseline(
   names: readonly string[],
   now: number,
 ): { readonly unverified: string[]; readonly failing: FailingBefore } {
-  const asked = new Set(names);
-  const named = rows.filter(({ name }) => asked.has(name));
+  const requested = new Set(names);
+  const named = rows.filter(({ name }) => requested.has(name));
   const unverified = unverifiedNodes(journal, named, now);
   return { unverified, failing: failingBefore(named, work, [...unverified, ...leftIdle(loans, named)], journal) };
 }

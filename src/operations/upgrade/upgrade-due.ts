@@ -10,7 +10,7 @@ import { systemState } from '../../swarm/upgrade/system-packages.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { NodeChangeContext } from '../nodes/change-nodes.ts';
 import { type EngineChange, engineChanges } from './engine-changes.ts';
-import { isOfImage } from './image-tag.ts';
+import { usesImage } from './image-tag.ts';
 
 export interface UpgradeOptions {
   readonly names: readonly string[];
@@ -56,12 +56,12 @@ export interface PendingChanges {
  * Throws `usage` for a change that a machine's driver does not support, or the cloud's error for an unknown size. Calls
  * no agent, so it fails fast.
  */
-export async function requireSupported(ws: WorkspaceView, wish: UpgradeOptions): Promise<void> {
-  const { names, engine, os, size, image } = wish;
+export async function requireSupported(ws: WorkspaceView, request: UpgradeOptions): Promise<void> {
+  const { names, engine, os, size, image } = request;
   const records = ws.cluster().state.machines;
   const machines = names.flatMap((name) => records[name] ?? []);
   const refuse = (driver: string, why: string): BeltError =>
-    new BeltError('usage', `Cannot upgrade ${whose(machines, driver)}: ${why}. Nothing was changed.`, {
+    new BeltError('usage', `Cannot upgrade ${rangeOfDriver(machines, driver)}: ${why}. Nothing was changed.`, {
       hint: { commands: [cmd`belt swarm upgrade --agent --dry-run ${compressNames(names)}`], verbatim: true },
     });
   if ((engine !== null || os) && machines.some(({ driver }) => driver === 'local'))
@@ -74,7 +74,7 @@ export async function requireSupported(ws: WorkspaceView, wish: UpgradeOptions):
   if (size !== null) await typesFor(ws, size, machines, image !== null);
 }
 
-function whose(machines: readonly Machine[], driver: string): string {
+function rangeOfDriver(machines: readonly Machine[], driver: string): string {
   return compressNames(machines.filter((one) => one.driver === driver).map(({ name }) => name));
 }
 
@@ -113,7 +113,7 @@ export async function pendingChanges(
     engines: engine === null ? new Map() : await engineChanges(context, machines, engine, await sourceOf(ws)),
     systems: os ? await oldSystems(context, machines) : [],
     sizes: new Map([...types].filter(([name, type]) => machines.find((one) => one.name === name)?.size !== type)),
-    images: image === null ? [] : machines.filter((one) => !isOfImage(one, image)).map(({ name }) => name),
+    images: image === null ? [] : machines.filter((one) => !usesImage(one, image)).map(({ name }) => name),
   };
 }
 
@@ -126,8 +126,8 @@ async function sourceOf(ws: WorkspaceView): Promise<EngineSource | null> {
 
 /** Returns the machines whose agent, runtime or unit differs from this release. Throws if one cannot be checked. */
 async function olderAgents({ access }: NodeChangeContext, machines: readonly Machine[]): Promise<string[]> {
-  const looked = await bootstrapAll(access, machines, { dryRun: true, only: AGENT_STEPS }, () => undefined);
-  return looked.flatMap((outcome) => {
+  const checks = await bootstrapAll(access, machines, { dryRun: true, only: AGENT_STEPS }, () => undefined);
+  return checks.flatMap((outcome) => {
     if (!outcome.ok) throw outcome.error;
     return outcome.value.planned.length > 0 ? [outcome.name] : [];
   });

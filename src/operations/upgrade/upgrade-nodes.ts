@@ -157,16 +157,16 @@ async function prepareUpgrade(
       ...(await engineUpgradeWarnings(ws, sight, due.engines)),
     ],
   };
-  const going = machines.filter(({ name }) => on.includes(name));
+  const affected = machines.filter(({ name }) => on.includes(name));
   const whole =
-    image === null ? prepared : withRecreation(prepared, { ws, sight, image, size: request.size, seats }, going);
+    image === null ? prepared : withRecreation(prepared, { ws, sight, image, size: request.size, seats }, affected);
   return reboot ? withRestartRecord(whole, actOf(request), sight) : whole;
 }
 
 /** Names the running jobs that the drains of `names` will wait for. */
 function jobWarnings({ rows, work }: NodeChangeContext, names: readonly string[]): string[] {
-  const asked = new Set(names);
-  const ids = new Set(rows.flatMap(({ name, dockerId }) => (asked.has(name) ? (dockerId ?? []) : [])));
+  const requested = new Set(names);
+  const ids = new Set(rows.flatMap(({ name, dockerId }) => (requested.has(name) ? (dockerId ?? []) : [])));
   const jobs = work === null ? [] : lossesOn(ids, work).filter(({ service }) => service.mode === 'job');
   return jobs.map(({ service }) => `Job ${service.name} is running. The drain of its node waits until it finishes.`);
 }
@@ -177,23 +177,27 @@ async function restartedBefore(ws: WorkspaceView, request: UpgradeOptions, { acc
   return (await readRestarts(swarm, request.names)) ?? stepsDone(swarm, line, actOf(request), ws.ports.now());
 }
 
-/** Extends an operation to record the nodes that `act` restarts, for a later run. */
-function withRestartRecord(prepared: Prepared, act: RollAct, { access: { swarm } }: NodeChangeContext): Prepared {
+/** Extends an operation to record the nodes that `operation` restarts, for a later run. */
+function withRestartRecord(prepared: Prepared, operation: RollAct, { access: { swarm } }: NodeChangeContext): Prepared {
   const { subject, actions = {} } = prepared;
   const restart: Action = async (step, miss) => {
-    await actions[act]?.(step, miss);
+    await actions[operation]?.(step, miss);
     await recordRestarts(swarm, subject, step.on);
   };
-  return { ...prepared, actions: { ...actions, [act]: restart }, atEnd: () => recordRestarts(swarm, subject, null) };
+  return {
+    ...prepared,
+    actions: { ...actions, [operation]: restart },
+    atEnd: () => recordRestarts(swarm, subject, null),
+  };
 }
 
 /** Extends an operation to recreate the machines. */
 function withRecreation(
   prepared: Prepared,
-  remaking: Omit<Parameters<typeof recreateActions>[0], 'trials'> & { readonly seats: Placements },
+  recreation: Omit<Parameters<typeof recreateActions>[0], 'trials'> & { readonly seats: Placements },
   machines: Parameters<typeof trialsFor>[0],
 ): Prepared {
-  const { image, sight } = remaking;
+  const { image, sight } = recreation;
   const trials = trialsFor(machines);
   const { steps, actions = {} } = prepared;
   const names = machines.map(({ name }) => name);
@@ -203,7 +207,7 @@ function withRecreation(
     question: names.length === 0 ? null : recreatePrompt(names, image),
     actions: {
       ...actions,
-      ...recreateActions({ ...remaking, trials }),
+      ...recreateActions({ ...recreation, trials }),
       activate: async (step, miss) => {
         await actions.activate?.(step, miss);
         await savePlacements(sight.access.swarm, {}, step.on);
@@ -232,12 +236,12 @@ async function planUpgrade(
 ): Promise<{ readonly steps: Step[]; readonly on: readonly string[] }> {
   const { fleet, loans } = sight;
   const { reboot, force, allowQuorumLoss = false } = request;
-  const act = actOf(request);
+  const operation = actOf(request);
   const isDue = (name: string): boolean =>
     isListed(due, name) || (reboot && here.includes(name) && !restarted.includes(name));
   // Managers that an interrupted engine downgrade demoted and did not promote again.
   const lowered = fleet.workers.filter(
-    ({ name, alive }) => act !== 'create' && loans.steppedDown.includes(name) && (alive || here.includes(name)),
+    ({ name, alive }) => operation !== 'create' && loans.steppedDown.includes(name) && (alive || here.includes(name)),
   );
   const others = here.filter((name) => !lowered.some((one) => one.name === name));
   const on = others.filter(isDue);
@@ -254,9 +258,9 @@ async function planUpgrade(
         ...unverified.filter((name) => others.includes(name) && !on.includes(name)),
       ]),
     ],
-    stateful: await sight.guard.statefulServices(drains || act === 'reboot' ? on : []),
-    act,
-    why: whyOf(request),
+    stateful: await sight.guard.statefulServices(drains || operation === 'reboot' ? on : []),
+    act: operation,
+    why: reasonFor(request),
     parallel: parseParallel(request.parallel, workers),
     drains,
     force: force || allowQuorumLoss,
@@ -273,7 +277,7 @@ async function planUpgrade(
 }
 
 function isListed({ agents, engines, systems, sizes, images }: PendingChanges, name: string): boolean {
-  return [agents, systems, images].some((those) => those.includes(name)) || engines.has(name) || sizes.has(name);
+  return [agents, systems, images].some((group) => group.includes(name)) || engines.has(name) || sizes.has(name);
 }
 
 function actOf({ image, size, reboot }: UpgradeOptions): RollAct {
@@ -282,7 +286,7 @@ function actOf({ image, size, reboot }: UpgradeOptions): RollAct {
   return reboot ? 'reboot' : 'upgrade';
 }
 
-function whyOf({ image, size, reboot, engine, os }: UpgradeOptions): string {
+function reasonFor({ image, size, reboot, engine, os }: UpgradeOptions): string {
   if (image !== null) return `recreate from image ${image}`;
   if (size !== null) return `resize to ${size}`;
   if (reboot) return 'restart the machine';

@@ -3,7 +3,7 @@ import { itemsOf } from '../../planning/volumes/at-risk.ts';
 import type { DataItem } from '../../planning/volumes/model.ts';
 import { listSome } from '../../planning/volumes/messages.ts';
 import { requireMachines } from '../../workspace/machines.ts';
-import { needCluster } from '../../workspace/need-cluster.ts';
+import { requireCluster } from '../../workspace/require-cluster.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { type Inspection, inspectMachines } from './inspect.ts';
 import { type CopyState, type DataEntry, isSetAside } from '../../planning/volumes/copies.ts';
@@ -58,7 +58,7 @@ async function readView(ws: WorkspaceView, swarm: Swarm, { rows, work, hosts }: 
 
 /** Lists the data on `names`, or on all machines. Throws `unknown_machine`. */
 export async function listVolumes(ws: WorkspaceView, names: readonly string[] | null): Promise<VolumeList> {
-  const cluster = needCluster(ws);
+  const cluster = requireCluster(ws);
   if (names !== null) await requireMachines(ws, cluster, names);
   const inspection = await ws.during('look', 'Listing volumes', null, () => inspectMachines(ws, names));
   const { hosts, work } = inspection;

@@ -9,7 +9,7 @@ import { movedName, requireVolumeName, type VolumeView, volumesOf } from '../../
 import { formatBytes } from '../../planning/volumes/messages.ts';
 import { canReturn, type MovePlan, type MoveRequest, planMove } from '../../planning/volumes/move.ts';
 import { stoppedIn } from '../../planning/volumes/stopped.ts';
-import { machineSays } from '../../swarm/client/agent-errors.ts';
+import { quoteMachine } from '../../swarm/client/agent-errors.ts';
 import type { Survey } from '../../planning/swarm/survey.ts';
 import { withJournalEntry } from '../../swarm/records/journal.ts';
 import { followVolumes } from '../../swarm/volumes/backup-record.ts';
@@ -247,7 +247,7 @@ class MoveCopy {
       if (difference !== null)
         throw new BeltError(
           'failed',
-          `The copy of volume ${volume} differs from its source. ${machineSays(this.#source.name, difference)}`,
+          `The copy of volume ${volume} differs from its source. ${quoteMachine(this.#source.name, difference)}`,
           { hint: { rerun: true, text: 'Check that no process on the host writes to the volume.' } },
         );
     }

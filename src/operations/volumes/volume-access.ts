@@ -6,7 +6,7 @@ import type { SwarmAccess } from '../../swarm/client/access.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { NodeVolumes } from '../../swarm/volumes/node-volumes.ts';
 import { RemoteAccess } from '../../workspace/access/remote-access.ts';
-import { needCluster } from '../../workspace/need-cluster.ts';
+import { requireCluster } from '../../workspace/require-cluster.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import { Workspace } from '../../workspace/workspace.ts';
 
@@ -40,7 +40,7 @@ export async function withVolumeAccess<T>(
   act: (access: VolumeAccess) => Promise<T>,
   open?: Swarm,
 ): Promise<T> {
-  const cluster = needCluster(ws);
+  const cluster = requireCluster(ws);
   // Opened on first use, because a deployment that only reads has no need of the SSH key.
   let remote: RemoteAccess | undefined;
   const connect = ({ name }: Machine): Promise<SshConnection> => {

@@ -1,5 +1,5 @@
 /** Predicts whether tasks fit on a list of nodes. Docker does the real placement. Pure. */
-import { whyUnschedulable } from '../tasks/place.ts';
+import { unschedulableReason } from '../tasks/place.ts';
 import type { DockerNode, Service } from '../tasks/workload.ts';
 import { sum } from './snapshot.ts';
 
@@ -26,7 +26,7 @@ export const fits = (bin: Bin, service: Service, bytes = 0): boolean =>
   service.reserves.cpus <= bin.cpus &&
   service.reserves.memory <= bin.memory &&
   bytes <= bin.spareBytes &&
-  whyUnschedulable(service, bin.node, bin.services) === null;
+  unschedulableReason(service, bin.node, bin.services) === null;
 
 function charge(bin: Bin, { reserves }: Service, bytes: number, sign: 1 | -1): void {
   bin.cpus -= sign * reserves.cpus;

@@ -4,7 +4,7 @@ import type { Group } from '../groups/group.ts';
 import type { ObservedMember } from '../groups/observed-state.ts';
 import { nextRegions, outdatedReason } from '../groups/regions.ts';
 import { SPOT_LABEL } from '../nodes/spot.ts';
-import { whyUnschedulable } from '../tasks/place.ts';
+import { unschedulableReason } from '../tasks/place.ts';
 import type { DockerNode, Service } from '../tasks/workload.ts';
 import { type Bin, binOf, Packing } from './packing.ts';
 import type { Host, Snapshot } from './snapshot.ts';
@@ -89,7 +89,7 @@ export class Pool {
       changedAt: null,
     };
     for (const service of services)
-      if (service.mode === 'global' && this.#template && !whyUnschedulable(service, this.#template, this.#globals))
+      if (service.mode === 'global' && this.#template && !unschedulableReason(service, this.#template, this.#globals))
         this.#globals.push(service);
   }
 

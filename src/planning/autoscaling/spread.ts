@@ -1,5 +1,5 @@
 /** Chooses the services that move from busy nodes to a group's new ones, because Docker never rebalances. Pure. */
-import { whyUnschedulable } from '../tasks/place.ts';
+import { unschedulableReason } from '../tasks/place.ts';
 import { SURGE_LABEL } from '../tasks/surge.ts';
 import type { Service } from '../tasks/workload.ts';
 import { validPolicy } from './labels.ts';
@@ -65,7 +65,7 @@ export function planMoves(
       const countOn = ({ tasks }: Host): number => tasks.filter((task) => task.service === service).length;
       const gap = countOn(busy.host) - countOn(idle.host);
       if (roomOn(idle.host, service, 1) === 0 || (gap < 2 && countOn(idle.host) > 0)) continue;
-      const eligible = hosts.filter(({ node }) => whyUnschedulable(service, node, []) === null);
+      const eligible = hosts.filter(({ node }) => unschedulableReason(service, node, []) === null);
       const even = Math.floor(sum(eligible, countOn) / eligible.length);
       const lacking = sum(eligible, (host) => roomOn(host, service, even - countOn(host)));
       const extra = gap < 2 ? 0 : Math.max(1, lacking);

@@ -10,10 +10,10 @@ import type { ObservedMember } from './observed-state.ts';
 
 /** Upgrades one group at a time, in file order. First reactivates nodes that an interrupted run left drained. */
 export function upgradeEngines(planner: RoundPlanner): void {
-  const begun = new Set(expandRanges(planner.history.renewing));
+  const started = new Set(expandRanges(planner.history.renewing));
   for (const group of planner.groups) {
     const members = planner.of(group).filter(({ node }) => node?.status === 'ready');
-    const idle = members.filter(({ name, node }) => begun.has(name) && node?.drained === true);
+    const idle = members.filter(({ name, node }) => started.has(name) && node?.drained === true);
     planner.list.add('activate', namesOf(idle), 'left drained by an interrupted run');
     const old = members.filter(({ node }) => node?.engineTo !== undefined);
     if (idle.length === 0 && old.length > 0 && !isRefused(planner, group, old)) {
@@ -58,8 +58,8 @@ function planEngineUpgrade(planner: RoundPlanner, group: Group, old: readonly Ob
     });
   } catch (error) {
     if (!isBeltError(error)) throw error;
-    const isLasting = error.code === 'refused';
-    planner.wait(group.name, error.message, isLasting ? null : 10_000, isLasting ? 'belt apply --force' : null);
+    const isPermanent = error.code === 'refused';
+    planner.wait(group.name, error.message, isPermanent ? null : 10_000, isPermanent ? 'belt apply --force' : null);
     return [];
   }
 }

@@ -25,10 +25,15 @@ export interface Forecast {
 /** More rounds than any finite plan has. */
 const ROUNDS_MAX = 20_000;
 
-export function forecast(desired: DesiredState, world: ObservedState, before: History, rules: RoundPolicy): Forecast {
+export function forecast(
+  desired: DesiredState,
+  observed: ObservedState,
+  before: History,
+  rules: RoundPolicy,
+): Forecast {
   let history = before;
   const steps: Step[] = [];
-  let now = world;
+  let now = observed;
   for (let round = 0; round < ROUNDS_MAX; round += 1) {
     const next = nextRound(desired, now, history, rules);
     if (next.steps.length === 0) return { steps, waits: next.waits, observed: now };
@@ -43,22 +48,22 @@ export function forecast(desired: DesiredState, world: ObservedState, before: Hi
 /** Returns the state after a successful round. */
 function applyRound(
   desired: DesiredState,
-  world: ObservedState,
+  observed: ObservedState,
   { steps, places }: Pick<Round, 'steps' | 'places'>,
 ): ObservedState {
-  const members = new Map(world.members);
-  const voters = new Set(world.voters);
-  const reachable = new Set(world.reachable);
-  let { leader } = world;
+  const members = new Map(observed.members);
+  const voters = new Set(observed.voters);
+  const reachable = new Set(observed.reachable);
+  let { leader } = observed;
   const groupOf = ownersOf(desired.groups);
   const change = (name: string, as: (seen: ObservedMember) => Partial<ObservedMember>): void => {
     const seen = members.get(name);
     if (seen !== undefined) members.set(name, { ...seen, ...as(seen) });
   };
-  for (const { do: act, on, as } of steps)
+  for (const { do: action, on, as } of steps)
     for (const name of on) {
       const group = groupOf.get(name);
-      if (act === 'create')
+      if (action === 'create')
         members.set(name, {
           name,
           place: places[name] ?? '',
@@ -67,26 +72,34 @@ function applyRound(
           mark: group?.mark ?? null,
           node: null,
         });
-      if (act === 'init' || act === 'join') change(name, () => ({ node: NEW_NODE }));
-      if (act === 'setup') change(name, () => ({ setup: group?.mark }));
-      if (act === 'label') change(name, ({ node }) => ({ node: node && { ...node, labels: labelsOf(node, group) } }));
-      if (act === 'upgrade') change(name, ({ node }) => ({ node: node && { ...node, engineTo: undefined } }));
-      if (act === 'activate') change(name, ({ node }) => ({ node: node && { ...node, drained: false } }));
-      if (act === 'init' || act === 'lead') leader = name;
-      if (act === 'init' || act === 'promote' || (act === 'join' && as === 'manager')) {
+      if (action === 'init' || action === 'join') change(name, () => ({ node: NEW_NODE }));
+      if (action === 'setup') change(name, () => ({ setup: group?.mark }));
+      if (action === 'label')
+        change(name, ({ node }) => ({ node: node && { ...node, labels: labelsOf(node, group) } }));
+      if (action === 'upgrade') change(name, ({ node }) => ({ node: node && { ...node, engineTo: undefined } }));
+      if (action === 'activate') change(name, ({ node }) => ({ node: node && { ...node, drained: false } }));
+      if (action === 'init' || action === 'lead') leader = name;
+      if (action === 'init' || action === 'promote' || (action === 'join' && as === 'manager')) {
         voters.add(name);
         reachable.add(name);
       }
-      if (['leave', 'forget', 'demote'].includes(act)) {
+      if (['leave', 'forget', 'demote'].includes(action)) {
         voters.delete(name);
         reachable.delete(name);
       }
-      if (act === 'leave' || act === 'forget') change(name, () => ({ node: null }));
-      if (act === 'destroy') members.delete(name);
+      if (action === 'leave' || action === 'forget') change(name, () => ({ node: null }));
+      if (action === 'destroy') members.delete(name);
     }
   if (leader !== null && !voters.has(leader) && reachable.size >= quorumOf(voters.size))
     leader = [...reachable][0] ?? null;
-  return { voters: [...voters], reachable: [...reachable], leader, members, roll: world.roll, outages: world.outages };
+  return {
+    voters: [...voters],
+    reachable: [...reachable],
+    leader,
+    members,
+    roll: observed.roll,
+    outages: observed.outages,
+  };
 }
 
 const NEW_NODE: ObservedNode = {

@@ -102,11 +102,11 @@ function shareOf(value: number | string, whole: number): number {
 }
 
 /** Resolves `entry` to a group. Throws `topology` if its topology is invalid. */
-export function toGroup(name: string, entry: GroupEntry, made: GroupContext): Group {
+export function toGroup(name: string, entry: GroupEntry, context: GroupContext): Group {
   const { role, topology, regions, labels, spread, update, heal, autoscale } = entry;
-  const { outdated = [] } = made;
+  const { outdated = [] } = context;
   const count = countOf(entry);
-  const [most = '0', window = '1h'] = heal.budget.split('/');
+  const [max = '0', window = '1h'] = heal.budget.split('/');
   return {
     name,
     role,
@@ -121,15 +121,15 @@ export function toGroup(name: string, entry: GroupEntry, made: GroupContext): Gr
             memory: Number.parseFloat(String(autoscale.memory ?? AUTOSCALE_DEFAULTS.memory)),
             downAfterMs: durationMs(autoscale.down_after ?? AUTOSCALE_DEFAULTS.downAfter),
           },
-    capacity: made.capacity ?? null,
+    capacity: context.capacity ?? null,
     spot: entry.spot,
-    regions: regions === undefined ? made.regions : [regions].flat(),
+    regions: regions === undefined ? context.regions : [regions].flat(),
     layout: topology === undefined ? null : parseTopology(topology).layout,
     names: [...namesOf(name, entry), ...outdated],
     outdated: new Set(outdated),
     labels: Object.fromEntries(Object.entries(labels).map(([key, value]) => [key, String(value)])),
-    unlabels: made.unlabels,
-    mark: made.mark,
+    unlabels: context.unlabels,
+    mark: context.mark,
     spread,
     movesVolumes: entry.move_volumes,
     update: {
@@ -140,14 +140,14 @@ export function toGroup(name: string, entry: GroupEntry, made: GroupContext): Gr
     },
     heal: {
       afterMs: durationMs(heal.after),
-      most: Number(most),
+      most: Number(max),
       windowMs: durationMs(window),
       illMax: shareOf(heal.breaker, count),
     },
-    pricePerHour: made.pricePerHour,
-    prices: made.prices,
-    unavailable: made.unavailable,
-    withdrawn: made.withdrawn,
+    pricePerHour: context.pricePerHour,
+    prices: context.prices,
+    unavailable: context.unavailable,
+    withdrawn: context.withdrawn,
   };
 }
 

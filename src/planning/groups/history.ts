@@ -29,8 +29,8 @@ export function recordRoundStart(
   }
   const regions = Map.groupBy(Object.keys(places), (name) => places[name] ?? '');
   const orders = [...regions].map(([region, names]): Order => ({ by, at: now, region, names: compressNames(names) }));
-  const going = steps.filter((step) => step.do === 'destroy').flatMap(({ on }) => on);
-  const removals = going.length === 0 ? [] : [{ at: now, names: compressNames(going) }];
+  const destroyed = steps.filter((step) => step.do === 'destroy').flatMap(({ on }) => on);
+  const removals = destroyed.length === 0 ? [] : [{ at: now, names: compressNames(destroyed) }];
   return {
     ...history,
     paused,

@@ -187,10 +187,10 @@ export function joinWorkers(planner: RoundPlanner): void {
 
 /** Records a wait for the group's machines that are still starting. */
 export function awaitStarting(planner: RoundPlanner, group: Group): void {
-  const coming = planner
+  const pending = planner
     .of(group)
     .filter(({ machine, node }) => ['coming', 'ordered'].includes(machine) && node === null);
-  if (coming.length > 0) planner.waitForBoot(group.name, namesOf(coming));
+  if (pending.length > 0) planner.waitForBoot(group.name, namesOf(pending));
 }
 
 /** Returns the group's running machines that are to become nodes. */
@@ -199,7 +199,7 @@ export function joiners(planner: RoundPlanner, group: Group): ObservedMember[] {
   const nodes = members.filter(({ node }) => node !== null).length;
   const updates = members.some((member) => outdatedReason(group, member) !== null);
   // Surplus machines do not join, because they would only be removed again.
-  const most = group.count + (updates ? Math.max(1, group.update.surge) : 0) - nodes;
+  const max = group.count + (updates ? Math.max(1, group.update.surge) : 0) - nodes;
   const ready = members.filter(
     (member) =>
       !isPlain(group, member) &&
@@ -207,7 +207,7 @@ export function joiners(planner: RoundPlanner, group: Group): ObservedMember[] {
       member.node === null &&
       !isInBackoff(planner, group, member),
   );
-  return ready.slice(0, Math.max(0, most));
+  return ready.slice(0, Math.max(0, max));
 }
 
 /** Returns the members that are not being bootstrapped in the background, and records a wait for the others. */
@@ -225,15 +225,15 @@ export function withoutBootstrapping(
 /** Whether a machine that failed to join is in backoff. During an update, repeated failures pause the group. */
 function isInBackoff(planner: RoundPlanner, group: Group, { name }: ObservedMember): boolean {
   const { history, rules } = planner;
-  const trouble = history.troubles[name];
-  if (trouble === undefined) return false;
-  const why = `${name} failed to join the swarm: ${trouble.why}`;
-  if (planner.of(group).some((member) => outdatedReason(group, member) !== null) && trouble.times >= TRIES) {
+  const failure = history.troubles[name];
+  if (failure === undefined) return false;
+  const why = `${name} failed to join the swarm: ${failure.why}`;
+  if (planner.of(group).some((member) => outdatedReason(group, member) !== null) && failure.times >= TRIES) {
     if (planner.pauses[group.name] === undefined) planner.pause(group, why);
     return true;
   }
-  const forMs = backoffMs({ ...trouble, times: Math.max(1, trouble.times - 1) }, rules);
-  const isInBackoff = trouble.times >= TRIES && forMs > 0;
+  const forMs = backoffMs({ ...failure, times: Math.max(1, failure.times - 1) }, rules);
+  const isInBackoff = failure.times >= TRIES && forMs > 0;
   if (isInBackoff) planner.wait(group.name, why, rules.attended ? null : forMs);
   return isInBackoff;
 }

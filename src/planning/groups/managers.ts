@@ -35,11 +35,11 @@ export function formSwarm(planner: RoundPlanner): void {
  * time, so failures never shrink the majority.
  */
 export function healManagers(planner: RoundPlanner): void {
-  const { crew, observed: world, rules } = planner;
+  const { crew, observed, rules } = planner;
   const dead = crew?.managers.filter(({ alive }) => !alive) ?? [];
   const due: { readonly group: Group; readonly seen: ObservedMember; readonly why: string }[] = [];
   for (const { name } of dead) {
-    const seen = world.members.get(name);
+    const seen = observed.members.get(name);
     const group = planner.desired.groups.find((one) => seen !== undefined && planner.of(one).includes(seen));
     if (seen === undefined || group === undefined) {
       planner.wait(null, `Manager ${name} is unreachable and belongs to no group`, null);
@@ -127,11 +127,11 @@ export function updateManagers(planner: RoundPlanner): void {
   const { misplaced } = assignPositions(group, members, (seen) => planner.isVoter(seen));
   const old = members.filter((seen) => outdatedReason(group, seen) !== null || misplaced.includes(seen));
   if (old.length === 0 || members.length !== group.count || !isComplete(planner, group)) return;
-  const young = members.filter((seen) => !planner.isSettled(seen, group));
-  if (young.length > 0) {
+  const unsettled = members.filter((seen) => !planner.isSettled(seen, group));
+  if (unsettled.length > 0) {
     planner.wait(
       group.name,
-      `${compressNames(young.map(({ name }) => name))}: must stay healthy before the next manager is replaced`,
+      `${compressNames(unsettled.map(({ name }) => name))}: must stay healthy before the next manager is replaced`,
       5_000,
     );
     return;

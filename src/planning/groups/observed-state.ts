@@ -187,8 +187,8 @@ const POLL_MS = { least: 500, most: 3_000, booting: 1_000, each: 10 } as const;
  * because each poll then uses more of the cloud's rate limit.
  */
 export function pollDelayMs(soonestMs: number, machines: number, isBooting = false): number {
-  const most = isBooting ? POLL_MS.booting : POLL_MS.most;
-  return Math.min(Math.max(most, machines * POLL_MS.each), Math.max(POLL_MS.least, soonestMs));
+  const maxMs = isBooting ? POLL_MS.booting : POLL_MS.most;
+  return Math.min(Math.max(maxMs, machines * POLL_MS.each), Math.max(POLL_MS.least, soonestMs));
 }
 
 /** The health of a machine and its node. */
@@ -206,21 +206,21 @@ export const START_MS = 900_000;
 
 /**
  * Assesses a member's health. Unknown is not unhealthy, so missing data from a cloud or leader replaces nothing.
- * `trouble` is why the machine failed to join, or null if no join was attempted.
+ * `failure` is why the machine failed to join, or null if no join was attempted.
  */
 export function assessHealth(
   { machine, ageMs, node, outage }: ObservedMember,
   afterMs: number,
-  trouble: string | null,
+  failure: string | null,
 ): NodeHealth {
   const unhealthy = (why: string, dueMs: number | null): NodeHealth => ({ state: 'ill', why, dueMs });
   if (node === null) {
     if (machine === 'broken') return unhealthy('failed to start in its cloud', 0);
     if (machine === 'unknown' || machine === 'gone') return { state: 'unknown' };
-    return ageMs === null || ageMs < START_MS || (machine === 'there' && trouble === null)
+    return ageMs === null || ageMs < START_MS || (machine === 'there' && failure === null)
       ? { state: 'coming' }
       : unhealthy(
-          `did not join the swarm within ${START_MS / 60_000} minutes${trouble === null ? '' : ` (${trouble})`}`,
+          `did not join the swarm within ${START_MS / 60_000} minutes${failure === null ? '' : ` (${failure})`}`,
           0,
         );
   }

@@ -38,17 +38,17 @@ export function nextRegions(
   isFull: (region: string) => boolean,
 ): string[] {
   const { regions, layout, spread } = group;
-  const there = counts(group, members);
+  const current = counts(group, members);
   const chosen: string[] = [];
   for (let left = more; left > 0; left -= 1) {
     const open = regions.flatMap((region, at) =>
       spread === 'prefer' && layout === null && isFull(region) ? [] : [at],
     );
-    const load = (at: number): number => (there[at] ?? 0) - (layout?.[at] ?? 0);
+    const load = (at: number): number => (current[at] ?? 0) - (layout?.[at] ?? 0);
     const [first, ...others] = open;
     if (first === undefined) break;
     const at = others.reduce((best, one) => (load(one) < load(best) ? one : best), first);
-    there[at] = (there[at] ?? 0) + 1;
+    current[at] = (current[at] ?? 0) + 1;
     const region = regions[at] ?? '';
     if (!isFull(region)) chosen.push(region);
   }
@@ -62,24 +62,24 @@ export function nextRegions(
 export function chooseForRemoval(
   group: Group,
   members: readonly ObservedMember[],
-  many: number,
+  amount: number,
   isHealthy: (seen: ObservedMember) => boolean,
 ): ObservedMember[] {
-  const there = counts(group, members);
+  const current = counts(group, members);
   const left = members.map((seen) => ({
     seen,
     region: regionOf(group, seen),
     rank: rankOf(group, seen, isHealthy(seen)),
   }));
-  const load = ({ region }: { readonly region: number }): number => there[region] ?? 0;
-  const going: ObservedMember[] = [];
-  while (going.length < many && left.length > 0) {
+  const load = ({ region }: { readonly region: number }): number => current[region] ?? 0;
+  const leaving: ObservedMember[] = [];
+  while (leaving.length < amount && left.length > 0) {
     const next = left.reduce((best, one) => ((best.rank - one.rank || load(one) - load(best)) >= 0 ? one : best));
     left.splice(left.indexOf(next), 1);
-    there[next.region] = load(next) - 1;
-    going.push(next.seen);
+    current[next.region] = load(next) - 1;
+    leaving.push(next.seen);
   }
-  return going;
+  return leaving;
 }
 
 function rankOf(group: Group, seen: ObservedMember, isHealthy: boolean): number {

@@ -86,7 +86,7 @@ export class RoundPlanner {
     this.crew = this.fleet === null ? null : new ManagerPlanner(this.fleet);
     this.list = this.crew?.list ?? new StepList([], []);
     for (const group of desired.groups) {
-      const found = group.names.length < members.size ? group.names : [...members.keys()].filter(isOf(group));
+      const found = group.names.length < members.size ? group.names : [...members.keys()].filter(belongsTo(group));
       this.#members.set(
         group.name,
         found.flatMap((name) => members.get(name) ?? []),
@@ -102,7 +102,7 @@ export class RoundPlanner {
       this.wait(null, `${scope} is unavailable, so its machines are left as they are: ${why}`, null, 'belt doctor');
     for (const { name } of desired.groups) {
       const pause = history.paused[name];
-      if (pause !== undefined) this.#tellPause(name, pause.why);
+      if (pause !== undefined) this.#reportPause(name, pause.why);
     }
   }
 
@@ -149,13 +149,13 @@ export class RoundPlanner {
     this.waits.push({ group, why: `waiting for ${names} to start`, forMs: 15_000, next: null, isBoot: true });
   }
 
-  #tellPause(group: string, why: string): void {
+  #reportPause(group: string, why: string): void {
     this.wait(group, `paused: ${why}`, null, `belt group resume ${group}`);
   }
 
   pause({ name }: Group, why: string): void {
     this.pauses[name] = why;
-    this.#tellPause(name, why);
+    this.#reportPause(name, why);
   }
 
   /** Returns how many machines may be replaced automatically now. If none, records when the budget refills. */
@@ -184,15 +184,15 @@ export class RoundPlanner {
    * machine with the only copy of a service's data is kept and reported.
    */
   remove(group: Group, members: readonly ObservedMember[], why: string): void {
-    const going = members.filter((seen) => this.mayDestroy(group, seen));
-    const names = (those: readonly ObservedMember[]): string[] => those.map(({ name }) => name);
-    const nodes = going.filter(({ node }) => node !== null);
+    const destroyable = members.filter((seen) => this.mayDestroy(group, seen));
+    const names = (subset: readonly ObservedMember[]): string[] => subset.map(({ name }) => name);
+    const nodes = destroyable.filter(({ node }) => node !== null);
     const alive = names(nodes.filter(({ node }) => node?.status === 'ready'));
     this.list
       .add('drain', alive, 'move tasks to other nodes')
       .add('leave', alive, why)
       .add('forget', names(nodes.filter(({ name }) => !alive.includes(name))), why)
-      .add('destroy', names(going), nodes.length > 0 ? 'delete the machines and their data' : why);
+      .add('destroy', names(destroyable), nodes.length > 0 ? 'delete the machines and their data' : why);
   }
 
   mayDestroy({ name: group }: Group, seen: ObservedMember): boolean {
@@ -251,7 +251,7 @@ const isAbandoned = (group: Group, seen: ObservedMember): boolean =>
 const isUnhealthy = ({ node }: ObservedMember): boolean =>
   node === null || node.status !== 'ready' || node.engine === 'down' || EVICTED_LABEL in node.labels;
 
-function isOf({ names }: Group): (name: string) => boolean {
+function belongsTo({ names }: Group): (name: string) => boolean {
   const pool = new Set(names);
   return (name) => pool.has(name);
 }

@@ -354,11 +354,11 @@ export const maxCountOf = (entry: Numbers): number => entry.autoscale?.max ?? co
 
 function groupIssues(groups: Readonly<Record<string, unknown>>): SpecIssue[] {
   const found: SpecIssue[] = [];
-  const sound = Object.entries(groups).map(
+  const valid = Object.entries(groups).map(
     ([name, entry]) => [name, validFields(isRecord(entry) ? entry : {})] as const,
   );
-  const managers = sound.flatMap(([name, { role }]) => (role === 'manager' ? [name] : []));
-  if (managers.length === 0 && !sound.some(([, { wrong }]) => wrong.includes('role')))
+  const managers = valid.flatMap(([name, { role }]) => (role === 'manager' ? [name] : []));
+  if (managers.length === 0 && !valid.some(([, { wrong }]) => wrong.includes('role')))
     found.push({ at: [], message: 'one group must have role: manager' });
   for (const name of managers.slice(1))
     found.push({
@@ -366,7 +366,7 @@ function groupIssues(groups: Readonly<Record<string, unknown>>): SpecIssue[] {
       message: `only one group can have role manager, and ${managers[0]} already does`,
     });
   const owners = new Map<string, string>();
-  for (const [group, entry] of sound) {
+  for (const [group, entry] of valid) {
     if (entry.wrong.includes('names')) continue;
     const range = entry.names ?? defaultNames(group, entry);
     if (errorMessageOf(() => [expandRanges([range]), countOf(entry)]) !== null) continue;

@@ -35,24 +35,24 @@ export function healWorkers(planner: RoundPlanner): void {
       return health.state === 'ill' ? [{ seen: member, ...health }] : [];
     });
     if (unhealthy.length === 0) continue;
-    const most = Math.max(1, group.heal.illMax);
+    const max = Math.max(1, group.heal.illMax);
     const names = compressNames(unhealthy.map(({ seen }) => seen.name));
-    const news = unhealthy.filter(({ seen }) => !wasResumedSince(planner, group, seen)).length;
-    if (!attended && news > most && unhealthy.some(({ seen }) => mayBeEvicted(group, seen))) {
+    const newFailures = unhealthy.filter(({ seen }) => !wasResumedSince(planner, group, seen)).length;
+    if (!attended && newFailures > max && unhealthy.some(({ seen }) => mayBeEvicted(group, seen))) {
       planner.wait(group.name, `${names}: waiting for the cloud to report evictions`, 30_000);
       continue;
     }
-    if (!attended && news > most) {
+    if (!attended && newFailures > max) {
       planner.pause(
         group,
-        `${names} are unhealthy at the same time, which exceeds the limit of ${most} for automatic replacement (heal.breaker)`,
+        `${names} are unhealthy at the same time, which exceeds the limit of ${max} for automatic replacement (heal.breaker)`,
       );
       continue;
     }
     const unknown = workersOf(planner, group).filter(
       (member) => member.outage === undefined && planner.health(member, group).state === 'unknown',
     );
-    if (!attended && news > 0 && news + unknown.length > most) {
+    if (!attended && newFailures > 0 && newFailures + unknown.length > max) {
       planner.wait(group.name, `${names}: replacement delayed until the health of the other nodes is known`, 30_000);
       continue;
     }
@@ -81,11 +81,11 @@ export function healWorkers(planner: RoundPlanner): void {
     planner.spend(group, namesOf(chosen.filter(({ seen }) => counts(seen)).map(({ seen }) => seen)));
     const staying = chosen.filter(({ seen }) => planner.mayRetain(group, seen));
     for (const { seen } of staying) planner.retain(group, seen);
-    const going = chosen.filter((one) => !staying.includes(one));
-    for (const [why, those] of Map.groupBy(going, (one) => one.why))
+    const removed = chosen.filter((one) => !staying.includes(one));
+    for (const [why, subset] of Map.groupBy(removed, (one) => one.why))
       planner.remove(
         group,
-        those.map(({ seen }) => seen),
+        subset.map(({ seen }) => seen),
         why,
       );
   }
@@ -103,11 +103,11 @@ export function destroyUnjoined(planner: RoundPlanner): void {
     const isOld = (member: ObservedMember): boolean => outdatedReason(group, member) !== null;
     const places = group.count + (members.some(isOld) ? Math.max(1, group.update.surge) : 0);
     const isFull = members.length - members.filter(({ node }) => node === null).length >= places;
-    const going =
+    const removed =
       planner.crew === null ? [] : bare.filter((member) => isFull || isOld(member) || leaving.has(member.name));
     planner.list.add(
       'destroy',
-      namesOf(going.filter((member) => planner.mayDestroy(group, member))),
+      namesOf(removed.filter((member) => planner.mayDestroy(group, member))),
       'not in the swarm and not needed',
     );
   }
@@ -127,13 +127,13 @@ export function trimWorkers(planner: RoundPlanner): void {
     }
     const old = members.filter((member) => outdatedReason(group, member) !== null);
     const fresh = members.filter((member) => outdatedReason(group, member) === null);
-    const young = fresh.filter((member) => !planner.isSettled(member, group));
-    if (old.length > 0 && fresh.length <= group.count && young.length > 0) {
-      awaitSettled(planner, group, young);
+    const unsettled = fresh.filter((member) => !planner.isSettled(member, group));
+    if (old.length > 0 && fresh.length <= group.count && unsettled.length > 0) {
+      awaitSettled(planner, group, unsettled);
       continue;
     }
     const isHealthy = (member: ObservedMember): boolean => planner.health(member, group).state === 'well';
-    const going = chooseForRemoval(
+    const removed = chooseForRemoval(
       group,
       members.filter((member) => !planner.isVoter(member)),
       over,
@@ -141,7 +141,7 @@ export function trimWorkers(planner: RoundPlanner): void {
     );
     planner.remove(
       group,
-      going,
+      removed,
       old.length > 0 && group.count > 0 ? 'replaced by new machines' : `scale ${group.name} down to ${group.count}`,
     );
   }
@@ -177,9 +177,9 @@ export function updateWorkers(planner: RoundPlanner): void {
     if (group.role === 'manager' || members.length !== group.count) continue;
     const old = members.filter((member) => outdatedReason(group, member) !== null);
     if (old.length === 0) continue;
-    const young = members.filter((member) => !old.includes(member) && !planner.isSettled(member, group));
-    if (young.length > 0) {
-      awaitSettled(planner, group, young);
+    const unsettled = members.filter((member) => !old.includes(member) && !planner.isSettled(member, group));
+    if (unsettled.length > 0) {
+      awaitSettled(planner, group, unsettled);
       continue;
     }
     const { canary, parallel, surge } = group.update;
@@ -199,11 +199,11 @@ export function updateWorkers(planner: RoundPlanner): void {
   }
 }
 
-function awaitSettled(planner: RoundPlanner, { name, update }: Group, young: readonly ObservedMember[]): void {
+function awaitSettled(planner: RoundPlanner, { name, update }: Group, unsettled: readonly ObservedMember[]): void {
   const seconds = update.healthyForMs / 1000;
   planner.wait(
     name,
-    `${compressNames(namesOf(young))}: must stay healthy for ${seconds}s before old machines are removed`,
-    young.every(({ outage }) => outage === 'ongoing') ? null : 5_000,
+    `${compressNames(namesOf(unsettled))}: must stay healthy for ${seconds}s before old machines are removed`,
+    unsettled.every(({ outage }) => outage === 'ongoing') ? null : 5_000,
   );
 }

@@ -41,8 +41,8 @@ const SOURCES_SHOWN = 3;
 
 /** Lists the first sources and counts the rest. */
 export function fromText(sources: readonly Source[]): string {
-  const there = sources.map(sourceText).filter((text) => !isPlaceholder(text));
-  const [more, coming] = [there.length - SOURCES_SHOWN, sources.length - there.length];
-  const rest = [more > 0 ? `${more} more` : '', coming > 0 ? `${coming} pending` : ''];
-  return [...there.slice(0, SOURCES_SHOWN), ...rest].filter((part) => part !== '').join(', ');
+  const resolved = sources.map(sourceText).filter((text) => !isPlaceholder(text));
+  const [more, pending] = [resolved.length - SOURCES_SHOWN, sources.length - resolved.length];
+  const rest = [more > 0 ? `${more} more` : '', pending > 0 ? `${pending} pending` : ''];
+  return [...resolved.slice(0, SOURCES_SHOWN), ...rest].filter((part) => part !== '').join(', ');
 }

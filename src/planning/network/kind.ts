@@ -37,9 +37,12 @@ export function chooseKind(
   const engines = places.filter(({ hasEngine }) => hasEngine);
   if (engines.length === 0) return { kind: 'private', why: 'no machine has an engine' };
   const networkOf = ({ name, network }: PlacedMachine): string => network ?? `${name} (no private network)`;
-  const [apart] = disconnectedPairs(engines, peerings);
-  if (apart !== undefined)
-    return { kind: 'mesh', why: `${apart.map(networkOf).join(' and ')} cannot reach each other by private address` };
+  const [disconnected] = disconnectedPairs(engines, peerings);
+  if (disconnected !== undefined)
+    return {
+      kind: 'mesh',
+      why: `${disconnected.map(networkOf).join(' and ')} cannot reach each other by private address`,
+    };
   const unstable = engines.find(({ driver }) => keepsAddress(driver) === null);
   if (unstable !== undefined)
     return { kind: 'mesh', why: `${unstable.driver} assigns a new private address to a recreated machine` };

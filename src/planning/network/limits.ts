@@ -42,9 +42,9 @@ export function overflows(rules: readonly Rule[], limits: RuleLimits): Overflow[
 }
 
 /** Returns how many more members in other networks fit in the managers' group. */
-export function roomForRules(rules: readonly Rule[], limits: RuleLimits): number {
+export function remainingRuleCapacity(rules: readonly Rule[], limits: RuleLimits): number {
   const managers = rules.filter(({ set }) => set === 'managers');
   const free = limits.rules - countRules(managers, limits);
-  const room = limits.sources === null ? free : free * limits.sources;
-  return Math.max(0, Math.min(room, (limits.effective ?? Infinity) - countSources(managers)));
+  const capacity = limits.sources === null ? free : free * limits.sources;
+  return Math.max(0, Math.min(capacity, (limits.effective ?? Infinity) - countSources(managers)));
 }

@@ -69,9 +69,9 @@ export function groupByNetwork<P extends Pick<Place, 'network'>>(places: readonl
   for (const place of places) {
     const { network } = place;
     const meets = (group: readonly P[]): boolean => group.every((one) => areConnected(one.network, network, peerings));
-    const there = network === null ? undefined : (known.get(network) ?? groups.find(meets));
-    const group = there ?? [];
-    if (there === undefined) groups.push(group);
+    const existing = network === null ? undefined : (known.get(network) ?? groups.find(meets));
+    const group = existing ?? [];
+    if (existing === undefined) groups.push(group);
     group.push(place);
     if (network !== null) known.set(network, group);
   }

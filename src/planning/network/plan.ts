@@ -2,7 +2,7 @@
 import { cmd, type HintInput } from '../../errors.ts';
 import { formatHint } from '../../hint.ts';
 import { controllerFlows, flowsOf, type Flow } from './flows.ts';
-import { overflows, roomForRules, type RuleLimits } from './limits.ts';
+import { overflows, remainingRuleCapacity, type RuleLimits } from './limits.ts';
 import { groupByNetwork, type Peerings, type Place } from './place.ts';
 import { operatorAddress, ownAddress } from './reach.ts';
 import { type NetworkKind, refusals, type PathRefusal } from './refusals.ts';
@@ -76,7 +76,13 @@ export function planNetwork(input: PlanInput): NetworkPlan {
     const settings = { ...rules, ...input.letIn?.[driver], mesh: kind === 'mesh' };
     const planned = rulesOf(network, places, settings, peerings);
     const limit = limits[driver];
-    return { network, driver, region, rules: planned, room: limit === undefined ? null : roomForRules(planned, limit) };
+    return {
+      network,
+      driver,
+      region,
+      rules: planned,
+      room: limit === undefined ? null : remainingRuleCapacity(planned, limit),
+    };
   });
   return {
     kind,
@@ -108,8 +114,8 @@ function limitRefusals(
 ): LimitRefusal[] {
   const limit = limits[driver];
   if (limit === undefined) return [];
-  return overflows(rules, limit).map(({ group, needed, limit: most }): LimitRefusal => {
-    const full = `Too many firewall rules for ${NAMES[group]} in ${network ?? region}: ${needed} required, but ${driver} allows ${most} per group`;
+  return overflows(rules, limit).map(({ group, needed, limit: max }): LimitRefusal => {
+    const full = `Too many firewall rules for ${NAMES[group]} in ${network ?? region}: ${needed} required, but ${driver} allows ${max} per group`;
     const isForMembers = group === 'managers' && settings.membersFrom === 'listed';
     return {
       code: 'rule_limit',

@@ -22,8 +22,8 @@ export function isPlaceholder(block: string): boolean {
 }
 
 /** Converts planned machines to records, each in the network of the `known` machines in its region. */
-export function plannedMachineRecords(coming: readonly PlannedMachine[], known: readonly Machine[]): Machine[] {
-  return coming.map(({ name, driver, region, zone, network, isPublic }, at): Machine => {
+export function plannedMachineRecords(planned: readonly PlannedMachine[], known: readonly Machine[]): Machine[] {
+  return planned.map(({ name, driver, region, zone, network, isPublic }, at): Machine => {
     const neighbour = known.find((one) => one.driver === driver && one.region === region && one.network !== null);
     const number = at + 1;
     return {

@@ -66,12 +66,12 @@ export const DEFAULT_RULES: RuleSettings = {
   dataPathPort: DATA_PATH_PORT,
 };
 
-const WORLD = '0.0.0.0/0';
+const ANYWHERE = '0.0.0.0/0';
 const MEMBERS: readonly Source[] = [{ kind: 'members' }];
 
 /** Converts `anywhere`, an address or a block to CIDR notation. */
 function block(from: string): Source {
-  return { kind: 'block', cidr: from === 'anywhere' ? WORLD : from.includes('/') ? from : `${from}/32` };
+  return { kind: 'block', cidr: from === 'anywhere' ? ANYWHERE : from.includes('/') ? from : `${from}/32` };
 }
 
 /** Returns the rules for every machine in a network. They do not depend on other machines' addresses. */
@@ -188,7 +188,7 @@ const MESH_RULE: Rule = {
   protocol: 'udp',
   first: MESH_PORT,
   last: MESH_PORT,
-  sources: [{ kind: 'block', cidr: WORLD }],
+  sources: [{ kind: 'block', cidr: ANYWHERE }],
   why: 'engines: WireGuard mesh',
 };
 

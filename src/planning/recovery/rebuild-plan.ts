@@ -1,7 +1,7 @@
 /** Plans a rebuild after managers are lost: which survivor to rebuild from, and which nodes rejoin it. Pure. */
 import { BeltError, cmd } from '../../errors.ts';
 import { compressNames } from '../../range/compress.ts';
-import { isCredible } from '../../swarm-agent/protocol/credible-epoch.ts';
+import { isPlausibleEpoch } from '../../swarm-agent/protocol/plausible-epoch.ts';
 import { noQuorum } from '../topology/quorum.ts';
 import { compareViews, hasQuorum, isElecting, type Answer, type RaftView, type Survey } from '../swarm/survey.ts';
 
@@ -58,7 +58,7 @@ export function planRebuild(input: RebuildInput): RebuildPlan {
   const survivors = survivorsOf(input);
   const best = bestOf(survivors, input);
   if (!force) refuseReform(input);
-  const reform = !isLed(survey) || (from !== null && force);
+  const reform = !hasLeader(survey) || (from !== null && force);
   const survivor = reform ? best : (survivors.find(({ machine }) => machine === survey.leader) ?? best);
   const epoch = reform ? Infinity : survey.epoch;
   const members = new Set(survivor.raft.members.filter(({ voter }) => voter).map(({ name }) => name));
@@ -83,7 +83,7 @@ export function planRebuild(input: RebuildInput): RebuildPlan {
   };
 }
 
-const isLed = (survey: Survey): boolean => hasQuorum(survey) && survey.leader !== null;
+const hasLeader = (survey: Survey): boolean => hasQuorum(survey) && survey.leader !== null;
 const START = cmd`belt start <range>`;
 
 /** Throws `refused` if a replacement is already a worker. */
@@ -93,10 +93,13 @@ function refuseWorkers({ answers, replacements }: RebuildInput): void {
     .map(({ machine }) => machine);
   if (workers.length === 0) return;
   const names = compressNames(workers);
-  const [are, them] = workers.length === 1 ? ['is', 'it'] : ['are', 'them'];
+  const [verb, pronoun] = workers.length === 1 ? ['is', 'it'] : ['are', 'them'];
   const as = workers.length === 1 ? 'a worker' : 'workers';
-  throw new BeltError('refused', `${names} ${are} already in the swarm as ${as}`, {
-    hint: { commands: [cmd`belt swarm promote ${names}`], text: `Rebuild without ${them}, then promote ${them}.` },
+  throw new BeltError('refused', `${names} ${verb} already in the swarm as ${as}`, {
+    hint: {
+      commands: [cmd`belt swarm promote ${names}`],
+      text: `Rebuild without ${pronoun}, then promote ${pronoun}.`,
+    },
   });
 }
 
@@ -124,7 +127,7 @@ function refuseReform({ survey, from }: RebuildInput): void {
         text: 'Retry in a moment. If they can never reach each other, pass --force to rebuild anyway.',
       },
     });
-  if (isLed(survey) && from !== null)
+  if (hasLeader(survey) && from !== null)
     throw new BeltError(
       'refused',
       `The swarm has quorum (${quorum}). Rebuilding from ${from} would drop the other managers.`,
@@ -142,8 +145,10 @@ function refuseReform({ survey, from }: RebuildInput): void {
  * An epoch far beyond it is forged or corrupt, and must not exhaust the number range.
  */
 function nextEpoch(answers: readonly Answer[], base: number): number {
-  const heard = answers.flatMap(({ health }) => (health === null ? [] : [health.epoch, health.raft?.epoch ?? 0]));
-  return Math.max(base, ...heard.filter((epoch) => isCredible(base, epoch))) + 1;
+  const reportedEpochs = answers.flatMap(({ health }) =>
+    health === null ? [] : [health.epoch, health.raft?.epoch ?? 0],
+  );
+  return Math.max(base, ...reportedEpochs.filter((epoch) => isPlausibleEpoch(base, epoch))) + 1;
 }
 
 /**
@@ -170,12 +175,12 @@ function needsRejoin(health: NonNullable<Answer['health']>, epoch: number, membe
 }
 
 function noSurvivor(backup: string | null): BeltError {
-  const way = backup === null ? 'there is none on this computer' : `the newest is ${backup}`;
+  const backupHint = backup === null ? 'there is none on this computer' : `the newest is ${backup}`;
   return new BeltError('failed', 'Cannot rebuild the swarm: no manager is reachable', {
     reason: 'no_survivor',
     hint: {
       commands: [START, cmd`belt swarm restore latest --create`],
-      text: `Start a manager, then rerun the command. If all managers are permanently lost, restore a backup (${way}).`,
+      text: `Start a manager, then rerun the command. If all managers are permanently lost, restore a backup (${backupHint}).`,
     },
   });
 }

@@ -104,7 +104,7 @@ export function inheritAddresses<B extends SavedState>(backup: B, managers: read
     owners.set(addressOf(first) ?? needed, owners.get(needed) ?? first);
     owners.set(needed, first);
   }
-  for (const [at, heir] of successors.entries()) if (free[at] !== undefined) owners.set(free[at], heir);
+  for (const [at, successor] of successors.entries()) if (free[at] !== undefined) owners.set(free[at], successor);
   return { ...backup, agents: { ...agents, mesh: { ...agents.mesh, kept: [...owners] } } };
 }
 

@@ -3,7 +3,7 @@ import { BeltError, cmd } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { Backup } from '../../swarm-agent/protocol/backup.ts';
-import { isCredible } from '../../swarm-agent/protocol/credible-epoch.ts';
+import { isPlausibleEpoch } from '../../swarm-agent/protocol/plausible-epoch.ts';
 import type { Answer, Survey } from '../swarm/survey.ts';
 
 type Named = Pick<Machine, 'name'>;
@@ -86,6 +86,8 @@ function problemsOf({ backup, clusterId, managers }: RestoreInput, answered: Ans
 /** Returns the epoch of an interrupted restore, or else one far beyond every credible epoch that machines report. */
 function epochFor({ backup, managers: [target], survey }: RestoreInput, answered: Answered): number {
   const known = Math.max(backup.epoch, survey.epoch);
-  const heard = [...answered.values()].map(({ epoch }) => epoch).filter((epoch) => isCredible(known, epoch));
-  return answered.get(target.name)?.raft?.epoch ?? Math.max(known, ...heard) + EPOCH_STEP;
+  const reportedEpochs = [...answered.values()]
+    .map(({ epoch }) => epoch)
+    .filter((epoch) => isPlausibleEpoch(known, epoch));
+  return answered.get(target.name)?.raft?.epoch ?? Math.max(known, ...reportedEpochs) + EPOCH_STEP;
 }

@@ -24,11 +24,11 @@ interface Model {
 /** Steps that remove a vote, and so shrink the quorum. */
 const ENDS_VOTING = new Set(['demote', 'leave', 'forget']);
 /** Steps during which a manager is unavailable. */
-const AWAY_FOR_A_WHILE = new Set(['reboot', 'upgrade', 'resize', 'move']);
+const BRIEFLY_UNAVAILABLE = new Set(['reboot', 'upgrade', 'resize', 'move']);
 /** Steps after which a manager is unavailable, but still counts as a voter. */
-const GOES_AWAY = new Set(['stop', 'destroy', 'replace']);
+const MAKES_UNAVAILABLE = new Set(['stop', 'destroy', 'replace']);
 /** Steps that require no quorum. Most of them help to establish one. */
-const NEEDS_NONE = new Set(['create', 'bootstrap', 'open', 'start', 'destroy', 'rebuild', 'restore', 'init']);
+const NEEDS_NO_QUORUM = new Set(['create', 'bootstrap', 'open', 'start', 'destroy', 'rebuild', 'restore', 'init']);
 
 /**
  * Returns the problems of a plan. Each step's `before` must be true. Unless `force` is set, these rules hold too:
@@ -53,36 +53,37 @@ const majority = (voters: number): number => Math.trunc(voters / 2 + 1);
 
 function arithmetic({ voters, alive }: Model, { before }: Step): string[] {
   const reachable = [...voters].filter((name) => alive.has(name)).length;
-  const [told, is] = [
+  const [claimed, actual] = [
     before === null ? 'no swarm' : `${before.reachable}/${before.managers}, ${before.needed} needed`,
     voters.size === 0 ? 'no swarm' : `${reachable}/${voters.size}, ${majority(voters.size)} needed`,
   ];
-  return told === is ? [] : [`expected ${told}, but found ${is}`];
+  return claimed === actual ? [] : [`expected ${claimed}, but found ${actual}`];
 }
 
 function losses({ voters, alive, leader }: Model, step: Step, later: readonly Step[]): string[] {
   const here = [...voters].filter((name) => alive.has(name)).length;
-  if (voters.size > 0 && here < majority(voters.size) && !NEEDS_NONE.has(step.do))
+  if (voters.size > 0 && here < majority(voters.size) && !NEEDS_NO_QUORUM.has(step.do))
     return [`requires a quorum, but only ${here} of ${voters.size} managers are reachable`];
-  if (![ENDS_VOTING, AWAY_FOR_A_WHILE, GOES_AWAY].some((acts) => acts.has(step.do))) return [];
-  const going = step.on.filter((name) => voters.has(name));
-  const reachableGoing = going.filter((name) => alive.has(name)).length;
-  const members = voters.size - (ENDS_VOTING.has(step.do) ? going.length : 0);
+  if (![ENDS_VOTING, BRIEFLY_UNAVAILABLE, MAKES_UNAVAILABLE].some((actions) => actions.has(step.do))) return [];
+  const leaving = step.on.filter((name) => voters.has(name));
+  const reachableLeaving = leaving.filter((name) => alive.has(name)).length;
+  const members = voters.size - (ENDS_VOTING.has(step.do) ? leaving.length : 0);
   const problems: string[] = [];
-  if (reachableGoing > 1) problems.push(`takes down ${reachableGoing} managers at once`);
-  if (reachableGoing > 0 && (members === 0 || here - reachableGoing < majority(members)))
-    problems.push(`leaves ${here - reachableGoing} of ${members} managers reachable`);
+  if (reachableLeaving > 1) problems.push(`takes down ${reachableLeaving} managers at once`);
+  if (reachableLeaving > 0 && (members === 0 || here - reachableLeaving < majority(members)))
+    problems.push(`leaves ${here - reachableLeaving} of ${members} managers reachable`);
   const others = later.some((one) => one.do === step.do && one.on.some((name) => alive.has(name) && voters.has(name)));
-  if (leader !== null && going.includes(leader) && others) problems.push('takes down the leader before other managers');
+  if (leader !== null && leaving.includes(leader) && others)
+    problems.push('takes down the leader before other managers');
   return problems;
 }
 
-const comes = (step: Step): boolean =>
+const addsNode = (step: Step): boolean =>
   step.do === 'promote' || (['join', 'rejoin'].includes(step.do) && step.as === 'manager');
 
 /** Checks the number of managers while some are added and others removed. */
 function numbers({ voters, alive, wanted }: Model, step: Step, later: readonly Step[]): string[] {
-  if (comes(step)) {
+  if (addsNode(step)) {
     if (wanted === 0 || voters.size < wanted) return [];
     const dead = [...voters].find(
       (name) => !alive.has(name) && later.some((one) => ENDS_VOTING.has(one.do) && one.on.includes(name)),
@@ -90,12 +91,12 @@ function numbers({ voters, alive, wanted }: Model, step: Step, later: readonly S
     return dead === undefined ? [] : [`adds a successor before the dead manager ${dead} is removed`];
   }
   if (!ENDS_VOTING.has(step.do)) return [];
-  const going = step.on.filter((name) => voters.has(name));
-  const missing = wanted - (voters.size - going.length);
-  if (going.length === 0 || missing <= 0) return [];
+  const leaving = step.on.filter((name) => voters.has(name));
+  const missing = wanted - (voters.size - leaving.length);
+  if (leaving.length === 0 || missing <= 0) return [];
   const isBack = (name: string): boolean =>
-    !alive.has(name) || later.some((one) => comes(one) && one.on.includes(name));
-  return missing === 1 && going.every(isBack) ? [] : [`leaves ${wanted - missing} of the ${wanted} desired managers`];
+    !alive.has(name) || later.some((one) => addsNode(one) && one.on.includes(name));
+  return missing === 1 && leaving.every(isBack) ? [] : [`leaves ${wanted - missing} of the ${wanted} desired managers`];
 }
 
 /** Applies a step to the model. */
@@ -118,6 +119,6 @@ function applyStep(model: Model, step: Step): void {
   if (step.do === 'lead') model.leader = names[0] ?? null;
   if (step.do === 'start') for (const name of names) if (voters.has(name)) alive.add(name);
   if (ENDS_VOTING.has(step.do)) for (const name of names) voters.delete(name);
-  if (ENDS_VOTING.has(step.do) || GOES_AWAY.has(step.do)) for (const name of names) alive.delete(name);
+  if (ENDS_VOTING.has(step.do) || MAKES_UNAVAILABLE.has(step.do)) for (const name of names) alive.delete(name);
   if (model.leader !== null && !alive.has(model.leader)) model.leader = null;
 }

@@ -54,9 +54,9 @@ export class ManagerPlanner {
   spareFor(datacenter: string): FleetMember | null {
     const count = (one: FleetMember): number =>
       one.datacenter === datacenter ? -1 : this.managers.filter((other) => other.datacenter === one.datacenter).length;
-    const harm = ({ evicts = [] }: FleetMember): number => evicts.length;
-    const eligible = this.#spare.filter((one) => this.#mayEvict || harm(one) === 0);
-    return eligible.toSorted((a, b) => harm(a) - harm(b) || count(a) - count(b))[0] ?? null;
+    const evictionCount = ({ evicts = [] }: FleetMember): number => evicts.length;
+    const eligible = this.#spare.filter((one) => this.#mayEvict || evictionCount(one) === 0);
+    return eligible.toSorted((a, b) => evictionCount(a) - evictionCount(b) || count(a) - count(b))[0] ?? null;
   }
 
   /** Explains why {@link spareFor} passed over workers, to end an error message with; empty if it did not. */
@@ -98,14 +98,14 @@ export class ManagerPlanner {
 
   /** Removes a manager. The leader first transfers leadership, if possible to a manager that is not in `later`. */
   remove(
-    act: Extract<Act, 'leave' | 'forget' | 'demote'>,
+    action: Extract<Act, 'leave' | 'forget' | 'demote'>,
     { name }: FleetMember,
     why: string,
     later: readonly string[],
     term: Term = {},
   ): void {
     if (name === this.leader) this.handOver([name, ...later]);
-    this.list.add(act, [name], why, { ...term, loses: [name] });
+    this.list.add(action, [name], why, { ...term, loses: [name] });
     this.managers = this.managers.filter((one) => one.name !== name);
   }
 

@@ -23,11 +23,11 @@ export interface Removal {
  */
 export function planRemoval(fleet: Fleet, { names, promote, drain, destroy }: Removal): Step[] {
   const planner = new ManagerPlanner(fleet, names);
-  const going = removalOrder(fleet, names);
+  const leaving = removalOrder(fleet, names);
   const chosen = typeof promote === 'object' && promote !== null ? chosenWorkers(fleet, promote, names) : [];
   let missing =
-    typeof promote === 'number' ? Math.max(0, promote - (fleet.managers.length - going.length)) : chosen.length;
-  if (missing === 0) requireRemainingManager(fleet, going);
+    typeof promote === 'number' ? Math.max(0, promote - (fleet.managers.length - leaving.length)) : chosen.length;
+  if (missing === 0) requireRemainingManager(fleet, leaving);
   const succeed = (old: FleetMember | undefined): void => {
     if (missing === 0) return;
     missing -= 1;
@@ -38,8 +38,8 @@ export function planRemoval(fleet: Fleet, { names, promote, drain, destroy }: Re
   drain(planner);
   const workers = fleet.workers.map(({ name }) => name).filter((name) => names.includes(name));
   planner.list.add('leave', workers, LEAVES);
-  for (const [at, manager] of going.entries()) {
-    const later = going.slice(at + 1).map(({ name }) => name);
+  for (const [at, manager] of leaving.entries()) {
+    const later = leaving.slice(at + 1).map(({ name }) => name);
     if (manager.alive) succeed(manager);
     planner.requireQuorumWithout(manager);
     if (manager.alive) planner.remove('leave', manager, LEAVES, later);
@@ -53,9 +53,9 @@ export function planRemoval(fleet: Fleet, { names, promote, drain, destroy }: Re
 }
 
 /** Throws `refused` if all of several managers would be removed. */
-function requireRemainingManager({ managers }: Fleet, going: readonly FleetMember[]): void {
-  if (going.length < 2 || going.length < managers.length) return;
-  const names = going.map(({ name }) => name).join(', ');
+function requireRemainingManager({ managers }: Fleet, leaving: readonly FleetMember[]): void {
+  if (leaving.length < 2 || leaving.length < managers.length) return;
+  const names = leaving.map(({ name }) => name).join(', ');
   throw new BeltError('refused', `Cannot remove all managers (${names}), because that would end the swarm`, {
     hint: cmd`belt swarm leave --help`,
   });
@@ -81,8 +81,8 @@ function chosenWorkers(
 }
 
 function noSpare({ evictionNote }: ManagerPlanner, old: FleetMember | undefined): BeltError {
-  const whose = old === undefined ? '' : ` to replace ${old.name}`;
-  return new BeltError('refused', `No worker is available for promotion${whose}${evictionNote}`, {
+  const suffix = old === undefined ? '' : ` to replace ${old.name}`;
+  return new BeltError('refused', `No worker is available for promotion${suffix}${evictionNote}`, {
     machine: old?.name,
     hint: cmd`belt swarm nodes`,
   });
@@ -142,11 +142,11 @@ export function planReplacement(fleet: Fleet, replacement: Replacement): Step[] 
     promote();
     drain(planner);
   }
-  const [act, why] = old.alive ? (['leave', LEAVES] as const) : (['forget', UNREACHABLE] as const);
+  const [action, why] = old.alive ? (['leave', LEAVES] as const) : (['forget', UNREACHABLE] as const);
   if (planner.managers.some(({ name }) => name === old.name)) {
     planner.requireQuorumWithout(old);
-    planner.remove(act, old, why, []);
-  } else planner.list.add(act, [old.name], why);
+    planner.remove(action, old, why, []);
+  } else planner.list.add(action, [old.name], why);
   promote();
   return planner.list.steps;
 }

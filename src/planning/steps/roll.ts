@@ -50,16 +50,16 @@ export function planRoll(fleet: Fleet, roll: Roll): Step[] {
   const planner = new ManagerPlanner(fleet);
   const standIns = planner.managers.filter(({ name }) => before.includes(name));
   const lateWorkers = standIns.filter(({ name }) => names.includes(name));
-  const going = removalOrder(fleet, names).filter((one) => !standIns.includes(one));
+  const targets = removalOrder(fleet, names).filter((one) => !standIns.includes(one));
   const workers = fleet.workers.filter(({ name }) => names.includes(name));
   const left = [...fleet.managers, ...fleet.workers].filter(({ name }) => idle.includes(name));
-  requireReachable([...going, ...workers, ...left]);
-  bringBack(planner, roll, absent);
+  requireReachable([...targets, ...workers, ...left]);
+  restoreAbsent(planner, roll, absent);
   planner.list.add('activate', idle, 'left by an interrupted run: restore availability and check health');
   const [canary, ...others] = workers;
-  if (canary !== undefined) take(planner, roll, [canary], others.length + going.length > 0 ? `${why} (canary)` : why);
-  if (going.length > 0 && !force) standIns.push(...promoteStandIns(planner, names));
-  for (const one of going) {
+  if (canary !== undefined) take(planner, roll, [canary], others.length + targets.length > 0 ? `${why} (canary)` : why);
+  if (targets.length > 0 && !force) standIns.push(...promoteStandIns(planner, names));
+  for (const one of targets) {
     if (one.name === planner.leader) planner.handOver([one.name]);
     take(planner, roll, [one], why);
   }
@@ -115,7 +115,7 @@ function take(planner: ManagerPlanner, roll: Roll, on: readonly FleetMember[], r
       planner.remove('leave', manager, reason, []);
     }
     const manages = manager !== undefined;
-    bringBack(
+    restoreAbsent(
       planner,
       roll,
       on.map((one) => ({ ...one, manages, isNode: false, machine: 'old', isDue: false })),
@@ -140,9 +140,9 @@ function change(planner: ManagerPlanner, { act, apart }: Roll, names: readonly s
 }
 
 /** Adds the remaining steps that return these nodes to their former state. */
-function bringBack(planner: ManagerPlanner, roll: Roll, absent: readonly Absent[]): void {
+function restoreAbsent(planner: ManagerPlanner, roll: Roll, absent: readonly Absent[]): void {
   const { act, why, drains } = roll;
-  const those = (is: (one: Absent) => boolean): string[] => absent.filter(is).map(({ name }) => name);
+  const namesWhere = (is: (one: Absent) => boolean): string[] => absent.filter(is).map(({ name }) => name);
   const gone = absent.filter(({ isNode }) => !isNode);
   const namesWith = (...states: Absent['machine'][]) =>
     gone.flatMap((one) => (states.includes(one.machine) ? [one.name] : []));
@@ -150,15 +150,15 @@ function bringBack(planner: ManagerPlanner, roll: Roll, absent: readonly Absent[
     .add('destroy', namesWith('old'), 'deletes all data on the machine')
     .add('create', namesWith('old', 'none'), 'same name and region as before')
     .add('join', namesWith('old', 'none', 'new'), 'rejoins the swarm', { as: 'worker' });
-  const due = those(({ isDue }) => isDue);
+  const due = namesWhere(({ isDue }) => isDue);
   if (drains) planner.list.add('drain', due, 'move tasks to other nodes');
-  if (act === 'create') planner.list.add('label', those(Boolean), 'restore its labels');
+  if (act === 'create') planner.list.add('label', namesWhere(Boolean), 'restore its labels');
   else change(planner, roll, due, why);
   for (const one of absent) {
     if (!one.manages) planner.addSpare(one);
     else if (!planner.managers.some(({ name }) => name === one.name)) planner.promote(one, 'restore its role');
   }
-  planner.list.add('activate', those(Boolean), 'restore its availability');
+  planner.list.add('activate', namesWhere(Boolean), 'restore its availability');
 }
 
 function stays({ managers, alive }: ManagerPlanner, { name }: FleetMember): BeltError {

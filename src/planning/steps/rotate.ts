@@ -3,7 +3,7 @@ import type { Fleet, FleetMember } from './fleet.ts';
 import { type Step, StepList } from './step.ts';
 
 /** Workers whose keys are rotated together. */
-const AT_ONCE = 20;
+const BATCH_SIZE = 20;
 
 /**
  * Rotates the managers one by one, then the workers in batches, so that each key is distributed before the next
@@ -11,12 +11,12 @@ const AT_ONCE = 20;
  */
 export function planRotation({ managers, workers }: Fleet, on: readonly string[]): readonly Step[] {
   const namesOf = (some: readonly FleetMember[]): string[] => some.map(({ name }) => name);
-  const [alive, silent] = [true, false].map((is) =>
+  const [alive, unreachable] = [true, false].map((is) =>
     [managers, workers].map((some) => namesOf(some.filter((one) => one.alive === is && on.includes(one.name)))),
   ) as [[string[], string[]], [string[], string[]]];
   const list = new StepList(namesOf(managers), namesOf(managers.filter((one) => one.alive)));
   const why = 'replace and distribute the mesh key';
   for (const name of alive[0]) list.add('rotate', [name], why);
-  for (let at = 0; at < alive[1].length; at += AT_ONCE) list.add('rotate', alive[1].slice(at, at + AT_ONCE), why);
-  return list.add('rotate', silent.flat(), 'unreachable, so rotated last').steps;
+  for (let at = 0; at < alive[1].length; at += BATCH_SIZE) list.add('rotate', alive[1].slice(at, at + BATCH_SIZE), why);
+  return list.add('rotate', unreachable.flat(), 'unreachable, so rotated last').steps;
 }

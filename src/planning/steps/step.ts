@@ -101,10 +101,10 @@ export class StepList {
   }
 
   /** Adds a step, unless `on` is empty. */
-  add(act: Act, on: readonly string[], why: string, change: ManagerChange = {}): this {
+  add(action: Act, on: readonly string[], why: string, change: ManagerChange = {}): this {
     if (on.length === 0) return this;
     const { gains = [], loses = [], silences = [], restarts, ...told } = change;
-    this.steps.push({ do: act, on, why, ...told, before: this.#quorum() });
+    this.steps.push({ do: action, on, why, ...told, before: this.#quorum() });
     const [managers, reachable] = restarts === undefined ? [this.#managers, this.#reachable] : [restarts, restarts];
     this.#managers = new Set([...managers, ...gains].filter((name) => !loses.includes(name)));
     this.#reachable = new Set([...reachable, ...gains].filter((name) => ![...loses, ...silences].includes(name)));

@@ -61,7 +61,7 @@ export function planDrain(
 /** Adds the steps of a drain to a plan. */
 export function addDrain(list: StepList, { waiting, waves }: DrainPlan): StepList {
   list.add('pause', waiting, 'keep new tasks off these nodes while the others are drained');
-  for (const wave of waves) list.add('drain', wave.names, whyOf(wave));
+  for (const wave of waves) list.add('drain', wave.names, reasonFor(wave));
   return list;
 }
 
@@ -76,7 +76,7 @@ export function drainSteps(plan: DrainPlan, { voters, reachable }: Pick<Survey, 
   ).steps;
 }
 
-function whyOf({ losses }: Wave): string {
+function reasonFor({ losses }: Wave): string {
   const moving = losses.filter(({ service }) => service.mode === 'replicated');
   const jobs = losses.filter(({ service }) => service.mode === 'job').map(({ service }) => service.name);
   const waits = jobs.length === 0 ? '' : `; wait for job ${listSome(jobs)}`;
@@ -95,33 +95,33 @@ function warningsOf(ids: ReadonlySet<string>, nameOf: ReadonlyMap<string, string
       workload.tasks.flatMap((task) => (task.service === service.id ? (nameOf.get(task.node ?? '') ?? []) : [])),
     );
     if (mode === 'job') return [`Job ${name} is running on ${where}. The drain waits until it finishes.`];
-    const room = capacityFor(service, lost, { ...workload, nodes, tasks });
+    const capacity = capacityFor(service, lost, { ...workload, nodes, tasks });
     return [
       ...(wasShort
         ? [`Service ${name} is already below its replica count or being updated. The drain will not wait for it.`]
         : []),
-      ...(room.fits < lost
-        ? [`Only ${room.fits} of ${lost} tasks of service ${name} fit on other nodes (${room.why})`]
+      ...(capacity.fits < lost
+        ? [`Only ${capacity.fits} of ${lost} tasks of service ${name} fit on other nodes (${capacity.why})`]
         : []),
     ];
   });
 }
 
-/** Warns about a surge. Unless `isAsked`, only services that would lose every task are scaled up. */
+/** Warns about a surge. Unless `isRequested`, only services that would lose every task are scaled up. */
 function surgeWarnings(
   nameOf: ReadonlyMap<string, string>,
   waves: readonly Wave[],
   workload: Workload,
-  isAsked: boolean,
+  isRequested: boolean,
 ): string[] {
   const ids = new Set(nameOf.keys());
-  const losses = isAsked
+  const losses = isRequested
     ? lossesOn(ids, workload).filter(({ wasShort }) => !wasShort)
     : waves.flatMap((wave) => wave.losses.filter(losesAll));
   const { surges, without } = planSurge(losses, ids, workload);
   const names = surges.map(({ name }) => name).join(', ');
   return [
-    ...(isAsked ? without : []),
+    ...(isRequested ? without : []),
     ...(names === ''
       ? []
       : [`${names} will be scaled up temporarily. Afterwards, docker service rollback cannot undo the last deploy.`]),

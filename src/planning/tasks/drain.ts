@@ -18,9 +18,9 @@ export function lossesOn(nodes: ReadonlySet<string>, { services, tasks }: Worklo
   return services
     .flatMap((service): Loss[] => {
       const own = active.get(service.id) ?? [];
-      const there = own.filter(({ node }) => node !== null && nodes.has(node)).length;
+      const present = own.filter(({ node }) => node !== null && nodes.has(node)).length;
       const isShort = service.mode === 'replicated' && own.filter(runs).length < service.replicas;
-      return there === 0 ? [] : [{ service, tasks: there, wasShort: isShort || service.updating }];
+      return present === 0 ? [] : [{ service, tasks: present, wasShort: isShort || service.updating }];
     })
     .toSorted((a, b) => (a.service.name < b.service.name ? -1 : 1));
 }
@@ -102,8 +102,8 @@ export function drainProgress(
     .map(({ mode, name }) => `${mode === 'job' ? 'job' : 'service'} ${name}`);
   const short = workload.services.flatMap((service): Shortfall[] => {
     if (!awaited.has(service.id) || service.mode !== 'replicated') return [];
-    const lacks = shortfall(service, service.replicas, nodes, workload);
-    return lacks === null ? [] : [lacks];
+    const missing = shortfall(service, service.replicas, nodes, workload);
+    return missing === null ? [] : [missing];
   });
   return { undrained, left: left.length, ending, short };
 }
@@ -115,9 +115,9 @@ export function shortfall(
   except: ReadonlySet<string>,
   { nodes, tasks }: Workload,
 ): Shortfall | null {
-  const there = new Set(nodes.filter(({ id, ready }) => ready && !except.has(id)).map(({ id }) => id));
+  const present = new Set(nodes.filter(({ id, ready }) => ready && !except.has(id)).map(({ id }) => id));
   const own = tasks.filter((task) => task.service === service.id);
-  const running = own.filter((task) => runs(task) && task.node !== null && there.has(task.node)).length;
+  const running = own.filter((task) => runs(task) && task.node !== null && present.has(task.node)).length;
   if (running >= wanted) return null;
   const pending = own.find((task) => task.wanted && task.state === 'waiting' && UNSCHEDULABLE.test(task.reason));
   const newest = own.filter(({ reason }) => reason !== '').toSorted((a, b) => b.at - a.at)[0];

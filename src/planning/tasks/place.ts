@@ -6,7 +6,7 @@ import { contains, parseCidr } from '../../net/cidr.ts';
 import { activeTasks, type Resources, type Service, type Workload, type DockerNode } from './workload.ts';
 
 /** Returns why a task of `service` cannot run on `node` next to `others`, or null if it can. */
-export function whyUnschedulable(service: Service, node: DockerNode, others: readonly Service[]): string | null {
+export function unschedulableReason(service: Service, node: DockerNode, others: readonly Service[]): string | null {
   if (!node.ready) return 'down';
   if (node.availability !== 'active') return `not available for new tasks (${node.availability})`;
   const unmet = service.constraints.find((constraint) => !meets(node, constraint));
@@ -17,10 +17,10 @@ export function whyUnschedulable(service: Service, node: DockerNode, others: rea
   if (port !== undefined) return `host port ${port} in use`;
   if (service.perNode > 0 && others.filter(({ id }) => id === service.id).length >= service.perNode)
     return `max replicas per node (${service.perNode}) reached`;
-  return lacks(service.reserves, node.resources, others);
+  return missingResource(service.reserves, node.resources, others);
 }
 
-function lacks(wanted: Resources, { cpus, memory }: Resources, others: readonly Service[]): string | null {
+function missingResource(wanted: Resources, { cpus, memory }: Resources, others: readonly Service[]): string | null {
   const sum = (of: (reserves: Resources) => number): number =>
     others.reduce((total, { reserves }) => total + of(reserves), 0);
   if (wanted.cpus > 0 && sum((one) => one.cpus) + wanted.cpus > cpus) return 'insufficient CPU';
@@ -89,11 +89,11 @@ export function capacityFor(service: Service, more: number, { nodes, services, t
   );
   const others = (node: DockerNode): Service[] => on.get(node.id) ?? [];
   for (let fits = 0; fits < more; fits += 1) {
-    const free = nodes.find((node) => whyUnschedulable(service, node, others(node)) === null);
+    const free = nodes.find((node) => unschedulableReason(service, node, others(node)) === null);
     if (free === undefined) {
-      const reasons = Map.groupBy(nodes, (node) => whyUnschedulable(service, node, others(node)) ?? '');
+      const reasons = Map.groupBy(nodes, (node) => unschedulableReason(service, node, others(node)) ?? '');
       const why = [...reasons].map(
-        ([reason, those]) => `${those.length} ${those.length === 1 ? 'node' : 'nodes'}: ${reason}`,
+        ([reason, group]) => `${group.length} ${group.length === 1 ? 'node' : 'nodes'}: ${reason}`,
       );
       return { fits, why: why.join('; ') };
     }

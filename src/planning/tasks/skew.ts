@@ -1,5 +1,5 @@
 /** Finds unbalanced services. Docker does not move running tasks when nodes are added. Pure. */
-import { whyUnschedulable } from './place.ts';
+import { unschedulableReason } from './place.ts';
 import { SURGE_LABEL } from './surge.ts';
 import { activeTasks, type Service, type Workload } from './workload.ts';
 
@@ -21,7 +21,7 @@ export function skewedServices({ nodes, services, tasks }: Workload, names: read
   return wanted
     .flatMap((service): Skew[] => {
       const own = active.get(service.id) ?? [];
-      const open = nodes.filter((node) => whyUnschedulable({ ...service, perNode: 0 }, node, []) === null);
+      const open = nodes.filter((node) => unschedulableReason({ ...service, perNode: 0 }, node, []) === null);
       const counts = open.map(({ id }) => own.filter(({ node }) => node === id).length);
       const [most, fewest] = [Math.max(0, ...counts), Math.min(Infinity, ...counts)];
       return most - fewest < 2 ? [] : [{ service, most, fewest, why: skipReason(service) }];

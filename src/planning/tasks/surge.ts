@@ -34,21 +34,21 @@ export function planSurge(losses: readonly Loss[], nodes: ReadonlySet<string>, w
   for (const { service, tasks } of losses) {
     if (service.mode !== 'replicated') continue;
     const { id, name, replicas } = service;
-    const why = whyNot(service);
+    const why = ineligibleReason(service);
     if (why !== null) {
       without.push(`Service ${name} ${why}, so it will run fewer tasks during the drain`);
       continue;
     }
-    const room = capacityFor(service, tasks, { ...workload, nodes: paused, services });
-    if (room.fits < tasks)
-      refused.push(`only ${room.fits} of ${tasks} extra tasks of service ${name} fit (${room.why})`);
+    const capacity = capacityFor(service, tasks, { ...workload, nodes: paused, services });
+    if (capacity.fits < tasks)
+      refused.push(`only ${capacity.fits} of ${tasks} extra tasks of service ${name} fit (${capacity.why})`);
     else surges.push({ id, name, from: replicas, to: replicas + tasks });
     services = services.map((one) => (one.id === id ? { ...one, replicas: replicas + tasks } : one));
   }
   return { surges, without, refused };
 }
 
-function whyNot({ updating, labels, replicas, writes }: Service): string | null {
+function ineligibleReason({ updating, labels, replicas, writes }: Service): string | null {
   if (updating) return 'is being updated';
   if (labels[SURGE_LABEL] === 'allow') return null;
   if (replicas === 1) return `has one replica and is not labeled ${SURGE_LABEL}=allow`;

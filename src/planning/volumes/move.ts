@@ -5,7 +5,7 @@
 import { BeltError, cmd } from '../../errors.ts';
 import { compressNames } from '../../range/compress.ts';
 import { type Step, StepList } from '../steps/step.ts';
-import { whyUnschedulable } from '../tasks/place.ts';
+import { unschedulableReason } from '../tasks/place.ts';
 import { activeTasks, type Service } from '../tasks/workload.ts';
 import { protectedItems } from './at-risk.ts';
 import {
@@ -187,7 +187,7 @@ export function placementProblems(services: readonly Service[], target: VolumeHo
     if (service.mode !== 'replicated') return [];
     // The pin replaces a constraint that names the node. A deployment that restores the constraint is refused.
     const constraints = service.constraints.filter((one) => !isPin(one) && !namesNode(one));
-    const why = whyUnschedulable({ ...service, constraints }, node, others);
+    const why = unschedulableReason({ ...service, constraints }, node, others);
     others.push(service);
     return why === null ? [] : [`Service ${service.name} cannot run on ${target.name}: ${why}.`];
   });

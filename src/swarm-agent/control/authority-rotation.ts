@@ -37,7 +37,7 @@ export class AuthorityRotation {
   /** The nodes that are currently due to renew during a rotation. */
   #batch: ReadonlySet<string> = new Set();
   /** When each node was first asked to renew, in monotonic ms. */
-  readonly #asked = new Map<string, number>();
+  readonly #requestedAt = new Map<string, number>();
 
   constructor(options: AuthorityRotationOptions) {
     this.#options = options;
@@ -51,7 +51,7 @@ export class AuthorityRotation {
     const root = certificate.trim();
     const known = authority.roots.map((one) => one.trim());
     // A trusted root is not necessarily the signing root: a swarm may have been created with an extra one.
-    if (known[0] === root || (authority.phase !== 'steady' && known.includes(root))) return this.#told();
+    if (known[0] === root || (authority.phase !== 'steady' && known.includes(root))) return this.#status();
     if (authority.phase !== 'steady')
       throw new BeltError('refused', 'Another CA rotation is in progress', {
         hint: cmd`belt certs ls`,
@@ -71,12 +71,12 @@ export class AuthorityRotation {
     ];
     await group.write(request, { type: 'all', changes }, first);
     this.#options.wake();
-    return this.#told();
+    return this.#status();
   }
 
   async status(): Promise<Rotation> {
     await this.#options.group.read();
-    return this.#told();
+    return this.#status();
   }
 
   /** Runs the next step of the rotation. Returns true if the phase advanced. */
@@ -89,7 +89,7 @@ export class AuthorityRotation {
       this.#batch = new Set(step.nodes);
       turned();
     }
-    for (const id of this.#batch) if (!this.#asked.has(id)) this.#asked.set(id, clock.monotonic());
+    for (const id of this.#batch) if (!this.#requestedAt.has(id)) this.#requestedAt.set(id, clock.monotonic());
     if (step.do === 'sign-with-new') {
       const [old, fresh] = authority.roots;
       const next = settings.get(NEXT_KEY);
@@ -112,7 +112,7 @@ export class AuthorityRotation {
     }
     if (step.do !== 'drop-old') return false;
     this.#batch = new Set();
-    this.#asked.clear();
+    this.#requestedAt.clear();
     await this.#advance(
       authority,
       { phase: 'steady', roots: authority.roots.slice(0, 1) },
@@ -156,7 +156,7 @@ export class AuthorityRotation {
     return [...nodes.values()].map(({ id, certificate }) => {
       const { reachable, version, serial } = follows(id);
       const recorded = certificates.get(certificate?.serial ?? '')?.issuedAt ?? 0;
-      const isLate = now - (this.#asked.get(id) ?? now) > LATE_MS;
+      const isLate = now - (this.#requestedAt.get(id) ?? now) > LATE_MS;
       const isShown = serial === null || serial === certificate?.serial || isLate;
       return {
         id,
@@ -169,7 +169,7 @@ export class AuthorityRotation {
     });
   }
 
-  #told(): Rotation {
+  #status(): Rotation {
     const { nodes } = this.#options.group.state.tables;
     const { phase } = this.#authority();
     const all = this.#nodes();

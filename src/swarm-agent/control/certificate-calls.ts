@@ -13,7 +13,7 @@ import type { CallResult, CheckedParams } from '../protocol/calls.ts';
 import type { Write } from './cluster-calls.ts';
 import { type Enrolment, newToken } from './enrolment.ts';
 import type { RaftGroup } from '../member/group.ts';
-import { certificatesCalled, isUnknownSerial } from './which-certificates.ts';
+import { findCertificates, isUnknownSerial } from './select-certificates.ts';
 
 export interface CertificateCallsOptions {
   readonly clock: Clock;
@@ -84,7 +84,7 @@ export class CertificateCalls {
       await group.write(request, change, first);
       return { serials: [which] };
     }
-    const found = certificatesCalled(group.state, which).filter(
+    const found = findCertificates(group.state, which).filter(
       (one) => one.notAfter > now && one.revokedAt === null && !group.state.caDropped(one),
     );
     const serials = found.map(({ serial }) => serial);

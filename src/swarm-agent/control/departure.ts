@@ -13,7 +13,7 @@ export interface DepartureOptions {
 }
 
 /** How long a newly elected leader may take to hear from the other managers, and the poll interval, in ms. */
-const HEAR = { forMs: 2_000, everyMs: 50 } as const;
+const CONTACT_WAIT = { forMs: 2_000, everyMs: 50 } as const;
 
 export class Departure {
   readonly #options: DepartureOptions;
@@ -25,16 +25,16 @@ export class Departure {
   /** Throws `refused`, even with force, if the remaining managers would lack the quorum to commit the removal. */
   async needOthers(node: NodeRecord): Promise<void> {
     const { clock, signal } = this.#options;
-    const end = clock.monotonic() + HEAR.forMs;
+    const end = clock.monotonic() + CONTACT_WAIT.forMs;
     for (;;) {
-      const why = this.#lackWithout(node);
+      const why = this.#quorumErrorWithout(node);
       if (why === null) return;
       if (clock.monotonic() >= end || signal.aborted) throw why;
-      await pause(clock, HEAR.everyMs, signal);
+      await pause(clock, CONTACT_WAIT.everyMs, signal);
     }
   }
 
-  #lackWithout(node: NodeRecord): BeltError | null {
+  #quorumErrorWithout(node: NodeRecord): BeltError | null {
     const sight = this.#options.sight();
     const { nodes } = sight.state.tables;
     // A manager that is already leaving counts as removed, so consecutive demotions are checked together.
@@ -48,13 +48,13 @@ export class Departure {
         machine: node.name,
         hint: 'Promote another node first with belt swarm promote.',
       });
-    const silent = left.filter(({ status }) => status === 'unreachable').map(({ name }) => name);
-    const [reachable, needed] = [left.length - silent.length, majorityOf(left.length)];
+    const unreachable = left.filter(({ status }) => status === 'unreachable').map(({ name }) => name);
+    const [reachable, needed] = [left.length - unreachable.length, majorityOf(left.length)];
     if (reachable >= needed) return null;
     return new BeltError(
       'refused',
       `The managers would lose quorum without ${node.name}: ${reachable} of ${left.length} reachable, ${needed} required`,
-      { machine: node.name, hint: cmd`belt start ${silent}` },
+      { machine: node.name, hint: cmd`belt start ${unreachable}` },
     );
   }
 

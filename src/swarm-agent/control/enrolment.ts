@@ -9,7 +9,7 @@ import { factsOf, signedByOne } from '../../certs/identity.ts';
 import { caDigest, formatToken, newSecret, parseToken, sameSecret } from '../../certs/join-token.ts';
 import type { CertifiedPlace } from '../../certs/place.ts';
 import { BeltError, cmd } from '../../errors.ts';
-import { revokedText, sayAsCa, type SignaturePurpose } from '../identity/ca-signature.ts';
+import { revokedText, signAsCa, type SignaturePurpose } from '../identity/ca-signature.ts';
 import { nodeIdOf } from '../identity/certificates.ts';
 import { REVOKED_MAX } from '../identity/identity.ts';
 import type { Clock } from '../../concurrency/clock.ts';
@@ -19,11 +19,11 @@ import type { Change, NewNode } from '../store/commands.ts';
 import type { AuthorityRecord, NodeRecord, TokenRecord } from '../store/records.ts';
 import type { Sealer } from '../store/sealer.ts';
 import type { CallerIdentity } from '../rpc/authorize.ts';
-import { needHostPort } from '../../net/addresses.ts';
+import { requireHostPort } from '../../net/addresses.ts';
 import type { Write } from './cluster-calls.ts';
 import type { RaftGroup } from '../member/group.ts';
 import { toWrite } from './to-write.ts';
-import { machineWritten, vouchedJoiner } from './joiner.ts';
+import { machineWritten, verifiedJoiner } from './joiner.ts';
 import type { Memberships } from './memberships.ts';
 import { Renewals } from './renewals.ts';
 import { revokedNews } from './view.ts';
@@ -81,7 +81,7 @@ export class Enrolment {
     const cluster = this.#clusterId();
     const { tables } = group.state;
     const view = { cluster, tables, roots: this.#authority().roots, nowMs: clock.now() };
-    const { key, digest, machine, place } = vouchedJoiner(request, view);
+    const { key, digest, machine, place } = verifiedJoiner(request, view);
     const id = nodeIdOf(cluster, key, request.nonce);
     const before = tables.nodes.get(id);
     if (before === undefined && tables.revocations.has(revokedNode(id)))
@@ -210,7 +210,7 @@ export class Enrolment {
 
   /** The CA's signature over `text`, base64 (identity/ca-signature.ts). */
   sayAsCa(purpose: SignaturePurpose, text: string): string {
-    return sayAsCa(this.#signer().key, purpose, text);
+    return signAsCa(this.#signer().key, purpose, text);
   }
 
   /** For machines that no manager tells: brought by operators, believed by the signature. */
@@ -259,7 +259,7 @@ export class Enrolment {
   #sign(publicKey: Buffer, role: NodeRole, id: string, name: string, address: string): IssuedCertificate {
     const { clock, lifetimeMs } = this.#options;
     const identity = { cluster: this.#clusterId(), role, name: id };
-    const hosts = [name, needHostPort(address).host];
+    const hosts = [name, requireHostPort(address).host];
     return signKey(this.#signer(), publicKey, identity, { hosts, nowMs: clock.now(), lifetimeMs: lifetimeMs() });
   }
 

@@ -6,7 +6,7 @@ import type { EngineController } from '../engine/controller.ts';
 import type { EngineUnlocker } from '../engine/unlock.ts';
 import type { Handler, Handlers } from '../rpc/dispatch.ts';
 import { REPORT_RATE, RateLimiters } from '../rpc/limiter.ts';
-import type { BackupKeeper } from './backup-keeper.ts';
+import type { BackupScheduler } from './backup-scheduler.ts';
 import type { AuthorityRotation } from './authority-rotation.ts';
 import type { CertificateCalls } from './certificate-calls.ts';
 import type { ClusterCalls, Write } from './cluster-calls.ts';
@@ -29,7 +29,7 @@ export interface ClusterHandlersOptions {
   readonly engines: EngineController;
   readonly unlocker: EngineUnlocker;
   readonly mesh: MeshController;
-  readonly backups: BackupKeeper;
+  readonly backups: BackupScheduler;
   /** Wakes the reconciliation of Docker Engines. */
   readonly wakeEngines: () => void;
   /** Opens a session, or returns the leader's address. */

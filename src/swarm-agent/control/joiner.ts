@@ -5,7 +5,7 @@ import { keyOfCsr } from '../../certs/csr.ts';
 import { digestOfKey, factsOf, keyDigest, verifyCertificate } from '../../certs/identity.ts';
 import { placeIn, type CertifiedPlace } from '../../certs/place.ts';
 import { BeltError, cmd } from '../../errors.ts';
-import { needHostPort } from '../../net/addresses.ts';
+import { requireHostPort } from '../../net/addresses.ts';
 import type { JoinRequest } from '../protocol/shapes.ts';
 import type { Change } from '../store/commands.ts';
 import { joinedWith, wasRemoved } from '../store/machine-keys.ts';
@@ -33,7 +33,7 @@ export interface JoinView {
  * Verifies that the joiner's name and address are those that bootstrap gave its key, because a token identifies no
  * machine. Throws `certificate`, also if the machine certificate is revoked or the key's node was removed.
  */
-export function vouchedJoiner({ csr, machine, name, address }: JoinRequest, view: JoinView): Joiner {
+export function verifiedJoiner({ csr, machine, name, address }: JoinRequest, view: JoinView): Joiner {
   const { cluster, roots, tables, nowMs } = view;
   const key = keyOfCsr(csr);
   const x509 = readCertificate(machine);
@@ -44,7 +44,7 @@ export function vouchedJoiner({ csr, machine, name, address }: JoinRequest, view
     new BeltError('certificate', `${name} ${why}`, { machine: name, hint: cmd`belt certs renew ${name}` });
   if (!key.equals(x509.publicKey.export({ type: 'spki', format: 'der' })))
     throw refuse('tried to join with a key that does not match its certificate');
-  const { host } = needHostPort(address);
+  const { host } = requireHostPort(address);
   if (x509.checkIP(host) === undefined && x509.checkHost(host, { subject: 'never' }) === undefined)
     throw refuse(`tried to join from ${host}, which is not in its bootstrap certificate`);
   const digest = digestOfKey(key);

@@ -1,12 +1,12 @@
 /** Enables a newer release's Raft commands once every manager supports them. */
 import { BeltError, cmd } from '../../errors.ts';
 import type { RaftGroup } from '../member/group.ts';
-import { nearOf } from '../protocol/endpoint.ts';
+import { privateEndpointOf } from '../protocol/endpoint.ts';
 import type { ManagerConnections } from '../rpc/manager-connections.ts';
 import type { NodeRecord } from '../store/records.ts';
 
 /** How long a manager may take to report the level that it supports, in ms. */
-const ASK_MS = 3_000;
+const QUERY_TIMEOUT_MS = 3_000;
 
 /**
  * Raises the cluster's level before the leader writes a command of that level. Idempotent. Rejects with `refused` until
@@ -20,33 +20,33 @@ export async function raiseLevel(
   const { cluster, nodes } = group.state.tables;
   if (cluster === null || cluster.level >= level) return;
   const others = [...nodes.values()].filter(({ id, role }) => role === 'manager' && id !== group.id);
-  const waits: Behind[] = [];
+  const waits: LaggingManager[] = [];
   for (const node of others) {
     const { id, name, address } = node;
     const known = await peers
-      .call({ id, name, address, near: nearOf(node) }, 'node.health', {}, { timeoutMs: ASK_MS })
+      .call({ id, name, address, near: privateEndpointOf(node) }, 'node.health', {}, { timeoutMs: QUERY_TIMEOUT_MS })
       .then((health) => health.level)
       .catch(() => null);
     if (known === null || known < level) waits.push({ node, level: known });
   }
   if (waits.length === 0) return void (await group.write(`level.${level}`, { type: 'cluster.level', level }));
-  throw notAll(waits);
+  throw levelNotReachedError(waits);
 }
 
 /** A manager that has not confirmed the required level. `level` is null if the manager is unreachable. */
-interface Behind {
+interface LaggingManager {
   readonly node: NodeRecord;
   readonly level: number | null;
 }
 
-function notAll(waits: readonly Behind[]): BeltError {
+function levelNotReachedError(waits: readonly LaggingManager[]): BeltError {
   const names = (some: typeof waits): string => some.map(({ node }) => node.name).join(' ');
-  const [old, silent] = [waits.filter((one) => one.level !== null), waits.filter((one) => one.level === null)];
-  const says = [
+  const [old, unreachable] = [waits.filter((one) => one.level !== null), waits.filter((one) => one.level === null)];
+  const reasons = [
     ...(old.length === 0 ? [] : [`the agent is too old on ${names(old)}`]),
-    ...(silent.length === 0 ? [] : [`no response from ${names(silent)}`]),
+    ...(unreachable.length === 0 ? [] : [`no response from ${names(unreachable)}`]),
   ];
-  return new BeltError('refused', `This feature requires support on every manager: ${says.join('; ')}`, {
+  return new BeltError('refused', `This feature requires support on every manager: ${reasons.join('; ')}`, {
     retryable: old.length === 0,
     hint:
       old.length === 0 ? cmd`belt swarm status` : cmd`belt swarm upgrade --agent ${old.map(({ node }) => node.name)}`,

@@ -30,7 +30,7 @@ import type { ManagerConnections } from '../rpc/manager-connections.ts';
 import { Sessions } from '../session/sessions.ts';
 import { Succession } from './succession.ts';
 import type { NodeRecord } from '../store/records.ts';
-import { ingressWork } from '../engine/overlay-mtu.ts';
+import { ingressMtuTask } from '../engine/overlay-mtu.ts';
 import { EngineUnlocker } from '../engine/unlock.ts';
 import type { Sealer } from '../store/sealer.ts';
 
@@ -141,7 +141,7 @@ export class Manager {
     this.#engineReconciler = new Reconciler({
       ...looks,
       steps: false,
-      also: [(signal) => this.#engines.work(signal), ingressWork(options)],
+      also: [(signal) => this.#engines.work(signal), ingressMtuTask(options)],
     });
     this.handlers = this.#table();
     this.#recording = this.#record();

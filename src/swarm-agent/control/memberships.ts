@@ -30,7 +30,7 @@ export interface MembershipsOptions {
 }
 
 /** The current memberships. The shared part is computed once for thousands of nodes. */
-export interface Telling {
+export interface MembershipSnapshot {
   /** Null for an unknown node. Includes the revocations since revision `after`. Without it, the session sends those. */
   of(id: string, after?: number): Membership | null;
   /** Returns a digest that changes with the node's membership, ignoring {@link mesh}. */
@@ -47,10 +47,10 @@ export class Memberships {
     this.#options = options;
   }
 
-  now(): Telling {
+  now(): MembershipSnapshot {
     const { group, generations } = this.#options;
     const { nodes } = group.state.tables;
-    const common = this.#commonNow();
+    const common = this.#currentCommon();
     const generationFor = generations();
     return {
       mesh: common.membership.mesh ?? null,
@@ -76,13 +76,13 @@ export class Memberships {
     const { clock, group } = this.#options;
     const known = revoked.get(after);
     if (known !== undefined) return known;
-    const news = revokedNews(group.state, after, clock.now());
-    if (revoked.size < KEPT) revoked.set(after, news);
-    return news;
+    const delta = revokedNews(group.state, after, clock.now());
+    if (revoked.size < KEPT) revoked.set(after, delta);
+    return delta;
   }
 
   /** Returns the shared part, which is cached until the state or Raft's membership changes. */
-  #commonNow(): Common {
+  #currentCommon(): Common {
     const { group } = this.#options;
     const raft = group.status();
     const members = raft.membership.members.map(({ id, address, voter }) => `${id}${address}${voter}`).join();

@@ -6,7 +6,7 @@ import { BeltError, cmd } from '../../errors.ts';
 import type { Clock } from '../../concurrency/clock.ts';
 import type { RaftGroup } from '../member/group.ts';
 import type { CheckedParams } from '../protocol/calls.ts';
-import type { MeshChange, MeshNews, MeshReport } from '../protocol/mesh-report.ts';
+import type { MeshChange, MeshUpdate, MeshReport } from '../protocol/mesh-report.ts';
 import {
   byNetwork,
   type MeshMember,
@@ -21,7 +21,7 @@ import { inPhase, meshOf, subnetInUse } from '../store/mesh.ts';
 import type { MeshAddressRecord, NodeRecord } from '../store/records.ts';
 import { remember } from '../store/remember.ts';
 import type { Write } from './cluster-calls.ts';
-import { GatheredWrites } from './gathered-writes.ts';
+import { BatchedWrites } from './batched-writes.ts';
 import { raiseLevel } from './level.ts';
 
 /** The rate limit for one node's reports. Each member change causes a few. */
@@ -29,9 +29,9 @@ const REPORT_RATE: Rate = { burst: 60, perSecond: 8 };
 /** The rate limit for one node's key changes, each of which is sent to all other nodes. */
 const KEY_RATE: Rate = { burst: 5, perSecond: 1 / 60 };
 /** The number of members per response (60 KB). */
-const NEWS = 1000;
+const PAGE_SIZE = 1000;
 /** In ms: the poll interval for confirmations, and how long before the caller's deadline lagging nodes are reported. */
-const LOOK_MS = 100;
+const POLL_MS = 100;
 const ANSWER_MS = 500;
 
 /** The maximum number of cached deltas. Most workers are at the same revision. */
@@ -46,7 +46,7 @@ export interface MeshControllerOptions {
 }
 
 /** Members that changed, up to a revision. */
-interface News {
+interface Delta {
   readonly upTo: number;
   readonly records: readonly MeshAddressRecord[];
   readonly networks: PackedByNetwork;
@@ -56,7 +56,7 @@ export class MeshController {
   readonly #options: MeshControllerOptions;
   readonly #reports = new RateLimiters(REPORT_RATE);
   readonly #keys = new RateLimiters(KEY_RATE);
-  readonly #writes: GatheredWrites;
+  readonly #writes: BatchedWrites;
   /** The revision that each node has applied to its interface. */
   readonly #applied = new Map<string, number>();
   /** All addresses as of a revision, the most recently changed last. Cached because many nodes page through them. */
@@ -65,17 +65,17 @@ export class MeshController {
     records: [],
   };
   /** Cached deltas by epoch and revision range. */
-  readonly #changes = new Map<string, News>();
+  readonly #changes = new Map<string, Delta>();
   /** Cached packed members, each with the node record that it was built from. */
   readonly #packed = new WeakMap<MeshAddressRecord, PackedMembers & { readonly of: NodeRecord | undefined }>();
 
   constructor(options: MeshControllerOptions) {
     this.#options = options;
-    this.#writes = new GatheredWrites(options.group, options.clock);
+    this.#writes = new BatchedWrites(options.group, options.clock);
   }
 
   /** Answers on the leader. Rejects with `refused` without a mesh, for another node's key, or if called too often. */
-  async report(id: string, { key, epoch, applied, heard = applied, ...takes }: MeshReport): Promise<MeshNews> {
+  async report(id: string, { key, epoch, applied, heard = applied, ...takes }: MeshReport): Promise<MeshUpdate> {
     const { group } = this.#options;
     const { tables } = group.state;
     this.#limit(this.#reports, id, 'Too many mesh status reports');
@@ -93,9 +93,9 @@ export class MeshController {
     const isOurs = epoch === group.epoch;
     remember(this.#applied, id, isOurs ? Math.min(applied, upTo) : 0, tables.nodes);
     const after = isOurs ? Math.min(heard, upTo) : 0;
-    const { networks, records, upTo: told } = this.#newsAfter(after, upTo);
+    const { networks, records, upTo: sentUpTo } = this.#deltaAfter(after, upTo);
     const members = takes.packed ? { networks, members: [] } : { members: records.map((one) => this.#memberOf(one)) };
-    return { ...common, address, after, upTo: told, ...members };
+    return { ...common, address, after, upTo: sentUpTo, ...members };
   }
 
   /** Records the node's key if it is new, and returns the node's address record. */
@@ -127,8 +127,8 @@ export class MeshController {
     const { group } = this.#options;
     await group.read();
     const addresses = [...group.state.tables.meshAddresses.values()];
-    const newest = (who: string) =>
-      addresses.filter((one) => one.name === who).sort((a, b) => b.revision - a.revision)[0];
+    const newest = (nodeName: string) =>
+      addresses.filter((one) => one.name === nodeName).sort((a, b) => b.revision - a.revision)[0];
     const address = newest(of)?.address;
     if (address === undefined) {
       if (newest(name) !== undefined) return { changed: false };
@@ -170,7 +170,7 @@ export class MeshController {
             hint: cmd`belt swarm status`,
           },
         );
-      await new Promise<void>((resolve) => clock.after(LOOK_MS, resolve));
+      await new Promise<void>((resolve) => clock.after(POLL_MS, resolve));
     }
   }
 
@@ -179,10 +179,10 @@ export class MeshController {
     const { group, ready } = this.#options;
     const mesh = meshOf(group.state.tables);
     if (mesh === null) return [];
-    const isAsked = ({ id, role, engine }: NodeRecord): boolean =>
+    const mustConfirm = ({ id, role, engine }: NodeRecord): boolean =>
       engine === 'docker' && (role === 'manager' || mesh.phase !== 'used') && (id === group.id || ready(id));
     return [...group.state.tables.nodes.values()]
-      .filter((node) => isAsked(node) && (this.#applied.get(node.id) ?? 0) < mesh.revision)
+      .filter((node) => mustConfirm(node) && (this.#applied.get(node.id) ?? 0) < mesh.revision)
       .map(({ name }) => name);
   }
 
@@ -202,17 +202,17 @@ export class MeshController {
     const { tables } = this.#options.group.state;
     const mesh = meshOf(tables);
     if (mesh === null || mesh.phase !== 'used' || mesh.phaseSince > after) return null;
-    const change = this.#told(after, upTo, () => {
+    const change = this.#cachedDelta(after, upTo, () => {
       const changed = [...tables.meshAddresses.values()].filter(({ revision }) => revision > after && revision <= upTo);
-      return changed.length > NEWS ? null : changed;
+      return changed.length > PAGE_SIZE ? null : changed;
     });
     return change && { epoch: this.#options.group.epoch, after, upTo, members: [], networks: change.networks };
   }
 
   /** Returns a delta. It is encoded once and cached, because many nodes request the same one. */
-  #told(after: number, upTo: number, changed: () => readonly MeshAddressRecord[]): News;
-  #told(after: number, upTo: number, changed: () => readonly MeshAddressRecord[] | null): News | null;
-  #told(after: number, upTo: number, changed: () => readonly MeshAddressRecord[] | null): News | null {
+  #cachedDelta(after: number, upTo: number, changed: () => readonly MeshAddressRecord[]): Delta;
+  #cachedDelta(after: number, upTo: number, changed: () => readonly MeshAddressRecord[] | null): Delta | null;
+  #cachedDelta(after: number, upTo: number, changed: () => readonly MeshAddressRecord[] | null): Delta | null {
     const name = `${this.#options.group.epoch}/${after}/${upTo}`;
     const known = this.#changes.get(name);
     if (known !== undefined) return known;
@@ -220,27 +220,27 @@ export class MeshController {
     if (found === null) return null;
     // A list from revision 0 omits members that no longer have a key.
     const records = found.filter(({ key }) => after > 0 || key !== null);
-    const news = { upTo, records, networks: byNetwork(records.map((one) => this.#packedOf(one))) };
+    const delta = { upTo, records, networks: byNetwork(records.map((one) => this.#packedOf(one))) };
     if (this.#changes.size >= KEPT) this.#changes.clear();
-    this.#changes.set(name, news);
-    return news;
+    this.#changes.set(name, delta);
+    return delta;
   }
 
   /** Returns the first page of members that changed after a revision, and the revision that the page reaches. */
-  #newsAfter(after: number, upTo: number): News {
+  #deltaAfter(after: number, upTo: number): Delta {
     const all = this.#options.group.state.tables.meshAddresses;
     if (after >= this.#ordered.revision) {
-      const news = after === upTo ? [] : [...all.values()].filter(({ revision }) => revision > after);
-      if (news.length <= NEWS) return this.#told(after, upTo, () => news);
+      const delta = after === upTo ? [] : [...all.values()].filter(({ revision }) => revision > after);
+      if (delta.length <= PAGE_SIZE) return this.#cachedDelta(after, upTo, () => delta);
       this.#ordered = { revision: upTo, records: [...all.values()].sort((a, b) => a.revision - b.revision) };
     }
     // Changes that are newer than the cached list follow in a later page.
     const { revision: ordered, records } = this.#ordered;
     const from = countUpTo(records, after);
     // A page never splits the records of one revision.
-    const last = records[from + NEWS - 1]?.revision ?? ordered;
+    const last = records[from + PAGE_SIZE - 1]?.revision ?? ordered;
     const end = countUpTo(records, last);
-    return this.#told(after, end === records.length ? ordered : last, () => records.slice(from, end));
+    return this.#cachedDelta(after, end === records.length ? ordered : last, () => records.slice(from, end));
   }
 
   #memberOf({ address, key, node }: MeshAddressRecord): MeshMember {

@@ -1,12 +1,12 @@
 /** Scheduled backups. The leader runs the schedule and asks one manager to create each backup. */
 import type { ManagerConnections } from '../rpc/manager-connections.ts';
-import { BackupKeeper, type BackupKeeperOptions } from './backup-keeper.ts';
-import { BackupMaker, type BackupMakerOptions } from './backup-maker.ts';
+import { BackupScheduler, type BackupSchedulerOptions } from './backup-scheduler.ts';
+import { BackupRunner, type BackupRunnerOptions } from './backup-runner.ts';
 import { Reconciler } from './raft-reconciler.ts';
 
 export interface ScheduledBackupsOptions
-  extends Omit<BackupMakerOptions, 'signal'>,
-    Pick<BackupKeeperOptions, 'reachable'> {
+  extends Omit<BackupRunnerOptions, 'signal'>,
+    Pick<BackupSchedulerOptions, 'reachable'> {
   readonly peers: ManagerConnections;
 }
 
@@ -14,15 +14,15 @@ export interface ScheduledBackupsOptions
 const ANSWER_MS = 10_000;
 
 export class ScheduledBackups {
-  readonly maker: BackupMaker;
-  readonly keeper: BackupKeeper;
+  readonly maker: BackupRunner;
+  readonly keeper: BackupScheduler;
   readonly #reconciler: Reconciler;
   readonly #stop = new AbortController();
 
   constructor(options: ScheduledBackupsOptions) {
     const { group, clock, log, peers } = options;
-    this.maker = new BackupMaker({ ...options, signal: this.#stop.signal });
-    this.keeper = new BackupKeeper({
+    this.maker = new BackupRunner({ ...options, signal: this.#stop.signal });
+    this.keeper = new BackupScheduler({
       ...options,
       ask: async (manager, order) =>
         manager.id === group.id

@@ -10,7 +10,7 @@ import { managerAddresses } from './view.ts';
 
 /** How long to wait until the next leader is known, in ms: after an election, and after a leadership transfer. */
 const NAMED_MS = { elected: 3000, handedOver: 500 } as const;
-const LOOK_MS = 10;
+const POLL_MS = 10;
 /** Extra election timeout per node, ms: an election moves every worker. 2 s for 5,000, whose handshakes take 20 s. */
 const ELECTION_MS_PER_NODE = 0.4;
 
@@ -55,7 +55,7 @@ export class Succession {
     const end = clock.monotonic() + NAMED_MS.handedOver;
     if (sessions.count > 0 && group.status().role === 'leader') await group.transfer(null).catch(() => undefined);
     while (sessions.count > 0 && this.#next() === null && clock.monotonic() < end)
-      await pause(clock, LOOK_MS, new AbortController().signal);
+      await pause(clock, POLL_MS, new AbortController().signal);
     await sessions.dismiss(this.#next());
   }
 

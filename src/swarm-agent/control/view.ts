@@ -1,6 +1,6 @@
 /** What the cluster looks like, made from the replicated state, Raft's own figures and the leader's sessions. Pure. */
 import type { MemberDisk } from '../member/ports.ts';
-import { nearOf } from '../protocol/endpoint.ts';
+import { privateEndpointOf } from '../protocol/endpoint.ts';
 import { backupStatus } from '../store/backup-schedule.ts';
 import { agreedOn } from '../store/engine-settings.ts';
 import type { RaftStatus } from '../raft/types.ts';
@@ -216,7 +216,12 @@ export function managerAddresses(state: ReplicatedState, raft: RaftStatus): Mana
     .filter(({ voter }) => voter)
     .map(({ id, address }) => {
       const node = state.tables.nodes.get(id);
-      return { id, name: node?.name ?? id, address, near: node === undefined ? null : nearOf({ ...node, address }) };
+      return {
+        id,
+        name: node?.name ?? id,
+        address,
+        near: node === undefined ? null : privateEndpointOf({ ...node, address }),
+      };
     });
 }
 

@@ -8,15 +8,15 @@ export function unseen(
   reports: ReadonlyMap<string, Pick<EngineReport, 'isManager' | 'expired'>>,
   isNew: boolean,
 ): string {
-  const said = `this manager cannot read Docker's Swarm state: ${why}`;
+  const message = `this manager cannot read Docker's Swarm state: ${why}`;
   const managing = managers.find(({ id }) => reports.get(id)?.isManager === true);
   if (managing !== undefined)
     return isNew
-      ? said
-      : `${said}; if most Swarm managers are permanently lost, run: belt swarm rebuild --from ${managing.name} --force`;
+      ? message
+      : `${message}; if most Swarm managers are permanently lost, run: belt swarm rebuild --from ${managing.name} --force`;
   // The manager that wrote last has every acknowledged write.
   const wrote = ({ id }: { readonly id: string }): number => reports.get(id)?.expired ?? 0;
   const last = managers.filter((one) => wrote(one) > 0).toSorted((a, b) => wrote(b) - wrote(a))[0];
-  if (last === undefined) return said;
+  if (last === undefined) return message;
   return `Docker's Swarm certificates expired while the swarm was stopped. To recover, run: belt swarm rebuild --from ${last.name} --force`;
 }

@@ -6,7 +6,7 @@ import { networkInterfaces } from 'node:os';
 import path from 'node:path';
 
 import { asBeltError, BeltError, cmd } from '../../errors.ts';
-import { needHostPort } from '../../net/addresses.ts';
+import { requireHostPort } from '../../net/addresses.ts';
 import { chooseAddress } from '../../net/choose-address.ts';
 import { ENGINE_PORT } from '../../net/ports.ts';
 import type { AgentIdentity } from '../identity/identity.ts';
@@ -19,7 +19,7 @@ import { EngineFollower } from './follower.ts';
 import { saveSwarmFolder, swarmSealed } from './local.ts';
 import { MeshFollower, type MeshFollowerOptions } from '../mesh/follower.ts';
 import type { MeshLink } from '../mesh/link.ts';
-import { type StorageLook, storageWarnings, StorageWatch } from './storage-watch.ts';
+import { type StorageSample, storageWarnings, StorageWatch } from './storage-watch.ts';
 import { overlayMtu } from './overlay-mtu.ts';
 import { openEngineProxy, type EngineProxy } from './proxy.ts';
 import { readText, writeText } from '../identity/files.ts';
@@ -71,7 +71,7 @@ export class EngineAttachment {
   }
 
   /** Room that is taken and left; null before the first look. */
-  get storage(): StorageLook | null {
+  get storage(): StorageSample | null {
     return this.#storage.last();
   }
 
@@ -79,7 +79,7 @@ export class EngineAttachment {
   get advertise(): string {
     const { config } = this.#options.identity;
     const node = this.#nodeAddress();
-    return node ?? this.#chosen(config.docker?.advertise) ?? config.privateIpv4 ?? needHostPort(config.address).host;
+    return node ?? this.#chosen(config.docker?.advertise) ?? config.privateIpv4 ?? requireHostPort(config.address).host;
   }
 
   /** In the mesh; null where the engine does not use it. */
@@ -135,7 +135,7 @@ export class EngineAttachment {
     if (engine.socketPath === null) return;
     // A run that ended in the middle of one has left it.
     void this.#lead(engine, null);
-    const { host } = needHostPort(identity.config.listen);
+    const { host } = requireHostPort(identity.config.listen);
     try {
       this.#proxy = await openEngineProxy({
         host,

@@ -31,20 +31,20 @@ export async function askEngine<T>(
       .end(sent);
   });
   const { statusCode = 0 } = answer;
-  let said = '';
-  for await (const part of answer.setEncoding('utf8')) said += part;
-  const json = parsed(said);
+  let text = '';
+  for await (const part of answer.setEncoding('utf8')) text += part;
+  const json = parsed(text);
   if (statusCode >= 200 && statusCode < 300) return json as T;
-  const refusal: EngineRefusal = Object.assign(new Error(said.trim() || `status ${statusCode}`), {
+  const refusal: EngineRefusal = Object.assign(new Error(text.trim() || `status ${statusCode}`), {
     statusCode,
     json: json as EngineRefusal['json'],
   });
   throw refusal;
 }
 
-function parsed(said: string): unknown {
+function parsed(text: string): unknown {
   try {
-    return JSON.parse(said);
+    return JSON.parse(text);
   } catch {
     return null;
   }

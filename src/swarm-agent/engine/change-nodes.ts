@@ -4,7 +4,7 @@ import type { Engine } from './engine.ts';
 import type { EngineAction } from './reconcile.ts';
 
 /** The number of concurrent updates. Docker's leader serializes writes anyway. */
-const AT_ONCE = 8;
+const CONCURRENCY = 8;
 /** The timeout for one update, in ms. */
 const CHANGE_MS = 10_000;
 
@@ -22,8 +22,8 @@ export async function changeDockerNodes(
   { clock, signal, committed }: ChangeNodesOptions,
 ): Promise<void> {
   const changes = actions.filter((action) => action.do === 'engine');
-  for (let at = 0; at < changes.length; at += AT_ONCE) {
-    const together = changes.slice(at, at + AT_ONCE);
+  for (let at = 0; at < changes.length; at += CONCURRENCY) {
+    const together = changes.slice(at, at + CONCURRENCY);
     const began = clock.monotonic();
     await Promise.all(
       together.map(({ dockerId, change }) => engine.updateNode(dockerId, change, within(CHANGE_MS, signal))),

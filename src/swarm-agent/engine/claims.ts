@@ -9,14 +9,14 @@ import { remember } from '../store/remember.ts';
 import type { EngineReport } from '../protocol/engine-report.ts';
 import type { Engine, EngineNode } from './engine.ts';
 import type { EngineList } from './list.ts';
-import { whyNoProof, type ProvenSwarm } from './node-proof.ts';
+import { proofProblem, type ProvenSwarm } from './node-proof.ts';
 
 /** How long Docker's root certificates are cached, and the timeout for fetching them, in ms. */
 const ROOTS_MS = { fresh: 10_000, ask: 5_000 } as const;
 /** The minimum interval between changes of one node's Swarm ID, in ms. An engine gets a new ID when it rejoins. */
 const CHANGE_MS = 5_000;
 /** The minimum interval between log messages about one node, in ms. */
-const SAY_MS = 60_000;
+const LOG_INTERVAL_MS = 60_000;
 
 export interface EngineClaimsOptions {
   readonly group: RaftGroup;
@@ -33,7 +33,7 @@ export class EngineClaims {
   /** When each node's Swarm ID last changed, in monotonic ms. */
   readonly #changed = new Map<string, number>();
   /** When each node's last rejected claim was logged, in monotonic ms. */
-  readonly #said = new Map<string, number>();
+  readonly #loggedAt = new Map<string, number>();
 
   constructor(options: EngineClaimsOptions) {
     this.#options = options;
@@ -56,17 +56,17 @@ export class EngineClaims {
       holder !== undefined && holder.id !== node.id
         ? `that node ID belongs to ${holder.name}`
         : (await list.shows(dockerId))
-          ? await this.#doubt(node, dockerId, report, from)
+          ? await this.#rejectionReason(node, dockerId, report, from)
           : 'the Swarm managers do not list that node ID';
     if (why === null) remember(this.#changed, node.id, now, nodes);
-    if (why !== null && now - (this.#said.get(node.id) ?? -Infinity) > SAY_MS) {
+    if (why !== null && now - (this.#loggedAt.get(node.id) ?? -Infinity) > LOG_INTERVAL_MS) {
       log(`engine: rejected the Swarm node ID reported by ${node.name}: ${why}`);
-      remember(this.#said, node.id, now, nodes);
+      remember(this.#loggedAt, node.id, now, nodes);
     }
     return why === null;
   }
 
-  async #doubt(
+  async #rejectionReason(
     node: NodeRecord,
     dockerId: string,
     { proof }: EngineReport,
@@ -83,13 +83,13 @@ export class EngineClaims {
       dockerId,
       nonce: this.nonceOf(node.id),
     };
-    const swarm = await this.#swarmNow();
+    const swarm = await this.#currentSwarm();
     return swarm === null
       ? "Docker's root CA certificates are unavailable"
-      : whyNoProof(proof, claim, swarm, clock.now());
+      : proofProblem(proof, claim, swarm, clock.now());
   }
 
-  #swarmNow(): Promise<ProvenSwarm | null> {
+  #currentSwarm(): Promise<ProvenSwarm | null> {
     const { engine, clock } = this.#options;
     const now = clock.monotonic();
     if (this.#swarm === null || now - this.#swarm.at > ROOTS_MS.fresh)
@@ -111,10 +111,10 @@ export function hasUniqueAddress(
 ): boolean {
   const seen = (from ?? '').replace(/^::ffff:/, '');
   if (OWN.test(seen)) return false;
-  const there = docker.filter(({ address }) => address === seen);
+  const atAddress = docker.filter(({ address }) => address === seen);
   const others = nodes.filter(
     ({ id, address, publicIpv4, privateIpv4 }) =>
       id !== node.id && [address.replace(/:\d+$/, ''), publicIpv4, privateIpv4].includes(seen),
   );
-  return others.length === 0 && there.length === 1 && there[0]?.id === dockerId;
+  return others.length === 0 && atAddress.length === 1 && atAddress[0]?.id === dockerId;
 }

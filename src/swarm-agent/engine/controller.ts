@@ -19,7 +19,7 @@ import { lockWarnings, SEALED } from './autolock.ts';
 import { changeDockerNodes } from './change-nodes.ts';
 import { EngineClaims } from './claims.ts';
 import { handOver } from './transfer-lead.ts';
-import { type ReportOrigin, JoinTurns } from './join-turns.ts';
+import { type ReportOrigin, JoinQueue } from './join-queue.ts';
 import { EngineList } from './list.ts';
 import { type EngineAction, type BeltNode, decide, mayDemote } from './reconcile.ts';
 import { type OwnEngine, Reform } from './reform.ts';
@@ -61,7 +61,7 @@ export class EngineController {
   readonly #claims: EngineClaims;
   /** Until when each node that steps down is left alone, monotonic ms. */
   readonly #steppingDown = new Map<string, number>();
-  readonly #joins: JoinTurns;
+  readonly #joins: JoinQueue;
   #warnings: readonly string[] = [];
   #nextLook = 0;
   /** Since when Docker's list could not be seen, monotonic ms. */
@@ -73,7 +73,7 @@ export class EngineController {
     this.#options = options;
     const { group, engine, clock } = options;
     this.list = new EngineList(engine, clock);
-    this.#joins = new JoinTurns(options);
+    this.#joins = new JoinQueue(options);
     this.#record = new SwarmRecorder(group, options.sealer);
     this.#claims = new EngineClaims({ ...options, list: this.list });
     this.#reform = new Reform({

@@ -16,9 +16,9 @@ function script(): string {
   return readFileSync(new URL('../../../templates/engine/copy-swarm.sh', import.meta.url), 'utf8');
 }
 
-/** Copies the directory. `aside` is a writable scratch directory. Rejects with `engine` and the script's message. */
-export async function copyFrozen(aside: string): Promise<FolderCopy> {
-  const env = { ...process.env, BELT_ASIDE: aside };
+/** Copies the directory. `staging` is a writable scratch directory. Rejects with `engine` and the script's message. */
+export async function copyFrozen(staging: string): Promise<FolderCopy> {
+  const env = { ...process.env, BELT_ASIDE: staging };
   const options = { env, encoding: 'latin1', timeoutMs: COPY.ms, maxBytes: COPY.bytes } as const;
   const { stdout, stderr, failure } = await tryProgram('sh', ['-c', script()], options);
   const copy = failure === null ? readFolderCopy(stdout) : null;

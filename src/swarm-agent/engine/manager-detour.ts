@@ -20,9 +20,9 @@ export async function leadTo(manager: string, run: RunProgram): Promise<void> {
 
 /** Removes the redirect. Established connections keep their destination. */
 export async function removeDetours(run: RunProgram): Promise<void> {
-  const there = await run('iptables-save', ['-t', 'nat'], '');
-  if (!there.includes(`:${CHAIN} `)) return;
-  const hooks = there.split('\n').filter((line) => line === `-A ${HOOK}`);
+  const existing = await run('iptables-save', ['-t', 'nat'], '');
+  if (!existing.includes(`:${CHAIN} `)) return;
+  const hooks = existing.split('\n').filter((line) => line === `-A ${HOOK}`);
   const lines = ['*nat', `:${CHAIN} - [0:0]`, ...hooks.map(() => `-D ${HOOK}`), 'COMMIT', ''];
   await run('iptables-restore', ['--wait', '5', '--noflush'], lines.join('\n'));
   await run('iptables', ['--wait', '5', '-t', 'nat', '-X', CHAIN], '');

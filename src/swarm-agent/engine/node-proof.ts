@@ -45,7 +45,7 @@ const CLOCK_MS = 3_600_000;
 const ROLES = ['swarm-manager', 'swarm-worker'];
 
 /** Returns why the proof is invalid, or null if it is valid. */
-export function whyNoProof(
+export function proofProblem(
   { certificate, signature }: EngineProof,
   claim: NodeClaim,
   { swarmId, trustRoot }: ProvenSwarm,
@@ -61,9 +61,10 @@ export function whyNoProof(
     if (leaf.ca || !issuers.some((ca) => issues(ca, leaf))) return "its certificate is not signed by this swarm's CA";
     if (leaf.validToDate.getTime() + CLOCK_MS < now || leaf.validFromDate.getTime() - CLOCK_MS > now)
       return 'its certificate is expired or not yet valid';
-    const said = (field: string): string => new RegExp(`^${field}=(.*)$`, 'm').exec(leaf.subject)?.[1] ?? '';
-    if (said('O') !== swarmId || !ROLES.includes(said('OU'))) return 'its certificate belongs to another swarm';
-    if (said('CN') !== claim.dockerId) return `its certificate belongs to ${said('CN')}`;
+    const subjectField = (field: string): string => new RegExp(`^${field}=(.*)$`, 'm').exec(leaf.subject)?.[1] ?? '';
+    if (subjectField('O') !== swarmId || !ROLES.includes(subjectField('OU')))
+      return 'its certificate belongs to another swarm';
+    if (subjectField('CN') !== claim.dockerId) return `its certificate belongs to ${subjectField('CN')}`;
     const bytes = Buffer.from(proofText(claim));
     return verify('sha256', bytes, leaf.publicKey, Buffer.from(signature, 'base64'))
       ? null

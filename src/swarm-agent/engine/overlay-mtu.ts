@@ -12,7 +12,7 @@ const VXLAN = 50;
 const TRIES = 12;
 const halfSecond = (): Promise<unknown> => new Promise((resolve) => setTimeout(resolve, 500));
 /** The retry delay after a Docker error, in ms. */
-const AGAIN_MS = 10_000;
+const RETRY_MS = 10_000;
 /** Set once the ingress network has been checked, so that belt never overrides a later manual removal or recreation. */
 const SETTING = 'engine.ingress';
 
@@ -37,22 +37,22 @@ export const overlayMtu = (mesh: number): number => mesh - VXLAN;
 
 /** Sets the MTU of the bridge that carries containers' outbound traffic. Skips a bridge that is in use. */
 export async function sizeBridge(call: NetworkCall, mtu: number): Promise<void> {
-  const there = (await call('GET', `/networks/${BRIDGE}`)) as Network | null;
-  if (there?.Options?.[OPTION] === String(mtu) || Object.keys(there?.Containers ?? {}).length > 0) return;
-  if (there !== null) await call('DELETE', `/networks/${BRIDGE}`);
+  const existing = (await call('GET', `/networks/${BRIDGE}`)) as Network | null;
+  if (existing?.Options?.[OPTION] === String(mtu) || Object.keys(existing?.Containers ?? {}).length > 0) return;
+  if (existing !== null) await call('DELETE', `/networks/${BRIDGE}`);
   const Options = { ...BRIDGE_OPTIONS, [OPTION]: String(mtu) };
   await call('POST', '/networks/create', { Name: BRIDGE, Driver: 'bridge', CheckDuplicate: true, Options });
 }
 
 /** Sets the MTU of the ingress network through a manager's engine. Does nothing if services already publish ports. */
 export async function sizeIngress(call: NetworkCall, mtu: number, pause = halfSecond): Promise<void> {
-  const there = (await call('GET', '/networks/ingress')) as Network | null;
-  if (there?.Options?.[OPTION] === String(mtu)) return;
+  const existing = (await call('GET', '/networks/ingress')) as Network | null;
+  if (existing?.Options?.[OPTION] === String(mtu)) return;
   const services = (await call('GET', '/services')) as { Endpoint?: { Ports?: { PublishMode?: string }[] } }[];
   if (services.some(({ Endpoint }) => Endpoint?.Ports?.some(({ PublishMode }) => PublishMode !== 'host'))) return;
-  if (there !== null) await call('DELETE', '/networks/ingress');
+  if (existing !== null) await call('DELETE', '/networks/ingress');
   const Options = { [OPTION]: String(mtu) };
-  const wanted = { Name: 'ingress', Driver: 'overlay', Ingress: true, Options, IPAM: there?.IPAM };
+  const wanted = { Name: 'ingress', Driver: 'overlay', Ingress: true, Options, IPAM: existing?.IPAM };
   // Docker responds before the old network is removed, and rejects a new one until then.
   for (let tries = 1; ; tries += 1) {
     try {
@@ -73,7 +73,7 @@ export interface IngressOptions {
 }
 
 /** Returns a leader task that fits the ingress MTU to the mesh, once per swarm. The task returns true if it acted. */
-export function ingressWork({
+export function ingressMtuTask({
   group,
   engine,
   clock,
@@ -85,7 +85,7 @@ export function ingressWork({
     const { meshMtu } = attachment;
     if (tables.swarm === null || meshMtu === null || subnetInUse(tables) === null) return false;
     if (tables.settings.has(SETTING) || clock.monotonic() < next) return false;
-    next = clock.monotonic() + AGAIN_MS;
+    next = clock.monotonic() + RETRY_MS;
     if ((await engine.info(signal))?.isManager !== true) return false;
     const mtu = overlayMtu(meshMtu);
     await engine.sizeIngress(mtu, signal);

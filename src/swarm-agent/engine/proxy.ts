@@ -9,7 +9,7 @@ import type { TLSSocket } from 'node:tls';
 
 import { signedByOne } from '../../certs/identity.ts';
 import { asBeltError, BeltError, cmd } from '../../errors.ts';
-import { ADMISSION, type Admission, sendAway, type AdmissionLimits } from '../transport/admission.ts';
+import { ADMISSION, type Admission, rejectConnection, type AdmissionLimits } from '../transport/admission.ts';
 import { openTlsPort, type TlsPort } from '../transport/tls-port.ts';
 import { peerOf, type Credentials, type Identify, type PeerIdentity, grantOn } from '../transport/tls-identity.ts';
 import type { VolumeReports } from '../../planning/tokens/policy.ts';
@@ -182,7 +182,7 @@ function answer(socket: TLSSocket, status: string, message: string): void {
   const timer = setTimeout(() => socket.destroy(), REFUSED_MS).unref();
   socket.once('close', () => clearTimeout(timer));
   socket.once('data', () =>
-    sendAway(
+    rejectConnection(
       socket,
       `HTTP/1.1 ${status}\r\nContent-Type: application/json\r\nContent-Length: ${Buffer.byteLength(body)}\r\nConnection: close\r\n\r\n${body}`,
     ),

@@ -5,7 +5,7 @@ import path from 'node:path';
 import type { Clock } from '../../concurrency/clock.ts';
 
 /** One measurement. Sizes are in bytes. */
-export interface StorageLook {
+export interface StorageSample {
   /** The available space on the fullest disk that holds Docker's data, containerd's images or the agent's state. */
   readonly free: number;
   readonly size: number;
@@ -34,7 +34,7 @@ const MB = 1024 * 1024;
 /** Where new installations of Docker Engine 29 store images, whatever `data-root` is. */
 const CONTAINERD_ROOT = '/var/lib/containerd';
 
-type Disk = Pick<StorageLook, 'free' | 'size'>;
+type Disk = Pick<StorageSample, 'free' | 'size'>;
 
 const isLow = ({ free, size }: Disk): boolean => free < Math.min(0.1 * size, 2 * 1024 * MB);
 
@@ -54,7 +54,7 @@ async function fullestDisk(state: string, others: readonly string[]): Promise<Di
 }
 
 /** Returns a warning and a remedy for each imminent storage problem. Pure. */
-export function storageWarnings({ free, size, swarm, grown, snapshots }: StorageLook): string[] {
+export function storageWarnings({ free, size, swarm, grown, snapshots }: StorageSample): string[] {
   const mb = (bytes: number): string =>
     bytes >= 10 * 1024 * MB ? `${Math.round(bytes / MB / 1024)} GB` : `${Math.round(bytes / MB)} MB`;
   const daysLeft = grown > 0 ? free / grown : Infinity;
@@ -85,7 +85,7 @@ export class StorageWatch {
   readonly #dataRoot: () => string;
   readonly #state: string;
   #samples: Sample[] = [];
-  #last: StorageLook | null = null;
+  #last: StorageSample | null = null;
   #dueAt = 0;
 
   /** `dataRoot`: where the engine keeps its data, empty without one; `state`: the agent's own folder. */
@@ -96,7 +96,7 @@ export class StorageWatch {
   }
 
   /** Returns the last measurement, or null before the first. Refreshes a stale measurement in the background. */
-  last(): StorageLook | null {
+  last(): StorageSample | null {
     if (this.#clock.monotonic() >= this.#dueAt) {
       this.#dueAt = this.#clock.monotonic() + PACE.look;
       void this.look().catch(() => undefined);
@@ -105,7 +105,7 @@ export class StorageWatch {
   }
 
   /** Takes a measurement. Rejects if the disk cannot be queried. */
-  async look(): Promise<StorageLook> {
+  async look(): Promise<StorageSample> {
     const root = this.#dataRoot();
     const disk = await fullestDisk(this.#state, root === '' ? [] : [root, CONTAINERD_ROOT]);
     const now = this.#clock.monotonic();

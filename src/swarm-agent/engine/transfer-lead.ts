@@ -18,13 +18,13 @@ export async function handOver(
   { group, reports, ready, log }: LeadTransferOptions,
   isFit: (report: EngineReport, node: NodeRecord) => boolean,
 ): Promise<boolean> {
-  const heir = group.status().membership.members.find(({ id, voter }) => {
+  const successor = group.status().membership.members.find(({ id, voter }) => {
     const [node, report] = [group.state.tables.nodes.get(id), reports.get(id)];
     if (id === group.id || !voter || node === undefined || report === undefined) return false;
     return isFit(report, node) && ready(id);
   });
-  if (heir === undefined) return false;
+  if (successor === undefined) return false;
   log('engine: transferring leadership to a manager whose Docker Engine is a Swarm manager');
-  await group.transfer(heir.id);
+  await group.transfer(successor.id);
   return true;
 }

@@ -59,13 +59,13 @@ export class EngineUnlocker {
     const locks = (await engine.tokens(this.#within(PACE.callMs))).autolock;
     if (isKept === keepsKeys(group.state.tables)) return { changed: false, locks };
     const change: Change = isKept
-      ? this.#sealed(locks ? [await engine.unlockKey(this.#within(PACE.callMs))] : [])
+      ? this.#encryptedChange(locks ? [await engine.unlockKey(this.#within(PACE.callMs))] : [])
       : { type: 'setting.remove', key: SETTING };
     await group.write(request, change);
     return { changed: true, locks };
   }
 
-  #sealed(keys: readonly string[]): Change {
+  #encryptedChange(keys: readonly string[]): Change {
     const value = this.#options.sealer.seal(PURPOSE, JSON.stringify(keys.slice(0, KEYS_MAX)));
     return { type: 'setting.set', key: SETTING, value };
   }
@@ -80,13 +80,13 @@ export class EngineUnlocker {
   #schedule(): void {
     if (this.#stop.signal.aborted) return;
     this.#cancel = this.#options.clock.after(PACE.lookMs, () => {
-      this.#busy = this.#look()
+      this.#busy = this.#check()
         .catch((error: unknown) => this.#options.log(`autolock: ${asBeltError(error).message}`))
         .then(() => this.#schedule());
     });
   }
 
-  async #look(): Promise<void> {
+  async #check(): Promise<void> {
     const { group, engine } = this.#options;
     if (!keepsKeys(group.state.tables)) return;
     const info = await engine.info(this.#within(PACE.callMs));
@@ -111,7 +111,7 @@ export class EngineUnlocker {
     const { engine, group } = this.#options;
     const key = await engine.unlockKey(this.#within(PACE.callMs));
     const keys = this.#keys();
-    if (key !== '' && key !== keys[0]) await group.write(randomUUID(), this.#sealed([key, ...keys]));
+    if (key !== '' && key !== keys[0]) await group.write(randomUUID(), this.#encryptedChange([key, ...keys]));
   }
 
   #within(ms: number): AbortSignal {

@@ -13,7 +13,7 @@ export type SignaturePurpose = 'recall' | 'revoked';
 const message = (purpose: SignaturePurpose, text: string): Buffer => Buffer.from(`belt: ${purpose}\n${text}`);
 
 /** The signature of the CA's key (PKCS #8) over `text`, base64. */
-export function sayAsCa(key: KeyObject, purpose: SignaturePurpose, text: string): string {
+export function signAsCa(key: KeyObject, purpose: SignaturePurpose, text: string): string {
   return sign('sha256', message(purpose, text), key).toString('base64');
 }
 

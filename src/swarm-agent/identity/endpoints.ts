@@ -1,7 +1,7 @@
 /** Address overrides from an operator. Each applies while the configuration or membership has the old address. */
 import * as v from 'valibot';
 
-import { joinHostPort, needHostPort } from '../../net/addresses.ts';
+import { joinHostPort, requireHostPort } from '../../net/addresses.ts';
 import type { CheckedParams } from '../protocol/calls.ts';
 import type { MovedManager } from '../protocol/network-calls.ts';
 import { Address, Id, type ManagerAddress } from '../protocol/shapes.ts';
@@ -38,7 +38,7 @@ export function endpointsOf(
       if (before.address !== manager.address) return [moved];
       const wasNear = before.near?.address;
       if (wasNear === undefined || manager.privateIpv4 === null) return [];
-      return needHostPort(wasNear).host === manager.privateIpv4 ? [] : [{ ...moved, wasNear }];
+      return requireHostPort(wasNear).host === manager.privateIpv4 ? [] : [{ ...moved, wasNear }];
     }),
   };
 }
@@ -66,7 +66,7 @@ export function withEndpoints(
     const own =
       near == null || privateIpv4 === null
         ? near
-        : { ...near, address: joinHostPort(privateIpv4, needHostPort(address).port) };
+        : { ...near, address: joinHostPort(privateIpv4, requireHostPort(address).port) };
     return { ...manager, address, was, near: own };
   });
 }

@@ -8,7 +8,7 @@ import * as v from 'valibot';
 
 import { BeltError, isBeltError, cmd } from '../../errors.ts';
 import { refuseNewerFormat } from '../../files/format-version.ts';
-import { type Revoked, RevokedNews } from '../protocol/revoked.ts';
+import { type Revoked, RevocationDelta } from '../protocol/revoked.ts';
 import { Count, Id, Membership } from '../protocol/shapes.ts';
 import { parseAgentConfig, type AgentConfig } from './config.ts';
 import { Endpoints } from './endpoints.ts';
@@ -17,13 +17,13 @@ import { decodeRevoked, encodeRevoked } from './revoked-file.ts';
 /** Agents of 0.1 stored the revoked serial numbers here as well as in `revoked.json`. */
 const SerialList = v.pipe(
   v.array(v.string()),
-  v.transform((): RevokedNews => ({ after: 0, upTo: 0, entries: [] })),
+  v.transform((): RevocationDelta => ({ after: 0, upTo: 0, entries: [] })),
 );
 
 const NodeFile = v.object({
   version: v.literal(1),
   id: Id,
-  membership: v.object({ ...Membership.entries, revoked: v.union([RevokedNews, SerialList]) }),
+  membership: v.object({ ...Membership.entries, revoked: v.union([RevocationDelta, SerialList]) }),
   /** The generation of the root that signed the node's certificate. */
   generation: Count,
 });

@@ -9,7 +9,7 @@ import { BeltError, cmd } from '../../errors.ts';
 import type { CheckedParams } from '../protocol/calls.ts';
 import type { MovedManager } from '../protocol/network-calls.ts';
 import type { ManagerAddress, Membership } from '../protocol/shapes.ts';
-import { isCredible } from '../protocol/credible-epoch.ts';
+import { isPlausibleEpoch } from '../protocol/plausible-epoch.ts';
 import { digestOf } from '../protocol/membership-digest.ts';
 import { isRevoked, type Revoked } from '../protocol/revoked.ts';
 import type { Credentials, PeerIdentity, PeerRole } from '../transport/tls-identity.ts';
@@ -182,7 +182,7 @@ export class AgentIdentity {
   learn(told: Membership): boolean {
     const node = this.#node;
     if (node === null || told.epoch < node.membership.epoch) return false;
-    if (!isCredible(node.membership.epoch, told.epoch)) return false;
+    if (!isPlausibleEpoch(node.membership.epoch, told.epoch)) return false;
     // Before it is written down up to where they are known.
     if (this.#takeRevoked(told.revoked.entries)) this.#tell('revoked');
     const isOlder = told.epoch === node.membership.epoch && told.version < node.membership.version;

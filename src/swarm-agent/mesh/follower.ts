@@ -6,7 +6,7 @@ import { asBeltError, isBeltError } from '../../errors.ts';
 import { pause, type Clock, type Random } from '../../concurrency/clock.ts';
 import type { AgentIdentity } from '../identity/identity.ts';
 import type { Log } from '../ports.ts';
-import type { MeshChange, MeshNews, MeshReport } from '../protocol/mesh-report.ts';
+import type { MeshChange, MeshUpdate, MeshReport } from '../protocol/mesh-report.ts';
 import { byNetwork, packMember } from '../protocol/mesh-member.ts';
 import type { MeshLink } from './link.ts';
 import { MeshPeers } from './peers.ts';
@@ -18,7 +18,7 @@ export interface MeshFollowerOptions {
   readonly random: Random;
   readonly log: Log;
   /** Sends the report to the leader. Rejects if there is no leader. */
-  readonly report: (report: MeshReport) => Promise<MeshNews>;
+  readonly report: (report: MeshReport) => Promise<MeshUpdate>;
   /** Whether this node's engine is waiting to join Docker's swarm. */
   readonly engineWaits: () => boolean;
   /** Called when a migration to or from the mesh starts or ends, since this node's engine may soon have to move. */
@@ -39,20 +39,20 @@ export class MeshFollower {
   readonly #options: MeshFollowerOptions;
   readonly #stop = new AbortController();
   /** Ends the random delay but not the fixed pause before it, so a leader cannot speed up the loop by flooding. */
-  #rest = new AbortController();
+  #jitterAbort = new AbortController();
   readonly #running: Promise<void>;
   readonly #peers = new MeshPeers();
   /** The peer revision applied to the interface, and the revision confirmed to the leader. */
   #applied = 0;
   #confirmed = 0;
   #renewals: (() => void)[] = [];
-  #place: Pick<MeshNews, 'address' | 'subnet'> | null = null;
+  #place: Pick<MeshUpdate, 'address' | 'subnet'> | null = null;
   /** The node's network location when its peers were computed. */
-  #standpoint = '';
+  #position = '';
   #keepAt = 0;
   /** When the interface's peers were last checked. */
   #peersAt = 0;
-  #phase: MeshNews['phase'] = 'used';
+  #phase: MeshUpdate['phase'] = 'used';
   #problem: string | null = null;
 
   constructor(options: MeshFollowerOptions) {
@@ -78,13 +78,13 @@ export class MeshFollower {
   /** Accepts a member change pushed by the leader. If an earlier change is missing, the node fetches both later. */
   hear(change: MeshChange): void {
     const own = this.#place?.address;
-    if (own === undefined || this.#standpoint !== this.#where()) return;
-    if (this.#peers.hear(change, own, this.#options.identity.config)) this.#rest.abort();
+    if (own === undefined || this.#position !== this.#currentPosition()) return;
+    if (this.#peers.hear(change, own, this.#options.identity.config)) this.#jitterAbort.abort();
   }
 
   async stop(): Promise<void> {
     this.#stop.abort();
-    this.#rest.abort();
+    this.#jitterAbort.abort();
     await this.#running;
   }
 
@@ -93,9 +93,9 @@ export class MeshFollower {
     const { signal } = this.#stop;
     while (!signal.aborted) {
       let next: number = PACE.look;
-      this.#rest = new AbortController();
+      this.#jitterAbort = new AbortController();
       try {
-        await this.#turn();
+        await this.#runOnce();
         this.#problem = null;
       } catch (error) {
         const { message } = asBeltError(error);
@@ -104,7 +104,7 @@ export class MeshFollower {
         next = PACE.failed;
       }
       await pause(clock, next, signal);
-      await pause(clock, this.#spread(), this.#rest.signal);
+      await pause(clock, this.#spread(), this.#jitterAbort.signal);
     }
   }
 
@@ -112,34 +112,35 @@ export class MeshFollower {
   #spread(): number {
     const { identity, random } = this.#options;
     const nodes = identity.node?.membership.nodes ?? 0;
-    const isNew = this.#place === null || this.#owes;
+    const isNew = this.#place === null || this.#mustConfirm;
     return identity.role === 'manager' || isNew ? 0 : random() * Math.min(nodes, PACE.spread);
   }
 
   /** Whether the node has yet to confirm a change to its own record. */
-  get #owes(): boolean {
+  get #mustConfirm(): boolean {
     return this.#peers.itselfAt > this.#confirmed;
   }
 
-  async #turn(): Promise<void> {
+  async #runOnce(): Promise<void> {
     const { identity, link, clock, log, engineWaits } = this.#options;
     const membership = identity.node?.membership;
     if (membership?.mesh === undefined) return;
     if (this.#renewals.length > 0) return this.#renew();
     if (this.#applied !== this.#peers.upTo) await this.#apply();
     const { epoch, upTo } = this.#peers;
-    const isNews = membership.epoch !== epoch || membership.mesh > upTo || this.#standpoint !== this.#where();
+    const hasChanges =
+      membership.epoch !== epoch || membership.mesh > upTo || this.#position !== this.#currentPosition();
     // Joining nodes wait for the managers' confirmations. A worker only confirms changes to its own record, except
     // during a migration.
-    const confirms = identity.role === 'manager' || this.#owes || this.#phase !== 'used';
-    if (isNews || (this.#confirmed < upTo && confirms)) return this.#ask();
+    const confirms = identity.role === 'manager' || this.#mustConfirm || this.#phase !== 'used';
+    if (hasChanges || (this.#confirmed < upTo && confirms)) return this.#sync();
     if (clock.monotonic() < this.#keepAt) return;
     this.#keepAt = clock.monotonic() + PACE.keep;
     const withPeers = clock.monotonic() - this.#peersAt >= membership.nodes * PEERS_MS;
     if (withPeers) this.#peersAt = clock.monotonic();
     if (await link.keep(withPeers)) log('mesh: restored the interface and its rules after an external change');
     // A new leader has no confirmations, and admits an engine only after its node and all managers have confirmed.
-    if (identity.role === 'manager' || this.isTurning || engineWaits()) await this.#ask();
+    if (identity.role === 'manager' || this.isTurning || engineWaits()) await this.#sync();
   }
 
   /** Rotates the key. Resolves when the interface and the leader have the new key. Other nodes receive it later. */
@@ -148,34 +149,34 @@ export class MeshFollower {
   }
 
   async #renew(): Promise<void> {
-    const asked = [...this.#renewals];
+    const requested = [...this.#renewals];
     await this.#options.link.dropKey();
-    this.#standpoint = '';
-    await this.#ask();
-    for (const resolve of this.#renewals.splice(0, asked.length)) resolve();
+    this.#position = '';
+    await this.#sync();
+    for (const resolve of this.#renewals.splice(0, requested.length)) resolve();
   }
 
-  async #ask(): Promise<void> {
+  async #sync(): Promise<void> {
     const { identity, link, turned } = this.#options;
-    const standpoint = this.#where();
+    const position = this.#currentPosition();
     // Peer endpoints depend on this node's location, so fetch all peers again after a move.
-    const applied = standpoint === this.#standpoint ? this.#applied : 0;
+    const applied = position === this.#position ? this.#applied : 0;
     const { epoch } = this.#peers;
-    const news = await this.#news(await link.key(), applied).catch(async (error: unknown) => {
+    const update = await this.#fetchUpdate(await link.key(), applied).catch(async (error: unknown) => {
       // Another node claimed our public key first, which is possible after a restore, when no keys are recorded. Switch
       // to a new key.
       if (isBeltError(error, 'refused') && !error.retryable) await link.dropKey();
       throw error;
     });
-    const { address, subnet, phase } = news;
-    const isTurn = phase !== this.#phase;
+    const { address, subnet, phase } = update;
+    const isPhaseChange = phase !== this.#phase;
     this.#phase = phase;
-    if (isTurn) turned();
-    this.#peers.take(news, address, identity.config);
+    if (isPhaseChange) turned();
+    this.#peers.take(update, address, identity.config);
     this.#place = { address, subnet };
-    this.#standpoint = standpoint;
-    this.#confirmed = news.epoch === epoch ? applied : 0;
-    if (this.#confirmed === news.upTo && !isTurn && link.address() === address) return;
+    this.#position = position;
+    this.#confirmed = update.epoch === epoch ? applied : 0;
+    if (this.#confirmed === update.upTo && !isPhaseChange && link.address() === address) return;
     // Stays 0 until the interface is configured, so the next iteration retries after a failure.
     this.#applied = 0;
     await this.#apply();
@@ -192,21 +193,21 @@ export class MeshFollower {
   }
 
   /** Fetches all pages from the leader. They are applied together, so that no peer loses its route meanwhile. */
-  async #news(key: string, applied: number): Promise<MeshNews> {
+  async #fetchUpdate(key: string, applied: number): Promise<MeshUpdate> {
     const { report, identity } = this.#options;
     const { epoch } = this.#peers;
-    const ask = async (told: Pick<MeshReport, 'epoch' | 'applied' | 'heard'>) => {
+    const sendReport = async (progress: Pick<MeshReport, 'epoch' | 'applied' | 'heard'>) => {
       const {
         members,
         networks = byNetwork(members.map(packMember)),
-        ...news
-      } = await report({ ...told, key, packed: true });
-      return { ...news, members: [], networks };
+        ...update
+      } = await report({ ...progress, key, packed: true });
+      return { ...update, members: [], networks };
     };
-    let all = await ask({ epoch, applied });
+    let all = await sendReport({ epoch, applied });
     for (let parts = 1; parts < PARTS_MAX && all.upTo < (identity.node?.membership.mesh ?? 0); parts += 1) {
-      const had = all.epoch === epoch ? applied : 0;
-      const part = await ask({ epoch: all.epoch, applied: had, heard: all.upTo });
+      const knownRevision = all.epoch === epoch ? applied : 0;
+      const part = await sendReport({ epoch: all.epoch, applied: knownRevision, heard: all.upTo });
       if (part.epoch !== all.epoch || part.after !== all.upTo || part.upTo === all.upTo) break;
       all = { ...part, after: all.after, networks: [...all.networks, ...part.networks] };
     }
@@ -214,7 +215,7 @@ export class MeshFollower {
   }
 
   /** Serializes the settings that determine which peer addresses this node connects to. */
-  #where(): string {
+  #currentPosition(): string {
     const { networks, publicIpv4 } = this.#options.identity.config;
     return JSON.stringify([networks, publicIpv4]);
   }

@@ -20,18 +20,18 @@ export interface NetworkPosition {
 }
 
 /** A packed list of members from the leader. `isNear` is whether the node can reach their network privately. */
-interface Told {
+interface MemberUpdate {
   readonly members: Buffer;
   readonly isNear: boolean;
 }
 
 /** One member, identified by its offset in a packed list. */
-interface Place extends Told {
+interface Place extends MemberUpdate {
   readonly at: number;
 }
 
 /** The maximum number of separate lists. Beyond that, the lists are compacted to one entry per member. */
-const TOLD_MAX = 128;
+const UPDATES_MAX = 128;
 
 /** A node's view of the other members, with the epoch and revision of that view. */
 export class MeshPeers implements Iterable<MeshPeer> {
@@ -42,7 +42,7 @@ export class MeshPeers implements Iterable<MeshPeer> {
   #own = 0;
   #isBehindNat = false;
   /** Updates in arrival order. They are merged when the interface needs them, not on each of thousands of joins. */
-  #told: Told[] = [];
+  #updates: MemberUpdate[] = [];
 
   get size(): number {
     return this.#members().size;
@@ -58,18 +58,18 @@ export class MeshPeers implements Iterable<MeshPeer> {
     own: string,
     from: NetworkPosition,
   ): void {
-    if (after === 0) this.#told = [];
+    if (after === 0) this.#updates = [];
     this.#own = Buffer.from(own.split('.').map(Number)).readUInt32BE();
     for (const one of networks) {
       const members = unpacked(one);
-      this.#told.push({ members, isNear: one.network !== null && isAmong(one.network, from.networks) });
+      this.#updates.push({ members, isNear: one.network !== null && isAmong(one.network, from.networks) });
       for (let at = 0; at < members.length; at += MEMBER_BYTES)
         if (addressAt(members, at) === this.#own) this.itselfAt = upTo;
     }
     this.#isBehindNat = from.publicIpv4 === null;
     this.epoch = epoch;
     this.upTo = upTo;
-    if (this.#told.length > TOLD_MAX) this.#shorten();
+    if (this.#updates.length > UPDATES_MAX) this.#shorten();
   }
 
   /** Applies a change pushed by the leader. Returns false if the change is stale or an earlier one is missing. */
@@ -82,18 +82,18 @@ export class MeshPeers implements Iterable<MeshPeer> {
   /** Maps each other member's address to its latest entry. */
   #members(): Map<number, Place> {
     const members = new Map<number, Place>();
-    for (const { members: told, isNear } of this.#told)
-      for (let at = 0; at < told.length; at += MEMBER_BYTES) {
-        const address = addressAt(told, at);
-        if (address === this.#own || isGoneAt(told, at)) members.delete(address);
-        else members.set(address, { members: told, isNear, at });
+    for (const { members: received, isNear } of this.#updates)
+      for (let at = 0; at < received.length; at += MEMBER_BYTES) {
+        const address = addressAt(received, at);
+        if (address === this.#own || isGoneAt(received, at)) members.delete(address);
+        else members.set(address, { members: received, isNear, at });
       }
     return members;
   }
 
   #shorten(): void {
     const places = [...this.#members().values()];
-    this.#told = [true, false].map((near) => ({
+    this.#updates = [true, false].map((near) => ({
       isNear: near,
       members: Buffer.concat(
         places

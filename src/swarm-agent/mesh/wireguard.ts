@@ -4,7 +4,7 @@ import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 
 import { BeltError, cmd } from '../../errors.ts';
-import { needCidr } from '../../net/cidr.ts';
+import { requireCidr } from '../../net/cidr.ts';
 import { GOSSIP_PORT, SWARM_PORT } from '../../net/ports.ts';
 import { readText, writeText } from '../identity/files.ts';
 import type { MeshLink, MeshSetup } from './link.ts';
@@ -29,9 +29,9 @@ export function wireguard(folder: string, dataPathPort: number): MeshLink {
   const privateKey = (): string => {
     const known = readText(file('key'))?.trim();
     if (known !== undefined) return known;
-    const made = rawOf(generateKeyPairSync('x25519').privateKey, 'd');
-    writeText(file('key'), `${made}\n`);
-    return made;
+    const generated = rawOf(generateKeyPairSync('x25519').privateKey, 'd');
+    writeText(file('key'), `${generated}\n`);
+    return generated;
   };
   return {
     key: async () => {
@@ -45,7 +45,7 @@ export function wireguard(folder: string, dataPathPort: number): MeshLink {
       writeText(file('belt0.conf'), wireguardText(privateKey(), peers));
       writeText(file('mtu'), `${meshMtu()}\n`);
       writeText(file('rules.nft'), rulesText(dataPathPort, isOpen ? address : null));
-      writeText(file('address'), `${address}/${needCidr(subnet).prefix}\n`);
+      writeText(file('address'), `${address}/${requireCidr(subnet).prefix}\n`);
       await run('set');
     },
     keep: async (peers) => (await run('keep', ...(peers ? ['peers'] : []))).includes('changed'),

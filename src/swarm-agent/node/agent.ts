@@ -5,7 +5,7 @@
 import { BeltError, isBeltError, cmd } from '../../errors.ts';
 import { namedFirst } from '../protocol/endpoint.ts';
 import { signedByOne } from '../../certs/identity.ts';
-import { needHostPort } from '../../net/addresses.ts';
+import { requireHostPort } from '../../net/addresses.ts';
 import { CallerConnections } from './caller-connections.ts';
 import { callHandlers, effective } from './call-handlers.ts';
 import { DataService } from './data-service.ts';
@@ -195,7 +195,7 @@ export class Agent implements AgentHandle {
   }
 
   async #open(): Promise<void> {
-    const { host, port } = needHostPort(this.identity.config.listen);
+    const { host, port } = requireHostPort(this.identity.config.listen);
     const { identity } = this;
     this.#listener = await listen({
       host,

@@ -16,11 +16,12 @@ import { dispatch, type CallContext, type HandlerOf, type Handlers } from '../rp
  */
 export function isKnownManager({ manager, identity }: AgentHandle, id: string): boolean {
   const group = manager?.group;
-  const told = identity.node?.membership;
-  const isTold = identity.managers.some((one) => one.id === id);
-  if (group === undefined || (told?.epoch === group.epoch && told.version > group.state.index)) return isTold;
+  const membership = identity.node?.membership;
+  const isListed = identity.managers.some((one) => one.id === id);
+  if (group === undefined || (membership?.epoch === group.epoch && membership.version > group.state.index))
+    return isListed;
   const node = group.state.tables.nodes.get(id);
-  return node === undefined ? isTold : node.role === 'manager';
+  return node === undefined ? isListed : node.role === 'manager';
 }
 
 /** The caller's role by our own records. A demoted manager counts as a worker, and an unknown manager as nothing. */

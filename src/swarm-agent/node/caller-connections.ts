@@ -6,7 +6,7 @@ import { X509Certificate } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
 
 import { signedByOne } from '../../certs/identity.ts';
-import { inTurns } from '../../concurrency/turns.ts';
+import { forEachInBatches } from '../../concurrency/turns.ts';
 import { BeltError } from '../../errors.ts';
 import type { AgentIdentity } from '../identity/identity.ts';
 import { isRevoked } from '../protocol/revoked.ts';
@@ -107,7 +107,7 @@ export class CallerConnections {
     this.#roots = roots;
     if (!isDropped) return;
     const trusted = roots.map((pem) => new X509Certificate(pem));
-    void inTurns(this.#options.ports.clock, [...this.#inside], JUDGED_A_TURN, ([served, socket]) => {
+    void forEachInBatches(this.#options.ports.clock, [...this.#inside], JUDGED_A_TURN, ([served, socket]) => {
       const { role, name } = served.caller;
       const certificate = served.serial === null ? undefined : socket.getPeerX509Certificate();
       if (certificate !== undefined && !signedByOne(certificate, trusted))

@@ -12,7 +12,7 @@ import { isRevoked } from '../protocol/revoked.ts';
 import type { Message } from '../raft/types.ts';
 import type { NodeRecord } from '../store/records.ts';
 import { dialPeer } from '../transport/dial.ts';
-import type { Holdings } from '../transport/peer-link.ts';
+import type { LogPositions } from '../transport/peer-link.ts';
 import { PeerLinks } from '../transport/peer-links.ts';
 import type { Identify, PeerIdentity } from '../transport/tls-identity.ts';
 
@@ -21,12 +21,12 @@ const RENEW_MS = 5_000;
 /** A connection that is rejected within this time (ms) is logged only as rejected, not as established. */
 const HELD_MS = 1_000;
 
-interface Surroundings {
+interface LinkHooks {
   /** Called with a peer's epoch if it differs from ours. */
   readonly onEpoch: (epoch: number) => void;
   /** The cluster's nodes in this manager's state. Undefined until the state is available. */
   readonly nodes: () => ReadonlyMap<string, NodeRecord> | undefined;
-  readonly holdings: Holdings;
+  readonly holdings: LogPositions;
 }
 
 type Peer = Pick<Parameters<typeof memberAddress>[2], 'id' | 'address'>;
@@ -39,20 +39,20 @@ export class GroupLinks {
   readonly #epoch: number;
   readonly #clock: Clock;
   readonly #random: Random;
-  readonly #around: Surroundings;
+  readonly #hooks: LinkHooks;
   readonly #dialed = new Map<TLSSocket, PeerIdentity>();
   readonly #accepted = new Map<TLSSocket, PeerIdentity & { readonly certificate: X509Certificate }>();
   /** The last log message about each peer, and the function that cancels the pending one. */
-  readonly #said = new Map<string, string>();
-  readonly #unsaid = new Map<string, () => void>();
+  readonly #lastLogged = new Map<string, string>();
+  readonly #pendingLogs = new Map<string, () => void>();
   #links: PeerLinks | null = null;
 
-  constructor(options: GroupOptions, epoch: number, clock: Clock, random: Random, around: Surroundings) {
+  constructor(options: GroupOptions, epoch: number, clock: Clock, random: Random, hooks: LinkHooks) {
     this.#options = options;
     this.#epoch = epoch;
     this.#clock = clock;
     this.#random = random;
-    this.#around = around;
+    this.#hooks = hooks;
   }
 
   connect(receive: (messages: readonly Message[]) => void, events: LinkEvents): Network {
@@ -62,12 +62,12 @@ export class GroupLinks {
       group: this.#groupOf(this.#epoch),
       random: this.#random,
       onMessages: receive,
-      holdings: this.#around.holdings,
-      onOtherGroup: (group) => this.#hear(group),
+      holdings: this.#hooks.holdings,
+      onOtherGroup: (group) => this.#observeEpoch(group),
       onLink: (peer, error) => {
         if (error === null) events.connected(peer.id);
-        else if (isRefused(error) && !this.#isHeard(peer)) events.ended(peer.id);
-        this.#tell(peer, error);
+        else if (isRefused(error) && !this.#hasInbound(peer)) events.ended(peer.id);
+        this.#logLinkState(peer, error);
       },
       dial: (peer) => this.#dial(peer),
       managerCalled: (wanted) => managers().find((one) => one.id === wanted),
@@ -77,7 +77,7 @@ export class GroupLinks {
       send: (messages) => links.send(messages),
       setPeers: (members) => links.setPeers(members.length > 0 ? members : managers()),
       close: () => {
-        for (const cancel of this.#unsaid.values()) cancel();
+        for (const cancel of this.#pendingLogs.values()) cancel();
         links.close();
       },
     };
@@ -121,7 +121,7 @@ export class GroupLinks {
   }
 
   /** Whether the peer has an inbound connection. If so, the peer is alive and a firewall refuses our connection. */
-  #isHeard({ id }: Peer): boolean {
+  #hasInbound({ id }: Peer): boolean {
     return [...this.#accepted.values()].some(({ name }) => name === id);
   }
 
@@ -129,36 +129,36 @@ export class GroupLinks {
     return `${this.#options.cluster}/${epoch}`;
   }
 
-  #hear(group: string): void {
+  #observeEpoch(group: string): void {
     const epoch = Number(group.slice(this.#options.cluster.length + 1));
-    if (Number.isSafeInteger(epoch) && group === this.#groupOf(epoch)) this.#around.onEpoch(epoch);
+    if (Number.isSafeInteger(epoch) && group === this.#groupOf(epoch)) this.#hooks.onEpoch(epoch);
   }
 
-  #tell({ id, address }: Peer, error: BeltError | null): void {
-    const say = (line: string): void => {
+  #logLinkState({ id, address }: Peer, error: BeltError | null): void {
+    const logOnce = (line: string): void => {
       // An offline manager is dialed every second, so suppress repeated messages.
-      if (this.#said.get(id) !== line) this.#options.log(line);
-      this.#said.set(id, line);
+      if (this.#lastLogged.get(id) !== line) this.#options.log(line);
+      this.#lastLogged.set(id, line);
     };
-    this.#unsaid.get(id)?.();
-    if (error !== null) say(`raft: ${error.message}`);
+    this.#pendingLogs.get(id)?.();
+    if (error !== null) logOnce(`raft: ${error.message}`);
     else
-      this.#unsaid.set(
+      this.#pendingLogs.set(
         id,
-        this.#clock.after(HELD_MS, () => say(`raft: connected to ${id} (${address})`)),
+        this.#clock.after(HELD_MS, () => logOnce(`raft: connected to ${id} (${address})`)),
       );
   }
 
   async #dial({ id, address }: Peer): Promise<TLSSocket> {
-    const { networks, managers, credentials, identify: judge } = this.#options;
+    const { networks, managers, credentials, identify: identifyPeer } = this.#options;
     let expires = 0;
     // A client socket returns its peer's certificate only once (Node 24), so read the expiry during verification.
     const identify: Identify = (certificate) => {
       expires = certificate.validToDate.getTime();
-      return judge(certificate);
+      return identifyPeer(certificate);
     };
     const { socket, peer } = await dialPeer({
-      address: memberAddress(networks, managers(), { id, address }, this.#around.nodes()?.get(id)),
+      address: memberAddress(networks, managers(), { id, address }, this.#hooks.nodes()?.get(id)),
       protocol: 'raft',
       credentials: credentials(),
       identify,

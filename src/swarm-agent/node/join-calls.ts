@@ -18,17 +18,17 @@ export async function join(
 ): Promise<CallResult<'node.join'>> {
   const { identity, ports } = agent;
   const token = parseToken(text);
-  await needRoot(agent, managers, token.caDigest);
+  await requireRoot(agent, managers, token.caDigest);
   if (wasRemoved(agent, listed)) await agent.exclusively(() => leave(agent));
   const already = identity.role !== 'machine';
   if (!already) {
     await agent.exclusively(async () => {
       if (identity.role !== 'machine') return;
-      const joined = await ask(agent, managers, text, deadline).catch((error: unknown) => {
+      const joined = await requestJoin(agent, managers, text, deadline).catch((error: unknown) => {
         if (!isBeltError(error, 'certificate')) throw error;
         // An earlier attempt whose response was lost may have created a node that is now removed. Join as a new node.
         ports.files.remove(ports.files.paths.join);
-        return ask(agent, managers, text, deadline);
+        return requestJoin(agent, managers, text, deadline);
       });
       identity.become(joined.certificate, joined.membership);
       await agent.playRole({ leader: joined.leader });
@@ -38,7 +38,7 @@ export async function join(
   return { id: identity.certificate.name, role: identity.role === 'manager' ? 'manager' : 'worker', already };
 }
 
-function ask(
+function requestJoin(
   { identity, ports }: AgentHandle,
   managers: readonly string[],
   token: string,
@@ -60,15 +60,15 @@ function ask(
 }
 
 /** Throws `certificate` unless the CA came from bootstrap or is endorsed by that one. A token proves nothing. */
-async function needRoot({ identity }: AgentHandle, managers: readonly string[], digest: string): Promise<void> {
-  const isIts = (root: string): boolean => caDigest(root) === digest;
-  if (identity.roots.some(isIts)) return;
+async function requireRoot({ identity }: AgentHandle, managers: readonly string[], digest: string): Promise<void> {
+  const matchesDigest = (root: string): boolean => caDigest(root) === digest;
+  if (identity.roots.some(matchesDigest)) return;
   const { machine } = identity.config;
   let cause: unknown;
   for (const address of managers) {
     try {
       const roots = await fetchRoots({ id: '', name: address, address, near: null }, [], identity.roots);
-      if (roots.some(isIts)) return identity.trust(roots);
+      if (roots.some(matchesDigest)) return identity.trust(roots);
     } catch (error) {
       cause = error;
     }

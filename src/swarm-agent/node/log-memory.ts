@@ -20,7 +20,7 @@ type Known = v.InferOutput<typeof Known>;
 const MemoryFile = v.object({ epoch: Index, ...Known.entries, others: v.array(v.tuple([v.string(), Known])) });
 
 /** The maximum number of managers remembered. The least recently seen are evicted. */
-const MOST = 64;
+const MANAGERS_MAX = 64;
 /** How long changes are gathered before they are written, ms. */
 const WRITE_MS = 2_000;
 
@@ -55,7 +55,7 @@ export class LogMemory {
     if (last < once) return once;
     this.#others.delete(member);
     this.#others.set(member, { log, committed: Math.max(once, committed) });
-    for (const oldest of this.#others.keys()) if (this.#others.size > MOST) this.#others.delete(oldest);
+    for (const oldest of this.#others.keys()) if (this.#others.size > MANAGERS_MAX) this.#others.delete(oldest);
     return null;
   }
 

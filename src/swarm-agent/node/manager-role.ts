@@ -20,14 +20,14 @@ const PACE = { enterMs: 75, lostMs: 1500, rejoinMs: 300, recallMs: 2000 } as con
 export class ManagerRole {
   readonly #agent: AgentHandle;
   readonly #stop: AbortSignal;
-  readonly #onTrouble: (why: string) => void;
+  readonly #onProblem: (why: string) => void;
   #leaderSeen = 0;
 
-  /** `stop` signals the agent's shutdown. `onTrouble` receives the reason why the agent cannot act as a manager. */
-  constructor(agent: AgentHandle, stop: AbortSignal, onTrouble: (why: string) => void) {
+  /** `stop` signals the agent's shutdown. `onProblem` receives the reason why the agent cannot act as a manager. */
+  constructor(agent: AgentHandle, stop: AbortSignal, onProblem: (why: string) => void) {
     this.#agent = agent;
     this.#stop = stop;
-    this.#onTrouble = onTrouble;
+    this.#onProblem = onProblem;
   }
 
   /** Fetches the encryption key if it is missing, and starts the Raft member. Rejects if the manager cannot start. */
@@ -81,7 +81,7 @@ export class ManagerRole {
       onChange: () => agent.manager?.changed(),
       onFailure: (error) => {
         const why = describeRoleFailure(error, identity.config.machine);
-        this.#onTrouble(why);
+        this.#onProblem(why);
         log(`raft: ${why}`);
         // Disconnects this manager's workers, so that they search for the new leader.
         agent.manager?.changed();
@@ -94,7 +94,10 @@ export class ManagerRole {
     const { log, random } = this.#agent.ports;
     const { group } = manager;
     while (
-      await this.#plays(manager, (group.newerEpoch === null ? PACE.enterMs : PACE.rejoinMs) * (0.75 + random() / 2))
+      await this.#isActiveAfter(
+        manager,
+        (group.newerEpoch === null ? PACE.enterMs : PACE.rejoinMs) * (0.75 + random() / 2),
+      )
     ) {
       try {
         if (group.newerEpoch !== null) await rejoin(this.#agent, manager);
@@ -104,7 +107,7 @@ export class ManagerRole {
         const failure = asBeltError(error);
         if (group.newerEpoch !== null || (!failure.retryable && failure.code !== 'timeout')) {
           if (this.#agent.trouble !== failure.message) log(`entering: ${failure.message}`);
-          this.#onTrouble(failure.message);
+          this.#onProblem(failure.message);
         }
       }
     }
@@ -112,11 +115,11 @@ export class ManagerRole {
 
   async #callOthersBack(manager: Manager): Promise<void> {
     const { peers, identity } = this.#agent;
-    while (await this.#plays(manager, PACE.recallMs)) await recall(peers, identity.config.clusterId, manager);
+    while (await this.#isActiveAfter(manager, PACE.recallMs)) await recall(peers, identity.config.clusterId, manager);
   }
 
   /** Waits `ms`, then returns whether `manager` is still active. */
-  async #plays(manager: Manager, ms: number): Promise<boolean> {
+  async #isActiveAfter(manager: Manager, ms: number): Promise<boolean> {
     await pause(this.#agent.ports.clock, ms, this.#stop);
     return this.#agent.manager === manager && !this.#stop.aborted;
   }

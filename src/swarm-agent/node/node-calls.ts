@@ -8,7 +8,7 @@ import { verifiedRevocations } from '../identity/ca-signature.ts';
 import { mayRestore, restoreCluster } from '../recovery/restore.ts';
 import { takeBackup } from '../store/backup.ts';
 import { COMMAND_LEVEL } from '../store/commands.ts';
-import { readOwnBackup } from '../control/backup-maker.ts';
+import { readOwnBackup } from '../control/backup-runner.ts';
 import { subnetInUse } from '../store/mesh.ts';
 import type { LeaderCall } from '../control/handlers.ts';
 import type { CallName, CallResult, CheckedParams } from '../protocol/calls.ts';

@@ -3,7 +3,7 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 
 import { BeltError, asBeltError, cmd } from '../../errors.ts';
-import { isCredible } from '../protocol/credible-epoch.ts';
+import { isPlausibleEpoch } from '../protocol/plausible-epoch.ts';
 import { finishAnew, staleManager, readEpochs, writeEpochs } from '../recovery/epoch-file.ts';
 import type { GroupOptions, ReformGroup, RunningGroup } from '../member/running-group.ts';
 import { NodeDisk } from '../log/node-disk.ts';
@@ -101,7 +101,7 @@ function newerEpochs(
   return {
     newer: () => newer,
     observe: (seen) => {
-      if (seen <= Math.max(epoch, newer ?? 0) || !isCredible(epoch, seen)) return;
+      if (seen <= Math.max(epoch, newer ?? 0) || !isPlausibleEpoch(epoch, seen)) return;
       newer = seen;
       stopFor(seen);
       try {

@@ -1,11 +1,11 @@
 /** Chooses the address at which to connect to a manager. */
-import { joinHostPort, needHostPort } from '../../net/addresses.ts';
+import { joinHostPort, requireHostPort } from '../../net/addresses.ts';
 import { isAmong } from '../../net/network-names.ts';
 import type { MovedManager } from './network-calls.ts';
 import type { ManagerAddress } from './shapes.ts';
 
 /** A member's private address, and the network in which that address is valid. */
-export type Near = NonNullable<ManagerAddress['near']>;
+export type PrivateEndpoint = NonNullable<ManagerAddress['near']>;
 
 /** A node's network location. `address` is the `host:port` that is reachable from any network. */
 interface Place {
@@ -15,10 +15,10 @@ interface Place {
 }
 
 /** Returns a node's private endpoint, on the same port as its general address. Null if it has none. */
-export function nearOf({ address, network, privateIpv4 }: Place): Near | null {
+export function privateEndpointOf({ address, network, privateIpv4 }: Place): PrivateEndpoint | null {
   return network === null || privateIpv4 === null
     ? null
-    : { network, address: joinHostPort(privateIpv4, needHostPort(address).port) };
+    : { network, address: joinHostPort(privateIpv4, requireHostPort(address).port) };
 }
 
 /** The `host:port` to dial: private in a shared network, whose rules block public addresses, else the general one. */
@@ -53,6 +53,6 @@ export function memberAddress(
   node: Place | undefined,
 ): string {
   const known = managers.find((one) => one.id === id && (one.address === address || one.was === address));
-  const near = node === undefined ? null : nearOf({ ...node, address });
+  const near = node === undefined ? null : privateEndpointOf({ ...node, address });
   return dialAddress(networks, known ?? { address, near });
 }

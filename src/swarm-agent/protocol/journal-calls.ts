@@ -7,7 +7,7 @@ import { changedReply, type CallSpec } from './call-spec.ts';
 import { Count, Id, ShortText, Time } from './shapes.ts';
 
 /** A message, or caller-defined JSON that an operation stores for the run that resumes it. */
-const Told = v.pipe(v.string(), v.maxLength(4096));
+const JournalText = v.pipe(v.string(), v.maxLength(4096));
 
 /** The name of a note: a setting that the CLI stores for later runs by any operator. */
 const NoteName = v.pipe(v.string(), v.regex(/^[a-z][a-z0-9-]{0,40}$/, 'must be a lower-case name'));
@@ -23,10 +23,10 @@ export const JournalEntry = v.object({
   state: v.picklist(['intended', 'done', 'failed']),
   /** Who started the operation according to the certificate, such as `operator alice`. Null if not recorded. */
   by: v.optional(v.nullable(ShortText), null),
-  why: v.optional(Told, ''),
+  why: v.optional(JournalText, ''),
   /** The operation's result. */
-  says: v.optional(Told, ''),
-  keeps: v.optional(Told, ''),
+  says: v.optional(JournalText, ''),
+  keeps: v.optional(JournalText, ''),
   intendedAt: Time,
   endedAt: v.nullable(Time),
 });
@@ -50,8 +50,8 @@ export const JOURNAL_CALLS = {
       id: Id,
       action: ShortText,
       subject: v.pipe(v.string(), v.maxLength(1024)),
-      why: v.optional(Told, ''),
-      keeps: v.optional(Told, ''),
+      why: v.optional(JournalText, ''),
+      keeps: v.optional(JournalText, ''),
       again: v.optional(v.boolean(), true),
     }),
     result: changedReply,
@@ -62,7 +62,7 @@ export const JOURNAL_CALLS = {
     plane: 'cluster',
     roles: ['operator', 'deployer'],
     write: true,
-    params: v.object({ id: Id, state: v.picklist(['done', 'failed']), says: v.optional(Told, '') }),
+    params: v.object({ id: Id, state: v.picklist(['done', 'failed']), says: v.optional(JournalText, '') }),
     result: changedReply,
     does: 'record the result of an operation',
   },

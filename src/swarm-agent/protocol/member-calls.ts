@@ -3,7 +3,7 @@ import * as v from 'valibot';
 
 import { Assignment, EngineReport } from './engine-report.ts';
 import { changedReply, nothing, type CallSpec } from './call-spec.ts';
-import { MeshNews, MeshReport } from './mesh-report.ts';
+import { MeshUpdate, MeshReport } from './mesh-report.ts';
 import { Address, Count, Epoch, Id, ManagerAddress, Membership, Pem, ShortText } from './shapes.ts';
 
 export const MEMBER_CALLS = {
@@ -107,7 +107,7 @@ export const MEMBER_CALLS = {
     roles: ['manager', 'worker'],
     write: false,
     params: MeshReport,
-    result: MeshNews,
+    result: MeshUpdate,
     does: "report the caller's mesh key and get its address and peers",
   },
   /** Forwards a cluster call to the leader, which checks the original caller's role again. */

@@ -22,6 +22,6 @@ export function withChanges(before: Membership, changes: Readonly<Record<string,
   const outcome = v.safeParse(Changes, changes);
   if (!outcome.success) return null;
   // A field parsed from JSON is either absent or has a value. It is never `undefined`.
-  const told = outcome.output as Partial<Membership>;
-  return { ...before, revoked: { after: upTo, upTo, entries: [] }, ...told };
+  const received = outcome.output as Partial<Membership>;
+  return { ...before, revoked: { after: upTo, upTo, entries: [] }, ...received };
 }

@@ -32,11 +32,11 @@ export const MeshChange = v.object({
 export type MeshChange = v.InferOutput<typeof MeshChange>;
 
 /** The response to a report. The agent requests any further pages of members separately. */
-export const MeshNews = v.object({
+export const MeshUpdate = v.object({
   /** The caller's own mesh address, and its subnet. */
   address: Ipv4,
   subnet: ShortText,
   ...MeshChange.entries,
   phase: v.optional(v.picklist(MESH_PHASES), 'used'),
 });
-export type MeshNews = v.InferOutput<typeof MeshNews>;
+export type MeshUpdate = v.InferOutput<typeof MeshUpdate>;

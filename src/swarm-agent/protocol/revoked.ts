@@ -8,8 +8,8 @@ export const Revoked = v.tuple([v.pipe(v.string(), v.regex(/^(node:)?[0-9a-f]{1,
 export type Revoked = v.InferOutput<typeof Revoked>;
 
 /** The revocations between two revisions of the state. From revision 0, the complete list. */
-export const RevokedNews = v.object({ after: count, upTo: count, entries: v.array(Revoked) });
-export type RevokedNews = v.InferOutput<typeof RevokedNews>;
+export const RevocationDelta = v.object({ after: count, upTo: count, entries: v.array(Revoked) });
+export type RevocationDelta = v.InferOutput<typeof RevocationDelta>;
 
 /** The entry that revokes all certificates of a node. */
 export const revokedNode = (id: string): string => `node:${id}`;

@@ -6,8 +6,8 @@ import * as v from 'valibot';
 
 import { BackupStatus } from './backup-status.ts';
 import { EngineSummary } from './engine-summary.ts';
-import { EPOCH_MAX } from './credible-epoch.ts';
-import { RevokedNews } from './revoked.ts';
+import { EPOCH_MAX } from './plausible-epoch.ts';
+import { RevocationDelta } from './revoked.ts';
 import { NetworkStatus } from './mesh-phase.ts';
 
 /** The role of a node in the swarm. */
@@ -82,7 +82,7 @@ export const Membership = v.object({
   /** Roots to trust, PEM. */
   roots: pem,
   /** What is revoked and the node has not been told yet. */
-  revoked: RevokedNews,
+  revoked: RevocationDelta,
   /** What this node shall be; where it differs from what it is, it fetches a certificate of that role. */
   role: NodeRole,
   /** Which root signs now, counted from 1: a certificate of an older generation is renewed soon. */

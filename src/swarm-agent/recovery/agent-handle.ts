@@ -62,7 +62,7 @@ export interface AgentHandle {
   /** Applies a membership update. */
   learn(membership: Membership): void;
   /** Serializes role changes. */
-  exclusively<T>(act: () => Promise<T>): Promise<T>;
+  exclusively<T>(action: () => Promise<T>): Promise<T>;
   /** Starts the role that the certificate specifies. A role that is already running continues. */
   takeRole(): Promise<void>;
   /** {@link takeRole} for callers inside {@link exclusively}. `leader` is the manager that a worker contacts first. */

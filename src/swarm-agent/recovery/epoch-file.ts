@@ -9,7 +9,7 @@ import * as v from 'valibot';
 
 import { BeltError } from '../../errors.ts';
 import { refuseNewerJson } from '../../files/format-version.ts';
-import { EPOCH_MAX, isCredible } from '../protocol/credible-epoch.ts';
+import { EPOCH_MAX, isPlausibleEpoch } from '../protocol/plausible-epoch.ts';
 import { readText, syncFolder, writeText } from '../identity/files.ts';
 
 const VERSION = 1;
@@ -36,7 +36,7 @@ export function readEpochs(folder: string): Epochs {
   refuseNewerJson(text, VERSION, join(folder, 'epoch.json'));
   try {
     const { epoch, newer = null } = v.parse(EpochFile, JSON.parse(text));
-    return { epoch, newer: newer !== null && newer > epoch && isCredible(epoch, newer) ? newer : null };
+    return { epoch, newer: newer !== null && newer > epoch && isPlausibleEpoch(epoch, newer) ? newer : null };
   } catch (error) {
     throw new BeltError('log_corrupt', `${join(folder, 'epoch.json')} is corrupt`, {
       cause: error,

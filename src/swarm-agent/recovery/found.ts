@@ -8,7 +8,7 @@ import { loadAuthority, signKey } from '../../certs/authority.ts';
 import { factsOf } from '../../certs/identity.ts';
 import { BeltError, cmd } from '../../errors.ts';
 import type { AgentHandle } from './agent-handle.ts';
-import { needHostPort } from '../../net/addresses.ts';
+import { requireHostPort } from '../../net/addresses.ts';
 import { AUTHORITY_PURPOSE, newToken } from '../control/enrolment.ts';
 import type { Membership } from '../protocol/shapes.ts';
 import { writeEpochs } from './epoch-file.ts';
@@ -93,7 +93,7 @@ function becomeManager({ identity, ports }: AgentHandle, caKey: string, resumed:
     publicKey,
     { cluster: config.clusterId, role: 'manager', name: id },
     {
-      hosts: [config.machine, needHostPort(config.address).host],
+      hosts: [config.machine, requireHostPort(config.address).host],
       nowMs: ports.clock.now(),
       lifetimeMs: ports.lifetimeMs,
     },

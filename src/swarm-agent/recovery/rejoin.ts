@@ -7,11 +7,11 @@
 import { BeltError, asBeltError, isBeltError } from '../../errors.ts';
 import type { AgentHandle } from './agent-handle.ts';
 import { notKnown, type CallerIdentity } from '../rpc/authorize.ts';
-import { dialAddress, nearOf } from '../protocol/endpoint.ts';
+import { dialAddress, privateEndpointOf } from '../protocol/endpoint.ts';
 import type { CheckedParams } from '../protocol/calls.ts';
 import type { Membership } from '../protocol/shapes.ts';
 import { managerAddresses } from '../control/view.ts';
-import { isCredible } from '../protocol/credible-epoch.ts';
+import { isPlausibleEpoch } from '../protocol/plausible-epoch.ts';
 import { staleManager } from './epoch-file.ts';
 import { recallText, isSignedByCa } from '../identity/ca-signature.ts';
 import type { Manager } from '../control/manager.ts';
@@ -84,7 +84,7 @@ export async function recall(peers: ManagerConnections, cluster: string, { group
       const dialed = managers.map((one) => dialAddress(networks, one));
       const here = { epoch, managers: dialed, word: enrolment.sayAsCa('recall', recallText(cluster, epoch, dialed)) };
       return peers
-        .call({ ...node, near: nearOf(node) }, 'member.recall', here, { timeoutMs: 2000 })
+        .call({ ...node, near: privateEndpointOf(node) }, 'member.recall', here, { timeoutMs: 2000 })
         .catch(() => undefined);
     }),
   );
@@ -103,7 +103,7 @@ export function recalled(
   const text = recallText(config.clusterId, epoch, managers);
   if (known === false && (word === undefined || !isSignedByCa(roots, 'recall', text, word))) throw notKnown(name);
   const group = agent.manager?.group;
-  if (group === undefined || epoch <= group.epoch || !isCredible(group.epoch, epoch)) return { changed: false };
+  if (group === undefined || epoch <= group.epoch || !isPlausibleEpoch(group.epoch, epoch)) return { changed: false };
   agent.hint(managers);
   group.observeEpoch(epoch);
   return { changed: true };

@@ -2,7 +2,7 @@
 import type { Duplex } from 'node:stream';
 
 import { FrameMemory } from '../transport/frame-reader.ts';
-import { writeTogether } from '../transport/write-together.ts';
+import { coalesceWrites } from '../transport/coalesce-writes.ts';
 
 export interface CallMemory {
   readonly requests: FrameMemory;
@@ -27,20 +27,20 @@ export const callMemories = (): CallMemories => ({
 const UNREAD_FREE = 64 * 1024;
 
 class AnswerMemory {
-  readonly #most: number;
+  readonly #max: number;
   readonly #unread = new Map<Duplex, number>();
   #taken = 0;
 
-  /** `most` is the limit on unread bytes across all connections. */
-  constructor(most: number) {
-    this.#most = most;
+  /** `max` is the limit on unread bytes across all connections. */
+  constructor(max: number) {
+    this.#max = max;
   }
 
   /** Sends the bytes. Over the limit, closes the connections with the most unread bytes. */
   write(socket: Duplex, bytes: Buffer): void {
     this.#count(socket, bytes.length);
-    writeTogether(socket, bytes, () => this.#count(socket, -bytes.length));
-    while (this.#taken > this.#most) {
+    coalesceWrites(socket, bytes, () => this.#count(socket, -bytes.length));
+    while (this.#taken > this.#max) {
       const [largest, held] = [...this.#unread].reduce((a, b) => (a[1] >= b[1] ? a : b));
       if (held <= UNREAD_FREE) return;
       this.release(largest);

@@ -4,12 +4,12 @@
  */
 import { connect, type TLSSocket } from 'node:tls';
 
-import { needHostPort } from '../../net/addresses.ts';
+import { requireHostPort } from '../../net/addresses.ts';
 import { BeltError, asBeltError, isBeltError } from '../../errors.ts';
 import { DialContext } from './dial-context.ts';
 import { handshaken, type HandshakeOptions } from './handshake.ts';
 import { FRAME_LIMITS, FrameDecoder, type Frame } from '../protocol/frames.ts';
-import { writeTogether } from '../transport/write-together.ts';
+import { coalesceWrites } from '../transport/coalesce-writes.ts';
 import { CALLS, type CallName, type CallParams, type CallResult } from '../protocol/calls.ts';
 import {
   CALL_LIMITS,
@@ -69,7 +69,7 @@ interface Waiting {
 
 /** Opens a connection. Rejects with `BeltError`: `unreachable`, `timeout`, or what `verify` throws. */
 export async function dial(options: CallDialOptions): Promise<CallClient> {
-  const { host, port } = needHostPort(options.address);
+  const { host, port } = requireHostPort(options.address);
   const socket = connect({
     host,
     port,
@@ -172,7 +172,7 @@ export class CallClient {
     const timeoutMs = Math.min(options.timeoutMs ?? CALL_LIMITS.timeoutMs, CALL_LIMITS.timeoutMs);
     if (options.onEvent !== undefined) this.#streams.set(id, options.onEvent);
     const { request, ageMs } = options;
-    writeTogether(
+    coalesceWrites(
       this.#socket,
       encodeRequest({
         id,

@@ -4,7 +4,7 @@ import { createSecureContext, type SecureContext } from 'node:tls';
 import { tlsTerms } from '../../certs/tls-terms.ts';
 
 /** The client's credentials and trusted roots, in PEM. */
-export interface Shown {
+export interface DialCredentials {
   /** Null presents no client certificate. */
   readonly identity: { readonly key: string; readonly cert: string } | null;
   /** If empty, TLS trusts no certificate and its verification result is meaningless. */
@@ -12,14 +12,14 @@ export interface Shown {
 }
 
 export class DialContext {
-  #made: { readonly of: string; readonly context: SecureContext } | null = null;
+  #cached: { readonly of: string; readonly context: SecureContext } | null = null;
 
   /** Returns a context. Reuses the previous one if the credentials and roots are unchanged. */
-  of({ identity, roots }: Shown): SecureContext {
+  of({ identity, roots }: DialCredentials): SecureContext {
     const of = [identity?.key, identity?.cert, ...roots].join('\n');
-    if (this.#made?.of === of) return this.#made.context;
+    if (this.#cached?.of === of) return this.#cached.context;
     const context = createSecureContext({ ...identity, ca: [...roots], ...tlsTerms() });
-    this.#made = { of, context };
+    this.#cached = { of, context };
     return context;
   }
 }

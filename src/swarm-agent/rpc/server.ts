@@ -9,8 +9,8 @@ import type { Clock } from '../../concurrency/clock.ts';
 import { FRAME_LIMITS, type Frame } from '../protocol/frames.ts';
 import type { CallerIdentity } from './authorize.ts';
 import { dispatch, type HandlerOf, type Stream } from './dispatch.ts';
-import { sendAway } from '../transport/admission.ts';
-import { writeInPieces } from '../transport/write-in-pieces.ts';
+import { rejectConnection } from '../transport/admission.ts';
+import { writeInChunks } from '../transport/write-in-chunks.ts';
 import { readFrames } from '../transport/frame-reader.ts';
 import type { CallMemories, CallMemory } from './call-memory.ts';
 import {
@@ -97,7 +97,7 @@ export function serveJoin(socket: TLSSocket, options: ServeOptions): Served {
 
 /** Tells a caller that gets no further why, then closes; one that has not closed within `graceMs` is cut. */
 export function refuse(socket: TLSSocket, why: BeltError, graceMs: number = END_GRACE_MS): void {
-  sendAway(socket, encodeGoodbye(why), graceMs);
+  rejectConnection(socket, encodeGoodbye(why), graceMs);
 }
 
 class Connection implements Served {
@@ -127,7 +127,7 @@ class Connection implements Served {
     options: ServeOptions,
   ) {
     this.#socket = socket;
-    writeInPieces(socket);
+    writeInChunks(socket);
     this.caller = caller;
     this.serial = serial;
     this.#protocol = protocol;

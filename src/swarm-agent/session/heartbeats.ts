@@ -17,13 +17,13 @@ const UNANSWERED_MAX = 2;
 
 /** Starts a worker's heartbeats, and returns a function that stops them. */
 export function startHeartbeats({ clock, heardAt, beat, beatMs, leave }: Beating): () => void {
-  let heard = heardAt();
+  let lastContact = heardAt();
   let unanswered = 0;
   let cancel = (): void => undefined;
   const again = (): void => {
-    if (heard !== heardAt()) unanswered = 0;
-    heard = heardAt();
-    const leftMs = heard + atPace(LIVENESS.leaveMs, beatMs()) - clock.monotonic();
+    if (lastContact !== heardAt()) unanswered = 0;
+    lastContact = heardAt();
+    const leftMs = lastContact + atPace(LIVENESS.leaveMs, beatMs()) - clock.monotonic();
     if (leftMs <= 0 && unanswered >= UNANSWERED_MAX) {
       leave();
       return;

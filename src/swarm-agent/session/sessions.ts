@@ -6,7 +6,7 @@ import type { CallContext, Stream } from '../rpc/dispatch.ts';
 import type { MeshChange } from '../protocol/mesh-report.ts';
 import { Count, type ManagerAddress, type Membership } from '../protocol/shapes.ts';
 import type { Clock } from '../../concurrency/clock.ts';
-import { fewATurn, inTurns } from '../../concurrency/turns.ts';
+import { createTurnLimiter, forEachInBatches } from '../../concurrency/turns.ts';
 import { changesOf } from '../protocol/membership-changes.ts';
 import { beatMsOf, Liveness, LIVENESS } from './liveness.ts';
 import { Waiters } from '../../concurrency/waiters.ts';
@@ -70,7 +70,7 @@ export class Sessions {
   readonly liveness: Liveness;
   readonly #options: SessionsOptions;
   readonly #open = new Map<string, Session>();
-  readonly #inTurn = fewATurn(TOLD_A_TURN);
+  readonly #inTurn = createTurnLimiter(TOLD_A_TURN);
   readonly #elected: Waiters;
   #isTellingDue = false;
   #isLaterDue = false;
@@ -127,7 +127,13 @@ export class Sessions {
       stream.send({ leader });
       stream.end(new BeltError('unreachable', 'This manager is no longer the leader'));
     };
-    return inTurns(this.#options.clock, all, TOLD_A_TURN, send, leader === null ? 0 : TOLD_A_TURN * HANDSHAKE_MS);
+    return forEachInBatches(
+      this.#options.clock,
+      all,
+      TOLD_A_TURN,
+      send,
+      leader === null ? 0 : TOLD_A_TURN * HANDSHAKE_MS,
+    );
   }
 
   /**
@@ -204,7 +210,7 @@ export class Sessions {
       if (early > 0) this.#tellLater(early);
       else if (concerned.length > 0)
         this.#membersAt = began + Math.min(GATHER_MS.perWorker * this.#open.size, GATHER_MS.members);
-      void inTurns(clock, concerned, TOLD_A_TURN, (session) => {
+      void forEachInBatches(clock, concerned, TOLD_A_TURN, (session) => {
         if (this.#open.get(session.id) === session) this.#tell(session, now);
       }).then(() => {
         const ended = clock.monotonic();

@@ -12,28 +12,28 @@ import type { Tables } from './tables.ts';
 export const STORE_KEY = 'backup/store';
 const SETTING = { schedule: 'backup.schedule', made: 'backup.made' } as const;
 
-export interface KeptSchedule extends BackupSchedule {
+export interface StoredSchedule extends BackupSchedule {
   /** The object store's access key as encrypted JSON. */
   readonly key: SealedText | null;
 }
 
 /** A backup that was written and verified by reading it back. */
-export interface MadeBackup {
+export interface CompletedBackup {
   readonly name: string;
   /** Wall time, ms since 1970. */
   readonly at: number;
   readonly bytes: number;
   /** The name of the manager that created the backup. */
   readonly by: string;
-  /** The {@link turningPoint} at the time of the backup. */
+  /** The {@link securityFingerprint} at the time of the backup. */
   readonly after: string;
 }
 
-type OlderBackup = Pick<MadeBackup, 'name' | 'after'>;
+type OlderBackup = Pick<CompletedBackup, 'name' | 'after'>;
 
-export interface MadeBackups {
+export interface BackupHistory {
   /** The newest first. */
-  readonly good: readonly [] | readonly [MadeBackup, ...OlderBackup[]];
+  readonly good: readonly [] | readonly [CompletedBackup, ...OlderBackup[]];
   readonly problem: string | null;
   /** True until the current schedule has produced a backup. */
   readonly first?: boolean;
@@ -43,33 +43,33 @@ export interface MadeBackups {
 
 type Settings = Pick<Tables, 'settings'>;
 
-export function keptSchedule({ settings }: Settings): KeptSchedule | null {
+export function storedSchedule({ settings }: Settings): StoredSchedule | null {
   const text = settings.get(SETTING.schedule)?.value ?? '';
-  return text === '' ? null : (JSON.parse(text) as KeptSchedule);
+  return text === '' ? null : (JSON.parse(text) as StoredSchedule);
 }
 
-export const keepSchedule = (schedule: KeptSchedule | null): Change => ({
+export const storeSchedule = (schedule: StoredSchedule | null): Change => ({
   type: 'setting.set',
   key: SETTING.schedule,
   value: schedule === null ? '' : JSON.stringify(schedule),
 });
 
-export function madeBackups({ settings }: Settings): MadeBackups {
+export function backupHistory({ settings }: Settings): BackupHistory {
   const text = settings.get(SETTING.made)?.value ?? '';
   if (text === '') return { good: [], problem: null };
-  const { older = [], ...made } = JSON.parse(text) as MadeBackups & { readonly older?: [string, string][] };
+  const { older = [], ...made } = JSON.parse(text) as BackupHistory & { readonly older?: [string, string][] };
   if (made.good.length === 0) return made;
-  return { ...made, good: [...(made.good as [MadeBackup]), ...older.map(([name, after]) => ({ name, after }))] };
+  return { ...made, good: [...(made.good as [CompletedBackup]), ...older.map(([name, after]) => ({ name, after }))] };
 }
 
 /** Stores all backups but the newest as pairs, because a setting holds 64 KB and a schedule may retain a thousand. */
-export function keepMade({ good, ...made }: MadeBackups): Change {
+export function storeBackupHistory({ good, ...made }: BackupHistory): Change {
   const older = good.slice(1).map(({ name, after }) => [name, after]);
   return { type: 'setting.set', key: SETTING.made, value: JSON.stringify({ ...made, good: good.slice(0, 1), older }) };
 }
 
 /** Fingerprints what an older backup would wrongly bring back: the CA, join tokens, unlock key and set of managers. */
-export function turningPoint({ authority, tokens, settings, nodes }: Tables): string {
+export function securityFingerprint({ authority, tokens, settings, nodes }: Tables): string {
   const managers = [...nodes.values()].filter(({ role }) => role === 'manager').map(({ id }) => id);
   const versions = [...tokens.values()].map(({ role, version }) => `${role} ${version}`);
   const locked = settings.get(LOCKED_BY)?.value ?? '';
@@ -80,7 +80,7 @@ export function turningPoint({ authority, tokens, settings, nodes }: Tables): st
 /** Whether a backup is due at `now` (ms since 1970). */
 export function isDue(
   { everyMs }: Pick<BackupSchedule, 'everyMs'>,
-  { good: [last], first }: MadeBackups,
+  { good: [last], first }: BackupHistory,
   after: string,
   now: number,
 ): boolean {
@@ -91,22 +91,22 @@ export function isDue(
 }
 
 /** Names a new backup so that it sorts last, even after clock skew. Pruning and `latest` depend on that order. */
-export function nextName({ good: [last] }: Pick<MadeBackups, 'good'>, now: number): string {
+export function nextName({ good: [last] }: Pick<BackupHistory, 'good'>, now: number): string {
   const before = Date.parse((last?.name ?? '').replace(/T(..)-(..)-(..)-/, 'T$1:$2:$3.')) || 0;
   return new Date(Math.max(now, before + 1)).toISOString().replaceAll(/[:.]/g, '-');
 }
 
 /** Returns the names of the backups to delete after the next successful one. */
-export function surplus({ keep }: Pick<BackupSchedule, 'keep'>, { good }: MadeBackups): string[] {
+export function surplus({ keep }: Pick<BackupSchedule, 'keep'>, { good }: BackupHistory): string[] {
   return good.slice(keep - 1).map(({ name }) => name);
 }
 
 export function backupStatus(tables: Tables): BackupStatus | null {
-  const schedule = keptSchedule(tables);
+  const schedule = storedSchedule(tables);
   if (schedule === null) return null;
-  const { good, problem, first = false } = madeBackups(tables);
+  const { good, problem, first = false } = backupHistory(tables);
   const [last] = good;
-  const after = turningPoint(tables);
+  const after = securityFingerprint(tables);
   return {
     everyMs: schedule.everyMs,
     keep: schedule.keep,

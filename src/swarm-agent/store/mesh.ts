@@ -17,9 +17,9 @@ export function meshOf({ mesh, settings }: Pick<Tables, 'mesh' | 'settings'>): {
   readonly phaseSince: number;
 } | null {
   if (mesh === null) return null;
-  const told = settings.get(PHASE);
-  const phase = MESH_PHASES.find((one) => one === told?.value) ?? 'used';
-  const phaseSince = told?.revision ?? 0;
+  const stored = settings.get(PHASE);
+  const phase = MESH_PHASES.find((one) => one === stored?.value) ?? 'used';
+  const phaseSince = stored?.revision ?? 0;
   return { subnet: mesh.subnet, revision: Math.max(mesh.revision, phaseSince), phase, phaseSince };
 }
 
@@ -32,9 +32,9 @@ export function subnetInUse(tables: Pick<Tables, 'mesh' | 'settings'>): string |
 /** Sets the phase. The setting is never removed, because nodes detect a change by its revision. */
 export const inPhase = (phase: MeshPhase): Change => ({ type: 'setting.set', key: PHASE, value: phase });
 
-type Of<T extends Change['type']> = Extract<Change, { type: T }>;
+type ChangeOf<T extends Change['type']> = Extract<Change, { type: T }>;
 
-export function beginMesh(tables: Tables, moment: Moment, { subnet, kept = [] }: Of<'mesh.begin'>): void {
+export function beginMesh(tables: Tables, moment: Moment, { subnet, kept = [] }: ChangeOf<'mesh.begin'>): void {
   if (meshAddressAt(subnet, 1) === null) throw new Refusal('bad_request', `Invalid mesh subnet ${subnet.slice(0, 40)}`);
   if (tables.mesh !== null && tables.mesh.subnet !== subnet)
     throw new Refusal('refused', `The cluster already has a mesh with subnet ${tables.mesh.subnet}`);
@@ -43,7 +43,7 @@ export function beginMesh(tables: Tables, moment: Moment, { subnet, kept = [] }:
   for (const [address, name] of kept) keepMeshAddress(tables, moment, { type: 'mesh.keep', name, address });
 }
 
-export function setMeshKey(tables: Tables, { index }: Moment, { node, key }: Of<'mesh.key'>): void {
+export function setMeshKey(tables: Tables, { index }: Moment, { node, key }: ChangeOf<'mesh.key'>): void {
   const name = tables.nodes.get(node)?.name;
   if (name === undefined) throw new Refusal('unknown_machine', `No such node: ${node}`);
   const holder = tables.meshAddresses.get(tables.meshAddressWith.get(key) ?? '');
@@ -53,7 +53,7 @@ export function setMeshKey(tables: Tables, { index }: Moment, { node, key }: Of<
   putAddress(tables, { address, name, node, key, revision: index });
 }
 
-export function keepMeshAddress(tables: Tables, { index }: Moment, { name, address }: Of<'mesh.keep'>): void {
+export function keepMeshAddress(tables: Tables, { index }: Moment, { name, address }: ChangeOf<'mesh.keep'>): void {
   if (tables.mesh === null || meshNumberOf(tables.mesh.subnet, address) === null)
     throw new Refusal('bad_request', `${address.slice(0, 40)} is not in the mesh subnet`);
   const holder = tables.meshAddresses.get(address);

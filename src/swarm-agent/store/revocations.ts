@@ -29,17 +29,17 @@ export interface RevocationPage {
 }
 
 /** Returns the first page of revocations after revision `after` that have not expired at `now` (ms). */
-export function revokedAfter(tables: Tables, after: number, now: number, most = PAGE): RevocationPage {
+export function revokedAfter(tables: Tables, after: number, now: number, max = PAGE): RevocationPage {
   const { revocations, revokedAt } = tables;
   if (after >= revokedAt) return { after, upTo: after, entries: [] };
-  const news = [...revocations.values()]
+  const changed = [...revocations.values()]
     .filter(({ revision, until }) => revision > after && until > now)
     .sort((a, b) => a.revision - b.revision || (a.who < b.who ? -1 : 1));
-  const next = news[most]?.revision;
-  if (next === undefined) return { after, upTo: revokedAt, entries: news };
+  const next = changed[max]?.revision;
+  if (next === undefined) return { after, upTo: revokedAt, entries: changed };
   // A page never splits the entries of one write, because a revision stands for all of them.
-  const whole = news.filter(({ revision }) => revision < next);
+  const whole = changed.filter(({ revision }) => revision < next);
   const last = whole.at(-1);
   if (last !== undefined) return { after, upTo: last.revision, entries: whole };
-  return { after, upTo: next, entries: news.filter(({ revision }) => revision === next) };
+  return { after, upTo: next, entries: changed.filter(({ revision }) => revision === next) };
 }

@@ -102,7 +102,7 @@ export class Admission {
   readonly #answered = new Group();
   /** The timers of pending handshakes. */
   readonly #pending = new Map<Socket, NodeJS.Timeout>();
-  readonly #strangers = new Group();
+  readonly #unauthenticated = new Group();
   readonly #callers = new Group();
   #untrusted = 0;
 
@@ -193,7 +193,7 @@ export class Admission {
   admit(socket: Socket, role: PeerRole, name: string): void {
     const { connections, reserved, perCaller } = this.#limits;
     const trusted = role === 'operator' || role === 'manager';
-    const full = this.#callers.size + this.#strangers.size >= connections;
+    const full = this.#callers.size + this.#unauthenticated.size >= connections;
     if (full || (!trusted && this.#untrusted >= connections - reserved))
       throw new BeltError('refused', 'This agent has reached its connection limit', {
         retryable: true,
@@ -222,13 +222,13 @@ export class Admission {
   /** Counts a connection without a cluster certificate: a joining machine, or a caller that is sent a rejection. */
   admitStranger(socket: Socket): void {
     const address = blockOf(socket.remoteAddress ?? '?');
-    this.#strangers.add(socket, address);
-    socket.once('close', () => this.#strangers.delete(socket));
-    if (this.#strangers.size <= this.#limits.strangers) return;
-    const oldest = this.#strangers.oldestOfLargest();
+    this.#unauthenticated.add(socket, address);
+    socket.once('close', () => this.#unauthenticated.delete(socket));
+    if (this.#unauthenticated.size <= this.#limits.strangers) return;
+    const oldest = this.#unauthenticated.oldestOfLargest();
     if (oldest === undefined) return;
     this.#onCut(oldest.remoteAddress ?? '?', new BeltError('refused', 'Too many callers without a certificate'));
-    this.#strangers.delete(oldest);
+    this.#unauthenticated.delete(oldest);
     oldest.destroy();
   }
 
@@ -244,7 +244,7 @@ export class Admission {
 const REFUSAL_GRACE_MS = 1_000;
 
 /** Sends `bytes` and closes. Destroys the socket after a grace period, so a refused caller cannot hold a slot. */
-export function sendAway(socket: Duplex, bytes: Uint8Array | string, graceMs: number = REFUSAL_GRACE_MS): void {
+export function rejectConnection(socket: Duplex, bytes: Uint8Array | string, graceMs: number = REFUSAL_GRACE_MS): void {
   const timer = setTimeout(() => socket.destroy(), graceMs).unref();
   socket.once('close', () => clearTimeout(timer));
   socket.on('error', () => socket.destroy());

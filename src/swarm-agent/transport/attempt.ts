@@ -3,7 +3,7 @@ import { createSocket } from 'node:dgram';
 import { connect } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 
-import { needHostPort } from '../../net/addresses.ts';
+import { requireHostPort } from '../../net/addresses.ts';
 import type { CallResult, CheckedParams } from '../protocol/calls.ts';
 import type { AttemptOutcome } from '../protocol/network-calls.ts';
 import { learnedSizes, mtuFrom } from './packet-size.ts';
@@ -13,7 +13,7 @@ export type Try = CheckedParams<'node.try'>['tries'][number];
 /** Probe timeouts in ms. `tcp` allows for two lost packets, and `udp` is the wait for a datagram's rejection. */
 export const TRY_MS = { tcp: 4_000, udp: 700 } as const;
 /** The maximum number of concurrent probes. Each holds a socket. */
-const AT_ONCE = 256;
+const CONCURRENCY = 256;
 
 /** The size of the IPv4 and UDP headers, in bytes. */
 const HEADERS = 28;
@@ -36,7 +36,7 @@ export async function attemptAll(
     for (let at = next++; at < tries.length; at = next++) done[at] = await attempt(tries[at] as Try, pace, learned);
   };
   const workers: Promise<void>[] = [];
-  while (workers.length < Math.min(AT_ONCE, tries.length)) workers.push(work());
+  while (workers.length < Math.min(CONCURRENCY, tries.length)) workers.push(work());
   for (const worker of workers) await worker;
   return { outcomes: done.map(({ outcome }) => outcome), sends: done.map(({ sends }) => sends) };
 }
@@ -60,7 +60,7 @@ async function attempt(
   if (kind !== 'udp') return { outcome: await byStream(address, kind, pace.tcp), sends: null };
   let worst: AttemptOutcome = 'silent';
   let sends: number | null = null;
-  const passes = learned.get(needHostPort(address).host) ?? Infinity;
+  const passes = learned.get(requireHostPort(address).host) ?? Infinity;
   for (const size of sizes.length === 0 ? [1] : sizes) {
     if (size + HEADERS > Math.min(passes, sends ?? Infinity)) break;
     const { outcome, from } = await byDatagram(address, size, pace.udp);
@@ -74,7 +74,7 @@ async function attempt(
 
 function byStream(address: string, kind: 'tcp' | 'tls', timeoutMs: number): Promise<AttemptOutcome> {
   return new Promise((resolve) => {
-    const target = needHostPort(address);
+    const target = requireHostPort(address);
     let isConnected = false;
     const socket = connect(target);
     const end = (outcome: AttemptOutcome): void => {
@@ -104,13 +104,13 @@ function byDatagram(
   timeoutMs: number,
 ): Promise<{ outcome: AttemptOutcome | 'too_large'; from: string }> {
   return new Promise((resolve) => {
-    const { host, port } = needHostPort(address);
+    const { host, port } = requireHostPort(address);
     const socket = createSocket(host.includes(':') ? 'udp6' : 'udp4');
-    let isOver = false;
+    let isDone = false;
     let from = '';
     const end = (outcome: AttemptOutcome | 'too_large'): void => {
-      if (isOver) return;
-      isOver = true;
+      if (isDone) return;
+      isDone = true;
       clearTimeout(timer);
       socket.close();
       resolve({ outcome, from });

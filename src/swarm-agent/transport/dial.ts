@@ -3,7 +3,7 @@
  * sent.
  */
 import { connect, type TLSSocket } from 'node:tls';
-import { needHostPort } from '../../net/addresses.ts';
+import { requireHostPort } from '../../net/addresses.ts';
 import { BeltError } from '../../errors.ts';
 import { peerOf, type Credentials, type Identify, type PeerIdentity } from './tls-identity.ts';
 import { ALPN } from './listener.ts';
@@ -29,7 +29,7 @@ export function dialPeer(options: DialOptions): Promise<{ socket: TLSSocket; pee
   const { address, credentials, protocol } = options;
   return new Promise((resolve, reject) => {
     const socket = connect({
-      ...needHostPort(address),
+      ...requireHostPort(address),
       key: credentials.key,
       cert: credentials.cert,
       ca: [...credentials.ca],

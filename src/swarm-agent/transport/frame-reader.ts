@@ -8,12 +8,12 @@ const FRAME_PACE = { ms: 10_000, bytesPerMs: 64 } as const;
 
 /** A memory budget for partial frames, shared by many connections. */
 export class FrameMemory {
-  readonly #most: number;
+  readonly #max: number;
   #taken = 0;
 
-  /** `most` is the budget in bytes. */
-  constructor(most: number) {
-    this.#most = most;
+  /** `max` is the budget in bytes. */
+  constructor(max: number) {
+    this.#max = max;
   }
 
   get taken(): number {
@@ -22,7 +22,7 @@ export class FrameMemory {
 
   /** Reserves bytes. Throws a retryable `BeltError('refused')` if they exceed the remaining budget. */
   take(bytes: number): void {
-    if (this.#taken + bytes > this.#most)
+    if (this.#taken + bytes > this.#max)
       throw new BeltError('refused', 'Too many large messages at once', { retryable: true, retryAfterMs: 1_000 });
     this.#taken += bytes;
   }
@@ -42,8 +42,8 @@ export interface FrameReaderOptions {
   readonly onPause?: () => void;
   /** Called if a frame is invalid, too large or too slow, or if `onFrame` throws. No more frames are read. */
   readonly onFailure: (error: unknown) => void;
-  /** Calls `act` once after `ms`, and returns a function that cancels the call. Default: the system's timers. */
-  readonly after?: (ms: number, act: () => void) => () => void;
+  /** Calls `callback` once after `ms`, and returns a function that cancels the call. Default: the system's timers. */
+  readonly after?: (ms: number, callback: () => void) => () => void;
 }
 
 /** Reads frames until the connection closes or `onFailure` is called. */
@@ -105,7 +105,7 @@ export function readFrames(socket: Duplex, options: FrameReaderOptions): void {
   socket.once('close', end);
 }
 
-function systemTimer(ms: number, act: () => void): () => void {
-  const timer = setTimeout(act, ms).unref();
+function systemTimer(ms: number, callback: () => void): () => void {
+  const timer = setTimeout(callback, ms).unref();
   return () => clearTimeout(timer);
 }

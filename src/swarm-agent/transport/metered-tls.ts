@@ -64,7 +64,7 @@ export class MeteredTls {
       .once('end', () => fail(new Error('the peer closed the connection during the TLS handshake')));
     secured.once('secure', () => {
       isSecure = true;
-      this.#judge();
+      this.#checkLimits();
       // A key update costs 25 µs for 27 bytes and yields no data. Only the `keylog` event reveals it.
       let updates = 0;
       secured.on('keylog', () => void (updates++ === KEY_UPDATES_MAX && onKeyFlood()));
@@ -102,7 +102,7 @@ export class MeteredTls {
     this.#secured._handle?.readStart();
   }
 
-  #judge(): void {
+  #checkLimits(): void {
     const secured = this.#secured;
     const fault = secured._handle?.verifyError();
     secured.authorized = fault === null && secured.getPeerX509Certificate() !== undefined;

@@ -15,7 +15,9 @@ export function interfaceMtu(name: string): number | null {
 /** Returns the MTU of the interface that has this address. */
 export function mtuFrom(address: string): number | null {
   const [name] =
-    Object.entries(networkInterfaces()).find(([, its = []]) => its.some((one) => one.address === address)) ?? [];
+    Object.entries(networkInterfaces()).find(([, addresses = []]) =>
+      addresses.some((one) => one.address === address),
+    ) ?? [];
   return name === undefined ? null : interfaceMtu(name);
 }
 

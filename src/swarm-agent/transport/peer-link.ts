@@ -30,7 +30,7 @@ export interface Holding {
 }
 
 /** The log positions that managers exchange and remember. */
-export interface Holdings {
+export interface LogPositions {
   own(): Holding;
   /** Records a manager's log position. If its log was rolled back, returns the last entry it had, else null. */
   hear(from: MemberId, holding: Holding): LogIndex | null;
@@ -52,7 +52,7 @@ export interface PeerLinksOptions {
   readonly onOtherGroup?: (group: string) => void;
   /** Locates a manager that is not a peer. A member with an old log must be able to answer a leader it lacks. */
   readonly managerCalled?: (id: MemberId) => Peer | undefined;
-  readonly holdings?: Holdings;
+  readonly holdings?: LogPositions;
   /** Uniform in [0, 1): spreads the reconnects. */
   readonly random: () => number;
   /** The byte limit on entries and snapshots queued per manager. The oldest are dropped. Default: 16 MiB. */

@@ -8,7 +8,7 @@ import type { Duplex } from 'node:stream';
 import { BeltError, asBeltError } from '../../errors.ts';
 import type { MemberId, Message } from '../raft/types.ts';
 import { FRAME_LIMITS, encodeFrame, type Frame } from '../protocol/frames.ts';
-import { sendAway } from './admission.ts';
+import { rejectConnection } from './admission.ts';
 import { FrameMemory, readFrames } from './frame-reader.ts';
 import {
   PeerLink,
@@ -168,7 +168,7 @@ export class PeerLinks {
     this.#incoming.delete(socket);
     if (socket.destroyed || socket.writableEnded) return;
     socket.removeAllListeners('data');
-    sendAway(
+    rejectConnection(
       socket,
       Buffer.concat([encodeFrame(GROUP_FRAME, this.#group), encodeFrame(REFUSED_FRAME, why.slice(0, 1_000))]),
     );

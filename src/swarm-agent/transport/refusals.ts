@@ -24,7 +24,7 @@ export class Refusals {
 
   /** Records a refusal. `where` is a message prefix that names the port or protocol. */
   add(address: string, { message }: BeltError, where = ''): void {
-    if (this.#counts.size === 0) this.#clock.after(COUNT_MS, () => this.#tell());
+    if (this.#counts.size === 0) this.#clock.after(COUNT_MS, () => this.#logCounts());
     const line = `${where}refused ${blockOf(address)}: ${message.slice(0, REASON_MAX)}`;
     const count = this.#counts.get(line);
     if (count !== undefined) this.#counts.set(line, count + 1);
@@ -35,7 +35,7 @@ export class Refusals {
     }
   }
 
-  #tell(): void {
+  #logCounts(): void {
     const counts = this.#counts;
     const others = this.#others;
     this.#counts = new Map();

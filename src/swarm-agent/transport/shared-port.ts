@@ -20,7 +20,7 @@ interface PortPlace {
 export class SharedPort {
   readonly number: number;
   readonly #host: string;
-  readonly #make: () => Server;
+  readonly #createServer: () => Server;
   readonly #servers: Server[];
   #isClosed = false;
   #many: Promise<void> | null = null;
@@ -28,7 +28,7 @@ export class SharedPort {
   private constructor(first: Server, host: string, make: () => Server) {
     this.number = (first.address() as AddressInfo).port;
     this.#host = host;
-    this.#make = make;
+    this.#createServer = make;
     this.#servers = [first];
   }
 
@@ -48,8 +48,8 @@ export class SharedPort {
 
   async #openMore(): Promise<void> {
     while (IS_SHARED && this.#servers.length < SOCKETS && !this.#isClosed) {
-      const how = { host: this.#host, port: this.number, reusePort: true };
-      const next = await listening(this.#make(), how).catch(() => null);
+      const options = { host: this.#host, port: this.number, reusePort: true };
+      const next = await listening(this.#createServer(), options).catch(() => null);
       if (next === null) return;
       if (this.#isClosed) return void next.close();
       this.#servers.push(next);
@@ -63,10 +63,10 @@ export class SharedPort {
   }
 }
 
-function listening(server: Server, how: ListenOptions): Promise<Server> {
+function listening(server: Server, options: ListenOptions): Promise<Server> {
   return new Promise((resolve, reject) => {
     server.once('error', reject);
-    server.listen({ backlog: BACKLOG, ...how }, () => {
+    server.listen({ backlog: BACKLOG, ...options }, () => {
       server.off('error', reject);
       resolve(server);
     });

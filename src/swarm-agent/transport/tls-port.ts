@@ -3,11 +3,11 @@ import { constants } from 'node:crypto';
 import { createServer as createPlainServer, isIPv6, type Socket } from 'node:net';
 import { createSecureContext, type SecureContext, type TLSSocket } from 'node:tls';
 
-import { fewATurn } from '../../concurrency/turns.ts';
+import { createTurnLimiter } from '../../concurrency/turns.ts';
 import { asBeltError, BeltError } from '../../errors.ts';
 import { Admission, type AdmissionLimits, blockOf } from './admission.ts';
 import { SharedPort } from './shared-port.ts';
-import { Strangers } from './strangers.ts';
+import { UnauthenticatedReader } from './unauthenticated-reader.ts';
 import type { Credentials } from './tls-identity.ts';
 import { tlsTerms } from '../../certs/tls-terms.ts';
 
@@ -42,34 +42,34 @@ export interface TlsPort {
 }
 
 /** Handshakes (over 1 ms each) per turn. More would delay a new leader's heartbeats and cause an election. */
-const HELLOS_A_TURN = 4;
+const HELLOS_PER_TURN = 4;
 /** Above this many connections, more sockets listen. With a single socket, a flood would starve other callers. */
 const MANY = 64;
 /** Event loop turns without handshakes between batches, so that most waiting connections are accepted first. */
 const ACCEPTED_BETWEEN = 1;
 /** Closes idle connections whose client has vanished, such as a `docker exec -it` from a laptop that went to sleep. */
 const KEEPALIVE = { keepAlive: true, keepAliveInitialDelay: 60_000 } as const;
-/** Runs `act` after the turns that are reserved for accepting connections. */
-function afterAccepts(act: () => void, left = ACCEPTED_BETWEEN): void {
-  setImmediate(() => (left === 0 ? act() : afterAccepts(act, left - 1)));
+/** Runs `callback` after the turns that are reserved for accepting connections. */
+function afterAccepts(callback: () => void, left = ACCEPTED_BETWEEN): void {
+  setImmediate(() => (left === 0 ? callback() : afterAccepts(callback, left - 1)));
 }
 
 /** Selects one of three queues by the ALPN names in a ClientHello. Each queue has its own share of every turn. */
-function turnsFor(first?: string, last?: string): (hello: Buffer) => ReturnType<typeof fewATurn> {
-  const [early, common, late] = [0, 1, 2].map(() => fewATurn(HELLOS_A_TURN, afterAccepts));
+function queueSelector(first?: string, last?: string): (hello: Buffer) => ReturnType<typeof createTurnLimiter> {
+  const [early, common, late] = [0, 1, 2].map(() => createTurnLimiter(HELLOS_PER_TURN, afterAccepts));
   return (hello) => {
     const named = (name: string | undefined): boolean => name !== undefined && hello.includes(name);
-    return (named(first) ? early : named(last) ? late : common) as ReturnType<typeof fewATurn>;
+    return (named(first) ? early : named(last) ? late : common) as ReturnType<typeof createTurnLimiter>;
   };
 }
 
 /** Opens the port. Rejects with the system's error when it cannot be bound. */
 export async function openTlsPort(options: TlsPortOptions): Promise<TlsPort> {
   const { limits, refused, allowHalfOpen = false, first, last, protocols, accept } = options;
-  const turnOf = turnsFor(first, last);
+  const turnOf = queueSelector(first, last);
   const open = new Set<Socket>();
   const admission = new Admission(limits, refused);
-  const strangers = new Strangers(admission);
+  const unauthenticated = new UnauthenticatedReader(admission);
   let context = secure(options.credentials);
   /** New credentials, applied at the next connection. A worker gets few, and a TLS context takes milliseconds. */
   let changed: Credentials | null = null;
@@ -91,7 +91,7 @@ export async function openTlsPort(options: TlsPortOptions): Promise<TlsPort> {
         if (error !== null) return admission.failed(socket, error);
         if (changed !== null) context = secure(changed);
         changed = null;
-        strangers.answer(socket, { context, protocols, accept });
+        unauthenticated.answer(socket, { context, protocols, accept });
       },
     );
   };
@@ -144,7 +144,7 @@ function awaitHello(
 ): void {
   let header: Buffer | null = null;
   let hello: Buffer | null = null;
-  const look = (): void => {
+  const inspect = (): void => {
     // TLS receives everything that arrives while the caller is queued, and a hello can span several records.
     if (socket.bytesRead > RECORD.headerBytes + RECORD.helloMax) {
       settle(new BeltError('refused', 'The TLS ClientHello is too large'));
@@ -171,10 +171,10 @@ function awaitHello(
   };
   const end = (): void => void socket.destroy();
   const settle = (error: BeltError | null): void => {
-    socket.off('readable', look);
+    socket.off('readable', inspect);
     socket.off('end', end);
     then(error);
   };
-  socket.on('readable', look);
+  socket.on('readable', inspect);
   socket.once('end', end);
 }

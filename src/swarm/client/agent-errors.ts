@@ -38,12 +38,12 @@ const HINTS: Partial<Record<ErrorCode, (machine: string) => HintInput | undefine
 };
 
 /** The longest quote from a machine, in characters. */
-const SAID_MAX = 600;
+const QUOTE_MAX = 600;
 
 /** Converts an error returned by the agent on `machine`. */
 export function translateAgentError(error: BeltError, machine: string): BeltError {
   const code: ErrorCode = Object.hasOwn(HINTS, error.code) ? error.code : 'failed';
-  return new BeltError(code, machineSays(machine, error.message), {
+  return new BeltError(code, quoteMachine(machine, error.message), {
     machine,
     hint: HINTS[code]?.(machine),
     retryable: error.retryable,
@@ -53,13 +53,17 @@ export function translateAgentError(error: BeltError, machine: string): BeltErro
 }
 
 /** The operator's certificate and the trusted roots, the signing root first, as PEM. */
-interface Shown {
+interface PresentedCredentials {
   readonly cert: string;
   readonly roots: readonly string[];
 }
 
 /** Like {@link translateAgentError}, for an agent that rejects the operator's certificate. */
-export function certificateRejection(error: BeltError, machine: string, { cert, roots }: Shown): BeltError {
+export function certificateRejection(
+  error: BeltError,
+  machine: string,
+  { cert, roots }: PresentedCredentials,
+): BeltError {
   const own = new X509Certificate(cert);
   if (own.validToDate.getTime() <= Date.now())
     return new BeltError('certificate', `Your operator certificate expired on ${own.validTo}`, {
@@ -79,12 +83,12 @@ export function certificateRejection(error: BeltError, machine: string, { cert, 
     );
   // Agents have no code for a revocation.
   if (/ is revoked/.test(error.message))
-    return new BeltError('certificate', machineSays(machine, error.message), {
+    return new BeltError('certificate', quoteMachine(machine, error.message), {
       machine,
       hint: { commands: [another], text: 'Ask someone with the CA key to issue a new certificate.' },
       cause: error,
     });
-  return new BeltError('certificate', machineSays(machine, error.message), {
+  return new BeltError('certificate', quoteMachine(machine, error.message), {
     machine,
     hint: {
       commands: [cmd`belt ssh ${machine} date -u`, another],
@@ -95,7 +99,7 @@ export function certificateRejection(error: BeltError, machine: string, { cert, 
 }
 
 /** Returns `node1 reported: "..."` on one line, with inner quotes replaced and long text truncated. */
-export function machineSays(machine: string, text: string): string {
+export function quoteMachine(machine: string, text: string): string {
   const line = text.replace(/\s+/g, ' ').replaceAll('"', "'").trim();
-  return `${machine} reported: "${line.length > SAID_MAX ? `${line.slice(0, SAID_MAX)}…` : line}"`;
+  return `${machine} reported: "${line.length > QUOTE_MAX ? `${line.slice(0, QUOTE_MAX)}…` : line}"`;
 }

@@ -8,13 +8,13 @@ import { connect, type TLSSocket } from 'node:tls';
 
 import { within } from '../../concurrency/clock.ts';
 import { BeltError, isBeltError, cmd } from '../../errors.ts';
-import { joinHostPort, needHostPort } from '../../net/addresses.ts';
+import { joinHostPort, requireHostPort } from '../../net/addresses.ts';
 import type { AgentClientOptions, AgentEndpoint, OperatorCredentials } from './agent-client.ts';
 import { judgeAgent } from './verify-agent.ts';
 import { parseExact, stringifyExact } from './exact-json.ts';
 import { DialContext } from '../../swarm-agent/rpc/client.ts';
 import { ENGINE_PORT } from '../../net/ports.ts';
-import { machineSays } from './agent-errors.ts';
+import { quoteMachine } from './agent-errors.ts';
 
 export interface EngineRequest {
   readonly method: 'GET' | 'POST' | 'DELETE';
@@ -70,7 +70,7 @@ export async function callEngine(agent: AgentEndpoint, request: EngineRequest, c
 /** The agent's endpoint with the port of the Docker API. */
 export const engineOf = (agent: AgentEndpoint): AgentEndpoint => ({
   ...agent,
-  address: joinHostPort(needHostPort(agent.address).host, ENGINE_PORT),
+  address: joinHostPort(requireHostPort(agent.address).host, ENGINE_PORT),
 });
 
 /** Connects as the operator and verifies the agent. `protocol` is an ALPN name. */
@@ -81,7 +81,7 @@ export async function openAgentPort(
   protocol?: string,
 ): Promise<TLSSocket> {
   const { credentials, route } = caller;
-  const { host, port } = needHostPort((await route?.(agent)) ?? agent.address);
+  const { host, port } = requireHostPort((await route?.(agent)) ?? agent.address);
   const { key, cert, roots, clusterId } = credentials;
   const socket = connect({
     host,
@@ -112,7 +112,7 @@ function converse(
 ): Promise<unknown> {
   const sent = body === undefined ? undefined : Buffer.from(stringifyExact(body));
   return new Promise((resolve, reject) => {
-    const asked = httpRequest(
+    const outgoing = httpRequest(
       {
         method,
         path,
@@ -130,7 +130,7 @@ function converse(
         let bytes = 0;
         answer.on('data', (part: Buffer) => {
           bytes += part.length;
-          if (bytes > BYTES_MAX) asked.destroy(new Error(`the response is larger than ${BYTES_MAX} bytes`));
+          if (bytes > BYTES_MAX) outgoing.destroy(new Error(`the response is larger than ${BYTES_MAX} bytes`));
           else parts.push(part);
         });
         answer.once('error', reject);
@@ -143,8 +143,8 @@ function converse(
         });
       },
     );
-    asked.once('error', reject);
-    asked.end(sent);
+    outgoing.once('error', reject);
+    outgoing.end(sent);
   });
 }
 
@@ -169,7 +169,7 @@ function read(text: string, status: number, machine: string, exact: boolean): un
   if (status < 400) return value;
   const message = (value as { message?: unknown } | null)?.message;
   if (status === 403 && String(message).startsWith('The deploy token'))
-    throw new BeltError('forbidden', machineSays(machine, String(message)), {
+    throw new BeltError('forbidden', quoteMachine(machine, String(message)), {
       machine,
       hint: cmd`belt stack token --help`,
     });

@@ -1,5 +1,5 @@
 /** Looks up machines in the local cache and the cluster's lists, before certificates are signed for them. */
-import type { Standing } from '../../bootstrap/standing.ts';
+import type { RecordedIdentity } from '../../bootstrap/standing.ts';
 import { failureIn } from '../../errors.ts';
 import type { CallResult } from '../../swarm-agent/protocol/calls.ts';
 import type { Swarm } from './swarm.ts';
@@ -9,10 +9,15 @@ interface Lists {
   readonly certificates: CallResult<'certs.list'>['certificates'];
 }
 
-/** Returns each machine's standing, from the cache if there is no quorum. `looked`: search for unknown managers. */
-export async function askStandings(swarm: Swarm, looked: boolean): Promise<(machine: string) => Standing> {
+/**
+ * Returns each machine's standing, from the cache if there is no quorum. `searchManagers`: search for unknown managers.
+ */
+export async function readRecordedIdentities(
+  swarm: Swarm,
+  searchManagers: boolean,
+): Promise<(machine: string) => RecordedIdentity> {
   const { cache } = swarm;
-  const lists = looked || cache.managers.length > 0 ? await listsOf(swarm) : null;
+  const lists = searchManagers || cache.managers.length > 0 ? await listsOf(swarm) : null;
   const nodes = new Map(lists?.nodes.map((node) => [node.name, node]));
   const inForce = new Set(
     lists?.certificates.flatMap(({ serial, nodeId, revokedAt, caDropped }) =>

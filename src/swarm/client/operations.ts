@@ -2,7 +2,7 @@
 import type { Bootstrapped } from '../../bootstrap/bootstrap-machine.ts';
 import { type BootstrapOrder, executeBootstrap } from '../../bootstrap/bootstrap-machines.ts';
 import type { OtherHost } from '../../bootstrap/origin.ts';
-import type { Standing } from '../../bootstrap/standing.ts';
+import type { RecordedIdentity } from '../../bootstrap/standing.ts';
 import { openShell } from '../../bootstrap/login.ts';
 import { renderShell } from '../../files/template.ts';
 import { authoritySigner } from '../../bootstrap/signer.ts';
@@ -10,7 +10,7 @@ import { splitPem } from '../../certs/identity.ts';
 import { BeltError, failureIn, type Outcome } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
 import type { Report } from '../../machines/progress.ts';
-import { askStandings } from './machine-status.ts';
+import { readRecordedIdentities } from './machine-status.ts';
 import type { Swarm } from './swarm.ts';
 import type { SwarmAccess } from './access.ts';
 import { recordBootstrapped } from './record-bootstrap.ts';
@@ -31,7 +31,7 @@ export async function bootstrapAll(
     for (const group of groups) done.push(...(await bootstrapAll(access, group, choice, report)));
     return machines.map(({ name }) => done.find((outcome) => outcome.name === name) as Outcome<Bootstrapped>);
   }
-  const standings = await askStandings(swarm, (choice.renew ?? false) !== false);
+  const standings = await readRecordedIdentities(swarm, (choice.renew ?? false) !== false);
   const outcomes = await executeBootstrap({ ...bootstrapOrder(access, standings, report), machines, ...choice });
   await recordBootstrapped(access, outcomes, choice.dryRun);
   return outcomes;
@@ -40,7 +40,7 @@ export async function bootstrapAll(
 /** The part of a bootstrap order that is the same for all machines. */
 export function bootstrapOrder(
   access: SwarmAccess,
-  standings: (machine: string) => Standing,
+  standings: (machine: string) => RecordedIdentity,
   report: Report,
 ): Omit<BootstrapOrder, 'machines'> {
   const { connections, cluster, authority, roots, signal, now, limit, engineOf, renameHosts } = access;

@@ -2,7 +2,7 @@
 import type { Bootstrapped } from '../../bootstrap/bootstrap-machine.ts';
 import type { Outcome } from '../../errors.ts';
 import { runAll } from '../../concurrency/run-all.ts';
-import { writeDown } from './record-certificates.ts';
+import { recordCertificates } from './record-certificates.ts';
 import type { SwarmAccess } from './access.ts';
 
 /** Pins the keys of bootstrapped agents, and records their certificates and versions in the cluster. */
@@ -19,7 +19,7 @@ export async function recordBootstrapped(
   );
   swarm.cache.learnAgents(met);
   const signed = outcomes.flatMap((one) => (one.ok && one.value.signed !== null ? [one.value.signed] : []));
-  if (signed.length > 0) await writeDown(access, signed);
+  if (signed.length > 0) await recordCertificates(access, signed);
   // Who speaks to a bare machine tells it what is revoked.
   if (signed.length > 0 && swarm.cache.revoked.length > 0) await swarm.healths(met.map(({ machine }) => machine));
   if (!dryRun)

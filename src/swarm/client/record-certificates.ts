@@ -3,7 +3,7 @@ import { isBeltError } from '../../errors.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import type { Swarm } from './swarm.ts';
 
-export interface Asking {
+export interface RecordContext {
   readonly swarm: Swarm;
   readonly signal: AbortSignal;
   /** The maximum number of concurrent calls. */
@@ -14,7 +14,10 @@ export interface Asking {
  * Records certificates so that they can be listed and revoked, and a removed machine can rejoin. Without quorum they
  * are still valid, and a node's next renewal or join records them.
  */
-export async function writeDown({ swarm, signal, limit }: Asking, certificates: readonly string[]): Promise<void> {
+export async function recordCertificates(
+  { swarm, signal, limit }: RecordContext,
+  certificates: readonly string[],
+): Promise<void> {
   try {
     if (!(await swarm.formed())) return;
   } catch (error) {

@@ -59,13 +59,13 @@ export class Surveyor {
 
   /** Surveys enough managers to proceed. The result is cached, so that one command works from one snapshot. */
   survey(): Promise<Survey> {
-    this.#survey ??= this.#census ?? this.#ask('enough');
+    this.#survey ??= this.#census ?? this.#query('enough');
     return this.#survey;
   }
 
   /** Surveys all managers, and waits until each has answered or timed out. */
   census(): Promise<Survey> {
-    this.#census ??= this.#ask('all');
+    this.#census ??= this.#query('all');
     return this.#census;
   }
 
@@ -106,10 +106,10 @@ export class Surveyor {
       .cluster(this.managersOf(survey), 'certs.list', { revoked: true }, { timeoutMs: HEALTH_MS })
       .then(
         ({ certificates, signed }) => {
-          const isNews = certificates.some(({ serial }) => !cache.isRevoked(serial));
+          const hasNewRevocations = certificates.some(({ serial }) => !cache.isRevoked(serial));
           cache.learnRevoked(certificates, signed, Date.now());
           idle?.learnedRevocations();
-          return isNews;
+          return hasNewRevocations;
         },
         () => false,
       );
@@ -134,13 +134,13 @@ export class Surveyor {
     });
     return outcomes.map((outcome) =>
       outcome.ok
-        ? { machine: outcome.name, health: this.#vouched(outcome.name, outcome.value) }
+        ? { machine: outcome.name, health: this.#withVerifiedIdentity(outcome.name, outcome.value) }
         : silence(outcome.name, outcome.error),
     );
   }
 
   /** Overrides a machine's self-reported identity with the one in its certificate, which is authoritative. */
-  #vouched(machine: string, health: Health): Health {
+  #withVerifiedIdentity(machine: string, health: Health): Health {
     const identity = this.#client.identityOf(this.#endpoint(machine));
     const role = identity === null || isCallersOwn(identity.role) ? 'machine' : identity.role;
     return {
@@ -153,23 +153,23 @@ export class Surveyor {
     };
   }
 
-  async #ask(until: 'enough' | 'all'): Promise<Survey> {
+  async #query(until: 'enough' | 'all'): Promise<Survey> {
     const known = await this.#knownManagers();
-    const asked = await this.#askKnown(known, until);
-    const isAnybodyThere = asked.reachable.length + asked.wrong.length > 0 || known.length === 0;
-    const survey = isAnybodyThere ? asked : ((await this.#successors(known, until)) ?? asked);
+    const queried = await this.#queryKnown(known, until);
+    const hasResponse = queried.reachable.length + queried.wrong.length > 0 || known.length === 0;
+    const survey = hasResponse ? queried : ((await this.#successors(known, until)) ?? queried);
     // An invalid certificate does not mean that the manager is down. Report it, and continue with the other managers.
     if (survey.reachable.length === 0 && survey.wrong[0] !== undefined) throw survey.wrong[0];
     for (const error of survey.wrong) this.#warnOnce(error.message);
     if (this.#options.idle?.knowsRevocations === true) this.#revocations ??= Promise.resolve(false);
     const isFirst = this.#revocations === null && hasQuorum(survey) && survey.leader !== null;
-    if (isFirst && (await this.#learnRevoked(survey))) return this.#ask(until);
+    if (isFirst && (await this.#learnRevoked(survey))) return this.#query(until);
     if (survey.reachable.length > 0) this.#remember(survey);
     return survey;
   }
 
-  async #askKnown(known: readonly KnownManager[], until: 'enough' | 'all'): Promise<Survey> {
-    let survey = await this.#askRecorded(known, until);
+  async #queryKnown(known: readonly KnownManager[], until: 'enough' | 'all'): Promise<Survey> {
+    let survey = await this.#queryRecorded(known, until);
     // A manager that is found may name further replacements.
     for (let round = 0; this.followsManagers && round < 2; round += 1) {
       const { reachable, leader, voters } = survey;
@@ -177,7 +177,7 @@ export class Surveyor {
         until === 'enough' && hasQuorum(survey) && reachable.includes(leader ?? '') && survey.wrong.length === 0;
       const missing = (voters.length > 0 ? voters : known).filter(({ name }) => !reachable.includes(name));
       if (isEnough || !(await this.#findMoved(missing))) break;
-      survey = await this.#askRecorded(known, until);
+      survey = await this.#queryRecorded(known, until);
     }
     return survey;
   }
@@ -196,14 +196,14 @@ export class Surveyor {
     return found.some((one) => one.ok && one.value);
   }
 
-  async #askRecorded(known: readonly KnownManager[], until: 'enough' | 'all'): Promise<Survey> {
+  async #queryRecorded(known: readonly KnownManager[], until: 'enough' | 'all'): Promise<Survey> {
     const names = known.map(({ name }) => name);
-    const answers = await this.#askEach(names, until, known);
+    const answers = await this.#queryEach(names, until, known);
     const first = judgeSurvey(answers, known);
     // A manager may name others that this operator has not heard of.
     const others = first.voters.map(({ name }) => name).filter((name) => !names.includes(name));
     if (others.length === 0) return first;
-    return judgeSurvey(await this.#askEach([...names, ...others], until, known), known);
+    return judgeSurvey(await this.#queryEach([...names, ...others], until, known), known);
   }
 
   /** Replaces the cached managers only if a quorum answers. Otherwise it only adds, so no ex-manager can take over. */
@@ -224,29 +224,33 @@ export class Surveyor {
    * `enough` returns once the leader and a quorum have answered, so a stopped manager does not cost a second each time.
    * `all` waits for every answer or timeout, and the timeout is longer until there is a quorum.
    */
-  async #askEach(names: readonly string[], until: 'enough' | 'all', known: readonly KnownManager[]): Promise<Answer[]> {
+  async #queryEach(
+    names: readonly string[],
+    until: 'enough' | 'all',
+    known: readonly KnownManager[],
+  ): Promise<Answer[]> {
     const answers: Answer[] = [];
     if (names.length === 0) return answers;
     let isLate = false;
     let timer: NodeJS.Timeout | undefined;
-    const asked = new Promise<void>((resolve, reject) => {
-      const look = (): void => {
+    const queried = new Promise<void>((resolve, reject) => {
+      const evaluate = (): void => {
         const survey = judgeSurvey(answers, known);
         const isEnough = until === 'enough' && survey.leader !== null && survey.agreed;
         if (answers.length === names.length || ((isEnough || isLate) && hasQuorum(survey))) resolve();
       };
       timer = setTimeout(() => {
         isLate = true;
-        look();
+        evaluate();
       }, HEALTH_MS);
       for (const machine of names) {
         void this.#healthOf(machine).then((answer) => {
           answers.push(answer);
-          look();
+          evaluate();
         }, reject);
       }
     });
-    await asked.finally(() => clearTimeout(timer));
+    await queried.finally(() => clearTimeout(timer));
     return [...answers];
   }
 
@@ -257,7 +261,7 @@ export class Surveyor {
       const members = health.raft?.members ?? [];
       const isBlank = members.length === 1 && members[0]?.name === members[0]?.id;
       this.#blank[isBlank ? 'add' : 'delete'](machine);
-      return { machine, health: this.#vouched(machine, health) };
+      return { machine, health: this.#withVerifiedIdentity(machine, health) };
     } catch (error) {
       if (isBeltError(error, 'interrupted')) throw error;
       return silence(machine, error);
@@ -274,7 +278,7 @@ export class Surveyor {
   async #successors(known: readonly KnownManager[], until: 'enough' | 'all'): Promise<Survey | null> {
     const others = (await this.#namedBy(SEARCH.atOnce)).filter(({ id }) => !known.some((one) => one.id === id));
     if (others.length === 0) return null;
-    const survey = await this.#askKnown(others, until);
+    const survey = await this.#queryKnown(others, until);
     if (!hasQuorum(survey)) return null;
     const names = compressNames(survey.voters.map(({ name }) => name));
     this.#warnOnce(
@@ -284,15 +288,15 @@ export class Surveyor {
     return { ...survey, agreed: false };
   }
 
-  /** Returns the managers that the active machine or other machines report. Queries at most `most` machines. */
-  async #namedBy(most: number): Promise<readonly KnownManager[]> {
+  /** Returns the managers that the active machine or other machines report. Queries at most `max` machines. */
+  async #namedBy(max: number): Promise<readonly KnownManager[]> {
     const { machines, active, met } = this.#options;
     const { bootstrapped } = this.#options.cache;
     const names = [
       ...new Set([...(active === null ? [] : [active]), ...(bootstrapped.length > 0 ? bootstrapped : met)]),
     ]
       .filter((name) => machines.has(name))
-      .slice(0, most);
+      .slice(0, max);
     for (let at = 0; at < names.length; at += SEARCH.atOnce) {
       const outcomes = await runAll(names.slice(at, at + SEARCH.atOnce), (name) => this.#node(name, 'node.cluster'), {
         limit: SEARCH.atOnce,

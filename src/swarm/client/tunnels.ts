@@ -7,25 +7,25 @@ export interface Detour {
 }
 
 export class Detours {
-  readonly #ways = new Map<string, Detour>();
+  readonly #detours = new Map<string, Detour>();
 
   /** Returns the `host:port` of the tunnel to the machine's agent, if there is one. */
   addressTo(machine: string): string | undefined {
-    return this.#ways.get(machine)?.address;
+    return this.#detours.get(machine)?.address;
   }
 
-  /** Routes calls to the machine's agent through `way`, until {@link close} or the returned function is called. */
-  open(machine: string, way: Detour): () => void {
-    this.#ways.get(machine)?.close();
-    this.#ways.set(machine, way);
+  /** Routes calls to the machine's agent through `detour`, until {@link close} or the returned function is called. */
+  open(machine: string, detour: Detour): () => void {
+    this.#detours.get(machine)?.close();
+    this.#detours.set(machine, detour);
     return () => {
-      way.close();
-      this.#ways.delete(machine);
+      detour.close();
+      this.#detours.delete(machine);
     };
   }
 
   close(): void {
-    for (const way of this.#ways.values()) way.close();
-    this.#ways.clear();
+    for (const detour of this.#detours.values()) detour.close();
+    this.#detours.clear();
   }
 }

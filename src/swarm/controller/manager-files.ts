@@ -4,7 +4,7 @@ import { within } from '../../concurrency/clock.ts';
 import { BeltError, cmd } from '../../errors.ts';
 import { renderShell } from '../../files/template.ts';
 import type { Machine } from '../../machines/machine.ts';
-import { machineSays } from '../client/agent-errors.ts';
+import { quoteMachine } from '../client/agent-errors.ts';
 import type { SwarmAccess } from '../client/access.ts';
 
 /** The actions of `templates/keeper/manage.sh`, as error messages name them. */
@@ -38,7 +38,7 @@ export async function onManager(
   const { code, stdout, stderr } = await connection.exec(script, { signal, stdin, maxOutputBytes: OUTPUT_MAX });
   if (code === 0) return stdout.trim();
   const why = stderr.trim().split('\n').slice(-5).join('; ') || `exit code ${code}`;
-  throw new BeltError('remote_command', `Failed to ${ACTIONS[action]}. ${machineSays(machine.name, why)}`, {
+  throw new BeltError('remote_command', `Failed to ${ACTIONS[action]}. ${quoteMachine(machine.name, why)}`, {
     machine: machine.name,
     hint: cmd`belt keep --help`,
   });

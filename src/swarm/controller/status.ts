@@ -3,7 +3,7 @@ import { isBeltError } from '../../errors.ts';
 import type { RecordClient } from '../records/cluster-record.ts';
 import { isVacant } from './election.ts';
 import { activityRecord, readHealth, readInstallation } from './record.ts';
-import { machineSays } from '../client/agent-errors.ts';
+import { quoteMachine } from '../client/agent-errors.ts';
 
 export interface ControllerStatus {
   /** The manager whose controller is active, or null if none is. */
@@ -60,7 +60,9 @@ export function controllerWarnings(status: ControllerStatus | null): string[] {
         : 'No controller is active, so schedules do not run. If this persists, run belt controller install --no-heal.',
     ];
   return [
-    ...(problem === null ? [] : [`The controller's last check failed. ${machineSays(active, problem)}`]),
-    ...Object.entries(duties).map(([name, why]) => `The controller failed to run ${name}. ${machineSays(active, why)}`),
+    ...(problem === null ? [] : [`The controller's last check failed. ${quoteMachine(active, problem)}`]),
+    ...Object.entries(duties).map(
+      ([name, why]) => `The controller failed to run ${name}. ${quoteMachine(active, why)}`,
+    ),
   ];
 }

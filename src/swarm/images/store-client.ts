@@ -7,7 +7,7 @@ import * as v from 'valibot';
 import { interruption, within } from '../../concurrency/clock.ts';
 import { asBeltError, BeltError, cmd, isBeltError } from '../../errors.ts';
 import { IMAGE_LIMITS, type ImageRequest, requestOn, StoreStatus } from '../../swarm-agent/protocol/images.ts';
-import { machineSays } from '../client/agent-errors.ts';
+import { quoteMachine } from '../client/agent-errors.ts';
 import type { Swarm } from '../client/swarm.ts';
 
 /** The longest time that a manager may take to copy images from the others. */
@@ -84,7 +84,7 @@ export class ImageStore {
     const { statusCode = 500 } = response;
     if (statusCode < 300 || statusCode === 404) return response;
     const failure = v.safeParse(Failure, (await this.#read(response, IMAGE_LIMITS.manifestBytes)).toString());
-    const message = machineSays(machine, failure.success ? failure.output.errors[0].message : `HTTP ${statusCode}`);
+    const message = quoteMachine(machine, failure.success ? failure.output.errors[0].message : `HTTP ${statusCode}`);
     if (statusCode === 507) throw new BeltError('disk', message, { machine, hint: cmd`belt image prune --dry-run` });
     throw new BeltError('failed', message, { machine, hint: cmd`belt logs ${machine}` });
   }

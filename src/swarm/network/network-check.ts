@@ -5,13 +5,13 @@ import { runAll } from '../../concurrency/run-all.ts';
 import { TRIES_MAX, WATCHED_MAX } from '../../swarm-agent/protocol/network-calls.ts';
 import type { Swarm } from '../client/swarm.ts';
 
-export interface Tried {
+export interface ProbeResult {
   readonly trial: Probe;
   readonly verdict: Verdict;
 }
 
 export interface CheckReport {
-  readonly tried: readonly Tried[];
+  readonly tried: readonly ProbeResult[];
   /** Machines whose agent is unreachable, with the reason. */
   readonly silent: readonly { readonly name: string; readonly why: string }[];
   /** Machines that cannot count incoming packets, with the reason. */
@@ -30,11 +30,11 @@ export async function checkNetwork(
   report: (done: number, failed: number) => void,
 ): Promise<CheckReport> {
   const first = await tryOnce(swarm, trials, signal, report);
-  const doubted = first.tried.filter(({ trial, verdict }) => trial.kind === 'udp' && mayBeLoss(verdict));
-  if (doubted.length === 0) return first;
+  const inconclusive = first.tried.filter(({ trial, verdict }) => trial.kind === 'udp' && mayBeLoss(verdict));
+  if (inconclusive.length === 0) return first;
   const second = await tryOnce(
     swarm,
-    doubted.map(({ trial }) => trial),
+    inconclusive.map(({ trial }) => trial),
     signal,
     () => undefined,
   );
@@ -57,32 +57,32 @@ async function tryOnce(
   signal: AbortSignal,
   report: (done: number, failed: number) => void,
 ): Promise<CheckReport> {
-  const asked = { limit: LIMIT, signal, nameOf: ([name]: readonly [string, unknown]) => name };
+  const fanOutOptions = { limit: LIMIT, signal, nameOf: ([name]: readonly [string, unknown]) => name };
   const byTarget = [...Map.groupBy(trials, ({ to }) => to)];
   const bySender = [...Map.groupBy(trials, ({ from }) => from)];
   const watched = await runAll(
     byTarget,
-    async ([name, its]) => {
-      const from = [...new Set(its.flatMap(({ source }) => source ?? []))].slice(0, WATCHED_MAX);
+    async ([name, group]) => {
+      const from = [...new Set(group.flatMap(({ source }) => source ?? []))].slice(0, WATCHED_MAX);
       const ports = new Map(
-        its.map((one) => [`${one.kind} ${one.port}`, { protocol: protocolOf(one), port: one.port }]),
+        group.map((one) => [`${one.kind} ${one.port}`, { protocol: protocolOf(one), port: one.port }]),
       );
       return (await swarm.node(name, 'node.watch', { from, ports: [...ports.values()].slice(0, 8) })).why;
     },
-    asked,
+    fanOutOptions,
   );
   const outcomes = await runAll(
     bySender,
-    async ([name, its]) => {
-      const tries = its.slice(0, TRIES_MAX).map(({ kind, address, sizes }) => ({ kind, address, sizes: [...sizes] }));
+    async ([name, group]) => {
+      const tries = group.slice(0, TRIES_MAX).map(({ kind, address, sizes }) => ({ kind, address, sizes: [...sizes] }));
       return swarm.node(name, 'node.try', { tries }, { timeoutMs: TRY_MS });
     },
-    { ...asked, onDone: (_outcome, done, failed) => report(done, failed) },
+    { ...fanOutOptions, onDone: (_outcome, done, failed) => report(done, failed) },
   );
-  const counts = await countsOf(swarm, watched, asked.signal);
+  const counts = await countsOf(swarm, watched, fanOutOptions.signal);
   const tried = outcomes.flatMap((sender, at) => {
     if (!sender.ok) return [];
-    return (bySender[at]?.[1] ?? []).flatMap((trial, index): Tried[] => {
+    return (bySender[at]?.[1] ?? []).flatMap((trial, index): ProbeResult[] => {
       const { outcomes: all, sends = [] } = sender.value;
       const outcome = all[index];
       if (outcome === undefined) return [];

@@ -12,7 +12,7 @@ import type { Swarm } from '../client/swarm.ts';
 import type { SwarmAccess } from '../client/access.ts';
 
 /** The timeout for reading an agent's routes, in ms. Only the address of an unreachable agent is considered. */
-const ASK_MS = 5_000;
+const ROUTES_TIMEOUT_MS = 5_000;
 
 /** The subnets with which the first manager creates the swarm. */
 export interface Blocks {
@@ -30,9 +30,9 @@ export async function chooseBlocks({
   limit,
 }: Pick<SwarmAccess, 'swarm' | 'cluster' | 'signal' | 'limit'>): Promise<Blocks> {
   const configured = cluster.docker?.pools;
-  const said = await askRoutes({ swarm, signal, limit });
-  for (const one of said) if (one.ok) refuseMet(configured ?? [], one.name, one.value);
-  const taken = said.flatMap((one) => (one.ok ? one.value : []));
+  const reported = await queryRoutes({ swarm, signal, limit });
+  for (const one of reported) if (one.ok) refuseOverlap(configured ?? [], one.name, one.value);
+  const taken = reported.flatMap((one) => (one.ok ? one.value : []));
   const networks = (configured ?? []).map(blockOfPool);
   const mesh = cluster.mesh === true ? chooseMeshSubnet(cluster.id, [...taken, ...networks]) : undefined;
   const pool =
@@ -47,9 +47,9 @@ export async function chooseBlocks({
 /** Like {@link chooseBlocks}, but chooses a mesh subnet for an existing swarm. */
 export async function chooseMesh(access: Pick<SwarmAccess, 'swarm' | 'cluster' | 'signal' | 'limit'>): Promise<string> {
   const { swarm, cluster } = access;
-  const said = await askRoutes(access);
+  const reported = await queryRoutes(access);
   const { used, pools } = await readSwarmBlocks(swarm, undefined, null);
-  const taken = [...said.flatMap((one) => (one.ok ? one.value : [])), ...used.map(({ block }) => block)];
+  const taken = [...reported.flatMap((one) => (one.ok ? one.value : [])), ...used.map(({ block }) => block)];
   // Docker's default pool is all of 10.0.0.0/8, from which it allocates the lowest subnets first.
   const mesh = chooseMeshSubnet(cluster.id, [...taken, ...pools]) ?? chooseMeshSubnet(cluster.id, taken);
   if (mesh !== null) return mesh;
@@ -59,7 +59,7 @@ export async function chooseMesh(access: Pick<SwarmAccess, 'swarm' | 'cluster' |
 }
 
 /** Reads the routes of every machine with an agent. An unreachable machine has a failed outcome. */
-function askRoutes({ swarm, signal, limit }: Pick<SwarmAccess, 'swarm' | 'signal' | 'limit'>) {
+function queryRoutes({ swarm, signal, limit }: Pick<SwarmAccess, 'swarm' | 'signal' | 'limit'>) {
   const options = { limit, signal, nameOf: (name: string) => name };
   return runAll(swarm.cache.bootstrapped, (name) => takenOn(swarm, name, OWN.mesh), options);
 }
@@ -67,9 +67,9 @@ function askRoutes({ swarm, signal, limit }: Pick<SwarmAccess, 'swarm' | 'signal
 /** Strips the subnet size from a pool such as `10.210.0.0/16 26`. */
 const blockOfPool = (pool: string): string => pool.split(' ')[0] ?? '';
 
-function refuseMet(pools: readonly string[], machine: string, routes: readonly string[]): void {
+function refuseOverlap(pools: readonly string[], machine: string, routes: readonly string[]): void {
   for (const pool of pools.map(blockOfPool)) {
-    const route = routes.find((one) => meet(one, pool));
+    const route = routes.find((one) => blocksOverlap(one, pool));
     if (route !== undefined)
       throw new BeltError('config', `default_address_pool ${pool} overlaps the route to ${route} on ${machine}`, {
         machine,
@@ -111,10 +111,10 @@ export async function readSwarmBlocks(
 ): Promise<SwarmBlocks> {
   const mesh = subnet === null ? [] : [{ block: subnet, by: "the cluster's mesh" }];
   try {
-    const ask = (path: string): Promise<unknown> => swarm.engine({ method: 'GET', path });
+    const get = (path: string): Promise<unknown> => swarm.engine({ method: 'GET', path });
     const filters = encodeURIComponent(JSON.stringify({ scope: ['swarm'] }));
-    const networks = v.parse(ApiNetworks, await ask(`/networks?filters=${filters}`));
-    const cluster = v.parse(ApiSwarm, await ask('/swarm'));
+    const networks = v.parse(ApiNetworks, await get(`/networks?filters=${filters}`));
+    const cluster = v.parse(ApiSwarm, await get('/swarm'));
     const overlays = networks.flatMap(({ Name, IPAM }) =>
       (IPAM.Config ?? []).map(({ Subnet }) => ({ block: Subnet, by: `the overlay network ${Name}` })),
     );
@@ -137,12 +137,12 @@ export async function checkRoutes(
   managers: readonly string[] = [],
 ): Promise<string[]> {
   if (used.length + pools.length === 0) return [];
-  const said = await networkOf(swarm, name);
-  refuseHidden(name, said, managers);
-  const routes = takenIn(said, OWN.docker).filter((route) => !usual.includes(route));
-  const met = (block: string): string | undefined => routes.find((route) => meet(route, block));
+  const reported = await networkOf(swarm, name);
+  refuseHidden(name, reported, managers);
+  const routes = takenIn(reported, OWN.docker).filter((route) => !usual.includes(route));
+  const overlappingRoute = (block: string): string | undefined => routes.find((route) => blocksOverlap(route, block));
   for (const { block, by } of used) {
-    const route = met(block);
+    const route = overlappingRoute(block);
     if (route === undefined) continue;
     const [conflict, fix, commands] =
       route === TAILSCALES
@@ -154,7 +154,7 @@ export async function checkRoutes(
     });
   }
   return pools.flatMap((pool) => {
-    const route = met(pool);
+    const route = overlappingRoute(pool);
     return route === undefined
       ? []
       : `${name} has a route to ${route}, which overlaps the address pool for new overlay networks (${pool}). Choose their subnets with belt docker network create --subnet.`;
@@ -162,9 +162,9 @@ export async function checkRoutes(
 }
 
 /** Throws `refused` if a local Docker bridge would capture the machine's traffic to a manager. */
-function refuseHidden(name: string, said: CallResult<'node.network'>, managers: readonly string[]): void {
-  for (const bridge of said.interfaces.filter((one) => BRIDGE.test(one.name))) {
-    const manager = managers.map(hostOf).find((host) => meet(host, blockOf(bridge)));
+function refuseHidden(name: string, reported: CallResult<'node.network'>, managers: readonly string[]): void {
+  for (const bridge of reported.interfaces.filter((one) => BRIDGE.test(one.name))) {
+    const manager = managers.map(hostOf).find((host) => blocksOverlap(host, blockOf(bridge)));
     if (manager !== undefined)
       throw new BeltError(
         'refused',
@@ -180,7 +180,7 @@ function refuseHidden(name: string, said: CallResult<'node.network'>, managers: 
   }
 }
 
-function meet(a: string, b: string): boolean {
+function blocksOverlap(a: string, b: string): boolean {
   const [one, other] = [parseCidr(a), parseCidr(b)];
   return one !== null && other !== null && overlaps(one, other);
 }
@@ -198,7 +198,7 @@ async function takenOn(swarm: Pick<Swarm, 'node'>, name: string, own: RegExp): P
 }
 
 const networkOf = (swarm: Pick<Swarm, 'node'>, name: string): Promise<CallResult<'node.network'>> =>
-  swarm.node(name, 'node.network', {}, { timeoutMs: ASK_MS });
+  swarm.node(name, 'node.network', {}, { timeoutMs: ROUTES_TIMEOUT_MS });
 
 function takenIn({ interfaces, routes }: CallResult<'node.network'>, own: RegExp): string[] {
   const inner = new Set(interfaces.filter((one) => own.test(one.name)).map(blockOf));

@@ -18,9 +18,9 @@ const QUORUM = { forMs: 30_000, everyMs: 500 } as const;
 /** The SSH login timeout in ms. A machine that is not already running is skipped. */
 const SSH_MS = 5_000;
 /** The poll interval for an agent that is not listening yet, in ms. */
-const AGENT_LOOK_MS = 500;
+const AGENT_POLL_MS = 500;
 /** Nodes whose addresses the leader compares at once. */
-const PLACES_AT_ONCE = 32;
+const ADDRESS_CONCURRENCY = 32;
 
 /** Sends the current addresses to each agent. Returns outcomes in input order. `bootMs` is the SSH login timeout. */
 export function pushEndpoints(
@@ -38,12 +38,12 @@ export function pushEndpoints(
   return runAll(
     machines,
     async (machine) => {
-      const told = { address: agentAddress(machine), publicIpv4: machine.publicIpv4, managers };
+      const params = { address: agentAddress(machine), publicIpv4: machine.publicIpv4, managers };
       try {
-        await swarm.node(machine.name, 'node.endpoints', told);
+        await swarm.node(machine.name, 'node.endpoints', params);
       } catch (error) {
         if (!isBeltError(error, 'unreachable')) throw error;
-        await tellBySsh(access, machine, told, bootMs);
+        await notifyOverSsh(access, machine, params, bootMs);
       }
     },
     {
@@ -59,10 +59,10 @@ export function pushEndpoints(
  * Makes the call through SSH. After a start, SSH is up before the agent, so the agent gets the machine's boot timeout.
  * The tunnel stays open for managers and moved nodes, which receive more calls.
  */
-async function tellBySsh(
+async function notifyOverSsh(
   { swarm, connections, signal }: SwarmAccess,
   machine: Machine,
-  told: CallParams<'node.endpoints'>,
+  params: CallParams<'node.endpoints'>,
   bootMs: number,
 ): Promise<void> {
   const end = performance.now() + bootMs;
@@ -72,9 +72,9 @@ async function tellBySsh(
     address: bridge.address,
     close: () => void bridge.close().then(() => connection.close()),
   });
-  const looks = { forMs: end - performance.now(), everyMs: AGENT_LOOK_MS };
-  const tell = () => swarm.node(machine.name, 'node.endpoints', told);
-  const { changed } = await whileFailing('unreachable', tell, looks, signal);
+  const polling = { forMs: end - performance.now(), everyMs: AGENT_POLL_MS };
+  const notify = () => swarm.node(machine.name, 'node.endpoints', params);
+  const { changed } = await whileFailing('unreachable', notify, polling, signal);
   if (!changed && !swarm.cache.managers.some(({ name }) => name === machine.name)) endDetour();
 }
 
@@ -106,12 +106,12 @@ export async function recordNodePlaces(access: SwarmAccess, machines: readonly M
     await swarm.node(node, 'node.renew', {}).catch(() => undefined);
     return [node];
   };
-  const ofNodes = machines.filter(({ name }) => known.has(name));
+  const nodeMachines = machines.filter(({ name }) => known.has(name));
   const stays = (machine: Machine): boolean => agentAddress(machine) === known.get(machine.name);
   const moved: string[] = [];
   // Raft changes the address of one member at a time.
-  for (const machine of ofNodes) if (!stays(machine)) moved.push(...(await place(machine)));
+  for (const machine of nodeMachines) if (!stays(machine)) moved.push(...(await place(machine)));
   // The list of nodes has no private addresses: the leader compares them.
-  for await (const name of fanOut(ofNodes.filter(stays), PLACES_AT_ONCE, place)) moved.push(name);
+  for await (const name of fanOut(nodeMachines.filter(stays), ADDRESS_CONCURRENCY, place)) moved.push(name);
   return moved.sort(compareNames);
 }

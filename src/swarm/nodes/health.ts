@@ -4,8 +4,8 @@ import { BeltError, isBeltError, cmd } from '../../errors.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { Service, Workload } from '../../planning/tasks/workload.ts';
 import { activeTasks } from '../../planning/tasks/workload.ts';
-import { whyUnschedulable } from '../../planning/tasks/place.ts';
-import { machineSays } from '../client/agent-errors.ts';
+import { unschedulableReason } from '../../planning/tasks/place.ts';
+import { quoteMachine } from '../client/agent-errors.ts';
 import { readWorkload } from '../tasks/read-workload.ts';
 import type { NodeRow } from '../client/nodes.ts';
 import type { Swarm } from '../client/swarm.ts';
@@ -15,11 +15,11 @@ type Ignored = ReadonlyMap<string, ReadonlySet<string>>;
 
 const WORDS = { active: 'active', pause: 'paused', drain: 'drained' } as const;
 
-/** Describes a node's problem briefly, or returns null if it is healthy. `work` is null without an engine. Pure. */
+/** Describes a node's problem briefly, or returns null if it is healthy. `workload` is null without an engine. Pure. */
 export function healthProblem(
   name: string,
   rows: readonly NodeRow[],
-  work: Workload | null,
+  workload: Workload | null,
   ignored?: Ignored,
 ): string | null {
   const row = rows.find((one) => one.name === name);
@@ -28,28 +28,28 @@ export function healthProblem(
   if (row.becoming !== null) return `is not a ${row.becoming} yet`;
   if (row.role === 'manager' && row.managerStatus !== 'leader' && row.managerStatus !== 'reachable')
     return 'is unreachable from the other managers';
-  if (row.dockerId === null || work === null) return null;
-  const node = work.nodes.find(({ id }) => id === row.dockerId);
+  if (row.dockerId === null || workload === null) return null;
+  const node = workload.nodes.find(({ id }) => id === row.dockerId);
   if (node === undefined) return 'has not joined Docker Swarm';
   if (row.role === 'manager' && node.manages === false) return 'is not a manager in Docker yet';
   if (!node.ready) return 'is down in Docker';
   if (node.availability !== row.availability) return `is not ${WORDS[row.availability]} in Docker yet`;
   if (row.availability !== 'active') return null;
-  const lacking = work.services.find(
-    (service) => ignored?.get(service.name)?.has(name) !== true && lacksTask(service, row.dockerId ?? '', work),
+  const missing = workload.services.find(
+    (service) => ignored?.get(service.name)?.has(name) !== true && lacksTask(service, row.dockerId ?? '', workload),
   );
-  if (lacking === undefined) return null;
-  const [last] = work.tasks
-    .filter((task) => task.service === lacking.id && task.node === row.dockerId && task.reason !== '')
+  if (missing === undefined) return null;
+  const [last] = workload.tasks
+    .filter((task) => task.service === missing.id && task.node === row.dockerId && task.reason !== '')
     .toSorted((a, b) => b.at - a.at);
-  const cause = last === undefined ? '' : ` (${machineSays('Docker', last.reason)})`;
-  return `has no running task of global service ${lacking.name}${cause}`;
+  const cause = last === undefined ? '' : ` (${quoteMachine('Docker', last.reason)})`;
+  return `has no running task of global service ${missing.name}${cause}`;
 }
 
 /** Whether a global service has no running task on a node that is eligible for one. */
 export function lacksTask(service: Service, id: string, { nodes, tasks }: Workload): boolean {
   const node = nodes.find((one) => one.id === id);
-  if (service.mode !== 'global' || node === undefined || whyUnschedulable(service, node, []) !== null) return false;
+  if (service.mode !== 'global' || node === undefined || unschedulableReason(service, node, []) !== null) return false;
   return !(activeTasks(tasks).get(service.id) ?? []).some((task) => task.node === id && task.state === 'running');
 }
 
@@ -62,7 +62,7 @@ export interface HealthOptions {
   readonly ignored?: Ignored;
 }
 
-const LOOK_MS = 500;
+const POLL_MS = 500;
 
 /** Waits until all the nodes have been healthy for `healthyForMs`. Rejects with `timeout` and the current problem. */
 export async function awaitHealthy(
@@ -75,7 +75,7 @@ export async function awaitHealthy(
   let since: number | null = null;
   for (;;) {
     if (signal.aborted) throw interruption(signal);
-    const wrong = await look(swarm, names, ignored);
+    const wrong = await readHealth(swarm, names, ignored);
     if (wrong !== null) since = null;
     else since ??= pace.now();
     if (since !== null && pace.now() - since >= healthyForMs) return;
@@ -85,12 +85,12 @@ export async function awaitHealthy(
       });
     const limit = `timeout in ${Math.max(0, Math.round((deadline - pace.now()) / 10_000) * 10)}s`;
     report(wrong === null ? `${compressNames(names)}: healthy, verifying stability` : `waiting: ${wrong} (${limit})`);
-    await pace.sleep(LOOK_MS, signal);
+    await pace.sleep(POLL_MS, signal);
   }
 }
 
 /** Returns a problem such as `mg1 is not a manager yet`, or null. During an election, returns the call's error. */
-async function look(
+async function readHealth(
   swarm: Pick<Swarm, 'cluster' | 'engine' | 'forgetSurvey'>,
   names: readonly string[],
   ignored: Ignored | undefined,
@@ -99,9 +99,9 @@ async function look(
     swarm.forgetSurvey();
     const { nodes } = await swarm.cluster('cluster.nodes', {});
     const hasEngine = nodes.some(({ name, dockerId }) => dockerId !== null && names.includes(name));
-    const work = hasEngine ? await readWorkload(swarm) : null;
+    const workload = hasEngine ? await readWorkload(swarm) : null;
     for (const name of names) {
-      const wrong = healthProblem(name, nodes, work, ignored);
+      const wrong = healthProblem(name, nodes, workload, ignored);
       if (wrong !== null) return `${name} ${wrong}`;
     }
     // A worker that has not found the new leader would not learn the addresses of the managers that are replaced next.

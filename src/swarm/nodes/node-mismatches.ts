@@ -34,14 +34,14 @@ export interface Lists {
 export function compareLists({ machines, nodes, docker, lost, silent }: Lists): NodeMismatch[] {
   const byId = new Map(docker?.map((node) => [node.id, node]));
   const known = new Set(nodes.flatMap(({ dockerId }) => dockerId ?? []));
-  const strangers = (docker ?? []).filter(({ id, hostname }) => !known.has(id) && hostname !== '');
+  const unknownNodes = (docker ?? []).filter(({ id, hostname }) => !known.has(id) && hostname !== '');
   return [
-    ...nodes.flatMap((node) => discordOf(node, machines, docker === null ? null : byId)),
+    ...nodes.flatMap((node) => mismatchOf(node, machines, docker === null ? null : byId)),
     ...nodes.flatMap(({ name, id }): NodeMismatch[] => {
       const next = silent.get(name);
       return next === undefined ? [] : [{ finding: 'silent node', name, id, next }];
     }),
-    ...strangers.map(
+    ...unknownNodes.map(
       ({ id, hostname, ready }): NodeMismatch => ({
         finding: 'engine without node',
         name: hostname,
@@ -63,7 +63,7 @@ export function compareLists({ machines, nodes, docker, lost, silent }: Lists): 
   ];
 }
 
-function discordOf(
+function mismatchOf(
   { name, id, role, status, engine, dockerId, becoming }: NodeRow,
   machines: ReadonlySet<string>,
   docker: ReadonlyMap<string, DockerNode> | null,

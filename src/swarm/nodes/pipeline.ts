@@ -6,7 +6,7 @@ import { asBeltError, type Outcome } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
 import type { Report } from '../../machines/progress.ts';
 import type { BatchProgress } from '../../planning/steps/batch.ts';
-import { askStandings } from '../client/machine-status.ts';
+import { readRecordedIdentities } from '../client/machine-status.ts';
 import { bootstrapOrder } from '../client/operations.ts';
 import type { SwarmAccess } from '../client/access.ts';
 
@@ -74,7 +74,7 @@ export class BootstrapPipeline {
     if (arrivals.length === 0 || this.#stop.signal.aborted) return;
     const access = this.#access;
     access.swarm.meet(arrivals.map(({ machine }) => machine));
-    const order = askStandings(access.swarm, false).then((standingOf) => {
+    const order = readRecordedIdentities(access.swarm, false).then((standingOf) => {
       const base = bootstrapOrder(access, standingOf, ({ note }) => note && this.report({ note }));
       return { ...base, cluster: { ...base.cluster, mesh }, seeds: this.#seeds, hosts: this.#hosts };
     });

@@ -10,7 +10,7 @@ import { pollUntil } from '../../concurrency/poll.ts';
 
 /** How long nodes may take to answer: an agent that restarts takes seconds, a machine about a minute. */
 export const ANSWER_MS = 60_000;
-const LOOK_MS = 500;
+const POLL_MS = 500;
 /** How long managers may take to register with a new Docker leader, ms. */
 const REGISTER_MS = 35_000;
 
@@ -29,10 +29,10 @@ export async function readFleet(
   const [{ nodes: rows }, survey] = await Promise.all([swarm.cluster('cluster.nodes', {}), swarm.census()]);
   const reachable = new Set(survey.reachable);
   const managers = new Set(rows.filter(({ name }) => reachable.has(name)).map(({ dockerId }) => dockerId));
-  const work = rows.some(({ dockerId }) => dockerId !== null) ? await settledWork(swarm, managers, pace) : null;
-  const engines = new Map(work?.nodes.map(({ id, ready }) => [id, ready]));
+  const workload = rows.some(({ dockerId }) => dockerId !== null) ? await settledWorkload(swarm, managers, pace) : null;
+  const engines = new Map(workload?.nodes.map(({ id, ready }) => [id, ready]));
   const hasEngine = ({ dockerId }: NodeRow): boolean => dockerId === null || engines.get(dockerId) === true;
-  const evicted = work === null ? null : evictedByRole(work, 'manager');
+  const evicted = workload === null ? null : evictedByRole(workload, 'manager');
   const member = (row: NodeRow, answers: boolean): FleetMember => ({
     name: row.name,
     datacenter: row.datacenter,
@@ -41,15 +41,15 @@ export async function readFleet(
   });
   const voters = new Set(survey.voters.map(({ name }) => name));
   // A node without an engine cannot replace a manager in Docker's quorum.
-  const wantsEngine = rows.some(({ name, engine }) => voters.has(name) && engine === 'docker');
+  const requiresEngine = rows.some(({ name, engine }) => voters.has(name) && engine === 'docker');
   return {
     rows,
-    work,
+    work: workload,
     fleet: {
       managers: rows.filter(({ name }) => voters.has(name)).map((row) => member(row, reachable.has(row.name))),
       workers: rows
         .filter(({ name }) => !voters.has(name))
-        .map((row) => member(row, row.status === 'ready' && (!wantsEngine || row.dockerId !== null))),
+        .map((row) => member(row, row.status === 'ready' && (!requiresEngine || row.dockerId !== null))),
       leader: survey.leader,
     },
   };
@@ -59,7 +59,7 @@ export async function readFleet(
  * Reads Docker's state once `managers` (Docker node IDs) have registered with its leader. After an election Docker
  * lists every node as unknown for a few seconds, which would look like a lost quorum.
  */
-async function settledWork(
+async function settledWorkload(
   swarm: Pick<Swarm, 'engine'>,
   managers: ReadonlySet<string | null>,
   pace: Pace,
@@ -68,7 +68,7 @@ async function settledWork(
     !nodes.some(({ id, registering }) => registering && managers.has(id));
   // The next request notices a cancellation.
   const { signal } = new AbortController();
-  return pollUntil(() => readWorkload(swarm), isSettled, { forMs: REGISTER_MS, everyMs: LOOK_MS, pace }, signal);
+  return pollUntil(() => readWorkload(swarm), isSettled, { forMs: REGISTER_MS, everyMs: POLL_MS, pace }, signal);
 }
 
 /** Rereads the swarm until these nodes respond or the wait times out. `onWait` is called once with those that are late. */
@@ -89,7 +89,7 @@ export async function awaitAnswers(
   let late = await lateIn(view);
   if (late.length > 0) onWait(late);
   while (late.length > 0 && pace.now() < deadline) {
-    await pace.sleep(LOOK_MS, signal);
+    await pace.sleep(POLL_MS, signal);
     swarm.forgetSurvey();
     view = await readFleet(swarm, pace);
     late = await lateIn(view);

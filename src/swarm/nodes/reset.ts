@@ -10,7 +10,7 @@ export async function lostFor(swarm: Swarm): Promise<boolean> {
 }
 
 /** The machines that may hold state of a lost swarm. Throws `refused` if a manager answers or can be started. */
-export async function leftOfSwarm(swarm: Swarm): Promise<string[]> {
+export async function lostSwarmMachines(swarm: Swarm): Promise<string[]> {
   const { voters } = await swarm.census();
   if (voters.length > 0 && !(await lostFor(swarm)))
     throw new BeltError(
@@ -25,13 +25,13 @@ export async function leftOfSwarm(swarm: Swarm): Promise<string[]> {
 
 /** Wipes a lost swarm from its machines, which stops their tasks. Returns the machines that did not answer. */
 export async function wipeLostSwarm(swarm: Swarm, machines: readonly string[]): Promise<string[]> {
-  const silent: string[] = [];
+  const unreachable: string[] = [];
   for (const name of machines)
     await swarm.forget(name).catch((error: unknown) => {
       if (!isBeltError(error, 'unreachable')) throw error;
-      silent.push(name);
+      unreachable.push(name);
     });
   swarm.cache.learnManagers([], null);
   swarm.forgetSurvey();
-  return silent;
+  return unreachable;
 }

@@ -37,23 +37,26 @@ export function journaled({ swarm, except = [], recordOf = () => null }: StepJou
     async (step, miss) => {
       const record = recordOf(step);
       if (except.includes(step.do) || (record === null && BY_MANAGERS.includes(step.do))) return act(step, miss);
-      const keepsOf = (on: readonly string[]): string => recordOf({ ...step, on })?.keeps ?? '';
+      const resumeDataOf = (on: readonly string[]): string => recordOf({ ...step, on })?.keeps ?? '';
       const entry = { action: record?.action ?? step.do, on: step.on, why: step.why };
-      await around(swarm, entry, (missed) => act(step, missed), keepsOf);
+      await runInEntry(swarm, entry, (missed) => act(step, missed), resumeDataOf);
     };
   return Object.fromEntries(Object.entries(actions).map(([act, run]) => [act, wrap(run)]));
 }
 
 /** Returns the resume data of an entry about these nodes. */
-type KeepsOf = (names: readonly string[]) => string;
+type ResumeDataOf = (names: readonly string[]) => string;
 
 /** Splits the names over as many entries as it takes to avoid truncation, because later runs read them. */
-function partsOf(names: readonly string[], keepsOf: KeepsOf = () => ''): Pick<JournalEntry, 'subject' | 'keeps'>[] {
-  const [subject, keeps] = [compressNames(names), keepsOf(names)];
+function partsOf(
+  names: readonly string[],
+  resumeDataOf: ResumeDataOf = () => '',
+): Pick<JournalEntry, 'subject' | 'keeps'>[] {
+  const [subject, keeps] = [compressNames(names), resumeDataOf(names)];
   if (names.length < 2 || (subject.length < LENGTH.subject && keeps.length <= LENGTH.text))
     return [{ subject: subject.slice(0, LENGTH.subject), keeps }];
   const half = names.length >> 1;
-  return [...partsOf(names.slice(0, half), keepsOf), ...partsOf(names.slice(half), keepsOf)];
+  return [...partsOf(names.slice(0, half), resumeDataOf), ...partsOf(names.slice(half), resumeDataOf)];
 }
 
 /** The nodes of an entry, or none if its subject was truncated or names something else, such as a volume. */
@@ -73,11 +76,11 @@ interface Entry {
 }
 
 /** Runs `act` inside a journal entry, which ends as failed if `act` throws or reports a partial failure to `miss`. */
-async function around<T>(
+async function runInEntry<T>(
   swarm: Pick<Swarm, 'cluster'>,
   { action, on: subjects, why: reason }: Entry,
   act: (miss: (what: string) => void) => Promise<T>,
-  keepsOf?: KeepsOf,
+  resumeDataOf?: ResumeDataOf,
 ): Promise<T> {
   // Earlier releases expand every subject as a range, so other names go into the reason.
   const on = subjects.filter((name) => nameProblem(name) === null);
@@ -85,7 +88,7 @@ async function around<T>(
   const why = others.length === 0 ? reason : `${others.join(', ')}: ${reason}`;
   const ids: string[] = [];
   try {
-    for (const part of partsOf(on, keepsOf)) {
+    for (const part of partsOf(on, resumeDataOf)) {
       const id = randomBytes(16).toString('hex');
       await swarm.cluster('journal.begin', { id, action, why: why.slice(0, LENGTH.text), ...part });
       ids.push(id);
@@ -117,7 +120,7 @@ export const journalDecision = (
   swarm: Pick<Swarm, 'cluster'>,
   decision: Entry,
   failure: string | null = null,
-): Promise<void> => around(swarm, decision, (miss) => Promise.resolve(miss(failure ?? '')));
+): Promise<void> => runInEntry(swarm, decision, (miss) => Promise.resolve(miss(failure ?? '')));
 
 /** An operation as the journal stores it. Its action and subject identify a rerun. */
 export interface JournaledOperation {
@@ -181,7 +184,7 @@ export function withJournalEntry<T>(
   { action, subject, keeps, command = '' }: JournaledOperation,
   act: () => Promise<T>,
 ): Promise<T> {
-  return around(swarm, { action, on: subject, why: command }, act, () => JSON.stringify(keeps));
+  return runInEntry(swarm, { action, on: subject, why: command }, act, () => JSON.stringify(keeps));
 }
 
 /** The names on which the step `act` has run since this operation last finished, as far as the journal goes back. */

@@ -73,7 +73,7 @@ export class Lease {
   /** The previous holder's directory. Null if there was no holder, or it ran an older release. */
   readonly before: string | null;
   readonly #swarm: RecordClient;
-  readonly #anew: LeaseOptions['anew'];
+  readonly #reconnect: LeaseOptions['anew'];
   readonly #held: Held;
   readonly #pace: Pace;
   readonly #takenAt: number;
@@ -92,7 +92,7 @@ export class Lease {
   ) {
     this.before = folder ?? null;
     this.#swarm = swarm;
-    this.#anew = options.anew;
+    this.#reconnect = options.anew;
     this.#held = held;
     this.#revision = revision;
     this.#pace = options.pace ?? monotonic;
@@ -121,7 +121,7 @@ export class Lease {
     const send = (swarm: RecordClient) => record.write(swarm, held, { revision: this.#revision }, options);
     const { revision } = await send(this.#swarm).catch((error: unknown) => {
       if (isBeltError(error, 'refused') || isBeltError(error, 'interrupted')) throw error;
-      return this.#anew(send);
+      return this.#reconnect(send);
     });
     this.#revision = revision;
   }

@@ -39,7 +39,7 @@ const DrainResumeData = v.pipe(
 );
 
 /** The journal actions that enclose a temporary `promote` or `demote`. */
-const AROUND = { promote: 'stand in', demote: 'step down' } as const;
+const ENCLOSING_ACTIONS = { promote: 'stand in', demote: 'step down' } as const;
 /** Actions that cancel a node's pending reverts when they complete. */
 const GONE = ['swarm remove', 'swarm replace'];
 
@@ -49,28 +49,32 @@ export function pendingRevertsIn(
   rows: readonly Joined[],
   now: number,
 ): PendingReverts {
-  const work = new Map<string, AvailabilityRevert>();
+  const reverts = new Map<string, AvailabilityRevert>();
   const roles = new Map<string, JournalEntry>();
   const recent = journal
     .filter(({ intendedAt }) => now - Date.parse(intendedAt) <= RESUME_MS)
     .toSorted((a, b) => Date.parse(a.intendedAt) - Date.parse(b.intendedAt));
-  const isOfFormer = formerNodes(recent, rows);
+  const isFormerNode = formerNodes(recent, rows);
   for (const entry of recent) {
-    trackAvailability(work, entry, isOfFormer);
-    if (!isOfFormer(entry, entry.subject)) trackRoles(roles, entry);
+    trackAvailability(reverts, entry, isFormerNode);
+    if (!isFormerNode(entry, entry.subject)) trackRoles(roles, entry);
   }
-  const those = (action: string): string[] =>
+  const namesFor = (action: string): string[] =>
     [...roles].flatMap(([name, one]) => (one.action === action ? [name] : []));
-  return { availability: work, standIns: those(AROUND.promote), steppedDown: those(AROUND.demote) };
+  return {
+    availability: reverts,
+    standIns: namesFor(ENCLOSING_ACTIONS.promote),
+    steppedDown: namesFor(ENCLOSING_ACTIONS.demote),
+  };
 }
 
-type IsOfFormer = (entry: JournalEntry, name: string) => boolean;
+type IsFormerNode = (entry: JournalEntry, name: string) => boolean;
 
 /**
  * Returns a test for entries about an earlier node of the same name, needed because `swarm leave` and `rm` write no
  * entry. A node that left as part of a plan is being recreated and keeps its reverts. `journal` is oldest first.
  */
-function formerNodes(journal: readonly JournalEntry[], rows: readonly Joined[]): IsOfFormer {
+function formerNodes(journal: readonly JournalEntry[], rows: readonly Joined[]): IsFormerNode {
   const joined = new Map(rows.map(({ name, joinedAt }) => [name, joinedAt]));
   const leaves = journal.filter(({ action }) => action === 'leave');
   const left = new Map(leaves.flatMap((entry) => namesOfEntry(entry).map((name) => [name, entry.intendedAt] as const)));
@@ -78,20 +82,24 @@ function formerNodes(journal: readonly JournalEntry[], rows: readonly Joined[]):
 }
 
 /** Applies an entry to the availability reverts. The last entry wins, and a drain without resume data is manual. */
-function trackAvailability(work: Map<string, AvailabilityRevert>, entry: JournalEntry, isOfFormer: IsOfFormer): void {
+function trackAvailability(
+  reverts: Map<string, AvailabilityRevert>,
+  entry: JournalEntry,
+  isFormerNode: IsFormerNode,
+): void {
   const { action, state, keeps } = entry;
   // Pausing a group has no resume data and does not affect the tasks on its nodes.
-  const takes = action === 'drain' || (action === 'pause' && keeps !== '');
-  if (!takes && !(state === 'done' && ['activate', ...GONE].includes(action))) return;
+  const makesUnavailable = action === 'drain' || (action === 'pause' && keeps !== '');
+  if (!makesUnavailable && !(state === 'done' && ['activate', ...GONE].includes(action))) return;
   const kept = v.safeParse(DrainResumeData, keeps);
   if (!kept.success) {
-    for (const name of namesOfEntry(entry)) work.delete(name);
+    for (const name of namesOfEntry(entry)) reverts.delete(name);
     return;
   }
   const { drain, pause, returns } = kept.output;
   const [drained, paused] = [drain, pause].map((range) => new Set(range === '' ? [] : expandRanges([range])));
-  for (const name of namesOfEntry(entry).filter((one) => !isOfFormer(entry, one)))
-    work.set(name, { was: drained?.has(name) ? 'drain' : paused?.has(name) ? 'pause' : 'active', returns });
+  for (const name of namesOfEntry(entry).filter((one) => !isFormerNode(entry, one)))
+    reverts.set(name, { was: drained?.has(name) ? 'drain' : paused?.has(name) ? 'pause' : 'active', returns });
 }
 
 /**
@@ -99,10 +107,10 @@ function trackAvailability(work: Map<string, AvailabilityRevert>, entry: Journal
  */
 function trackRoles(roles: Map<string, JournalEntry>, entry: JournalEntry): void {
   const { action, state, subject, intendedAt } = entry;
-  if (action === AROUND.promote || action === AROUND.demote) roles.set(subject, entry);
+  if (action === ENCLOSING_ACTIONS.promote || action === ENCLOSING_ACTIONS.demote) roles.set(subject, entry);
   else if (action === 'promote' || action === 'demote') {
     const revert = roles.get(subject);
-    const isOwn = revert?.action === AROUND[action] && intendedAt <= (revert.endedAt ?? intendedAt);
+    const isOwn = revert?.action === ENCLOSING_ACTIONS[action] && intendedAt <= (revert.endedAt ?? intendedAt);
     if (!isOwn) roles.delete(subject);
   } else if (state === 'done' && GONE.includes(action)) for (const name of namesOfEntry(entry)) roles.delete(name);
 }
@@ -138,20 +146,21 @@ export function succeededIn(
 
 /** Returns each node's availability without temporary changes, including nodes that are being recreated. Pure. */
 export function ownAvailability(
-  { availability: work }: PendingReverts,
+  { availability: reverts }: PendingReverts,
   rows: readonly Row[],
 ): ReadonlyMap<string, Availability> {
   return new Map([
     ...rows.map(({ name, availability }) => [name, availability] as const),
-    ...[...work].map(([name, { was }]) => [name, was] as const),
+    ...[...reverts].map(([name, { was }]) => [name, was] as const),
   ]);
 }
 
 /** Returns the nodes that are drained or paused only because of a pending revert. Pure. */
-export function leftIdle({ availability: work }: PendingReverts, rows: readonly Row[]): string[] {
+export function leftIdle({ availability: reverts }: PendingReverts, rows: readonly Row[]): string[] {
   return rows
     .filter(
-      ({ name, availability }) => availability !== 'active' && availability !== (work.get(name)?.was ?? availability),
+      ({ name, availability }) =>
+        availability !== 'active' && availability !== (reverts.get(name)?.was ?? availability),
     )
     .map(({ name }) => name);
 }
@@ -163,11 +172,12 @@ export function revertRecords(
 ): (step: Step) => StepRecord | null {
   const returning = new Set(steps.flatMap((step) => (step.do === 'activate' ? step.on : [])));
   return (step) => {
-    const { do: act, on } = step;
-    if (act === 'promote' || act === 'demote') return step.forAWhile ? { action: AROUND[act], keeps: '' } : null;
-    if (act !== 'drain' && act !== 'pause') return null;
+    const { do: kind, on } = step;
+    if (kind === 'promote' || kind === 'demote')
+      return step.forAWhile ? { action: ENCLOSING_ACTIONS[kind], keeps: '' } : null;
+    if (kind !== 'drain' && kind !== 'pause') return null;
     const rangeOf = (was: Availability): string => compressNames(on.filter((name) => own.get(name) === was));
     const returns = on.every((name) => returning.has(name));
-    return { action: act, keeps: JSON.stringify({ drain: rangeOf('drain'), pause: rangeOf('pause'), returns }) };
+    return { action: kind, keeps: JSON.stringify({ drain: rangeOf('drain'), pause: rangeOf('pause'), returns }) };
   };
 }

@@ -45,13 +45,13 @@ export async function ownIdentities(file: string): Promise<Identities> {
   }
   const { generateX25519Identity, identityToRecipient } = await import('age-encryption');
   const key = await generateX25519Identity();
-  const made = writeBeside(file, `# public key: ${await identityToRecipient(key)}\n${key}\n`);
+  const created = writeBeside(file, `# public key: ${await identityToRecipient(key)}\n${key}\n`);
   try {
-    linkSync(made, file);
+    linkSync(created, file);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
   } finally {
-    rmSync(made);
+    rmSync(created);
   }
   return read();
 }

@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import { asRoot } from '../../bootstrap/login.ts';
 import { BeltError, cmd } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
-import { needCidr } from '../../net/cidr.ts';
+import { requireCidr } from '../../net/cidr.ts';
 import { LEAD_IN, pastLeadIn } from '../../quote.ts';
 import type { SshConnection } from '../../ssh/client.ts';
 import { type FolderCopy, readFolderCopy } from '../../swarm-agent/protocol/sealed-archive.ts';
@@ -57,7 +57,7 @@ export async function putSwarm(
   signal: AbortSignal,
 ): Promise<string[]> {
   const name = createHash('sha256').update(folder).digest('hex').slice(0, 32);
-  const mesh = subnet === null ? '' : `${address}/${needCidr(subnet).prefix}`;
+  const mesh = subnet === null ? '' : `${address}/${requireCidr(subnet).prefix}`;
   const command = asRoot(machine, pastLeadIn(renderShell('engine/put-swarm.sh', { name, address, mesh })));
   const stdin = Buffer.concat([Buffer.from(`${LEAD_IN}${gone.join(' ')}\n`), folder]);
   const { code, stdout, stderr } = await connection.exec(command, { stdin, signal, timeoutMs: TIMEOUT_MS.put });

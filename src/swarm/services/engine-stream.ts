@@ -4,7 +4,7 @@ import type { IncomingMessage } from 'node:http';
 import { interruption } from '../../concurrency/clock.ts';
 import { asBeltError, BeltError, cmd, isBeltError } from '../../errors.ts';
 import { requestOn } from '../../swarm-agent/protocol/images.ts';
-import { machineSays } from '../client/agent-errors.ts';
+import { quoteMachine } from '../client/agent-errors.ts';
 import type { Swarm } from '../client/swarm.ts';
 
 export type OutputStream = 'stdout' | 'stderr';
@@ -30,7 +30,7 @@ export async function engineRejection(machine: string, response: IncomingMessage
     if (text.length > 4096) break;
   }
   const message = /"message":\s*"(.*)"/.exec(text)?.[1] ?? `HTTP ${response.statusCode}`;
-  return new BeltError('engine', machineSays(machine, message), { machine });
+  return new BeltError('engine', quoteMachine(machine, message), { machine });
 }
 
 /** Sends a GET request to the machine's engine. `idleMs` of 0 waits indefinitely. Throws `unreachable` and `engine`. */

@@ -40,11 +40,11 @@ export async function awaitWorkload(
 /** Reads the workload, retrying while Docker's managers elect a leader. */
 async function readWithRetry(swarm: Pick<Swarm, 'engine'>, pace: Pace, signal: AbortSignal): Promise<Workload> {
   if (signal.aborted) throw interruption(signal);
-  const looks = { forMs: POLL.silentMs, everyMs: POLL.everyMs, pace };
+  const polling = { forMs: POLL.silentMs, everyMs: POLL.everyMs, pace };
   return whileFailing(
     ({ retryable }) => retryable,
     () => readWorkload(swarm),
-    looks,
+    polling,
     signal,
   );
 }

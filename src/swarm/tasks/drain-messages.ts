@@ -3,7 +3,7 @@ import { BeltError, cmd } from '../../errors.ts';
 import { compressNames } from '../../range/compress.ts';
 import { listSome } from '../../planning/volumes/messages.ts';
 import type { DrainProgress, Shortfall } from '../../planning/tasks/drain.ts';
-import { machineSays } from '../client/agent-errors.ts';
+import { quoteMachine } from '../client/agent-errors.ts';
 
 /** Describes what a drain is waiting for. */
 export function waitsFor({ undrained, left, ending, short }: DrainProgress): string {
@@ -25,7 +25,7 @@ function reasons(short: readonly Shortfall[]): string {
   return short
     .map(
       (one) =>
-        `service ${one.service} has ${one.running}/${one.wanted} tasks running${one.why === '' ? '' : ` (${machineSays('Docker', one.why)})`}`,
+        `service ${one.service} has ${one.running}/${one.wanted} tasks running${one.why === '' ? '' : ` (${quoteMachine('Docker', one.why)})`}`,
     )
     .join('; ');
 }

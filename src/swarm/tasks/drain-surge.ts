@@ -30,14 +30,14 @@ const IMPLICIT_SURGE_TIMEOUT_MS = 120_000;
 export async function scaleUp(
   swarm: SurgeSwarm,
   { names, ids, paused }: DrainTargets,
-  { surge: isAsked = false, ...patience }: WaitOptions & { readonly surge?: boolean },
+  { surge: isRequested = false, ...patience }: WaitOptions & { readonly surge?: boolean },
   report: (note: string) => void,
 ): Promise<ActiveSurge[]> {
   const workload = await readWorkload(swarm);
-  const losses = movingFrom(ids, workload).filter((loss) => (isAsked ? !loss.wasShort : losesAll(loss)));
+  const losses = movingFrom(ids, workload).filter((loss) => (isRequested ? !loss.wasShort : losesAll(loss)));
   const { surges, refused } = planSurge(losses, paused, workload);
-  if (isAsked && refused.length > 0) throw noSurge(names, refused.join('; '));
-  const timeoutMs = isAsked ? patience.timeoutMs : Math.min(patience.timeoutMs, IMPLICIT_SURGE_TIMEOUT_MS);
+  if (isRequested && refused.length > 0) throw noSurge(names, refused.join('; '));
+  const timeoutMs = isRequested ? patience.timeoutMs : Math.min(patience.timeoutMs, IMPLICIT_SURGE_TIMEOUT_MS);
   const raised: ActiveSurge[] = [];
   try {
     for (const surge of surges) raised.push(await beginSurge(swarm, surge, names));
@@ -46,7 +46,7 @@ export async function scaleUp(
       swarm,
       { ...patience, timeoutMs },
       (now) => {
-        short = lacking(surges, now);
+        short = pendingSurges(surges, now);
         return short.length === 0 ? null : progressOf(short);
       },
       { report, late: () => noSurgeInTime(names, short) },
@@ -54,17 +54,17 @@ export async function scaleUp(
     return raised;
   } catch (error) {
     await scaleDown(swarm, raised);
-    if (!isAsked && (isBeltError(error, 'unplaced') || isBeltError(error, 'engine'))) return [];
+    if (!isRequested && (isBeltError(error, 'unplaced') || isBeltError(error, 'engine'))) return [];
     throw error;
   }
 }
 
 /** Returns the surges whose extra tasks are not running yet, except for services that a user has scaled since. */
-function lacking(surges: readonly Surge[], workload: Workload): Shortfall[] {
+function pendingSurges(surges: readonly Surge[], workload: Workload): Shortfall[] {
   return surges.flatMap(({ id, to }) => {
     const service = workload.services.find((one) => one.id === id);
-    const lacks = service?.replicas === to ? shortfall(service, to, new Set(), workload) : null;
-    return lacks === null ? [] : [lacks];
+    const missing = service?.replicas === to ? shortfall(service, to, new Set(), workload) : null;
+    return missing === null ? [] : [missing];
   });
 }
 

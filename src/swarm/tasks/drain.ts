@@ -35,14 +35,14 @@ export interface DrainOptions extends WaitOptions {
 }
 
 /** How many nodes are updated at once, and the time limit for reverting them, ms. */
-const TELL = { atOnce: 20, undoMs: 30_000 } as const;
+const UPDATE_LIMITS = { atOnce: 20, undoMs: 30_000 } as const;
 
 /** Reads the state and plans the drain, without changing anything. Throws `unknown_machine`. */
 export async function readDrainPlan(swarm: DrainSwarm, names: readonly string[], surge = false): Promise<DrainPlan> {
   const rows = await namedNodes(swarm, names);
   const hasEngine = rows.some(({ dockerId }) => dockerId !== null);
-  const work = hasEngine ? await readWorkload(swarm) : null;
-  return planDrain(names, rows, work, surge);
+  const workload = hasEngine ? await readWorkload(swarm) : null;
+  return planDrain(names, rows, workload, surge);
 }
 
 /** Looks up nodes by name. Throws `unknown_machine`. */
@@ -53,20 +53,20 @@ async function namedNodes(swarm: DrainSwarm, names: readonly string[]): Promise<
 }
 
 /** The actions of a drain, and the cleanup after a failure. */
-export interface DrainWork {
+export interface DrainJob {
   readonly actions: Actions;
   /** Activates the nodes that were paused but not drained. */
   readonly undo: () => Promise<void>;
 }
 
 /** The actions reject with `unplaced` if no node can run a task, or with `timeout`. A rerun resumes the drain. */
-export function drainWork(swarm: DrainSwarm, options: DrainOptions, report: Report): DrainWork {
+export function createDrainJob(swarm: DrainSwarm, options: DrainOptions, report: Report): DrainJob {
   const paused = new Set<string>();
   const pause = async (names: readonly string[]): Promise<void> => {
     await setAvailability(swarm, names, 'pause', options.signal);
     for (const name of names) paused.add(name);
   };
-  const say = (note: string): void => report({ note });
+  const reportNote = (note: string): void => report({ note });
   return {
     actions: {
       pause: ({ on }) => pause(on),
@@ -75,16 +75,18 @@ export function drainWork(swarm: DrainSwarm, options: DrainOptions, report: Repo
           const losses = await lossesOf(swarm, group);
           const raises = options.surge === true || losses.some(losesAll);
           if (group.length < on.length || raises) await pause(on.filter((name) => !paused.has(name)));
-          await drainGroup(swarm, group, raises ? [...paused] : null, options, say);
+          await drainGroup(swarm, group, raises ? [...paused] : null, options, reportNote);
           for (const name of group) paused.delete(name);
           const awaited = losses.filter(({ wasShort }) => !wasShort).map(({ service }) => service.id);
-          await untilMoved(swarm, group, new Set(awaited), options, say);
+          await untilMoved(swarm, group, new Set(awaited), options, reportNote);
         }
       },
     },
     undo: async () => {
       // Also after Ctrl-C, because nodes that were only waiting for their turn must not stay paused.
-      await setAvailability(swarm, [...paused], 'active', AbortSignal.timeout(TELL.undoMs)).catch(() => undefined);
+      await setAvailability(swarm, [...paused], 'active', AbortSignal.timeout(UPDATE_LIMITS.undoMs)).catch(
+        () => undefined,
+      );
     },
   };
 }
@@ -93,15 +95,15 @@ export function drainWork(swarm: DrainSwarm, options: DrainOptions, report: Repo
 async function groupsOf(swarm: DrainSwarm, names: readonly string[]): Promise<string[][]> {
   const nameOf = new Map((await namedNodes(swarm, names)).map(({ name, dockerId }) => [dockerId ?? name, name]));
   if (names.length === 1) return [[...names]];
-  const work = await workOf(swarm, names);
-  if (work === null) return [[...names]];
-  return drainWaves([...nameOf.keys()], work).map((ids) => ids.map((id) => nameOf.get(id) ?? id));
+  const workload = await workOf(swarm, names);
+  if (workload === null) return [[...names]];
+  return drainWaves([...nameOf.keys()], workload).map((ids) => ids.map((id) => nameOf.get(id) ?? id));
 }
 
 /** Services with tasks on the nodes. */
 async function lossesOf(swarm: DrainSwarm, names: readonly string[]): Promise<Loss[]> {
-  const work = await workOf(swarm, names);
-  return work === null ? [] : movingFrom(await dockerIds(swarm, names), work);
+  const workload = await workOf(swarm, names);
+  return workload === null ? [] : movingFrom(await dockerIds(swarm, names), workload);
 }
 
 /** Drains a group of nodes. `paused` lists the nodes that accept no new tasks meanwhile; null disables surge. */
@@ -110,13 +112,13 @@ async function drainGroup(
   names: readonly string[],
   paused: readonly string[] | null,
   options: DrainOptions,
-  say: (note: string) => void,
+  reportNote: (note: string) => void,
 ): Promise<void> {
   const nodes = { names, ids: await dockerIds(swarm, names), paused: await dockerIds(swarm, paused ?? []) };
-  const raised = paused !== null && nodes.ids.size > 0 ? await scaleUp(swarm, nodes, options, say) : [];
+  const raised = paused !== null && nodes.ids.size > 0 ? await scaleUp(swarm, nodes, options, reportNote) : [];
   try {
     await setAvailability(swarm, names, 'drain', options.signal);
-    if (raised.length > 0) await untilReplaced(swarm, nodes, raised, options, say);
+    if (raised.length > 0) await untilReplaced(swarm, nodes, raised, options, reportNote);
   } finally {
     await scaleDown(swarm, raised);
   }
@@ -130,7 +132,7 @@ export async function setAvailability(
   signal: AbortSignal,
 ): Promise<string[]> {
   const outcomes = await runAll(names, (node) => swarm.cluster('nodes.availability', { node, availability }), {
-    limit: TELL.atOnce,
+    limit: UPDATE_LIMITS.atOnce,
     signal,
     nameOf: (name) => name,
   });
@@ -143,24 +145,24 @@ async function untilMoved(
   names: readonly string[],
   awaited: ReadonlySet<string>,
   options: DrainOptions,
-  say: (note: string) => void,
+  reportNote: (note: string) => void,
 ): Promise<void> {
   const ids = await dockerIds(swarm, names);
   if (ids.size === 0) return;
-  let homeless: Unschedulable = new Map();
+  let unschedulable: Unschedulable = new Map();
   let drained: DrainProgress = { undrained: ids.size, left: 0, ending: [], short: [] };
   await awaitWorkload(
     swarm,
     options,
-    (work, now) => {
-      drained = drainProgress(ids, awaited, work);
-      homeless = trackUnschedulable(homeless, drained, now);
-      const verdict = drainVerdict(drained, homeless, now);
+    (workload, now) => {
+      drained = drainProgress(ids, awaited, workload);
+      unschedulable = trackUnschedulable(unschedulable, drained, now);
+      const verdict = drainVerdict(drained, unschedulable, now);
       if (verdict === 'stuck') throw unplaced(names, drained.short);
       return verdict === 'done' ? null : waitsFor(drained);
     },
     {
-      report: (note) => say(`${compressNames(names)}: ${note}`),
+      report: (note) => reportNote(`${compressNames(names)}: ${note}`),
       late: () => drainTimeout(names, drained, options.timeoutMs),
     },
   );

@@ -51,10 +51,10 @@ export async function strayContainers(
 
 /** Returns one warning for each node with standalone containers. Pure. */
 export function strayWarnings(strays: readonly Stray[]): string[] {
-  return [...Map.groupBy(strays, ({ node }) => node)].map(([node, those]) => {
-    const names = those.slice(0, 5).map(({ container }) => container);
-    const more = those.length > 5 ? ` and ${those.length - 5} more` : '';
-    const noun = those.length === 1 ? 'container' : 'containers';
+  return [...Map.groupBy(strays, ({ node }) => node)].map(([node, group]) => {
+    const names = group.slice(0, 5).map(({ container }) => container);
+    const more = group.length > 5 ? ` and ${group.length - 5} more` : '';
+    const noun = group.length === 1 ? 'container' : 'containers';
     return `${node} runs standalone ${noun} ${names.join(', ')}${more}, which Swarm will not reschedule`;
   });
 }

@@ -28,16 +28,20 @@ export function mayBeIncompatible(client: string): boolean {
 }
 
 /** Returns the warnings for installing these engine versions. `client` is null if docker is not installed locally. */
-export function clientWarnings(versions: readonly string[], client: string | null, work: Workload | null): string[] {
+export function clientWarnings(
+  versions: readonly string[],
+  client: string | null,
+  workload: Workload | null,
+): string[] {
   const [version] = versions;
   if (version === undefined) return [];
-  const users = (work?.services ?? []).filter(({ usesEngine }) => usesEngine).map(({ name }) => name);
-  const apart = versions.find((one) => client !== null && areIncompatible(client, one));
+  const users = (workload?.services ?? []).filter(({ usesEngine }) => usesEngine).map(({ name }) => name);
+  const incompatible = versions.find((one) => client !== null && areIncompatible(client, one));
   return [
-    ...(apart === undefined
+    ...(incompatible === undefined
       ? []
       : [
-          `The local docker client ${client} has no API version in common with Docker Engine ${apart}. Install a matching client.`,
+          `The local docker client ${client} has no API version in common with Docker Engine ${incompatible}. Install a matching client.`,
         ]),
     ...(users.length > 0
       ? [`Services that mount the Docker socket must be compatible with Docker Engine ${version}: ${users.join(', ')}`]

@@ -20,7 +20,7 @@ const run = (access: SwarmAccess, machine: Machine, script: string, ms: number):
   });
 
 /** Moves aside a corrupt swarm directory that stops the engine from starting. Only for a node that has left. */
-export async function setSwarmAside(access: SwarmAccess, machine: Machine): Promise<void> {
+export async function moveSwarmAside(access: SwarmAccess, machine: Machine): Promise<void> {
   if (machine.driver !== 'local') await run(access, machine, renderShell('engine/set-swarm-aside.sh'), TIMEOUT_MS.look);
 }
 

@@ -17,9 +17,9 @@ export interface SystemState {
 const TIMEOUT_MS = { look: 300_000, update: 1_800_000 } as const;
 
 /** A script that runs `script` and, if that succeeds, lists or patches containerd and runc. */
-export function withRuntimes(script: string, act: 'look' | 'update'): string {
-  const prelude = `${act === 'update' ? renderShell('system/apt.sh') : ''}${renderShell('system/dnf.sh')}`;
-  return `${prelude}(\n${script}) || exit\n${renderShell('system/runtimes.sh', { act })}`;
+export function withRuntimes(script: string, action: 'look' | 'update'): string {
+  const prelude = `${action === 'update' ? renderShell('system/apt.sh') : ''}${renderShell('system/dnf.sh')}`;
+  return `${prelude}(\n${script}) || exit\n${renderShell('system/runtimes.sh', { act: action })}`;
 }
 
 /** Parses the output of `system/updates.sh`. Returns null for an unsupported package manager. Pure. */
@@ -30,12 +30,16 @@ export function readSystem(text: string): SystemState | null {
 }
 
 /** Checks for or installs package updates. Throws `usage` for an unsupported package manager. */
-export async function systemState(access: SwarmAccess, machine: Machine, act: 'look' | 'update'): Promise<SystemState> {
+export async function systemState(
+  access: SwarmAccess,
+  machine: Machine,
+  action: 'look' | 'update',
+): Promise<SystemState> {
   const { name } = machine;
   const output = await runScript(access, machine, {
-    script: withRuntimes(renderShell('system/updates.sh', { act }), act),
-    ms: TIMEOUT_MS[act],
-    action: act === 'look' ? 'check for package updates' : 'update packages',
+    script: withRuntimes(renderShell('system/updates.sh', { act: action }), action),
+    ms: TIMEOUT_MS[action],
+    action: action === 'look' ? 'check for package updates' : 'update packages',
     hint: cmd`${rootCommand(machine)} tail /var/lib/belt/packages.log`,
   });
   const state = readSystem(output);

@@ -13,7 +13,7 @@ import { type DataHost, statefulTasks } from '../../planning/volumes/at-risk.ts'
 import { HOLD_LABEL, type Hold, planHold, tasksBack } from '../../planning/volumes/hold.ts';
 import { shortfall } from '../../planning/tasks/drain.ts';
 import type { Service, Workload } from '../../planning/tasks/workload.ts';
-import { machineSays } from '../client/agent-errors.ts';
+import { quoteMachine } from '../client/agent-errors.ts';
 import { awaitWorkload, type WaitOptions } from '../tasks/await-tasks.ts';
 import { readServices, readWorkload } from '../tasks/read-workload.ts';
 import { setAvailability } from '../tasks/drain.ts';
@@ -219,7 +219,7 @@ function stillHeld(
   if (waiting === undefined) return new BeltError('timeout', 'Timed out waiting for Docker');
   const { service, node } = waiting;
   const why = shortfall(service, service.replicas, new Set(), work)?.why ?? '';
-  const cause = why === '' ? '' : `: ${machineSays('Docker', why)}`;
+  const cause = why === '' ? '' : `: ${quoteMachine('Docker', why)}`;
   return new BeltError(
     'timeout',
     `Timed out waiting for service ${service.name} to start on ${node}${cause}. The service stays constrained to the node that has its data.`,

@@ -11,7 +11,7 @@ import { isDisposable } from '../../planning/volumes/model.ts';
 import { LEAD_IN, pastLeadIn, quoteCommand } from '../../quote.ts';
 import type { SshStream } from '../../ssh/channel.ts';
 import type { SshConnection } from '../../ssh/client.ts';
-import { machineSays } from '../client/agent-errors.ts';
+import { quoteMachine } from '../client/agent-errors.ts';
 
 const Definition = v.nullable(
   v.object({
@@ -248,7 +248,7 @@ export class NodeVolumes implements AsyncDisposable {
 
   #failure(action: string, status: number | null, output: string): BeltError {
     const code = /No space left|quota exceeded/.test(output) ? 'disk' : (CODES[status ?? 0] ?? 'remote_command');
-    const why = output === '' ? `Exit status ${status}` : machineSays(this.name, output.slice(0, 600));
+    const why = output === '' ? `Exit status ${status}` : quoteMachine(this.name, output.slice(0, 600));
     return new BeltError(code, `Failed to ${action} on ${this.name}. ${why}`, {
       machine: this.name,
       hint: code === 'disk' ? cmd`belt exec ${this.name} -- df -h` : { rerun: true },

@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { BeltError, isBeltError } from '../../errors.ts';
 import { readTemplate, renderShell } from '../../files/template.ts';
 import { SWARM_PORT, VOLUME_PORT } from '../../net/ports.ts';
-import { machineSays } from '../client/agent-errors.ts';
+import { quoteMachine } from '../client/agent-errors.ts';
 import type { NodeVolumes, VolumeCall } from './node-volumes.ts';
 
 /**
@@ -64,7 +64,7 @@ export class Transfer {
       if (!this.#isDirect) await this.#relay(volume, pass, onLine);
     } catch (cause) {
       if (!isBeltError(cause, 'remote_command') || this.#targetError === '') throw cause;
-      const message = `${cause.message}. ${machineSays(this.#target.name, this.#targetError)}`;
+      const message = `${cause.message}. ${quoteMachine(this.#target.name, this.#targetError)}`;
       throw new BeltError('remote_command', message, { cause, hint: { rerun: true } });
     }
     return difference;

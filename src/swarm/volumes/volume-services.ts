@@ -5,7 +5,7 @@ import { shortfall } from '../../planning/tasks/drain.ts';
 import { activeTasks, type Service, type Workload } from '../../planning/tasks/workload.ts';
 import { namesNode, pinConstraint, pinLabel } from '../../planning/volumes/pin-label.ts';
 import { STOPPED_LABEL, type Stopped, stoppedIn } from '../../planning/volumes/stopped.ts';
-import { machineSays } from '../client/agent-errors.ts';
+import { quoteMachine } from '../client/agent-errors.ts';
 import type { Swarm } from '../client/swarm.ts';
 import { type ServiceSpec, updateService } from '../services/service-update.ts';
 import { awaitWorkload, type WaitOptions } from '../tasks/await-tasks.ts';
@@ -185,7 +185,7 @@ export async function awaitStarted(
     );
     if (waiting === undefined) return null;
     const why = shortfall(waiting, waiting.replicas, new Set(), work)?.why ?? '';
-    const cause = why === '' ? '' : `: ${machineSays('Docker', why)}`;
+    const cause = why === '' ? '' : `: ${quoteMachine('Docker', why)}`;
     late = new BeltError('timeout', `The data is in place, but service ${waiting.name} has not started${cause}`, {
       hint: cmd`belt service logs ${waiting.name}`,
     });

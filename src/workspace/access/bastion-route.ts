@@ -9,7 +9,7 @@ import type { Bastion, Hop } from '../../ssh/bastion.ts';
 import type { ConsentContext } from '../consent.ts';
 import type { OwnSsh } from './proxy-jumps.ts';
 
-type Standing = ConsentContext &
+type RouteContext = ConsentContext &
   OwnSsh & { cluster(): { readonly files: ClusterFiles; readonly state: Readonly<ClusterState> } };
 
 export interface BastionRoute {
@@ -18,16 +18,16 @@ export interface BastionRoute {
   readonly leadsTo: (machine: Pick<Machine, 'name' | 'driver' | 'publicIpv4'>) => boolean;
 }
 
-const ways = new WeakMap<Standing, Promise<BastionRoute | null>>();
+const routes = new WeakMap<RouteContext, Promise<BastionRoute | null>>();
 
 /** Returns the bastion route, created once per command. Null if `ssh_proxy` is not set. Throws `config`. */
-export function bastionRoute(ctx: Standing): Promise<BastionRoute | null> {
-  const way = ways.get(ctx) ?? makeWay(ctx);
-  ways.set(ctx, way);
-  return way;
+export function bastionRoute(ctx: RouteContext): Promise<BastionRoute | null> {
+  const route = routes.get(ctx) ?? createRoute(ctx);
+  routes.set(ctx, route);
+  return route;
 }
 
-async function makeWay(ctx: Standing): Promise<BastionRoute | null> {
+async function createRoute(ctx: RouteContext): Promise<BastionRoute | null> {
   const proxy = (await ctx.settings()).top.ssh_proxy?.value;
   // The controller on a manager is already behind the bastion.
   if (proxy === undefined || ctx.ports.env['BELT_CONTROLLER']) return null;
@@ -69,7 +69,7 @@ async function makeWay(ctx: Standing): Promise<BastionRoute | null> {
 }
 
 /** Returns the dialer for a machine that may have no public address, or null for a direct connection. */
-export async function dialThrough(ctx: Standing, name: string, driver: string): Promise<Dial | null> {
-  const way = await bastionRoute(ctx);
-  return way?.leadsTo({ name, driver, publicIpv4: null }) === true ? way.bastion.forward : null;
+export async function dialThrough(ctx: RouteContext, name: string, driver: string): Promise<Dial | null> {
+  const route = await bastionRoute(ctx);
+  return route?.leadsTo({ name, driver, publicIpv4: null }) === true ? route.bastion.forward : null;
 }

@@ -8,7 +8,7 @@ import path from 'node:path';
 
 import { BeltError, cmd } from '../../errors.ts';
 import { replaceFileSync } from '../../files/atomic-file.ts';
-import { needOwnFolder } from '../../files/own-folder.ts';
+import { requireOwnFolder } from '../../files/own-folder.ts';
 import type { MachineRecord } from '../../state/state.ts';
 import { ENGINE_PORT } from '../../net/ports.ts';
 import { operatorAddress } from '../../planning/network/reach.ts';
@@ -23,7 +23,7 @@ import { pollUntil } from '../../concurrency/poll.ts';
 export function dockerFolder({ files }: ClusterView): string {
   const folder = path.join(files.folder, 'docker');
   mkdirSync(folder, { recursive: true, mode: 0o700 });
-  needOwnFolder(folder);
+  requireOwnFolder(folder);
   for (const [from, to] of [
     [files.caCertificate, 'ca.pem'],
     [files.operatorCertificate, 'cert.pem'],
@@ -48,7 +48,7 @@ export function socketName(clusterId: string, machine: string): string {
 export function engineSocket({ ports }: Workspace, { state }: ClusterView, name: string): string {
   const folder = path.join(ports.env['XDG_RUNTIME_DIR'] || tmpdir(), `belt-${process.getuid?.() ?? 0}`);
   mkdirSync(folder, { recursive: true, mode: 0o700 });
-  needOwnFolder(folder);
+  requireOwnFolder(folder);
   return path.join(folder, socketName(state.cluster.id, name));
 }
 

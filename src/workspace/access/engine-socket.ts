@@ -26,7 +26,7 @@ export interface EngineSocketOptions {
 }
 
 /** The interval for checking that the socket file still exists, in ms. */
-const LOOK_MS = 2_000;
+const POLL_MS = 2_000;
 
 /** Serves until the idle timeout expires, the signal aborts or the socket file is removed. */
 export async function serveEngineSocket(options: EngineSocketOptions): Promise<void> {
@@ -49,9 +49,9 @@ export async function serveEngineSocket(options: EngineSocketOptions): Promise<v
   signal.addEventListener('abort', end, { once: true });
   rmSync(path, { force: true });
   server.listen(path);
-  const look = setInterval(() => (existsSync(path) ? undefined : end()), LOOK_MS);
+  const timer = setInterval(() => (existsSync(path) ? undefined : end()), POLL_MS);
   await once(server, 'close');
-  clearInterval(look);
+  clearInterval(timer);
   clearTimeout(idle);
   rmSync(path, { force: true });
 }
@@ -59,10 +59,10 @@ export async function serveEngineSocket(options: EngineSocketOptions): Promise<v
 async function pass(client: Socket, { open, machine, credentials, isRevoked }: EngineSocketOptions): Promise<void> {
   client.on('error', () => client.destroy());
   try {
-    const way = await open();
-    way.on('error', () => client.destroy());
+    const upstream = await open();
+    upstream.on('error', () => client.destroy());
     const { key, cert, roots, clusterId } = credentials;
-    const engine = connect({ socket: way, key, cert, ca: [...roots], servername: machine, ...tlsTerms() });
+    const engine = connect({ socket: upstream, key, cert, ca: [...roots], servername: machine, ...tlsTerms() });
     engine.on('error', () => client.destroy());
     engine.once('close', () => client.destroy());
     client.once('close', () => engine.destroy());

@@ -39,10 +39,10 @@ function hopOf({ ports: { env } }: OwnSsh, text: string): OwnHop {
 export function hopsTo(own: OwnSsh, target: string): Hop[] {
   const hop = (text: string): OwnHop => hopOf(own, text);
   // As in ssh, the first hop may have jump hosts of its own. `Host *` can make a host its own jump host.
-  const wayTo = (last: OwnHop, behind: readonly string[]): Hop[] => {
+  const routeTo = (last: OwnHop, behind: readonly string[]): Hop[] => {
     const seen = [...behind, joinHostPort(last.host, last.port)];
     const [first, ...others] = last.jumps.map(hop).filter(({ host, port }) => !seen.includes(joinHostPort(host, port)));
-    return [...(first === undefined ? [] : wayTo(first, seen)), ...others, last];
+    return [...(first === undefined ? [] : routeTo(first, seen)), ...others, last];
   };
-  return wayTo(hop(target), []);
+  return routeTo(hop(target), []);
 }

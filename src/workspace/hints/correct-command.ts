@@ -46,8 +46,8 @@ export function correctCommand(
   const range = slip === undefined ? null : suggestRange(slip.typed, path, known);
   if (slip !== undefined && range !== null) return replace(slip.typed, range);
   for (const word of own.slice(path.split(' ').length)) {
-    const meant = suggestMachines(word, known.machines);
-    if (meant !== null) return replace(word, meant);
+    const suggestion = suggestMachines(word, known.machines);
+    if (suggestion !== null) return replace(word, suggestion);
   }
   return null;
 }
@@ -63,8 +63,8 @@ function suggestRange(typed: string, path: string, { machines, addresses = {} }:
   const address = typed.replace(/^[\w.-]+@|:\d+$/g, '');
   if (Object.hasOwn(addresses, address)) return addresses[address] ?? null;
   const ranges = suggestedRanges(typed);
-  const isThere = (range: string): boolean => expandRanges([range]).every((name) => machines.includes(name));
-  return (path === 'create' ? ranges[0] : ranges.find(isThere)) ?? null;
+  const exists = (range: string): boolean => expandRanges([range]).every((name) => machines.includes(name));
+  return (path === 'create' ? ranges[0] : ranges.find(exists)) ?? null;
 }
 
 /** Turns `all`, `*`, a name without its number or a misspelled name into existing machines. */

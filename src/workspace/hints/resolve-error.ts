@@ -67,14 +67,14 @@ function knownCluster(
   { cwd, env }: Pick<Ports, 'cwd' | 'env'>,
   args: readonly string[],
 ): KnownCluster & { readonly flags: readonly string[] } {
-  const asked = args.find((arg, at) => args[at - 1] === '--cluster' || arg.startsWith('--cluster='));
+  const requested = args.find((arg, at) => args[at - 1] === '--cluster' || arg.startsWith('--cluster='));
   let cluster = 'default';
   let flags: string[] = [];
   try {
     const home = findHome(cwd);
-    cluster = asked?.replace('--cluster=', '') || env['BELT_CLUSTER'] || readCurrent(home).cluster;
+    cluster = requested?.replace('--cluster=', '') || env['BELT_CLUSTER'] || readCurrent(home).cluster;
     if (!clusterExists(home, cluster)) return { cluster, flags, machines: [], managers: [] };
-    if (asked !== undefined) flags = ['--cluster', cluster];
+    if (requested !== undefined) flags = ['--cluster', cluster];
     const files = clusterFiles(home, cluster);
     const { machines } = viewCluster(home, cluster);
     const all = Object.values(machines);

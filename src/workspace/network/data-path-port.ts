@@ -13,13 +13,13 @@ import type { WorkspaceView } from '../workspace.ts';
 const ApiSwarm = v.object({ DataPathPort: v.number() });
 
 /** Throws `refused` if a reachable swarm uses another port than `wanted`, as the rules would break its overlays. */
-export async function needSwarmsPort(ctx: WorkspaceView, wanted: number): Promise<void> {
+export async function requireSwarmPort(ctx: WorkspaceView, wanted: number): Promise<void> {
   const cluster = ctx.cluster();
   if (agentCache(cluster.files).managers.length === 0) return;
   let has: number;
   try {
-    const said = await withSwarm(ctx, cluster, (swarm) => swarm.engine({ method: 'GET', path: '/swarm' }));
-    has = v.parse(ApiSwarm, said).DataPathPort;
+    const response = await withSwarm(ctx, cluster, (swarm) => swarm.engine({ method: 'GET', path: '/swarm' }));
+    has = v.parse(ApiSwarm, response).DataPathPort;
   } catch (error) {
     if (isBeltError(error, 'interrupted') || !(isBeltError(error) || v.isValiError(error))) throw error;
     return;
@@ -32,8 +32,10 @@ export async function needSwarmsPort(ctx: WorkspaceView, wanted: number): Promis
   );
 }
 
-/** Runs {@link needSwarmsPort} for the configured port, if there is one, before rules or agents are updated with it. */
-export async function needConfiguredPort(ctx: WorkspaceView): Promise<void> {
+/**
+ * Runs {@link requireSwarmPort} for the configured port, if there is one, before rules or agents are updated with it.
+ */
+export async function requireConfiguredPort(ctx: WorkspaceView): Promise<void> {
   const { dataPathPort } = networkSettings(await ctx.settings()).rules;
-  if (dataPathPort !== DATA_PATH_PORT) await needSwarmsPort(ctx, dataPathPort);
+  if (dataPathPort !== DATA_PATH_PORT) await requireSwarmPort(ctx, dataPathPort);
 }

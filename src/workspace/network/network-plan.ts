@@ -19,7 +19,7 @@ import type { Workspace, WorkspaceView } from '../workspace.ts';
 import { openLabels, openNodes } from './open-nodes.ts';
 import { networkSettings } from './network-settings.ts';
 import { agentCache, engineOf, engineSpec, networkKind } from '../swarm-session.ts';
-import { needConfiguredPort } from './data-path-port.ts';
+import { requireConfiguredPort } from './data-path-port.ts';
 import { isProviderError, queryProvider, spansProviders } from '../provider-outage.ts';
 
 /** The roles that the cluster will have after the operation. */
@@ -53,11 +53,11 @@ async function firewallsOf(ctx: WorkspaceView, settings: Settings, machines: rea
   const letIn: Record<string, AccessSettings> = {};
   const limits: Record<string, RuleLimits> = {};
   for (const driver of new Set(machines.map((machine) => machine.driver))) {
-    const made = await ctx.beside(driver, 'firewalls');
+    const client = await ctx.beside(driver, 'firewalls');
     const options = await ctx.driverOptions(driver, settings);
-    if (made === null || options['firewall'] !== true) continue;
-    firewalls.set(driver, made);
-    limits[driver] = made.limits;
+    if (client === null || options['firewall'] !== true) continue;
+    firewalls.set(driver, client);
+    limits[driver] = client.limits;
     letIn[driver] = accessSettingsOf(options as unknown as FirewallOptions);
   }
   return { firewalls, letIn, limits };
@@ -67,20 +67,20 @@ async function firewallsOf(ctx: WorkspaceView, settings: Settings, machines: rea
 export async function planCluster(
   ctx: WorkspaceView,
   state: Readonly<ClusterState>,
-  wish: PlannedRoles = {},
+  roles: PlannedRoles = {},
 ): Promise<ClusterPlan> {
   const settings = await ctx.settings();
   const network = networkSettings(settings);
   const { rules, peerings } = network;
   const engine = await engineSpec(ctx);
-  const machines: Machine[] = [...Object.values(state.machines), ...(wish.coming ?? [])];
-  const leaving = new Set(wish.leaving);
+  const machines: Machine[] = [...Object.values(state.machines), ...(roles.coming ?? [])];
+  const leaving = new Set(roles.leaving);
   const { files } = ctx.cluster();
   const cache = agentCache(files);
   const known = networkKind(network, files, machines, engine);
-  const { kind, why } = wish.kind === undefined ? known : { kind: wish.kind, why: 'you chose it' };
-  const managers = new Set([...cache.managers.map(({ name }) => name), ...(wish.managers ?? [])]);
-  const nodes = new Set([...cache.bootstrapped, ...managers, ...(wish.joining ?? [])]);
+  const { kind, why } = roles.kind === undefined ? known : { kind: roles.kind, why: 'you chose it' };
+  const managers = new Set([...cache.managers.map(({ name }) => name), ...(roles.managers ?? [])]);
+  const nodes = new Set([...cache.bootstrapped, ...managers, ...(roles.joining ?? [])]);
   const roleOf = ({ name }: Machine): Place['role'] => {
     if (managers.has(name) && !leaving.has(name)) return 'manager';
     return nodes.has(name) ? 'worker' : 'machine';
@@ -97,7 +97,7 @@ export async function planCluster(
     ...members.refusals.filter(({ code }) => code !== 'rule_limit'),
     ...all.refusals.filter(({ code }) => code === 'rule_limit'),
   ];
-  const changing = new Set([...leaving, ...(wish.managers ?? []), ...(wish.joining ?? [])]);
+  const changing = new Set([...leaving, ...(roles.managers ?? []), ...(roles.joining ?? [])]);
   const involved = new Set(machines.filter(({ name }) => changing.has(name)).map(({ driver }) => driver));
   return { plan: { ...all, refusals }, why, places, machines, firewalls, involved };
 }
@@ -111,22 +111,22 @@ export function refusePlan({ refusals }: NetworkPlan): void {
 }
 
 /** Plans the network after an operation, without changing anything. Throws `config` if nodes could not connect. */
-export async function planPaths(ctx: WorkspaceView, store: StateStore, wish: PlannedRoles): Promise<ClusterPlan> {
-  const planned = await planCluster(ctx, store.state, wish);
+export async function planPaths(ctx: WorkspaceView, store: StateStore, roles: PlannedRoles): Promise<ClusterPlan> {
+  const planned = await planCluster(ctx, store.state, roles);
   refusePlan(planned.plan);
   return planned;
 }
 
 /** Refuses machines without a network path, then applies firewall rules, if any, before agents or engines connect. */
-export async function openPaths(ctx: WorkspaceView, store: StateStore, wish: PlannedRoles): Promise<RuleChange[]> {
-  const planned = await planCluster(ctx, store.state, wish);
+export async function openPaths(ctx: WorkspaceView, store: StateStore, roles: PlannedRoles): Promise<RuleChange[]> {
+  const planned = await planCluster(ctx, store.state, roles);
   refusePlan(planned.plan);
   return applyRules(ctx, store, planned);
 }
 
 /** Like {@link openPaths}, for a command that holds no lock. Takes the lock only if there are rules to change. */
-export async function movePaths(ctx: Workspace, wish: PlannedRoles): Promise<void> {
-  const planned = await planCluster(ctx, ctx.cluster().state, wish);
+export async function movePaths(ctx: Workspace, roles: PlannedRoles): Promise<void> {
+  const planned = await planCluster(ctx, ctx.cluster().state, roles);
   refusePlan(planned.plan);
   if (planned.firewalls.size > 0) await ctx.change(({ store }) => applyRules(ctx, store, planned));
 }
@@ -188,14 +188,14 @@ export async function applyAvailableRules(
   const changes: RuleChange[] = [];
   const failures = new Map<string, BeltError>();
   if (firewalls.size === 0) return { changes, failures };
-  await needConfiguredPort(ctx);
+  await requireConfiguredPort(ctx);
   const { tag } = ctx.cluster();
   const opened = await recordRules(store, plan);
   const both = store.state.openedRules;
   const open = await openNodes(ctx, store);
-  for (const [driver, made] of firewalls) {
+  for (const [driver, client] of firewalls) {
     const planned = placesFor(driver, { plan, machines, places }, open);
-    const apply = (signal: AbortSignal) => made.apply(tag, planned, both, signal);
+    const apply = (signal: AbortSignal) => client.apply(tag, planned, both, signal);
     const isOptional = spansProviders(ctx) || isUninvolved(involved, driver);
     try {
       changes.push(

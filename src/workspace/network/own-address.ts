@@ -21,7 +21,7 @@ export interface SeenAddress {
 const ECHO = 'https://checkip.amazonaws.com';
 const ECHO_MS = 5_000;
 /** How many agents are asked before that service. */
-const ASKED = 3;
+const AGENTS_QUERIED = 3;
 
 /** Tries the agents, then the local route, then the internet. Throws `usage` with the command to run instead. */
 export async function seenAddress(ctx: WorkspaceView): Promise<SeenAddress> {
@@ -35,14 +35,14 @@ export async function seenAddress(ctx: WorkspaceView): Promise<SeenAddress> {
 
 async function byAgents(ctx: WorkspaceView, machines: readonly Machine[]): Promise<SeenAddress | null> {
   const cluster = ctx.cluster();
-  const there = new Set(cluster.exists ? agentCache(cluster.files).bootstrapped : []);
-  const asked = machines.filter(({ name }) => there.has(name)).slice(0, ASKED);
-  if (asked.length === 0) return null;
+  const bootstrapped = new Set(cluster.exists ? agentCache(cluster.files).bootstrapped : []);
+  const queried = machines.filter(({ name }) => bootstrapped.has(name)).slice(0, AGENTS_QUERIED);
+  if (queried.length === 0) return null;
   const seen: { name: string; address: string | null }[] = [];
   await withSwarm(ctx, cluster, async (swarm) => {
-    for (const { name } of asked) {
-      const said = await swarm.node(name, 'node.network', {}).catch(() => null);
-      seen.push({ name, address: said?.caller?.replace(/^::ffff:/, '') ?? null });
+    for (const { name } of queried) {
+      const response = await swarm.node(name, 'node.network', {}).catch(() => null);
+      seen.push({ name, address: response?.caller?.replace(/^::ffff:/, '') ?? null });
     }
   });
   return agreedAddress(seen);

@@ -26,7 +26,7 @@ export interface PlannedNetwork {
  * Plans the network including new machines. Throws `config` if the cloud would reject the rules. Warns about what
  * `form` and `join` will refuse, and about machines without outbound access.
  */
-export async function comingNetwork(
+export async function planNetworkForCreate(
   ctx: WorkspaceView,
   { orders }: Pick<CreatePlan, 'orders'>,
 ): Promise<PlannedNetwork> {
@@ -93,7 +93,7 @@ function likelyManager(machines: readonly Machine[]): string[] {
 }
 
 /** Warns about missing connectivity before any machine is billed. */
-export function warnOfNetwork(ctx: WorkspaceView, network: PlannedNetwork): void {
+export function warnAboutNetwork(ctx: WorkspaceView, network: PlannedNetwork): void {
   const [first] = network.plan.refusals;
   if (first !== undefined) ctx.tell('network_refusal', `These machines cannot form a swarm: ${first.message}`);
   if (network.hidden.length > 0) ctx.tell('no_public_address', hiddenWarning(network));
@@ -101,9 +101,13 @@ export function warnOfNetwork(ctx: WorkspaceView, network: PlannedNetwork): void
 
 /** The warning for machines without a public address. */
 function hiddenWarning({ hidden, hasWayOut, proxies }: PlannedNetwork): string {
-  const need =
+  const requirement =
     'To download packages and images they require a NAT gateway, machine_proxy=http://HOST:PORT, or an image that includes Docker Engine. ';
-  const out = proxies.machine ? 'They download packages and images through machine_proxy. ' : hasWayOut ? '' : need;
-  const way = proxies.ssh ? 'through ssh_proxy' : 'only from their own network, or with ssh_proxy=USER@HOST';
-  return `${compressNames(hidden)} will have no public IP address. ${out}You can reach them ${way}.`;
+  const out = proxies.machine
+    ? 'They download packages and images through machine_proxy. '
+    : hasWayOut
+      ? ''
+      : requirement;
+  const accessHint = proxies.ssh ? 'through ssh_proxy' : 'only from their own network, or with ssh_proxy=USER@HOST';
+  return `${compressNames(hidden)} will have no public IP address. ${out}You can reach them ${accessHint}.`;
 }

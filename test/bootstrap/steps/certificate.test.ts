@@ -25,19 +25,19 @@ describe('the certificate', () => {
       "certificate: node1 has a manager certificate that is not signed by this cluster's CA",
     ],
   ])('%s', (_name, facts, verdict) => {
-    const judge = (): string => {
+    const evaluate = (): string => {
       try {
         return judgeCertificate({ ...ready, ...facts }, wanted).do;
       } catch (error) {
         return `${(error as { code: string }).code}: ${(error as Error).message}`;
       }
     };
-    expect(judge()).toBe(verdict);
+    expect(evaluate()).toBe(verdict);
   });
 
   test('gets a new key after a manager rejects it, unless the machine is a node', () => {
-    const judge = (role: 'machine' | 'worker'): string =>
+    const evaluate = (role: 'machine' | 'worker'): string =>
       judgeCertificate({ ...ready, certificate: certificate(role, 1) }, { ...wanted, renew: 'key' }).do;
-    expect([judge('machine'), judge('worker')]).toEqual(['enrol', 'resign']);
+    expect([evaluate('machine'), evaluate('worker')]).toEqual(['enrol', 'resign']);
   });
 });

@@ -31,7 +31,7 @@ let runs = 0;
 async function install(
   programs: Readonly<Record<string, string>>,
   lines: readonly string[] = [],
-  wish: Partial<EngineSpec> = {},
+  spec: Partial<EngineSpec> = {},
 ): Promise<{ said: string[]; errors: string; calls: string }> {
   const bin = join(folder, `bin${(runs += 1)}`);
   mkdirSync(bin);
@@ -52,10 +52,10 @@ async function install(
   const wanted = {
     machine: 'mg0',
     asRoot: ['belt', 'exec', 'mg0', '--'],
-    engine: { kind: 'docker', version: '', installUrl: '', ...wish },
+    engine: { kind: 'docker', version: '', installUrl: '', ...spec },
   } as DesiredState;
-  const deed = await engine.act(hostFacts(lines), wanted);
-  const script = `R=$BELT_ROOT\nsay() { printf 'belt: %s\\n' "$*"; }\n${renderShell('bootstrap/act.sh')}\n${deed.script}`;
+  const action = await engine.act(hostFacts(lines), wanted);
+  const script = `R=$BELT_ROOT\nsay() { printf 'belt: %s\\n' "$*"; }\n${renderShell('bootstrap/act.sh')}\n${action.script}`;
   const { stdout, stderr } = spawnSync('/bin/sh', ['-c', script], {
     env: { PATH: `${bin}:/usr/bin:/bin`, BELT_ROOT: folder },
     encoding: 'utf8',
@@ -108,10 +108,10 @@ describe('apt', () => {
       'E: Could not get lock /var/lib/dpkg/lock-frontend. It is held by process 9 (unattended-upgr)',
       'process 9 (unattended-upgr)',
     ],
-  ])('waits while another process holds the lock: %s', async (what, says, holder) => {
+  ])('waits while another process holds the lock: %s', async (what, message, holder) => {
     const count = join(folder, `count-${what}`);
     const { said } = await install({
-      'apt-get': `echo x >>${count}; [ "$(wc -l <${count})" -gt 3 ] || { echo '${says}' >&2; exit 100; }`,
+      'apt-get': `echo x >>${count}; [ "$(wc -l <${count})" -gt 3 ] || { echo '${message}' >&2; exit 100; }`,
     });
     expect(said).toEqual([
       'begin engine',
@@ -122,10 +122,10 @@ describe('apt', () => {
   });
 
   test('completes an interrupted dpkg run before installing', async () => {
-    const says = `E: dpkg was interrupted, you must manually run 'dpkg --configure -a' to correct the problem.`;
+    const message = `E: dpkg was interrupted, you must manually run 'dpkg --configure -a' to correct the problem.`;
     const isEnded = `grep -q '^dpkg .*--configure -a' "\${0%/*}/calls"`;
     const { said } = await install({
-      'apt-get': `case "$*" in *install*) ${isEnded} || { echo "${says}" >&2; exit 100; } ;; esac`,
+      'apt-get': `case "$*" in *install*) ${isEnded} || { echo "${message}" >&2; exit 100; } ;; esac`,
     });
     expect(said.slice(-2)).toEqual(DONE);
   });
@@ -138,10 +138,10 @@ describe('apt', () => {
       'apt would have to remove containerd.io\nE: Packages need to be removed but remove is disabled.',
     );
     expect(removing.said.at(-1)).toBe('failed engine 1');
-    const silent = await install({
+    const unreachable = await install({
       'apt-get': `case "$*" in *update*) echo 'W: Failed to fetch http://deb.debian.org/debian  Temporary failure resolving' ;; *) echo 'E: Unable to locate package docker.io' ; exit 100 ;; esac`,
     });
-    expect(silent.errors).toMatch(/^W: Failed to fetch .*resolving\nE: Unable to locate package docker\.io$/);
+    expect(unreachable.errors).toMatch(/^W: Failed to fetch .*resolving\nE: Unable to locate package docker\.io$/);
   });
 
   test('uses the host’s proxy', async () => {
@@ -229,9 +229,9 @@ describe('Enterprise Linux 10', () => {
     [[...host('rhel', '10.0'), ...stopped], true],
     [host('rocky', '9.6'), false],
     [host('fedora', '43'), false],
-  ])('%j gets the modules of the running kernel: %s', async (lines, gets) => {
+  ])('%j gets the modules of the running kernel: %s', async (lines, expected) => {
     const { said, calls } = await install({ ...KERNEL, dnf: '' }, lines, { source: 'docker-ce' });
-    expect([calls.split('systemctl start')[0].includes(MODULES), said.slice(-2)]).toEqual([gets, DONE]);
+    expect([calls.split('systemctl start')[0].includes(MODULES), said.slice(-2)]).toEqual([expected, DONE]);
   });
 
   test('requires a newer kernel only if the modules are neither available nor present', async () => {

@@ -18,8 +18,8 @@ const bare: Facts = {
   hasKey: false,
   running: false,
 };
-const planned = (facts: Facts, wish: DesiredState = wanted): string =>
-  STEPS.filter((step) => step.check(facts, wish) !== null)
+const planned = (facts: Facts, desired: DesiredState = wanted): string =>
+  STEPS.filter((step) => step.check(facts, desired) !== null)
     .map(({ id }) => id)
     .join(' ');
 
@@ -61,7 +61,7 @@ describe('steps', () => {
       {},
       '',
     ],
-  ])('%s', (_name, facts, wish, steps) => {
-    expect(planned({ ...ready, ...facts }, { ...wanted, ...wish })).toBe(steps);
+  ])('%s', (_name, facts, desired, steps) => {
+    expect(planned({ ...ready, ...facts }, { ...wanted, ...desired })).toBe(steps);
   });
 });

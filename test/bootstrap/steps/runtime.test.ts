@@ -13,15 +13,15 @@ import { Seeds } from '../../../src/bootstrap/seeds.ts';
 import { renderShell } from '../../../src/files/template.ts';
 
 /** A server that prints its port and suspends itself before accepting any connection. */
-const DEAF = `const server = require('node:net').createServer().listen({ port: 0, host: '127.0.0.1', backlog: 1 }, () => {
+const HUNG_SERVER = `const server = require('node:net').createServer().listen({ port: 0, host: '127.0.0.1', backlog: 1 }, () => {
   require('node:fs').writeSync(1, String(server.address().port));
   process.kill(process.pid, 'SIGSTOP');
 });`;
 
 test('curl, wget and bash give up within seconds on a seed whose firewall drops packets', async () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'belt-fetch-'));
-  const deaf = spawn(process.execPath, ['-e', DEAF], { stdio: ['ignore', 'pipe', 'inherit'] });
-  const port = Number((await once(deaf.stdout, 'data'))[0]);
+  const hung = spawn(process.execPath, ['-e', HUNG_SERVER], { stdio: ['ignore', 'pipe', 'inherit'] });
+  const port = Number((await once(hung.stdout, 'data'))[0]);
   // These connections fill the listen backlog, so later ones get no response.
   const waiting = [1, 2, 3, 4].map(() => connect(port, '127.0.0.1').on('error', () => undefined));
   await Promise.all(waiting.slice(0, 2).map((socket) => once(socket, 'connect')));
@@ -35,21 +35,21 @@ test('curl, wget and bash give up within seconds on a seed whose firewall drops 
     const child = spawn('/bin/sh', ['-c', script], { env: { PATH: bin }, stdio: ['ignore', 'pipe', 'ignore'] });
     return String((await child.stdout.toArray()).join('')).trim();
   };
-  const said = await Promise.all(['curl', 'wget', 'bash'].map(fetchWith));
+  const output = await Promise.all(['curl', 'wget', 'bash'].map(fetchWith));
   for (const socket of waiting) socket.destroy();
-  deaf.kill('SIGKILL');
+  hung.kill('SIGKILL');
   rmSync(folder, { recursive: true });
-  expect(said).toEqual(Array(3).fill('begin runtime\nunfetched'));
+  expect(output).toEqual(Array(3).fill('begin runtime\nunfetched'));
 });
 
 test('formats the address of an IPv6-only seed with brackets, as in URLs', async () => {
   const seeds = new Seeds();
   for (let count = 0; count < 2; count += 1) seeds.expect('a');
-  const said = ['done', 'seeding'];
+  const output = ['done', 'seeding'];
   const conversation = {
     send: async () => undefined,
     raw: async () => undefined,
-    until: async () => ({ word: said.shift(), rest: '2377' }),
+    until: async () => ({ word: output.shift(), rest: '2377' }),
   } as unknown as Conversation;
   const archive = { format: 'gz', path: import.meta.filename, bytes: 1, size: 1, archiveSha256: 'x', sha256: 'x' };
   const signal = AbortSignal.timeout(180_000);

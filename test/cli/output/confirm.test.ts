@@ -10,17 +10,17 @@ test.each([
   ['', false, 'Sure? [y/N] \n'],
 ])('%j', async (typed, answer, written) => {
   const input = new PassThrough();
-  let said = '';
+  let output = '';
   input.end(typed);
-  expect(await ask(input, (text) => void (said += text), 'Sure?')).toBe(answer);
-  expect(said).toBe(written);
+  expect(await ask(input, (text) => void (output += text), 'Sure?')).toBe(answer);
+  expect(output).toBe(written);
 });
 
 test('Ctrl-C cancels the prompt and prints a newline', async () => {
   const stop = new AbortController();
-  let said = '';
-  const asked = ask(new PassThrough(), (text) => void (said += text), 'Sure?', stop.signal);
+  let output = '';
+  const pending = ask(new PassThrough(), (text) => void (output += text), 'Sure?', stop.signal);
   setTimeout(() => stop.abort(new Error('stopped')), 10);
-  await expect(asked).rejects.toThrow('stopped');
-  expect(said).toBe('Sure? [y/N] \n');
+  await expect(pending).rejects.toThrow('stopped');
+  expect(output).toBe('Sure? [y/N] \n');
 });

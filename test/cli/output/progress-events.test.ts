@@ -18,11 +18,11 @@ function screen() {
 
 test('a task emits begin and end events with its counts', async () => {
   const { lines, ui } = screen();
-  const act = async (report: (event: object) => void): Promise<number> => {
+  const action = async (report: (event: object) => void): Promise<number> => {
     report({ done: 2, failed: 1 });
     return 7;
   };
-  expect(await ui.progress('creating on ec2', 3, act, 'create')).toBe(7);
+  expect(await ui.progress('creating on ec2', 3, action, 'create')).toBe(7);
   const common = { code: 'create', title: 'creating on ec2', total: 3, note: '', ms: expect.any(Number) };
   expect(lines).toEqual([
     { event: 'begin', done: 0, failed: 0, ...common },

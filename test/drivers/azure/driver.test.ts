@@ -5,7 +5,7 @@ import path from 'node:path';
 import * as v from 'valibot';
 import { afterEach, expect, test } from 'vitest';
 
-import { createAllowances } from '../../../drivers/azure/allowance.ts';
+import { createAllowances } from '../../../drivers/azure/quota.ts';
 import { createDriver } from '../../../drivers/azure/driver.ts';
 import { AzureOptions } from '../../../drivers/azure/options.ts';
 import { createParts } from '../../../drivers/azure/parts.ts';
@@ -62,12 +62,12 @@ async function create(
     tags: {},
     spot: false,
   };
-  const made: Created[] = [];
+  const created: Created[] = [];
   for await (const one of driverWith(more, pace).create(order, never)) {
-    made.push(one);
+    created.push(one);
     onEach();
   }
-  return made;
+  return created;
 }
 
 test.each([
@@ -75,11 +75,11 @@ test.each([
   ['no room, also for the other size', { capacity: new Map(['Standard_B1s', 'Standard_B2s'].map((one) => [one, 1])) }],
 ])('%s: a rejected machine leaves no interface or billable address', async (_what, limits) => {
   await start(limits);
-  const made = await create(
+  const created = await create(
     ['node1', 'node2', 'node3'],
     'capacity' in limits ? { fallback_types: ['Standard_B2s'] } : {},
   );
-  expect([made.length, made.filter((one) => 'failed' in one).length]).toEqual([3, 1]);
+  expect([created.length, created.filter((one) => 'failed' in one).length]).toEqual([3, 1]);
   // The failed machine takes a moment to be deleted.
   const left = async (): Promise<number[]> => {
     await driverWith().list(CLUSTER, never);
@@ -91,8 +91,8 @@ test.each([
 test('deletes the interface of a rejected machine after its three-minute reservation', async () => {
   const pace = scaledPace(400);
   await start({ clock: pace.now, coreQuota: 1, reservedMs: 180_000 });
-  const made = await create(['node1', 'node2', 'node3'], {}, pace);
-  expect(made.filter((one) => 'failed' in one)).toHaveLength(2);
+  const created = await create(['node1', 'node2', 'node3'], {}, pace);
+  expect(created.filter((one) => 'failed' in one)).toHaveLength(2);
   expect(['Network/networkInterfaces', 'Network/publicIPAddresses'].map(count)).toEqual([1, 1]);
 });
 
@@ -116,14 +116,14 @@ test('creates the other scale set members if Azure deletes one before it is name
   const body = JSON.stringify({ error: { code: 'ResourceNotFound', message: 'The Resource was not found.' } });
   const headers = { 'content-type': 'application/json' };
   fake.faults.add({ kind: 'answer', status: 404, body, headers, on: 'PATCH virtualMachines' });
-  const made = await create(['node1', 'node2', 'node3'], { scale_set_from: 2 }, scaledPace(100));
-  expect(made.filter((one) => 'id' in one).length).toBeGreaterThanOrEqual(2);
+  const created = await create(['node1', 'node2', 'node3'], { scale_set_from: 2 }, scaledPace(100));
+  expect(created.filter((one) => 'id' in one).length).toBeGreaterThanOrEqual(2);
 });
 
 test('neither reports a user’s resources as unused nor deletes them with the last machine', async () => {
   await start();
   const pace = scaledPace(100);
-  const made = await create(['node1', 'node2'], { scale_set_from: 2 }, pace);
+  const created = await create(['node1', 'node2'], { scale_set_from: 2 }, pace);
   const { subscription } = fake;
   const { group = '', body = {} } = subscription.list(null, 'Microsoft.Compute/virtualMachines')[0] ?? {};
   const put = (kind: string, name: string, properties: object = {}) =>
@@ -136,7 +136,7 @@ test('neither reports a user’s resources as unused nor deletes them with the l
   put('Network/virtualNetworks', 'office');
   const { id } = put('Compute/virtualMachineScaleSets', 'set-db-prod');
   expect((await createParts(optionsWith(), { operationPollMs: 5 }).find(CLUSTER, never)).parts).toEqual([]);
-  const ids = made.flatMap((one) => ('id' in one ? [one.id] : []));
+  const ids = created.flatMap((one) => ('id' in one ? [one.id] : []));
   expect((await driverWith({}, pace).destroy(ids, never)).at(-1)).toMatchObject({
     note: `removed; resource group ${group} was not deleted because it is in use by rescued, ip-nat-20260101, endpoint, office, set-db-prod`,
   });
@@ -151,13 +151,18 @@ test('create preserves a user’s NAT gateway and subnets', async () => {
   await start();
   await create(['node1'], { public_addresses: false });
   const [network] = fake.subscription.list(null, 'Microsoft.Network/virtualNetworks');
-  const its = network?.body['properties'] as { subnets: { name: string; properties: Record<string, unknown> }[] };
+  const networkProperties = network?.body['properties'] as {
+    subnets: { name: string; properties: Record<string, unknown> }[];
+  };
   const natGateway = { id: `${network?.id.replace(/virtualNetworks.*/, 'natGateways/way-out')}` };
-  const [machines] = its.subnets;
+  const [machines] = networkProperties.subnets;
   Object.assign(machines?.properties ?? {}, { natGateway });
-  its.subnets.push({ name: 'mine', properties: { addressPrefix: '10.250.0.0/24' } });
+  networkProperties.subnets.push({ name: 'mine', properties: { addressPrefix: '10.250.0.0/24' } });
   const seen = (): unknown =>
-    (network!.body['properties'] as typeof its).subnets.map((one) => [one.name, one.properties['natGateway']]);
+    (network!.body['properties'] as typeof networkProperties).subnets.map((one) => [
+      one.name,
+      one.properties['natGateway'],
+    ]);
   const all = [
     ['machines', natGateway],
     ['mine', undefined],
@@ -185,14 +190,14 @@ test('reports which machines are spot instances', async () => {
 test('creates machines in the existing resource group after the cluster’s region changes', async () => {
   await start();
   await create(['node1']);
-  const made = await create(['node1', 'node2'], { region: 'northeurope' });
-  expect([made.filter((one) => 'failed' in one), count('Compute/virtualMachines')]).toEqual([[], 2]);
+  const created = await create(['node1', 'node2'], { region: 'northeurope' });
+  expect([created.filter((one) => 'failed' in one), count('Compute/virtualMachines')]).toEqual([[], 2]);
 });
 
 test('reuses a removed name immediately, although Azure rejects changes to a VM that is being deleted', async () => {
   await start({ bootMs: 30_000 });
-  const made = await create(['node1', 'node2']);
-  const old = made.flatMap((one) => ('id' in one && one.name === 'node1' ? [one.id] : []));
+  const created = await create(['node1', 'node2']);
+  const old = created.flatMap((one) => ('id' in one && one.name === 'node1' ? [one.id] : []));
   expect(await driverWith().destroy(old, never)).toEqual([{ name: old[0], ok: true, value: undefined }]);
   const again = await create(['node1', 'node2']);
   expect([again.filter((one) => 'failed' in one), count('Compute/virtualMachines')]).toEqual([[], 2]);
@@ -211,11 +216,11 @@ test('creates machines in a new resource group that has not propagated yet', asy
 test.each([
   ['is empty', 200, { value: [] }],
   ['knows no such group', 404, { error: { code: 'ResourceGroupNotFound', message: 'could not be found.' } }],
-])('removes exactly the requested machine after one list that %s', async (_what, status, said) => {
+])('removes exactly the requested machine after one list that %s', async (_what, status, result) => {
   await start();
   const node = (await create(['node1', 'node2', 'node3'])).find((one) => 'id' in one && one.name === 'node1');
   const headers = { 'content-type': 'application/json' };
-  fake.faults.add({ kind: 'answer', status, body: JSON.stringify(said), headers, on: 'LIST virtualMachines' });
+  fake.faults.add({ kind: 'answer', status, body: JSON.stringify(result), headers, on: 'LIST virtualMachines' });
   const outcomes = await driverWith().destroy(node !== undefined && 'id' in node ? [node.id] : [], never);
   const left = fake.subscription.list(null, 'Microsoft.Compute/virtualMachines').map(({ name }) => name);
   expect([outcomes, left.sort()]).toEqual([
@@ -276,9 +281,9 @@ test('keeps a user’s other resources in the group when the last machine is rem
   const [node] = await create(['node1']);
   const [{ group = '' } = {}] = fake.subscription.list(null, 'Microsoft.Compute/virtualMachines');
   fake.subscription.put(group, 'Microsoft.Storage/storageAccounts', 'invoices', { location: 'westeurope' });
-  const said = await driverWith().destroy(node !== undefined && 'id' in node ? [node.id] : [], never);
+  const result = await driverWith().destroy(node !== undefined && 'id' in node ? [node.id] : [], never);
   const note = `removed; resource group ${group} was not deleted because it is in use by invoices`;
-  expect([said, count('Storage/storageAccounts'), count('Compute/virtualMachines')]).toEqual([
+  expect([result, count('Storage/storageAccounts'), count('Compute/virtualMachines')]).toEqual([
     [expect.objectContaining({ ok: true, note })],
     1,
     0,
@@ -317,31 +322,31 @@ test('checks spot machines against the spot quota', async () => {
   const body = JSON.stringify({ value });
   const headers = { 'content-type': 'application/json' };
   fake.faults.add({ kind: 'answer', status: 200, body, headers, times: 2, on: ({ path }) => path.endsWith('/usages') });
-  const ask = createAllowances(optionsWith(), { operationPollMs: 5 });
+  const readQuotas = createAllowances(optionsWith(), { operationPollMs: 5 });
   const mostOf = async (spot: boolean) =>
-    (await ask(['westeurope'], never, spot)).map(({ most, used }) => [used, most]);
+    (await readQuotas(['westeurope'], never, spot)).map(({ most, used }) => [used, most]);
   expect([await mostOf(false), await mostOf(true)]).toEqual([[[10, 10]], [[2, 100]]]);
 });
 
 test('validates the image in every requested region before creating anything', async () => {
   await start();
   const driver = driverWith();
-  const said = async (image: string, ...regions: string[]): Promise<string[]> =>
+  const result = async (image: string, ...regions: string[]): Promise<string[]> =>
     (await driver.validate(never, image, regions)).map(({ key, message }) => `${key}: ${message}`);
   const ubuntu = 'canonical:ubuntu-24_04-lts:server';
-  expect(await said(`${ubuntu}:latest`, 'westeurope', 'eastus')).toEqual([]);
-  expect(await said(`${ubuntu}:24.04.202409120`, 'eastus')).toEqual([]);
+  expect(await result(`${ubuntu}:latest`, 'westeurope', 'eastus')).toEqual([]);
+  expect(await result(`${ubuntu}:24.04.202409120`, 'eastus')).toEqual([]);
   for (const image of [`${ubuntu}:1.2.3`, `${ubuntu}s:latest`, 'nobody:a:b:latest'])
-    expect(await said(image, 'eastus')).toEqual([`image: Azure has no image ${image} in eastus`]);
+    expect(await result(image, 'eastus')).toEqual([`image: Azure has no image ${image} in eastus`]);
   // The caller reports an unknown region and lists the valid ones.
-  expect(await said(`${ubuntu}:latest`, 'nowhere')).toEqual([]);
+  expect(await result(`${ubuntu}:latest`, 'nowhere')).toEqual([]);
 
   const { id } = fake.subscription.put('g', 'Microsoft.Compute/images', 'own', { location: 'eastus' }).resource;
   fake.subscription.groups.set('g', { name: 'g', location: 'eastus', tags: {}, deleteAtMs: null });
-  expect(await said(id, 'eastus')).toEqual([]);
-  expect(await said(id, 'eastus', 'westeurope')).toEqual([`image: Azure has no image ${id} in westeurope`]);
-  expect(await said(`${id}2`, 'eastus')).toHaveLength(1);
-  expect(await said(`${id}2`.replace('/00000000-', '/ffffffff-'), 'eastus')).toEqual([]);
+  expect(await result(id, 'eastus')).toEqual([]);
+  expect(await result(id, 'eastus', 'westeurope')).toEqual([`image: Azure has no image ${id} in westeurope`]);
+  expect(await result(`${id}2`, 'eastus')).toHaveLength(1);
+  expect(await result(`${id}2`.replace('/00000000-', '/ffffffff-'), 'eastus')).toEqual([]);
 });
 
 test('rejects an unknown configured region', async () => {

@@ -14,7 +14,7 @@ import { decodeNames, encodeNames } from '../../../src/machines/name-runs.ts';
 import { type Created, type CreateOrder, type Driver, ListedInPart } from '../../../src/provision/driver.ts';
 import type { Machine } from '../../../src/machines/machine.ts';
 import { resolveSize } from '../../../src/provision/sizes.ts';
-import { askFake } from '../../fakes/ec2/ask-fake.ts';
+import { fakeEc2Options } from '../../fakes/ec2/driver-options.ts';
 import { FAKE_IMAGE, startEc2, type Ec2Fake } from '../../fakes/ec2/service.ts';
 import type { RegionOptions } from '../../fakes/ec2/state.ts';
 import { motoFound, startMoto, type Moto } from '../../fakes/moto.ts';
@@ -141,7 +141,7 @@ describe('the ec2 driver on the fake', () => {
   async function start(more: Partial<RegionOptions> & { options?: object } = {}): Promise<Driver> {
     const pace = scaledPace(100);
     fake = await startEc2({ clock: pace.now, ...more });
-    return createDriver(askFake(fake.url, more.options), { pace });
+    return createDriver(fakeEc2Options(fake.url, more.options), { pace });
   }
 
   test('a machine that is made anew gets the address that its ending instance still holds', async () => {
@@ -167,7 +167,7 @@ describe('the ec2 driver on the fake', () => {
   test('rules that fit a group take the place of others, also where both together would not', async () => {
     const from = (net: number) => ({ allow_from: Array.from({ length: 12 }, (_, n) => `203.0.${net}.${n + 1}`) });
     await create(await start({ options: from(1) }), order(1));
-    const moved = createDriver(askFake(fake.url, from(2)), { pace: scaledPace(100) });
+    const moved = createDriver(fakeEc2Options(fake.url, from(2)), { pace: scaledPace(100) });
     const { failed } = await create(moved, order(1, { id: 'd4e5f6' }));
     const [group] = fake.region('eu-west-1').groups.values();
     const count = (net: number) => group?.rules.filter(({ source }) => source.startsWith(`203.0.${net}.`)).length;
@@ -192,7 +192,7 @@ describe('the ec2 driver on the fake', () => {
     async (name) => {
       const driver = await start({ options: { region: name } });
       expect(await driver.validate(never)).toEqual([]);
-      const { url } = await Ec2Region.open(name, { ...askFake(fake.url), endpoint: undefined }, {});
+      const { url } = await Ec2Region.open(name, { ...fakeEc2Options(fake.url), endpoint: undefined }, {});
       const client = new EC2Client({ region: name });
       expect(`${url}/`).toBe(client.config.endpointProvider({ Region: name }).url.href);
     },
@@ -310,7 +310,7 @@ describe('the ec2 driver on the fake', () => {
       const [id, madeMs] = ['ami-0fa4e000000000001', 0];
       region.images.set(id, { id, name: 'older', madeMs, snapshot: 'snap-1', tags: new Map() });
       await create(first, order(3));
-      const changed = createDriver(askFake(fake.url, { image: id, ...more }), {
+      const changed = createDriver(fakeEc2Options(fake.url, { image: id, ...more }), {
         pace: scaledPace(100),
       });
       fake.faults.add({
@@ -464,7 +464,7 @@ describe('the ec2 driver on the fake', () => {
     else region.groups.set('sg-mine', { ...group, id: 'sg-mine', name: 'database', tags: new Map(), rules });
     const note = `removed; security group ${group.id} was not deleted because it is in use by ${kind === 'instance' ? 'i-mine' : 'sg-mine'}`;
     expect(await driver.destroy(ids, never)).toMatchObject([{ ok: true, note }]);
-    const parts = createParts(askFake(fake.url));
+    const parts = createParts(fakeEc2Options(fake.url));
     expect([region.keys.size, await parts.find(CLUSTER, never)]).toEqual([0, { parts: [], down: [] }]);
     // Twice at most: its own instance may not have ended at once.
     expect(fake.calls.get('DeleteSecurityGroup')).toBeLessThan(3);
@@ -475,7 +475,7 @@ describe('the ec2 driver on the fake', () => {
     await create(driver, order(1));
     const [group] = fake.region('eu-west-1').groups.values();
     group?.rules.splice(2);
-    const moved = createDriver(askFake(fake.url, { allow_from: ['203.0.113.7', '198.51.100.0/24'] }), {
+    const moved = createDriver(fakeEc2Options(fake.url, { allow_from: ['203.0.113.7', '198.51.100.0/24'] }), {
       pace: scaledPace(100),
     });
     await create(moved, order(1, { id: 'another', machines: [{ name: 'late', region: 'eu-west-1', zone: null }] }));
@@ -505,7 +505,7 @@ describe('the ec2 driver on the fake', () => {
     await create(driver, order(1));
     fake.settings.closedRegion = 'us-west-2';
     expect(await driver.list(CLUSTER, never)).toHaveLength(1);
-    const options = askFake(fake.url, { regions: undefined });
+    const options = fakeEc2Options(fake.url, { regions: undefined });
     expect(await createSnapshots(options).list(CLUSTER, never)).toEqual([]);
     expect((await createParts(options).find(CLUSTER, never)).down).toEqual([]);
     const been = createDriver({ ...options, recorded: ['us-west-2'] });
@@ -560,7 +560,7 @@ describe.skipIf(!motoFound)('the ec2 driver on moto (needs moto_server)', () => 
 
   test('creates, lists, stops, resizes, starts and ends machines, and leaves nothing', async () => {
     const pace = scaledPace(20);
-    const driver = createDriver(askFake(moto.url, { whole_batches: true, image: moto.image }), { pace });
+    const driver = createDriver(fakeEc2Options(moto.url, { whole_batches: true, image: moto.image }), { pace });
     expect(await driver.validate(never)).toEqual([]);
     const types = await driver.types(never);
     expect(['512mb', '2gb', '4gb', '8gb', '16gb', '64gb'].map((size) => resolveSize(types, size, []).type)).toEqual([

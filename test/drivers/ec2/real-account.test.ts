@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { createDriver } from '../../../drivers/ec2/driver.ts';
 import { compareRules, ruleTexts } from '../../../drivers/ec2/rules.ts';
 import { controllerPolicy } from '../../../src/operations/groups/controller-policy.ts';
-import { askFake } from '../../fakes/ec2/ask-fake.ts';
+import { fakeEc2Options } from '../../fakes/ec2/driver-options.ts';
 import { startEc2 } from '../../fakes/ec2/service.ts';
 import { CLUSTER, never, order } from '../order.ts';
 import { virtualPace } from '../virtual-pace.ts';
@@ -15,7 +15,7 @@ async function account(options = {}, cloud = {}) {
   const pace = virtualPace();
   const fake = await startEc2({ clock: pace.now, bootMs: 20_000, addressLagMs: 10_000, ...cloud });
   onTestFinished(() => (pace.close(), fake.close()));
-  const driver = createDriver(askFake(fake.url, options), { pace });
+  const driver = createDriver(fakeEc2Options(fake.url, options), { pace });
   const running = async () => {
     const { ids } = await order(driver, REGION, 't3.micro');
     await pace.sleep(40_000, never);

@@ -9,7 +9,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { Claims } from '../../../drivers/generic/claims.ts';
 import { createDriver } from '../../../drivers/generic/driver.ts';
 import { GenericOptions } from '../../../drivers/generic/options.ts';
-import { findHost } from '../../../drivers/generic/where.ts';
+import { findHost } from '../../../drivers/generic/resolve-hosts.ts';
 import type { Created, CreateOrder, Dial, Driver } from '../../../src/provision/driver.ts';
 import { BeltError } from '../../../src/errors.ts';
 import type { Machine } from '../../../src/machines/machine.ts';

@@ -14,7 +14,7 @@ test('reads the SSH banners of 300 hosts with a limit of 64 open files', async (
   const server = createServer((socket) => socket.on('error', () => undefined).write('SSH-2.0-here\r\n'));
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const { port } = server.address() as AddressInfo;
-  const ask = `const { greet } = await import('${GREETING}');
+  const script = `const { greet } = await import('${GREETING}');
     const { signal } = new AbortController();
     const greetings = await Promise.all(Array.from({ length: 300 }, () => greet({ address: '127.0.0.1', port: ${port}, through: null }, 10000, signal)));
     console.log(greetings.filter(({ isUp }) => isUp).length);`;
@@ -22,16 +22,16 @@ test('reads the SSH banners of 300 hosts with a limit of 64 open files', async (
     '-c',
     'ulimit -n 64 && exec "$0" --input-type=module -e "$1"',
     process.execPath,
-    ask,
+    script,
   ]);
-  const [said, complaint] = await Promise.all([text(child.stdout), text(child.stderr)]);
+  const [output, complaint] = await Promise.all([text(child.stdout), text(child.stderr)]);
   server.close();
-  expect([said, complaint]).toEqual(['300\n', '']);
+  expect([output, complaint]).toEqual(['300\n', '']);
 });
 
 test('a connection that a bastion opens too late is closed', async () => {
   const late = new PassThrough();
-  let open: (way: PassThrough) => void = () => undefined;
+  let open: (channel: PassThrough) => void = () => undefined;
   const through = (): Promise<PassThrough> => new Promise((resolve) => (open = resolve));
   const { signal } = new AbortController();
   expect(await greet({ address: '10.0.0.1', port: 22, through }, 20, signal)).toMatchObject({ isUp: false });

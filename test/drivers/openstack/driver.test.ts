@@ -86,47 +86,47 @@ describe('credentials', () => {
 });
 
 describe('on a cloud', () => {
-  let its: Stage;
-  beforeEach(async () => void (its = await openStackStage()));
-  afterEach(() => its.close());
-  const tokens = (): number => its.fake.calls.get('POST tokens') ?? 0;
+  let fixture: Stage;
+  beforeEach(async () => void (fixture = await openStackStage()));
+  afterEach(() => fixture.close());
+  const tokens = (): number => fixture.fake.calls.get('POST tokens') ?? 0;
 
   test('shares one token per run, and renews it once before expiry or after revocation', async () => {
-    const driver = its.driver();
-    const parts = createParts(its.options(), { pace: its.pace });
+    const driver = fixture.driver();
+    const parts = createParts(fixture.options(), { pace: fixture.pace });
     const several = async (): Promise<void> => {
       await Promise.all([driver.list(CLUSTER, signal), parts.find(CLUSTER, signal), driver.types(signal)]);
     };
     await several();
     expect(tokens()).toBe(1);
     for (let renewal = 1; renewal <= 5; renewal += 1) {
-      await its.pace.sleep(its.fake.settings.tokenMs - 60_000, signal);
+      await fixture.pace.sleep(fixture.fake.settings.tokenMs - 60_000, signal);
       await several();
       expect(tokens()).toBe(1 + renewal);
     }
-    its.fake.revoke();
+    fixture.fake.revoke();
     await several();
     expect(tokens()).toBe(7);
   });
 
   test('the last of many servers takes no longer than the first', async () => {
-    const began = its.pace.now();
-    await its.create(Array.from({ length: 640 }, (_, at) => `node${at}`));
+    const began = fixture.pace.now();
+    await fixture.create(Array.from({ length: 640 }, (_, at) => `node${at}`));
     // Ten batches of 64.
-    expect(its.pace.now() - began).toBeLessThan(15_000);
+    expect(fixture.pace.now() - began).toBeLessThan(15_000);
   });
 
   test('reuses an address, spreads managers, and deletes all resources with the last machine', async () => {
-    const driver = its.driver();
-    const [first] = (await its.create(['mg0', 'node1'])) as Machine[];
+    const driver = fixture.driver();
+    const [first] = (await fixture.create(['mg0', 'node1'])) as Machine[];
     const [, node] = await driver.list(CLUSTER, signal);
-    const region = its.fake.region('RegionOne');
+    const region = fixture.fake.region('RegionOne');
     const hinted = [...region.servers.values()].filter(({ hints }) => hints !== undefined);
     expect([hinted.map(({ name }) => name), region.serverGroups.size]).toEqual([['mg0'], 1]);
     const listed = (await driver.list(CLUSTER, signal)).find(({ name }) => name === 'mg0') as Machine;
     await driver.destroy([listed.id], signal);
     const again = [{ name: 'mg0', region: 'RegionOne', zone: 'az2', privateIpv4: listed.privateIpv4 ?? '' }];
-    await its.create([], { id: 'c'.repeat(32), machines: again });
+    await fixture.create([], { id: 'c'.repeat(32), machines: again });
     const machines = await driver.list(CLUSTER, signal);
     const back = machines.find(({ name }) => name === 'mg0');
     expect([back?.privateIpv4, back?.datacenter]).toEqual([listed.privateIpv4, 'openstack:RegionOne/az2']);
@@ -143,33 +143,33 @@ describe('on a cloud', () => {
   });
 
   test('deletes a server even if one list omits it', async () => {
-    const [first] = (await its.create(['node1'])) as Machine[];
+    const [first] = (await fixture.create(['node1'])) as Machine[];
     const headers = { 'content-type': 'application/json' };
-    its.fake.faults.add({ kind: 'answer', status: 200, headers, body: '{"servers":[]}', on: 'GET servers' });
-    await its.driver().destroy([first?.id ?? ''], signal);
-    expect(its.fake.servers()).toHaveLength(0);
+    fixture.fake.faults.add({ kind: 'answer', status: 200, headers, body: '{"servers":[]}', on: 'GET servers' });
+    await fixture.driver().destroy([first?.id ?? ''], signal);
+    expect(fixture.fake.servers()).toHaveLength(0);
   });
 
   test('keeps the addresses of the remaining servers if one list is wrongly empty', async () => {
-    const [first] = (await its.create(['node1', 'node2'])) as Machine[];
-    const region = its.fake.region('RegionOne');
+    const [first] = (await fixture.create(['node1', 'node2'])) as Machine[];
+    const region = fixture.fake.region('RegionOne');
     let lists = 0;
     const isSecond = ({ name }: { name: string }): boolean =>
-      name === 'GET servers' && its.fake.servers().length === 1 && (lists += 1) === 1;
+      name === 'GET servers' && fixture.fake.servers().length === 1 && (lists += 1) === 1;
     const headers = { 'content-type': 'application/json' };
-    its.fake.faults.add({ kind: 'answer', status: 200, headers, body: '{"servers":[]}', on: isSecond });
-    expect(await its.driver().destroy([first?.id ?? ''], signal)).toMatchObject([{ ok: true }]);
+    fixture.fake.faults.add({ kind: 'answer', status: 200, headers, body: '{"servers":[]}', on: isSecond });
+    expect(await fixture.driver().destroy([first?.id ?? ''], signal)).toMatchObject([{ ok: true }]);
     expect([lists > 0, region.of('floatingips').size]).toEqual([true, 1]);
-    expect((await its.driver().list(CLUSTER, signal)).map(({ publicIpv4 }) => publicIpv4)).toEqual([
+    expect((await fixture.driver().list(CLUSTER, signal)).map(({ publicIpv4 }) => publicIpv4)).toEqual([
       expect.any(String),
     ]);
   });
 
   test('boots a diskless flavor from a volume, and uses the addresses of an existing network', async () => {
-    const driver = its.driver({ network: 'shared' });
-    await its.create(['node1'], { type: 'v1.small' }, driver);
+    const driver = fixture.driver({ network: 'shared' });
+    await fixture.create(['node1'], { type: 'v1.small' }, driver);
     const [machine] = await driver.list(CLUSTER, signal);
-    const [server] = its.fake.servers();
+    const [server] = fixture.fake.servers();
     expect([machine?.publicIpv4, machine?.publicOnInterface, machine?.privateIpv4, machine?.image]).toEqual([
       expect.stringMatching(/^198\.18\./),
       true,
@@ -177,13 +177,13 @@ describe('on a cloud', () => {
       'debian-13',
     ]);
     expect(server?.body['block_device_mapping_v2']).toMatchObject([{ volume_size: 20, delete_on_termination: true }]);
-    expect(its.fake.region('RegionOne').of('floatingips').size).toBe(0);
+    expect(fixture.fake.region('RegionOne').of('floatingips').size).toBe(0);
   });
 
   test('snapshots a boot volume, creates a machine from it, and leaks neither volume nor snapshot', async () => {
-    const { cinder } = its.region;
-    const machines = (await its.create(['node1', 'node2'], { type: 'v1.small' })) as Machine[];
-    const snapshots = createSnapshots(its.options(), { pace: its.pace });
+    const { cinder } = fixture.region;
+    const machines = (await fixture.create(['node1', 'node2'], { type: 'v1.small' })) as Machine[];
+    const snapshots = createSnapshots(fixture.options(), { pace: fixture.pace });
     for (const label of ['a', 'b']) for await (const _ of snapshots.take(CLUSTER, machines, label, signal));
     const taken = await snapshots.list(CLUSTER, signal);
     expect(taken.map(({ name, sizeGb }) => `${name} ${sizeGb}`).sort()).toEqual([
@@ -193,29 +193,29 @@ describe('on a cloud', () => {
       'node2@b 20',
     ]);
     const image = taken.find(({ name }) => name === 'node1@a')?.id ?? '';
-    await its.create(['copy'], { id: 'c'.repeat(32), image });
-    const there = await its.driver().list(CLUSTER, signal);
-    expect(there.map(({ name, status }) => `${name} ${status}`)).toContain('copy active');
-    const idsOf = (names: readonly string[]) => there.flatMap(({ name, id }) => (names.includes(name) ? [id] : []));
-    await its.driver().destroy(idsOf(['node1', 'copy']), signal);
+    await fixture.create(['copy'], { id: 'c'.repeat(32), image });
+    const existing = await fixture.driver().list(CLUSTER, signal);
+    expect(existing.map(({ name, status }) => `${name} ${status}`)).toContain('copy active');
+    const idsOf = (names: readonly string[]) => existing.flatMap(({ name, id }) => (names.includes(name) ? [id] : []));
+    await fixture.driver().destroy(idsOf(['node1', 'copy']), signal);
     // The disk of node1 remains because it has snapshots.
     expect([cinder.volumes.size, cinder.snapshots.size]).toEqual([2, 4]);
     const outcomes = await snapshots.remove(CLUSTER, taken, signal);
     expect([outcomes.length, outcomes.every(({ ok }) => ok)]).toEqual([4, true]);
-    expect([cinder.volumes.size, cinder.snapshots.size, its.region.images.size]).toEqual([1, 0, 1]);
+    expect([cinder.volumes.size, cinder.snapshots.size, fixture.region.images.size]).toEqual([1, 0, 1]);
   });
 
   test('lists a snapshot once, with all regions, if the regions share Glance', async () => {
-    const machines = (await its.create(['node1'])) as Machine[];
-    const snapshots = createSnapshots(its.options({ regions: undefined }), { pace: its.pace });
+    const machines = (await fixture.create(['node1'])) as Machine[];
+    const snapshots = createSnapshots(fixture.options({ regions: undefined }), { pace: fixture.pace });
     for await (const _ of snapshots.take(CLUSTER, machines, 'a', signal));
-    for (const [id, image] of its.region.images) its.fake.region('RegionTwo').images.set(id, image);
+    for (const [id, image] of fixture.region.images) fixture.fake.region('RegionTwo').images.set(id, image);
     const taken = await snapshots.list(CLUSTER, signal);
     expect(taken.map(({ name, regions }) => [name, ...regions])).toEqual([['node1@a', 'RegionOne', 'RegionTwo']]);
   });
 
   test('reports all unknown names before creating anything', async () => {
-    const problems = await its.driver({ image: 'none', network: 'nowhere' }).validate(signal);
+    const problems = await fixture.driver({ image: 'none', network: 'nowhere' }).validate(signal);
     expect(problems.map(({ key, message }) => [key, message])).toEqual([
       ['image', "RegionOne has no image 'none' (available: debian-13)"],
       ['network', "RegionOne has no network 'nowhere' (available: public, shared)"],
@@ -224,20 +224,20 @@ describe('on a cloud', () => {
 
   test('suggests a command to choose among several external networks', async () => {
     const other = { name: 'other', 'router:external': true, shared: false, subnets: [] };
-    its.fake.region('RegionOne').add('networks', other);
-    const said = {
+    fixture.fake.region('RegionOne').add('networks', other);
+    const expected = {
       message: 'RegionOne has 2 external networks (available: public, other)',
       next: 'belt cluster update openstack.external_network=public',
     };
-    expect(await its.create(['node1'])).toMatchObject([{ failed: 'node1', error: said }]);
+    expect(await fixture.create(['node1'])).toMatchObject([{ failed: 'node1', error: expected }]);
   });
 
   test('finds unused resources and removes them in dependency order', async () => {
-    const parts = createParts(its.options(), { pace: its.pace });
-    await its.create(['node1', 'node2']);
+    const parts = createParts(fixture.options(), { pace: fixture.pace });
+    await fixture.create(['node1', 'node2']);
     expect((await parts.find(CLUSTER, signal)).parts).toEqual([]);
-    const region = its.fake.region('RegionOne');
-    for (const server of its.fake.servers()) region.remove(server);
+    const region = fixture.fake.region('RegionOne');
+    for (const server of fixture.fake.servers()) region.remove(server);
     const { parts: found } = await parts.find(CLUSTER, signal);
     expect(found.map(({ kind }) => kind)).toEqual([
       'floating IP',
@@ -257,26 +257,26 @@ describe('on a cloud', () => {
   });
 
   test('negotiates the microversion of a 2018 cloud, and rejects an older cloud', async () => {
-    its.fake.settings.microversion = 65;
-    expect(await its.create(['node1'])).toHaveLength(1);
-    its.fake.settings.microversion = 60;
-    await expect(its.driver().types(signal)).rejects.toMatchObject({ code: 'config' });
+    fixture.fake.settings.microversion = 65;
+    expect(await fixture.create(['node1'])).toHaveLength(1);
+    fixture.fake.settings.microversion = 60;
+    await expect(fixture.driver().types(signal)).rejects.toMatchObject({ code: 'config' });
   });
 
   test('without public addresses, machines get private addresses and a router for outbound traffic', async () => {
-    const driver = its.driver({ public_addresses: false });
-    await its.create(['mg0', 'node1'], {}, driver);
+    const driver = fixture.driver({ public_addresses: false });
+    await fixture.create(['mg0', 'node1'], {}, driver);
     const machines = await driver.list(CLUSTER, signal);
     expect(machines.map(({ publicIpv4, privateIpv4 }) => [publicIpv4, isPrivate(privateIpv4 ?? '')])).toEqual([
       [null, true],
       [null, true],
     ]);
-    expect([its.region.of('floatingips').size, its.region.of('routers').size]).toEqual([0, 1]);
+    expect([fixture.region.of('floatingips').size, fixture.region.of('routers').size]).toEqual([0, 1]);
     expect(await driver.validate(signal)).toEqual([]);
   });
 
   test('takes prices from the configuration, because the cloud has none', async () => {
-    const types = await its.driver({ price: { 'm1.small': 0.02 } }).types(signal);
+    const types = await fixture.driver({ price: { 'm1.small': 0.02 } }).types(signal);
     expect(types.map(({ name, pricePerHour }) => [name, pricePerHour])).toEqual([
       ['m1.tiny', null],
       ['m1.small', 0.02],
@@ -286,17 +286,17 @@ describe('on a cloud', () => {
   });
 
   test('lists machines in all regions, and does not treat those in an unavailable region as deleted', async () => {
-    const both = its.driver({ regions: undefined });
+    const both = fixture.driver({ regions: undefined });
     const machines = [
       { name: 'node1', region: 'RegionOne', zone: 'az3' },
       { name: 'node2', region: 'RegionTwo', zone: null },
     ];
-    await its.create([], { machines }, both);
+    await fixture.create([], { machines }, both);
     expect((await both.list(CLUSTER, signal)).map(({ name, region }) => [name, region]).sort()).toEqual([
       ['node1', 'RegionOne'],
       ['node2', 'RegionTwo'],
     ]);
-    its.fake.faults.add({
+    fixture.fake.faults.add({
       kind: 'answer',
       status: 503,
       times: Infinity,
@@ -310,9 +310,11 @@ describe('on a cloud', () => {
 
   test('replaces rules even if the old and new rules together exceed the project’s quota', async () => {
     const from = (net: number) => ({ allow_from: Array.from({ length: 20 }, (_, n) => `203.0.${net}.${n + 1}`) });
-    await its.create(['node1'], {}, its.driver(from(1)));
-    expect(await its.create(['node2'], {}, its.driver(from(2)))).toMatchObject([{ name: 'node2' }]);
-    const sources = [...its.region.of('security-group-rules').values()].map((rule) => `${rule['remote_ip_prefix']}`);
+    await fixture.create(['node1'], {}, fixture.driver(from(1)));
+    expect(await fixture.create(['node2'], {}, fixture.driver(from(2)))).toMatchObject([{ name: 'node2' }]);
+    const sources = [...fixture.region.of('security-group-rules').values()].map(
+      (rule) => `${rule['remote_ip_prefix']}`,
+    );
     expect([1, 2].map((net) => sources.filter((one) => one.startsWith(`203.0.${net}.`)).length)).toEqual([0, 60]);
   });
 });
@@ -320,19 +322,19 @@ describe('on a cloud', () => {
 describe('a cloud with a private CA', () => {
   test('is trusted only with the configured CA file', async () => {
     const certificate = selfSigned();
-    const its = await openStackStage(certificate);
+    const fixture = await openStackStage(certificate);
     const folder = mkdtempSync(path.join(tmpdir(), 'belt-ca-'));
     try {
       const cacert = path.join(folder, 'ca.pem');
       writeFileSync(cacert, certificate.cert);
-      expect((await its.driver({ cacert }).types(signal)).length).toBeGreaterThan(0);
-      await expect(its.driver().types(signal)).rejects.toMatchObject({
+      expect((await fixture.driver({ cacert }).types(signal)).length).toBeGreaterThan(0);
+      await expect(fixture.driver().types(signal)).rejects.toMatchObject({
         code: 'driver',
         message: expect.stringContaining('certificate'),
       });
     } finally {
       rmSync(folder, { recursive: true });
-      await its.close();
+      await fixture.close();
     }
   });
 });

@@ -21,9 +21,9 @@ afterEach(async () => {
   open = [];
 });
 
-type Told = readonly (Created | Outcome<unknown>)[];
-const failures = (told: Told): string[] =>
-  told.flatMap((one) =>
+type Results = readonly (Created | Outcome<unknown>)[];
+const failures = (results: Results): string[] =>
+  results.flatMap((one) =>
     'failed' in one
       ? [`${one.failed}: ${one.error.message}`]
       : 'ok' in one && !one.ok
@@ -33,18 +33,18 @@ const failures = (told: Told): string[] =>
 const idsOf = (machines: readonly Machine[]): string[] => machines.map(({ id }) => id);
 const statuses = (machines: readonly Machine[]): string[] => machines.map((one) => `${one.name} ${one.status}`).sort();
 
-async function snapshot({ options, pace }: Stage, machines: readonly Machine[]): Promise<Told> {
-  const told: Outcome<unknown>[] = [];
-  for await (const one of createSnapshots(options(), { pace }).take(CLUSTER, machines, 'x', signal)) told.push(one);
-  return told;
+async function snapshot({ options, pace }: Stage, machines: readonly Machine[]): Promise<Results> {
+  const results: Outcome<unknown>[] = [];
+  for await (const one of createSnapshots(options(), { pace }).take(CLUSTER, machines, 'x', signal)) results.push(one);
+  return results;
 }
 
-const COMMANDS: Readonly<Record<string, (its: Stage, machines: readonly Machine[]) => Promise<Told>>> = {
-  create: (its) => its.create(['node3', 'node4'], { id: 'c'.repeat(32) }),
-  stop: (its, machines) => its.driver().power(idsOf(machines), 'stop', signal),
-  resize: (its, machines) => its.driver().resize(idsOf(machines), 'm1.medium', signal),
-  'rm of one': (its, machines) => its.driver().destroy(idsOf(machines).slice(0, 1), signal),
-  'rm of all': (its, machines) => its.driver().destroy(idsOf(machines), signal),
+const COMMANDS: Readonly<Record<string, (fixture: Stage, machines: readonly Machine[]) => Promise<Results>>> = {
+  create: (fixture) => fixture.create(['node3', 'node4'], { id: 'c'.repeat(32) }),
+  stop: (fixture, machines) => fixture.driver().power(idsOf(machines), 'stop', signal),
+  resize: (fixture, machines) => fixture.driver().resize(idsOf(machines), 'm1.medium', signal),
+  'rm of one': (fixture, machines) => fixture.driver().destroy(idsOf(machines).slice(0, 1), signal),
+  'rm of all': (fixture, machines) => fixture.driver().destroy(idsOf(machines), signal),
   snapshot,
 };
 const BUSY = '<html>Busy</html>';
@@ -59,25 +59,25 @@ const TIMES = 2;
 
 describe.each(Object.entries(COMMANDS))('%s', (_command, run) => {
   test('succeeds when every kind of call fails twice, for each fault', async () => {
-    const well = await stage();
-    await run(well, (await well.create(NAMES)) as Machine[]);
+    const baseline = await stage();
+    await run(baseline, (await baseline.create(NAMES)) as Machine[]);
     for (const [name, fault] of Object.entries(FAULTS)) {
-      const its = await stage();
-      const machines = (await its.create(NAMES)) as Machine[];
+      const fixture = await stage();
+      const machines = (await fixture.create(NAMES)) as Machine[];
       const seen = new Map<string, number>();
       const isDue = (call: { readonly name: string }): boolean => {
         seen.set(call.name, (seen.get(call.name) ?? 0) + 1);
         return (seen.get(call.name) ?? 0) <= TIMES;
       };
-      its.fake.faults.add({ ...fault, times: Infinity, on: isDue });
-      const told = await run(its, machines);
-      await its.pace.sleep(40_000, signal);
-      const listed = await its.driver().list(CLUSTER, signal);
-      expect([name, failures(told), held(its), statuses(listed)]).toEqual([
+      fixture.fake.faults.add({ ...fault, times: Infinity, on: isDue });
+      const results = await run(fixture, machines);
+      await fixture.pace.sleep(40_000, signal);
+      const listed = await fixture.driver().list(CLUSTER, signal);
+      expect([name, failures(results), held(fixture), statuses(listed)]).toEqual([
         name,
         [],
-        held(well),
-        statuses(await well.driver().list(CLUSTER, signal)),
+        held(baseline),
+        statuses(await baseline.driver().list(CLUSTER, signal)),
       ]);
     }
   });
@@ -87,49 +87,54 @@ describe('create', () => {
   test.each([0, 2_000, 8_000, 20_000])(
     'creates no duplicates if killed and rerun while Nova validates for %i ms',
     async (checksMs) => {
-      const its = await stage();
-      its.fake.settings.checksMs = checksMs;
+      const fixture = await stage();
+      fixture.fake.settings.checksMs = checksMs;
       const stop = new AbortController();
       const dying = (async () => {
-        for await (const _ of its.driver().create(order(NAMES), stop.signal));
+        for await (const _ of fixture.driver().create(order(NAMES), stop.signal));
       })().catch(() => undefined);
-      while ((its.fake.calls.get('POST servers') ?? 0) < 2) await new Promise((resolve) => setImmediate(resolve));
+      while ((fixture.fake.calls.get('POST servers') ?? 0) < 2) await new Promise((resolve) => setImmediate(resolve));
       stop.abort();
       await dying;
-      expect(failures(await its.create(NAMES, { resumed: true }))).toEqual([]);
-      await its.pace.sleep(40_000, signal);
-      expect(statuses(await its.driver().list(CLUSTER, signal))).toEqual(NAMES.map((name) => `${name} active`));
-      expect(held(its)).toMatchObject({ servers: 3, ports: 4, floatingips: 3 });
+      expect(failures(await fixture.create(NAMES, { resumed: true }))).toEqual([]);
+      await fixture.pace.sleep(40_000, signal);
+      expect(statuses(await fixture.driver().list(CLUSTER, signal))).toEqual(NAMES.map((name) => `${name} active`));
+      expect(held(fixture)).toMatchObject({ servers: 3, ports: 4, floatingips: 3 });
     },
   );
 
   test('removes a machine that appears late after a lost response and a rejected retry', async () => {
-    const its = await stage();
-    its.fake.settings.checksMs = 20_000;
-    its.fake.faults.add({ kind: 'lost-reply', on: 'POST servers' });
-    its.fake.faults.add({ kind: 'answer', status: 400, body: '{"badRequest":{"message":"no"}}', on: 'POST servers' });
-    expect(failures(await its.create(['node1']))).toEqual(['node1: Nova: no']);
-    await its.pace.sleep(40_000, signal);
-    expect(statuses(await its.driver().list(CLUSTER, signal))).toEqual([]);
+    const fixture = await stage();
+    fixture.fake.settings.checksMs = 20_000;
+    fixture.fake.faults.add({ kind: 'lost-reply', on: 'POST servers' });
+    fixture.fake.faults.add({
+      kind: 'answer',
+      status: 400,
+      body: '{"badRequest":{"message":"no"}}',
+      on: 'POST servers',
+    });
+    expect(failures(await fixture.create(['node1']))).toEqual(['node1: Nova: no']);
+    await fixture.pace.sleep(40_000, signal);
+    expect(statuses(await fixture.driver().list(CLUSTER, signal))).toEqual([]);
   });
 
   test('cleans up after a capacity failure, and resumes a run that was killed before the cleanup', async () => {
-    const its = await stage();
-    its.fake.settings.room = 0;
-    const made = await its.create(NAMES);
-    expect(made.map((one) => 'failed' in one && one.error.code)).toEqual(NAMES.map(() => 'driver_capacity'));
-    expect(held(its)).toMatchObject({ servers: 0, ports: 1, floatingips: 0 });
+    const fixture = await stage();
+    fixture.fake.settings.room = 0;
+    const created = await fixture.create(NAMES);
+    expect(created.map((one) => 'failed' in one && one.error.code)).toEqual(NAMES.map(() => 'driver_capacity'));
+    expect(held(fixture)).toMatchObject({ servers: 0, ports: 1, floatingips: 0 });
     const stop = new AbortController();
     const dying = (async () => {
-      for await (const _ of its.driver().create(order(NAMES), stop.signal));
+      for await (const _ of fixture.driver().create(order(NAMES), stop.signal));
     })().catch(() => undefined);
-    while (its.region.servers.size < 3) await new Promise((resolve) => setImmediate(resolve));
+    while (fixture.region.servers.size < 3) await new Promise((resolve) => setImmediate(resolve));
     stop.abort();
     await dying;
-    its.fake.settings.room = 10;
-    expect(failures(await its.create(NAMES, { resumed: true }))).toEqual([]);
-    expect(statuses(await its.driver().list(CLUSTER, signal))).toEqual(NAMES.map((name) => `${name} active`));
-    expect(held(its)).toMatchObject({ servers: 3, ports: 4, floatingips: 3 });
+    fixture.fake.settings.room = 10;
+    expect(failures(await fixture.create(NAMES, { resumed: true }))).toEqual([]);
+    expect(statuses(await fixture.driver().list(CLUSTER, signal))).toEqual(NAMES.map((name) => `${name} active`));
+    expect(held(fixture)).toMatchObject({ servers: 3, ports: 4, floatingips: 3 });
   });
 
   test.each([
@@ -138,175 +143,176 @@ describe('create', () => {
     ['floatingIps', 'floatingip'],
     ['volumes', 'volumes'],
   ] as const)('reports machines that exceed the %s quota, and leaks no resources', async (quota, word) => {
-    const its = await stage();
+    const fixture = await stage();
     // The router has a port of its own.
-    its.fake.settings[quota] = quota === 'ports' ? 3 : 2;
-    const made = await its.create(NAMES, quota === 'volumes' ? { type: 'v1.small' } : {});
-    const [why, ...more] = made.flatMap((one) => ('failed' in one ? [one.error] : []));
+    fixture.fake.settings[quota] = quota === 'ports' ? 3 : 2;
+    const created = await fixture.create(NAMES, quota === 'volumes' ? { type: 'v1.small' } : {});
+    const [why, ...more] = created.flatMap((one) => ('failed' in one ? [one.error] : []));
     expect([why?.code, why?.message, more]).toEqual(['driver_quota', expect.stringContaining(word), []]);
-    expect(held(its)).toMatchObject({ servers: 2, ports: 3, floatingips: 2 });
+    expect(held(fixture)).toMatchObject({ servers: 2, ports: 3, floatingips: 2 });
   });
 });
 
 describe('changes', () => {
   test('a resize without host capacity fails within seconds', async () => {
-    const its = await stage();
-    const [machine] = (await its.create(['node1'])) as [Machine];
-    its.fake.settings.isResizeRefused = true;
-    const start = its.pace.now();
-    const [told] = await its.driver().resize([machine.id], 'm1.medium', signal);
-    expect([told?.ok, its.pace.now() - start < 30_000]).toEqual([false, true]);
+    const fixture = await stage();
+    const [machine] = (await fixture.create(['node1'])) as [Machine];
+    fixture.fake.settings.isResizeRefused = true;
+    const start = fixture.pace.now();
+    const [results] = await fixture.driver().resize([machine.id], 'm1.medium', signal);
+    expect([results?.ok, fixture.pace.now() - start < 30_000]).toEqual([false, true]);
   });
 
   test('confirms a pending resize before the next one', async () => {
-    const its = await stage();
-    const [machine] = (await its.create(['node1'])) as [Machine];
-    const [server] = its.fake.servers();
+    const fixture = await stage();
+    const [machine] = (await fixture.create(['node1'])) as [Machine];
+    const [server] = fixture.fake.servers();
     Object.assign(server ?? {}, { status: 'VERIFY_RESIZE' });
-    expect(failures(await its.driver().resize([machine.id], 'm1.medium', signal))).toEqual([]);
+    expect(failures(await fixture.driver().resize([machine.id], 'm1.medium', signal))).toEqual([]);
     expect([server?.status, server?.flavor.name]).toEqual(['ACTIVE', 'm1.medium']);
   });
 
   test('waits for a running snapshot before stopping the machine', async () => {
-    const its = await stage();
-    const [machine] = (await its.create(['node1'])) as [Machine];
-    its.fake.settings.uploadMs = 60_000;
-    const taking = snapshot(its, [machine]);
-    while (its.fake.servers()[0]?.task === null) await new Promise((resolve) => setImmediate(resolve));
-    expect(failures(await its.driver().power([machine.id], 'stop', signal))).toEqual([]);
-    expect(failures(await taking)).toEqual([]);
+    const fixture = await stage();
+    const [machine] = (await fixture.create(['node1'])) as [Machine];
+    fixture.fake.settings.uploadMs = 60_000;
+    const pending = snapshot(fixture, [machine]);
+    while (fixture.fake.servers()[0]?.task === null) await new Promise((resolve) => setImmediate(resolve));
+    expect(failures(await fixture.driver().power([machine.id], 'stop', signal))).toEqual([]);
+    expect(failures(await pending)).toEqual([]);
   });
 
   test.each(['SUSPENDED', 'SHELVED_OFFLOADED'])('treats a %s machine as off, and starts it', async (status) => {
-    const its = await stage();
-    const machines = (await its.create(['node1'])) as Machine[];
-    its.region.advance();
-    Object.assign(its.fake.servers()[0] ?? {}, { status });
-    const told = [];
+    const fixture = await stage();
+    const machines = (await fixture.create(['node1'])) as Machine[];
+    fixture.region.advance();
+    Object.assign(fixture.fake.servers()[0] ?? {}, { status });
+    const results = [];
     for (const action of ['stop', 'start'] as const)
-      told.push(...(await its.driver().power(idsOf(machines), action, signal)));
-    expect(told).toMatchObject([{ ok: true, note: 'already off' }, { ok: true }]);
-    expect(statuses(await its.driver().list(CLUSTER, signal))).toEqual(['node1 active']);
+      results.push(...(await fixture.driver().power(idsOf(machines), action, signal)));
+    expect(results).toMatchObject([{ ok: true, note: 'already off' }, { ok: true }]);
+    expect(statuses(await fixture.driver().list(CLUSTER, signal))).toEqual(['node1 active']);
   });
 
   test('keeps a locked machine, suggests the unlock command, and removes the others', async () => {
-    const its = await stage();
-    const [first, second] = (await its.create(['node1', 'node2'])) as [Machine, Machine];
-    const [server] = its.fake.servers();
+    const fixture = await stage();
+    const [first, second] = (await fixture.create(['node1', 'node2'])) as [Machine, Machine];
+    const [server] = fixture.fake.servers();
     Object.assign(server ?? {}, { isLocked: true });
-    const told = await its.driver().destroy([first.id, second.id], signal);
-    const [locked] = told.filter(({ ok }) => !ok);
-    expect([told.length, locked?.ok === false && locked.error.next]).toEqual([
+    const results = await fixture.driver().destroy([first.id, second.id], signal);
+    const [locked] = results.filter(({ ok }) => !ok);
+    expect([results.length, locked?.ok === false && locked.error.next]).toEqual([
       2,
       `openstack server unlock ${server?.id}`,
     ]);
-    expect(held(its)).toMatchObject({ servers: 1, ports: 2, floatingips: 1 });
+    expect(held(fixture)).toMatchObject({ servers: 1, ports: 2, floatingips: 1 });
   });
 
   test('removes the resources of deleted servers even if every kind of call fails once', async () => {
-    const its = await stage();
-    await its.create(NAMES);
-    for (const server of its.fake.servers()) its.region.remove(server);
-    const parts = createParts(its.options(), { pace: its.pace });
+    const fixture = await stage();
+    await fixture.create(NAMES);
+    for (const server of fixture.fake.servers()) fixture.region.remove(server);
+    const parts = createParts(fixture.options(), { pace: fixture.pace });
     const { parts: found } = await parts.find(CLUSTER, signal);
     const seen = new Set<string>();
     const isFirst = ({ name }: { readonly name: string }): boolean => !seen.has(name) && seen.add(name) !== undefined;
-    its.fake.faults.add({ kind: 'lost-reply', times: Infinity, on: isFirst });
+    fixture.fake.faults.add({ kind: 'lost-reply', times: Infinity, on: isFirst });
     expect(failures(await parts.mend(CLUSTER, found, signal))).toEqual([]);
-    expect(held(its)).toMatchObject({ networks: 2, subnets: 1, ports: 0, keys: 0, groups: 0 });
+    expect(held(fixture)).toMatchObject({ networks: 2, subnets: 1, ports: 0, keys: 0, groups: 0 });
   });
 });
 
 describe('Keystone', () => {
   test('distinguishes an expired token from a URL that is not Keystone', async () => {
-    const its = await stage();
-    const driver = its.driver({ auth_type: 'token', auth_token: 'over', username: undefined, password: undefined });
+    const fixture = await stage();
+    const driver = fixture.driver({ auth_type: 'token', auth_token: 'over', username: undefined, password: undefined });
     const over = { code: 'driver_auth', message: expect.stringContaining('has expired') };
     await expect(driver.types(signal)).rejects.toMatchObject(over);
   });
 
   test('an outage fails a list within seconds, while create retries', async () => {
-    const its = await stage();
-    its.fake.faults.add({ kind: 'answer', status: 503, body: BUSY, on: 'POST tokens', times: 6 });
-    const start = its.pace.now();
-    await expect(its.driver().list(CLUSTER, signal)).rejects.toMatchObject({ code: 'driver_unavailable' });
-    expect(its.pace.now() - start).toBeLessThan(10_000);
-    expect(failures(await its.create(['node1']))).toEqual([]);
+    const fixture = await stage();
+    fixture.fake.faults.add({ kind: 'answer', status: 503, body: BUSY, on: 'POST tokens', times: 6 });
+    const start = fixture.pace.now();
+    await expect(fixture.driver().list(CLUSTER, signal)).rejects.toMatchObject({ code: 'driver_unavailable' });
+    expect(fixture.pace.now() - start).toBeLessThan(10_000);
+    expect(failures(await fixture.create(['node1']))).toEqual([]);
   });
 
   test.each([301, 404, 405])('reports a URL that returns %i as a configuration error', async (status) => {
-    const its = await stage();
-    its.fake.faults.add({ kind: 'answer', status, body: BUSY, on: 'POST tokens' });
-    await expect(its.driver().types(signal)).rejects.toMatchObject({ code: 'config' });
+    const fixture = await stage();
+    fixture.fake.faults.add({ kind: 'answer', status, body: BUSY, on: 'POST tokens' });
+    await expect(fixture.driver().types(signal)).rejects.toMatchObject({ code: 'config' });
   });
 });
 
 test('keeps a protected snapshot intact and suggests the command to unprotect it', async () => {
-  const its = await stage();
-  const machines = (await its.create(['node1', 'node2'], { type: 'v1.small' })) as Machine[];
-  expect(failures(await snapshot(its, machines))).toEqual([]);
-  const snapshots = createSnapshots(its.options(), { pace: its.pace });
+  const fixture = await stage();
+  const machines = (await fixture.create(['node1', 'node2'], { type: 'v1.small' })) as Machine[];
+  expect(failures(await snapshot(fixture, machines))).toEqual([]);
+  const snapshots = createSnapshots(fixture.options(), { pace: fixture.pace });
   const taken = await snapshots.list(CLUSTER, signal);
   const [kept] = taken;
-  Object.assign(its.region.images.get(kept?.id ?? '') ?? {}, { protected: true });
-  const told = await snapshots.remove(CLUSTER, taken, signal);
+  Object.assign(fixture.region.images.get(kept?.id ?? '') ?? {}, { protected: true });
+  const results = await snapshots.remove(CLUSTER, taken, signal);
   const message = expect.stringContaining(`Image ${kept?.id} is protected and cannot be deleted. (`);
-  expect(told.filter(({ ok }) => !ok)).toMatchObject([
+  expect(results.filter(({ ok }) => !ok)).toMatchObject([
     { name: kept?.name, error: { code: 'driver', message, next: `openstack image set --unprotected ${kept?.id}` } },
   ]);
-  expect(held(its)).toMatchObject({ images: 2, copies: 1 });
+  expect(held(fixture)).toMatchObject({ images: 2, copies: 1 });
 });
 
 test.each([
   ['a machine in the cluster’s network', 'compute:nova'],
   ['a network behind the cluster’s router', 'network:router_interface'],
 ])('keeps resources in use when the last machine is removed: %s', async (_, device_owner) => {
-  const its = await stage();
-  const machines = (await its.create(['node1'])) as Machine[];
+  const fixture = await stage();
+  const machines = (await fixture.create(['node1'])) as Machine[];
   const [network, router] = (['networks', 'routers'] as const).map((kind) =>
-    [...its.region.of(kind).values()].find(({ description }) => description !== ''),
+    [...fixture.region.of(kind).values()].find(({ description }) => description !== ''),
   );
   const isPlug = device_owner.startsWith('network:');
-  const place = { network_id: isPlug ? its.region.shared : network?.id, device_id: isPlug ? router?.id : 'theirs' };
-  its.region.add('ports', { ...place, device_owner, fixed_ips: [] });
-  const start = its.pace.now();
-  expect(failures(await its.driver().destroy(idsOf(machines), signal))).toEqual([]);
-  expect([its.pace.now() - start < 30_000, held(its)]).toEqual([
+  const place = { network_id: isPlug ? fixture.region.shared : network?.id, device_id: isPlug ? router?.id : 'theirs' };
+  fixture.region.add('ports', { ...place, device_owner, fixed_ips: [] });
+  const start = fixture.pace.now();
+  expect(failures(await fixture.driver().destroy(idsOf(machines), signal))).toEqual([]);
+  expect([fixture.pace.now() - start < 30_000, held(fixture)]).toEqual([
     true,
     expect.objectContaining({ networks: 3, routers: 1, ports: 2, floatingips: 0, 'security-groups': 0 }),
   ]);
-  const { parts } = await createParts(its.options(), { pace: its.pace }).find(CLUSTER, signal);
+  const { parts } = await createParts(fixture.options(), { pace: fixture.pace }).find(CLUSTER, signal);
   expect(parts.filter(({ state }) => state === 'unused')).toEqual([]);
 });
 
 test('creates machines from a hidden image by its ID', async () => {
-  const its = await stage();
-  const [image] = its.region.images.values();
+  const fixture = await stage();
+  const [image] = fixture.region.images.values();
   Object.assign(image ?? {}, { os_hidden: true });
-  expect(failures(await its.create(['node1'], { image: image?.id ?? '' }))).toEqual([]);
-  expect(await its.driver({ image: image?.id }).validate(signal)).toEqual([]);
+  expect(failures(await fixture.create(['node1'], { image: image?.id ?? '' }))).toEqual([]);
+  expect(await fixture.driver({ image: image?.id }).validate(signal)).toEqual([]);
   const none = '00000000-0000-4000-8000-000000000000';
-  expect(await its.driver({ image: none }).validate(signal)).toMatchObject([{ key: 'image' }]);
+  expect(await fixture.driver({ image: none }).validate(signal)).toMatchObject([{ key: 'image' }]);
 });
 
 test('validates the image in the requested regions', async () => {
-  const its = await stage();
-  const said = async (...regions: string[]): Promise<string[]> =>
-    (await its.driver().validate(signal, 'debian-13', regions)).map(({ message }) => message);
-  its.fake.region('RegionTwo').images.clear();
-  expect(await said('RegionOne', 'RegionTwo')).toEqual(["RegionTwo has no image 'debian-13'"]);
-  expect(await said('RegionOne', 'nowhere')).toEqual([]);
+  const fixture = await stage();
+  const problemsIn = async (...regions: string[]): Promise<string[]> =>
+    (await fixture.driver().validate(signal, 'debian-13', regions)).map(({ message }) => message);
+  fixture.fake.region('RegionTwo').images.clear();
+  expect(await problemsIn('RegionOne', 'RegionTwo')).toEqual(["RegionTwo has no image 'debian-13'"]);
+  expect(await problemsIn('RegionOne', 'nowhere')).toEqual([]);
 });
 
 test('reports an aborted snapshot within minutes', async () => {
-  const its = await stage();
-  const machines = (await its.create(['node1', 'node2'])) as Machine[];
-  its.fake.settings.uploadMs = 120_000;
-  const start = its.pace.now();
-  const taking = snapshot(its, machines);
-  while (its.region.images.size < 3) await new Promise((resolve) => setImmediate(resolve));
+  const fixture = await stage();
+  const machines = (await fixture.create(['node1', 'node2'])) as Machine[];
+  fixture.fake.settings.uploadMs = 120_000;
+  const start = fixture.pace.now();
+  const pending = snapshot(fixture, machines);
+  while (fixture.region.images.size < 3) await new Promise((resolve) => setImmediate(resolve));
   // Nova deletes the image if the host fails to create it.
-  for (const [id, { name }] of its.region.images) if (String(name).includes('/node1/')) its.region.images.delete(id);
-  expect(failures(await taking)).toEqual([expect.stringMatching(/^node1: OpenStack aborted the snapshot/)]);
-  expect(its.pace.now() - start).toBeLessThan(300_000);
+  for (const [id, { name }] of fixture.region.images)
+    if (String(name).includes('/node1/')) fixture.region.images.delete(id);
+  expect(failures(await pending)).toEqual([expect.stringMatching(/^node1: OpenStack aborted the snapshot/)]);
+  expect(fixture.pace.now() - start).toBeLessThan(300_000);
 });

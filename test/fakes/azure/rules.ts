@@ -1,5 +1,5 @@
 /** Azure's validation of security group rules beyond the schema. */
-import { needCidr, overlaps } from '../../../src/net/cidr.ts';
+import { requireCidr, overlaps } from '../../../src/net/cidr.ts';
 import { ArmError, type Body } from './state.ts';
 
 /** The sources of a rule must not overlap (kubernetes-sigs/cloud-provider-azure#6775). */
@@ -8,7 +8,7 @@ export function checkSources(group: Body): void {
     securityRules?: { name: string; properties: { sourceAddressPrefixes?: string[] } }[];
   };
   for (const { name, properties } of securityRules) {
-    const blocks = (properties.sourceAddressPrefixes ?? []).map(needCidr);
+    const blocks = (properties.sourceAddressPrefixes ?? []).map(requireCidr);
     if (blocks.some((one, at) => blocks.slice(0, at).some((other) => overlaps(one, other))))
       throw new ArmError(
         400,

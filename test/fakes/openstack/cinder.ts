@@ -29,16 +29,16 @@ export class FakeCinder {
     this.#images = images;
   }
 
-  /** Creates a server's boot volume. Returns the reason for a failure, or null. `most` is the quota. */
-  attach({ id: server, body }: { id: string; body: Record<string, unknown> }, most: number): string | null {
+  /** Creates a server's boot volume. Returns the reason for a failure, or null. `max` is the quota. */
+  attach({ id: server, body }: { id: string; body: Record<string, unknown> }, max: number): string | null {
     const [disk] = body['block_device_mapping_v2'] as [Disk];
     const { uuid, source_type: source, volume_size: size } = disk;
     // Real Cinder would create an empty volume from such an image.
     if (source === 'image' && this.#images.get(uuid)?.['block_device_mapping'] !== undefined)
       return `Image ${uuid} has no bytes`;
     if (source === 'snapshot' && !this.snapshots.has(uuid)) return `Snapshot ${uuid} could not be found.`;
-    if (this.volumes.size >= most)
-      return `Build of instance ${server} aborted: VolumeLimitExceeded: Maximum number of volumes allowed (${most}) exceeded for quota 'volumes'.`;
+    if (this.volumes.size >= max)
+      return `Build of instance ${server} aborted: VolumeLimitExceeded: Maximum number of volumes allowed (${max}) exceeded for quota 'volumes'.`;
     const id = randomUUID();
     this.volumes.set(id, { id, size, server, status: 'in-use' });
     return null;
@@ -58,8 +58,8 @@ export class FakeCinder {
     if (volume === undefined) return undefined;
     const id = randomUUID();
     this.snapshots.set(id, { id, volume_id: volume.id, status: 'available' });
-    const its = { boot_index: 0, volume_size: volume.size, delete_on_termination: true };
-    return JSON.stringify([{ source_type: 'snapshot', destination_type: 'volume', snapshot_id: id, ...its }]);
+    const bootDevice = { boot_index: 0, volume_size: volume.size, delete_on_termination: true };
+    return JSON.stringify([{ source_type: 'snapshot', destination_type: 'volume', snapshot_id: id, ...bootDevice }]);
   }
 
   handle(method: string, [kind, id = '']: readonly string[], query: URLSearchParams): Answer {

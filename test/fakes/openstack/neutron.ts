@@ -34,15 +34,15 @@ export class FakeNeutron {
     const [kind = '', id = '', sub] = path;
     const one = SINGULAR[kind];
     if (one === undefined) throw new Refusal(404, 'HTTPNotFound', `no ${kind}`);
-    const many = kind.replaceAll('-', '_');
-    if (method === 'GET') return { status: 200, body: this.#list(kind, many, query) };
+    const plural = kind.replaceAll('-', '_');
+    if (method === 'GET') return { status: 200, body: this.#list(kind, plural, query) };
     if (method === 'POST') {
-      const asked = (body[many] ?? [body[one]]) as Body[];
-      if (body[many] !== undefined && kind === 'floatingips') throw bad('Bulk operation not supported');
-      if (asked.some((item) => 'tags' in item)) throw bad("Attribute 'tags' not allowed in POST");
-      this.#checkQuota(kind, asked.length);
-      const made = asked.map((item) => this.#render(kind, this.#create(kind, item)));
-      return { status: 201, body: body[many] === undefined ? { [one]: made[0] } : { [many]: made } };
+      const requested = (body[plural] ?? [body[one]]) as Body[];
+      if (body[plural] !== undefined && kind === 'floatingips') throw bad('Bulk operation not supported');
+      if (requested.some((item) => 'tags' in item)) throw bad("Attribute 'tags' not allowed in POST");
+      this.#checkQuota(kind, requested.length);
+      const created = requested.map((item) => this.#render(kind, this.#create(kind, item)));
+      return { status: 201, body: body[plural] === undefined ? { [one]: created[0] } : { [plural]: created } };
     }
     const found = this.#region.get(kind, id);
     if (found === undefined) throw new Refusal(404, 'NotFound', `${one} ${id} could not be found.`);
@@ -56,14 +56,14 @@ export class FakeNeutron {
     return { status: 204 };
   }
 
-  #list(kind: string, many: string, query: URLSearchParams): object {
+  #list(kind: string, plural: string, query: URLSearchParams): object {
     const filters = [...query].filter(([key]) => !['limit', 'marker', 'fields'].includes(key));
     const matches = (item: Resource): boolean =>
       filters.every(([key]) => query.getAll(key).includes(String(item[key] ?? '')));
     const all = [...this.#region.of(kind).values()].filter(matches);
     checkMarker(query, (id) => this.#region.of(kind).has(id));
     const { page, next } = this.#pager.page(all, query, this.#settings.pageSize);
-    return { [many]: page.map((item) => this.#render(kind, item)), ...linksOf(many, next) };
+    return { [plural]: page.map((item) => this.#render(kind, item)), ...linksOf(plural, next) };
   }
 
   #render(kind: string, item: Resource): Resource {
@@ -75,32 +75,32 @@ export class FakeNeutron {
   #checkQuota(kind: string, more: number): void {
     // 100 is the default of `quota_security_group_rule`, for the whole project.
     const { ports, floatingIps: floatingips } = this.#settings;
-    const most = { ports, floatingips, 'security-group-rules': 100 }[kind] ?? Infinity;
+    const max = { ports, floatingips, 'security-group-rules': 100 }[kind] ?? Infinity;
     const name = SINGULAR[kind];
-    if (this.#region.of(kind).size + more > most)
+    if (this.#region.of(kind).size + more > max)
       throw new Refusal(409, 'OverQuota', `Quota exceeded for resources: ['${name}'].`);
   }
 
-  #create(kind: string, asked: Body): Resource {
+  #create(kind: string, requested: Body): Resource {
     if (kind === 'networks')
-      return this.#region.add(kind, { subnets: [], shared: false, 'router:external': false, ...asked });
+      return this.#region.add(kind, { subnets: [], shared: false, 'router:external': false, ...requested });
     if (kind === 'subnets') {
-      const subnet = this.#region.add(kind, asked);
-      (this.#region.get('networks', asked['network_id'])!['subnets'] as string[]).push(subnet.id);
+      const subnet = this.#region.add(kind, requested);
+      (this.#region.get('networks', requested['network_id'])!['subnets'] as string[]).push(subnet.id);
       return subnet;
     }
-    if (kind === 'ports') return this.#createPort(asked);
-    if (kind === 'floatingips') return this.#createFloating(asked);
-    if (kind === 'security-group-rules') this.#refuseTwin(asked);
+    if (kind === 'ports') return this.#createPort(requested);
+    if (kind === 'floatingips') return this.#createFloating(requested);
+    if (kind === 'security-group-rules') this.#refuseDuplicate(requested);
     const nothing = { remote_ip_prefix: null, remote_group_id: null, port_range_min: null, port_range_max: null };
-    return this.#region.add(kind, kind === 'security-group-rules' ? { ...nothing, ...asked } : asked);
+    return this.#region.add(kind, kind === 'security-group-rules' ? { ...nothing, ...requested } : requested);
   }
 
-  #createPort(asked: Body): Resource {
-    const network = this.#region.get('networks', asked['network_id']);
+  #createPort(requested: Body): Resource {
+    const network = this.#region.get('networks', requested['network_id']);
     const subnet = this.#region.get('subnets', (network?.['subnets'] as string[] | undefined)?.[0]);
     if (subnet === undefined) throw bad('No more IP addresses available on network');
-    const [wanted] = (asked['fixed_ips'] ?? []) as { ip_address?: string }[];
+    const [wanted] = (requested['fixed_ips'] ?? []) as { ip_address?: string }[];
     const taken = [...this.#region.of('ports').values()].flatMap(
       (port) => port['fixed_ips'] as { ip_address: string }[],
     );
@@ -108,13 +108,13 @@ export class FakeNeutron {
     if (taken.some(({ ip_address }) => ip_address === address))
       throw new Refusal(409, 'IpAddressAlreadyAllocated', `IP address ${address} already allocated in subnet`);
     const fixed_ips = [{ subnet_id: subnet.id, ip_address: address }];
-    return this.#region.add('ports', { device_id: '', device_owner: '', security_groups: [], ...asked, fixed_ips });
+    return this.#region.add('ports', { device_id: '', device_owner: '', security_groups: [], ...requested, fixed_ips });
   }
 
-  #createFloating(asked: Body): Resource {
-    const port = this.#region.get('ports', asked['port_id']);
+  #createFloating(requested: Body): Resource {
+    const port = this.#region.get('ports', requested['port_id']);
     if (port === undefined)
-      throw new Refusal(404, 'PortNotFound', `Port ${String(asked['port_id'])} could not be found.`);
+      throw new Refusal(404, 'PortNotFound', `Port ${String(requested['port_id'])} could not be found.`);
     const subnet = (port['fixed_ips'] as { subnet_id: string }[])[0]?.subnet_id;
     const plugged = [...this.#region.of('ports').values()].some(
       (one) =>
@@ -125,24 +125,28 @@ export class FakeNeutron {
     if ([...this.#region.of('floatingips').values()].some((one) => one['port_id'] === port.id))
       throw new Refusal(409, 'FloatingIPPortAlreadyAssociated', 'that fixed IP already has a floating IP');
     return this.#region.add('floatingips', {
-      ...asked,
+      ...requested,
       floating_ip_address: this.#region.address(this.#region.floatingBlock),
     });
   }
 
-  #refuseTwin(asked: Body): void {
+  #refuseDuplicate(requested: Body): void {
     const remotes = ['remote_ip_prefix', 'remote_group_id', 'remote_address_group_id'];
     const keys = ['security_group_id', 'ethertype', 'protocol', 'port_range_min', ...remotes];
-    const twin = [...this.#region.of('security-group-rules').values()].find((rule) =>
-      keys.every((key) => (rule[key] ?? null) === (asked[key] ?? null)),
+    const duplicate = [...this.#region.of('security-group-rules').values()].find((rule) =>
+      keys.every((key) => (rule[key] ?? null) === (requested[key] ?? null)),
     );
-    if (twin !== undefined)
-      throw new Refusal(409, 'SecurityGroupRuleExists', `Security group rule already exists. Rule id is ${twin.id}.`);
+    if (duplicate !== undefined)
+      throw new Refusal(
+        409,
+        'SecurityGroupRuleExists',
+        `Security group rule already exists. Rule id is ${duplicate.id}.`,
+      );
   }
 
-  #plug(router: Resource, act: string, body: Body): Answer {
+  #plug(router: Resource, action: string, body: Body): Answer {
     const ports = [...this.#region.of('ports').values()].filter((port) => port['device_id'] === router.id);
-    if (act === 'remove_router_interface') {
+    if (action === 'remove_router_interface') {
       this.#region.of('ports').delete(String(body['port_id']));
       return { status: 200, body: {} };
     }

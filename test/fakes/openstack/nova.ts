@@ -49,7 +49,7 @@ export class FakeNova {
     if (method === 'DELETE') return this.#delete(server);
     // belt only repeats a tag that the server has.
     if (method === 'PUT' && sub === 'tags') return { status: 204 };
-    if (method === 'POST' && sub === 'action') return this.#act(server, body);
+    if (method === 'POST' && sub === 'action') return this.#runAction(server, body);
     return { status: 200, body: { server: this.#render(server) } };
   }
 
@@ -64,16 +64,16 @@ export class FakeNova {
   }
 
   #create(body: Body): Answer {
-    const asked = body['server'] as Body;
-    const strange = Object.keys(asked).find((key) => !SERVER_KEYS.has(key));
-    if (strange !== undefined) throw bad(`Additional properties are not allowed ('${strange}' was unexpected)`);
-    const flavor = this.#settings.flavors.find(({ id }) => id === asked['flavorRef']);
-    if (flavor === undefined) throw bad(`Flavor ${String(asked['flavorRef'])} could not be found.`);
-    if (flavor.disk === 0 && asked['imageRef'] !== undefined)
+    const requested = body['server'] as Body;
+    const unknownKey = Object.keys(requested).find((key) => !SERVER_KEYS.has(key));
+    if (unknownKey !== undefined) throw bad(`Additional properties are not allowed ('${unknownKey}' was unexpected)`);
+    const flavor = this.#settings.flavors.find(({ id }) => id === requested['flavorRef']);
+    if (flavor === undefined) throw bad(`Flavor ${String(requested['flavorRef'])} could not be found.`);
+    if (flavor.disk === 0 && requested['imageRef'] !== undefined)
       throw new Refusal(403, 'forbidden', 'Only volume-backed servers are allowed for flavors with zero disk.');
-    const tags = (asked['tags'] ?? []) as string[];
+    const tags = (requested['tags'] ?? []) as string[];
     if (tags.some((tag) => tag.length > 60 || /[,/]/.test(tag))) throw bad('Invalid input for field/attribute tags');
-    const zone = asked['availability_zone'] as string | undefined;
+    const zone = requested['availability_zone'] as string | undefined;
     if (zone !== undefined && !ZONES.includes(zone)) throw bad('The requested availability zone is not available');
     const used = this.#all().length;
     if (used >= this.#settings.instances)
@@ -82,29 +82,29 @@ export class FakeNova {
         'forbidden',
         `Quota exceeded for instances: Requested 1, but already used ${used} of ${this.#settings.instances} instances`,
       );
-    const { maxTotalCores: most, totalCoresUsed: cores } = this.#limits();
-    if (most >= 0 && cores + flavor.vcpus > most)
+    const { maxTotalCores: max, totalCoresUsed: cores } = this.#limits();
+    if (max >= 0 && cores + flavor.vcpus > max)
       throw new Refusal(
         403,
         'forbidden',
-        `Quota exceeded for cores: Requested ${flavor.vcpus}, but already used ${cores} of ${most} cores`,
+        `Quota exceeded for cores: Requested ${flavor.vcpus}, but already used ${cores} of ${max} cores`,
       );
-    const [{ port: portId }] = asked['networks'] as [{ port: string }];
+    const [{ port: portId }] = requested['networks'] as [{ port: string }];
     const port = this.#region.get('ports', portId);
     if (port === undefined) throw bad(`Port ${portId} could not be found.`);
     if (port['device_id'] !== '') throw new Refusal(409, 'conflictingRequest', `Port ${portId} is still in use.`);
-    const server = this.#new(asked, flavor.id, port, zone, body['os:scheduler_hints']);
+    const server = this.#new(requested, flavor.id, port, zone, body['os:scheduler_hints']);
     return { status: 202, body: { server: { id: server.id, adminPass: 'secret', links: [] } } };
   }
 
-  #new(asked: Body, flavorId: string, port: Resource, zone: string | undefined, hints: unknown): FakeServer {
+  #new(requested: Body, flavorId: string, port: Resource, zone: string | undefined, hints: unknown): FakeServer {
     const now = this.#region.clock() + this.#settings.checksMs;
     const server: FakeServer = {
       id: randomUUID(),
-      body: asked,
-      name: String(asked['name']),
-      tags: (asked['tags'] ?? []) as string[],
-      metadata: (asked['metadata'] ?? {}) as Record<string, string>,
+      body: requested,
+      name: String(requested['name']),
+      tags: (requested['tags'] ?? []) as string[],
+      metadata: (requested['metadata'] ?? {}) as Record<string, string>,
       createdMs: now,
       listedMs: now,
       hints,
@@ -122,8 +122,8 @@ export class FakeNova {
       server.task = null;
       server.isHomeless = true;
       // Nova records the fault after the state change.
-      const tell = (): void => void (server.fault = { code: 500, message });
-      server.next = { atMs: this.#region.clock() + this.#times.scheduleMs, apply: tell };
+      const setFault = (): void => void (server.fault = { code: 500, message });
+      server.next = { atMs: this.#region.clock() + this.#times.scheduleMs, apply: setFault };
     };
     const schedule = (): void => {
       const placed = this.#all().filter((one) => one.status !== 'ERROR' && one.task !== 'scheduling').length;
@@ -140,7 +140,7 @@ export class FakeNova {
         return;
       }
       Object.assign(port, { device_id: server.id, device_owner: `compute:${server.zone}` });
-      if (asked['block_device_mapping_v2'] === undefined) {
+      if (requested['block_device_mapping_v2'] === undefined) {
         spawn();
         return;
       }
@@ -225,7 +225,7 @@ export class FakeNova {
     return { status: 204 };
   }
 
-  #act(server: FakeServer, body: Body): Answer {
+  #runAction(server: FakeServer, body: Body): Answer {
     const [action = ''] = Object.keys(body);
     const begin = (task: string, ms: number, apply: (server: FakeServer) => void): Answer => {
       server.task = task;
@@ -237,23 +237,27 @@ export class FakeNova {
       throw new Refusal(409, 'conflictingRequest', `Cannot '${action}' instance ${server.id} while it is in ${state}`);
     };
     if (server.task !== null) refuse(`task_state ${server.task}`);
-    const need = (...states: readonly string[]): void => {
+    const requireState = (...states: readonly string[]): void => {
       if (!states.includes(server.status)) refuse(`vm_state ${server.status.toLowerCase()}`);
     };
-    if (action === 'os-stop') return (need('ACTIVE'), begin('powering-off', 500, settle('SHUTOFF')));
-    const rests = { 'os-start': 'SHUTOFF', unpause: 'PAUSED', resume: 'SUSPENDED', unshelve: 'SHELVED_OFFLOADED' }[
-      action
-    ];
-    if (rests !== undefined) return (need(rests), begin('powering-on', 300, settle('ACTIVE')));
-    if (action === 'reboot') return (need('ACTIVE'), begin('rebooting', 300, settle('ACTIVE')));
-    if (action === 'pause') return (need('ACTIVE'), begin('pausing', 100, settle('PAUSED')));
+    if (action === 'os-stop') return (requireState('ACTIVE'), begin('powering-off', 500, settle('SHUTOFF')));
+    const requiredStates = {
+      'os-start': 'SHUTOFF',
+      unpause: 'PAUSED',
+      resume: 'SUSPENDED',
+      unshelve: 'SHELVED_OFFLOADED',
+    }[action];
+    if (requiredStates !== undefined)
+      return (requireState(requiredStates), begin('powering-on', 300, settle('ACTIVE')));
+    if (action === 'reboot') return (requireState('ACTIVE'), begin('rebooting', 300, settle('ACTIVE')));
+    if (action === 'pause') return (requireState('ACTIVE'), begin('pausing', 100, settle('PAUSED')));
     if (action === 'confirmResize') {
-      need('VERIFY_RESIZE');
+      requireState('VERIFY_RESIZE');
       server.status = 'ACTIVE';
       return { status: 204 };
     }
     if (action === 'resize') {
-      need('ACTIVE', 'SHUTOFF');
+      requireState('ACTIVE', 'SHUTOFF');
       const flavor = FLAVORS.find(({ id }) => id === (body['resize'] as Body)['flavorRef']);
       if (flavor === undefined || flavor.id === server.flavor.id)
         throw bad('When resizing, instances must change flavor!');
@@ -298,16 +302,16 @@ export class FakeNova {
       if (!keyPairs.delete(decodeURIComponent(name))) throw new Refusal(404, 'itemNotFound', 'no such key pair');
       return { status: 202 };
     }
-    const asked = body['keypair'] as { name: string; public_key: string };
-    if (keyPairs.has(asked.name))
-      throw new Refusal(409, 'conflictingRequest', `Key pair '${asked.name}' already exists.`);
-    const blob = Buffer.from(asked.public_key.split(' ')[1] ?? '', 'base64');
+    const requested = body['keypair'] as { name: string; public_key: string };
+    if (keyPairs.has(requested.name))
+      throw new Refusal(409, 'conflictingRequest', `Key pair '${requested.name}' already exists.`);
+    const blob = Buffer.from(requested.public_key.split(' ')[1] ?? '', 'base64');
     const fingerprint = createHash('md5')
       .update(blob)
       .digest('hex')
       .replaceAll(/(..)(?=.)/g, '$1:');
-    keyPairs.set(asked.name, { ...asked, id: asked.name, fingerprint });
-    return { status: 201, body: { keypair: keyPairs.get(asked.name) } };
+    keyPairs.set(requested.name, { ...requested, id: requested.name, fingerprint });
+    return { status: 201, body: { keypair: keyPairs.get(requested.name) } };
   }
 
   #groups(method: string, id: string, body: Body): Answer {

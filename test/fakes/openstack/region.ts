@@ -123,9 +123,9 @@ export class FakeRegion {
     return this.of(kind).get(String(id));
   }
   add(kind: string, body: Record<string, unknown>): Resource {
-    const made = { name: '', description: '', ...body, id: randomUUID() };
-    this.of(kind).set(made.id, made);
-    return made;
+    const created = { name: '', description: '', ...body, id: randomUUID() };
+    this.of(kind).set(created.id, created);
+    return created;
   }
 
   /** Returns the next address in a CIDR block. Supports thousands of addresses. */

@@ -144,11 +144,11 @@ class OpenStackService implements FakeService {
   }
 
   #checkMicroversion(header: string): void {
-    const asked = Number(/^compute 2\.(\d+)$/.exec(header)?.[1]);
-    const most = this.settings.microversion;
-    if (asked <= most) return;
-    const range = `Minimum is 2.1 and maximum is 2.${most}.`;
-    throw new Refusal(406, 'computeFault', `Version 2.${asked} is not supported by the API. ${range}`);
+    const requested = Number(/^compute 2\.(\d+)$/.exec(header)?.[1]);
+    const max = this.settings.microversion;
+    if (requested <= max) return;
+    const range = `Minimum is 2.1 and maximum is 2.${max}.`;
+    throw new Refusal(406, 'computeFault', `Version 2.${requested} is not supported by the API. ${range}`);
   }
 
   /** As keystonemiddleware does: a rule must match the whole path, including the prefix of the catalog's URL. */

@@ -79,7 +79,7 @@ export interface Wire {
 export function wire(): Wire {
   const faults = new FaultPlan();
   const send = httpSender(undefined, 8);
-  const its: Wire = {
+  const state: Wire = {
     faults,
     pageSize: 1000,
     spoilsLogins: false,
@@ -88,20 +88,20 @@ export function wire(): Wire {
       if (fault?.kind === 'answer')
         return { status: fault.status, headers: { ...fault.headers }, body: fault.body ?? '' };
       const url = new URL(call.url);
-      if (url.searchParams.has('limit')) url.searchParams.set('limit', String(its.pageSize));
-      const spoiled = its.spoilsLogins
+      if (url.searchParams.has('limit')) url.searchParams.set('limit', String(state.pageSize));
+      const corrupted = state.spoilsLogins
         ? {
             headers: { ...call.headers, 'x-auth-token': 'spoiled' },
             ...(call.body === undefined ? {} : { body: call.body.replaceAll('"password":"', '"password":"spoiled') }),
           }
         : {};
-      const answer = await send({ ...call, url, ...spoiled }, signal);
+      const answer = await send({ ...call, url, ...corrupted }, signal);
       if (fault?.kind === 'lost-reply') throw new NoAnswer('ECONNRESET', false);
       if (fault?.kind === 'slow') await new Promise((resolve) => setTimeout(resolve, fault.delayMs));
       return answer;
     },
   };
-  return its;
+  return state;
 }
 
 /** `POST servers`, `POST servers/action`, `GET servers`. */

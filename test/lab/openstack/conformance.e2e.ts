@@ -26,26 +26,26 @@ const BUSY = '<html><body>Busy</body></html>';
 const WIDE_MB = 500_000;
 
 /** Free projects. Each case takes one, so that it has its own quotas and flavors. */
-const rooms = Object.keys(clouds()).filter((name) => /^room\d+$/.test(name));
+const projects = Object.keys(clouds()).filter((name) => /^room\d+$/.test(name));
 
 /** Waits for a free project. A timed-out case may still be cleaning up when the next one starts. */
-async function takeRoom(): Promise<string> {
+async function takeProject(): Promise<string> {
   for (;;) {
-    const room = rooms.pop();
-    if (room !== undefined) return room;
+    const project = projects.pop();
+    if (project !== undefined) return project;
     await new Promise((resolve) => setTimeout(resolve, 500));
   }
 }
 
 async function harness(): Promise<DriverHarness> {
-  const room = await takeRoom();
-  const [probe, admin] = await Promise.all([Probe.login(room), Probe.login('admin')]);
+  const project = await takeProject();
+  const [probe, admin] = await Promise.all([Probe.login(project), Probe.login('admin')]);
   const net = wire();
   const watch = new ThrottleWatch(net, realPace);
   const cloud = { skewMs: 0 };
   const pace = { ...realPace, now: () => realPace.now() + cloud.skewMs };
   const options = v.parse(OpenStackOptions, {
-    ...clouds()[room]?.auth,
+    ...clouds()[project]?.auth,
     region: 'RegionOne',
     image: 'debian-13',
     allow_from: ['203.0.113.7'],
@@ -53,7 +53,7 @@ async function harness(): Promise<DriverHarness> {
   });
   const setQuota = (instances: number): Promise<unknown> =>
     admin.ask('PUT', 'compute', `/os-quota-sets/${probe.project}`, { quota_set: { instances, force: true } });
-  const tiny = `${room}.tiny`;
+  const tiny = `${project}.tiny`;
   const setMemory = async (ram: number): Promise<void> => {
     const { flavors } = await probe.ask<{ flavors: Named[] }>('GET', 'compute', '/flavors');
     const old = flavors.find(({ name }) => name === tiny);
@@ -63,10 +63,10 @@ async function harness(): Promise<DriverHarness> {
     const access = { addTenantAccess: { tenant: probe.project } };
     await admin.ask('POST', 'compute', `/flavors/${flavor.id}/action`, access);
   };
-  const mended: (() => Promise<unknown>)[] = [];
+  const cleanups: (() => Promise<unknown>)[] = [];
   return {
     driver: () => createDriver(options, { pace, send: net.send }),
-    types: [tiny, `${room}.small`],
+    types: [tiny, `${project}.small`],
     regions: ['RegionOne', 'RegionOne'],
     async inject(fault: DriverFault) {
       const add = (call: CallKind, times: number, kind: FaultKind): void =>
@@ -80,11 +80,11 @@ async function harness(): Promise<DriverHarness> {
       else if (fault.kind === 'bad-credentials') net.spoilsLogins = true;
       else if (fault.kind === 'page-size') net.pageSize = fault.size;
       else if (fault.kind === 'capacity') {
-        mended.push(() => setMemory(512));
+        cleanups.push(() => setMemory(512));
         await setMemory(WIDE_MB);
       } else {
         const { servers } = await probe.ask<{ servers: Named[] }>('GET', 'compute', '/servers?limit=1000');
-        mended.push(() => setQuota(-1));
+        cleanups.push(() => setQuota(-1));
         await setQuota(servers.length + fault.machines);
       }
     },
@@ -97,8 +97,8 @@ async function harness(): Promise<DriverHarness> {
     earlyCalls: () => watch.early,
     // Keep the machines: removal has its own case, and the whole control plane is discarded afterwards.
     async close() {
-      for (const mend of mended) await mend();
-      rooms.push(room);
+      for (const cleanup of cleanups) await cleanup();
+      projects.push(project);
     },
   };
 }

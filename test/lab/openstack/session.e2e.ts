@@ -4,7 +4,7 @@
  */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
-import { client, held, names, numbered, servers, session, well } from './hands.ts';
+import { client, held, names, numbered, servers, session, well } from './clients.ts';
 
 const REGIONS = 'RegionOne/az1,RegionOne/az2,RegionOne/az3';
 /** The number of machines in the largest create. */
@@ -30,14 +30,14 @@ describe('the CLI on a real control plane', () => {
   });
 
   test('spreads twenty machines over three zones, despite duplicate security group names', async () => {
-    const twins = [1, 2].map(() => client<{ id: string }>('bed', 'security', 'group', 'create', 'twin').id);
+    const duplicates = [1, 2].map(() => client<{ id: string }>('bed', 'security', 'group', 'create', 'twin').id);
     expect(well(await belt(`create 512mb node[2:20] --region ${REGIONS}`))).toBe('well');
     const shown = servers('bed');
     expect([names(shown), new Set(shown.map(({ Status }) => Status))]).toEqual([numbered(20), new Set(['ACTIVE'])]);
     const zones = Map.groupBy(shown, (one) => one['Availability Zone']);
     expect(['az1', 'az2', 'az3'].map((zone) => (zones.get(zone)?.length ?? 0) >= 6)).toEqual([true, true, true]);
     expect(well(await belt('status --wait active=20'))).toBe('well');
-    client('bed', 'security', 'group', 'delete', ...twins);
+    client('bed', 'security', 'group', 'delete', ...duplicates);
   });
 
   test('creates no duplicates if killed and rerun', async () => {

@@ -15,14 +15,14 @@ import { beforeAll, describe, expect, test } from 'vitest';
 import { type CommandLine, commandLine, type Ran } from '../../clouds/command-line.ts';
 import { selfSigned } from '../../fakes/self-signed.ts';
 import { BED, clouds } from './cloud.ts';
-import { client, CONFIG, held, servers, session, well } from './hands.ts';
+import { client, CONFIG, held, servers, session, well } from './clients.ts';
 
 const TEMPLATE = fileURLToPath(new URL('../../../templates/clusters/openstack.yml', import.meta.url));
 
 /** Runs commands in a new folder, and expects no cloud resources to remain afterwards. */
 async function lines(
   config: string,
-  act: (belt: (words: string) => Promise<string>, line: CommandLine) => Promise<void>,
+  action: (belt: (words: string) => Promise<string>, line: CommandLine) => Promise<void>,
 ): Promise<void> {
   const { line, belt } = session('bed', config);
   const run = async (words: string): Promise<string> => {
@@ -31,7 +31,7 @@ async function lines(
     return ran.stdout.trim();
   };
   try {
-    await act(run, line);
+    await action(run, line);
     expect(held('bed')).toEqual([]);
   } finally {
     line.remove();
@@ -42,13 +42,13 @@ async function lines(
 async function tlsFront(): Promise<{ url: string; cert: string; close: () => void }> {
   const { key, cert } = selfSigned();
   const to = new URL(clouds()['bed']?.auth['auth_url'] ?? '');
-  const server = createServer({ key, cert }, (asked, answer) => {
-    const { method, url: at = '', headers } = asked;
-    const passed = request({ host: to.hostname, port: to.port, path: at, method, headers }, (said) => {
-      answer.writeHead(said.statusCode ?? 502, said.headers);
-      said.pipe(answer);
+  const server = createServer({ key, cert }, (incoming, answer) => {
+    const { method, url: at = '', headers } = incoming;
+    const passed = request({ host: to.hostname, port: to.port, path: at, method, headers }, (upstream) => {
+      answer.writeHead(upstream.statusCode ?? 502, upstream.headers);
+      upstream.pipe(answer);
     });
-    asked.pipe(passed);
+    incoming.pipe(passed);
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const { port } = server.address() as AddressInfo;
@@ -69,7 +69,7 @@ describe('on a real control plane', () => {
     const { application_credential_id: id = '', application_credential_secret: secret = '' } =
       clouds()['appcred']?.auth ?? {};
     at('secure.yaml', JSON.stringify({ clouds: { mine: { auth: { password } } } }));
-    const ways: Readonly<Record<string, Record<string, string>>> = {
+    const logins: Readonly<Record<string, Record<string, string>>> = {
       'clouds.yaml and secure.yaml': {
         OS_CLIENT_CONFIG_FILE: at('clouds.yaml', JSON.stringify({ clouds: { mine: { auth: rest } } })),
       },
@@ -87,11 +87,11 @@ describe('on a real control plane', () => {
       cacert: { ...openrc, OS_AUTH_URL: front.url, OS_CACERT: at('ca.pem', front.cert) },
     };
     try {
-      for (const [way, env] of Object.entries(ways)) {
+      for (const [login, env] of Object.entries(logins)) {
         const line = commandLine(CONFIG, env);
         const ran = await line.belt('sizes');
         line.remove();
-        expect([way, well(ran), ran.stdout.includes('m1.small')]).toEqual([way, 'well', true]);
+        expect([login, well(ran), ran.stdout.includes('m1.small')]).toEqual([login, 'well', true]);
       }
     } finally {
       front.close();

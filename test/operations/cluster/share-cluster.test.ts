@@ -8,9 +8,9 @@ import { CrashSite } from '../../crash/crash.ts';
 
 test('only the recipient can import an export', async () => {
   using mine = stage();
-  using hers = stage(mine.cloud);
-  for (const one of [mine, hers]) one.env['HOME'] = path.join(one.folder, 'home');
-  const at = (...parts: string[]): string => path.join(hers.folder, ...parts);
+  using colleague = stage(mine.cloud);
+  for (const one of [mine, colleague]) one.env['HOME'] = path.join(one.folder, 'home');
+  const at = (...parts: string[]): string => path.join(colleague.folder, ...parts);
   await mine.belt('cluster', 'new', 'prod', '--define', 'concurrency=7');
   writeFileSync(
     path.join(mine.folder, '.belt.yml'),
@@ -23,7 +23,7 @@ test('only the recipient can import an export', async () => {
     stderr: expect.stringContaining('next: belt cluster import\n'),
   });
   expect(existsSync(path.join(mine.folder, 'alice.age'))).toBe(false);
-  const { stdout: recipient } = await hers.belt('cluster', 'import');
+  const { stdout: recipient } = await colleague.belt('cluster', 'import');
   expect(recipient).toMatch(/^age1[0-9a-z]+\n$/);
   expect(await mine.belt('cluster', 'export', '.', '--to', recipient.trim())).toMatchObject({
     exit: 2,
@@ -40,7 +40,7 @@ test('only the recipient can import an export', async () => {
   // The exporter cannot decrypt the file.
   expect((await mine.belt('cluster', 'import', 'alice.age')).exit).not.toBe(0);
 
-  expect(await hers.belt('cluster', 'import', file)).toMatchObject({
+  expect(await colleague.belt('cluster', 'import', file)).toMatchObject({
     exit: 0,
     stdout: 'Imported cluster prod with 3 machines and switched to it\n',
   });
@@ -48,13 +48,13 @@ test('only the recipient can import an export', async () => {
   expect(names).toEqual(['ca.crt', 'config.yml', 'operator.crt', 'operator.key', 'state.json']);
   expect(names.map((name) => statSync(at('.belt/prod', name)).mode & 0o777)).toEqual(names.map(() => 0o600));
   expect(readFileSync(at('.belt/prod/config.yml'), 'utf8')).toBe('driver: local\nregion: a\nconcurrency: 7\n');
-  expect((await hers.belt('ls', '-q')).stdout).toBe('node1\nnode2\nnode3\n');
-  expect((await hers.belt('create', '512mb', 'node4')).stderr).toMatch(/ssh_key\.pub is missing, .*--with-keys/);
-  expect((await hers.belt('cluster', 'import', file)).exit).toBe(0);
-  await hers.belt('cluster', 'new', 'other');
+  expect((await colleague.belt('ls', '-q')).stdout).toBe('node1\nnode2\nnode3\n');
+  expect((await colleague.belt('create', '512mb', 'node4')).stderr).toMatch(/ssh_key\.pub is missing, .*--with-keys/);
+  expect((await colleague.belt('cluster', 'import', file)).exit).toBe(0);
+  await colleague.belt('cluster', 'new', 'other');
   rmSync(at('.belt/prod'), { recursive: true });
-  await hers.belt('cluster', 'new', 'prod');
-  expect(await hers.belt('cluster', 'import', file)).toMatchObject({
+  await colleague.belt('cluster', 'new', 'prod');
+  expect(await colleague.belt('cluster', 'import', file)).toMatchObject({
     exit: 2,
     stderr: expect.stringMatching(/'prod' already exists.*\nnext: mkdir -p another\/\.belt && cd another && belt /),
   });
@@ -80,22 +80,22 @@ test('--with-keys exports the irrevocable keys, and import reads an identity fro
 
 test('a later command removes the keys that a killed import left behind', async () => {
   const mine = new CrashSite();
-  const hers = new CrashSite(mine);
-  const home = path.join(hers.folder, '.belt');
+  const colleague = new CrashSite(mine);
+  const home = path.join(colleague.folder, '.belt');
   await mine.quick('cluster new prod -d local');
   const { stdout: recipient } = await mine.quick('cluster import');
   await mine.quick(`cluster export p.age --to ${recipient.trim()}`);
   const line = ['cluster', 'import', path.join(mine.folder, 'p.age')];
-  const moments = await hers.countMoments(line);
+  const moments = await colleague.countMoments(line);
   rmSync(home, { recursive: true });
-  expect((await hers.die(line, { at: moments - 20, how: 'after' })).signal).toBe('SIGKILL');
+  expect((await colleague.die(line, { at: moments - 20, how: 'after' })).signal).toBe('SIGKILL');
   const [left = ''] = readdirSync(home).filter((name) => name !== '.gitignore');
   expect(readdirSync(path.join(home, left))).toContain('operator.key');
   utimesSync(path.join(home, left), 0, 0);
-  expect((await hers.quick(line.join(' '))).code).toBe(0);
-  await hers.quick('cluster update region=a');
+  expect((await colleague.quick(line.join(' '))).code).toBe(0);
+  await colleague.quick('cluster update region=a');
   expect(readdirSync(home).toSorted()).toEqual(['.gitignore', 'current', 'prod']);
-  for (const site of [mine, hers]) site.remove();
+  for (const site of [mine, colleague]) site.remove();
 });
 
 test.each([['a text'], ['age-encryption.org/v1\nbroken']])('rejects %j as an export', async (content) => {

@@ -4,7 +4,7 @@ import path from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, expect, test } from 'vitest';
 
-import { fileHere, withComposeFile } from '../../../src/operations/docker/local-files.ts';
+import { findLocalFile, withComposeFile } from '../../../src/operations/docker/local-files.ts';
 
 const folder = mkdtempSync(path.join(tmpdir(), 'belt-files-'));
 writeFileSync(path.join(folder, 'stack.yml'), 'services: {}\n');
@@ -29,9 +29,9 @@ test('does not send an unreadable Compose file', () => {
 });
 
 test('detects a local file in a command', () => {
-  expect(fileHere(['config', 'create', 'web', 'stack.yml'], folder)).toBe('stack.yml');
-  expect(fileHere(['run', '--env-file=stack.yml', 'x'], folder)).toBe('stack.yml');
-  expect(fileHere(['run', '-v', '/etc:/etc', 'nginx'], folder)).toBeNull();
+  expect(findLocalFile(['config', 'create', 'web', 'stack.yml'], folder)).toBe('stack.yml');
+  expect(findLocalFile(['run', '--env-file=stack.yml', 'x'], folder)).toBe('stack.yml');
+  expect(findLocalFile(['run', '-v', '/etc:/etc', 'nginx'], folder)).toBeNull();
 });
 
 test.each([
@@ -40,5 +40,5 @@ test.each([
   'container run bb /bin/sh',
   'service create bb /bin/sh',
 ])('%s: does not treat the container’s command as a local file', (line) =>
-  expect(fileHere(line.split(' '), folder)).toBeNull(),
+  expect(findLocalFile(line.split(' '), folder)).toBeNull(),
 );

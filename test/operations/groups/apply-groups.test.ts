@@ -40,10 +40,10 @@ test('the wait for booting machines is one task, however often the cloud is poll
     const ports = { cwd, env: {}, now: Date.now, signal: stop.signal, drivers: { local: { ...driver, list } } };
     const waits: string[][] = [];
     const finished: string[] = [];
-    const during = async ({ title }, act) => {
+    const during = async ({ title }, action) => {
       const notes: string[] = [];
       if (title === 'waiting') waits.push(notes);
-      const result = await act(({ note }) => notes.push(note) === 3 && title === 'waiting' && stop.abort());
+      const result = await action(({ note }) => notes.push(note) === 3 && title === 'waiting' && stop.abort());
       finished.push(title);
       return result;
     };

@@ -6,19 +6,19 @@ import { expect, onTestFinished, test } from 'vitest';
 import { ControllerHook } from '../../../src/operations/groups/controller-hook.ts';
 
 test('delivers missed events once after the hook recovers', async () => {
-  const heard: string[] = [];
-  const said: string[] = [];
+  const received: string[] = [];
+  const output: string[] = [];
   let status = 503;
   const server = createServer((request, reply) => {
     void text(request).then((body) => {
-      if (status === 200) heard.push((JSON.parse(body) as { group: string }).group);
+      if (status === 200) received.push((JSON.parse(body) as { group: string }).group);
       reply.writeHead(status).end();
     });
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   onTestFinished(() => void server.close());
   const hook = new ControllerHook(`http://127.0.0.1:${(server.address() as AddressInfo).port}/`);
-  const ws = { tell: (_code: string, message: string) => void said.push(message) };
+  const ws = { tell: (_code: string, message: string) => void output.push(message) };
   const pause = (group: string) => hook.notify(ws, { event: 'paused', cluster: 'shop', group, why: 'ill' });
   await pause('web');
   await pause('db');
@@ -27,6 +27,6 @@ test('delivers missed events once after the hook recovers', async () => {
   await pause('cache');
   await hook.retry();
   await hook.retry();
-  expect(heard).toEqual(['cache', 'db', 'web']);
-  expect(said).toEqual(['Failed to call the hook: HTTP status 503', expect.any(String)]);
+  expect(received).toEqual(['cache', 'db', 'web']);
+  expect(output).toEqual(['Failed to call the hook: HTTP status 503', expect.any(String)]);
 });

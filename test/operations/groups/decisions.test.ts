@@ -2,10 +2,10 @@ import { expect, test } from 'vitest';
 
 import { withCost } from '../../../src/operations/groups/decisions.ts';
 import { StepList } from '../../../src/planning/steps/step.ts';
-import { wishOf } from '../../planning/groups/worlds.ts';
+import { desiredStateOf } from '../../planning/groups/states.ts';
 
 test('create and destroy steps show the change in hourly cost if prices are known', () => {
-  const { groups } = wishOf({
+  const { groups } = desiredStateOf({
     managers: { role: 'manager', topology: '1/1', size: '1gb', names: 'mg0' },
     web: { count: 2, size: '1gb' },
   });

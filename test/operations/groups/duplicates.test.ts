@@ -7,26 +7,26 @@ import type { NodeRow } from '../../../src/swarm/client/nodes.ts';
 
 const machine = (id: string, createdAt: string | null, publicIpv4: string): Machine =>
   ({ name: 'web1', driver: 'ec2', id, createdAt, publicIpv4, privateIpv4: null }) as Machine;
-const [old, young] = [machine('b', '2026-01-01', '192.0.2.1'), machine('a', '2026-01-02', '192.0.2.2')];
+const [old, recent] = [machine('b', '2026-01-01', '192.0.2.1'), machine('a', '2026-01-02', '192.0.2.2')];
 const ids = (machines: readonly Machine[]): string[] => machines.map(({ id }) => id);
 
 test('keeps the oldest machine, regardless of which one the folder has cached', () => {
-  expect(ids(findDuplicates({ machines: [old], doubles: [young] }, []))).toEqual(['a']);
-  expect(ids(findDuplicates({ machines: [young], doubles: [old] }, []))).toEqual(['a']);
+  expect(ids(findDuplicates({ machines: [old], doubles: [recent] }, []))).toEqual(['a']);
+  expect(ids(findDuplicates({ machines: [recent], doubles: [old] }, []))).toEqual(['a']);
   expect(findDuplicates({ machines: [old], doubles: [] }, [])).toEqual([]);
 });
 
 test('prefers to keep the machine that is the swarm node', () => {
   const node = { name: 'web1', address: '192.0.2.2:2378' } as NodeRow;
-  expect(ids(findDuplicates({ machines: [old], doubles: [young] }, [node]))).toEqual(['b']);
+  expect(ids(findDuplicates({ machines: [old], doubles: [recent] }, [node]))).toEqual(['b']);
   // The node cannot be identified after its address has changed.
-  expect(findDuplicates({ machines: [old], doubles: [young] }, [{ ...node, address: '192.0.2.9:2378' }])).toEqual([]);
+  expect(findDuplicates({ machines: [old], doubles: [recent] }, [{ ...node, address: '192.0.2.9:2378' }])).toEqual([]);
 });
 
 test('destroys a duplicate only after two observations 30 seconds apart', () => {
-  const first = checkDuplicates([young], {}, 1_000);
+  const first = checkDuplicates([recent], {}, 1_000);
   expect([first.due, first.waits.length]).toEqual([[], 1]);
-  expect(checkDuplicates([young], first.since, 30_999).due).toEqual([]);
-  expect(checkDuplicates([young], first.since, 31_000)).toEqual({ since: first.since, due: [young], waits: [] });
+  expect(checkDuplicates([recent], first.since, 30_999).due).toEqual([]);
+  expect(checkDuplicates([recent], first.since, 31_000)).toEqual({ since: first.since, due: [recent], waits: [] });
   expect(checkDuplicates([], first.since, 31_000).since).toEqual({});
 });

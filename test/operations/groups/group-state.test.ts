@@ -12,10 +12,10 @@ import { CALLS } from '../../../src/swarm-agent/protocol/calls.ts';
 const entry = (labels: Record<string, string>) => v.parse(GroupEntry, { count: 1, size: '1gb', labels });
 
 test('remembers the groups, labels and names of earlier files until the cluster converges', () => {
-  const book = new GroupState();
+  const groupState = new GroupState();
   const declare = (groups: Record<string, GroupEntry>) => {
-    book.update({ former: everDeclared(book.current), groups });
-    return Object.entries(everDeclared(book.current)).map(([name, { labels }]) =>
+    groupState.update({ former: everDeclared(groupState.current), groups });
+    return Object.entries(everDeclared(groupState.current)).map(([name, { labels }]) =>
       [name, ...Object.keys(labels)].join(),
     );
   };
@@ -23,7 +23,7 @@ test('remembers the groups, labels and names of earlier files until the cluster 
   expect(declare({ web: entry({ disk: 'hdd' }) })).toEqual(['web,tier,disk', 'db']);
   expect(declare({ web: entry({}) })).toEqual(['web,tier,disk', 'db']);
   declare({ web: { ...entry({}), names: 'w[1:3]' } });
-  const { web } = everDeclared(book.current);
+  const { web } = everDeclared(groupState.current);
   expect([web?.names, namesOf('web', web as GroupEntry).slice(-2)]).toEqual(['web[1:999] w[1:3]', ['w2', 'w3']]);
 });
 
@@ -36,20 +36,20 @@ test('keeps controller writes made during a prompt, and refuses to overwrite cha
     return Promise.resolve({ revision });
   };
   const swarm = { cluster } as unknown as Parameters<typeof GroupState.read>[0];
-  const declare = async (count: number, book: GroupState) => {
-    await book.refresh(swarm);
-    book.update({ groups: { web: { ...entry({}), count } } });
-    await book.write(swarm);
+  const declare = async (count: number, groupState: GroupState) => {
+    await groupState.refresh(swarm);
+    groupState.update({ groups: { web: { ...entry({}), count } } });
+    await groupState.write(swarm);
   };
   await declare(1, new GroupState());
-  const [asked, late, keeper] = [
+  const [operator, late, controller] = [
     await GroupState.read(swarm),
     await GroupState.read(swarm),
     await GroupState.read(swarm),
   ];
-  keeper.update({ history: { ...keeper.current.history, heals: { web: [1] } } });
-  await keeper.write(swarm);
-  await declare(2, asked);
+  controller.update({ history: { ...controller.current.history, heals: { web: [1] } } });
+  await controller.write(swarm);
+  await declare(2, operator);
   expect((await GroupState.read(swarm)).current).toMatchObject({
     groups: { web: { count: 2 } },
     history: { heals: { web: [1] } },
@@ -59,15 +59,15 @@ test('keeps controller writes made during a prompt, and refuses to overwrite cha
 
 const NOW = 1_800_000_000_000;
 const NAMES = expandRanges(['web[1:5000]']);
-const ofEach = <T>(value: (name: string) => T) => Object.fromEntries(NAMES.map((name) => [name, value(name)]));
+const perName = <T>(value: (name: string) => T) => Object.fromEntries(NAMES.map((name) => [name, value(name)]));
 const minutesOf = (name: string): number => Number(name.slice(3)) * 60_007;
 const names = NAMES.map((name) => `${name}-europe`).join();
-const troubles = ofEach((name) => `${name} cannot reach the mirror of its packages`.padEnd(300, '.'));
+const troubles = perName((name) => `${name} cannot reach the mirror of its packages`.padEnd(300, '.'));
 
 test.each([
   ['do not become nodes', recordRoundEnd(NO_HISTORY, { refused: {}, taken: [], unmade: [], troubles }, NOW)],
-  ['have engines that are down', { ...NO_HISTORY, engines: ofEach(() => NOW) }],
-  ['have lost their engines one after another', { ...NO_HISTORY, engines: ofEach((name) => NOW + minutesOf(name)) }],
+  ['have engines that are down', { ...NO_HISTORY, engines: perName(() => NOW) }],
+  ['have lost their engines one after another', { ...NO_HISTORY, engines: perName((name) => NOW + minutesOf(name)) }],
   ['were replaced in a week', { ...NO_HISTORY, heals: { web: NAMES.map((name) => NOW + minutesOf(name)) } }],
   ['were ordered under names that make no range', { ...NO_HISTORY, orders: [{ by: '', at: NOW, region: '', names }] }],
 ])('stores the history of 5,000 machines that %s', async (_what, history) => {
@@ -76,8 +76,8 @@ test.each([
     if (call === 'notes.write') ({ text } = v.parse(CALLS[call].params, params));
     return { text, revision: 1 };
   };
-  const book = new GroupState();
-  book.update({ history });
-  await book.write({ cluster } as never);
+  const groupState = new GroupState();
+  groupState.update({ history });
+  await groupState.write({ cluster } as never);
   expect((await GroupState.read({ cluster } as never)).current.history).toEqual(history);
 });

@@ -14,16 +14,16 @@ import { keepGroups } from '../../../src/operations/groups/keep-groups.ts';
 import { ControllerHook } from '../../../src/operations/groups/controller-hook.ts';
 import { SILENT } from '../../../src/workspace/listener.ts';
 import { Workspace } from '../../../src/workspace/workspace.ts';
-import { NOTHING, RULES, wishOf } from '../../planning/groups/worlds.ts';
+import { NOTHING, RULES, desiredStateOf } from '../../planning/groups/states.ts';
 
-const wish = wishOf({
+const desired = desiredStateOf({
   managers: { role: 'manager', topology: '1/1', size: '1gb', names: 'mg[0:9]' },
   web: { count: 3, size: '1gb', names: 'web[1:9]' },
   db: { count: 1, size: '1gb', names: 'db[1:9]' },
 });
 const LEADERS_NOW = Date.UTC(2020, 0);
-const well = forecast(wish, NOTHING, NO_HISTORY, RULES).observed;
-let [world, text] = [well, null as string | null];
+const healthy = forecast(desired, NOTHING, NO_HISTORY, RULES).observed;
+let [world, text] = [healthy, null as string | null];
 const cluster = (call: string, params: { text?: string }) => {
   if (call === 'notes.write') text = params.text ?? null;
   return Promise.resolve({ text, revision: 1, now: LEADERS_NOW });
@@ -33,12 +33,12 @@ const asked = { ask: { machines: [] } };
 
 vi.mock('../../../src/workspace/swarm-session.ts', () => ({
   agentCache: () => ({ forget: () => undefined }),
-  withSwarm: (_ws: unknown, _cluster: unknown, act: (swarm: never) => unknown) => act(swarm),
+  withSwarm: (_ws: unknown, _cluster: unknown, action: (swarm: never) => unknown) => action(swarm),
 }));
 vi.mock('../../../src/operations/groups/context.ts', () => ({
   openAppliedContext: async (ws: Workspace) => ({
     ws,
-    desired: wish,
+    desired,
     offers: { get: () => [{ asked }] },
     groupState: await GroupState.read(swarm),
   }),
@@ -61,17 +61,17 @@ afterEach(() => void vi.restoreAllMocks());
 
 /** Runs one round in which creating db1 fails. Returns the groups reported to the hook and the paused groups. */
 async function keep(change: (seen: ObservedMember) => ObservedMember | []): Promise<string[][]> {
-  const members = [...well.members.values()].flatMap((seen) => (seen.name === 'db1' ? [] : change(seen)));
+  const members = [...healthy.members.values()].flatMap((seen) => (seen.name === 'db1' ? [] : change(seen)));
   [world, text] = [
-    { ...well, members: new Map(members.map((seen) => [seen.name, seen])) } satisfies ObservedState,
+    { ...healthy, members: new Map(members.map((seen) => [seen.name, seen])) } satisfies ObservedState,
     null,
   ];
-  const tell = vi.spyOn(ControllerHook.prototype, 'notify').mockResolvedValue();
+  const notify = vi.spyOn(ControllerHook.prototype, 'notify').mockResolvedValue();
   const ports = { cwd: '/nowhere', env: {}, now: Date.now, signal: new AbortController().signal, drivers: {} };
   const kept = keepGroups(new Workspace(ports, SILENT, {}, 'keep'), { once: true, everyMs: 1, drainMs: 1, hook: null });
   await expect(kept).rejects.toThrow('the cloud is down');
   const { paused } = (await GroupState.read(swarm)).current.history;
-  return [tell.mock.calls.map(([, { group }]) => String(group)), Object.keys(paused)];
+  return [notify.mock.calls.map(([, { group }]) => String(group)), Object.keys(paused)];
 }
 
 test('reports a group’s circuit breaker even if a step of another group fails', async () => {

@@ -28,7 +28,7 @@ test('plans to destroy duplicate machines, and ignores machines outside all grou
   for (const name of ['m1', 'web1', 'web1', 'mine', 'mine'])
     cloud.add({ name, clusterId, datacenter, size: 'm1024', memoryMb: 1024 });
   const { steps, machines, others } = await planObserved(site, await observe(site), false);
-  expect(steps.map(({ do: act, on }) => [act, ...on])).toEqual([
+  expect(steps.map(({ do: action, on }) => [action, ...on])).toEqual([
     ['init', 'm1'],
     ['join', 'web1'],
     ['destroy', 'web1'],
@@ -42,7 +42,7 @@ test('plans to destroy duplicate machines, and ignores machines outside all grou
   // A removed group counts toward the cost until its machines are destroyed.
   const [, web] = site.desired.groups;
   const old = { ...(web as Group), name: 'old', count: 0, names: ['mine'], prices: {}, pricePerHour: 0.5 };
-  const wish = { ...site.desired, groups: [...site.desired.groups, old] };
-  const { price } = await planObserved({ ...site, desired: wish }, await observe(site), false);
+  const desired = { ...site.desired, groups: [...site.desired.groups, old] };
+  const { price } = await planObserved({ ...site, desired }, await observe(site), false);
   expect(price?.before).toBeCloseTo(0.5 + 3 * 0.01024);
 });

@@ -18,14 +18,14 @@ test('docker: validates an image from the command line or the configuration', as
   await once(engine, 'listening');
   on.env['BELT_DOCKER_HOST'] = `unix://${socket}`;
   const create = ['create', '1gb', 'node1', '--dry-run'];
-  const said =
+  const expected =
     "belt: docker: image: Unknown image 'nonsense' (available: debian-13, debian-12, debian-13-docker)\nnext: belt";
   expect(await on.belt(...create, '--image', 'nonsense')).toMatchObject({
     exit: 2,
-    stderr: `${said} create 1gb node1 --dry-run --image debian-13\n`,
+    stderr: `${expected} create 1gb node1 --dry-run --image debian-13\n`,
   });
   on.env['BELT_IMAGE'] = 'nonsense';
-  expect(await on.belt(...create)).toMatchObject({ exit: 2, stderr: `${said} cluster update image=debian-13\n` });
+  expect(await on.belt(...create)).toMatchObject({ exit: 2, stderr: `${expected} cluster update image=debian-13\n` });
   expect((await on.belt(...create, '--image', 'debian-12')).exit).toBe(0);
 });
 
@@ -52,12 +52,12 @@ test('the driver block sets region and image, unless a top-level key has higher 
   const cloud = await EVERY_CLOUD.digitalocean();
   const block = 'digitalocean:\n  region: nyc3\n  image: debian-13-x64\n';
   using on = cloudStage(`region: sgp1,fra1\nimage: debian-12-x64\nallow_from: 203.0.113.7\n${block}`, cloud.env);
-  const made = async (name: string): Promise<unknown> =>
+  const createOne = async (name: string): Promise<unknown> =>
     JSON.parse((await on.belt('create', '1gb', name, '--no-wait', '--json')).stdout);
   try {
-    expect(await made('node1')).toMatchObject([{ region: 'nyc3', image: 'debian-13-x64' }]);
+    expect(await createOne('node1')).toMatchObject([{ region: 'nyc3', image: 'debian-13-x64' }]);
     await on.belt('cluster', 'update', 'region=fra1', 'image=debian-12-x64');
-    expect(await made('node2')).toMatchObject([{ region: 'fra1', image: 'debian-12-x64' }]);
+    expect(await createOne('node2')).toMatchObject([{ region: 'fra1', image: 'debian-12-x64' }]);
   } finally {
     await cloud.close();
   }

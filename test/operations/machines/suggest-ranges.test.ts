@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 
-import { likelyRanges, needSize } from '../../../src/operations/machines/suggest-ranges.ts';
+import { likelyRanges, requireSize } from '../../../src/operations/machines/suggest-ranges.ts';
 
 test.each([
   ['node1-5', 'node[1:5]'],
@@ -19,15 +19,15 @@ test.each([
   ['3', ['node1'], 'belt create 3gb node1'],
   ['1gb', ['512mb', 'node7'], 'belt create 1gb node7'],
 ])('the size %s for %j: %s', (size, ranges, next) => {
-  expect(() => needSize(size, ranges)).toThrow(expect.objectContaining({ code: 'usage', next }));
+  expect(() => requireSize(size, ranges)).toThrow(expect.objectContaining({ code: 'usage', next }));
 });
 
 test('keeps the other arguments in the suggested command', () => {
   const typed = ['create', '3', 'node1', '--region', 'nyc3', '--dry-run'];
   const next = 'belt create 3gb node1 --region nyc3 --dry-run';
-  expect(() => needSize('3', ['node1'], typed)).toThrow(expect.objectContaining({ next }));
+  expect(() => requireSize('3', ['node1'], typed)).toThrow(expect.objectContaining({ next }));
 });
 
 test('accepts sizes with a unit and cloud instance types', () => {
-  for (const size of ['512mb', 's-1vcpu-1gb', 't3.micro']) expect(() => needSize(size, ['node1'])).not.toThrow();
+  for (const size of ['512mb', 's-1vcpu-1gb', 't3.micro']) expect(() => requireSize(size, ['node1'])).not.toThrow();
 });

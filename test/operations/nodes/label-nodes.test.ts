@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 
 import { parseLabels } from '../../../src/swarm/nodes/roles.ts';
-import { told } from '../../thrown.ts';
+import { thrownText } from '../../thrown.ts';
 
 test.each<[string[], unknown]>([
   [['a=b', 'c='], { set: { a: 'b', c: '' }, unset: [] }],
@@ -12,6 +12,6 @@ test.each<[string[], unknown]>([
   [['=x'], "usage: Invalid label '=x'"],
   [['a=1', 'a-'], 'usage: Cannot set and remove label a in the same command'],
 ])('labels %j', (words, result) => {
-  if (typeof result === 'string') expect(told(() => parseLabels(words))).toBe(result);
+  if (typeof result === 'string') expect(thrownText(() => parseLabels(words))).toBe(result);
   else expect(parseLabels(words)).toEqual(result);
 });

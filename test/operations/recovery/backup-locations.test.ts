@@ -5,11 +5,11 @@ import { readParts } from '../../../src/operations/recovery/backup-locations.ts'
 import { PART_BYTES } from '../../../src/swarm-agent/protocol/backup-calls.ts';
 
 /** A fake manager that returns `gives(left)` bytes per request. `asked` records the offsets. */
-function manager(bytes: number, gives: (left: number) => number) {
+function manager(bytes: number, chunkSize: (left: number) => number) {
   const asked: number[] = [];
   const node = (_machine: string, _call: string, { offset }: { readonly offset: number }) => {
     asked.push(offset);
-    return Promise.resolve({ backups: [], part: Buffer.alloc(gives(bytes - offset)).toString('base64') });
+    return Promise.resolve({ backups: [], part: Buffer.alloc(chunkSize(bytes - offset)).toString('base64') });
   };
   return { asked, read: () => readParts({ node } as never, 'mg0', { name: 'b', bytes }) };
 }

@@ -3,9 +3,9 @@ import { expect, test } from 'vitest';
 import { rebuildWarnings } from '../../../src/operations/recovery/rebuild-swarm.ts';
 
 test('warns that an unreachable node missed a rebuild only if one took place', () => {
-  const silent = { missing: [], absent: ['mg0'], warnings: [] };
-  expect(rebuildWarnings({ ...silent, reformed: true })).toEqual([
+  const unreachable = { missing: [], absent: ['mg0'], warnings: [] };
+  expect(rebuildWarnings({ ...unreachable, reformed: true })).toEqual([
     expect.stringMatching(/^mg0 did not respond and missed/),
   ]);
-  expect(rebuildWarnings({ ...silent, reformed: false })).toEqual([]);
+  expect(rebuildWarnings({ ...unreachable, reformed: false })).toEqual([]);
 });

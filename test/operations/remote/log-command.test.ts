@@ -7,7 +7,7 @@ import { expect, test } from 'vitest';
 
 import { logLine, type LogQuery } from '../../../src/operations/remote/log-command.ts';
 
-const WISH: LogQuery = { machine: 'node1', unit: 'agent', lines: 5, follow: false, sinceSeconds: null };
+const QUERY: LogQuery = { machine: 'node1', unit: 'agent', lines: 5, follow: false, sinceSeconds: null };
 
 test.each<[Partial<LogQuery>, boolean, string]>([
   [{}, false, 'exec journalctl --no-pager -o short-iso -u belt-agent -n 5'],
@@ -18,8 +18,8 @@ test.each<[Partial<LogQuery>, boolean, string]>([
     "exec journalctl --no-pager -o short-iso -u ssh@1 --since '60 seconds ago'",
   ],
 ])('%j', (change, sudo, line) => {
-  const [looked, shown] = logLine({ ...WISH, ...change }, { isFolder: false, sudo }).split('exit 1; }; ');
-  expect(looked).toMatch(/^systemctl cat (belt-agent|docker|ssh@1) >/);
+  const [check, shown] = logLine({ ...QUERY, ...change }, { isFolder: false, sudo }).split('exit 1; }; ');
+  expect(check).toMatch(/^systemctl cat (belt-agent|docker|ssh@1) >/);
   expect(shown).toBe(line);
 });
 
@@ -27,11 +27,11 @@ test.each<[Partial<LogQuery>, boolean, string]>([
   [{}, true, 'belt: node1 has no agent yet\nnext: belt bootstrap node1\n'],
   [{}, false, 'belt: node1 has no agent yet\nnext: belt bootstrap node1\n'],
   [{ unit: 'sssh' }, false, 'belt: node1 has no unit sssh\nnext: belt logs node1\n'],
-])('reports a missing log: %j, folder-based machine: %s', (change, isFolder, said) => {
-  const line = logLine({ ...WISH, ...change }, { isFolder, sudo: false });
+])('reports a missing log: %j, folder-based machine: %s', (change, isFolder, expected) => {
+  const line = logLine({ ...QUERY, ...change }, { isFolder, sudo: false });
   const env = { PATH: process.env['PATH'], BELT_ROOT: '/nowhere' };
   const { status, stdout, stderr } = spawnSync('sh', ['-c', line], { env, encoding: 'utf8' });
-  expect([status, stdout, stderr]).toEqual([1, '', said]);
+  expect([status, stdout, stderr]).toEqual([1, '', expected]);
 });
 
 test('filters the log file of a folder-based machine by line count and by time', () => {
@@ -39,8 +39,8 @@ test('filters the log file of a folder-based machine by line count and by time',
   mkdirSync(path.join(root, 'var/log'), { recursive: true });
   const lines = [`${new Date(Date.now() - 3_600_000).toISOString()} old`, `${new Date().toISOString()} new`];
   writeFileSync(path.join(root, 'var/log/belt-agent.log'), `${lines.join('\n')}\n`);
-  const run = (wish: Partial<LogQuery>): string =>
-    execFileSync('sh', ['-c', logLine({ ...WISH, ...wish }, { isFolder: true, sudo: false })], {
+  const run = (query: Partial<LogQuery>): string =>
+    execFileSync('sh', ['-c', logLine({ ...QUERY, ...query }, { isFolder: true, sudo: false })], {
       env: { ...process.env, BELT_ROOT: root },
     }).toString();
   expect(run({ lines: 1 })).toBe(`${lines[1]}\n`);

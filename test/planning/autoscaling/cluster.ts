@@ -4,7 +4,7 @@ import { settleSizes } from '../../../src/planning/autoscaling/sizes.ts';
 import { snapshotOf } from '../../../src/planning/autoscaling/snapshot.ts';
 import { NO_SCALING } from '../../../src/planning/autoscaling/state.ts';
 import { NO_HISTORY } from '../../../src/planning/groups/observed-state.ts';
-import { NOTHING, wishOf } from '../groups/worlds.ts';
+import { NOTHING, desiredStateOf } from '../groups/states.ts';
 
 export const GB = 2 ** 30;
 const MANAGERS = { role: 'manager', topology: '1/1', size: '1gb' };
@@ -29,7 +29,7 @@ export class Cluster {
 
   constructor(nodes, autoscale = {}, entry = {}) {
     const w = { size: '4gb', autoscale: { min: 1, max: 10, ...autoscale }, ...entry };
-    this.desired = { ...wishOf({ m: MANAGERS, w }), machinesMax: Infinity };
+    this.desired = { ...desiredStateOf({ m: MANAGERS, w }), machinesMax: Infinity };
     this.group = this.desired.groups[1];
     for (let left = nodes; left > 0; left -= 1) this.addNode();
   }

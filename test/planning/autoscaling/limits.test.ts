@@ -4,7 +4,7 @@ import { planPrices } from '../../../src/operations/groups/plan-prices.ts';
 import { forecast } from '../../../src/planning/groups/forecast.ts';
 import { NO_HISTORY } from '../../../src/planning/groups/observed-state.ts';
 import { nextRound } from '../../../src/planning/groups/reconcile.ts';
-import { NOTHING, RULES } from '../groups/worlds.ts';
+import { NOTHING, RULES } from '../groups/states.ts';
 import { Cluster } from './cluster.ts';
 
 const { desired, group } = new Cluster(0);

@@ -4,9 +4,9 @@ import { forecast } from '../../../src/planning/groups/forecast.ts';
 import { recordRoundStart, resume } from '../../../src/planning/groups/history.ts';
 import { NO_HISTORY } from '../../../src/planning/groups/observed-state.ts';
 import { nextRound } from '../../../src/planning/groups/reconcile.ts';
-import { NOTHING, RULES, wishOf } from './worlds.ts';
+import { NOTHING, RULES, desiredStateOf } from './states.ts';
 
-const desired = wishOf({
+const desired = desiredStateOf({
   m: { role: 'manager', topology: '1/1', size: '1gb' },
   w: { count: 4, size: '1gb', spot: true },
 });

@@ -1,42 +1,42 @@
 /** Generates successive cluster files that change the names, sizes and regions of groups and their machines. */
 import type { Group } from '../../../src/planning/groups/group.ts';
 import type { DesiredState } from '../../../src/planning/groups/observed-state.ts';
-import type { Pick } from './keepers.ts';
-import { wishOf } from './worlds.ts';
+import type { Pick } from './controllers.ts';
+import { desiredStateOf } from './states.ts';
 
 /** Returns the second value one time in four. */
-const seldom = (pick: Pick, [usual, other]: readonly [string, string]): string => (pick(4) === 0 ? other : usual);
+const rarely = (pick: Pick, [usual, other]: readonly [string, string]): string => (pick(4) === 0 ? other : usual);
 
 function shuffled(pick: Pick): DesiredState {
   const regions = ['a', 'b', 'c', 'd'].slice(0, 2 + pick(3));
   const topology = [`1/1`, `3/${Math.min(3, regions.length)}`, `5/${Math.min(3, regions.length)}`][pick(3)] ?? '1/1';
   const parts = Number(topology.split('/')[1]);
   const update = { canary: 1 + pick(2), parallel: 1 + pick(3), surge: pick(3), healthy_for: '30s' };
-  const wish = wishOf({
-    [seldom(pick, ['m', 'managers'])]: {
+  const desired = desiredStateOf({
+    [rarely(pick, ['m', 'managers'])]: {
       role: 'manager',
       topology,
       regions: regions.slice(0, parts),
       size: ['1gb', '2gb'][pick(2)],
-      names: seldom(pick, ['m[0:9]', 'n[0:9]']),
+      names: rarely(pick, ['m[0:9]', 'n[0:9]']),
       update,
     },
-    [seldom(pick, ['w', 'workers'])]: {
+    [rarely(pick, ['w', 'workers'])]: {
       count: 1 + pick(6),
       regions,
       size: ['1gb', '2gb'][pick(2)],
-      names: seldom(pick, ['w[1:12]', 'v[1:12]']),
+      names: rarely(pick, ['w[1:12]', 'v[1:12]']),
       labels: { v: String(pick(2)) },
-      spread: seldom(pick, ['even', 'prefer']),
+      spread: rarely(pick, ['even', 'prefer']),
       update,
     },
     x: { count: pick(3), regions: ['a'], size: '1gb', names: 'x[1:4]', update },
   });
-  const groups = wish.groups.map((group) => ({ ...group, pricePerHour: group.mark === '1gb' ? 1 : 2 }));
+  const groups = desired.groups.map((group) => ({ ...group, pricePerHour: group.mark === '1gb' ? 1 : 2 }));
   // Replacing one or two managers requires an extra machine.
   const spare = topology.startsWith('1/') ? 2 : pick(2);
   const price = groups.reduce((sum, { count, pricePerHour }) => sum + count * pricePerHour, spare);
-  return { ...wish, groups, priceMax: pick(3) === 0 ? price : null };
+  return { ...desired, groups, priceMax: pick(3) === 0 ? price : null };
 }
 
 export class Files {
@@ -45,9 +45,9 @@ export class Files {
 
   /** Returns the next desired state, including the groups and names left over from earlier files. */
   next(pick: Pick): DesiredState {
-    const wish = shuffled(pick);
-    const owned = new Set(wish.groups.flatMap(({ names }) => names));
-    const groups = wish.groups.map((group) => {
+    const desired = shuffled(pick);
+    const owned = new Set(desired.groups.flatMap(({ names }) => names));
+    const groups = desired.groups.map((group) => {
       const names = this.#former.get(group.name)?.names ?? new Set<string>();
       const outdated = [...names].filter((name) => !owned.has(name));
       this.#former.set(group.name, { group, names: new Set([...names, ...group.names]) });
@@ -60,8 +60,13 @@ export class Files {
       names: [...names].filter((name) => !owners.has(name)),
       ...({ role: 'worker', count: 0, layout: null, regions: [], mark: '' } as const),
     }));
-    const machinesMax = ended.reduce((sum, [, { group }]) => sum + group.count, wish.machinesMax);
+    const machinesMax = ended.reduce((sum, [, { group }]) => sum + group.count, desired.machinesMax);
     // The limits must allow both manager groups at once.
-    return { ...wish, groups: [...groups, ...left], machinesMax, priceMax: ended.length > 0 ? null : wish.priceMax };
+    return {
+      ...desired,
+      groups: [...groups, ...left],
+      machinesMax,
+      priceMax: ended.length > 0 ? null : desired.priceMax,
+    };
   }
 }

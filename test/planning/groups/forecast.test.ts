@@ -14,7 +14,7 @@ import {
 } from '../../../src/planning/groups/observed-state.ts';
 import { checkSteps } from '../../../src/planning/steps/check.ts';
 import { compressNames } from '../../../src/range/compress.ts';
-import { NOTHING, RULES, wishOf } from './worlds.ts';
+import { NOTHING, RULES, desiredStateOf } from './states.ts';
 
 const MANAGERS = { role: 'manager', topology: '3/3', regions: ['a', 'b', 'c'], size: '1gb', names: 'mg[0:9]' };
 const WEB = { count: 4, regions: ['a', 'b'], size: '1gb', names: 'web[1:9]', labels: { tier: 'web' } };
@@ -24,15 +24,15 @@ function plan(
   groups: Record<string, object>,
   from: ObservedState = NOTHING,
 ): { steps: string[]; world: ObservedState } {
-  const wish = wishOf(groups);
-  const { steps, waits, observed: world } = forecast(wish, from, NO_HISTORY, RULES);
-  const wanted = wish.groups.find(({ role }) => role === 'manager')?.count ?? 0;
+  const desired = desiredStateOf(groups);
+  const { steps, waits, observed: world } = forecast(desired, from, NO_HISTORY, RULES);
+  const wanted = desired.groups.find(({ role }) => role === 'manager')?.count ?? 0;
   const { voters, reachable, leader } = from;
   expect(
     checkSteps({ managers: voters, reachable, leader, wanted: Math.min(wanted, voters.length || 99) }, steps),
   ).toEqual([]);
   expect(waits).toEqual([]);
-  expect(forecast(wish, world, NO_HISTORY, RULES).steps).toEqual([]);
+  expect(forecast(desired, world, NO_HISTORY, RULES).steps).toEqual([]);
   return { steps: steps.map((step) => `${step.do} ${compressNames(step.on)}`), world };
 }
 
@@ -108,7 +108,7 @@ test('replaces machines whose names are no longer in the file', () => {
     steps,
     waits,
     observed: after,
-  } = forecast(wishOf(groups, { managers: ['mg0'], web: ['web1', 'web2'] }), world, NO_HISTORY, RULES);
+  } = forecast(desiredStateOf(groups, { managers: ['mg0'], web: ['web1', 'web2'] }), world, NO_HISTORY, RULES);
   expect([waits, [...after.members.keys()].toSorted()]).toEqual([[], ['mg1', 'mg2', 'mg3', 'w1']]);
   expect(steps.map((step) => `${step.do} ${compressNames(step.on)}`).slice(-6)).toEqual([
     'create w1',
@@ -131,10 +131,10 @@ test('adds the replacement first if there are only one or two managers', () => {
 });
 
 test('resumes a run that was killed before it destroyed a machine to be recreated', () => {
-  const wish = wishOf({ managers: { ...MANAGERS, size: '2gb' } });
+  const desired = desiredStateOf({ managers: { ...MANAGERS, size: '2gb' } });
   const { world } = plan({ managers: MANAGERS });
   const history = { ...NO_HISTORY, removals: [{ at: 0, names: 'mg1' }] };
-  const { steps, waits } = forecast(wish, world, history, RULES);
+  const { steps, waits } = forecast(desired, world, history, RULES);
   expect([steps.filter((step) => step.do === 'create').flatMap(({ on }) => on), waits]).toEqual([
     ['mg1', 'mg2', 'mg0'],
     [],
@@ -163,7 +163,7 @@ test('removes the machines of a group that is no longer declared', () => {
 });
 
 test('upgrades engines in place, and resumes a killed run', () => {
-  const wish = wishOf({ managers: MANAGERS, web: WEB });
+  const desired = desiredStateOf({ managers: MANAGERS, web: WEB });
   const { world } = plan({ managers: MANAGERS, web: WEB });
   const older = (names: RegExp, drained?: string): ObservedState => {
     const members = [...world.members].map(([name, seen]) => {
@@ -176,8 +176,8 @@ test('upgrades engines in place, and resumes a killed run', () => {
     });
     return { ...world, members: new Map(members) };
   };
-  const said = (from: ObservedState, history = NO_HISTORY): string[] => {
-    const { steps, waits } = forecast(wish, from, history, RULES);
+  const summarize = (from: ObservedState, history = NO_HISTORY): string[] => {
+    const { steps, waits } = forecast(desired, from, history, RULES);
     const { voters, reachable, leader } = from;
     expect([waits, checkSteps({ managers: voters, reachable, leader }, steps)]).toEqual([[], []]);
     return steps.filter((step) => step.do !== 'drain').map((step) => `${step.do} ${compressNames(step.on)}`);
@@ -192,9 +192,9 @@ test('upgrades engines in place, and resumes a killed run', () => {
     'activate mg0',
   ];
   const workers = ['web1', 'web2', 'web3', 'web4'].flatMap((name) => [`upgrade ${name}`, `activate ${name}`]);
-  expect(said(older(/./))).toEqual([...managers, ...workers]);
+  expect(summarize(older(/./))).toEqual([...managers, ...workers]);
   // Workers that share a stateful service are never upgraded together.
-  const together = wishOf({ managers: MANAGERS, web: { ...WEB, update: { parallel: 3 } } });
+  const together = desiredStateOf({ managers: MANAGERS, web: { ...WEB, update: { parallel: 3 } } });
   const batches = (from: ObservedState): string[] =>
     forecast(together, from, NO_HISTORY, RULES).steps.flatMap((step) =>
       step.do === 'upgrade' ? [compressNames(step.on)] : [],
@@ -203,20 +203,20 @@ test('upgrades engines in place, and resumes a killed run', () => {
   expect(batches(older(/web/))).toEqual(['web1', 'web[2:4]']);
   expect(batches({ ...older(/web/), roll: { stateful, standIns: [] } })).toEqual(['web1', 'web[2,4]', 'web3']);
   const refusals = { 'web engine 27': { why: 'nobody offers it', at: 0, times: 1 } };
-  expect(nextRound(wish, older(/web/), { ...NO_HISTORY, refusals }, RULES)).toMatchObject({
+  expect(nextRound(desired, older(/web/), { ...NO_HISTORY, refusals }, RULES)).toMatchObject({
     steps: [],
     waits: [{ group: 'web', why: 'engine upgrade skipped: nobody offers it', forMs: null }],
   });
   // The next run reactivates only the nodes that this run drains.
   const from = older(/web/, 'web3');
-  const begun = recordRoundStart(NO_HISTORY, nextRound(wish, from, NO_HISTORY, RULES), 0, 'here');
-  expect([begun.renewing, recordObservation(begun, older(/web4/, 'web2'), new Set(), 0).renewing]).toEqual([
+  const started = recordRoundStart(NO_HISTORY, nextRound(desired, from, NO_HISTORY, RULES), 0, 'here');
+  expect([started.renewing, recordObservation(started, older(/web4/, 'web2'), new Set(), 0).renewing]).toEqual([
     ['web[1:2,4]'],
     ['web2'],
   ]);
   // A node that an operator drained stays drained. A node that the killed run drained is reactivated.
-  expect(said(older(/web4/, 'web3'))).toEqual(workers.slice(-2));
-  expect(said(older(/web4/, 'web3'), { ...NO_HISTORY, renewing: ['web[1:4]'] })).toEqual([
+  expect(summarize(older(/web4/, 'web3'))).toEqual(workers.slice(-2));
+  expect(summarize(older(/web4/, 'web3'), { ...NO_HISTORY, renewing: ['web[1:4]'] })).toEqual([
     'activate web3',
     ...workers.slice(-2),
   ]);
@@ -226,9 +226,9 @@ test('pauses an update whose first machine fails to join, and reports the cause'
   const { world } = plan({ managers: MANAGERS, web: WEB });
   const late = { name: 'web5', place: 'a', machine: 'there', ageMs: 1e6, mark: '2gb', node: null } as const;
   const history = { ...NO_HISTORY, troubles: { web5: { why: 'the disk is full', at: 0, times: 1 } } };
-  const wish = wishOf({ managers: MANAGERS, web: { ...WEB, size: '2gb' } });
+  const desired = desiredStateOf({ managers: MANAGERS, web: { ...WEB, size: '2gb' } });
   expect(
-    nextRound(wish, { ...world, members: new Map([...world.members, ['web5', late]]) }, history, RULES),
+    nextRound(desired, { ...world, members: new Map([...world.members, ['web5', late]]) }, history, RULES),
   ).toMatchObject({
     steps: [],
     pauses: {
@@ -243,7 +243,7 @@ test('the controller replaces machines that vanish before joining, within its bu
   const lost = new Map([['web4', 60_000]]);
   const round = (heals: number, wanted: ObservedState = { ...world, lost }, attended = false) => {
     const history = { ...NO_HISTORY, heals: { web: Array.from({ length: heals }, () => 0) } };
-    const { steps, heals: spent, waits } = nextRound(wishOf(groups), wanted, history, { ...RULES, attended });
+    const { steps, heals: spent, waits } = nextRound(desiredStateOf(groups), wanted, history, { ...RULES, attended });
     return [steps.flatMap(({ on }) => on), spent['web'], waits.map(({ forMs }) => forMs)];
   };
   expect(round(2)).toEqual([['web3', 'web4'], ['web4'], []]);
@@ -258,7 +258,12 @@ test('apply recreates lost machines, and uses the budget for those that vanish d
   const round = (lostMs: number, heals: number) => {
     const history = { ...NO_HISTORY, heals: { web: Array.from({ length: heals }, () => 0) } };
     const rules = { ...RULES, attended: true, since: RULES.now - 60_000 };
-    const { steps, waits } = nextRound(wishOf(groups), { ...world, lost: new Map([['web4', lostMs]]) }, history, rules);
+    const { steps, waits } = nextRound(
+      desiredStateOf(groups),
+      { ...world, lost: new Map([['web4', lostMs]]) },
+      history,
+      rules,
+    );
     return [steps.flatMap(({ on }) => on), waits.map(({ forMs, next }) => [forMs, next])];
   };
   expect([round(60_000, 3), round(30_000, 2)]).toEqual([
@@ -279,9 +284,9 @@ test('a replacement keeps workers spread across their regions', () => {
 });
 
 test('the price limit includes the machines that other groups create in the same round', () => {
-  const wish = wishOf({ managers: MANAGERS, web: { ...WEB, count: 9 } });
-  const groups = wish.groups.map((group) => ({ ...group, pricePerHour: group.role === 'manager' ? 0.5 : 0.1 }));
-  const { observed: world, waits } = forecast({ ...wish, groups, priceMax: 2 }, NOTHING, NO_HISTORY, RULES);
+  const desired = desiredStateOf({ managers: MANAGERS, web: { ...WEB, count: 9 } });
+  const groups = desired.groups.map((group) => ({ ...group, pricePerHour: group.role === 'manager' ? 0.5 : 0.1 }));
+  const { observed: world, waits } = forecast({ ...desired, groups, priceMax: 2 }, NOTHING, NO_HISTORY, RULES);
   expect([world.members.size, waits.map(({ why }) => why)]).toEqual([
     8,
     [expect.stringContaining('price limit of 2 per hour')],
@@ -293,7 +298,7 @@ test('apply retries a previously refused create once', () => {
   const failure = { why: 'the quota is used up', at: 0, times: 9 };
   const history = { ...NO_HISTORY, refusals: { 'web a': failure, 'web b': failure } };
   const waits = (rules: object) =>
-    nextRound(wishOf({ managers: MANAGERS, web: WEB }), world, history, rules as RoundPolicy);
+    nextRound(desiredStateOf({ managers: MANAGERS, web: WEB }), world, history, rules as RoundPolicy);
   expect(waits({ now: 2, attended: true, since: 1 }).steps).toMatchObject([{ do: 'create', on: { length: 4 } }]);
   for (const rules of [{ attended: true, since: 0 }, { attended: false }])
     expect(waits({ now: 2, ...rules }).steps).toEqual([]);
@@ -301,20 +306,20 @@ test('apply retries a previously refused create once', () => {
 
 test('promotes the managers of a renamed group alongside the old ones, but adds no extras while one is dead', () => {
   const five = { ...MANAGERS, topology: '5/3' };
-  const wish = wishOf({ masters: { ...five, names: 'ma[0:9]' }, web: WEB });
-  const old = { ...wishOf({ managers: five }).groups[0], role: 'worker', count: 0, layout: null, regions: [] };
-  const groups = [...wish.groups, old as Group];
-  const renamed = { ...wish, groups, machinesMax: defaultMachineLimit(groups, { managers: five as never }) };
+  const desired = desiredStateOf({ masters: { ...five, names: 'ma[0:9]' }, web: WEB });
+  const old = { ...desiredStateOf({ managers: five }).groups[0], role: 'worker', count: 0, layout: null, regions: [] };
+  const groups = [...desired.groups, old as Group];
+  const renamed = { ...desired, groups, machinesMax: defaultMachineLimit(groups, { managers: five as never }) };
   const { observed: later, waits } = forecast(renamed, plan({ managers: five, web: WEB }).world, NO_HISTORY, RULES);
   expect([waits, later.voters.toSorted()]).toEqual([[], ['ma0', 'ma1', 'ma2', 'ma3', 'ma4']]);
 
   const { world } = plan({ managers: MANAGERS, web: WEB });
   const members = new Map([...world.members, ...later.members]);
-  const silent = members.get('mg2') as ObservedMember;
+  const unreachable = members.get('mg2') as ObservedMember;
   members.set('mg2', {
-    ...silent,
+    ...unreachable,
     machine: 'off',
-    node: { ...(silent.node as ObservedNode), status: 'down', silentMs: 1 },
+    node: { ...(unreachable.node as ObservedNode), status: 'down', silentMs: 1 },
   });
   const { steps } = nextRound(renamed, { ...world, members, reachable: ['mg0', 'mg1'] }, NO_HISTORY, RULES);
   expect(steps.map((step) => `${step.do} ${compressNames(step.on)}`)).toEqual(['promote ma0', 'promote ma1']);

@@ -65,8 +65,8 @@ export class Model {
   /** When an operator last demoted a node by hand. */
   demotedAt = Number.NEGATIVE_INFINITY;
 
-  constructor(wish: DesiredState) {
-    this.wish = wish;
+  constructor(desired: DesiredState) {
+    this.wish = desired;
   }
 
   machine(name: string): CloudMachine | undefined {
@@ -126,7 +126,7 @@ export class Model {
     const [id, madeAt] = [this.machines.length, this.now];
     const state = { upAt: madeAt + bootMs, power: true, engine: true, changedAt: 0, goneAt: null };
     const machine = { id, name, region, mark, madeAt, ...state };
-    this.#judgeLimits(name);
+    this.#checkLimits(name);
     this.machines.push(machine);
     this.#called.set(name, [...this.called(name), machine]);
     this.created += 1;
@@ -148,11 +148,12 @@ export class Model {
     return price <= (this.wish.priceMax ?? Infinity);
   }
 
-  #judgeLimits(name: string): void {
+  #checkLimits(name: string): void {
     const { machinesMax, priceMax, groups } = this.wish;
-    const there = groups.reduce((sum, group) => sum + this.#counted(group), 0);
+    const existing = groups.reduce((sum, group) => sum + this.#counted(group), 0);
     const price = groups.reduce((sum, group) => sum + this.membersOf(group).length * (group.pricePerHour ?? 0), 0);
-    if (there >= machinesMax) this.fail(`${name} is made beside ${there} machines, where ${machinesMax} are allowed`);
+    if (existing >= machinesMax)
+      this.fail(`${name} is made beside ${existing} machines, where ${machinesMax} are allowed`);
     if (priceMax !== null && price + (this.groupOf(name)?.pricePerHour ?? 0) > priceMax)
       this.fail(`${name} is made where ${price} of ${priceMax} an hour is spent`);
   }
@@ -164,29 +165,29 @@ export class Model {
   }
 
   /** Applies one step to one node or machine. Returns false if the step fails. */
-  perform(act: Act, name: string, as: 'manager' | 'worker' | undefined, actor: Actor): boolean {
+  perform(action: Act, name: string, as: 'manager' | 'worker' | undefined, actor: Actor): boolean {
     const node = this.nodes.get(name);
-    if (act === 'init' || act === 'join') return this.#join(name, act === 'init' || as === 'manager');
-    if (act === 'destroy') {
+    if (action === 'init' || action === 'join') return this.#join(name, action === 'init' || as === 'manager');
+    if (action === 'destroy') {
       if (node !== undefined) this.fail(`${name} is destroyed while it is a node`);
-      else if (this.machine(name) !== undefined && !this.#released.delete(name)) this.#judgeLoss(name, actor);
+      else if (this.machine(name) !== undefined && !this.#released.delete(name)) this.#checkRemoval(name, actor);
       this.destroy(name);
       return true;
     }
     if (node === undefined) return true;
     if (!this.hasQuorum) return false;
-    if (act === 'label') {
+    if (action === 'label') {
       const group = this.groupOf(name);
       node.labels = { ...node.labels, ...group?.labels };
       for (const key of group?.unlabels ?? []) delete node.labels[key];
-    } else if (act === 'drain') node.drained = true;
-    else if (act === 'lead') {
+    } else if (action === 'drain') node.drained = true;
+    else if (action === 'lead') {
       if (!node.voter && this.now - this.demotedAt > RACE_MS) this.fail(`${name} leads and is no manager`);
       if (!node.voter || !this.isUp(name)) return false;
       this.leader = name;
       this.leadsSince = this.now;
-    } else if (act === 'promote') return this.#promote(node);
-    else return this.#takeOut(act, node, actor);
+    } else if (action === 'promote') return this.#promote(node);
+    else return this.#removeNode(action, node, actor);
     return true;
   }
 
@@ -218,30 +219,30 @@ export class Model {
     return this.now - (machine?.goneAt ?? machine?.changedAt ?? 0);
   }
 
-  #takeOut(act: Act, node: SwarmNode, actor: Actor): boolean {
+  #removeNode(action: Act, node: SwarmNode, actor: Actor): boolean {
     const { name } = node;
     const isUp = this.isWhole(name);
-    if (act === 'leave' && !this.isUp(name) && this.#downMs(name) < RACE_MS) return false;
-    if (act === 'leave' && !node.drained) this.fail(`${name} leaves with work on it`);
-    if (act === 'forget' && isUp && this.#downMs(name) > RACE_MS) this.fail(`${name} lives, and is forgotten`);
+    if (action === 'leave' && !this.isUp(name) && this.#downMs(name) < RACE_MS) return false;
+    if (action === 'leave' && !node.drained) this.fail(`${name} leaves with work on it`);
+    if (action === 'forget' && isUp && this.#downMs(name) > RACE_MS) this.fail(`${name} lives, and is forgotten`);
     if (node.voter) {
       const left = this.voters.filter((one) => one !== name);
       if (left.filter((one) => this.isWhole(one)).length < majority(left.length)) {
         // The agents refuse this step, so nothing is lost. The plan is still wrong, unless a manager just died.
         if (!this.voters.some((one) => !this.isWhole(one) && this.#downMs(one) < RACE_MS))
-          this.fail(`${act} ${name} would leave no quorum`);
+          this.fail(`${action} ${name} would leave no quorum`);
         return false;
       }
       if (name === this.leader && isUp) this.fail(`${name} goes while it leads`);
       const wanted = this.wish.groups.find(({ role }) => role === 'manager')?.count ?? 0;
       if (left.length < wanted - 1 && this.now - this.demotedAt > RACE_MS)
-        this.fail(`${act} ${name} leaves ${left.length} of ${wanted} managers`);
+        this.fail(`${action} ${name} leaves ${left.length} of ${wanted} managers`);
     }
-    if (act === 'demote') {
+    if (action === 'demote') {
       node.voter = false;
       return true;
     }
-    this.#judgeLoss(name, actor);
+    this.#checkRemoval(name, actor);
     this.#released.add(name);
     this.nodes.delete(name);
     this.elect();
@@ -249,7 +250,7 @@ export class Model {
   }
 
   /** Checks that removing a node or machine is justified. */
-  #judgeLoss(name: string, actor: Actor): void {
+  #checkRemoval(name: string, actor: Actor): void {
     const group = this.groupOf(name);
     const machine = this.machine(name) ?? this.called(name).at(-1);
     const node = this.nodes.get(name);
@@ -261,42 +262,49 @@ export class Model {
       this.fail(`${name} goes with data that is nowhere else`);
     const members = this.membersOf(group);
     const places = group.layout?.[group.regions.indexOf(machine?.region ?? '')] ?? members.length;
-    const beside = members.filter((one) => this.machine(one)?.region === machine?.region).length;
+    const inRegion = members.filter((one) => this.machine(one)?.region === machine?.region).length;
     const isOld =
       machine !== undefined &&
       (group.outdated.has(name) ||
         machine.mark !== group.mark ||
         !group.regions.includes(machine.region) ||
-        beside > places);
-    const isOver = members.length > group.count;
-    const isIll = node === undefined ? this.now - (machine?.madeAt ?? 0) > RACE_MS : !this.isWhole(name);
-    if (isOver || isOld) {
-      if (isOld && !isOver && node !== undefined && group.role === 'worker' && group.update.surge > 0 && !isIll)
+        inRegion > places);
+    const isOversized = members.length > group.count;
+    const isUnhealthy = node === undefined ? this.now - (machine?.madeAt ?? 0) > RACE_MS : !this.isWhole(name);
+    if (isOversized || isOld) {
+      if (
+        isOld &&
+        !isOversized &&
+        node !== undefined &&
+        group.role === 'worker' &&
+        group.update.surge > 0 &&
+        !isUnhealthy
+      )
         if (group.names.length > members.length && this.#allowsMore(group) && this.#downMs(name) > RACE_MS)
           // A machine that just recovered is exempt, because the decision came earlier.
           this.fail(`${name} goes before another has come in its place`);
-      const young = members.find((one) => {
+      const unsettled = members.find((one) => {
         const other = this.nodes.get(one);
         const fresh = this.machine(one)?.mark === group.mark && other !== undefined;
         return isOld && fresh && this.now - other.joinedAt < group.update.healthyForMs / 2;
       });
       if (
-        young !== undefined &&
+        unsettled !== undefined &&
         node !== undefined &&
-        !isIll &&
+        !isUnhealthy &&
         members.length <= group.count + Math.max(1, group.update.surge)
       )
-        this.fail(`${name} goes before ${young} has proved itself`);
+        this.fail(`${name} goes before ${unsettled} has proved itself`);
       return;
     }
-    if (!isIll && (node === undefined || this.#downMs(name) > RACE_MS)) {
+    if (!isUnhealthy && (node === undefined || this.#downMs(name) > RACE_MS)) {
       this.fail(`${name} goes for no reason`);
       return;
     }
     if (actor === 'operator') return;
     // Exempt a deleted machine, which is replaced immediately, and one that recovered after the decision.
-    const isThere = node !== undefined && this.machine(name) !== undefined && isIll;
-    if (isThere && this.#downMs(name) < group.heal.afterMs - RACE_MS / 2)
+    const isUnhealthyMember = node !== undefined && this.machine(name) !== undefined && isUnhealthy;
+    if (isUnhealthyMember && this.#downMs(name) < group.heal.afterMs - RACE_MS / 2)
       this.fail(`${name} is replaced after ${this.#downMs(name) / 1000} s`);
     const times = [...(this.healed.get(group.name) ?? []), this.now].filter(
       // A replacement is recorded at the start of its round.
@@ -304,11 +312,12 @@ export class Model {
     );
     this.healed.set(group.name, times);
     if (times.length > group.heal.most) this.fail(`${group.name}: ${times.length} machines replaced, over its budget`);
-    const isNews = (one: string): boolean => this.now - this.#downMs(one) > (this.resumedAt.get(group.name) ?? -1);
-    const ill = members.filter(
-      (one) => this.nodes.has(one) && !this.isWhole(one) && this.#downMs(one) > RACE_MS && isNews(one),
+    const isNewFailure = (one: string): boolean =>
+      this.now - this.#downMs(one) > (this.resumedAt.get(group.name) ?? -1);
+    const unhealthy = members.filter(
+      (one) => this.nodes.has(one) && !this.isWhole(one) && this.#downMs(one) > RACE_MS && isNewFailure(one),
     );
-    if (group.role === 'worker' && ill.length > Math.max(1, group.heal.illMax))
-      this.fail(`${name} is replaced while ${ill.length} of ${group.count} are ill`);
+    if (group.role === 'worker' && unhealthy.length > Math.max(1, group.heal.illMax))
+      this.fail(`${name} is replaced while ${unhealthy.length} of ${group.count} are ill`);
   }
 }

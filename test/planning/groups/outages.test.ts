@@ -5,10 +5,10 @@ import { ownersOf } from '../../../src/planning/groups/group.ts';
 import { NO_HISTORY } from '../../../src/planning/groups/observed-state.ts';
 import { trackOutages, unreportedOutages, withOutage } from '../../../src/planning/groups/outages.ts';
 import { nextRound } from '../../../src/planning/groups/reconcile.ts';
-import { NOTHING, RULES, wishOf } from './worlds.ts';
+import { NOTHING, RULES, desiredStateOf } from './states.ts';
 
 const desiredWith = (web = {}) =>
-  wishOf({
+  desiredStateOf({
     mg: { role: 'manager', topology: '1/1', size: '1gb', regions: 'hetzner:a' },
     web: { count: 2, size: '1gb', regions: ['ec2:a', 'hetzner:a'], ...web },
   });

@@ -7,53 +7,59 @@ import type {
   ObservedState,
 } from '../../../src/planning/groups/observed-state.ts';
 import type { Act, Step } from '../../../src/planning/steps/step.ts';
-import type { Bug } from './keepers.ts';
+import type { Bug } from './controllers.ts';
 
-const sees = (change: (seen: ObservedMember) => Partial<ObservedMember>): Pick<Bug, 'sight'> => ({
-  sight: (world: ObservedState) => ({
-    ...world,
-    members: new Map([...world.members].map(([name, seen]) => [name, { ...seen, ...change(seen) }])),
+const mutateObserved = (change: (seen: ObservedMember) => Partial<ObservedMember>): Pick<Bug, 'sight'> => ({
+  sight: (observed: ObservedState) => ({
+    ...observed,
+    members: new Map([...observed.members].map(([name, seen]) => [name, { ...seen, ...change(seen) }])),
   }),
 });
-const ofNode = (
+const withNode = (
   { node }: ObservedMember,
   change: (node: ObservedNode) => Partial<ObservedNode>,
 ): Partial<ObservedMember> => (node === null ? {} : { node: { ...node, ...change(node) } });
-const wants = (change: (group: Group) => Partial<Group>, limits: Partial<DesiredState> = {}): Pick<Bug, 'wish'> => ({
-  wish: (wish: DesiredState) => ({
-    ...wish,
+const mutateDesired = (
+  change: (group: Group) => Partial<Group>,
+  limits: Partial<DesiredState> = {},
+): Pick<Bug, 'wish'> => ({
+  wish: (desired: DesiredState) => ({
+    ...desired,
     ...limits,
-    groups: wish.groups.map((group) => ({ ...group, ...change(group) })),
+    groups: desired.groups.map((group) => ({ ...group, ...change(group) })),
   }),
 });
-const steps = (change: (all: readonly Step[], world: ObservedState) => readonly Step[]): Pick<Bug, 'round'> => ({
-  round: (round, world) => ({ ...round, steps: change(round.steps, world) }),
+const steps = (change: (all: readonly Step[], observed: ObservedState) => readonly Step[]): Pick<Bug, 'round'> => ({
+  round: (round, observed) => ({ ...round, steps: change(round.steps, observed) }),
 });
-const without = (...acts: Act[]): Pick<Bug, 'round'> => steps((all) => all.filter((step) => !acts.includes(step.do)));
+const without = (...actions: Act[]): Pick<Bug, 'round'> =>
+  steps((all) => all.filter((step) => !actions.includes(step.do)));
 
 export const PLANTED: Readonly<Record<string, Bug>> = {
-  'unknown is taken for dead': sees((seen) => ({
+  'unknown is taken for dead': mutateObserved((seen) => ({
     machine: seen.machine === 'unknown' ? 'gone' : seen.machine,
-    ...ofNode(seen, ({ status }) => (status === 'unknown' ? { status: 'down', silentMs: 1e9 } : {})),
+    ...withNode(seen, ({ status }) => (status === 'unknown' ? { status: 'down', silentMs: 1e9 } : {})),
   })),
-  'a node is replaced as soon as it is silent': sees((seen) => ofNode(seen, () => ({ silentMs: 1e9 }))),
-  'a machine that boots is taken for failed': sees(({ machine, ageMs }) => ({
+  'a node is replaced as soon as it is silent': mutateObserved((seen) => withNode(seen, () => ({ silentMs: 1e9 }))),
+  'a machine that boots is taken for failed': mutateObserved(({ machine, ageMs }) => ({
     ageMs: machine === 'coming' ? 1e9 : ageMs,
   })),
   'the budget is forgotten': { history: (history) => ({ ...history, heals: {} }) },
   'what is replaced is not written down': { round: (round) => ({ ...round, heals: {} }) },
-  'data that is nowhere else is no reason to stay': sees((seen) => ofNode(seen, () => ({ keepsData: false }))),
-  'engines that fail are not seen': sees((seen) => ofNode(seen, () => ({ engine: 'ready' }))),
-  'the price is no limit': { wish: (wish) => ({ ...wish, priceMax: null }) },
-  'the breaker is off': wants(({ heal }) => ({ heal: { ...heal, illMax: 99 } })),
+  'data that is nowhere else is no reason to stay': mutateObserved((seen) =>
+    withNode(seen, () => ({ keepsData: false })),
+  ),
+  'engines that fail are not seen': mutateObserved((seen) => withNode(seen, () => ({ engine: 'ready' }))),
+  'the price is no limit': { wish: (desired) => ({ ...desired, priceMax: null }) },
+  'the breaker is off': mutateDesired(({ heal }) => ({ heal: { ...heal, illMax: 99 } })),
   'two keepers at once': { lawless: true },
   'orders of others are forgotten': { history: (history) => ({ ...history, orders: [] }) },
-  'more machines than the surge allows': wants(
+  'more machines than the surge allows': mutateDesired(
     ({ update }) => ({ update: { ...update, surge: 9, parallel: 9, canary: 9 } }),
     { machinesMax: 99, priceMax: null },
   ),
-  'new nodes are not watched': wants(({ update }) => ({ update: { ...update, healthyForMs: 0 } })),
-  'old ones go first, all at once': wants(({ update }) => ({
+  'new nodes are not watched': mutateDesired(({ update }) => ({ update: { ...update, healthyForMs: 0 } })),
+  'old ones go first, all at once': mutateDesired(({ update }) => ({
     update: { ...update, surge: 0, parallel: 9, canary: 9 },
   })),
   'the leader goes without handing over': without('lead'),
@@ -80,7 +86,7 @@ export const PLANTED: Readonly<Record<string, Bug>> = {
   'all machines come to one region': {
     round: (round) => ({ ...round, places: Object.fromEntries(Object.keys(round.places).map((name) => [name, 'b'])) }),
   },
-  'machines are made of what the file said before': wants(() => ({ mark: '1gb' })),
+  'machines are made of what the file said before': mutateDesired(() => ({ mark: '1gb' })),
 };
 
 /** Seeds that expose the rarer bugs. Seed 1 exposes the others. */

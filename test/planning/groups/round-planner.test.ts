@@ -4,52 +4,58 @@ import { expect, test } from 'vitest';
 import { forecast } from '../../../src/planning/groups/forecast.ts';
 import { nextRound } from '../../../src/planning/groups/reconcile.ts';
 import { NO_HISTORY } from '../../../src/planning/groups/observed-state.ts';
-import { NOTHING, RULES, wishOf } from './worlds.ts';
+import { NOTHING, RULES, desiredStateOf } from './states.ts';
 
-const wishFor = (count: number) =>
-  wishOf({
+const desiredFor = (count: number) =>
+  desiredStateOf({
     managers: { role: 'manager', topology: '1/1', size: '1gb', names: 'mg[0:9]' },
     web: { count, size: '1gb', names: 'web[1:20]', heal: { budget: '1/1h' } },
   });
-const { observed: world } = forecast(wishFor(10), NOTHING, NO_HISTORY, RULES);
-const KEEPER = { ...RULES, attended: false };
+const { observed } = forecast(desiredFor(10), NOTHING, NO_HISTORY, RULES);
+const UNATTENDED = { ...RULES, attended: false };
 
-function afterDeath(name, keepsData, rules = KEEPER, wish = wishFor(10)) {
-  const seen = world.members.get(name);
+function afterFailure(name, keepsData, rules = UNATTENDED, desired = desiredFor(10)) {
+  const seen = observed.members.get(name);
   const node = { ...seen.node, status: 'down', silentMs: 1e9, keepsData };
-  const members = new Map(world.members).set(name, { ...seen, machine: 'off', node });
-  const reachable = world.reachable.filter((one) => one !== name);
-  const { steps, waits } = forecast(wish, { ...world, reachable, members }, NO_HISTORY, rules);
-  const { heals } = nextRound(wish, { ...world, reachable, members }, NO_HISTORY, rules);
-  const named = (act) => steps.flatMap((step) => (step.do === act ? step.on : []));
+  const members = new Map(observed.members).set(name, { ...seen, machine: 'off', node });
+  const reachable = observed.reachable.filter((one) => one !== name);
+  const { steps, waits } = forecast(desired, { ...observed, reachable, members }, NO_HISTORY, rules);
+  const { heals } = nextRound(desired, { ...observed, reachable, members }, NO_HISTORY, rules);
+  const named = (action) => steps.flatMap((step) => (step.do === action ? step.on : []));
   return { destroyed: named('destroy'), created: named('create'), heals: heals['web'] ?? [], waits };
 }
 
 test('a dead node with data gets a replacement from the budget, and is left in place', () => {
-  const { waits, ...done } = afterDeath('web1', true);
+  const { waits, ...done } = afterFailure('web1', true);
   expect(done).toEqual({ destroyed: [], created: ['web11'], heals: ['web1'] });
   expect(waits).toEqual([
     expect.objectContaining({ why: expect.stringMatching(/not destroyed.*belt rm --force web1/) }),
   ]);
-  expect(afterDeath('web2', false)).toEqual({ destroyed: ['web2'], created: ['web2'], heals: ['web2'], waits: [] });
-  expect(afterDeath('web1', true, { ...KEEPER, force: true }).destroyed).toEqual(['web1']);
+  expect(afterFailure('web2', false)).toEqual({ destroyed: ['web2'], created: ['web2'], heals: ['web2'], waits: [] });
+  expect(afterFailure('web1', true, { ...UNATTENDED, force: true }).destroyed).toEqual(['web1']);
 });
 
 test('a machine that is left in place counts against a declared limit', () => {
-  const limited = { ...wishFor(10), machinesMax: 11, hasMachineLimit: true };
-  expect(afterDeath('web1', true, KEEPER, limited)).toMatchObject({ destroyed: [], created: [] });
+  const limited = { ...desiredFor(10), machinesMax: 11, hasMachineLimit: true };
+  expect(afterFailure('web1', true, UNATTENDED, limited)).toMatchObject({ destroyed: [], created: [] });
 });
 
 test('a vanished machine uses no budget while no replacement can be created', () => {
   const history = { ...NO_HISTORY, refusals: { 'web a': { why: 'it is full', at: 0, times: 1 } } };
-  const { steps, heals } = nextRound(wishFor(11), { ...world, lost: new Map([['web11', 1]]) }, history, KEEPER);
+  const { steps, heals } = nextRound(
+    desiredFor(11),
+    { ...observed, lost: new Map([['web11', 1]]) },
+    history,
+    UNATTENDED,
+  );
   expect([steps, heals['web'] ?? []]).toEqual([[], []]);
 });
 
 test('an agent that is unreachable right after a round gets time to reconnect', () => {
-  const seen = world.members.get('web1');
+  const seen = observed.members.get('web1');
   const node = { ...seen.node, status: 'down', engine: 'ready' };
-  const silent = { ...world, members: new Map(world.members).set('web1', { ...seen, node }) };
-  const waitMs = (settlingMs) => nextRound(wishFor(10), silent, NO_HISTORY, { ...RULES, settlingMs }).waits[0].forMs;
+  const unreachable = { ...observed, members: new Map(observed.members).set('web1', { ...seen, node }) };
+  const waitMs = (settlingMs) =>
+    nextRound(desiredFor(10), unreachable, NO_HISTORY, { ...RULES, settlingMs }).waits[0].forMs;
   expect([waitMs(20_000), waitMs(0)]).toEqual([20_000, null]);
 });

@@ -5,10 +5,10 @@ import { forecast } from '../../../src/planning/groups/forecast.ts';
 import { NO_HISTORY, type ObservedState } from '../../../src/planning/groups/observed-state.ts';
 import { machinesToBootstrap, nextRound } from '../../../src/planning/groups/reconcile.ts';
 import { plainDataRisk, SETUP_FAILED, setupLookup, setupsOf } from '../../../src/planning/groups/setup-state.ts';
-import { NOTHING, RULES, wishOf } from './worlds.ts';
+import { NOTHING, RULES, desiredStateOf } from './states.ts';
 
 const wishFor = (changes: Record<string, object> = {}) =>
-  wishOf({
+  desiredStateOf({
     mg: { role: 'manager', topology: '3/1', size: '1gb', packages: ['htop'], ...changes['mg'] },
     web: { count: 3, size: '1gb', packages: ['htop'], ...changes['web'] },
     nfs: { role: 'none', count: 1, size: 'plain-1gb', ...changes['nfs'] },

@@ -4,10 +4,10 @@ import { expect, test } from 'vitest';
 import { forecast } from '../../../src/planning/groups/forecast.ts';
 import { nextRound } from '../../../src/planning/groups/reconcile.ts';
 import { NO_HISTORY } from '../../../src/planning/groups/observed-state.ts';
-import { NOTHING, RULES, wishOf } from './worlds.ts';
+import { NOTHING, RULES, desiredStateOf } from './states.ts';
 
 const wishFor = (count: number) =>
-  wishOf({
+  desiredStateOf({
     managers: { role: 'manager', topology: '3/1', size: '1gb', names: 'mg[0:9]' },
     web: { count, size: '1gb', names: 'web[1:9]', update: { surge: 0 } },
   });

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { countRules, overflows, roomForRules } from '../../../src/planning/network/limits.ts';
+import { countRules, overflows, remainingRuleCapacity } from '../../../src/planning/network/limits.ts';
 import { parsePorts } from '../../../src/planning/network/open-ports.ts';
 import type { Place } from '../../../src/planning/network/place.ts';
 import { mtuOf, type PlanInput, planNetwork } from '../../../src/planning/network/plan.ts';
@@ -173,7 +173,7 @@ describe('limits', () => {
   });
 
   test('reports the remaining rule capacity', () => {
-    expect(roomForRules(rulesFor(20), EC2)).toBe(39);
+    expect(remainingRuleCapacity(rulesFor(20), EC2)).toBe(39);
     expect(overflows(rulesFor(20 + 39), EC2)).toEqual([]);
     expect(overflows(rulesFor(20 + 40), EC2)).toHaveLength(1);
   });

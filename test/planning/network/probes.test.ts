@@ -110,14 +110,14 @@ test('probes the underlay and the mesh, and reports a closed underlay path once'
     ['198.51.100.0:51820', 1472],
     ['100.70.0.1:4789', 1392],
   ]);
-  const told = (...closed: number[]): string[] =>
+  const diagnose = (...closed: number[]): string[] =>
     withoutEchoes(
       trials.map((trial, at) => ({
         trial,
         verdict: diagnoseProbe(trial, 'silent', closed.includes(at) ? NONE : FULL),
       })),
     ).flatMap(({ trial, verdict }) => (verdict.closedBy === null ? [] : [`${trial.port} ${verdict.closedBy}`]));
-  expect([told(), told(0, 1, 3), told(1)]).toEqual([[], ['51820 cloud rule'], ['4789 mesh']]);
+  expect([diagnose(), diagnose(0, 1, 3), diagnose(1)]).toEqual([[], ['51820 cloud rule'], ['4789 mesh']]);
 });
 
 test('omits closed mesh paths to and from a machine whose firewall drops the mesh port', () => {

@@ -97,27 +97,27 @@ const PAIRS: readonly (readonly [what: string, from: Place, to: Place, expected:
   ],
 ];
 
-const told = (from: Place, to: Place, peerings: Peerings = []): string => {
+const describeReach = (from: Place, to: Place, peerings: Peerings = []): string => {
   const found = reach(from, to, peerings);
   return found.via === null ? found.why : `${found.via} ${found.address}`;
 };
 
 describe('reach', () => {
   test.each(PAIRS)('%s', (_what, from, to, expected) => {
-    expect(told(from, to)).toBe(expected);
+    expect(describeReach(from, to)).toBe(expected);
   });
 
   test('peered networks use private addresses', () => {
     const [a, b] = [placed('ec2:eu-west-1', 1), placed('ec2:us-east-1', 2)];
-    expect(told(a, b, [['ec2:vpc-1', 'ec2:vpc-2']])).toBe('private 10.0.0.2');
-    expect(told(a, b, [['ec2:vpc-*']])).toBe('private 10.0.0.2');
-    expect(told(a, b, [['ec2:vpc-1', 'ec2:vpc-3']])).toBe('public 198.51.100.2');
+    expect(describeReach(a, b, [['ec2:vpc-1', 'ec2:vpc-2']])).toBe('private 10.0.0.2');
+    expect(describeReach(a, b, [['ec2:vpc-*']])).toBe('private 10.0.0.2');
+    expect(describeReach(a, b, [['ec2:vpc-1', 'ec2:vpc-3']])).toBe('public 198.51.100.2');
   });
 
   test('always prefers the private address within a network', () => {
     for (const [, from, to] of PAIRS)
       if (from.network !== null && from.network === to.network && to.privateIpv4 !== null)
-        expect(told(from, to)).toBe(`private ${to.privateIpv4}`);
+        expect(describeReach(from, to)).toBe(`private ${to.privateIpv4}`);
   });
 });
 
@@ -134,7 +134,7 @@ describe('networks', () => {
       const networks = [from.network ?? '', ...peersOf(from.network ?? '', peerings)];
       const near = { network: to.network ?? '', address: '10.0.0.2:2378' };
       const dialed = dialAddress(networks, { address: '198.51.100.2:2378', near });
-      expect(`private ${dialed}`).toBe(`${told(from, to, peerings)}:2378`);
+      expect(`private ${dialed}`).toBe(`${describeReach(from, to, peerings)}:2378`);
       expect(peersOf('ec2:other', peerings)).toEqual([]);
     },
   );

@@ -4,7 +4,7 @@ import type { Peerings, Place } from '../../../src/planning/network/place.ts';
 import { type NetworkKind, refusals } from '../../../src/planning/network/refusals.ts';
 import { placed, PRIVATE_ONLY } from './places.ts';
 
-const told = (places: readonly Place[], kind: NetworkKind, peerings: Peerings = []): string[] =>
+const refusalsFor = (places: readonly Place[], kind: NetworkKind, peerings: Peerings = []): string[] =>
   refusals(places, kind, peerings).map(({ code, from, to }) => `${code} ${from} ${to}`);
 
 const NO_ENGINE = { hasEngine: false };
@@ -68,11 +68,14 @@ const TABLE: readonly (readonly [what: string, places: readonly Place[], private
 
 describe('refusals', () => {
   test.each(TABLE)('%s', (_what, places, privately, mesh) => {
-    expect({ private: told(places, 'private'), mesh: told(places, 'mesh') }).toEqual({ private: privately, mesh });
+    expect({ private: refusalsFor(places, 'private'), mesh: refusalsFor(places, 'mesh') }).toEqual({
+      private: privately,
+      mesh,
+    });
   });
 
   test('treats peered networks as one', () => {
-    expect(told([ec2(0, 'manager'), far(1, 'worker')], 'private', [['ec2:vpc-1', 'ec2:vpc-2']])).toEqual([]);
+    expect(refusalsFor([ec2(0, 'manager'), far(1, 'worker')], 'private', [['ec2:vpc-1', 'ec2:vpc-2']])).toEqual([]);
   });
 
   test('peering is not transitive, regardless of machine order', () => {
@@ -81,12 +84,12 @@ describe('refusals', () => {
       ['ec2:vpc-1', 'ec2:vpc-2'],
       ['ec2:vpc-1', 'azure:*'],
     ];
-    const apart = ['spans_networks node1 node2'];
+    const disconnected = ['spans_networks node1 node2'];
     for (const places of [
       [a, b, c],
       [b, a, c],
     ]) {
-      expect(told(places, 'private', peerings)).toEqual(apart);
+      expect(refusalsFor(places, 'private', peerings)).toEqual(disconnected);
       const machines = places.map((one) => ({ ...one, datacenter: `${one.driver}:${one.region}` }));
       const { kind, why } = chooseKind('auto', machines, peerings);
       expect(`${kind}: ${why}`).toBe(`mesh: ${b.network} and ${c.network} cannot reach each other by private address`);
@@ -106,6 +109,6 @@ describe('refusals', () => {
 
   test('reports one refusal per pair of networks, even for thousands of machines', () => {
     const places = [ec2(0, 'manager'), ...Array.from({ length: 10_000 }, (_, n) => far(n + 1, 'worker'))];
-    expect(told(places, 'private')).toEqual(['spans_networks mg0 node1']);
+    expect(refusalsFor(places, 'private')).toEqual(['spans_networks mg0 node1']);
   });
 });

@@ -3,14 +3,14 @@ import { describe, expect, test } from 'vitest';
 
 import { planRebuild } from '../../../src/planning/recovery/rebuild-plan.ts';
 import { judgeSurvey, type Answer } from '../../../src/planning/swarm/survey.ts';
-import { answer, id, members, NAMES, silent, view } from '../../swarm/client/manager-answers.ts';
-import { told } from '../../thrown.ts';
+import { answer, id, members, NAMES, unreachable, view } from '../../swarm/client/manager-answers.ts';
+import { thrownText } from '../../thrown.ts';
 
 describe('rebuild', () => {
   const lost = [
-    silent('mg0'),
-    silent('mg1'),
-    silent('mg2'),
+    unreachable('mg0'),
+    unreachable('mg1'),
+    unreachable('mg2'),
     answer('mg3', view({ commitIndex: 11 })),
     answer('mg4', view({ commitIndex: 12, lastIndex: 13 })),
     answer('node1', null, { session: { manager: id('mg0'), sinceMs: 1 } }),
@@ -99,11 +99,11 @@ describe('rebuild', () => {
     ],
     [
       'with no manager left',
-      [silent('mg0'), answer('node1', null)],
+      [unreachable('mg0'), answer('node1', null)],
       {},
       'failed: Cannot rebuild the swarm: no manager is reachable',
     ],
   ])('is refused %s', (_name, answers, more, message) => {
-    expect(told(() => plan(answers, more))).toBe(message);
+    expect(thrownText(() => plan(answers, more))).toBe(message);
   });
 });

@@ -23,17 +23,20 @@ const question = {
 };
 
 describe('recreating machines', () => {
-  const made = (change: Partial<typeof question> | { workers: string } | { managers: string }): string[] =>
+  const planned = (change: Partial<typeof question> | { workers: string } | { managers: string }): string[] =>
     planRecreate({ ...question, ...change }).flatMap(({ size, machines }) =>
       machines.map(({ name, region, zone, privateIpv4 }) => [name, size, region, zone, privateIpv4 ?? '?'].join(' ')),
     );
 
   test('recreates every lost node with its location and address', () =>
-    expect(made({})).toEqual(['mg0 1gb a z1 10.0.0.1', 'mg1 1gb b z1 10.0.0.2', 'node1 1gb a z1 10.0.0.3']));
+    expect(planned({})).toEqual(['mg0 1gb a z1 10.0.0.1', 'mg1 1gb b z1 10.0.0.2', 'node1 1gb a z1 10.0.0.3']));
 
   test('skips existing machines, applies the specified sizes, and avoids addresses in use', () => {
-    expect(made({ there: new Set(['mg0', 'node1']), taken: new Set(['10.0.0.2']) })).toEqual(['mg1 1gb b z1 ?']);
-    expect(made({ managers: '8gb', workers: 'none' }).map((line) => line.slice(0, 7))).toEqual(['mg0 8gb', 'mg1 8gb']);
+    expect(planned({ there: new Set(['mg0', 'node1']), taken: new Set(['10.0.0.2']) })).toEqual(['mg1 1gb b z1 ?']);
+    expect(planned({ managers: '8gb', workers: 'none' }).map((line) => line.slice(0, 7))).toEqual([
+      'mg0 8gb',
+      'mg1 8gb',
+    ]);
   });
 
   test('recreates spot machines as spot machines', () => {
@@ -96,9 +99,9 @@ describe('the machine that receives Docker’s Swarm state', () => {
       { docker: { ...docker, facts: { ...docker.facts, locked: true } }, managers, making: true },
       'autolock',
     ],
-  ])('is refused if %s', (_what, wish, message) => {
+  ])('is refused if %s', (_what, request, message) => {
     try {
-      orderManagers(wish);
+      orderManagers(request);
       expect.unreachable();
     } catch (error) {
       expect(isBeltError(error, 'refused') && `${error.message} ${error.next}`).toContain(message);

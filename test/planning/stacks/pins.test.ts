@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { planHomes } from '../../../src/planning/stacks/homes.ts';
 import { live, node, observed, service, task, volume } from '../volumes/builders.ts';
 import { dataUses, pinServices } from '../../../src/planning/stacks/pins.ts';
-import { told } from '../../thrown.ts';
+import { thrownText } from '../../thrown.ts';
 import { convert } from './project.ts';
 
 const LABEL = 'belt.volume.shop_data';
@@ -94,7 +94,7 @@ test.each([
   ['refuses if a node cannot be checked', { b: { data: { source: 'unknown' } } }, /^refused: .*whether b has/],
   ['fails without an eligible node', { file: onSsd }, /^unplaced: .*service web/],
 ])('the choice of a node %s', (_what, state, expected) => {
-  expect(told(() => [...plan(state).labels.values()])).toMatch(expected);
+  expect(thrownText(() => [...plan(state).labels.values()])).toMatch(expected);
 });
 
 test('new data avoids spot machines, and existing or labelled data stays on them', () => {

@@ -8,11 +8,11 @@ const FIVE: ManagersBefore = {
   reachable: ['m1', 'm2', 'm3', 'm4'],
   leader: 'm1',
 };
-type Line = readonly [act: Act, on: readonly string[], change?: ManagerChange];
+type Line = readonly [action: Act, on: readonly string[], change?: ManagerChange];
 
-function planOf(world: ManagersBefore, lines: readonly Line[]) {
-  const list = new StepList(world.managers, world.reachable);
-  for (const [act, on, change] of lines) list.add(act, on, 'for a reason', change);
+function planOf(before: ManagersBefore, lines: readonly Line[]) {
+  const list = new StepList(before.managers, before.reachable);
+  for (const [action, on, change] of lines) list.add(action, on, 'for a reason', change);
   return list.steps;
 }
 

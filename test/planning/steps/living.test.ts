@@ -1,20 +1,20 @@
 /** Plans for a running swarm, interrupted at every step. `npm run sim:plans` runs a million cases. */
 import { expect, test } from 'vitest';
 
-import { judge, randomCase } from './living-cases.ts';
+import { checkCase, randomCase } from './swarm-cases.ts';
 import { PLANTED, recounted } from './planted.ts';
 
 const SEEDS = Array.from({ length: 3_000 }, (_, at) => at + 1);
 
 test('a plan keeps quorum when interrupted at any step, and a rerun completes it', () => {
-  const wrong = SEEDS.map((seed) => [seed, judge(randomCase(seed))] as const);
+  const wrong = SEEDS.map((seed) => [seed, checkCase(randomCase(seed))] as const);
   expect(wrong.filter(([, why]) => why !== null && why !== 'refused')).toEqual([]);
   expect(wrong.filter(([, why]) => why === null).length).toBeGreaterThan(SEEDS.length / 2);
 });
 
 test.each(Object.entries(PLANTED))('caught: %s', (_name, bug) => {
   const caught = SEEDS.find((seed) => {
-    const why = judge(randomCase(seed), (steps, model) => recounted(bug(steps, model), model));
+    const why = checkCase(randomCase(seed), (steps, model) => recounted(bug(steps, model), model));
     return why !== null && why !== 'refused';
   });
   expect(caught).toBeDefined();

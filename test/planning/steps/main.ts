@@ -1,5 +1,5 @@
 /** `npm run sim:plans [COUNT] [FIRST SEED]` checks random swarms and commands at every interruption point. */
-import { asked, judge, randomCase } from './living-cases.ts';
+import { counters, checkCase, randomCase } from './swarm-cases.ts';
 
 /** The number of commands between progress reports. */
 const PART = 50_000;
@@ -12,12 +12,12 @@ const refused = { count: 0 };
 const wrong: string[] = [];
 for (let done = 1; done <= count && wrong.length < 20; done += 1) {
   const seed = first + done - 1;
-  const why = judge(randomCase(seed));
+  const why = checkCase(randomCase(seed));
   if (why === 'refused') refused.count += 1;
   else if (why !== null) wrong.push(`seed ${seed}: ${why}`);
   if (done % PART !== 0 && done !== count) continue;
   const seconds = (performance.now() - started) / 1000;
-  const counts = `${done} commands (${refused.count} refused), ${asked.plans} plans`;
+  const counts = `${done} commands (${refused.count} refused), ${counters.plans} plans`;
   console.log(`${counts}, ${wrong.length} wrong, ${seconds.toFixed(1)} s`);
 }
 for (const line of wrong) console.log(line);

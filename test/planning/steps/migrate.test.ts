@@ -17,8 +17,10 @@ const plan = (fleet: Fleet, more: Partial<Parameters<typeof planMigration>[1]> =
 };
 
 test('keeps both networks open while nodes migrate in batches, the leader last among the managers', () => {
-  const steps = plan(fleetOf(3, 3), { bare: ['mg0'] }).filter(({ do: act }) => !['drain', 'activate'].includes(act));
-  expect(steps.map(({ do: act, on }) => `${act} ${on.join()}`)).toEqual([
+  const steps = plan(fleetOf(3, 3), { bare: ['mg0'] }).filter(
+    ({ do: action }) => !['drain', 'activate'].includes(action),
+  );
+  expect(steps.map(({ do: action, on }) => `${action} ${on.join()}`)).toEqual([
     'bootstrap mg0',
     'open mg0,mg1,mg2,node0,node1,node2',
     'move node0',
@@ -44,6 +46,6 @@ test.each([
 });
 
 test('completes a run that was killed before closing the old network, and does nothing after a finished run', () => {
-  expect(plan(fleetOf(3, 1), { due: [], isSettled: false }).map(({ do: act }) => act)).toEqual(['open', 'close']);
+  expect(plan(fleetOf(3, 1), { due: [], isSettled: false }).map(({ do: action }) => action)).toEqual(['open', 'close']);
   expect(plan(fleetOf(3, 1), { due: [] })).toEqual([]);
 });

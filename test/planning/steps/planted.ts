@@ -1,13 +1,13 @@
 /** Possible planner bugs, each as a mutation of a valid plan. The checker or the model must catch them all. */
 import type { Act, Step } from '../../../src/planning/steps/step.ts';
-import type { Bug } from './living-cases.ts';
-import type { Model } from './living-model.ts';
+import type { Bug } from './swarm-cases.ts';
+import type { Model } from './swarm-model.ts';
 
 const isManager = (model: Model, name: string | undefined): boolean => model.nodes.get(name ?? '')?.role === 'manager';
 const without =
-  (...acts: Act[]): Bug =>
+  (...actions: Act[]): Bug =>
   (steps) =>
-    steps.filter((step) => !acts.includes(step.do));
+    steps.filter((step) => !actions.includes(step.do));
 
 /** Swaps each `early` step with a directly following `late` step. */
 const swapped =
@@ -23,19 +23,19 @@ const swapped =
 
 /** Merges all steps of this kind into the first one. */
 const merged =
-  (act: Act): Bug =>
+  (action: Act): Bug =>
   (steps) => {
-    const on = [...new Set(steps.filter((step) => step.do === act).flatMap((step) => step.on))];
-    const first = steps.find((step) => step.do === act);
-    return steps.flatMap((step) => (step === first ? [{ ...step, on }] : step.do === act ? [] : [step]));
+    const on = [...new Set(steps.filter((step) => step.do === action).flatMap((step) => step.on))];
+    const first = steps.find((step) => step.do === action);
+    return steps.flatMap((step) => (step === first ? [{ ...step, on }] : step.do === action ? [] : [step]));
   };
 
 const changed =
-  (act: Act, change: (step: Step, model: Model) => Partial<Step>): Bug =>
+  (action: Act, change: (step: Step, model: Model) => Partial<Step>): Bug =>
   (steps, model) =>
-    steps.map((step) => (step.do === act ? { ...step, ...change(step, model) } : step));
+    steps.map((step) => (step.do === action ? { ...step, ...change(step, model) } : step));
 
-const last = (steps: readonly Step[], act: Act): Step | undefined => steps.findLast((step) => step.do === act);
+const last = (steps: readonly Step[], action: Act): Step | undefined => steps.findLast((step) => step.do === action);
 
 export const PLANTED: Readonly<Record<string, Bug>> = {
   'the leader goes without handing over': without('lead'),

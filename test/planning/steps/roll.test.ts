@@ -22,7 +22,7 @@ test('an engine from another package source gets its own step, which names the r
       force: false,
     },
   );
-  expect(steps.map(({ do: act, on, why }) => `${act} ${on.join()}: ${why}`)).toEqual([
+  expect(steps.map(({ do: action, on, why }) => `${action} ${on.join()}: ${why}`)).toEqual([
     'upgrade node1: to engine 26.1 (canary)',
     'upgrade node2: to engine 26.1',
     'upgrade node3: docker.io is removed',

@@ -56,12 +56,12 @@ describe('plans', () => {
   test('a resumed form skips completed steps', () => {
     const half = seen(['m0'], ['m0'], 'm0');
     const plan = planForm(parseTopology('3/3'), [machine('m0'), machine('m1', 'b'), machine('m2', 'c')], half);
-    const asks = { leaving: [], drains: false };
-    expect(brief(formSteps(plan, half, asks)).slice(2)).toEqual(['join as manager: m1 m2']);
-    const most = seen(['m0', 'm1'], ['m0', 'm1'], 'm0');
-    const steps = formSteps(plan, most, asks);
+    const options = { leaving: [], drains: false };
+    expect(brief(formSteps(plan, half, options)).slice(2)).toEqual(['join as manager: m1 m2']);
+    const majority = seen(['m0', 'm1'], ['m0', 'm1'], 'm0');
+    const steps = formSteps(plan, majority, options);
     expect(brief(steps).slice(2)).toEqual(['join as manager: m1', 'join as manager: m2']);
-    expect(problemsOf(most, steps)).toEqual([]);
+    expect(problemsOf(majority, steps)).toEqual([]);
   });
 
   test('join drains managers first and bootstraps bare machines', () => {
@@ -69,9 +69,9 @@ describe('plans', () => {
     const steps = joinSteps({ names: ['n1', 'n2'], bare: ['n2'], role: 'worker', drains: ['m0', 'm1', 'm2'] }, three);
     expect(brief(steps)).toEqual(['open: n1 n2', 'drain: m0 m1 m2', 'bootstrap: n2', 'join as worker: n1 n2']);
     expect(steps.at(-1)?.before).toEqual({ managers: 3, reachable: 3, needed: 2 });
-    const heir = joinSteps({ names: ['n1'], bare: [], role: 'worker', drains: [], heirOf: 'n9' }, three);
-    expect(brief(heir)).toEqual(['open: n1', 'forget: n9', 'join as worker: n1']);
-    expect(problemsOf(three, [...steps, ...heir])).toEqual([]);
+    const successor = joinSteps({ names: ['n1'], bare: [], role: 'worker', drains: [], heirOf: 'n9' }, three);
+    expect(brief(successor)).toEqual(['open: n1', 'forget: n9', 'join as worker: n1']);
+    expect(problemsOf(three, [...steps, ...successor])).toEqual([]);
   });
 
   test('a rebuild starts from one survivor, and the others rejoin', () => {
@@ -120,14 +120,14 @@ describe('plans', () => {
   });
 
   test('every permitted leave is ordered to keep quorum', () => {
-    const world = fc.record({
+    const swarms = fc.record({
       voters: fc.subarray(NAMES, { minLength: 1 }),
       up: fc.subarray(NAMES),
       losing: fc.subarray([...NAMES, 'w0', 'w1'], { minLength: 1 }),
       leads: fc.nat(4),
     });
     fc.assert(
-      fc.property(world, ({ voters, up, losing, leads }) => {
+      fc.property(swarms, ({ voters, up, losing, leads }) => {
         const reachable = voters.filter((name) => up.includes(name));
         fc.pre(judgeLoss({ act: 'leave', voters, reachable, losing }).allowed);
         fc.pre(reachable.length > voters.length / 2);

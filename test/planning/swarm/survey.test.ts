@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest';
 
 import { compareViews, hasQuorum, isAllOf, judgeSurvey, quorumError } from '../../../src/planning/swarm/survey.ts';
-import { answer, id, members, silent, view } from '../../swarm/client/manager-answers.ts';
+import { answer, id, members, unreachable, view } from '../../swarm/client/manager-answers.ts';
 
 describe('a survey', () => {
   test('counts the responding managers of the latest epoch', () => {
@@ -17,7 +17,7 @@ describe('a survey', () => {
   });
   test('reports two of five managers with the standard quorum error', () => {
     const survey = judgeSurvey(
-      [answer('mg0', view()), answer('mg1', view()), silent('mg2'), silent('mg3'), silent('mg4')],
+      [answer('mg0', view()), answer('mg1', view()), unreachable('mg2'), unreachable('mg3'), unreachable('mg4')],
       [],
     );
     expect(hasQuorum(survey)).toBe(false);
@@ -47,7 +47,7 @@ describe('a survey', () => {
     const blank = view({ members: members(['mg0', 'mg1', 'mg2']).map((one) => ({ ...one, name: one.id })) });
     const known = [{ name: 'mg2', id: id('mg2'), address: 'mg2:2378' }];
     const survey = judgeSurvey([answer('mg0', blank), answer('mg1', { ...blank, state: 'leader' })], known);
-    expect(judgeSurvey([answer('mg2', blank), answer('mg0', blank), silent('mg1')], known).reachable).toEqual([
+    expect(judgeSurvey([answer('mg2', blank), answer('mg0', blank), unreachable('mg1')], known).reachable).toEqual([
       'mg0',
       'mg2',
     ]);
@@ -55,7 +55,7 @@ describe('a survey', () => {
   });
   test('falls back to the cached managers if none responds', () => {
     const known = [{ name: 'mg0', id: id('mg0'), address: 'a:1' }];
-    expect(judgeSurvey([silent('mg0')], known)).toMatchObject({
+    expect(judgeSurvey([unreachable('mg0')], known)).toMatchObject({
       voters: [{ name: 'mg0' }],
       reachable: [],
       leader: null,

@@ -1,7 +1,7 @@
 /** Where Docker would place a task, filter by filter. */
 import { describe, expect, test } from 'vitest';
 
-import { meets, capacityFor, whyUnschedulable } from '../../../src/planning/tasks/place.ts';
+import { meets, capacityFor, unschedulableReason } from '../../../src/planning/tasks/place.ts';
 import type { Service, DockerTask, DockerNode } from '../../../src/planning/tasks/workload.ts';
 
 const NODE: DockerNode = {
@@ -97,8 +97,8 @@ describe('a task is placed', () => {
       null,
     ],
   ])('%s', (_name, service, node, others, why) => {
-    const beside = others.map((other) => ({ ...SERVICE, ...other }));
-    expect(whyUnschedulable({ ...SERVICE, ...service }, { ...NODE, ...node }, beside)).toBe(why);
+    const colocated = others.map((other) => ({ ...SERVICE, ...other }));
+    expect(unschedulableReason({ ...SERVICE, ...service }, { ...NODE, ...node }, colocated)).toBe(why);
   });
 });
 

@@ -7,10 +7,10 @@ import { caught } from '../../thrown.ts';
 
 const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a + b, 0);
 
-const standing = (datacenters: readonly string[]) =>
+const machinesIn = (datacenters: readonly string[]) =>
   datacenters.map((datacenter, index) => ({ name: `m${index}`, datacenter }));
-const assigned = (there: string, spec: string): string =>
-  assignManagers(parseTopology(spec), standing(there.split(' ')))
+const assigned = (existing: string, spec: string): string =>
+  assignManagers(parseTopology(spec), machinesIn(existing.split(' ')))
     .map((part) => `${part.datacenter}:${part.machines.map(({ name }) => name).join(',')}`)
     .join(' ');
 
@@ -24,8 +24,8 @@ describe('assignManagers', () => {
     ['a b c d b b', '6/4', 'b:m1,m4,m5 a:m0 c:m2 d:m3'],
     ['a a a b b c c', '3/3', 'a:m0 b:m3 c:m5'],
     ['a a a', '3/1', 'a:m0,m1,m2'],
-  ])('%s for %s: %s', (there, spec, expected) => {
-    expect(assigned(there, spec)).toBe(expected);
+  ])('%s for %s: %s', (existing, spec, expected) => {
+    expect(assigned(existing, spec)).toBe(expected);
   });
 
   test.each([
@@ -47,8 +47,8 @@ describe('assignManagers', () => {
       'Topology 3/3 requires 1+1+1 machines in 3 datacenters, but found 1 in a, 1 in b',
       'belt create SIZE RANGE; Create 1 more machine, and choose the datacenters with --region.',
     ],
-  ])('%s does not fit %s', (there, spec, message, next) => {
-    const error = caught(() => assigned(there, spec));
+  ])('%s does not fit %s', (existing, spec, message, next) => {
+    const error = caught(() => assigned(existing, spec));
     expect([error.code, error.message, error.next]).toEqual(['does_not_fit', message, next]);
   });
 
@@ -61,24 +61,24 @@ describe('assignManagers', () => {
       fc.property(
         fc.array(fc.integer({ min: 1, max: 3 }), { minLength: 1, maxLength: 4 }),
         fc.array(fc.constantFrom('a', 'b', 'c', 'd', 'e'), { minLength: 1, maxLength: 10 }),
-        (layout, there) => {
+        (layout, existing) => {
           const topology = { managers: sum(layout), layout };
-          const count = (datacenter: string | undefined): number => there.filter((one) => one === datacenter).length;
-          const possible = permutations([...new Set(there)]).some((order) =>
+          const count = (datacenter: string | undefined): number => existing.filter((one) => one === datacenter).length;
+          const possible = permutations([...new Set(existing)]).some((order) =>
             layout.every((needed, index) => count(order[index]) >= needed),
           );
           if (!possible) {
-            const error = caught(() => assignManagers(topology, standing(there)));
+            const error = caught(() => assignManagers(topology, machinesIn(existing)));
             expect(error.code).toBe('does_not_fit');
             const offered = /use topology (.*)\.$/.exec(error.next ?? '')?.[1];
             if (offered !== undefined)
               expect(
-                sum(assignManagers(parseTopology(offered), standing(there)).map((part) => part.machines.length)),
+                sum(assignManagers(parseTopology(offered), machinesIn(existing)).map((part) => part.machines.length)),
               ).toBe(sum(layout));
-            else expect(there.length).toBeLessThan(sum(layout));
+            else expect(existing.length).toBeLessThan(sum(layout));
             return;
           }
-          const parts = assignManagers(topology, standing(there));
+          const parts = assignManagers(topology, machinesIn(existing));
           expect(parts.map((part) => part.machines.length)).toEqual(layout);
           expect(new Set(parts.map((part) => part.datacenter)).size).toBe(layout.length);
           expect(new Set(parts.flatMap((part) => part.machines.map(({ name }) => name))).size).toBe(topology.managers);

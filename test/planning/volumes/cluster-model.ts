@@ -6,7 +6,7 @@ import { isBeltError } from '../../../src/errors.ts';
 import { nextRound } from '../../../src/planning/groups/reconcile.ts';
 import { NO_HISTORY } from '../../../src/planning/groups/observed-state.ts';
 import { recordRoundStart } from '../../../src/planning/groups/history.ts';
-import { spare } from '../../../src/operations/groups/spare-data.ts';
+import { spare } from '../../../src/operations/groups/protect-data.ts';
 import { planRemoval, planReplacement } from '../../../src/planning/steps/remove.ts';
 import { planRoll } from '../../../src/planning/steps/roll.ts';
 import { expandRanges } from '../../../src/range/expand.ts';

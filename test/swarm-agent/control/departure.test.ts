@@ -9,7 +9,7 @@ test('a new leader waits for the other managers before it refuses a demotion', a
   const clock = new HandClock();
   const nodes = new Map(['a', 'b', 'c'].map((id) => [id, { id, name: id, role: 'manager' } as NodeRecord]));
   /** `c` has high latency and first responds at `answersAt`. */
-  const sight = (answersAt: number): Sight =>
+  const view = (answersAt: number): Sight =>
     ({
       self: 'a',
       state: { tables: { nodes } },
@@ -29,15 +29,15 @@ test('a new leader waits for the other managers before it refuses a demotion', a
     const options = {
       clock,
       signal: new AbortController().signal,
-      sight: () => sight(answersAt),
+      sight: () => view(answersAt),
       wake: () => undefined,
     };
-    const asked = new Departure(options).needOthers(nodes.get('b')!).then(
+    const result = new Departure(options).needOthers(nodes.get('b')!).then(
       () => 'may go',
       ({ message }: Error) => message,
     );
     while (clock.step()) await Promise.resolve();
-    return asked;
+    return result;
   };
   expect(await demote(250)).toBe('may go');
   expect(await demote(Infinity)).toBe('The managers would lose quorum without b: 1 of 2 reachable, 2 required');

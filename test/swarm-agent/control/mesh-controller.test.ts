@@ -35,38 +35,38 @@ test('a node receives thousands of members in pages, and later only changes', as
   });
 
   const peers = new MeshPeers();
-  const hear = async (applied: number, heard: number): Promise<number> => {
-    const news = await controller.report('n7', { key: keyOf('key7'), epoch: 1, applied, heard, packed: false });
-    expect(news.after).toBe(heard);
-    parts.push(news.members.length);
-    peers.take(news, news.address, { networks: [], publicIpv4: null });
-    return news.upTo;
+  const sendReport = async (applied: number, heard: number): Promise<number> => {
+    const update = await controller.report('n7', { key: keyOf('key7'), epoch: 1, applied, heard, packed: false });
+    expect(update.after).toBe(heard);
+    parts.push(update.members.length);
+    peers.take(update, update.address, { networks: [], publicIpv4: null });
+    return update.upTo;
   };
   const parts: number[] = [];
-  const all = await hear(0, await hear(0, await hear(0, 0)));
+  const all = await sendReport(0, await sendReport(0, await sendReport(0, 0)));
   expect(parts).toEqual([1000, 1000, 500]);
   expect(peers.size).toBe(NODES - 1);
   // A node is not ready until it has applied the members to its interface.
   expect(controller.carries('n7')).toBe(false);
-  expect(await hear(all, all)).toBe(all);
+  expect(await sendReport(all, all)).toBe(all);
   expect(controller.carries('n7')).toBe(true);
 
   // A node that starts paging later also receives the change, after the shared sorted list.
   apply({ type: 'node.remove', node: 'n3' });
-  await hear(all, all);
+  await sendReport(all, all);
   expect(parts.slice(3)).toEqual([0, 1]);
   expect([...peers].some(({ key }) => key === keyOf('key3'))).toBe(false);
   expect(peers.size).toBe(NODES - 2);
   const late = new MeshPeers();
   for (let part = 0; part < 4; part += 1) {
-    const news = await controller.report('n8', {
+    const update = await controller.report('n8', {
       key: keyOf('key8'),
       epoch: 1,
       applied: 0,
       heard: late.upTo,
       packed: false,
     });
-    late.take(news, news.address, { networks: [], publicIpv4: null });
+    late.take(update, update.address, { networks: [], publicIpv4: null });
   }
   expect([late.upTo, late.size]).toEqual([state.index, NODES - 2]);
 

@@ -19,11 +19,11 @@ test('records certificates concurrently, retries transient failures, and logs pe
   const ending = new AbortController();
   const lines: string[] = [];
   const written: string[] = [];
-  let [underWay, most, tries] = [0, 0, 0];
+  let [inFlight, peak, tries] = [0, 0, 0];
   const write = async (pem: string): Promise<void> => {
-    most = Math.max(most, (underWay += 1));
+    peak = Math.max(peak, (inFlight += 1));
     await turn();
-    underWay -= 1;
+    inFlight -= 1;
     if (pem === '7' && (tries += 1) === 1) throw new BeltError('no_quorum', 'not now', { retryable: true });
     if (pem === '8') throw new BeltError('certificate', 'of another cluster');
     written.push(pem);
@@ -36,7 +36,7 @@ test('records certificates concurrently, retries transient failures, and logs pe
   }
   expect([written.length, new Set(written).size, pending.count]).toEqual([99, 99, 0]);
   expect(lines).toEqual(['failed to record a certificate: of another cluster']);
-  expect(most).toBeGreaterThan(10);
+  expect(peak).toBeGreaterThan(10);
   ending.abort();
   await done;
 });

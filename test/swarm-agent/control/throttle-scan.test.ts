@@ -7,22 +7,22 @@ test('throttles slow work that finds nothing to do', async () => {
   const clock = new HandClock();
   let more = true;
   let done = 0;
-  const work = throttleScan(clock, () => {
+  const scan = throttleScan(clock, () => {
     clock.time += 20;
     done += 1;
     return Promise.resolve(more);
   });
-  expect([await work(), await work(), done]).toEqual([true, true, 2]);
+  expect([await scan(), await scan(), done]).toEqual([true, true, 2]);
   more = false;
-  expect([await work(), await work(), done]).toEqual([false, false, 3]);
+  expect([await scan(), await scan(), done]).toEqual([false, false, 3]);
   clock.time += 179;
-  expect([await work(), done]).toEqual([false, 3]);
+  expect([await scan(), done]).toEqual([false, 3]);
   clock.time += 1;
-  expect([await work(), done]).toEqual([false, 4]);
+  expect([await scan(), done]).toEqual([false, 4]);
 });
 
 test('does not throttle work that takes no time', async () => {
   let done = 0;
-  const work = throttleScan(new HandClock(), () => Promise.resolve((done += 1) === 0));
-  expect([await work(), await work(), done]).toEqual([false, false, 2]);
+  const scan = throttleScan(new HandClock(), () => Promise.resolve((done += 1) === 0));
+  expect([await scan(), await scan(), done]).toEqual([false, false, 2]);
 });

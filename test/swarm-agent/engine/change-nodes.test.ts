@@ -16,11 +16,11 @@ test('reports commit latency without the time spent in the queue', async () => {
     dockerId,
     change: { role: 'worker' },
   });
-  const told: number[] = [];
+  const reported: number[] = [];
   const signal = new AbortController().signal;
   const all = Array.from({ length: 9 }, (_, at) => change(`d${at}`));
-  const done = changeDockerNodes(engine, all, { clock, signal, committed: (ms) => void told.push(ms) });
+  const done = changeDockerNodes(engine, all, { clock, signal, committed: (ms) => void reported.push(ms) });
   for (let at = 0; at < 9; at += 1) await clock.pass(20);
   await done;
-  expect(told).toEqual([20, 20]);
+  expect(reported).toEqual([20, 20]);
 });

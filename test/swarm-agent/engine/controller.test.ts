@@ -6,7 +6,7 @@ import type { RaftGroup } from '../../../src/swarm-agent/member/group.ts';
 import { nodeRows } from '../../../src/swarm-agent/control/view.ts';
 import { EngineController } from '../../../src/swarm-agent/engine/controller.ts';
 import { EngineFollower } from '../../../src/swarm-agent/engine/follower.ts';
-import { turningPoint } from '../../../src/swarm-agent/store/backup-schedule.ts';
+import { securityFingerprint } from '../../../src/swarm-agent/store/backup-schedule.ts';
 import { AGREED_SETTING, changeRole, removeNode, leaveBehind } from '../../../src/swarm-agent/store/engine-settings.ts';
 import type { RaftStatus } from '../../../src/swarm-agent/raft/types.ts';
 import { type Change, command } from '../../../src/swarm-agent/store/commands.ts';
@@ -349,12 +349,12 @@ describe('afterwards', () => {
 
   test('backups made before a user changed the unlock key count as outdated', async () => {
     const { swarm } = cluster.engines.get('m0')!;
-    const seen = new Set([turningPoint(cluster.state.tables)]);
+    const seen = new Set([securityFingerprint(cluster.state.tables)]);
     swarm!.autolock = true;
     for (const key of ['first', 'second']) {
       swarm!.unlockKey = key;
       await cluster.run(40_000);
-      seen.add(turningPoint(cluster.state.tables));
+      seen.add(securityFingerprint(cluster.state.tables));
     }
     expect(seen.size).toBe(3);
     expect(JSON.stringify([...cluster.state.tables.settings.values()])).not.toContain('second');

@@ -20,24 +20,24 @@ function following(
 test('polls the engine every few seconds while waiting, and immediately after an assignment', async () => {
   const clock = new HandClock();
   const engine = new EngineWorld().engine('node1');
-  let looks = 0;
+  let polls = 0;
   const info = engine.info.bind(engine);
-  engine.info = () => ((looks += 1), info());
+  engine.info = () => ((polls += 1), info());
   const reports: EngineReport[] = [];
   let next: Assignment = { act: 'none', settled: false };
   const follower = following(clock, engine, (report) => {
     reports.push(report);
-    const told = next;
-    if (told.act !== 'none') next = { act: 'none', settled: true };
-    return Promise.resolve(told);
+    const reported = next;
+    if (reported.act !== 'none') next = { act: 'none', settled: true };
+    return Promise.resolve(reported);
   });
   // The first reports follow each other closely: at 0, 50, 100, 200 and 400 ms.
   await clock.pass(450);
-  expect([reports.length, looks]).toEqual([5, 1]);
+  expect([reports.length, polls]).toEqual([5, 1]);
   await clock.pass(3_950);
-  expect([reports.length, looks]).toEqual([13, 1]);
+  expect([reports.length, polls]).toEqual([13, 1]);
   await clock.pass(2_000);
-  expect([reports.length, looks]).toEqual([17, 2]);
+  expect([reports.length, polls]).toEqual([17, 2]);
   next = { act: 'init', pools: [] };
   await clock.pass(600);
   expect(reports.at(-1)).toMatchObject({ swarm: 'active', isManager: true });

@@ -1,7 +1,7 @@
 /** Limits concurrent joins to Docker's swarm, and queues the rest. */
 import { expect, test } from 'vitest';
 
-import { JoinTurns } from '../../../src/swarm-agent/engine/join-turns.ts';
+import { JoinQueue } from '../../../src/swarm-agent/engine/join-queue.ts';
 import { JoinWindow, windowFor } from '../../../src/swarm-agent/engine/join-window.ts';
 import type { RaftGroup } from '../../../src/swarm-agent/member/group.ts';
 import { HandClock } from '../../clock.ts';
@@ -50,10 +50,10 @@ function joinsOf(nodes: number, commitMs: number, joins: JoinWindow | null): { a
 }
 
 test.each([1, 10, 100, 1000])('a leader that commits in %d ms is never idle, and no join times out in Docker', (ms) => {
-  const atOnce = joinsOf(10_000, ms, null);
-  expect(atOnce.slowestMs).toBeGreaterThan(20_000);
+  const unthrottled = joinsOf(10_000, ms, null);
+  expect(unthrottled.slowestMs).toBeGreaterThan(20_000);
   const governed = joinsOf(10_000, ms, new JoinWindow());
-  expect(governed.allMs).toBe(atOnce.allMs);
+  expect(governed.allMs).toBe(unthrottled.allMs);
   expect(governed.slowestMs).toBeLessThan(15_000);
 });
 
@@ -61,32 +61,32 @@ test('admits waiting engines in turn, requeues a failed one, and expires an unre
   const clock = new HandClock();
   const tables = { swarm: {}, nodes: { has: (node: string) => node !== 'gone' } };
   const group = { state: { tables } } as unknown as RaftGroup;
-  const turns = new JoinTurns({ clock, group, mayJoin: (node) => node !== 'cut' });
-  const told: string[] = [];
-  const ask = (node: string): void => void turns.mayJoin(node).then((isIn) => told.push(`${node} ${isIn}`));
-  for (let at = 0; at < 16; at += 1) ask(`n${at}`);
+  const queue = new JoinQueue({ clock, group, mayJoin: (node) => node !== 'cut' });
+  const reported: string[] = [];
+  const requestJoin = (node: string): void => void queue.mayJoin(node).then((isIn) => reported.push(`${node} ${isIn}`));
+  for (let at = 0; at < 16; at += 1) requestJoin(`n${at}`);
   await clock.pass(0);
-  expect(told.splice(0)).toEqual(Array.from({ length: 16 }, (_, at) => `n${at} true`));
-  ask('a');
+  expect(reported.splice(0)).toEqual(Array.from({ length: 16 }, (_, at) => `n${at} true`));
+  requestJoin('a');
   await clock.pass(1000);
-  expect(told).toEqual([]);
-  turns.joined('n0');
+  expect(reported).toEqual([]);
+  queue.joined('n0');
   await clock.pass(0);
-  expect(told.splice(0)).toEqual(['a true']);
-  expect(await Promise.all([turns.mayJoin('passed on', false), clock.pass(0)])).toEqual([false, undefined]);
-  ask('b');
-  ask('n1');
+  expect(reported.splice(0)).toEqual(['a true']);
+  expect(await Promise.all([queue.mayJoin('passed on', false), clock.pass(0)])).toEqual([false, undefined]);
+  requestJoin('b');
+  requestJoin('n1');
   await clock.pass(0);
-  expect(told.splice(0)).toEqual(['b true', 'n1 false']);
-  ask('n1');
+  expect(reported.splice(0)).toEqual(['b true', 'n1 false']);
+  requestJoin('n1');
   await clock.pass(3000);
-  expect(told.splice(0)).toEqual(['n1 false']);
+  expect(reported.splice(0)).toEqual(['n1 false']);
   await clock.pass(57_000);
-  ask('n1');
+  requestJoin('n1');
   await clock.pass(0);
-  expect(told.splice(0)).toEqual(['n1 true']);
-  ask('cut');
-  ask('gone');
+  expect(reported.splice(0)).toEqual(['n1 true']);
+  requestJoin('cut');
+  requestJoin('gone');
   await clock.pass(0);
-  expect(told).toEqual(['cut false', 'gone false']);
+  expect(reported).toEqual(['cut false', 'gone false']);
 });

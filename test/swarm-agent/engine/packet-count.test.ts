@@ -31,12 +31,18 @@ describe.skipIf(!canMake)('between two machines', () => {
   afterAll(() => [FROM, TO].forEach((name) => void spawnSync('ip', ['netns', 'del', name])));
 
   test('counts arrived and admitted packets separately, and leaves no rule behind', async () => {
-    const there: RunProgram = async (program, args, stdin) => run('ip', ['netns', 'exec', TO, program, ...args], stdin);
-    await there('iptables', '-A INPUT -p udp --dport 7946 -j DROP'.split(' '), '');
-    await there('iptables', '-A INPUT -p tcp --dport 7946 -j REJECT --reject-with icmp-host-prohibited'.split(' '), '');
-    const rules = async (): Promise<string> => (await there('iptables-save', ['-t', 'nat'], '')).replace(/^#.*$/gm, '');
+    const runInTarget: RunProgram = async (program, args, stdin) =>
+      run('ip', ['netns', 'exec', TO, program, ...args], stdin);
+    await runInTarget('iptables', '-A INPUT -p udp --dport 7946 -j DROP'.split(' '), '');
+    await runInTarget(
+      'iptables',
+      '-A INPUT -p tcp --dport 7946 -j REJECT --reject-with icmp-host-prohibited'.split(' '),
+      '',
+    );
+    const rules = async (): Promise<string> =>
+      (await runInTarget('iptables-save', ['-t', 'nat'], '')).replace(/^#.*$/gm, '');
     const before = await rules();
-    const count = new PacketCount(there);
+    const count = new PacketCount(runInTarget);
     const ports = [
       { protocol: 'udp', port: 4789 },
       { protocol: 'udp', port: 7946 },
@@ -55,8 +61,8 @@ describe.skipIf(!canMake)('between two machines', () => {
     ];
     const attempt = new URL('../../../src/swarm-agent/transport/attempt.ts', import.meta.url).href;
     const program = `const { attemptAll } = await import('${attempt}'); console.log(JSON.stringify(await attemptAll(${JSON.stringify(tries)})));`;
-    const said = run('ip', ['netns', 'exec', FROM, process.execPath, '--input-type=module', '-e', program]);
-    expect(JSON.parse(said)).toEqual({
+    const output = run('ip', ['netns', 'exec', FROM, process.execPath, '--input-type=module', '-e', program]);
+    expect(JSON.parse(output)).toEqual({
       outcomes: ['refused', 'silent', 'unreachable', 'refused', 'no_route'],
       sends: [1500, null, null, null, null],
     });

@@ -7,7 +7,7 @@ import { HandClock } from '../../clock.ts';
 import { keyOf, LinkMemory } from './link-memory.ts';
 
 const PLACE = { address: '100.71.0.1', subnet: '100.71.0.0/16', phase: 'used' } as const;
-const NEWS = { ...PLACE, epoch: 1, after: 0, upTo: 5, members: [] };
+const UPDATE = { ...PLACE, epoch: 1, after: 0, upTo: 5, members: [] };
 
 interface Following extends Pick<MeshFollowerOptions, 'link' | 'clock'> {
   readonly nodes: number;
@@ -17,7 +17,7 @@ interface Following extends Pick<MeshFollowerOptions, 'link' | 'clock'> {
 }
 
 /** A worker's follower. Its leader has no updates unless `report` returns some. */
-function following({ nodes, mesh = 5, report = () => Promise.resolve(NEWS), ...ports }: Following): MeshFollower {
+function following({ nodes, mesh = 5, report = () => Promise.resolve(UPDATE), ...ports }: Following): MeshFollower {
   return new MeshFollower({
     ...ports,
     identity: {
@@ -36,15 +36,15 @@ function following({ nodes, mesh = 5, report = () => Promise.resolve(NEWS), ...p
 test('reconfigures the interface four times per second during a stream of changes', async () => {
   const clock = new HandClock();
   const link = new LinkMemory('node0');
-  let made = 0;
+  let created = 0;
   const set = link.set;
   link.set = (setup) => {
-    made += 1;
+    created += 1;
     return set(setup);
   };
   const follower = following({ link, clock, nodes: 5000 });
   await clock.pass(10_000);
-  const before = made;
+  const before = created;
   const other = { address: '100.71.0.2', key: keyOf('b'), network: null, privateIpv4: null, publicIpv4: null };
   for (let upTo = 6; upTo < 1006; upTo += 1) {
     follower.hear({ epoch: 1, after: upTo - 1, upTo, members: [other] });
@@ -52,36 +52,36 @@ test('reconfigures the interface four times per second during a stream of change
     if (upTo % 10 === 0) await clock.pass(10);
   }
   // One second has passed. The node applies pushed changes without waiting for its turn among thousands.
-  expect(made - before).toBeGreaterThan(2);
-  expect(made - before).toBeLessThanOrEqual(5);
+  expect(created - before).toBeGreaterThan(2);
+  expect(created - before).toBeLessThanOrEqual(5);
   void follower.stop();
 });
 
 test('stops paging if the leader’s member list never ends', async () => {
   const clock = new HandClock();
-  let asked = 0;
+  let requests = 0;
   const report: MeshFollowerOptions['report'] = ({ heard = 0 }) => {
-    asked += 1;
-    return Promise.resolve({ ...NEWS, after: heard, upTo: heard + 1 });
+    requests += 1;
+    return Promise.resolve({ ...UPDATE, after: heard, upTo: heard + 1 });
   };
   const follower = following({ link: new LinkMemory('node0'), clock, nodes: 5, mesh: 100_000, report });
   await turn();
-  expect(asked).toBeGreaterThan(66);
-  expect(asked).toBeLessThanOrEqual(100);
+  expect(requests).toBeGreaterThan(66);
+  expect(requests).toBeLessThanOrEqual(100);
   void follower.stop();
 });
 
 test.each([
-  [5, 'at every look after the first', (looks: number) => looks - 1],
+  [5, 'at every look after the first', (polls: number) => polls - 1],
   [5000, 'every five minutes', () => 2],
 ])('an idle node in a cluster of %i reads its peers %s', async (nodes, _when, wanted) => {
   const clock = new HandClock();
   const link = new LinkMemory('node0');
-  const looks: boolean[] = [];
-  link.keep = (peers) => Promise.resolve(looks.push(peers) < 0);
+  const polls: boolean[] = [];
+  link.keep = (peers) => Promise.resolve(polls.push(peers) < 0);
   const follower = following({ link, clock, nodes });
   for (let passed = 0; passed < 660_000; passed += 1_000) await clock.pass(1_000);
-  expect(looks.length).toBeGreaterThan(80);
-  expect(looks.filter(Boolean)).toHaveLength(wanted(looks.length));
+  expect(polls.length).toBeGreaterThan(80);
+  expect(polls.filter(Boolean)).toHaveLength(wanted(polls.length));
   void follower.stop();
 });

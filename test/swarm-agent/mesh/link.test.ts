@@ -45,14 +45,14 @@ test('engines join with mesh addresses, and every node has all peers', async () 
 });
 
 test('a worker receives a new member through its session, without polling', async () => {
-  const asked = vi.spyOn(worker.agent!.session!, 'call');
+  const callSpy = vi.spyOn(worker.agent!.session!, 'call');
   await harness.join(await harness.machine('node9'), 'worker', mg0);
   await until(() => linkOf('node0').peers.includes('100.71.0.4'), 'the worker has the new one');
-  expect(asked).not.toHaveBeenCalledWith('mesh.report', expect.anything());
+  expect(callSpy).not.toHaveBeenCalledWith('mesh.report', expect.anything());
   await harness.client.cluster([mg0.endpoint], 'nodes.remove', { node: 'node9', leaving: true });
   const isKnown = (name: string): boolean => linkOf(name).peers.includes('100.71.0.4');
   await until(() => !['node0', 'mg0', 'mg1'].some(isKnown), 'it is gone from all');
-  expect(asked).not.toHaveBeenCalledWith('mesh.report', expect.anything());
+  expect(callSpy).not.toHaveBeenCalledWith('mesh.report', expect.anything());
 });
 
 test('a worker cannot take another node’s key, choose its endpoint or flood new keys', async () => {
@@ -61,9 +61,9 @@ test('a worker cannot take another node’s key, choose its endpoint or flood ne
   const report = (key: string, more = {}) =>
     agent!.peers.any(managers, 'mesh.report', { key, epoch: 0, applied: 0, ...more }, { timeoutMs: 30_000 });
   await expect(report(keyOf('mg00'))).rejects.toMatchObject({ message: 'The mesh key is already used by mg0' });
-  const told = await report(await linkOf('node0').key(), { publicIpv4: '203.0.113.66', address: '100.71.0.1' });
-  expect(told.address).toBe('100.71.0.3');
-  expect(told.members.map(({ publicIpv4 }) => publicIpv4)).toEqual(['127.0.0.1', '127.0.0.1', '127.0.0.1']);
+  const reported = await report(await linkOf('node0').key(), { publicIpv4: '203.0.113.66', address: '100.71.0.1' });
+  expect(reported.address).toBe('100.71.0.3');
+  expect(reported.members.map(({ publicIpv4 }) => publicIpv4)).toEqual(['127.0.0.1', '127.0.0.1', '127.0.0.1']);
   const tries = Array.from({ length: 20 }, (_, at) =>
     report(keyOf(`made-up-${at}`)).then(
       () => 1,
@@ -107,8 +107,10 @@ test('a joining node generates a new key if its key is already in use', async ()
   thief.dropKey = () => Promise.resolve();
   const { agent } = harness.machines.get('node1')!;
   await until(async () => {
-    const told = { key: await thief.key(), epoch: 0, applied: 0 };
-    return agent!.peers.any(agent!.managers(), 'mesh.report', told, { timeoutMs: 30_000 }).then(Boolean, () => false);
+    const reported = { key: await thief.key(), epoch: 0, applied: 0 };
+    return agent!.peers
+      .any(agent!.managers(), 'mesh.report', reported, { timeoutMs: 30_000 })
+      .then(Boolean, () => false);
   }, 'the thief has the key');
   await harness.join(await harness.machine('node3'), 'worker', mg0);
   expect([linkOf('node3').secret, linkOf('node3').setup?.address]).toEqual([1, '100.71.0.6']);

@@ -15,7 +15,7 @@ const harness = new Harness({
 });
 const NAMES = ['mg0', 'mg1', 'mg2', 'node0'];
 let mg0: TestMachine;
-const turn = (phase: MeshPhase, subnet?: string) =>
+const setPhase = (phase: MeshPhase, subnet?: string) =>
   harness.client.cluster([mg0.endpoint], 'mesh.phase', { phase, subnet }, { timeoutMs: 20_000 });
 
 beforeAll(async () => {
@@ -29,8 +29,8 @@ afterAll(() => harness.close());
 /** The leader's engine is moved only after a leadership transfer. */
 async function move(name: string): Promise<void> {
   const before = world.engines.get(name)!.dockerId;
-  const told = () => harness.client.cluster([mg0.endpoint], 'nodes.move', { node: name }, { timeoutMs: 20_000 });
-  await until(() => told().then(Boolean, () => false), `${name} is told`, 60_000);
+  const requestMove = () => harness.client.cluster([mg0.endpoint], 'nodes.move', { node: name }, { timeoutMs: 20_000 });
+  await until(() => requestMove().then(Boolean, () => false), `${name} is told`, 60_000);
   await until(
     () => {
       const engine = world.engines.get(name)!;
@@ -45,25 +45,25 @@ async function move(name: string): Promise<void> {
 test('migrates to the mesh and back', async () => {
   const ids = (await harness.nodes(mg0)).map(({ id }) => id);
   const before = NAMES.map((name) => world.engines.get(name)!.advertised);
-  expect(await turn('entering', '100.71.0.0/16')).toEqual({ changed: true });
+  expect(await setPhase('entering', '100.71.0.0/16')).toEqual({ changed: true });
   await until(() => NAMES.every((name) => linkOf(name).setup !== null), 'all have the interface', 60_000);
   expect(NAMES.map((name) => linkOf(name).setup?.isOpen)).toEqual([true, true, true, true]);
   for (const name of ['node0', 'mg1', 'mg2', 'mg0']) await move(name);
   expect(NAMES.map((name) => world.engines.get(name)!.advertised)).toEqual(
     NAMES.map((name) => linkOf(name).setup?.address),
   );
-  await turn('used');
+  await setPhase('used');
   await until(() => NAMES.every((name) => linkOf(name).setup?.isOpen === false), 'Docker’s ports are closed', 60_000);
   // Docker has no stale nodes, and belt's node IDs are unchanged.
   const engine = world.engines.get('mg1')!;
   await until(async () => (await engine.nodes()).length === NAMES.length, 'the former nodes are gone', 60_000);
   expect((await harness.nodes(mg0)).map(({ id }) => id)).toEqual(ids);
 
-  await turn('leaving');
+  await setPhase('leaving');
   await until(() => NAMES.every((name) => linkOf(name).setup?.isOpen === true), 'Docker’s ports are open', 60_000);
   for (const name of ['node0', 'mg1', 'mg2', 'mg0']) await move(name);
   expect(NAMES.map((name) => world.engines.get(name)!.advertised)).toEqual(before);
-  await turn('left');
+  await setPhase('left');
   await until(() => NAMES.every((name) => linkOf(name).setup === null), 'nobody has the interface', 60_000);
   const { network } = await harness.client.cluster([mg0.endpoint], 'cluster.status', {});
   expect(network).toEqual({ kind: 'private', subnet: null, phase: 'left' });

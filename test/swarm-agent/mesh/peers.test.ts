@@ -20,7 +20,7 @@ const change = (after: number, upTo: number, members: MeshMember[], epoch = 1): 
   upTo,
   members,
 });
-const told = (members: MeshMember[], from: NetworkPosition = here): MeshPeers => {
+const peersWith = (members: MeshMember[], from: NetworkPosition = here): MeshPeers => {
   const peers = new MeshPeers();
   peers.take(change(0, 5, members), OWN, from);
   return peers;
@@ -34,13 +34,13 @@ test.each([
   ['seen from behind NAT', member(2), { networks: ['home'], publicIpv4: null }, '198.51.100.2:51820', true],
   ['in no network', member(2, { network: null, privateIpv4: null }), here, '198.51.100.2:51820', false],
 ])('a peer %s', (_where, peer, from, endpoint, keepsAlive) => {
-  expect([...told([member(1), peer], from)].map((one) => [one.endpoint, one.keepsAlive])).toEqual([
+  expect([...peersWith([member(1), peer], from)].map((one) => [one.endpoint, one.keepsAlive])).toEqual([
     [endpoint, keepsAlive],
   ]);
 });
 
 test('a delta replaces the entries of its addresses, and a full list replaces everything', () => {
-  const peers = told([member(1), member(2), member(3)]);
+  const peers = peersWith([member(1), member(2), member(3)]);
   peers.take(change(5, 7, [member(2, { key: null }), member(3, { key: keyOf('new'), network: 'ec2:b' })]), OWN, here);
   expect([...peers]).toMatchObject([{ key: keyOf('new') }]);
   peers.take(change(0, 8, [member(4)]), OWN, here);
@@ -48,7 +48,7 @@ test('a delta replaces the entries of its addresses, and a full list replaces ev
 });
 
 test('keeps the last of many changes to each address', () => {
-  const peers = told([member(2), member(3)]);
+  const peers = peersWith([member(2), member(3)]);
   for (let at = 6; at < 1000; at += 1) {
     const near = member(2 + (at % 3), { key: at % 7 === 0 ? null : keyOf(`key ${at}`) });
     peers.take(change(at - 1, at, [near, member(9, { network: 'ec2:b', key: keyOf(`far ${at}`) })]), OWN, here);
@@ -67,14 +67,14 @@ test.each<[string, MeshChange, boolean]>([
   ['what was known already', change(2, 5, [member(3)]), false],
   ['what others come before', change(6, 7, [member(3)]), false],
   ['what managers of another epoch say', change(5, 7, [member(3)], 2), false],
-])('a node that receives %s', (_what, heard, isTaken) => {
-  const peers = told([member(2)]);
-  peers.hear(heard, OWN, here);
+])('a node that receives %s', (_what, received, isTaken) => {
+  const peers = peersWith([member(2)]);
+  peers.hear(received, OWN, here);
   expect([peers.size, peers.upTo]).toEqual(isTaken ? [2, 7] : [1, 5]);
 });
 
 test('renders the configuration in the format of wg', () => {
-  const peers = told([member(2)], { networks: [], publicIpv4: null });
+  const peers = peersWith([member(2)], { networks: [], publicIpv4: null });
   expect(wireguardText('secret', peers)).toBe(
     '[Interface]\nPrivateKey = secret\nListenPort = 51820\n\n' +
       '[Peer]\nPublicKey = ' +

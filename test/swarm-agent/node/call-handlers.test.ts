@@ -15,9 +15,9 @@ test('a restarted manager follows a leader that it last knew as a worker or not 
   await until(() => leaderOf([first, second]), 'another leads');
   await harness.client.cluster([first.endpoint], 'nodes.promote', { node: worker.name });
   await until(async () => (await voters()) === 4, 'the worker manages');
-  const stranger = await harness.machine('mg3');
-  for (const leader of [worker, stranger]) {
-    if (leader === stranger) await harness.join(stranger, 'manager', first);
+  const outsider = await harness.machine('mg3');
+  for (const leader of [worker, outsider]) {
+    if (leader === outsider) await harness.join(outsider, 'manager', first);
     await until(async () => {
       await harness.client.cluster([first.endpoint], 'nodes.lead', { node: leader.name }).catch(() => undefined);
       return leaderOf([leader]);

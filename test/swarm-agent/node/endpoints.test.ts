@@ -26,13 +26,13 @@ test('managers and workers reconnect at the addresses that the operator provides
   const moved: TestMachine[] = [];
   for (const machine of [...managers, ...workers]) moved.push(await move(machine));
   const now = moved.slice(0, 3);
-  const told = now.map(({ name, endpoint }) => ({
+  const reported = now.map(({ name, endpoint }) => ({
     id: ids.get(name) ?? '',
     address: endpoint.address,
     privateIpv4: null,
   }));
   for (const { endpoint } of moved) {
-    const params = { address: endpoint.address, publicIpv4: '127.0.0.1', managers: told };
+    const params = { address: endpoint.address, publicIpv4: '127.0.0.1', managers: reported };
     expect(await harness.client.call(endpoint, 'node.endpoints', params)).toEqual({ changed: true });
     expect(await harness.client.call(endpoint, 'node.endpoints', params)).toEqual({ changed: false });
   }
@@ -54,7 +54,7 @@ test('managers and workers reconnect at the addresses that the operator provides
   }, 'all nodes are ready');
   expect(nodes).toHaveLength(4);
   const { raft } = await harness.client.call(now[1]!.endpoint, 'node.health', {});
-  expect(raft?.members.map(({ address }) => address).sort()).toEqual(told.map(({ address }) => address).sort());
+  expect(raft?.members.map(({ address }) => address).sort()).toEqual(reported.map(({ address }) => address).sort());
   // The new addresses survive an agent restart.
   const [again] = now as [TestMachine];
   await harness.stop(again);
@@ -71,8 +71,8 @@ test('a worker finds its manager at a new private address if the public one is u
   const { address } = first.endpoint;
   const manager = await move(first, address.replace('127.0.0.1', '127.0.0.2'));
   const managers = [{ id: first.files.node()?.id ?? '', address, privateIpv4: '127.0.0.2' }];
-  const told = { address: worker.endpoint.address, publicIpv4: '127.0.0.1', managers };
-  await harness.client.call(worker.endpoint, 'node.endpoints', told);
+  const reported = { address: worker.endpoint.address, publicIpv4: '127.0.0.1', managers };
+  await harness.client.call(worker.endpoint, 'node.endpoints', reported);
   const near = (): string | undefined => worker.agent?.identity.managers[0]?.near?.address;
   expect(near()).toBe(manager.endpoint.address);
   await until(() => worker.agent?.session?.current(), 'the worker has a session again');

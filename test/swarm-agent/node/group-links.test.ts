@@ -13,8 +13,8 @@ import { testPki } from '../transport/pki.ts';
 const pki = testPki();
 
 /** Returns the events for manager `b`, whose port is closed, until the failed connection is logged. */
-async function toldOf(isConnected: boolean): Promise<string[]> {
-  const told: string[] = [];
+async function logLines(isConnected: boolean): Promise<string[]> {
+  const logged: string[] = [];
   const lines: string[] = [];
   const credentials = pki.issue('manager', 'a');
   const options = {
@@ -27,9 +27,9 @@ async function toldOf(isConnected: boolean): Promise<string[]> {
     log: (line: string) => void lines.push(line),
   };
   const holdings = { own: () => ({ log: 'x', last: 0, committed: 0 }), hear: () => null, forgotten: () => undefined };
-  const around = { onEpoch: () => undefined, nodes: () => undefined, holdings };
-  const links = new GroupLinks(options as unknown as GroupOptions, 0, systemClock, () => 0, around);
-  const note = (what: string) => (member: string) => void told.push(`${member} ${what}`);
+  const hooks = { onEpoch: () => undefined, nodes: () => undefined, holdings };
+  const links = new GroupLinks(options as unknown as GroupOptions, 0, systemClock, () => 0, hooks);
+  const note = (what: string) => (member: string) => void logged.push(`${member} ${what}`);
   const network = links.connect(() => undefined, { connected: note('connected'), ended: note('ended') });
   if (isConnected) {
     const { cert, serial } = pki.issue('manager', 'b');
@@ -40,10 +40,10 @@ async function toldOf(isConnected: boolean): Promise<string[]> {
   network.setPeers([{ id: 'b', address: '127.0.0.1:1', voter: true }]);
   while (lines.length === 0) await sleep(5);
   network.close();
-  return told;
+  return logged;
 }
 
 test('treats a manager with a closed port as stopped, unless its inbound connection is open', async () => {
-  expect(await toldOf(false)).toEqual(['b ended']);
-  expect(await toldOf(true)).toEqual([]);
+  expect(await logLines(false)).toEqual(['b ended']);
+  expect(await logLines(true)).toEqual([]);
 });

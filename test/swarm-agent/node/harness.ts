@@ -19,7 +19,7 @@ import { noEngine } from '../../../src/swarm-agent/engine/none.ts';
 import { groupStarter, reformGroup } from '../../../src/swarm-agent/node/raft-group.ts';
 import { AgentFiles, writeText } from '../../../src/swarm-agent/identity/files.ts';
 import { systemClock } from '../../../src/concurrency/clock.ts';
-import { needHostPort } from '../../../src/net/addresses.ts';
+import { requireHostPort } from '../../../src/net/addresses.ts';
 import type { AgentPorts } from '../../../src/swarm-agent/recovery/agent-handle.ts';
 import { freePort } from './ports.ts';
 import { Random } from '../../sim/random.ts';
@@ -160,7 +160,7 @@ export class Harness {
       privateIpv4: given.privateIpv4 ?? null,
       network: given.network ?? null,
     };
-    const hosts = [name, needHostPort(address).host];
+    const hosts = [name, requireHostPort(address).host];
     const { key, cert } = this.credentials('machine', name, { place, hosts });
     const config = {
       version: 1,
@@ -226,7 +226,7 @@ export class Harness {
   /** A new machine certificate over SSH for a machine that is no node, written down: what `certs renew` does. */
   async enrol(machine: TestMachine, via: TestMachine): Promise<void> {
     const { files, name, endpoint } = machine;
-    const { host } = needHostPort(endpoint.address);
+    const { host } = requireHostPort(endpoint.address);
     const certificate = this.certificateFor(readFileSync(files.paths.key, 'utf8'), name, host);
     for (const path of [files.paths.machineCert, files.paths.cert]) writeText(path, certificate);
     await this.client.cluster([via.endpoint], 'certs.record', { certificate });

@@ -56,25 +56,25 @@ describe('a disk rollback', () => {
     const names = await reachable(via);
     const managers = names.map((name) => harness.machines.get(name)!);
     const applied = Math.max(...managers.map(({ agent }) => agent!.manager!.group.status().applied));
-    const hasHeard = ({ files }: TestMachine): boolean => {
+    const hasRecorded = ({ files }: TestMachine): boolean => {
       const { others = [] } = JSON.parse(readText(join(files.paths.raft, 'memory.json')) ?? '{}');
       return others.filter(([, { committed }]) => committed >= applied).length >= names.length - 1;
     };
-    await until(() => managers.every(hasHeard), 'each manager has recorded the positions of the others');
+    await until(() => managers.every(hasRecorded), 'each manager has recorded the positions of the others');
   };
   const copy = async (machine: TestMachine): Promise<void> => {
     await harness.stop(machine);
     cpSync(machine.files.paths.raft, copyOf(machine), { recursive: true });
     await harness.start(machine);
   };
-  const putBack = (machine: TestMachine): void => {
+  const rollBack = (machine: TestMachine): void => {
     rmSync(machine.files.paths.raft, { recursive: true });
     if (existsSync(copyOf(machine))) cpSync(copyOf(machine), machine.files.paths.raft, { recursive: true });
   };
-  const says = async ({ endpoint }: TestMachine, what: string): Promise<string> => {
-    const told = async () =>
+  const awaitProblem = async ({ endpoint }: TestMachine, what: string): Promise<string> => {
+    const reported = async () =>
       (await harness.client.call(endpoint, 'node.health', {})).problems.find((problem) => problem.includes(what));
-    return until(told, `it says: ${what}`);
+    return until(reported, `it says: ${what}`);
   };
 
   test.each(['older', 'emptied'])('(%s) excludes the manager from voting and quorum under any leader', async (how) => {
@@ -85,20 +85,20 @@ describe('a disk rollback', () => {
     await all(mg0!, 3);
     await write(mg0!);
     await harness.stop(mg2!);
-    putBack(mg2!);
+    rollBack(mg2!);
     // Restart the leader, so that it loses its in-memory position of mg2.
     await harness.stop(mg0!);
     await harness.start(mg0!);
     await all(mg0!, 2);
     await harness.start(mg2!);
-    expect(await says(mg2!, 'its disk was rolled back')).toContain('belt swarm replace mg2 mg2');
+    expect(await awaitProblem(mg2!, 'its disk was rolled back')).toContain('belt swarm replace mg2 mg2');
     await write(mg1!, 2);
     expect(await reachable(mg1!)).toEqual(['mg0', 'mg1']);
     // The others keep dialing mg2 while it is a member, and it refuses every connection.
-    const told = mg1!.lines.filter((line) =>
+    const reported = mg1!.lines.filter((line) =>
       line.includes('refused the connection: this manager has stopped participating'),
     );
-    expect(told.filter((line) => line.includes(mg2!.agent!.identity.certificate.name))).toHaveLength(1);
+    expect(reported.filter((line) => line.includes(mg2!.agent!.identity.certificate.name))).toHaveLength(1);
   });
 
   test('of a majority does not truncate the log of the intact manager', async () => {
@@ -111,11 +111,11 @@ describe('a disk rollback', () => {
     }
     await write(mg0!);
     await harness.stop(mg2!, mg1!, mg0!);
-    for (const machine of [mg1!, mg2!]) putBack(machine);
+    for (const machine of [mg1!, mg2!]) rollBack(machine);
     for (const machine of [mg1!, mg2!]) await harness.start(machine);
     await all(mg1!, 2);
     const agent = await harness.start(mg0!);
-    for (const machine of [mg1!, mg2!]) await says(machine, 'its disk was rolled back');
+    for (const machine of [mg1!, mg2!]) await awaitProblem(machine, 'its disk was rolled back');
     expect(agent.manager?.group.state.node('mg0')?.labels).toEqual({ n: '5 4' });
   });
 });

@@ -8,7 +8,7 @@ import { HandClock } from '../../clock.ts';
 const { beatMs, leaveMs, settleMs } = LIVENESS;
 
 /** Sends heartbeats until the worker disconnects. Returns a live log of events with their times. */
-function beating(clock: HandClock, heardAt: () => number, everyMs: number = beatMs): string[] {
+function runHeartbeats(clock: HandClock, heardAt: () => number, everyMs: number = beatMs): string[] {
   const done: string[] = [];
   const note = (what: string) => (): void => void done.push(`${what} ${clock.time}`);
   startHeartbeats({ clock, heardAt, beatMs: () => everyMs, beat: note('beat'), leave: note('leave') });
@@ -17,7 +17,7 @@ function beating(clock: HandClock, heardAt: () => number, everyMs: number = beat
 
 test('leaves an unresponsive leader before the next leader marks any node as down', () => {
   const clock = new HandClock();
-  const done = beating(clock, () => 0);
+  const done = runHeartbeats(clock, () => 0);
   while (clock.step());
   expect(done).toEqual([1, 2, 3].map((at) => `beat ${at * beatMs}`).concat(`leave ${leaveMs}`));
   expect(leaveMs).toBeLessThan(settleMs);
@@ -25,25 +25,25 @@ test('leaves an unresponsive leader before the next leader marks any node as dow
 
 test('doubles the timeout when the heartbeat interval doubles', () => {
   const clock = new HandClock();
-  const done = beating(clock, () => 0, 2 * beatMs);
+  const done = runHeartbeats(clock, () => 0, 2 * beatMs);
   while (clock.step());
   expect(done).toEqual([2, 4, 6].map((at) => `beat ${at * beatMs}`).concat(`leave ${2 * leaveMs}`));
 });
 
 test('a stalled worker reads pending messages before it times out', () => {
   const clock = new HandClock();
-  let heard = 0;
-  const done = beating(clock, () => heard);
+  let lastContact = 0;
+  const done = runHeartbeats(clock, () => lastContact);
   clock.time = 30_000;
   clock.step();
-  heard = 30_001;
+  lastContact = 30_001;
   clock.step();
   expect(done).toEqual(['beat 30000', `beat ${30_000 + beatMs}`]);
 });
 
 test('a worker that stalls repeatedly still leaves an unresponsive leader', () => {
   const clock = new HandClock();
-  const done = beating(clock, () => 0);
+  const done = runHeartbeats(clock, () => 0);
   do clock.time += 2 * beatMs;
   while (clock.step());
   expect(done).toEqual([`beat ${2 * beatMs}`, `beat ${4 * beatMs}`, `leave ${6 * beatMs}`]);

@@ -67,12 +67,12 @@ test('looks up a change once for all workers, and sends a small delta to those t
     membership = { ...BEFORE, revoked: { after: 5, upTo: 5, entries: [] }, version: write, mesh: write };
     sessions.changed();
   }
-  const told = (): number => [...sent.values()].filter(({ length }) => length > 1).length;
+  const notified = (): number => [...sent.values()].filter(({ length }) => length > 1).length;
   clock.step();
   // Notifying all workers in one turn of the event loop would delay the leader's heartbeats.
-  expect(told()).toBeLessThan(100);
+  expect(notified()).toBeLessThan(100);
   while (clock.step());
-  expect(told()).toBe(1000);
+  expect(notified()).toBe(1000);
   expect(lookedUp).toBe(1);
   expect(sent.get('w1')!.slice(1)).toEqual([
     '{"changes":{"version":19,"mesh":19},"mesh":{"epoch":0,"after":6,"upTo":19,"members":[]}}',
@@ -90,9 +90,9 @@ test('batches mesh changes while they arrive, and sends them soon after the last
     revokedAt: () => 5,
     mesh: { change: (after, upTo) => ({ epoch: 0, after, upTo, members: [] }) },
   });
-  const toldAt: number[] = [];
+  const notifiedAt: number[] = [];
   for (let number = 0; number < 1000; number++) {
-    const send = (event: object): boolean => Boolean(number === 0 && 'mesh' in event && toldAt.push(clock.time));
+    const send = (event: object): boolean => Boolean(number === 0 && 'mesh' in event && notifiedAt.push(clock.time));
     const stream = { send, onNote: () => undefined, onClose: () => undefined, end: () => undefined };
     const context = { ...ownCall('member.session', `w${number}`, null, 0), stream };
     sessions.open(context, { revokedUpTo: 5, takesChanges: true });
@@ -105,7 +105,7 @@ test('batches mesh changes while they arrive, and sends them soon after the last
   }
   while (clock.step());
   // Immediately, then at an interval of 2 ms per worker, and one second after the last change.
-  expect(toldAt.map((at) => Math.round(at / 500) * 500)).toEqual([0, 2000, 3500]);
+  expect(notifiedAt.map((at) => Math.round(at / 500) * 500)).toEqual([0, 2000, 3500]);
 });
 
 test.each([
@@ -114,8 +114,8 @@ test.each([
   [50, 450],
   [200, 1800],
   [5000, 2000],
-])('after a round of %d ms, updates pause for %d ms', (took, rest) => {
-  expect(restAfter(took)).toBe(rest);
+])('after a round of %d ms, updates pause for %d ms', (took, pauseMs) => {
+  expect(restAfter(took)).toBe(pauseMs);
 });
 
 /** Sessions with a fixed membership. `open` returns the messages sent to a worker and its heartbeat function. */
@@ -148,13 +148,13 @@ function unchanging(clock: HandClock): {
 test('answers every second heartbeat, which is within the worker’s timeout', () => {
   const clock = new HandClock();
   const { sent, beat } = unchanging(clock).open('w');
-  const heardAt: number[] = [];
+  const receivedAt: number[] = [];
   for (; clock.time <= 8 * LIVENESS.beatMs; clock.time += LIVENESS.beatMs) {
     beat();
-    while (heardAt.length < sent.length) heardAt.push(clock.time);
+    while (receivedAt.length < sent.length) receivedAt.push(clock.time);
   }
   expect(sent).toEqual([{ membership: BEFORE }, {}, {}, {}, {}]);
-  expect(heardAt).toEqual([0, 1, 2, 3, 4].map((at) => at * 2 * LIVENESS.beatMs));
+  expect(receivedAt).toEqual([0, 1, 2, 3, 4].map((at) => at * 2 * LIVENESS.beatMs));
   expect(2 * LIVENESS.beatMs).toBeLessThan(LIVENESS.leaveMs);
 });
 
@@ -163,12 +163,12 @@ test('lengthens the heartbeat interval and the timeout for thousands of workers'
   const { sessions, open } = unchanging(clock);
   const [worker] = Array.from({ length: 4200 }, (_, number) => open(`w${number}`));
   const { sent, beat } = worker!;
-  const told: object[][] = [];
+  const notified: object[][] = [];
   for (clock.time = 6000; clock.time <= 30_000; clock.time += 6000) {
     beat();
-    told.push(sent.splice(0));
+    notified.push(sent.splice(0));
   }
-  expect(told).toEqual([[{ membership: BEFORE }, { beatMs: 6000 }], [], [{}], [], [{}]]);
+  expect(notified).toEqual([[{ membership: BEFORE }, { beatMs: 6000 }], [], [{}], [], [{}]]);
   expect([30_000, 47_000, 47_001].map((now) => sessions.liveness.status('w0', now))).toEqual([
     'ready',
     'ready',
@@ -183,8 +183,8 @@ test('keeps the original interval and timeout for a 0.2 agent in a large cluster
   for (let number = 0; number < 4200; number++) open(`w${number}`);
   for (; clock.time <= 4 * LIVENESS.beatMs; clock.time += LIVENESS.beatMs) beat();
   expect(sent).toEqual([{ membership: BEFORE }, {}, {}]);
-  const silent = clock.time - LIVENESS.beatMs + LIVENESS.silentMs;
-  expect([silent, silent + 1].map((now) => sessions.liveness.status('old', now))).toEqual(['ready', 'down']);
+  const expiresAt = clock.time - LIVENESS.beatMs + LIVENESS.silentMs;
+  expect([expiresAt, expiresAt + 1].map((now) => sessions.liveness.status('old', now))).toEqual(['ready', 'down']);
 });
 
 test('redirects thousands of workers to the next leader in batches, and answers heartbeats meanwhile', () => {

@@ -23,7 +23,7 @@ function begin() {
       onClose: (handler: (why: BeltError) => void) => onClose.push(handler),
       close: () => (
         said.push(`${name} closes`),
-        onClose.splice(0).forEach((tell) => void tell(new BeltError('unreachable', 'closed')))
+        onClose.splice(0).forEach((listener) => void listener(new BeltError('unreachable', 'closed')))
       ),
       call: () => (said.push(`session on ${name}`), Promise.resolve({ leader })),
       note: () => undefined,

@@ -1,7 +1,12 @@
 /** How the replicated state stores scheduled backups. */
 import { expect, test } from 'vitest';
 
-import { keepMade, madeBackups, nextName, surplus } from '../../../src/swarm-agent/store/backup-schedule.ts';
+import {
+  storeBackupHistory,
+  backupHistory,
+  nextName,
+  surplus,
+} from '../../../src/swarm-agent/store/backup-schedule.ts';
 import { applyChange } from '../../../src/swarm-agent/store/changes.ts';
 import { Tables } from '../../../src/swarm-agent/store/tables.ts';
 
@@ -14,8 +19,12 @@ test('stores the maximum number of retained backups, and expires the oldest firs
   };
   const older = Array.from({ length: 999 }, (_, at) => backup(at + 1));
   const stray = older.slice(0, 20).map(({ name }) => name);
-  applyChange(tables, { index: 1, at: 0 }, keepMade({ good: [backup(0), ...older], problem: 'x'.repeat(2000), stray }));
-  const made = madeBackups(tables);
-  expect(made.good).toMatchObject([backup(0), ...older.map(({ name, after }) => ({ name, after }))]);
-  expect(surplus({ keep: 1000 }, made)).toEqual([backup(999).name]);
+  applyChange(
+    tables,
+    { index: 1, at: 0 },
+    storeBackupHistory({ good: [backup(0), ...older], problem: 'x'.repeat(2000), stray }),
+  );
+  const history = backupHistory(tables);
+  expect(history.good).toMatchObject([backup(0), ...older.map(({ name, after }) => ({ name, after }))]);
+  expect(surplus({ keep: 1000 }, history)).toEqual([backup(999).name]);
 });

@@ -79,17 +79,18 @@ test('an address never changes its owner without mesh.keep, and snapshots preser
       const cluster = new Cluster();
       const owners = new Map<string, string>();
       cluster.says({ type: 'mesh.begin', subnet: SUBNET });
-      let life = 0;
-      for (const { do: act, who } of steps) {
+      let generation = 0;
+      for (const { do: action, who } of steps) {
         const name = `node${who}`;
         const id = cluster.state.tables.nodeIds.get(name);
-        if (act === 'add' && id === undefined)
-          cluster.says({ type: 'node.add', node: newNode(`${name}-${(life += 1)}`, { name: name }) });
+        if (action === 'add' && id === undefined)
+          cluster.says({ type: 'node.add', node: newNode(`${name}-${(generation += 1)}`, { name: name }) });
         if (id === undefined) continue;
-        if (act === 'remove') cluster.says({ type: 'node.remove', node: id });
-        if (act === 'key')
-          expect(cluster.says({ type: 'mesh.key', node: id, key: `${id}-${(life += 1)}` })).toBe('done');
-        if (act === 'facts') cluster.says({ type: 'node.facts', node: id, facts: { publicIpv4: `192.0.2.${life}` } });
+        if (action === 'remove') cluster.says({ type: 'node.remove', node: id });
+        if (action === 'key')
+          expect(cluster.says({ type: 'mesh.key', node: id, key: `${id}-${(generation += 1)}` })).toBe('done');
+        if (action === 'facts')
+          cluster.says({ type: 'node.facts', node: id, facts: { publicIpv4: `192.0.2.${generation}` } });
         for (const { address, name: owner } of cluster.state.tables.meshAddresses.values())
           expect(owners.set(address, owners.get(address) ?? owner).get(address)).toBe(owner);
         // A state restored from a snapshot must make the same decisions from here on.

@@ -9,9 +9,9 @@ beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
 test('a queued caller may wait longer than the handshake timeout, but not forever', () => {
-  const said: string[] = [];
-  const admission = new Admission(ADMISSION, (address, { message }) => said.push(`${address}: ${message}`));
-  const [silent, patient, dripping] = ['10.0.0.1', '10.0.0.2', '10.0.0.3'].map((remoteAddress) => {
+  const output: string[] = [];
+  const admission = new Admission(ADMISSION, (address, { message }) => output.push(`${address}: ${message}`));
+  const [idle, patient, dripping] = ['10.0.0.1', '10.0.0.2', '10.0.0.3'].map((remoteAddress) => {
     const socket = Object.assign(new PassThrough(), { remoteAddress, remotePort: 1 }) as unknown as Socket;
     admission.arrive(socket);
     return socket;
@@ -19,13 +19,13 @@ test('a queued caller may wait longer than the handshake timeout, but not foreve
   admission.queue(patient!);
   admission.queue(dripping!);
   vi.advanceTimersByTime(ADMISSION.handshakeMs);
-  expect([silent, patient, dripping].map((socket) => socket?.destroyed)).toEqual([true, false, false]);
+  expect([idle, patient, dripping].map((socket) => socket?.destroyed)).toEqual([true, false, false]);
   admission.begin(dripping!);
   vi.advanceTimersByTime(ADMISSION.handshakeMs);
   expect([patient, dripping].map((socket) => socket?.destroyed)).toEqual([false, true]);
   vi.advanceTimersByTime(ADMISSION.turnMs);
   expect(patient?.destroyed).toBe(true);
-  expect(said).toEqual([
+  expect(output).toEqual([
     '10.0.0.1: The TLS handshake timed out',
     '10.0.0.3: The TLS handshake timed out',
     '10.0.0.2: Timed out in the TLS handshake queue',

@@ -4,15 +4,15 @@ import { expect, test } from 'vitest';
 import { createAuthority, signKey } from '../../../src/certs/authority.ts';
 import { newKey } from '../../../src/certs/csr.ts';
 import { factsOf } from '../../../src/certs/identity.ts';
-import { needHostPort } from '../../../src/net/addresses.ts';
+import { requireHostPort } from '../../../src/net/addresses.ts';
 import { createAgentClient } from '../../../src/swarm/client/agent-client.ts';
 import { Harness, until } from '../../swarm-agent/node/harness.ts';
 
 test('reports the port of an agent behind a firewall', async () => {
   // Simulates a firewall that drops packets: the server accepts and never responds.
-  const silent = createServer(() => undefined);
-  await new Promise<void>((resolve) => silent.listen(0, '127.0.0.1', resolve));
-  const { port } = silent.address() as { port: number };
+  const unresponsive = createServer(() => undefined);
+  await new Promise<void>((resolve) => unresponsive.listen(0, '127.0.0.1', resolve));
+  const { port } = unresponsive.address() as { port: number };
   const ca = createAuthority('a'.repeat(32), Date.now());
   const { pem, publicKey } = newKey();
   const identity = { cluster: ca.cluster, role: 'operator', name: 'me' } as const;
@@ -27,32 +27,32 @@ test('reports the port of an agent behind a firewall', async () => {
     next: expect.stringMatching(/belt network.*firewall/s) as string,
   });
   client.close();
-  silent.close();
+  unresponsive.close();
 });
 
 test('a connection is kept for the next call, and closed after the last', async () => {
   const harness = new Harness();
   const { endpoint } = await harness.machine('node0');
-  const { host, port } = needHostPort(endpoint.address);
+  const { host, port } = requireHostPort(endpoint.address);
   let [opened, open] = [0, 0];
-  const way = createServer((near) => {
+  const proxy = createServer((near) => {
     opened += 1;
     open += 1;
     near.once('close', () => (open -= 1)).on('error', () => undefined);
     near.pipe(connect(port, host).on('error', () => undefined)).pipe(near);
   });
-  await new Promise<void>((resolve) => way.listen(0, '127.0.0.1', resolve));
+  await new Promise<void>((resolve) => proxy.listen(0, '127.0.0.1', resolve));
   const { key, cert } = harness.credentials('operator', 'me');
   const client = createAgentClient(
     { clusterId: harness.clusterId, key, cert, roots: [harness.ca.certificate] },
-    { identify: factsOf, route: async () => `127.0.0.1:${(way.address() as { port: number }).port}` },
+    { identify: factsOf, route: async () => `127.0.0.1:${(proxy.address() as { port: number }).port}` },
   );
   await client.call(endpoint, 'node.health', {});
   await client.call(endpoint, 'node.health', {}, { isLast: true });
   await until(() => open === 0, 'the connection is closed');
   expect(opened).toBe(1);
   client.close();
-  way.close();
+  proxy.close();
   await harness.close();
 });
 
@@ -60,10 +60,10 @@ test('reports clock skew when an agent rejects the operator, and does not sugges
   const harness = new Harness();
   const { endpoint } = await harness.machine('node0');
   const HOURS = 5 * 3_600_000;
-  const ask = (options: { nowMs?: number } = {}) =>
+  const request = (options: { nowMs?: number } = {}) =>
     harness.clientAs('operator', 'alice', options).call(endpoint, 'node.health', {});
   // The operator's clock is ahead of the machine's.
-  await expect(ask({ nowMs: Date.now() + HOURS })).rejects.toMatchObject({
+  await expect(request({ nowMs: Date.now() + HOURS })).rejects.toMatchObject({
     code: 'certificate',
     message: expect.stringMatching(/is not valid before .* UTC \(the time on this computer is .* UTC/) as string,
     next: expect.stringMatching(/belt ssh node0 date -u; belt certs operator alice/) as string,

@@ -48,4 +48,4 @@ export function answer(
     },
   };
 }
-export const silent = (machine: string): Answer => ({ machine, health: null });
+export const unreachable = (machine: string): Answer => ({ machine, health: null });

@@ -31,11 +31,11 @@ test('one lost datagram does not mark a path as closed', async () => {
   const trials = planProbes(places.slice(0, 2), [], 4789, 1500).filter(
     ({ kind, port }) => kind === 'udp' && port === 7946,
   );
-  let looks = 0;
+  let polls = 0;
   const node = (_name: string, call: string, { tries = [] }: { tries?: Try[] }): Promise<unknown> => {
     const at = trials.map(({ source }) => ({ from: source, protocol: 'udp', port: 7946 }));
-    const seen = at.map((one) => ({ ...one, arrived: looks >= 2 ? 1 : 0, admitted: looks >= 2 ? 1 : 0 }));
-    if (call === 'node.watched') looks += 1;
+    const seen = at.map((one) => ({ ...one, arrived: polls >= 2 ? 1 : 0, admitted: polls >= 2 ? 1 : 0 }));
+    if (call === 'node.watched') polls += 1;
     if (call === 'node.watch') return Promise.resolve({ why: null });
     return Promise.resolve(
       call === 'node.watched' ? { seen } : { outcomes: tries.map((): AttemptOutcome => 'silent') },
@@ -52,19 +52,19 @@ test('one lost datagram does not mark a path as closed', async () => {
 
 test('probes 30,000 paths among 100 machines, and reports what closes a path', async () => {
   const calls = new Map<string, number>();
-  const asked = new Map<string, number>();
+  const requested = new Map<string, number>();
   const node = async (name: string, call: string, params: { tries?: Try[] }): Promise<unknown> => {
     calls.set(call, (calls.get(call) ?? 0) + 1);
     if (call === 'node.watch') return { why: null };
-    if (call === 'node.watched') return { seen: everythingAt(name) };
+    if (call === 'node.watched') return { seen: countersAt(name) };
     const tries = params.tries ?? [];
-    asked.set(name, tries.length);
+    requested.set(name, tries.length);
     // Nothing listens on these addresses, so real probes are refused.
     if (name === 'm0') return attemptAll(tries, { tcp: 4_000, udp: 20 });
     return { outcomes: tries.map(({ kind }): AttemptOutcome => (kind === 'udp' ? 'silent' : 'open')) };
   };
   /** Returns a machine's packet counters. No packet reaches m7. */
-  const everythingAt = (to: string): Seen[] =>
+  const countersAt = (to: string): Seen[] =>
     places
       .filter((place) => place.name !== to)
       .flatMap(({ privateIpv4 }) => [
@@ -97,7 +97,7 @@ test('probes 30,000 paths among 100 machines, and reports what closes a path', a
     ['node.try', MACHINES + MACHINES - 1],
     ['node.watched', MACHINES + 1],
   ]);
-  expect(Math.max(...asked.values())).toBeLessThan(400);
+  expect(Math.max(...requested.values())).toBeLessThan(400);
   const closed = report.tried.filter(({ verdict }) => verdict.closedBy !== null);
   const named = new Set(
     closed.map(({ trial: { from, to, port, kind }, verdict: { closedBy } }) =>

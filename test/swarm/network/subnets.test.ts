@@ -15,7 +15,7 @@ const docker = async ({ path }: EngineRequest): Promise<unknown> =>
     : [network('ingress', '10.0.0.0/24'), network('back', '10.0.1.0/24'), { Name: 'none', IPAM: { Config: null } }];
 
 /** A machine with a private address, Docker's bridge and these additional routes. */
-function having(...routes: string[]): Pick<Swarm, 'node'> {
+function swarmWithRoutes(...routes: string[]): Pick<Swarm, 'node'> {
   const interfaces = [
     { name: 'eth0', address: '172.31.0.7', prefix: 20, mtu: 9001 },
     { name: 'docker0', address: '10.0.1.1', prefix: 24, mtu: 1500 },
@@ -33,30 +33,34 @@ test.each<[string, string[], string]>([
   ['a route that the managers have too', ['10.1.0.0/16'], 'joins'],
   ['a route into the mesh', ['100.70.3.0/24'], "refused: the cluster's mesh (100.70.0.0/16)"],
 ])('a joining machine with %s', async (_what, routes, expected) => {
-  const blocks = await readSwarmBlocks({ ...having('10.1.0.0/16'), engine: docker }, 'mg0', '100.70.0.0/16');
-  const said = await checkRoutes(having(...routes), 'node9', blocks).then(
+  const blocks = await readSwarmBlocks({ ...swarmWithRoutes('10.1.0.0/16'), engine: docker }, 'mg0', '100.70.0.0/16');
+  const result = await checkRoutes(swarmWithRoutes(...routes), 'node9', blocks).then(
     ([warning]) => (warning === undefined ? 'joins' : `warned of ${/ route to (\S+),/.exec(warning)?.[1]}`),
     ({ code, message }: BeltError) => `${code}: ${message.split(' overlaps ')[1]}`,
   );
-  expect(said).toBe(expected);
+  expect(result).toBe(expected);
 });
 
 test('checks routes only against the mesh subnet if Docker does not respond', async () => {
-  const silent = async (): Promise<never> => Promise.reject(new BeltError('engine', 'no leader'));
-  const odd = async (): Promise<unknown> => ({ message: 'page not found' });
-  for (const engine of [silent, odd])
-    expect(await readSwarmBlocks({ ...having(), engine }, 'mg0', '100.70.0.0/16')).toEqual({
+  const unreachable = async (): Promise<never> => Promise.reject(new BeltError('engine', 'no leader'));
+  const malformed = async (): Promise<unknown> => ({ message: 'page not found' });
+  for (const engine of [unreachable, malformed])
+    expect(await readSwarmBlocks({ ...swarmWithRoutes(), engine }, 'mg0', '100.70.0.0/16')).toEqual({
       used: [{ block: '100.70.0.0/16', by: "the cluster's mesh" }],
       pools: [],
       usual: [],
     });
-  expect(await checkRoutes(having('10.0.0.0/8'), 'node9', { used: [], pools: [], usual: [] })).toEqual([]);
+  expect(await checkRoutes(swarmWithRoutes('10.0.0.0/8'), 'node9', { used: [], pools: [], usual: [] })).toEqual([]);
 });
 
 test('checks a configured pool against every machine’s routes, or chooses a free pool', async () => {
   const choose = (route: string, pools?: string[]) =>
     chooseBlocks({
-      swarm: { ...having(route), cache: { bootstrapped: ['mg0'] }, privateAddresses: () => ['172.31.0.7'] } as never,
+      swarm: {
+        ...swarmWithRoutes(route),
+        cache: { bootstrapped: ['mg0'] },
+        privateAddresses: () => ['172.31.0.7'],
+      } as never,
       cluster: { id: 'c', name: 'c', docker: pools && { pools } },
       signal: AbortSignal.timeout(180_000),
       limit: 5,
@@ -96,7 +100,7 @@ test('refuses a machine with Tailscale only if the mesh is in 100.64.0.0/10', as
 test('a mesh next to another VPN avoids overlay subnets and address pools', async () => {
   const access = (engine: typeof docker, pools?: string[]) => ({
     swarm: {
-      ...having('100.101.0.9/32'),
+      ...swarmWithRoutes('100.101.0.9/32'),
       engine,
       cache: { bootstrapped: ['mg0'] },
       privateAddresses: () => [],

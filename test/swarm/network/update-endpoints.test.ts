@@ -21,10 +21,10 @@ test('records a changed public address, private address or network, for nodes on
     forgetSurvey: () => undefined,
     survey: async () => ({ voters: ['h1'], reachable: ['h1'], leader: 'h1' }),
     node: async (name: string) => void renewed.push(name),
-    async cluster(call: string, told: Place) {
+    async cluster(call: string, reported: Place) {
       if (call === 'cluster.nodes') return { nodes: before.map(({ node, address }) => ({ name: node, address })) };
-      const changed = JSON.stringify(written.get(told.node)) !== JSON.stringify(told);
-      written.set(told.node, told);
+      const changed = JSON.stringify(written.get(reported.node)) !== JSON.stringify(reported);
+      written.set(reported.node, reported);
       return { changed };
     },
   };

@@ -5,7 +5,7 @@ import type { Machine } from '../../../src/machines/machine.ts';
 import { planForm } from '../../../src/planning/swarm/form-plan.ts';
 import type { Survey } from '../../../src/planning/swarm/survey.ts';
 import { parseTopology } from '../../../src/planning/topology/parse.ts';
-import { told } from '../../thrown.ts';
+import { thrownText } from '../../thrown.ts';
 import { members, NAMES } from '../client/manager-answers.ts';
 
 describe('form', () => {
@@ -30,7 +30,7 @@ describe('form', () => {
   });
   const five = NAMES.map((name, at) => machine(name, 'abc'[at % 3] as string));
   const none: Survey = { voters: [], reachable: [], left: [], leader: null, epoch: 0, wrong: [], agreed: false };
-  const there = (...names: string[]): Survey => ({
+  const surveyOf = (...names: string[]): Survey => ({
     voters: members(names),
     reachable: names,
     left: [],
@@ -53,7 +53,7 @@ describe('form', () => {
     expect(planForm(parseTopology('3/3'), five, none).left.map(({ name }) => name)).toEqual(['mg3', 'mg4']);
   });
   test('resumes a partly formed swarm under any leader', () => {
-    const plan = planForm(parseTopology('3/3'), five, there('mg3', 'mg1'));
+    const plan = planForm(parseTopology('3/3'), five, surveyOf('mg3', 'mg1'));
     expect({ managers: plan.managers.map(({ name }) => name), first: plan.first.name, begun: plan.begun }).toEqual({
       managers: ['mg1', 'mg2', 'mg3'],
       first: 'mg3',
@@ -61,13 +61,13 @@ describe('form', () => {
     });
   });
   test.each<[string, Survey, RegExp]>([
-    ['5/3', there('other'), /^refused: .*already has managers.*: other$/],
+    ['5/3', surveyOf('other'), /^refused: .*already has managers.*: other$/],
     [
       '7/3',
       none,
       /^does_not_fit: Topology 7\/3 requires 3\+2\+2 machines in 3 datacenters, but found 2 in local:a, 2 in local:b, 1 in local:c$/,
     ],
   ])('%s is refused', (spec, survey, message) => {
-    expect(told(() => planForm(parseTopology(spec), five, survey))).toMatch(message);
+    expect(thrownText(() => planForm(parseTopology(spec), five, survey))).toMatch(message);
   });
 });

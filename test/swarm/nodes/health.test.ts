@@ -6,7 +6,7 @@ import type { NodeRow } from '../../../src/swarm/client/nodes.ts';
 import { DockerServices } from '../../fakes/docker-services.ts';
 import { readWorkload } from '../../../src/swarm/tasks/read-workload.ts';
 
-const WELL = {
+const HEALTHY = {
   name: 'a',
   role: 'worker',
   status: 'ready',
@@ -73,13 +73,13 @@ test.each<[string, Partial<NodeRow>, (docker: DockerServices) => void, string | 
     },
     'is not active in Docker yet',
   ],
-])('%s', async (_name, change, harm, why) => {
+])('%s', async (_name, change, injectFault, why) => {
   const docker = new DockerServices().node('a').service('everywhere', null);
-  harm(docker);
-  const work = await readWorkload(docker);
-  expect(healthProblem('a', [{ ...WELL, ...change }], work)).toBe(why);
+  injectFault(docker);
+  const workload = await readWorkload(docker);
+  expect(healthProblem('a', [{ ...HEALTHY, ...change }], workload)).toBe(why);
 });
 
 test('a node that is gone', () => {
-  expect(healthProblem('b', [WELL], null)).toBe('is not a node of the swarm');
+  expect(healthProblem('b', [HEALTHY], null)).toBe('is not a node of the swarm');
 });

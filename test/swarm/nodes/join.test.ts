@@ -7,11 +7,12 @@ import { joinReady } from '../../../src/swarm/nodes/join.ts';
 import type { SwarmAccess } from '../../../src/swarm/client/access.ts';
 
 const machines = Array.from({ length: 40 }, (_, index) => ({ name: `node${index}`, driver: 'local' }) as Machine);
-const silent = (machine: string): BeltError => new BeltError('unreachable', `${machine} does not answer`, { machine });
+const unreachable = (machine: string): BeltError =>
+  new BeltError('unreachable', `${machine} does not answer`, { machine });
 
 /** Machines without SSH whose agents fail the first `silences` calls. */
 function fleet(silences: number, listed: readonly string[] = []) {
-  const asked = new Map<string, number>();
+  const requested = new Map<string, number>();
   const calls: string[] = [];
   const swarm = {
     cache: { managers: [{ name: 'mg0' }], bootstrapped: [], revoked: [], keyOf: () => 'key', learnAgents: () => {} },
@@ -22,15 +23,17 @@ function fleet(silences: number, listed: readonly string[] = []) {
       return Promise.resolve({ nodes: listed.map((name) => ({ name, id: name })), certificates: [] });
     },
     node: (name: string) => {
-      const times = (asked.get(name) ?? 0) + 1;
-      asked.set(name, times);
+      const times = (requested.get(name) ?? 0) + 1;
+      requested.set(name, times);
       if (listed.includes(name)) return Promise.reject(new BeltError('refused', 'it is a manager that counts'));
-      return times <= silences ? Promise.reject(silent(name)) : Promise.resolve({ role: 'worker', already: false });
+      return times <= silences
+        ? Promise.reject(unreachable(name))
+        : Promise.resolve({ role: 'worker', already: false });
     },
   };
   const access = {
     swarm,
-    connections: { connect: ({ name }: Machine) => Promise.reject(silent(name)) },
+    connections: { connect: ({ name }: Machine) => Promise.reject(unreachable(name)) },
     cluster: { id: 'c'.repeat(32), name: 'site' },
     authority: {},
     roots: '',

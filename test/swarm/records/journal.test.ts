@@ -16,7 +16,7 @@ const NAMES = expandRanges(['web[1:5000]']);
 
 function stage() {
   const entries: JournalEntry[] = [];
-  const begun = {
+  const started = {
     state: 'intended',
     by: null,
     says: '',
@@ -24,7 +24,7 @@ function stage() {
     endedAt: null,
   } as const;
   const cluster = async (call: string, params: unknown) => {
-    if (call === 'journal.begin') entries.push({ ...v.parse(JOURNAL_CALLS[call].params, params), ...begun });
+    if (call === 'journal.begin') entries.push({ ...v.parse(JOURNAL_CALLS[call].params, params), ...started });
   };
   return { entries, cluster: cluster as never };
 }

@@ -47,7 +47,7 @@ function cluster() {
       await new Promise((resolve) => setImmediate(resolve));
     }
   };
-  const take = (wish: Partial<LeaseOptions> = {}) =>
+  const take = (options: Partial<LeaseOptions> = {}) =>
     acquireLease({ cluster: callFirst } as never, {
       who: 'bob',
       folder: 'b',
@@ -55,9 +55,9 @@ function cluster() {
       patienceMs: 0,
       signal: new AbortController().signal,
       now: () => 0,
-      anew: (ask) => ask({ cluster: call } as never),
+      anew: (operation) => operation({ cluster: call } as never),
       pace,
-      ...wish,
+      ...options,
     });
   return { note, time, pass, take, isGone };
 }
@@ -138,7 +138,7 @@ test('is skipped if the managers are too old to support notes', async () => {
   const old = { cluster: () => Promise.reject(new BeltError('bad_request', 'unknown call')) };
   const by = { who: 'bob', folder: 'b' };
   const { signal } = new AbortController();
-  const wish = {
+  const options = {
     ...by,
     command: 'upgrade',
     patienceMs: 0,
@@ -146,7 +146,7 @@ test('is skipped if the managers are too old to support notes', async () => {
     now: () => 0,
     anew: () => Promise.reject(new Error()),
   };
-  expect(await acquireLease(old as never, wish)).toBeNull();
+  expect(await acquireLease(old as never, options)).toBeNull();
 });
 
 test('is not taken from another computer with the same host name', async () => {
@@ -163,12 +163,12 @@ test('stops retrying if the managers report it as free but never grant it', asyn
     writes += 1;
     return Promise.reject(new BeltError(writes < 1_000 ? 'refused' : 'failed', 'it has changed since'));
   };
-  const wish = { who: 'bob', folder: 'b', command: 'apply', patienceMs: 0, now: () => 0 };
-  const taking = acquireLease(
+  const options = { who: 'bob', folder: 'b', command: 'apply', patienceMs: 0, now: () => 0 };
+  const acquiring = acquireLease(
     { cluster: call } as never,
-    { ...wish, signal: new AbortController().signal } as LeaseOptions,
+    { ...options, signal: new AbortController().signal } as LeaseOptions,
   );
-  await expect(taking).rejects.toMatchObject({ code: 'locked' });
+  await expect(acquiring).rejects.toMatchObject({ code: 'locked' });
 });
 
 test('a waiter that loses the managers still reports the holder that it has seen', async () => {

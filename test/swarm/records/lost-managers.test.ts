@@ -32,9 +32,9 @@ describe('a lost manager', () => {
     ['is followed by one in its datacenter', 'a0 b0', 'b7', 'a0'],
     ['is followed by any other', 'a0 b0', 'c7', 'b0'],
     ['is missing while nothing has its place', 'a0 b0', '', 'a0 b0'],
-  ])('%s', (_what, lost, heirs, left) =>
+  ])('%s', (_what, lost, successors, left) =>
     expect(
-      stillLost(machines(lost), machines(heirs))
+      stillLost(machines(lost), machines(successors))
         .map(({ name }) => name)
         .join(' '),
     ).toBe(left),

@@ -46,7 +46,7 @@ function stage(managers: readonly string[], workers: readonly string[]) {
   /** Writes an entry as an operator's command does, or as the managers do for a role change. */
   const write = (action: string, on: readonly string[]) => journalDecision(swarm, { action, on, why: '' });
   /** Runs an upgrade until the first step that `fails` matches. */
-  const roll = async (wish: Partial<Roll>, fails: (step: Step) => boolean = () => false): Promise<void> => {
+  const roll = async (request: Partial<Roll>, fails: (step: Step) => boolean = () => false): Promise<void> => {
     const none = { names: [], idle: [], standIns: [], stepsDown: [], absent: [] };
     const steps = planRoll(fleet, {
       ...none,
@@ -55,16 +55,16 @@ function stage(managers: readonly string[], workers: readonly string[]) {
       parallel: 999,
       drains: true,
       force: false,
-      ...wish,
+      ...request,
     });
     const own = ownAvailability(loans(), rows);
-    const act: Action = async (step) => {
+    const operation: Action = async (step) => {
       if (fails(step)) throw new Error('it ends here');
       if (step.do === 'drain') set(step.on, 'drain');
       if (step.do === 'activate') for (const name of step.on) set([name], own.get(name) ?? 'active');
       if (step.do === 'promote' || step.do === 'demote') await write(step.do, step.on);
     };
-    const actions = Object.fromEntries(steps.map((step) => [step.do, act]));
+    const actions = Object.fromEntries(steps.map((step) => [step.do, operation]));
     const journal = { swarm, recordOf: revertRecords(steps, own) };
     await runPlan(leasedWorkspace(), { steps, actions, managers: null, journal }).catch(() => undefined);
   };
@@ -178,8 +178,8 @@ test('a node that the upgrade recreates gets its previous availability', async (
 
 test('recognizes a temporary step regardless of its description', () => {
   const { fleet } = stage(['mg0'], ['a', 'b']);
-  const wish = { names: ['mg0'], act: 'upgrade', why: '', parallel: 1, drains: false, force: false } as const;
-  const planned = planRoll(fleet, { ...wish, idle: [], standIns: [], stepsDown: ['mg0'], absent: [] });
+  const request = { names: ['mg0'], act: 'upgrade', why: '', parallel: 1, drains: false, force: false } as const;
+  const planned = planRoll(fleet, { ...request, idle: [], standIns: [], stepsDown: ['mg0'], absent: [] });
   const steps = planned.map((step) => ({ ...step, why: 'in other words' }));
   const actions = steps.map(revertRecords(steps, new Map())).flatMap((record) => record?.action ?? []);
   expect(actions).toEqual(['stand in', 'stand in', 'step down']);

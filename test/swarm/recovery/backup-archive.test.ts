@@ -76,15 +76,15 @@ const BACKUP: FullBackup = {
   machines: [],
 };
 const own = await ownIdentities(path.join(folder, 'backup.key'));
-const sealed = await seal(await packArchive(BACKUP, operator), await recipientsOf(own));
+const encrypted = await seal(await packArchive(BACKUP, operator), await recipientsOf(own));
 const removed = signer(ca, 'operator');
 const revoked = new Set([factsOf(readPem(removed.cert)).serial]);
 const open = (bytes: Uint8Array, roots: readonly string[] | null = [ca.certificate], keys: Identities = own) =>
   readArchive(bytes, 'b.age', { identities: () => Promise.resolve(keys), roots, revoked });
 
-async function failure(act: () => unknown): Promise<[string, string]> {
+async function failure(action: () => unknown): Promise<[string, string]> {
   try {
-    await act();
+    await action();
   } catch (error) {
     if (isBeltError(error)) return [error.code, error.message];
     throw error;
@@ -93,8 +93,8 @@ async function failure(act: () => unknown): Promise<[string, string]> {
 }
 
 /** Modifies the archive's files and encrypts it again, as anyone with the public key can. */
-async function resealed(change: (name: string, text: Uint8Array) => Uint8Array | null): Promise<Uint8Array> {
-  const members = await unpackTar(await decrypt(sealed, own, 'b.age'));
+async function reencrypted(change: (name: string, text: Uint8Array) => Uint8Array | null): Promise<Uint8Array> {
+  const members = await unpackTar(await decrypt(encrypted, own, 'b.age'));
   const changed = members.flatMap(({ header, data = new Uint8Array() }) => {
     const body = change(header.name, data);
     return body === null ? [] : [{ header: { ...header, size: body.length }, body }];
@@ -104,7 +104,7 @@ async function resealed(change: (name: string, text: Uint8Array) => Uint8Array |
 
 describe('a full backup', () => {
   test('round-trips unchanged', async () => {
-    const back = await open(sealed);
+    const back = await open(encrypted);
     expect(back.agents).toEqual(BACKUP.agents);
     expect(back.docker?.facts).toEqual(BACKUP.docker?.facts);
     expect(Buffer.from(back.docker?.folder ?? [])).toEqual(Buffer.from(BACKUP.docker?.folder ?? []));
@@ -121,17 +121,17 @@ describe('a full backup', () => {
 
   test('cannot be decrypted with another key', async () => {
     const other = await ownIdentities(path.join(folder, 'other.key'));
-    expect(await failure(() => open(sealed, null, other))).toEqual([
+    expect(await failure(() => open(encrypted, null, other))).toEqual([
       'config',
       expect.stringContaining('other.key matches'),
     ]);
   });
 
   test.each<[string, () => Uint8Array | Promise<Uint8Array>, string, string]>([
-    ['torn', () => sealed.subarray(0, sealed.length - 9), 'state_damaged', 'truncated or was modified'],
+    ['torn', () => encrypted.subarray(0, encrypted.length - 9), 'state_damaged', 'truncated or was modified'],
     [
       'damaged',
-      () => Uint8Array.from(sealed, (byte, at) => (at === 900 ? byte ^ 1 : byte)),
+      () => Uint8Array.from(encrypted, (byte, at) => (at === 900 ? byte ^ 1 : byte)),
       'state_damaged',
       'truncated',
     ],
@@ -143,13 +143,13 @@ describe('a full backup', () => {
     ],
     [
       'written by a stranger with the public key',
-      () => resealed((name, body) => (name === 'docker-swarm.tar.gz' ? Buffer.from('evil') : body)),
+      () => reencrypted((name, body) => (name === 'docker-swarm.tar.gz' ? Buffer.from('evil') : body)),
       'refused',
       'modified after it was signed',
     ],
     [
       'without a signature',
-      () => resealed((name, body) => (name === 'signature.json' ? null : body)),
+      () => reencrypted((name, body) => (name === 'signature.json' ? null : body)),
       'state_damaged',
       'signature.json is missing',
     ],
@@ -187,7 +187,7 @@ describe('a full backup', () => {
     const { notAfter } = factsOf(readPem(operator.cert));
     const outcomeAfter = (shutOut: Readonly<Record<string, number>>) =>
       failure(() =>
-        readArchive(sealed, 'b.age', {
+        readArchive(encrypted, 'b.age', {
           identities: () => Promise.resolve(own),
           roots: [ca.certificate],
           revoked,
@@ -205,7 +205,7 @@ describe('a full backup', () => {
 
   test('is refused if its name has a later date, because the newest backup is selected by name', async () => {
     const named = (name: string, roots: string[] | null = [ca.certificate]) =>
-      readArchive(sealed, name, { identities: () => Promise.resolve(own), roots, revoked });
+      readArchive(encrypted, name, { identities: () => Promise.resolve(own), roots, revoked });
     const later = 's3://backups/2026-01-09T00-00-00-000Z.age';
     expect(await failure(() => named(later))).toEqual([
       'refused',
@@ -225,7 +225,7 @@ describe('a full backup', () => {
 
 describe('a backup created by a manager', () => {
   const text = (value: unknown): Uint8Array => Buffer.from(JSON.stringify(value));
-  const made = async (by: BackupSigner, wrong: Readonly<Record<string, string>> = {}): Promise<Uint8Array> => {
+  const archive = async (by: BackupSigner, wrong: Readonly<Record<string, string>> = {}): Promise<Uint8Array> => {
     const { agents, docker } = BACKUP;
     const recipients = await recipientsOf(own);
     const folderOf = { caCertificate: ca.certificate, caKey: 'key', config: '', hostKeys: {} };
@@ -242,17 +242,17 @@ describe('a backup created by a manager', () => {
   const trust = { identities: () => Promise.resolve(own), roots: [ca.certificate], revoked };
 
   test('includes the operator’s data, and is trusted only at a scheduled destination', async () => {
-    const bytes = await made(signer(ca, 'manager'));
+    const bytes = await archive(signer(ca, 'manager'));
     const back = await readArchive(bytes, 'b.age', { ...trust, scheduled: true });
     expect(back).toMatchObject({ agents: BACKUP.agents, docker: { facts: BACKUP.docker?.facts } });
     expect(back.folder?.caCertificate).toBe(ca.certificate);
     expect((await failure(() => readArchive(bytes, 'b.age', trust)))[0]).toBe('refused');
-    const worker = await made(signer(ca, 'worker'));
+    const worker = await archive(signer(ca, 'worker'));
     expect((await failure(() => readArchive(worker, 'b.age', { ...trust, scheduled: true })))[0]).toBe('refused');
   });
 
   test.each([MEMBER.packed, MEMBER.docker, MEMBER.left])('is corrupt if %s is unreadable', async (name) => {
-    const bytes = await made(operator, { [name]: '{' });
+    const bytes = await archive(operator, { [name]: '{' });
     const [code, message] = await failure(() => readArchive(bytes, 'b.age', trust));
     expect([code, message]).toEqual(['state_damaged', expect.stringContaining('b.age is not a usable backup')]);
   });
@@ -270,7 +270,7 @@ describe('keys', () => {
   test('rejects a mistyped secret key', async () => {
     const [key = ''] = own.keys;
     const keys = [`${key.slice(0, -1)}${key.endsWith('Q') ? 'P' : 'Q'}`];
-    expect((await failure(() => decrypt(sealed, { file: 'k', keys }, 'b.age')))[0]).toBe('config');
+    expect((await failure(() => decrypt(encrypted, { file: 'k', keys }, 'b.age')))[0]).toBe('config');
   });
 
   const CUT = 'AGE-SECRET-KEY-14QT0DZG66S6HUA00TT2FR9CG';
@@ -288,12 +288,12 @@ describe('keys', () => {
   const AGE = ['/usr/bin/age', '/usr/local/bin/age'].find(existsSync);
   test.skipIf(AGE === undefined)('interoperates with the age CLI in both directions', async () => {
     const [file, key] = [path.join(folder, 'b.age'), path.join(folder, 'backup.key')];
-    writeFileSync(file, sealed);
-    const said = spawnSync(AGE ?? '', ['-d', '-i', key, file], { maxBuffer: 1e8 });
-    expect(said.stderr.toString()).toBe('');
-    const names = (await unpackTar(said.stdout)).map(({ header }) => header.name);
+    writeFileSync(file, encrypted);
+    const output = spawnSync(AGE ?? '', ['-d', '-i', key, file], { maxBuffer: 1e8 });
+    expect(output.stderr.toString()).toBe('');
+    const names = (await unpackTar(output.stdout)).map(({ header }) => header.name);
     expect(names).toEqual(['agents.json', 'contents.json', 'docker-swarm.tar.gz', 'signature.json']);
-    const made = spawnSync(AGE ?? '', ['-a', '-i', key, '-e'], { input: said.stdout, maxBuffer: 1e8 });
-    expect((await open(made.stdout)).agents).toEqual(BACKUP.agents);
+    const archive = spawnSync(AGE ?? '', ['-a', '-i', key, '-e'], { input: output.stdout, maxBuffer: 1e8 });
+    expect((await open(archive.stdout)).agents).toEqual(BACKUP.agents);
   });
 });

@@ -152,11 +152,11 @@ describe('a restore', () => {
   test('installs the directory, removes other managers, rotates the tokens, and is idempotent', async () => {
     const { folder } = await copySwarm(connection, MACHINE, FROZEN);
     rmSync(path.join(root, 'swarm'), { recursive: true });
-    const seating = { folder, address: '10.0.0.2', gone: ['w1', 'w2'] };
-    expect(await putSwarm(connection, MACHINE, seating, SIGNAL)).toEqual(['abcdefghijklmnopqrstuvwxy']);
+    const options = { folder, address: '10.0.0.2', gone: ['w1', 'w2'] };
+    expect(await putSwarm(connection, MACHINE, options, SIGNAL)).toEqual(['abcdefghijklmnopqrstuvwxy']);
     expect(existsSync(path.join(root, 'swarm/raft/wal-v3-encrypted/0.wal'))).toBe(true);
-    const said = readFileSync(path.join(root, 'said'), 'utf8');
-    expect(said.split('\n').filter((line) => !/^info|^events|^node update self|^$/.test(line))).toEqual([
+    const output = readFileSync(path.join(root, 'said'), 'utf8');
+    expect(output.split('\n').filter((line) => !/^info|^events|^node update self|^$/.test(line))).toEqual([
       'swarm init --force-new-cluster --advertise-addr 10.0.0.2',
       'node update --availability drain self',
       'node ls -q --filter role=manager',
@@ -168,7 +168,7 @@ describe('a restore', () => {
       'node ls -q',
     ]);
     writeFileSync(path.join(root, 'said'), '');
-    await putSwarm(connection, MACHINE, seating, SIGNAL);
+    await putSwarm(connection, MACHINE, options, SIGNAL);
     expect(readFileSync(path.join(root, 'said'), 'utf8')).not.toContain('init');
   });
 
@@ -178,17 +178,17 @@ describe('a restore', () => {
     const once = 'mkdir "$ROOT/tried $*" 2>/dev/null && echo "update out of sequence" >&2 && exit 1';
     stub('docker', `client "$@"; case "$*" in 'swarm '* | 'node update'*) ${once} ;; esac; exit 0`);
     await putSwarm(connection, MACHINE, { folder, address: '10.0.0.2', gone: [] }, SIGNAL);
-    const said = readFileSync(path.join(root, 'said'), 'utf8');
-    expect([/swarm init/g, /drain/g, /--rotate/g].map((command) => said.match(command)?.length)).toEqual([1, 2, 4]);
+    const output = readFileSync(path.join(root, 'said'), 'utf8');
+    expect([/swarm init/g, /drain/g, /--rotate/g].map((command) => output.match(command)?.length)).toEqual([1, 2, 4]);
   });
 
   test('assigns the mesh address before the swarm starts, and listens only on it', async () => {
     const { folder } = await copySwarm(connection, MACHINE, FROZEN);
     for (const program of ['ip', 'systemctl']) stub(program, `echo "${program} $*" >>"$ROOT/said"`);
-    const seating = { folder, address: '100.64.0.2', subnet: '100.64.0.0/16', gone: [] };
-    await putSwarm(connection, MACHINE, seating, SIGNAL);
-    const said = readFileSync(path.join(root, 'said'), 'utf8').split('\n');
-    expect(said.filter((line) => /^ip (address add|link set)|^systemctl start|^swarm init/.test(line))).toEqual([
+    const options = { folder, address: '100.64.0.2', subnet: '100.64.0.0/16', gone: [] };
+    await putSwarm(connection, MACHINE, options, SIGNAL);
+    const output = readFileSync(path.join(root, 'said'), 'utf8').split('\n');
+    expect(output.filter((line) => /^ip (address add|link set)|^systemctl start|^swarm init/.test(line))).toEqual([
       'ip address add 100.64.0.2/16 dev belt0',
       'ip link set dev belt0 up',
       'swarm init --force-new-cluster --advertise-addr 100.64.0.2 --listen-addr 100.64.0.2 --data-path-addr 100.64.0.2',
@@ -202,8 +202,8 @@ describe('a restore', () => {
     writeFileSync(path.join(root, 'state'), 'error');
     stub('systemctl', `[ "$1" != start ] || echo "start $(ls "$ROOT" | grep -c swarm)" >>"$ROOT/said"`);
     await putSwarm(connection, MACHINE, { folder, address: '10.0.0.2', gone: [] }, SIGNAL);
-    const said = readFileSync(path.join(root, 'said'), 'utf8').split('\n');
-    expect(said.filter((line) => /^(start|swarm init)/.test(line))).toEqual([
+    const output = readFileSync(path.join(root, 'said'), 'utf8').split('\n');
+    expect(output.filter((line) => /^(start|swarm init)/.test(line))).toEqual([
       'start 0',
       'swarm init --force-new-cluster --advertise-addr 10.0.0.2',
     ]);
@@ -212,8 +212,8 @@ describe('a restore', () => {
 
   test('is refused for an engine in another swarm, whose state is kept', async () => {
     writeFileSync(path.join(root, 'state'), 'active');
-    const seating = { folder: Buffer.from(''), address: '10.0.0.2', gone: [] };
-    await expect(putSwarm(connection, MACHINE, seating, SIGNAL)).rejects.toThrow('already part of a swarm (active)');
+    const options = { folder: Buffer.from(''), address: '10.0.0.2', gone: [] };
+    await expect(putSwarm(connection, MACHINE, options, SIGNAL)).rejects.toThrow('already part of a swarm (active)');
     expect(existsSync(path.join(root, 'swarm/raft'))).toBe(true);
   });
 });
@@ -225,18 +225,18 @@ describe('an engine whose certificate expired while it was off', () => {
     const starts = `{ ${swarm} && echo error || echo inactive; } >"$ROOT/state"; echo start >>"$ROOT/said"`;
     stub('systemctl', `[ "$1" != start ] || { ${starts}; }`);
     renameSync(path.join(root, 'bin/docker'), path.join(root, 'bin/client'));
-    const says = `grep -q error "$ROOT/state" && echo 'Swarm certificates have expired.'`;
+    const printError = `grep -q error "$ROOT/state" && echo 'Swarm certificates have expired.'`;
     const forced = `grep -q inactive "$ROOT/state" && ${swarm} && echo active >"$ROOT/state"`;
     stub(
       'docker',
-      `case "$*" in *Swarm.Error*) ${says} ;; 'swarm init'*) client "$@"; ${forced} ;; *) client "$@" ;; esac`,
+      `case "$*" in *Swarm.Error*) ${printError} ;; 'swarm init'*) client "$@"; ${forced} ;; *) client "$@" ;; esac`,
     );
     writeFileSync(path.join(root, 'state'), 'error');
     const addresses = { ListenAddr: '0.0.0.0:2377', AdvertiseAddr: '10.0.0.2:2377', DataPathAddr: '' };
     writeFileSync(path.join(root, 'swarm/docker-state.json'), JSON.stringify(addresses));
   }
   const init = 'swarm init --force-new-cluster --advertise-addr 10.0.0.2:2377 --listen-addr 0.0.0.0:2377';
-  const said = (): string[] =>
+  const output = (): string[] =>
     readFileSync(path.join(root, 'said'), 'utf8')
       .split('\n')
       .filter((line) => /^(start|swarm)/.test(line));
@@ -245,7 +245,7 @@ describe('an engine whose certificate expired while it was off', () => {
     late();
     await reviveSwarm(connection, MACHINE, SIGNAL);
     await reviveSwarm(connection, MACHINE, SIGNAL);
-    expect(said()).toEqual(['start', init]);
+    expect(output()).toEqual(['start', init]);
     expect(existsSync(path.join(root, 'swarm/raft/wal-v3-encrypted/0.wal'))).toBe(true);
   });
 
@@ -255,7 +255,7 @@ describe('an engine whose certificate expired while it was off', () => {
     await expect(reviveSwarm(connection, MACHINE, SIGNAL)).rejects.toThrow('Failed to recover');
     rmSync(path.join(root, 'bin', program));
     await reviveSwarm(connection, MACHINE, SIGNAL);
-    expect(said().at(-1)).toBe(init);
+    expect(output().at(-1)).toBe(init);
     expect(readFileSync(path.join(root, 'state'), 'utf8')).toBe('active\n');
     expect(existsSync(path.join(root, 'swarm/raft/wal-v3-encrypted/0.wal'))).toBe(true);
   });

@@ -7,7 +7,7 @@ import { runDrain } from '../../../src/operations/tasks/drain.ts';
 import { type DrainSwarm, readDrainPlan } from '../../../src/swarm/tasks/drain.ts';
 import { revertAbandonedSurges } from '../../../src/swarm/tasks/surge.ts';
 import { DockerServices } from '../../fakes/docker-services.ts';
-import { chance } from '../../planning/steps/living-cases.ts';
+import { chance } from '../../planning/steps/swarm-cases.ts';
 import { leasedWorkspace } from '../../workspace/leased.ts';
 
 interface Stage {
@@ -251,12 +251,12 @@ describe('a drain with --surge', () => {
   test('keeps a replica count that a user sets meanwhile', async () => {
     const on = stage(four().service('web', 4));
     const { sleep } = on.pace;
-    let looks = 0;
+    let polls = 0;
     const pace: Pace = {
       ...on.pace,
       sleep: (...args) => {
-        looks += 1;
-        if (looks === 1) on.docker.scale('web', 7);
+        polls += 1;
+        if (polls === 1) on.docker.scale('web', 7);
         return sleep(...args);
       },
     };
@@ -266,7 +266,7 @@ describe('a drain with --surge', () => {
 });
 
 /** What a user may do to a service at any moment. */
-const HANDS: readonly ((docker: DockerServices, number: number) => void)[] = [
+const USER_CHANGES: readonly ((docker: DockerServices, number: number) => void)[] = [
   (docker, number) => docker.scale('web', number),
   (docker) => docker.scale('web', docker.services.get('web')?.previous ?? 3),
   (docker) => void docker.services.delete('web'),
@@ -283,25 +283,25 @@ test('keeps the user’s replica counts despite scaling, rollbacks, removals and
     );
     const [killAt, handAt] = [1 + pick(12), 1 + pick(12)];
     const own = new Map([...on.docker.services].map(([name, { replicas }]) => [name, replicas]));
-    let looks = 0;
+    let polls = 0;
     let isKilled = false;
     const sleep: Pace['sleep'] = (ms) => {
-      looks += 1;
-      if (looks === handAt) {
+      polls += 1;
+      if (polls === handAt) {
         const before = new Map([...on.docker.services].map(([name, { version }]) => [name, version]));
         // Use counts that no surge reaches, because a count equal to the surge's would be mistaken for belt's own.
-        HANDS[pick(HANDS.length)]?.(on.docker, 10 + pick(6));
+        USER_CHANGES[pick(USER_CHANGES.length)]?.(on.docker, 10 + pick(6));
         for (const [name, { version, replicas }] of on.docker.services)
           if (version !== before.get(name)) own.set(name, replicas);
       }
-      isKilled = looks === killAt;
+      isKilled = polls === killAt;
       return isKilled ? Promise.reject(new Error('killed')) : Promise.resolve(on.docker.advance(ms));
     };
     const names = ['a', 'b'].slice(0, 1 + pick(2));
     // A killed run cannot revert anything.
-    const dying = (act: DrainSwarm['cluster']): DrainSwarm['cluster'] =>
-      ((...args: Parameters<typeof act>) =>
-        isKilled ? Promise.reject(new Error('killed')) : act(...args)) as typeof act;
+    const dying = (action: DrainSwarm['cluster']): DrainSwarm['cluster'] =>
+      ((...args: Parameters<typeof action>) =>
+        isKilled ? Promise.reject(new Error('killed')) : action(...args)) as typeof action;
     const killed = { ...on, pace: { ...on.pace, sleep }, swarm: { ...on.swarm, cluster: dying(on.swarm.cluster) } };
     await drain(killed, names, 60_000, true).catch(() => undefined);
     isKilled = false;

@@ -14,8 +14,8 @@ test.each([
   ['29.1.3', 'dev', false],
   ['25.0.5', '29.0.1', false],
   ['28.5.2', '20.10.24', false],
-])('docker %s and engine %s', (client, engine, apart) => {
-  expect([areIncompatible(client, engine), areIncompatible(engine, client)]).toEqual([apart, apart]);
+])('docker %s and engine %s', (client, engine, incompatible) => {
+  expect([areIncompatible(client, engine), areIncompatible(engine, client)]).toEqual([incompatible, incompatible]);
 });
 
 test('does not warn unless an upgraded engine is incompatible with a client', () => {

@@ -22,8 +22,8 @@ const program = (name: string, text: string): void =>
 /** Returns the install command. `removes` lists the packages that apt would remove, `goes` those that it may. */
 function installs(removes: readonly string[], goes = ''): string {
   const calls = path.join(folder, 'calls');
-  const says = removes.map((name) => `Remv ${name} [26.1.5]`).join('\n');
-  program('apt-get', `case " $* " in *" -s "*) echo '${says}' ;; *) echo "$*" >>${calls} ;; esac`);
+  const aptOutput = removes.map((name) => `Remv ${name} [26.1.5]`).join('\n');
+  program('apt-get', `case " $* " in *" -s "*) echo '${aptOutput}' ;; *) echo "$*" >>${calls} ;; esac`);
   program('apt-cache', 'case $2 in docker.io) echo " docker.io | 20.10.24 | http://deb.debian.org" ;; esac');
   program('dockerd', 'echo "Docker version 20.10.24, build 1"');
   program('docker', 'echo 20.10.24');
@@ -94,15 +94,15 @@ test('lists the versions in Docker’s repository before it is added to the mach
 test('a rerun does not refresh the package lists again', async () => {
   const lists = path.join(folder, 'lists');
   const stamp = path.join(folder, 'lists-read');
-  const readAnew = async (): Promise<boolean> => {
+  const refreshes = async (): Promise<boolean> => {
     writeFileSync(lists, '');
     await offers(null);
     return readFileSync(lists, 'utf8').includes('update');
   };
   rmSync(stamp, { force: true });
-  expect([await readAnew(), await readAnew()]).toEqual([true, false]);
+  expect([await refreshes(), await refreshes()]).toEqual([true, false]);
   utimesSync(stamp, 0, 0);
-  expect(await readAnew()).toBe(true);
+  expect(await refreshes()).toBe(true);
 });
 
 test('does not count new dependencies of a newer engine as outdated packages', () => {
@@ -119,13 +119,13 @@ test.each([
   ['that wants a restart', '*--help*) exit 0 ;; *needs-restarting*) exit 1', ['old 0', 'restart yes']],
   ['that wants none', '*needs-restarting*) exit 0', ['old 0']],
   ['that cannot say', '*needs-restarting*) exit 1', ['old 0']],
-])('a dnf system %s', (_what, answers, said) => {
+])('a dnf system %s', (_what, answers, expected) => {
   const bin = mkdtempSync(path.join(folder, 'dnf-'));
   for (const name of ['sh', 'awk', 'grep', 'wc', 'tail']) symlinkSync(`/usr/bin/${name}`, path.join(bin, name));
   program(`${path.basename(bin)}/dnf`, `case "$*" in ${answers} ;; esac`);
   const script = renderShell('system/updates.sh', { act: 'look' }).replaceAll('/run/reboot-required', '/nowhere');
   const { stdout } = spawnSync('/bin/sh', ['-c', script], { env: { PATH: bin }, encoding: 'utf8' });
-  expect(stdout.trim().split('\n')).toEqual(said);
+  expect(stdout.trim().split('\n')).toEqual(expected);
 });
 
 test('ignores login profile output when it reads the version', async () => {

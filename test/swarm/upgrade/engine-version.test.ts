@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 
 import { chooseVersion, compareEngines, isOlderThan, readOffer } from '../../../src/swarm/upgrade/engine-version.ts';
 
-const SAID = `package docker-ce
+const OUTPUT = `package docker-ce
 installed 5:25.0.5-1~debian.12~bookworm
 running 25.0.5
 offered 5:28.5.1-1~debian.12~bookworm
@@ -13,7 +13,7 @@ offered 5:2.6.1-1
 `;
 
 test('parses the available versions', () => {
-  const offer = readOffer(SAID);
+  const offer = readOffer(OUTPUT);
   expect([offer.package, offer.running, offer.held, offer.offered.length]).toEqual(['docker-ce', '25.0.5', false, 4]);
   expect(readOffer('packager other\n')).toMatchObject({ package: null, offered: [] });
   expect(readOffer('package docker.io\nheld yes\n').held).toBe(true);
@@ -26,11 +26,11 @@ test.each([
   ['5:26.1.3-1~debian.12~bookworm', '5:26.1.3-1~debian.12~bookworm'],
   ['2', '5:2.6.1-1'],
 ])('%s is %s', (wanted, version) => {
-  expect(chooseVersion('node1', readOffer(SAID), wanted)).toBe(version);
+  expect(chooseVersion('node1', readOffer(OUTPUT), wanted)).toBe(version);
 });
 
 test('rejects an unavailable version and lists the available ones', () => {
-  expect(() => chooseVersion('node1', readOffer(SAID), '27')).toThrow(
+  expect(() => chooseVersion('node1', readOffer(OUTPUT), '27')).toThrow(
     'docker-ce 27 not found in the package repositories of node1 (available: 5:28.5.1-1~debian.12~bookworm, 5:26.1.4',
   );
   expect(() => chooseVersion('node1', readOffer(''), '27')).toThrow('node1: apt or dnf is required');

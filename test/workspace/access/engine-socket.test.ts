@@ -34,14 +34,14 @@ async function engine(name: string): Promise<number> {
     const who = socket.getPeerCertificate().subject.CN;
     socket.on('error', () => undefined);
     // Consuming the socket as a plain stream would close both directions.
-    void text(socket.iterator({ destroyOnReturn: false })).then((said) => socket.end(`${who}: ${said}`));
+    void text(socket.iterator({ destroyOnReturn: false })).then((received) => socket.end(`${who}: ${received}`));
   }).listen(0, '127.0.0.1');
   await once(server, 'listening');
   ends.push(() => server.close());
   return (server.address() as AddressInfo).port;
 }
 
-async function ask(
+async function request(
   port: number,
   machine: string,
   idleMs = 60_000,
@@ -70,15 +70,15 @@ async function ask(
 }
 
 test('forwards a request with the operator’s certificate, and returns the response after a half-close', async () => {
-  expect(await ask(await engine('mg0'), 'mg0')).toEqual({ answer: 'alice: hello', left: false });
+  expect(await request(await engine('mg0'), 'mg0')).toEqual({ answer: 'alice: hello', left: false });
 });
 
 test('sends nothing to a different machine of the cluster', async () => {
-  expect((await ask(await engine('mg1'), 'mg0')).answer).toBe('');
+  expect((await request(await engine('mg1'), 'mg0')).answer).toBe('');
 });
 
 test('sends nothing to a revoked node, even if a bastion forwards to it', async () => {
-  expect((await ask(await engine('mg0'), 'mg0', 60_000, () => true)).answer).toBe('');
+  expect((await request(await engine('mg0'), 'mg0', 60_000, () => true)).answer).toBe('');
 });
 
 test('machines whose long names share a prefix get distinct sockets', () => {
@@ -89,5 +89,5 @@ test('machines whose long names share a prefix get distinct sockets', () => {
 });
 
 test('closes the socket when it is idle', async () => {
-  expect((await ask(await engine('mg0'), 'mg0', 20)).left).toBe(false);
+  expect((await request(await engine('mg0'), 'mg0', 20)).left).toBe(false);
 });

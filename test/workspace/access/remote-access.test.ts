@@ -17,7 +17,7 @@ test.skipIf(SSHD_MISSING !== false)('warns once about one host with two addresse
   const hosts = addresses.map((name) => `${host.user}@${name}:${host.port}`);
   writeFileSync(path.join(on.folder, '.belt.yml'), `generic:\n  hosts: ${JSON.stringify(hosts)}\n`);
   expect((await on.belt('create', 'any', 'h[1:2]')).exit).toBe(0);
-  const said = async (): Promise<boolean> =>
+  const warns = async (): Promise<boolean> =>
     (await on.belt('exec', 'h[1:2]', '--', 'true')).stderr.includes('h[1:2] have the same SSH host key');
-  expect([await said(), await said()]).toEqual([true, false]);
+  expect([await warns(), await warns()]).toEqual([true, false]);
 });

@@ -6,7 +6,7 @@ import { readCurrent } from '../../../state/home.ts';
 import type { Swarm } from '../../../swarm/client/swarm.ts';
 import { expiryWarnings } from '../../../workspace/expiry.ts';
 import { type Listener, SILENT } from '../../../workspace/listener.ts';
-import { needCluster } from '../../../workspace/need-cluster.ts';
+import { requireCluster } from '../../../workspace/require-cluster.ts';
 import { withSwarm } from '../../../workspace/swarm-session.ts';
 import { type ClusterView, Workspace } from '../../../workspace/workspace.ts';
 import { localBackups, outdatedBackupWarnings } from '../../recovery/backup-age.ts';
@@ -50,7 +50,7 @@ const HOLD_MS = 60_000;
 
 /** Throws `unknown_cluster`. Sessions close when the workspace's signal fires. */
 export function accessCluster(origin: Workspace): ClusterAccess {
-  const { name, files } = needCluster(origin);
+  const { name, files } = requireCluster(origin);
   // The name is pinned, so that `belt use` in another terminal does not switch the page. Nothing prints or prompts.
   const workspace = (signal: AbortSignal, listener: Listener = SILENT): Workspace =>
     new Workspace(
@@ -67,7 +67,7 @@ export function accessCluster(origin: Workspace): ClusterAccess {
   const cluster = (): ClusterView => {
     const stamp = watched.map(modifiedAt).join();
     const isHeld = last !== null && existsSync(files.lock) && Date.now() - last.at < HOLD_MS;
-    if (last === null || (last.stamp !== stamp && !isHeld)) last = { stamp, view: needCluster(ws), at: Date.now() };
+    if (last === null || (last.stamp !== stamp && !isHeld)) last = { stamp, view: requireCluster(ws), at: Date.now() };
     return last.view;
   };
   return {

@@ -1,0 +1,101 @@
+/** Parses and resolves configured hosts: IPv4 or IPv6 addresses, locally resolvable names, and ranges. */
+import { lookup } from 'node:dns/promises';
+
+import { fanOut } from '../../src/concurrency/fan-out.ts';
+import { formatAddress, isIpv4, parseAddress, splitHostPort } from '../../src/net/addresses.ts';
+import { AGENT_PORT } from '../../src/net/ports.ts';
+import type { WayTo } from '../../src/provision/driver.ts';
+import { countNames, expandRange } from '../../src/range/expand.ts';
+import { BeltError } from '../../src/errors.ts';
+import { exceeds, LIMITS } from '../../src/input/limits.ts';
+
+/** The address used to connect to a host. A host without an IPv4 address uses `hostName`. */
+export interface HostAddress {
+  readonly publicIpv4: string | null;
+  /** An IPv6 address. */
+  readonly hostName: string | undefined;
+}
+
+/** Aliases in ssh_config often contain underscores. */
+const LABEL = /^[A-Za-z0-9]([\w-]{0,61}[A-Za-z0-9])?$/;
+
+/** Whether the text is an address, or a host name with a letter in its last label. */
+export function isHost(text: string): boolean {
+  if (parseAddress(text) !== null) return true;
+  return text.length <= 253 && text.split('.').every((label) => LABEL.test(label)) && /[A-Za-z][^.]*$/.test(text);
+}
+
+/** Expands a range such as `db[1:3].example.com` or `10.0.0.[11:13]`. Other text is a single host. Throws `range`. */
+export function expandHosts(text: string): string[] {
+  if (!text.includes('[')) return [text];
+  if (countNames(text) > LIMITS.hosts.max) throw new BeltError('range', `${text} ${exceeds('hosts')}`);
+  const labels = text.split('.').map((label) => (label.includes('[') ? expandRange(label) : [label]));
+  return labels
+    .reduce((hosts, names) => hosts.flatMap((host) => names.map((name) => `${host}.${name}`)), [''])
+    .map((host) => host.slice(1));
+}
+
+/** The DNS timeout. A host whose name does not resolve is treated as unreachable. */
+const LOOKUP_MS = 5_000;
+
+/** Resolves a name through DNS and the local hosts file. Returns null if it is not found. */
+export async function findHost(address: string): Promise<HostAddress | null> {
+  if (isIpv4(address)) return { publicIpv4: address, hostName: undefined };
+  if (parseAddress(address) !== null) return { publicIpv4: null, hostName: address };
+  let timer: NodeJS.Timeout | undefined;
+  const late = new Promise<null>((resolve) => (timer = setTimeout(resolve, LOOKUP_MS, null)));
+  const found = await Promise.race([lookup(address, { all: true }).catch(() => null), late]);
+  clearTimeout(timer);
+  const ipv4 = found?.find(({ family }) => family === 4)?.address;
+  if (ipv4 !== undefined) return { publicIpv4: ipv4, hostName: undefined };
+  const other = found?.[0]?.address;
+  return other === undefined ? null : { publicIpv4: null, hostName: other };
+}
+
+/** A conflict between a host and a machine with the same address. */
+interface AddressConflict {
+  /** Both are one host, listed by its name and by its address. */
+  readonly isSame: boolean;
+  readonly why: string;
+  readonly hint: string;
+}
+
+/** Hosts by their address. An agent's ports are the same on every host, so one address leads to one machine. */
+export class HostsByAddress {
+  readonly #ids = new Map<string, string>();
+  readonly #routeTo: WayTo;
+
+  constructor(routeTo: WayTo) {
+    this.#routeTo = routeTo;
+  }
+
+  /** Registers the hosts that are already machines, by id. */
+  async meet(machines: ReadonlyMap<string, { readonly name: string }>, limit: number): Promise<void> {
+    for await (const _ of fanOut(machines, limit, async ([id, { name }]) => [await this.clashOf(id, name)]));
+  }
+
+  /**
+   * Returns null if no other host is registered at this address. Names behind a bastion cannot be resolved here, so
+   * they are compared literally. `machine` is the host's current or future machine name.
+   */
+  async clashOf(id: string, machine: string): Promise<AddressConflict | null> {
+    const { host = '', port } = splitHostPort(id) ?? {};
+    const found = (await this.#routeTo(machine)) === null ? await findHost(host) : null;
+    const address = parseAddress(found?.publicIpv4 ?? found?.hostName ?? host);
+    const at = address === null ? host : formatAddress(address);
+    const first = this.#ids.get(at) ?? id;
+    this.#ids.set(at, first);
+    if (first === id) return null;
+    if (splitHostPort(first)?.port === port)
+      return {
+        isSame: true,
+        why: `${id} is the same host as ${first}, which is already a machine`,
+        hint: 'List the host only once in generic.hosts.',
+      };
+    return {
+      isSame: false,
+      why: `${id} has the same address as ${first}, but port ${AGENT_PORT} can only reach one host`,
+      hint: 'List hosts behind the same router by their private addresses, and set ssh_proxy to reach them.',
+    };
+  }
+}

@@ -1,0 +1,136 @@
+/** Decides how to update a host's /etc/docker/daemon.json. Pure. */
+import { cmd, type HintInput } from '../errors.ts';
+import type { Command } from '../hint.ts';
+import { isDeepStrictEqual } from 'node:util';
+
+import { breaksOnReload } from './engine-issues.ts';
+import { compareEngines } from './engine-numbers.ts';
+import type { EngineFacts, HostFacts } from './host-facts.ts';
+import type { EngineSpec } from './desired-state.ts';
+import { logDefaults } from './log-defaults.ts';
+
+export type ConfigVerdict =
+  | { readonly do: 'keep' }
+  /** `keys` are the changed keys. `how` applies them to the engine, and is `start` if no engine is running. */
+  | {
+      readonly do: 'write';
+      readonly text: string;
+      readonly keys: readonly string[];
+      readonly how: 'reload' | 'restart' | 'start';
+    }
+  /** The change requires a restart that the operator has not allowed. */
+  | { readonly do: 'wait'; readonly keys: readonly string[] }
+  | { readonly do: 'refuse'; readonly why: string; readonly hint: HintInput };
+
+/** Keys that a running engine applies without a restart (dockerd's manual, "Configuration reload behavior"). */
+const RELOADED: ReadonlySet<string> = new Set([
+  'debug',
+  'labels',
+  'live-restore',
+  'max-concurrent-downloads',
+  'insecure-registries',
+  'registry-mirrors',
+]);
+
+/** Flags of dockerd whose names differ from their keys in daemon.json. */
+const OTHER_FLAGS: Readonly<Record<string, readonly string[]>> = {
+  'registry-mirrors': ['--registry-mirror'],
+  'insecure-registries': ['--insecure-registry'],
+  'log-opts': ['--log-opt'],
+  labels: ['--label'],
+  'default-address-pools': ['--default-address-pool'],
+  'storage-driver': ['-s'],
+  debug: ['-D'],
+};
+
+/** The engine's default data directory. */
+export const DATA_ROOT = '/var/lib/docker';
+
+/** Returns the data directory of the host's engine. */
+export function dataRoot({ config, running }: EngineFacts): string {
+  if (isSnap({ running })) return '/var/snap/docker/common/var-lib-docker';
+  const named = config === null || config === 'damaged' ? undefined : config['data-root'];
+  return typeof named === 'string' && named.startsWith('/') ? named : DATA_ROOT;
+}
+
+/** The host's daemon.json with `engine_config` applied. */
+export function effectiveConfig({ config }: EngineFacts, spec: EngineSpec): Readonly<Record<string, unknown>> {
+  return { ...(config === 'damaged' ? {} : config), ...spec.config };
+}
+
+/** Storage drivers that keep images below `data-root`. The containerd image store has other names (`overlayfs`). */
+const CLASSIC_DRIVERS: readonly unknown[] = ['overlay2', 'fuse-overlayfs', 'btrfs', 'zfs', 'vfs'];
+
+const featureOf = (config: Readonly<Record<string, unknown>>, name: string): unknown =>
+  (config['features'] as Readonly<Record<string, unknown>> | null | undefined)?.[name];
+
+/** Warns when `data-root` is set but images are stored elsewhere, as on a new installation of Docker Engine 29. */
+export function imageStoreWarnings(engine: EngineFacts, config: Readonly<Record<string, unknown>>): string[] {
+  const root = config['data-root'];
+  if (typeof root !== 'string' || root === DATA_ROOT) return [];
+  if (CLASSIC_DRIVERS.includes(config['storage-driver'] ?? engine.storageDriver)) return [];
+  if (!(featureOf(config, 'containerd-snapshotter') ?? compareEngines(engine.version ?? '0', '29') >= 0)) return [];
+  return [
+    `Docker Engine ${engine.version} stores images and container layers in /var/lib/containerd, not in data-root. Mount the disk there too, or set storage-driver: overlay2 in engine_config`,
+  ];
+}
+
+/** Whether Docker would refuse to init or join a swarm because of its firewall backend. */
+function blocksSwarm({ version }: EngineFacts, config: Readonly<Record<string, unknown>>): boolean {
+  const isAllowed = featureOf(config, 'swarm-nftables') === true && compareEngines(version ?? '29.6', '29.6') >= 0;
+  return config['firewall-backend'] === 'nftables' && config['iptables'] !== false && !isAllowed;
+}
+
+/** Decides how to apply `engine_config` to a host. `mayRestart` is true if the operator requested a restart. */
+export function evaluateConfig(host: HostFacts, spec: EngineSpec, asRoot: Command, mayRestart: boolean): ConfigVerdict {
+  const { engine } = host;
+  if (spec.kind === 'none' || isSnap(engine)) return { do: 'keep' };
+  const refuse = (why: string, hint: HintInput): ConfigVerdict => ({ do: 'refuse', why, hint });
+  const inspectCommand = cmd`${asRoot} cat /etc/docker/daemon.json`;
+  if (engine.config === 'damaged') return refuse('/etc/docker/daemon.json is not valid JSON', inspectCommand);
+  const has = engine.config ?? {};
+  const wanted: Readonly<Record<string, unknown>> = { ...logDefaults(host, has, spec.config ?? {}), ...spec.config };
+  if (has['live-restore'] === true && wanted['live-restore'] !== false)
+    return refuse(
+      '/etc/docker/daemon.json enables live-restore, which is incompatible with swarm mode',
+      cmd`belt cluster update engine_config={"live-restore":false}`,
+    );
+  if (blocksSwarm(engine, has))
+    return refuse(
+      '/etc/docker/daemon.json sets firewall-backend to nftables, which is incompatible with swarm mode',
+      cmd`${asRoot} sh -c ${'sed -i s/\\"nftables\\"/\\"iptables\\"/ /etc/docker/daemon.json && systemctl try-restart docker'}`,
+    );
+  const keys = Object.keys(wanted).filter((key) => !isDeepStrictEqual(has[key], wanted[key]));
+  if (keys.length === 0) return { do: 'keep' };
+  const flags = engine.running.flatMap((daemon) => (daemon.uid === 0 ? (daemon.flags ?? []) : []));
+  const doubled = keys.filter((key) => [`--${key}`, ...(OTHER_FLAGS[key] ?? [])].some((flag) => flags.includes(flag)));
+  if (doubled.length > 0)
+    return refuse(
+      `${doubled.join(', ')} is set both as a dockerd flag and in engine_config, so dockerd would fail to start. Remove the flag or the key`,
+      cmd`systemctl cat docker.service`,
+    );
+  const isInstalled = engine.program !== null;
+  const root = dataRoot(engine);
+  if (keys.includes('data-root') && isInstalled && wanted['data-root'] !== root)
+    return refuse(
+      `Docker stores its images, volumes and Swarm state in ${root}, and would start empty with data-root ${String(wanted['data-root'])}`,
+      inspectCommand,
+    );
+  const how = applyMethod(engine, keys, has);
+  if (how === 'restart' && !mayRestart) return { do: 'wait', keys };
+  return { do: 'write', text: `${JSON.stringify({ ...has, ...wanted }, null, 2)}\n`, keys, how };
+}
+
+/** Returns the action that makes the engine apply the changed keys. */
+function applyMethod(
+  { running, version }: EngineFacts,
+  keys: readonly string[],
+  config: Readonly<Record<string, unknown>>,
+): 'start' | 'reload' | 'restart' {
+  if (!running.some(({ uid }) => uid === 0)) return 'start';
+  return keys.every((key) => RELOADED.has(key)) && !breaksOnReload(version, config) ? 'reload' : 'restart';
+}
+
+/** A snap has a separate configuration, which snap updates overwrite. */
+const isSnap = ({ running }: Pick<EngineFacts, 'running'>): boolean =>
+  running.some(({ program }) => program.startsWith('/snap/'));

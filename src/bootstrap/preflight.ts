@@ -1,0 +1,241 @@
+/** Preflight checks that decide whether a host can be bootstrapped, before anything is changed. Pure. */
+import { BeltError, cmd, type HintInput } from '../errors.ts';
+import { type Command, formatCommand } from '../hint.ts';
+import { openingLine } from '../net/host-firewall.ts';
+import { AGENT_PORT, DATA_PATH_PORT, ENGINE_PORT, GOSSIP_PORT, MESH_PORT, SWARM_PORT } from '../net/ports.ts';
+import type { Facts } from './facts.ts';
+import type { HostFacts } from './host-facts.ts';
+import { evaluateConfig } from './evaluate-config.ts';
+import { engineWarnings, evaluateEngine } from './evaluate-engine.ts';
+import type { DesiredState } from './desired-state.ts';
+
+/** A problem that blocks bootstrap. `why` is a sentence fragment, and `hint` is the command that fixes it. */
+export interface BootstrapBlocker {
+  readonly why: string;
+  readonly hint: HintInput;
+}
+
+/** The C library that the agent's Node.js is built for. */
+const GLIBC: readonly [number, number] = [2, 28];
+/** The maximum clock skew. Certificates are backdated by five minutes, of which one is reserved for delivery. */
+const CLOCK_MAX_MS = 240_000;
+/** Clock skew above this value causes a warning, in ms. */
+const CLOCK_WARNING_MS = 30_000;
+
+/** Less memory causes a warning. The smallest cloud machines have 512 MB, some of which the kernel reserves. */
+const MEMORY_MIN_MB = 400;
+
+/** The disk space that each step needs, in KB by directory. Includes both the archives and their unpacked files. */
+const REQUIRED_DISK_KB: Readonly<Record<string, Readonly<Record<string, number>>>> = {
+  runtime: { '/opt': 200_000 },
+  engine: { '/usr': 350_000, '/var': 250_000 },
+  agent: { '/opt': 8_000 },
+  certificate: { '/var': 2_000 },
+};
+/** The free inodes that an installation needs, with a margin. */
+const FILES_MIN = 5_000;
+
+/** Throws `unfit_host`, listing everything that blocks the planned steps. */
+export function requireSuitableHost(facts: Facts, wanted: DesiredState, planned: ReadonlySet<string>): void {
+  if (facts.host === null || planned.size === 0) return;
+  const blockers = bootstrapBlockers(facts.host, wanted, planned);
+  const [first] = blockers;
+  if (first === undefined) return;
+  throw new BeltError(
+    'unfit_host',
+    `Cannot bootstrap ${wanted.machine}: ${blockers.map(({ why }) => why).join('; ')}`,
+    { machine: wanted.machine, hint: first.hint },
+  );
+}
+
+/** Lists the problems that block the planned steps, most permanent first. */
+export function bootstrapBlockers(
+  host: HostFacts,
+  wanted: DesiredState,
+  planned: ReadonlySet<string>,
+): BootstrapBlocker[] {
+  const { asRoot } = wanted;
+  const permanent = systemBlocker(host, asRoot);
+  // Other problems are irrelevant on an unsupported system.
+  if (permanent !== null) return [permanent];
+  const engine = evaluateEngine(host, wanted.engine, asRoot);
+  const config = evaluateConfig(host, wanted.engine, asRoot, wanted.mayRestart);
+  const installs = planned.has('engine') && engine.do === 'install' && engine.recipe.packages.length > 0;
+  return [
+    ...clockBlockers(host, planned, asRoot),
+    ...addressBlockers(host, wanted),
+    ...(planned.has('mesh') && host.isMeshPortTaken ? [{ why: PORT_TAKEN, hint: cmd`${asRoot} ss -lunp` }] : []),
+    ...(planned.has('engine') && engine.do === 'refuse' ? [engine] : []),
+    ...(planned.has('engine-config') && config.do === 'refuse' ? [config] : []),
+    ...diskBlockers(host, planned, installs, asRoot),
+    ...(installs ? sourceBlockers(host, wanted) : []),
+  ];
+}
+
+function addressBlockers(
+  { addresses = [] }: HostFacts,
+  { expectedAddress, machine }: DesiredState,
+): BootstrapBlocker[] {
+  if (!expectedAddress || addresses.length === 0 || addresses.includes(expectedAddress)) return [];
+  const hint: HintInput = { commands: [cmd`belt restart ${machine}`], verbatim: true };
+  return [{ why: `its private interface with ${expectedAddress} is not up`, hint }];
+}
+
+const PORT_TAKEN = `the mesh requires port ${MESH_PORT}/udp, which is in use (possibly by another WireGuard interface)`;
+
+function systemBlocker(
+  { system, isSystemd, init, glibc, is32Bit }: HostFacts,
+  asRoot: Command,
+): BootstrapBlocker | null {
+  const hint = cmd`${asRoot} cat /etc/os-release`;
+  if (!isSystemd) return { why: `the agent requires systemd, but this is ${system} with ${init} as PID 1`, hint };
+  if (is32Bit) return { why: `the agent requires a 64-bit system, but this is 32-bit ${system}`, hint };
+  if (glibc === null || glibc[0] < GLIBC[0] || (glibc[0] === GLIBC[0] && glibc[1] < GLIBC[1]))
+    return {
+      why: `the agent requires glibc ${GLIBC.join('.')} or newer, but ${system} has ${glibc === null ? 'a different C library' : `glibc ${glibc.join('.')}`}`,
+      hint,
+    };
+  return null;
+}
+
+/** Reports an unreachable package repository. Skipped behind a proxy, which does the resolving and connecting. */
+function sourceBlockers(
+  { unresolved, unreached, usesProxy }: HostFacts,
+  { asRoot, engine }: DesiredState,
+): BootstrapBlocker[] {
+  if (usesProxy || engine.proxy !== undefined) return [];
+  if (unresolved !== null)
+    return [
+      {
+        why: `the package repository ${unresolved} cannot be resolved`,
+        hint: cmd`${asRoot} cat /etc/resolv.conf`,
+      },
+    ];
+  if (unreached === null) return [];
+  return [
+    {
+      why: `the package repository ${unreached} is unreachable. Use a NAT gateway, an HTTP proxy (machine_proxy=http://HOST:PORT) or an image that includes Docker Engine`,
+      hint: cmd`belt cluster update --help`,
+    },
+  ];
+}
+
+function clockBlockers({ aheadMs }: HostFacts, planned: ReadonlySet<string>, asRoot: Command): BootstrapBlocker[] {
+  return aheadMs === null || Math.abs(aheadMs) <= CLOCK_MAX_MS || !planned.has('certificate')
+    ? []
+    : [{ why: clockText(aheadMs), hint: cmd`${asRoot} timedatectl set-ntp true` }];
+}
+
+/** Formats clock skew, such as `its clock is 3 h behind this computer's`. */
+function clockText(aheadMs: number): string {
+  const seconds = Math.round(Math.abs(aheadMs) / 1000);
+  const [unit, size] = (
+    [
+      ['d', 86_400],
+      ['h', 3_600],
+      ['min', 60],
+      ['s', 1],
+    ] as const
+  ).find(([, length]) => seconds >= length * 2) ?? ['s', 1];
+  return `its clock is ${Math.round(seconds / size)} ${unit} ${aheadMs < 0 ? 'behind' : 'ahead of'} this computer's`;
+}
+
+/** Reports mounts with too little free space. `needs` is the required KB by mount. */
+function fullMounts({ freeKb }: HostFacts, needs: ReadonlyMap<string, number>, asRoot: Command): BootstrapBlocker[] {
+  return [...needs].flatMap(([mount, kb]) => {
+    const free = Math.min(...[...freeKb.values()].filter((one) => one.mount === mount).map((one) => one.kb));
+    const why = `${mount} has ${Math.floor(free / 1000)} MB free, but ${Math.ceil(kb / 1000)} MB are required`;
+    return free < kb ? [{ why, hint: cmd`${asRoot} df -h ${mount}` }] : [];
+  });
+}
+
+function diskBlockers(
+  host: HostFacts,
+  planned: ReadonlySet<string>,
+  installs: boolean,
+  asRoot: Command,
+): BootstrapBlocker[] {
+  const requiredKb = new Map<string, number>();
+  for (const step of planned) {
+    if (step === 'engine' && !installs) continue;
+    for (const [folder, kb] of Object.entries(REQUIRED_DISK_KB[step] ?? {}))
+      requiredKb.set(folder, (requiredKb.get(folder) ?? 0) + kb);
+  }
+  const found: BootstrapBlocker[] = [];
+  const needs = new Map<string, number>();
+  for (const [folder, kb] of requiredKb) {
+    const mount = host.freeKb.get(folder)?.mount ?? '/';
+    if (host.readOnly.includes(folder))
+      found.push({ why: `${folder} is not writable`, hint: cmd`${asRoot} findmnt --target ${folder}` });
+    else needs.set(mount, (needs.get(mount) ?? 0) + kb);
+    const files = host.freeFiles.get(folder);
+    if (files !== undefined && files < FILES_MIN)
+      found.push({ why: `${mount} has too few free inodes (${files})`, hint: cmd`${asRoot} df -i ${folder}` });
+  }
+  found.push(...fullMounts(host, needs, asRoot));
+  const barred = host.noExec.find((mount) => planned.has('runtime') && (mount === '/' || mount.startsWith('/opt')));
+  if (barred !== undefined)
+    found.push({
+      why: `${barred} is mounted noexec`,
+      hint: cmd`${asRoot} mount -o remount,exec ${barred}`,
+    });
+  return found;
+}
+
+/** Returns warnings about a usable host. They do not include the machine's name. */
+export function hostWarnings({ host }: Facts, wanted: DesiredState): string[] {
+  if (host === null) return [];
+  const { aheadMs, firewall, noExec, memoryMb, fileSystem } = host;
+  const hasEngine = wanted.engine.kind !== 'none';
+  const config = evaluateConfig(host, wanted.engine, wanted.asRoot, wanted.mayRestart);
+  return [
+    ...engineWarnings(host, wanted.engine),
+    ...(config.do === 'wait'
+      ? [
+          `changing ${config.keys.join(', ')} in engine_config requires a restart of Docker Engine: belt bootstrap --restart-engine ${wanted.machine}`,
+        ]
+      : []),
+    ...(aheadMs !== null && Math.abs(aheadMs) > CLOCK_WARNING_MS ? [clockText(aheadMs)] : []),
+    ...(firewall === null ? [] : [firewallText(firewall, wanted)]),
+    ...(hasEngine && memoryMb !== null && memoryMb < MEMORY_MIN_MB
+      ? [`only ${memoryMb} MB of memory; the agent and Docker Engine use about 200 MB`]
+      : []),
+    ...(hasEngine && fileSystem === 'overlayfs'
+      ? ['/var/lib/docker is on overlayfs (as in a container), so Docker Engine uses the slow vfs storage driver']
+      : []),
+    ...(hasEngine && noExec.some((mount) => mount.startsWith('/var'))
+      ? [
+          "/var is mounted noexec, so containers will not start until you move Docker's data-root (and /var/lib/containerd on Docker 29 or newer)",
+        ]
+      : []),
+  ];
+}
+
+/** Builds the firewall warning, with the command that opens the ports for other nodes and operators. */
+function firewallText(firewall: 'ufw' | 'firewalld', { asRoot, cluster }: DesiredState): string {
+  const tcp = [ENGINE_PORT, AGENT_PORT].map((port) => `${port}/tcp`);
+  const line =
+    cluster.mesh === true
+      ? openingLine(firewall, [`${MESH_PORT}/udp`, ...tcp], 'belt0')
+      : openingLine(firewall, [
+          ...tcp,
+          // Encrypted overlay networks.
+          'esp',
+          ...[SWARM_PORT, GOSSIP_PORT].map((port) => `${port}/tcp`),
+          ...[GOSSIP_PORT, DATA_PATH_PORT].map((port) => `${port}/udp`),
+        ]);
+  return `${firewall} is active. To open the ports that nodes require, run: ${formatCommand(cmd`${asRoot} sh -c ${line}`)}`;
+}
+
+/** Summarizes the host for a dry run: operating system, engine or package manager, proxy and free disk space. */
+export function describeHost({ system, engine, freeKb, packages, packager, usesProxy }: HostFacts): string {
+  const running = engine.running.find(({ uid }) => uid === 0);
+  const origin = ['docker-ce', 'docker.io', 'moby-engine'].find((name) => packages.has(name));
+  const from = running?.program.startsWith('/snap/') === true ? 'snap' : origin;
+  const engineText =
+    engine.program === null && running === undefined
+      ? `no Docker Engine (package manager: ${packager ?? 'unknown'})`
+      : `Docker Engine ${engine.version ?? '(unknown version)'}${from === undefined ? '' : ` (${from})`}${running === undefined ? ', not running' : ''}`;
+  const least = Math.min(...[...freeKb.values()].map(({ kb }) => kb));
+  return `${system}, ${engineText}${usesProxy ? ', behind a proxy' : ''}${Number.isFinite(least) ? `, ${Math.floor(least / 1_000_000)} GB free` : ''}`;
+}

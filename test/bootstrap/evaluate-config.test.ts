@@ -1,0 +1,117 @@
+/** How a host's daemon.json is updated, and whether the engine is reloaded or restarted. */
+import { describe, expect, test } from 'vitest';
+
+import { formatHint } from '../../src/hint.ts';
+import { evaluateConfig } from '../../src/bootstrap/evaluate-config.ts';
+import { EngineConfig } from '../../src/config/engine-keys.ts';
+import { safeParse } from 'valibot';
+import { DOCKER_IO, hostFacts } from './host-lines.ts';
+
+const file = (config: unknown): string =>
+  `engine-config ${Buffer.from(typeof config === 'string' ? config : JSON.stringify(config)).toString('base64')}`;
+const MIRROR = { 'registry-mirrors': ['https://mirror.example'] };
+const LOGS = { 'log-driver': 'local', 'log-opts': { 'max-size': '50m' } };
+const ROTATION = '"log-opts":{"max-size":"20m","max-file":"5"}';
+const SNAP = 'daemon 0 /snap/docker/2915/bin/dockerd';
+
+function evaluate(lines: readonly string[], config: Record<string, unknown> | undefined, mayRestart = false): string {
+  const { host } = hostFacts(lines);
+  if (host === null) throw new Error('the lines are of a host');
+  const verdict = evaluateConfig(
+    host,
+    { kind: 'docker', version: '', installUrl: '', config },
+    ['belt', 'exec', 'mg0', '--'],
+    mayRestart,
+  );
+  if (verdict.do === 'keep') return 'keep';
+  if (verdict.do === 'refuse') return `${verdict.why} → ${formatHint(verdict.hint)}`;
+  if (verdict.do === 'wait') return `wait for ${verdict.keys.join(' ')}`;
+  return `${verdict.how} ${JSON.stringify(JSON.parse(verdict.text))}`;
+}
+
+test.each([
+  ['29.1.3', { dns: ['10.0.0.2'] }, /^wait for registry-mirrors/],
+  ['29.1.3', {}, /^reload/],
+  ['29.3.0', { dns: ['10.0.0.2'] }, /^reload/],
+])('engine %s with %j is reloaded only if that keeps its name servers', (version, has, verdict) => {
+  expect(evaluate([`engine-version Docker version ${version}`, ...DOCKER_IO, file(has)], MIRROR)).toMatch(verdict);
+});
+
+const NFTABLES = { 'firewall-backend': 'nftables' };
+
+test.each([
+  ['29.1.3', NFTABLES, /incompatible with swarm mode/],
+  ['29.7.2', NFTABLES, /incompatible with swarm mode/],
+  ['29.1.3', { ...NFTABLES, features: { 'swarm-nftables': true } }, /incompatible with swarm mode/],
+  ['29.7.2', { ...NFTABLES, features: { 'swarm-nftables': true } }, /^keep$/],
+  ['29.1.3', { ...NFTABLES, iptables: false }, /^keep$/],
+  ['29.1.3', { 'firewall-backend': 'iptables', features: null }, /^keep$/],
+])('engine %s with the firewall backend of %j', (version, has, verdict) => {
+  expect(evaluate([`engine-version Docker version ${version}`, ...DOCKER_IO, file(has)], undefined)).toMatch(verdict);
+});
+
+describe('daemon.json', () => {
+  test.each<[string, readonly string[], Record<string, unknown> | undefined, string]>([
+    ['nothing is wanted', [...DOCKER_IO, file(LOGS)], undefined, 'keep'],
+    ['no engine yet', [], MIRROR, `start {${ROTATION},"registry-mirrors":["https://mirror.example"]}`],
+    [
+      'what a host has stays',
+      [file({ bip: '172.26.0.1/16' })],
+      { debug: true },
+      `start {"bip":"172.26.0.1/16",${ROTATION},"debug":true}`,
+    ],
+    ['as wanted', [...DOCKER_IO, file({ ...LOGS, mtu: 1400 })], LOGS, 'keep'],
+    ['a mirror needs no restart', DOCKER_IO, MIRROR, 'reload {"registry-mirrors":["https://mirror.example"]}'],
+    ['a log driver does', DOCKER_IO, { ...LOGS, ...MIRROR }, 'wait for log-driver log-opts registry-mirrors'],
+    [
+      'no JSON',
+      [file('{"debug": true,}')],
+      undefined,
+      '/etc/docker/daemon.json is not valid JSON → belt exec mg0 -- cat /etc/docker/daemon.json',
+    ],
+    ['an empty file is one', [...DOCKER_IO, file('\n')], undefined, 'keep'],
+    [
+      'live-restore excludes swarm mode',
+      [...DOCKER_IO, file({ 'live-restore': true })],
+      undefined,
+      `/etc/docker/daemon.json enables live-restore, which is incompatible with swarm mode → belt cluster update 'engine_config={"live-restore":false}'`,
+    ],
+    [
+      'and is switched off',
+      [...DOCKER_IO, file({ 'live-restore': true })],
+      { 'live-restore': false },
+      'reload {"live-restore":false}',
+    ],
+    ['a new folder for a new engine', [], { 'data-root': '/data' }, `start {${ROTATION},"data-root":"/data"}`],
+    ['the folder it has', [...DOCKER_IO, file({ 'data-root': '/data' })], { 'data-root': '/data' }, 'keep'],
+    [
+      'a new folder for one that has things',
+      DOCKER_IO,
+      { 'data-root': '/data' },
+      'Docker stores its images, volumes and Swarm state in /var/lib/docker, and would start empty with data-root /data → belt exec mg0 -- cat /etc/docker/daemon.json',
+    ],
+    ['a snap', [SNAP], LOGS, 'keep'],
+  ])('%s', (_what, lines, config, verdict) => {
+    expect(evaluate(lines, config)).toBe(verdict);
+  });
+  test('restarts the engine when a restart is allowed', () => {
+    expect(evaluate(DOCKER_IO, { mtu: 1400 }, true)).toBe('restart {"mtu":1400}');
+  });
+});
+
+test.each<[Record<string, unknown>, string | null]>([
+  [{ ...MIRROR, ...LOGS, labels: ['a=b'], 'default-address-pools': [{ base: '172.30.0.0/16', size: 24 }] }, null],
+  [{ 'insecure-registries': ['registry.lan:5000', '10.0.0.0/8'], 'data-root': '/data/docker' }, null],
+  [{ 'live-restore': true }, 'must be false, because swarm mode does not support it'],
+  [
+    { 'userns-remap': 'default' },
+    '"userns-remap" is not supported here. Set it in /etc/docker/daemon.json on the machines.',
+  ],
+  [
+    { hosts: ['tcp://0.0.0.0:2375'] },
+    '"hosts" is not supported here. Set it in /etc/docker/daemon.json on the machines.',
+  ],
+  [{ 'registry-mirrors': ['mirror.example'] }, 'must be a URL such as https://mirror.example'],
+])('engine_config %j', (config, problem) => {
+  expect(safeParse(EngineConfig, config).issues?.[0].message ?? null).toBe(problem);
+});

@@ -1,0 +1,111 @@
+/**
+ * A swarm model small enough to test every interruption point. It defines each step's effects, the invariants and the
+ * required final state, and is independent of the planners and the checker.
+ */
+import type { Step } from '../../../src/planning/steps/step.ts';
+
+export interface Node {
+  readonly name: string;
+  readonly datacenter: string;
+  role: 'manager' | 'worker' | 'machine';
+  up: boolean;
+  drained: boolean;
+  upgraded: boolean;
+  /** The node has its original machine, no machine, or a new one with the same name. */
+  machine: 'old' | 'none' | 'new';
+}
+
+export interface Model {
+  readonly nodes: Map<string, Node>;
+  leader: string;
+  /** Whether engines are downgraded. An older engine must not read a newer one's manager state. */
+  readonly goesBack: boolean;
+}
+
+export function copy({ nodes, ...rest }: Model): Model {
+  return { ...rest, nodes: new Map([...nodes].map(([name, node]) => [name, { ...node }])) };
+}
+
+export const managersOf = ({ nodes }: Model): Node[] => [...nodes.values()].filter(({ role }) => role === 'manager');
+
+/** Returns why the managers have no quorum, or null. `away` lists temporarily unavailable managers. */
+function broken(model: Model, away: readonly string[] = []): string | null {
+  const managers = managersOf(model);
+  const here = managers.filter(({ name, up }) => up && !away.includes(name)).length;
+  return here * 2 > managers.length ? null : `${here} of ${managers.length} managers are there`;
+}
+
+/** Applies a step to the first `max` of its nodes. Returns the violation, or null. */
+export function applyStep(model: Model, step: Step, max: number = step.on.length): string | null {
+  const nodes = step.on.slice(0, max).map((name) => model.nodes.get(name));
+  if (nodes.includes(undefined)) return `${step.do} of an unknown machine`;
+  const away = nodes.filter((node): node is Node => node?.role === 'manager').map(({ name }) => name);
+  const takesAway = ['upgrade', 'reboot', 'resize', 'stop'].includes(step.do);
+  if (takesAway && away.length > 1) return 'two managers are away at once';
+  if (takesAway && away.length > 0 && broken(model, away) !== null) return `${step.do}: ${broken(model, away)}`;
+  if (takesAway && away.includes(model.leader)) return 'the leader is taken away without a hand-over';
+  for (const node of nodes as Node[]) {
+    const why = one(model, node, step) ?? broken(model);
+    if (why !== null) return `${step.do} ${node.name}: ${why}`;
+  }
+  return null;
+}
+
+function one(model: Model, node: Node, step: Step): string | null {
+  // Bootstrap recovers a dead agent if its machine is still reachable.
+  const mustBeUp = !['forget', 'leave', 'bootstrap', 'destroy', 'create'].includes(step.do);
+  if (mustBeUp && !node.up) return 'it is down';
+  switch (step.do) {
+    case 'promote':
+      if (node.role !== 'worker') return `it is a ${node.role}`;
+      node.role = 'manager';
+      return null;
+    case 'demote':
+    case 'leave':
+    case 'forget': {
+      if (node.role === 'machine') return 'it is no node';
+      if (step.do === 'forget' && node.up) return 'it lives, and is forgotten';
+      if (step.do === 'leave' && node.up && !node.drained) return 'it leaves with work on it';
+      if (node.name === model.leader) return 'it leads';
+      node.role = step.do === 'demote' ? 'worker' : 'machine';
+      return null;
+    }
+    case 'join':
+      if (node.role !== 'machine') return `it is a ${node.role}`;
+      Object.assign(node, { role: step.as ?? 'worker', drained: false });
+      return null;
+    case 'lead':
+      if (node.role !== 'manager') return 'it is no manager';
+      model.leader = node.name;
+      return null;
+    case 'drain':
+      node.drained = true;
+      return null;
+    case 'activate':
+      node.drained = false;
+      return null;
+    case 'destroy':
+      if (node.role !== 'machine') return 'it is a node still';
+      Object.assign(node, { machine: 'none', up: false });
+      return null;
+    case 'create':
+      if (node.machine !== 'none') return 'there is a machine of its name';
+      Object.assign(node, { machine: 'new', up: true, upgraded: true });
+      return null;
+    case 'upgrade':
+    case 'reboot':
+    case 'resize':
+      if (!node.drained) return 'it is taken away with work on it';
+      if (model.goesBack && node.role === 'manager') return 'its older engine cannot read what it wrote as a manager';
+      node.upgraded = true;
+      return null;
+    case 'bootstrap':
+      node.up = true;
+      return null;
+    case 'pause':
+    case 'label':
+      return null;
+    default:
+      return `nobody knows what ${step.do} does`;
+  }
+}
