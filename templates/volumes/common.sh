@@ -8,6 +8,7 @@ key_of() { printf %s "$1" | sha256sum | cut -c 1-24; }
 home() { case $1 in /*) echo "$root/belt-binds/$(key_of "$1")" ;; *) echo "$root/volumes/$1" ;; esac; }
 data_of() { case $1 in /*) realpath -m "$1" ;; *) echo "$root/volumes/$1/_data" ;; esac; }
 has_data() { [ -f "$(data_of "$1")" ] || [ -n "$(find "$(data_of "$1")" -mindepth 1 -print -quit 2>/dev/null)" ]; }
+empty_mark() { echo "$root/belt-empty-$(key_of "$1")"; }
 incoming() {
   case $1 in
     /*) if mountpoint -q "$1"; then echo "$1/.belt-incoming"; else echo "$(data_of "$1").belt-incoming"; fi ;;
@@ -120,7 +121,8 @@ activate() {
   sync -f "$(home "$1")" || fail 'failed to write the copy to disk' 73
   [ -z "${2-}" ] || set_aside "$1" "$2"
   mv -T "$(home "$1")/belt-incoming" "$(home "$1")/_data" || exit 1
-  sync "$(home "$1")"
+  rm -f "$(empty_mark "$1")"
+  sync "$(home "$1")" "$root"
 }
 
 # remove VOLUME: Docker refuses while the container of an ended task exists, and Swarm may be removing that right now.

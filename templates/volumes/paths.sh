@@ -19,6 +19,21 @@ probe() {
   printf '{"kind":"%s","kb":%s,"definition":%s,"mounts":%s}\n' "$kind" "$(used_kb "$data")" "$definition" "${mounts:-null}"
 }
 
+# mark_empty NAME: prints `empty` if it had no data before this engine got a restored swarm. The mark serves a rerun,
+# and lasts until a copy is activated, or until an operator has started a service without one.
+mark_empty() {
+  mark=$(empty_mark "$1")
+  state=$(timeout 30 docker info --format '{{.Swarm.LocalNodeState}}') || fail 'Docker is not responding'
+  if [ "$state" = inactive ]; then
+    if has_own_data "$(data_of "$1")" || [ -n "$(users_of "$1")" ]; then rm -f "$mark"; else touch "$mark"; fi || exit 1
+    sync "$root"
+  elif grep -qs '^done ' "$root/swarm/belt-restored" && [ -n "$(users_of "$1")" ]; then
+    [ "$(timeout 30 docker node inspect --format '{{.Spec.Availability}}' self)" = drain ] || rm -f "$mark"
+  fi
+  ready
+  [ ! -e "$mark" ] || echo empty
+}
+
 # prepare_path PATH KB
 prepare_path() {
   folder=$(incoming "$1")
@@ -51,5 +66,6 @@ activate_path() {
   else
     mv -T "$folder" "$data"
   fi || exit 1
+  rm -f "$(empty_mark "$1")"
   sync -f "$data"
 }

@@ -234,6 +234,7 @@ function execute(
             early.sendLayers(plan.target.name, parts?.layers ?? layersOf(backup.images));
             if (parts?.defersData !== true)
               early.sendVolumes(volumes?.requiredOn([...managers, ...bare]) ?? [], progress);
+            await volumes?.markEmpty(volumeAccess(access), plan.target.name);
           }
           await own.restore?.(step, miss);
           await volumes?.stopServices(volumeAccess(access), Object.keys(open.store.state.machines), early);

@@ -20,7 +20,7 @@ import { pinLabel } from '../../planning/volumes/pin-label.ts';
 import { eachOf } from '../../concurrency/fan-out.ts';
 import type { SavedData } from '../../planning/backups/manifest.ts';
 import { isBindPath } from '../../planning/volumes/copies.ts';
-import { activateData, holdsData } from '../../swarm/backups/node-data.ts';
+import { activateData, holdsData, nameForReplaced, markIfEmpty } from '../../swarm/backups/node-data.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { noteRestored, restoreDataRecord } from '../../swarm/volumes/restored-data.ts';
 import { type EarlyTransfers, NODES_AT_ONCE } from './early-transfers.ts';
@@ -69,6 +69,8 @@ export class VolumeRestore {
   #order: StartOrder = new Map();
   /** The copies that are in place. */
   readonly #back: CopyDecision[] = [];
+  /** The first manager's copies that had no data before Swarm's state was restored. */
+  readonly #empty = new Set<VolumeSource | undefined>();
 
   /** `startMs`: how long to wait for the services. Zero if the caller waits, or their images are missing. */
   constructor(backup: FullBackup, sources: readonly VolumeSource[], startMs = START_MS) {
@@ -88,6 +90,21 @@ export class VolumeRestore {
   /** Whether any service may have to wait for its data. */
   get isNeeded(): boolean {
     return this.#sources.length > 0;
+  }
+
+  /**
+   * Call it before Swarm's state is restored. Docker restarts the first manager's tasks before belt can drain it, and
+   * the files of such a task must not count as data that is newer than the backup.
+   */
+  async markEmpty({ open }: VolumeAccess, manager: string): Promise<void> {
+    const own = this.#sources.filter(({ node }) => node === manager);
+    if (own.length === 0) return;
+    await using node = await open(manager);
+    for (const copy of own) {
+      // The transfer reports a backup that does not open.
+      const backup = await copy.open?.().catch(() => undefined);
+      if (await markIfEmpty(node, backup?.source ?? copy.volume)) this.#empty.add(copy);
+    }
   }
 
   /** Stops the services whose data is missing, and their dependents. Call it right after Swarm's state is restored. */
@@ -116,7 +133,10 @@ export class VolumeRestore {
     this.#decisions = decideCopies(wanted, pinned, { hosts, work: this.#work }).map((one) => ({
       ...one,
       // The agent takes the volume that a transfer has just created for data if it cannot read it.
-      action: one.action === 'keep' && early.foundEmpty(one) ? 'restore' : one.action,
+      action:
+        one.action === 'keep' && (early.foundEmpty(one) || this.#empty.has(this.#sourceOf(one)))
+          ? 'restore'
+          : one.action,
       isHome: one.isHome && !this.#sourceOf(one)?.mount,
     }));
     for (const [at, one] of this.#decisions.entries()) {
@@ -188,7 +208,7 @@ export class VolumeRestore {
             stopped,
           });
         };
-        const source = await this.#fill(access, decision, report, early).catch(fail);
+        const source = await this.#fill(ws, access, decision, report, early).catch(fail);
         const end = ends.get(decision)?.resolve;
         if (source === undefined) {
           end?.();
@@ -225,6 +245,7 @@ export class VolumeRestore {
 
   /** Returns the restored backup, or null if the node has data. */
   async #fill(
+    ws: Workspace,
     access: VolumeAccess,
     decision: CopyDecision,
     report: (note: string) => void,
@@ -240,10 +261,17 @@ export class VolumeRestore {
       );
     await using node = await access.open(name);
     const backup = await wanted.open?.();
-    if (await holdsData(node, backup?.source ?? volume)) return null;
+    const wasEmpty = this.#empty.has(wanted);
+    if (!wasEmpty && (await holdsData(node, backup?.source ?? volume))) return null;
     if (backup === undefined) throw noVolumeBackup(volume);
     if (!(await early?.take(decision))) await backup.stage(node, report);
-    await activateData(node, backup);
+    const keepAs = wasEmpty ? await nameForReplaced(node, backup.source, ws.ports.now()) : '';
+    await activateData(node, backup, keepAs);
+    if (wasEmpty && (await holdsData(node, keepAs)))
+      ws.tell(
+        'volume_backup',
+        `A task wrote to ${volume} on ${name} before it was restored. Its files are in ${keepAs}.`,
+      );
     return backup;
   }
 

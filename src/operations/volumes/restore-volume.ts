@@ -2,7 +2,7 @@
 import { BeltError, cmd } from '../../errors.ts';
 import { ARCHIVE_SUFFIX, backupsOfHome, newestBackup, stampOf } from '../../planning/volumes/backups.ts';
 import { currentHome, hasOneHome, requireVolumeName, type VolumeView } from '../../planning/volumes/locate.ts';
-import { planRestore, replacedName, type RestorePlan } from '../../planning/volumes/restore.ts';
+import { planRestore, type RestorePlan } from '../../planning/volumes/restore.ts';
 import { withJournalEntry } from '../../swarm/records/journal.ts';
 import { readVolumeBackups } from '../../swarm/volumes/backup-record.ts';
 import {
@@ -24,7 +24,7 @@ import { cleanPath } from '../../planning/volumes/storage-kinds.ts';
 import { homeOf, describeData, isBindPath } from '../../planning/volumes/copies.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
 import { isNotFound } from '../../files/file-store.ts';
-import { activateData } from '../../swarm/backups/node-data.ts';
+import { activateData, nameForReplaced } from '../../swarm/backups/node-data.ts';
 import { DataLock } from '../../swarm/volumes/data-lock.ts';
 import { findDataSource } from '../backups/data-source.ts';
 import type { BackupChoice } from '../backups/inspect-backups.ts';
@@ -153,11 +153,7 @@ async function execute(
     throw new BeltError('refused', `Standalone container ${container} uses volume ${volume}. Remove it first.`, {
       hint: cmd`belt volume ls --all ${name}`,
     });
-  const replaced = !replaces
-    ? null
-    : isBindPath(source)
-      ? `${replacedName(source)}-${stampOf(ws.ports.now())}`
-      : await node.freeName(replacedName(volume));
+  const replaced = replaces ? await nameForReplaced(node, source, ws.ports.now()) : null;
   await backup.stage(node, report);
   try {
     report('stopping services');

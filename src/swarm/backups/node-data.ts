@@ -7,6 +7,8 @@ import type { SavedData } from '../../planning/backups/manifest.ts';
 import { isBindPath } from '../../planning/volumes/copies.ts';
 import { requireVolumeName } from '../../planning/volumes/locate.ts';
 import type { CallOptions, NodeVolumes } from '../volumes/node-volumes.ts';
+import { replacedName } from '../../planning/volumes/restore.ts';
+import { stampOf } from '../../planning/volumes/backups.ts';
 
 const Strings = v.nullish(v.record(v.string(), v.string()));
 const Probe = v.object({
@@ -56,6 +58,16 @@ export async function probeData(node: NodeVolumes, name: string): Promise<Probed
 export async function holdsData(node: NodeVolumes, source: string): Promise<boolean> {
   if (!isBindPath(source)) return (await node.describe(source)).hasData;
   return ['file', 'data'].includes((await probeData(node, source)).kind);
+}
+
+/** Whether `source` had no data before the node got a restored swarm. The node keeps the answer for a rerun. */
+export async function markIfEmpty(node: NodeVolumes, source: string): Promise<boolean> {
+  return (await node.run(`inspect ${source}`, ['mark_empty', source], script())).trim() === 'empty';
+}
+
+/** An unused name for the data that a restore replaces. */
+export async function nameForReplaced(node: NodeVolumes, source: string, now: number): Promise<string> {
+  return isBindPath(source) ? `${replacedName(source)}-${stampOf(now)}` : node.freeName(replacedName(source));
 }
 
 /** Throws `disk` if `kb` do not fit. */

@@ -91,6 +91,7 @@ export class VolumeShell {
     home.data = home.incoming.data;
     if (home.incoming.isBackup) this.world.observer.restored(this.machine, home.data, this.session.process);
     delete home.incoming;
+    delete this.machine.emptyMarks?.[volume];
   }
 
   remove(volume) {
@@ -147,7 +148,15 @@ export class VolumeShell {
 
   probe(name) {
     const definition = this.volumes[name] ? volumeJson(this.machine, name) : null;
-    this.#ready(JSON.stringify({ kind: this.#home(name).data ? 'data' : 'empty', kb: 8, definition, mounts: null }));
+    this.#ready(JSON.stringify({ kind: this.#home(name)?.data ? 'data' : 'empty', kb: 8, definition, mounts: null }));
+  }
+
+  mark_empty(name) {
+    this.machine.emptyMarks ??= {};
+    const hasData = Boolean((this.volumes[name] ?? this.machine.paths[name])?.data);
+    if (!nodeOn(this.world, this.machine)) this.machine.emptyMarks[name] = !hasData;
+    else if (this.#isBusy(name)) delete this.machine.emptyMarks[name];
+    this.#ready(this.machine.emptyMarks[name] ? 'empty\n' : '');
   }
 
   read_data(volume) {
@@ -160,6 +169,7 @@ export class VolumeShell {
   }
 
   activate_path(path) {
+    delete this.machine.emptyMarks?.[path];
     // Every machine has the directory, so most backups of it are empty.
     if (this.#home(path).incoming.data !== null) this.activate(path);
   }

@@ -26,3 +26,22 @@ test.each([
     stderr: '',
   });
 });
+
+test.each([
+  ['a task wrote to it before the drain', '', 'users=task availability=drain', 'empty\n'],
+  ['its service is stopped', '', '', 'empty\n'],
+  ['it had data before', 'touch volumes/db/_data/old', '', ''],
+  ['the backup was activated', '', 'mkdir volumes/db/belt-incoming volumes/aside; activate db aside', ''],
+  ['its service was started without the backup', '', 'users=task', ''],
+])('a rerun of a restore knows whether a volume was empty if %s', (_case, before, after, stdout) => {
+  const root = mkdtempSync(`${tmpdir()}/belt-paths-`);
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  const script = `${renderShell('volumes/common.sh', { root })}${renderShell('volumes/paths.sh')}
+    docker() { case $1 in info) echo $swarm ;; ps) echo $users ;; node) echo $availability ;; esac; }
+    timeout() { shift; "$@"; }; lock() { :; }; ready() { :; }; sync() { :; }
+    cd "$root"; mkdir -p swarm volumes/db/_data; swarm=inactive users= availability=active; ${before}
+    mark_empty db >/dev/null
+    swarm=active; echo done x >swarm/belt-restored; touch volumes/db/_data/new; ${after}
+    mark_empty db`;
+  expect(spawnSync('sh', ['-c', script], { encoding: 'utf8' })).toMatchObject({ stdout, stderr: '', status: 0 });
+});
