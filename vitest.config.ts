@@ -22,6 +22,9 @@ const UNIT = [
   'test/swarm-agent/{protocol,raft,store}/**/*.test.ts',
 ];
 
+/** The files that CI leaves to `.ci/full`. */
+const DEFERRED = process.env['BELT_TEST_DEFERRED']?.split('\n') ?? [];
+
 const filesWith = (pattern: RegExp): string[] =>
   globSync('test/**/*.test.ts', { cwd: import.meta.dirname }).filter((file) =>
     pattern.test(readFileSync(path.join(import.meta.dirname, file), 'utf8')),
@@ -51,7 +54,7 @@ export default defineConfig({
       project('component', ['test/**/*.test.ts'], [...UNIT, ...ISOLATED, ...INTEGRATION], SHARED),
       project('isolated', ISOLATED, [...MOCKED, ...INTEGRATION], NATIVE),
       project('mocked', MOCKED, INTEGRATION),
-      project('integration', INTEGRATION, [], NATIVE),
+      project('integration', INTEGRATION, DEFERRED, NATIVE),
     ],
     setupFiles: ['test/setup.ts'],
     // Without credentials, the AWS SDK would ask this machine's metadata service.

@@ -5,6 +5,9 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node';
 const results = process.env['BELT_TEST_RESULTS'];
 const isLarge = process.env['BELT_E2E'] === 'large';
 
+/** The files that CI leaves to `.ci/full`. */
+const DEFERRED = process.env['BELT_TEST_DEFERRED']?.split('\n') ?? [];
+
 /** The longest files start first, so that both lanes end at about the same time. */
 const LONGEST = ['production', 'data-safety', 'volumes', 'lab-mesh', 'book', 'released-json', 'swarm', 'hosts'];
 
@@ -26,6 +29,7 @@ class LongestFirst extends BaseSequencer {
 export default defineConfig({
   test: {
     include: [isLarge ? 'test/e2e/**/*.large.ts' : 'test/e2e/**/*.e2e.ts'],
+    exclude: DEFERRED,
     globalSetup: ['test/e2e/setup.ts'],
     // Without credentials, the AWS SDK would ask this machine's metadata service.
     env: { AWS_EC2_METADATA_DISABLED: 'true' },

@@ -3,10 +3,9 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { afterAll, expect, test } from 'vitest';
+import { BELT } from '../program.ts';
 
-const BELT = fileURLToPath(new URL('../../bin/belt', import.meta.url));
 const root = mkdtempSync(path.join(tmpdir(), 'belt-odd-'));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 

@@ -5,15 +5,13 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { fileURLToPath } from 'node:url';
 
 import { afterAll, describe, expect, test } from 'vitest';
 
 import { SHARED_CACHE } from '../shared-cache.ts';
 import { asOneSession } from './one-session.ts';
 import { noMesh, sh, skipReason, until, type Said } from './stage.ts';
-
-const BELT = fileURLToPath(new URL('../../bin/belt', import.meta.url));
+import { BELT } from '../program.ts';
 
 describe.skipIf(skipReason !== null)('the book’s session', () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'belt-book-'));

@@ -6,7 +6,6 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { fileURLToPath } from 'node:url';
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import * as yaml from 'yaml';
@@ -21,8 +20,7 @@ import { generateSshKeyPair } from '../../src/ssh/key-pair.ts';
 import { waitForSsh } from '../../src/ssh/wait.ts';
 import { sh, skipReason } from './stage.ts';
 import { TestCluster } from './swarm-kit.ts';
-
-const BELT = fileURLToPath(new URL('../../bin/belt', import.meta.url));
+import { BELT } from '../program.ts';
 
 describe.skipIf(skipReason !== null)('a machine that cloud-init sets up', () => {
   const cluster = new TestCluster();

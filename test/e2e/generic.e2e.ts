@@ -6,7 +6,6 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { fileURLToPath } from 'node:url';
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
@@ -14,10 +13,10 @@ import { createDriver } from '../../drivers/docker/driver.ts';
 import type { Machine } from '../../src/machines/machine.ts';
 import { SHARED_CACHE } from '../shared-cache.ts';
 import { clear, clusterTag, make, OPTIONS, order, sh, skipReason, sshKey, until, type Said } from './stage.ts';
+import { BELT } from '../program.ts';
 
 /** Engines take a minute and are what other suites are about; `generic.large.ts` has them. */
 const ENGINE = process.env['BELT_E2E'] === 'large' ? 'docker' : 'none';
-const BELT = fileURLToPath(new URL('../../bin/belt', import.meta.url));
 
 describe.skipIf(skipReason !== null)('hosts that exist already', () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'belt-generic-'));

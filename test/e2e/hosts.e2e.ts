@@ -5,7 +5,6 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { fileURLToPath } from 'node:url';
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
@@ -13,8 +12,7 @@ import { createDriver } from '../../drivers/docker/driver.ts';
 import type { Machine } from '../../src/machines/machine.ts';
 import { SHARED_CACHE } from '../shared-cache.ts';
 import { clear, clusterTag, make, OPTIONS, order, sh, skipReason, sshKey, until, type Said } from './stage.ts';
-
-const BELT = fileURLToPath(new URL('../../bin/belt', import.meta.url));
+import { BELT } from '../program.ts';
 
 /** A host configuration: the commands that apply and revert it, and belt's expected output. */
 interface HostVariant {

@@ -8,10 +8,10 @@ import { expect } from 'vitest';
 import { Session } from './session.ts';
 import { until } from './stage.ts';
 import { STAMPED, stepTimes } from './step-times.ts';
+import { BELT } from '../program.ts';
 
 const MINUTES = 60_000;
 const example = (name: string): string => fileURLToPath(new URL(`../../examples/recovery/${name}.sh`, import.meta.url));
-const BELT = fileURLToPath(new URL('../../bin/belt', import.meta.url));
 
 /** A running container, and the machine it is on. */
 export type Container = readonly [id: string, node: string];
