@@ -15,7 +15,7 @@ export function buildTypes(root: string): void {
       stdio: 'inherit',
     },
   );
-  if (status !== 0) throw new Error(`types were not built: tsc ended with ${status}`);
+  if (status !== 0) throw new Error(`Failed to build types: tsc exited with ${status}`);
   const needed = new Set<string>();
   const take = (file: string): void => {
     if (needed.has(file)) return;

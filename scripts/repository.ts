@@ -38,11 +38,11 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
   const changed = withRepository(text, page ?? '');
   if (changed !== null && page === null)
     console.error(
-      'package.json has no repository, and the remote "origin" is no public address: links on npm\'s page will lead nowhere.\n' +
-        'git remote add origin https://…, and pack again.',
+      'package.json has no repository, and the remote "origin" is not a public URL. Links on the npm page will be broken.\n' +
+        'Run git remote add origin https://…, and pack again.',
     );
   else if (changed !== null) {
     writeFileSync(file, changed);
-    console.error(`package.json: repository is ${page} now, as the remote "origin"; commit it.`);
+    console.error(`Set repository in package.json to ${page}, from the remote "origin". Commit the change.`);
   }
 }

@@ -72,7 +72,7 @@ export class LocalEngine {
     this.#process = spawn('nsenter', words, { stdio: ['ignore', log, log] });
     const end = Date.now() + START_MS;
     while (!(await this.ask('GET', '/info').catch(() => null))) {
-      if (Date.now() > end || this.#process.exitCode !== null) throw new Error(`no engine: see ${folder}/log`);
+      if (Date.now() > end || this.#process.exitCode !== null) throw new Error(`dockerd failed: see ${folder}/log`);
       await sleep(50);
     }
   }

@@ -121,7 +121,7 @@ async function encryptBackup(half: Backup, { folder: packed, frozenMs, locked }:
 async function verify(at: number, file: Uint8Array, address: string, docker: Span, others: Span): Promise<void> {
   const trust = { identities: () => Promise.resolve(identities), roots: [agents.root], revoked: new Set<string>() };
   const backup = await readArchive(file, `backup ${at + 1}`, trust);
-  if (backup.docker === null) throw new Error('Docker’s half is not in it');
+  if (backup.docker === null) throw new Error('The backup does not contain Docker’s Swarm state');
   const { n, secrets } = await restored(backup.docker.folder, address, at);
   const agentValue = await agents.restored(backup.agents, `restored${at}`);
   const isWithin = (value: number, [from, to]: Span): boolean => from <= value && value <= to;
@@ -187,7 +187,7 @@ try {
     `Docker ${version}: ${frozen.length} of ${COUNT} backups in time, ${wrong} wrong; ` +
       `${written.acknowledged} writes to Docker, ${agents.written.acknowledged} to the agents`,
   );
-  console.log(`frozen for ${part(0.5)} ms (median), ${part(0.99)} (p99), ${part(1)} (most)`);
+  console.log(`frozen for ${part(0.5)} ms (median), ${part(0.99)} (p99), ${part(1)} (max)`);
 } finally {
   stopped = true;
   await agents.close();

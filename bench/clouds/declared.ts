@@ -10,7 +10,7 @@ import { declareAtLimits, faultsOf } from '../../test/clouds/declared-at-limits.
 
 const [first = '1000', more = '1200', ...clouds] = process.argv.slice(2);
 
-console.log('CLOUD         PART                  MADE   LIMITS    WAVES     TOOK   CALLS   THROTTLED');
+console.log('CLOUD         PHASE              CREATED   LIMITS    WAVES     TOOK   CALLS   THROTTLED');
 for (const cloud of clouds.length > 0 ? clouds : CLOUDS)
   for await (const phase of declareAtLimits(cloud, Number(first), Number(more))) {
     const { what, made, took, floor, waves, calls, throttled } = phase;

@@ -23,7 +23,7 @@ async function seconds(lines: readonly string[], file?: string): Promise<number>
     // Some agents respond late on a busy machine. Rerunning the command completes it.
     for (const line of lines)
       await site.done(line).catch(() => {
-        console.log(`typed again: ${line}`);
+        console.log(`Retrying: ${line}`);
         return site.done(line);
       });
     return (performance.now() - began) / 1000;
@@ -51,7 +51,7 @@ for (let round = 1; round <= rounds; round += 1) {
   declared.push(await seconds(['apply --yes'], FILE));
   const [hand = 0, file = 0] = [byHand.at(-1), declared.at(-1)];
   console.log(
-    `3/3 + ${workers}: by hand ${hand.toFixed(1)} s, from its file ${file.toFixed(1)} s, load ${loadavg()[0]?.toFixed(0)}`,
+    `3/3 + ${workers}: manual commands ${hand.toFixed(1)} s, cluster file ${file.toFixed(1)} s, load ${loadavg()[0]?.toFixed(0)}`,
   );
 }
 const ratio = Math.min(...declared) / Math.min(...byHand);

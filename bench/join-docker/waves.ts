@@ -149,7 +149,7 @@ async function byClient(): Promise<number | null> {
     ),
   );
   const failed = results.filter(({ status }) => status === 'rejected').length;
-  if (failed > 0) log(`${failed} failed by the client`);
+  if (failed > 0) log(`${failed} direct API joins failed`);
   const took = await listed(began).catch(() => null);
   await engines.renew();
   for (const { ID } of await until(() => workers().catch(() => null), 'the manager’s engine is back', 60_000))
@@ -166,7 +166,7 @@ function row(name: string, took: readonly (number | null)[]): string {
 setPriority(FIRST_NICE);
 try {
   await engines.open();
-  log(`${count + 1} engines run`);
+  log(`${count + 1} engines are running`);
   const machines: Machine[] = [];
   for (let at = 0; at <= count; at += 1) machines.push(await machineAt(at));
   const share = Math.ceil(count / hosts);
@@ -199,7 +199,7 @@ try {
   process.stdout.write(
     `| ${count} engines, s | best | median | worst | rounds that failed |\n| --- | --- | --- | --- | --- |\n`,
   );
-  process.stdout.write(row('by belt', belt) + row('all at once by a client', client));
+  process.stdout.write(row('belt', belt) + row('direct API client', client));
 } finally {
   await Promise.all(processes.map((one) => one.kill()));
   await harness.close();

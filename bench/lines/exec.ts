@@ -77,7 +77,7 @@ export async function compareExec({ hosts, rounds, window, programs }: ExecChoic
       const cost = await measured(words, at);
       took.set(name, [...(took.get(name) ?? []), { ...cost, hostsMs: hostsMs(sshd.pid) - before }]);
     }
-  row('exec', 'hosts', 'wall, s', 'its CPU, s', 'peak, MB', 'its CPU a host, ms', 'CPU of a host, ms');
+  row('exec', 'hosts', 'wall, s', 'client CPU, s', 'peak, MB', 'client CPU per host, ms', 'server CPU per host, ms');
   row(...Array.from({ length: 7 }, () => '---'));
   for (const [name, costs] of took) {
     const median = costs.toSorted((a, b) => a.wallMs - b.wallMs)[costs.length >> 1] as (typeof costs)[number];

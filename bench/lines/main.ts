@@ -92,7 +92,7 @@ if (process.env['BELT_BENCH_APART'] === undefined && /agents|apply|exec|guard/.t
   const again = [process.execPath, ...process.execArgv, ...process.argv.slice(1)];
   process.execve?.('/usr/bin/unshare', [...words, ...again], { ...process.env, BELT_BENCH_APART: '1' } as never);
 }
-row('on', 'line', 'wall, s', 'its CPU, s', 'peak, MB', 'state, MB');
+row('target', 'command', 'wall, s', 'CPU, s', 'peak, MB', 'state, MB');
 row(...Array.from({ length: 6 }, () => '---'));
 for (const part of values.parts.split(',')) {
   if (part === 'local') await onLocal();

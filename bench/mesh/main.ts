@@ -36,7 +36,7 @@ try {
 }
 const { address, managers, all, session, mesh } = await joinMesh(NODES);
 console.log(
-  `a node joins ${NODES} others: it has its address after ${address} ms, managers have it after ${managers}, all after ${all}; ` +
-    `each other is sent ${session} bytes by its session, and ${mesh} when it asks for the mesh`,
+  `a node joins ${NODES} others: address assigned after ${address} ms, managers updated after ${managers}, all nodes after ${all}; ` +
+    `each peer receives ${session} bytes through its session, and ${mesh} through its mesh request`,
 );
 process.exit(0);

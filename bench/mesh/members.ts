@@ -32,7 +32,7 @@ export async function joinMesh(nodes: number): Promise<Joined> {
     for (let at = 3; at < nodes; at += 1) await harness.join(await harness.machine(`node${at}`), 'worker', mg0);
     const havePeers = (names: readonly string[], count: number) => () =>
       names.every((name) => linkOf(name).peers.length === count);
-    await until(havePeers([...links.keys()], nodes - 1), 'all have all others', 60_000);
+    await until(havePeers([...links.keys()], nodes - 1), 'every node has all peers', 60_000);
     const others = [...links.keys()];
     const last = harness.machines.get(others.at(-1) ?? '')?.agent;
     const before = last?.identity.node?.membership as Membership;
@@ -40,11 +40,11 @@ export async function joinMesh(nodes: number): Promise<Joined> {
     const began = performance.now();
     const since = (): number => Math.round(performance.now() - began);
     await harness.join(fresh, 'worker', mg0);
-    await until(() => linkOf('fresh').address() !== null, 'it has its address');
+    await until(() => linkOf('fresh').address() !== null, 'the new node has an address');
     const address = since();
-    await until(havePeers(['mg0', 'mg1', 'mg2'], nodes), 'managers have it');
+    await until(havePeers(['mg0', 'mg1', 'mg2'], nodes), 'the managers have the new peer');
     const managers = since();
-    await until(havePeers(others, nodes), 'all have it', 60_000);
+    await until(havePeers(others, nodes), 'all nodes have the new peer', 60_000);
     const all = since();
     const after = last?.identity.node?.membership as Membership;
     const update = {

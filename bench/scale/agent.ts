@@ -66,13 +66,13 @@ async function measure(
   const idle: Figures[] = [];
   // The first run fills the compile cache.
   for (let round = -1; round < ROUNDS; round++) {
-    await until(async () => !(await isReady()), 'the one before is gone', 60_000);
+    await until(async () => !(await isReady()), 'the previous process has exited', 60_000);
     // Use a clean environment, like systemd. An inherited NODE_EXTRA_CA_CERTS would cost both programs 15 ms and
     // several megabytes, which real machines do not spend.
     const env = { PATH: process.env['PATH'], NODE_COMPILE_CACHE: join(folder, 'cache'), ...variables };
     const child = spawn(process.execPath, args, { stdio: ['ignore', 'ignore', 'inherit'], env });
     running.add(child);
-    await until(isReady, `${name} is there`, 120_000);
+    await until(isReady, `${name} is ready`, 120_000);
     const { cpuMs } = figuresOf(child.pid!);
     await sleep(IDLE_MS);
     if (round >= 0) {
@@ -101,7 +101,7 @@ try {
   const hasSession = async (): Promise<boolean> => (manager.agent?.manager?.sessionCount ?? 0) > 0;
   const bare = join(folder, 'bare.mjs');
   writeFileSync(bare, BARE);
-  process.stdout.write('| | CPU of the start, ms | resident, MB | its own, MB |\n| --- | --- | --- | --- |\n');
+  process.stdout.write('| | startup CPU, ms | resident, MB | private, MB |\n| --- | --- | --- | --- |\n');
   const { key, cert, roots } = worker.files.paths;
   let waited = 0;
   await measure('bare Node', [bare, key, cert, roots, manager.endpoint.address], async () => (waited += 1) % 50 === 0);

@@ -82,7 +82,7 @@ export class Host {
       this.#waiting.delete(answer.id);
     });
     child.once('exit', () => {
-      for (const [id, respond] of this.#waiting) respond({ id, error: `${this.name} has ended` });
+      for (const [id, respond] of this.#waiting) respond({ id, error: `${this.name} has exited` });
       this.#waiting.clear();
     });
     await this.ask({ do: 'start', machines: this.machines, version });
@@ -228,7 +228,7 @@ export class Fleet {
   async leader(): Promise<Host> {
     const { leader } = await this.cluster('cluster.status', {});
     const host = this.managers.find(({ name }) => name === leader);
-    if (host === undefined) throw new Error('no manager leads');
+    if (host === undefined) throw new Error('no leader');
     return host;
   }
 

@@ -30,7 +30,7 @@ const runs = process.argv.slice(2).map((file): Run => {
   const line = readFileSync(file, 'utf8')
     .split('\n')
     .findLast((one) => one.startsWith('{'));
-  if (line === undefined) throw new Error(`${file} holds no run with --json`);
+  if (line === undefined) throw new Error(`${file} contains no --json output`);
   return JSON.parse(line) as Run;
 });
 const sizes = runs.map(({ options }) => options.workers);

@@ -33,7 +33,7 @@ async function idleCost(fleet: Fleet): Promise<string> {
   if (!mesh) return summary;
   await fleet.operator.call(fleet.workers[0]!.machines[0]!.endpoint, 'node.rekey', {});
   const { outBytes } = await spent();
-  return `${summary}; ${((outBytes - idle.outBytes) / workers).toFixed(0)} bytes to each worker for a new key of one`;
+  return `${summary}; ${((outBytes - idle.outBytes) / workers).toFixed(0)} bytes to each worker per rotated node key`;
 }
 
 /** Measures heartbeat delay and the leader's resource usage. */

@@ -26,7 +26,8 @@ const { values } = parseArgs({
   },
 });
 const unknown = values.phases.split(',').filter((name) => !PHASES.has(name));
-if (unknown.length > 0) throw new Error(`no phase ${unknown.join(', ')}; there are: ${[...PHASES.keys()].join(', ')}`);
+if (unknown.length > 0)
+  throw new Error(`Unknown phase ${unknown.join(', ')}. Available: ${[...PHASES.keys()].join(', ')}`);
 const chosen = ['join', ...values.phases.split(',').filter((name) => name !== 'join')];
 
 interface Row {

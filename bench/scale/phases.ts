@@ -44,7 +44,7 @@ async function each<T>(items: readonly T[], window: number, action: (item: T) =>
 async function until(check: () => Promise<boolean>, what: string, everyMs = 100, forMs = PHASE_MS): Promise<void> {
   const end = performance.now() + forMs;
   while (!(await check().catch(() => false))) {
-    if (performance.now() > end) throw new Error(`not within ${forMs / 1000} s: ${what}`);
+    if (performance.now() > end) throw new Error(`Timed out after ${forMs / 1000} s: ${what}`);
     await sleep(everyMs);
   }
 }
@@ -148,7 +148,7 @@ async function meshed({ fleet }: Bench): Promise<void> {
   const hosts = [...fleet.managers, ...fleet.workers];
   const count = fleet.machines.length - 1;
   const areFull = (): Promise<unknown[]> => Promise.all(hosts.map((host) => host.ask({ do: 'peers', count })));
-  await until(async () => (await areFull()).every(Boolean), 'all have all others', 500);
+  await until(async () => (await areFull()).every(Boolean), 'every node has all peers', 500);
 }
 /** Formats the CPU time used so far. */
 function costs({ managers, workers }: Fleet): string {
@@ -234,7 +234,7 @@ const failovers: Phase = async (bench) => {
 function areDown({ watch }: Bench, count: number): Promise<void> {
   return until(
     async () => (await watch.nodes()).filter(({ status }) => status === 'down').length >= count,
-    `${count} are seen to be down`,
+    `${count} nodes are down`,
     1000,
   );
 }
@@ -328,15 +328,15 @@ async function handOver({ fleet }: Bench, to: Host): Promise<void> {
 /** The phases in execution order. `waits` names the delay in a phase that is limited only by timers. */
 export const PHASES: ReadonlyMap<string, { readonly run: Phase; readonly waits?: string }> = new Map([
   ['join', { run: join }],
-  ['failovers', { run: failovers, waits: 'the pauses between the dials' }],
-  ['rest', { run: measureIdle, waits: 'nothing is done' }],
+  ['failovers', { run: failovers, waits: 'delays between connections' }],
+  ['rest', { run: measureIdle, waits: 'idle time' }],
   ['label on all', { run: label }],
   ['availability', { run: availability }],
   ['token rotation', { run: token }],
-  ['standby', { run: standby, waits: 'the pauses between the dials' }],
+  ['standby', { run: standby, waits: 'delays between connections' }],
   ['leader killed', { run: leaderKilled, waits: 'an election, then the spread of the sessions over time' }],
-  ['datacenter cut', { run: datacenterCut, waits: 'the 10 s until a silent node is down' }],
+  ['datacenter cut', { run: datacenterCut, waits: 'the 10 s until an unreachable node is down' }],
   ['CA rotation', { run: caRotated, waits: 'the batches of the rotation' }],
   ['workers killed', { run: hostKilled, waits: 'the 4 to 10 s until a lost node is down' }],
-  ['managers upgraded', { run: managersUpgraded, waits: 'sessions that look for the next leader' }],
+  ['managers upgraded', { run: managersUpgraded, waits: 'reconnecting to the new leader' }],
 ]);

@@ -72,7 +72,7 @@ export class Watch {
     for (const { name, status, silentMs } of nodes) {
       if (status !== 'down' || this.#expectedDown.has(name) || this.falselyDown.has(name)) continue;
       this.falselyDown.add(name);
-      process.stderr.write(`${name} is called down, silent for ${silentMs} ms\n`);
+      process.stderr.write(`${name} is reported as down, with no heartbeat for ${silentMs} ms\n`);
       if (this.falselyDown.size <= EXPLAINED) void this.#explain(name);
     }
   }

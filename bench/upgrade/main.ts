@@ -77,7 +77,7 @@ try {
   console.log(
     `writes: ${acknowledged} acknowledged, ${refused} refused, ${unknown} unknown; longest gap ${Math.round(ledger.longestGapMs)} ms`,
   );
-  console.log(`answers on the way: ${JSON.stringify(codes)}; broken promises: ${JSON.stringify(ledger.broken(found))}`);
+  console.log(`error codes: ${JSON.stringify(codes)}; violations: ${JSON.stringify(ledger.broken(found))}`);
   process.exitCode = unknown === 0 && ledger.broken(found).length === 0 ? 0 : 1;
 } finally {
   stopped = true;

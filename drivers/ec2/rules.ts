@@ -10,11 +10,11 @@ export const RULE_LIMITS: RuleLimits = { rules: 60, sources: null, added: 1 };
 
 /** The description on each rule that belt creates. */
 const OWN = 'belt';
-/** The description of a rule that admits a load balancer. These rules come and go with the balancer. */
+/** The description of a rule that admits a load balancer. These rules are added and removed with the balancer. */
 export const FOR_BALANCER = 'belt: load balancer';
 /**
  * ICMP type 3 code 4, which routers send for a packet that was too large. EC2 does not track a connection to a port
- * that is open to the world, such as the mesh's, and then lets the message in by a rule only ("Path MTU Discovery" in
+ * that is open to all addresses, such as the mesh's, so the message requires an explicit rule ("Path MTU Discovery" in
  * its user guide). Instances send 9001 bytes, and 1500 leave a region.
  */
 const TOO_LARGE: Sdk.IpPermission = {

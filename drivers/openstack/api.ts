@@ -147,7 +147,7 @@ export class OpenStackRegion {
       const links = (read[`${key}_links`] ?? []) as { rel: string; href: string }[];
       const next = (read.next as string | undefined) ?? links.find(({ rel }) => rel === 'next')?.href;
       found.push(...items);
-      // The link's host may be a proxy's inner one, so only its marker is used, and only after an empty page.
+      // The link's host may be internal to a proxy, so only its marker is used, and only after an empty page.
       marker = items.at(-1)?.id ?? new URLSearchParams(next?.split('?')[1]).get('marker') ?? undefined;
       if (next === undefined || marker === undefined || marker === at.marker) return found;
     }

@@ -185,7 +185,7 @@ class OpenStackDriver implements Driver {
   }
 }
 
-/** Confirms with a second list, because one wrongly empty list would cost the remaining servers their addresses. */
+/** Confirms with a second list, because one wrongly empty list would delete the remaining servers' addresses. */
 async function isEmptied(region: OpenStackRegion, clusterId: string, signal: AbortSignal): Promise<boolean> {
   const isEmpty = async (): Promise<boolean> => (await serversIn(region, clusterTag(clusterId), signal)).length === 0;
   if (!(await isEmpty())) return false;

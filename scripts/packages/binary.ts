@@ -41,5 +41,5 @@ export async function buildBinary(file: string, runtime: string, archive: string
 
 function run(...words: string[]): void {
   const { status } = spawnSync(process.execPath, words, { stdio: ['ignore', 'ignore', 'inherit'] });
-  if (status !== 0) throw new Error(`node ${words.join(' ')} ended with ${status}`);
+  if (status !== 0) throw new Error(`node ${words.join(' ')} exited with ${status}`);
 }

@@ -17,7 +17,7 @@ export interface Release {
   readonly name: string;
 }
 
-/** Lays the package's files out below `root`. */
+/** Copies the package's files into `root`. */
 export function layOut(root: string, { unpacked, runtime, name }: Release): void {
   const home = path.join(root, 'usr/lib/belt');
   const node = path.join(home, 'node_modules', name);
@@ -63,13 +63,13 @@ export function buildDeb(file: string, root: string, { version, arch }: Release)
     'Suggests: docker-cli, openssh-client',
     'Section: admin',
     'Priority: optional',
-    'Description: Docker Swarm clusters in bulk',
-    ' Machines of a cloud or your own, a certificate authority and agents on them,',
-    ' a quorum of managers over datacenters, and their recovery.',
+    'Description: create and operate Docker Swarm clusters',
+    ' belt provisions cloud machines or existing hosts with agents and certificates,',
+    ' spreads managers across datacenters, and recovers clusters after failures.',
     '',
   ];
   writeFileSync(path.join(root, 'DEBIAN/control'), control.join('\n'));
   const words = ['--build', '--root-owner-group', '-Zgzip', '-z6', root, file];
   const { status, error } = spawnSync('dpkg-deb', words, { stdio: ['ignore', 'ignore', 'inherit'] });
-  if (status !== 0) throw error ?? new Error(`dpkg-deb ended with ${status}`);
+  if (status !== 0) throw error ?? new Error(`dpkg-deb exited with ${status}`);
 }

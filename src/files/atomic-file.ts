@@ -13,12 +13,12 @@ import {
 import { open, rename, rm } from 'node:fs/promises';
 import path from 'node:path';
 
-/** The mode of everything belt keeps for itself. */
+/** The mode of belt's private files. */
 const PRIVATE = 0o600;
-/** Create, and fail where anything has the name, a link that leads nowhere among it. */
+/** Exclusive create. Fails if the path exists, even as a dangling symlink. */
 const NEW = 'wx';
 const TEMPORARY = /\.[0-9a-f]{24}\.tmp$/;
-/** Age from which a temporary file is what a kill left behind, ms: no write takes so long. */
+/** The age in ms at which a temporary file counts as a leftover of a killed process. No write takes this long. */
 const LEFT_BEHIND_MS = 3_600_000;
 
 /** Replaces `file` (temporary file, fsync, rename, directory fsync). Throws file system errors such as `ENOSPC`. */
@@ -60,14 +60,14 @@ export function replaceFileSync(file: string, content: string | Uint8Array): voi
   closeSync(folder);
 }
 
-/** A new file beside `file` with this content, 0600 and on disk; its path, for who links or renames it. */
+/** Writes and syncs a temporary file (mode 0600) next to `file`. Returns its path for the caller to link or rename. */
 export function writeBeside(file: string, content: string | Uint8Array): string {
   const temporary = temporaryName(file);
   const handle = openSync(temporary, NEW, PRIVATE);
   try {
     try {
       fchmodSync(handle, PRIVATE);
-      // Not writeSync, which leaves it to its caller to see that a disk took only a part.
+      // Unlike writeSync, writeFileSync handles partial writes.
       writeFileSync(handle, content);
       fsyncSync(handle);
     } finally {
@@ -80,24 +80,24 @@ export function writeBeside(file: string, content: string | Uint8Array): string 
   return temporary;
 }
 
-/** Whether the disk takes nothing, or nothing of this user's: what only looks does without. */
+/** Whether a write failed for lack of space, quota or write access. Read-only commands tolerate these errors. */
 export function isUnwritable(error: unknown): boolean {
   return /^(ENOSPC|EDQUOT|EROFS|EACCES)$/.test(String((error as NodeJS.ErrnoException).code));
 }
 
-/** What a write of `file` threw, with the path that the system leaves out: a full disk may be any. */
+/** Adds `file` to a write error that has no path, so that the user can see which disk is full. */
 export function writing(file: string, error: unknown): unknown {
   return error instanceof Error && 'syscall' in error && !('path' in error)
     ? Object.assign(error, { path: file })
     : error;
 }
 
-/** A name beside `file` that nothing has and that cannot be guessed: open it with `wx`, or make it as a folder. */
+/** Returns a unique, unpredictable path next to `file`. Open it with `wx`, or create it as a directory. */
 export function temporaryName(file: string): string {
   return `${file}.${process.getBuiltinModule('node:crypto').randomBytes(12).toString('hex')}.tmp`;
 }
 
-/** Removes the files and folders that writes which were killed have left in a folder of ours. */
+/** Removes the temporary files and directories that killed processes left in one of belt's directories. */
 export function clearTemporaries(folder: string, nowMs: number): void {
   for (const name of readdirSync(folder)) {
     if (!TEMPORARY.test(name)) continue;

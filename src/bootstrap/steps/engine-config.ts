@@ -16,9 +16,9 @@ export const engineConfig: BootstrapStep = {
     return `set ${verdict.keys.join(', ')} in Docker Engine${suffix}`;
   },
   act: ({ host }, { engine, asRoot, mayRestart }) => {
-    assert(host !== null, 'a machine without a host of its own has no engine');
+    assert(host !== null, 'a simulated machine has no engine');
     const verdict = evaluateConfig(host, engine, asRoot, mayRestart);
-    assert(verdict.do === 'write', 'what is refused is refused before');
+    assert(verdict.do === 'write', 'preflight rejects an unusable configuration');
     const bytes = Buffer.from(verdict.text);
     return {
       script: renderShell('bootstrap/engine-config.sh', { length: bytes.length, how: verdict.how }),

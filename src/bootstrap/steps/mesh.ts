@@ -20,7 +20,7 @@ export const mesh: BootstrapStep = {
     return isInstalled ? null : 'set up WireGuard for the mesh';
   },
   act: ({ host, hasMeshTools }) => {
-    assert(host !== null, 'a machine without a host of its own has no end of the mesh');
+    assert(host !== null, 'a simulated machine has no mesh interface');
     const files = [bytesOf('mesh/mesh.sh'), bytesOf('mesh/belt-mesh.service'), bytesOf('mesh/user-space.conf')];
     const [program, unit, userSpace] = files.map(({ length }) => length) as [number, number, number];
     const install = renderShell('bootstrap/mesh.sh', { program, unit, user_space: userSpace });

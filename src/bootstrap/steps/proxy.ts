@@ -18,7 +18,7 @@ export const proxy: BootstrapStep = {
     return files.get(PATH) === sha256 ? null : `use the proxy ${engine.proxy} for packages and images`;
   },
   act: (_facts, { engine }) => {
-    assert(engine.proxy !== undefined, 'the step acts only where a proxy is set');
+    assert(engine.proxy !== undefined, 'the step runs only if a proxy is set');
     const { hostname, port } = new URL(engine.proxy);
     const unit = unitOf(engine);
     const words = { proxy: engine.proxy, host: hostname, port: port || '80', direct: DIRECT, length: unit.length };

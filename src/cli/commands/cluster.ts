@@ -1,4 +1,4 @@
-/** `belt cluster new|update|use|config`: clusters made, configured and chosen. */
+/** `belt cluster new|update|use|config` creates, configures and selects clusters. */
 import {
   configurationOf,
   configureCluster,
@@ -9,7 +9,7 @@ import { fetchSecrets } from '../../workspace/assignments.ts';
 import { defineCommand } from '../command.ts';
 import { DRY_RUN, flag, text } from '../options.ts';
 
-/** With its CA, keys and configuration; it becomes the current one. */
+/** Creates a cluster with its CA, keys and configuration, and switches to it. */
 export const create = defineCommand({
   positionals: { name: 'one' },
   options: {
@@ -58,7 +58,7 @@ export const update = defineCommand({
   },
 });
 
-/** The cluster that lines without `--cluster` are about. */
+/** Selects the cluster for commands without `--cluster`. */
 export const use = defineCommand({
   positionals: { name: 'one' },
   examples: ['belt cluster use prod'],
@@ -68,7 +68,7 @@ export const use = defineCommand({
   },
 });
 
-/** Every key in force and where it comes from; secrets show only that they are there. */
+/** Prints each effective setting and its source. Secrets are masked. */
 export const config = defineCommand({
   options: {
     trust: flag('Review and approve settings that use your credentials or machines'),
@@ -76,7 +76,7 @@ export const config = defineCommand({
   },
   examples: ['belt cluster config', 'belt cluster config --trust'],
   async run(ctx, { trust, file }) {
-    // One that was named and is none has no configuration.
+    // Throws if the specified cluster does not exist.
     ctx.cluster();
     const claims = trust
       ? await (await import('../../operations/groups/setup-files.ts')).clusterFileClaims(ctx, file)

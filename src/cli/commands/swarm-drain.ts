@@ -1,5 +1,5 @@
 /** `belt swarm drain|activate RANGE` moves tasks to other nodes, or lets nodes receive tasks again. */
-import { activate as giveWork, drain, type Moved, planToDrain } from '../../operations/tasks/drain.ts';
+import { activate as activateNodes, drain, type Moved, planToDrain } from '../../operations/tasks/drain.ts';
 import { parseDuration } from '../../workspace/duration.ts';
 import { defineCommand } from '../command.ts';
 import type { Context } from '../command-context.ts';
@@ -33,7 +33,7 @@ export const activate = defineCommand({
   positionals: { ranges: 'many' },
   options: DRY_RUN,
   examples: ["belt swarm activate 'node[1:3]'"],
-  run: async (ctx, { ranges }) => showMoved(ctx, await giveWork(ctx, ctx.names(ranges)), 'active'),
+  run: async (ctx, { ranges }) => showMoved(ctx, await activateNodes(ctx, ctx.names(ranges)), 'active'),
 });
 
 function showMoved(ctx: Context, moved: readonly Moved[], is: string): void {

@@ -178,7 +178,7 @@ async function identityFile({ ports: { env } }: WorkspaceView): Promise<string> 
 
 async function identitiesFor(ws: WorkspaceView, named: string | undefined): Promise<Identities> {
   if (named === undefined) return ownIdentities(await identityFile(ws));
-  if (named === '-') return readIdentities((await ws.ports.readStdin?.(10_000)) ?? 'stdin', 'what came by stdin');
+  if (named === '-') return readIdentities((await ws.ports.readStdin?.(10_000)) ?? 'stdin', 'stdin');
   return readIdentities(readKeyFile(path.resolve(ws.ports.cwd, named)), named);
 }
 

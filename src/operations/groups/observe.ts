@@ -245,7 +245,7 @@ function seenNode(
     engineDownMs: isDown ? engineDownMs(history, name, engine?.changedAt ?? null, now) : 0,
     labels,
     drained: availability === 'drain',
-    // Assessed by `sparingData`, and only for nodes that a round would destroy.
+    // Assessed in `protect-data.ts`, and only for nodes that a round would destroy.
     keepsData: false,
   };
 }

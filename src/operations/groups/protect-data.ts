@@ -72,7 +72,7 @@ export function movingAmong(names: readonly string[], { members }: ObservedState
   });
 }
 
-/** The targets may not exist yet, so only the volumes themselves are judged. */
+/** The targets may not exist yet, so only the volumes themselves are checked. */
 async function movableVolumes(swarm: Swarm, names: readonly string[], signal: AbortSignal): Promise<Evacuee[]> {
   if (names.length === 0) return [];
   const view = await readVolumeView({ swarm, signal });
@@ -103,7 +103,7 @@ const namesIn = ({ steps }: Decision, action: Step['do']): string[] => [
   ...new Set(steps.flatMap((step) => (step.do === action ? step.on : []))),
 ];
 
-/** Rounds of questions after which all remaining machines are assessed together. */
+/** The number of assessment rounds after which all remaining machines are assessed together. */
 const SINGLE_ROUNDS = 3;
 
 /**

@@ -43,7 +43,7 @@ export interface ResolvedRequest {
   readonly ask: CreateAsk;
   /** The requested amount of memory, MB. Null when the size is a type name. */
   readonly leastMb?: number | null;
-  /** Whether the type that an amount of memory means changes with the cloud's stock. */
+  /** Whether the type that a memory size resolves to depends on the cloud's stock. */
   readonly followsStock?: boolean;
   /** Why the size or the image is unavailable. `ask` must not be ordered then. */
   readonly withdrawn?: string | undefined;
@@ -84,7 +84,7 @@ export async function resolveCreateRequests(
   const options = settings && driver ? await mistakes.later(() => ctx.driverOptions(driver.name, settings)) : undefined;
   if (settings === undefined || driver === undefined || options === undefined) {
     mistakes.throwAll();
-    throw new Error('a mistake was lost');
+    throw new Error('assertion failed: a failed validation throws');
   }
   const machines =
     mistakes.of(() => {

@@ -68,7 +68,7 @@ export async function scheduleBackups(ws: Workspace, request: ScheduleRequest): 
 
 type SwarmSchedule = Omit<BackupSchedule, 'left'>;
 
-/** Digests of what the schedule's encrypted part was made from. */
+/** Digests of the inputs to the schedule's encrypted data. */
 const ENCRYPTED_INPUTS = new ClusterRecord(
   'backup-seal',
   v.object({ version: v.literal(1), essentials: v.string(), rest: v.string() }),
