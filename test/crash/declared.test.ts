@@ -190,7 +190,7 @@ test('belt keep renews its certificate at half its lifetime, and warns of an una
   expect(await site.quick('apply --yes')).toMatchObject({ code: 0 });
   issueOperator(files, authority, 'night', days(80));
   rmSync(files.caKey);
-  const hookLog = path.join(site.folder, 'heard');
+  const hookLog = path.join(site.folder, 'hook.log');
   writeFileSync(path.join(site.folder, 'hook'), `#!/bin/sh\ncat >>${hookLog}\n`, { mode: 0o755 });
   const output = await site.quick(`keep --once --hook ${site.folder}/hook`);
   expect(output.stderr).toContain('Your operator certificate expires in 10 days');

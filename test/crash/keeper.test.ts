@@ -1,5 +1,5 @@
 /**
- * Sends kill -9 to `belt keep` during healing and to `belt apply` during an update, on driver `local`. A second keeper
+ * Sends kill -9 to `belt keep` during healing and to `belt apply` during an update, on driver `local`. A controller
  * in another folder must resume the work without creating duplicates. BELT_CRASH_KEEPERS sets the number of crash
  * points: twenty in `npm run test:crash`, none in `npm test`.
  */
@@ -57,7 +57,7 @@ async function seen(): Promise<{ readonly machines: string[]; readonly nodes: st
 }
 
 test.skipIf(COUNT === 0)(
-  `a keeper killed at ${COUNT} moments is followed by the next`,
+  `a second controller takes over from one killed at ${COUNT} moments`,
   { timeout: 3_600_000 },
   async () => {
     declare('512mb');
@@ -82,7 +82,7 @@ test.skipIf(COUNT === 0)(
         first.die(isUpdate ? ['apply', '--yes'] : ['keep', '--once'], death),
         second.belt(['keep', '--once', '--every', '60s']),
       ]);
-      const where = `${isUpdate ? 'apply' : 'keep'} ${JSON.stringify(death)}, ended by ${dead.signal}, then ${next.code}`;
+      const where = `${isUpdate ? 'apply' : 'keep'} ${JSON.stringify(death)}, killed by ${dead.signal}, then ${next.code}`;
       // Rerun `apply`, which may have been killed before it stored the desired state.
       const resume = () => (isUpdate ? first.quick('apply --yes') : second.quick('keep --once --cluster shop'));
       for (let polls = 0; (await resume()).code !== 0 || (await seen()).nodes.length !== WHOLE.length; polls += 1) {

@@ -94,7 +94,7 @@ test('every command that changes the cluster reports the lease holder', { timeou
     return [
       words,
       exit,
-      /ann is changing the cluster from \S+ \(belt apply, started \d{4}-/.test(text) ? 'told' : text,
+      /ann is changing the cluster from \S+ \(belt apply, started \d{4}-/.test(text) ? 'reported' : text,
     ];
   };
   const lines = [
@@ -128,7 +128,7 @@ test('every command that changes the cluster reports the lease holder', { timeou
     const anew = <T>(call: (client: typeof swarm) => Promise<T>): Promise<T> => call(swarm);
     const held = { who: 'ann', folder: 'hers', command: 'apply', patienceMs: 60_000, signal, now: Date.now, anew };
     const lease = await acquireLease(swarm, held);
-    expect(await Promise.all(lines.map(line))).toEqual(lines.map((words) => [words, 5, 'told']));
+    expect(await Promise.all(lines.map(line))).toEqual(lines.map((words) => [words, 5, 'reported']));
     await lease?.release();
   });
   await expectWhole();

@@ -49,7 +49,7 @@ test(`resumes an upgrade killed at ${COUNT} points (seed ${SEED})`, { timeout: 6
   const moments = Number(readFileSync(count, 'utf8'));
   let killed = 0;
   for (const [index, { at, how }] of deaths(SEED, moments, COUNT).entries()) {
-    const where = `moment ${at}, ${how}`;
+    const where = `crash point ${at}, ${how}`;
     const pids = new Map(cluster.nodes.map((node) => [node.name, cluster.pid(node)]));
     const lead = cluster.node(await leader());
     if ((await watched({ BELT_DIE_AT: String(at), BELT_DIE_HOW: how })) !== 0) killed += 1;
@@ -66,7 +66,10 @@ test(`resumes an upgrade killed at ${COUNT} points (seed ${SEED})`, { timeout: 6
     ]);
     const same = cluster.nodes.filter((node) => cluster.pid(node) === pids.get(node.name)).map(({ name }) => name);
     expect([where, same]).toEqual([where, []]);
-    await until(async () => /^Managers: 3 of 3 /m.test(await cluster.must('swarm', 'status')), `${where}: all manage`);
+    await until(
+      async () => /^Managers: 3 of 3 /m.test(await cluster.must('swarm', 'status')),
+      `${where}: all managers are reachable`,
+    );
   }
   expect(killed).toBeGreaterThan(COUNT / 2);
 });

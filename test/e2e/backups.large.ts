@@ -118,7 +118,7 @@ describe.skipIf(skipReason !== null || !motoFound)('backups', { timeout: 15 * MI
       const after = await count();
       const bytes = readFileSync(path.join(swarm.folder, file));
       const { agents, docker } = await readArchive(bytes, file, { identities, roots: null, revoked: new Set() });
-      if (docker === null) throw new Error('Docker’s half is not in it');
+      if (docker === null) throw new Error('The backup has no Swarm state');
       writeFileSync(path.join(swarm.folder, 'folder.tgz'), docker.folder);
       expect(await swarm.tried('cp folder.tgz node1:/root/folder.tgz')).toMatchObject({ code: 0 });
       const probe = `ADDRESS=${docker.facts.address}; ${PROBE}`.replaceAll("'", "'\\''");
@@ -133,6 +133,6 @@ describe.skipIf(skipReason !== null || !motoFound)('backups', { timeout: 15 * MI
     }
     const sorted = frozen.toSorted((a, b) => a - b);
     const part = (of: number): number => sorted[Math.ceil(of * sorted.length) - 1] ?? 0;
-    console.log(`${COUNT} backups: frozen for ${part(0.5)} ms (median), ${part(0.99)} (p99), ${part(1)} (most)`);
+    console.log(`${COUNT} backups: frozen for ${part(0.5)} ms (median), ${part(0.99)} (p99), ${part(1)} (max)`);
   });
 });

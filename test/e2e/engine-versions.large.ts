@@ -113,10 +113,10 @@ describe.skipIf(skipReason !== null).each(engines)(
     test('two of three managers are lost, and the swarm is rebuilt', async () => {
       await belt('kill --yes --force mg1 mg2');
       await belt('swarm rebuild --yes');
-      await until('mg0 leads alone', 2 * MINUTES, async () =>
+      await until('mg0 is the leader', 2 * MINUTES, async () =>
         (await session.dockerNodes('mg0')).some((row) => /^mg0 Ready Active Leader/.test(row)),
       );
-      await until('its services go on', 2 * MINUTES, async () => (await running()) === 4);
+      await until('the service recovers', 2 * MINUTES, async () => (await running()) === 4);
     });
 
     test('the last manager is lost, and a backup restores the service', async () => {

@@ -93,8 +93,8 @@ groups:
       return running[0]?.length === 4 && running[1]?.length === WORKERS;
     });
     await client.start();
-    await until('the client is answered', MINUTES, async () => (await client.asked()).includes('ok'));
-    writeFileSync(file('hook'), '#!/bin/sh\ncat >>heard\necho >>heard\n', { mode: 0o755 });
+    await until('the client gets a response', MINUTES, async () => (await client.asked()).includes('ok'));
+    writeFileSync(file('hook'), '#!/bin/sh\ncat >>hook.log\necho >>hook.log\n', { mode: 0o755 });
     controller = session.begin('keep --every 5s --hook ./hook');
   }, 20 * MINUTES);
   afterAll(async () => {
@@ -151,16 +151,16 @@ groups:
 
   test('pauses healing until an operator resumes it if half of the workers fail at once', async () => {
     await lose(...(await workers()).slice(0, WORKERS / 2));
-    await until('the hook hears of it', 3 * MINUTES, () =>
+    await until('the hook is notified', 3 * MINUTES, () =>
       Promise.resolve(
-        existsSync(file('heard')) &&
-          /"paused".*"web".*are unhealthy at the same time/.test(readFileSync(file('heard'), 'utf8')),
+        existsSync(file('hook.log')) &&
+          /"paused".*"web".*are unhealthy at the same time/.test(readFileSync(file('hook.log'), 'utf8')),
       ),
     );
     expect(await workers()).toHaveLength(WORKERS / 2);
     await belt('group resume web');
     await whole();
-    await until('all has come back', 5 * MINUTES, async () => (await workers()).length === WORKERS);
+    await until('all workers are replaced', 5 * MINUTES, async () => (await workers()).length === WORKERS);
     await whole();
   });
 
@@ -170,7 +170,7 @@ groups:
     if (manager === undefined || worker === undefined) throw new Error('no mg1, or no worker');
     await lose(manager, worker);
     const seen: string[] = [];
-    await until('mg1 manages again', 8 * MINUTES, async () => {
+    await until('mg1 is a manager again', 8 * MINUTES, async () => {
       const rows = await session.docker('mg0', "node ls --format '{{.Hostname}} {{.ManagerStatus}}'");
       const managers = rows.split('\n').filter((row) => / \S/.test(row));
       const dead = managers.filter((row) => row.endsWith(' Unreachable')).length;
@@ -180,11 +180,9 @@ groups:
         (await machines()).some(({ name, id }) => name === 'mg1' && id !== manager.id)
       );
     });
-    console.log(
-      `managers in Docker's list, look by look: ${seen.filter((one, at) => one !== seen[at - 1]).join(', ')}`,
-    );
+    console.log(`managers in Docker's list, per poll: ${seen.filter((one, at) => one !== seen[at - 1]).join(', ')}`);
     expect(seen.filter((one) => Number.parseInt(one, 10) >= MANAGERS && one.endsWith('dead'))).toEqual([]);
-    await until(`${worker.name} is back, labelled, and has work`, 8 * MINUTES, () => isBack(worker));
+    await until(`${worker.name} is replaced, labeled and running tasks`, 8 * MINUTES, () => isBack(worker));
     await whole();
   });
 

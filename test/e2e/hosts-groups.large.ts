@@ -68,7 +68,7 @@ ${listed.join('')}groups:
     expect((await tried('cluster new site')).code).toBe(0);
     const key = readFileSync(path.join(folder, '.belt/site/ssh_key.pub'), 'utf8').trim();
     for (const { publicIpv4 } of hosts)
-      await until('the owner lets the key in', MINUTES, async () => {
+      await until('the cluster’s key is authorized', MINUTES, async () => {
         const output = await owner.ssh(publicIpv4 ?? '', `echo '${key}' >> /root/.ssh/authorized_keys`);
         return output.code === 0;
       });
@@ -80,7 +80,7 @@ ${listed.join('')}groups:
   }, 2 * MINUTES);
 
   test(
-    'a keeper replaces a dead host with a free one, and waits with a warning if none is free',
+    'a controller replaces a dead host with a free one, and waits with a warning if none is free',
     async () => {
       const first = await addressOf('web1');
       await power('kill', first);
@@ -115,8 +115,8 @@ ${listed.join('')}groups:
     return [...text.matchAll(/^# {3}(\S.*?)(?: {4}#.*)?$/gm)].map(([, line = '']) => line);
   };
   /**
-   * Kills web1's host and waits for the running keeper to replace it with a free one. `belt` is the command prefix that
-   * runs belt in the keeper's environment.
+   * Kills web1's host and waits for the controller to replace it with a free one. `belt` is the command prefix that
+   * runs belt in the controller's environment.
    */
   async function isKept(belt: string): Promise<void> {
     const kept = async (): Promise<Machine[]> => JSON.parse(await shell(`${belt} ls --json`)) as Machine[];
@@ -131,7 +131,7 @@ ${listed.join('')}groups:
   }
 
   test(
-    'a keeper runs from the systemd and container templates',
+    'a controller runs from the systemd and container templates',
     async () => {
       const network = `belt-${tag.clusterId.slice(0, 8)}`;
       const controllerHost = `${network}-${CONTROLLER_HOST}`;

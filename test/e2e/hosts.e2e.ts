@@ -52,19 +52,19 @@ const HOST_VARIANTS: Readonly<Record<string, HostVariant>> = {
     listed: 'user: ops',
     says: [1, /sudo on mg0 requires a password/, /NOPASSWD/],
   },
-  'no rights to sudo': {
+  'no sudo permission': {
     on: `${OPS}; rm /etc/sudoers.d/ops`,
     off: NO_OPS,
     listed: 'user: ops',
     says: [1, /sudo on mg0 requires a password|User ops is not allowed to use sudo on mg0/, /NOPASSWD/],
   },
-  'sudo that wants a terminal': {
+  'sudo that requires a terminal': {
     on: `${OPS}; printf 'Defaults requiretty\\nops ALL=(ALL) NOPASSWD: ALL\\n' >/etc/sudoers.d/ops`,
     off: NO_OPS,
     listed: 'user: ops',
     says: [1, /sudo on mg0 requires a terminal/, /!requiretty/],
   },
-  'another shell, behind sudo': {
+  'a nonstandard shell with sudo': {
     on: `${OPS}; echo "ops ALL=(ALL) NOPASSWD: ALL" >/etc/sudoers.d/ops; printf '#!/bin/sh\\nexec /bin/sh "$@"\\n' >/bin/oddsh; chmod 755 /bin/oddsh; usermod -s /bin/oddsh ops`,
     off: `${NO_OPS}; rm /bin/oddsh`,
     listed: 'user: ops',
@@ -75,7 +75,7 @@ const HOST_VARIANTS: Readonly<Record<string, HostVariant>> = {
     off: 'cp /root/keys /root/.ssh/authorized_keys',
     says: [1, /cannot run commands on mg0.*"Backups only\."/],
   },
-  'a profile that talks and reads': {
+  'a login profile that prints and reads': {
     on: 'cp /root/.bashrc /root/rc 2>/dev/null; echo "echo Welcome; read answer" >/root/.bashrc',
     off: 'mv /root/rc /root/.bashrc 2>/dev/null || rm /root/.bashrc',
     says: [0, /would install Node.js/],
@@ -86,12 +86,12 @@ const HOST_VARIANTS: Readonly<Record<string, HostVariant>> = {
     listed: 'port: 2222',
     says: [0, /would install Node.js/],
   },
-  'a name server that does not answer': {
+  'an unreachable name server': {
     on: 'cp /etc/resolv.conf /root/resolv; printf "nameserver 127.0.0.99\\n" >/etc/resolv.conf',
     off: 'cat /root/resolv >/etc/resolv.conf',
     says: [1, /repository \S+ cannot be resolved/],
   },
-  'an /opt without room': {
+  'too little space in /opt': {
     on: 'mkdir -p /opt; mount -t tmpfs -o size=30m tmpfs /opt',
     off: 'umount /opt',
     says: [1, /\/opt has 3\d MB free, but 208 MB are required/, /belt exec mg0 -- df -h \/opt/],
@@ -115,12 +115,12 @@ const HOST_VARIANTS: Readonly<Record<string, HostVariant>> = {
       /belt cluster update 'engine_config=\{"live-restore":false\}'/,
     ],
   },
-  'a /usr that cannot be written to': {
+  'a read-only /usr': {
     on: 'mount --bind /usr /usr; mount -o remount,ro,bind /usr',
     off: 'umount --lazy /usr',
     says: [1, /\/usr is not writable/, /findmnt --target \/usr/],
   },
-  'a name that nobody knows, behind sudo': {
+  'an unresolvable host name with sudo': {
     on: `${OPS}; echo "ops ALL=(ALL) NOPASSWD: ALL" >/etc/sudoers.d/ops; cp /etc/hosts /root/hosts; hostname Web_1; : >/etc/hosts; cp /etc/resolv.conf /root/resolv; echo "nameserver 127.0.0.99" >/etc/resolv.conf`,
     off: `${NO_OPS}; cat /root/hosts >/etc/hosts; cat /root/resolv >/etc/resolv.conf; hostname h1`,
     listed: 'user: ops',
@@ -132,17 +132,17 @@ const HOST_VARIANTS: Readonly<Record<string, HostVariant>> = {
     off: 'dpkg -P containerd.io',
     says: [1, /would remove the installed containerd.io/, /belt cluster update engine=docker-ce/],
   },
-  'podman in Docker’s place': {
+  'Podman installed as docker': {
     on: deb('podman-docker', '/usr/bin/docker'),
     off: 'dpkg -P podman-docker',
     says: [1, /Podman is installed in place of Docker/, /apt-get remove -y podman-docker/],
   },
-  'an engine without root': {
+  'a rootless engine': {
     on: `${OPS}; cp /bin/sleep /home/ops/dockerd; setsid runuser -u ops -- /home/ops/dockerd 1000 >/dev/null 2>&1 & sleep 0.5`,
     off: `pkill -x dockerd; ${NO_OPS}`,
     says: [1, /Docker Engine runs rootless \(user \d+\)/, /apt-get install -y docker.io/],
   },
-  'an engine of snap': {
+  'an engine installed as a snap': {
     on: SNAP,
     off: NO_SNAP,
     says: [0, /mg0: would (?!.*install Docker Engine)install Node.js/, /as a snap/],
@@ -161,9 +161,9 @@ const HOLD_LISTS = [
   // struct flock of a 64-bit Linux: type, whence, start, length, process.
   '$lock = pack("s s x4 q q i x4", F_WRLCK, 0, 0, 0, 0)',
   'fcntl(F, F_SETLK, $lock) or die',
-  '$said = "/var/lib/belt/packages.log.last"; unlink $said',
-  'select(undef, undef, undef, 0.1) until -s $said && `cat $said` =~ /lock/',
-  'system("cp $said /root/met")',
+  '$log = "/var/lib/belt/packages.log.last"; unlink $log',
+  'select(undef, undef, undef, 0.1) until -s $log && `cat $log` =~ /lock/',
+  'system("cp $log /root/apt.log")',
 ].join('; ');
 
 describe.skipIf(skipReason !== null)('realistic hosts', () => {
@@ -259,7 +259,7 @@ describe.skipIf(skipReason !== null)('realistic hosts', () => {
       0,
       expect.stringMatching(/^mg1: done: remove the identity of mg0, /),
     ]);
-    const met = await sh('docker', ['exec', copy.id, 'cat', '/root/met']);
+    const met = await sh('docker', ['exec', copy.id, 'cat', '/root/apt.log']);
     expect(met.stdout).toMatch(/Could not get lock \S+lists\/lock. It is held by process \d+ \(perl\)/);
     expect(created.stderr).toMatch(/the same \/etc\/machine-id as mg0/);
     expect((await belt('bootstrap mg1 --dry-run')).stdout).toBe('mg1: nothing to do\n');

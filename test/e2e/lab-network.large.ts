@@ -76,7 +76,7 @@ describe.skipIf(skipReason !== null)('packets in two regions of EC2', () => {
   const machineOf = (name: string): Machine => machines.find((one) => one.name === name) as Machine;
   const namespaceOf = (sender: string): Namespace => {
     if (sender === 'operator') return HOST;
-    return sender === 'stranger' ? named('internet') : lab.namespaceOf(instance(machineOf(sender)));
+    return sender === 'outsider' ? named('internet') : lab.namespaceOf(instance(machineOf(sender)));
   };
   const flow = (from: string, to: string, by: 'public' | 'private', port: string, passes: boolean): Expectation => {
     const { publicIpv4, privateIpv4 } = machineOf(to);
@@ -104,7 +104,7 @@ describe.skipIf(skipReason !== null)('packets in two regions of EC2', () => {
     return [
       ...flows(['operator'], all, 'public', '22 2376 2378', true),
       ...flows(['operator'], all, 'public', '2375 2377 7946 7946/udp 4789/udp', false),
-      ...flows(['stranger'], all, 'public', '22 2375 2376 2377 2378 7946 7946/udp 4789/udp', false),
+      ...flows(['outsider'], all, 'public', '22 2375 2376 2377 2378 7946 7946/udp 4789/udp', false),
       ...flows(here, here, 'private', '2377 7946 7946/udp 4789/udp', true),
       ...flows(here, ['m0'], 'private', '2378', true),
       ...flows(here, ['w0', 'w1'], 'private', '2378 2376 22', false),
@@ -129,7 +129,7 @@ describe.skipIf(skipReason !== null)('packets in two regions of EC2', () => {
     group?.rules.push({ protocol: '-1', from: undefined, to: undefined, source: '0.0.0.0/0' });
     await lab.settled();
     const found = await deviations(expected(), namespaceOf);
-    expect(found.filter((one) => one.startsWith('stranger → ')).length).toBe(24);
+    expect(found.filter((one) => one.startsWith('outsider → ')).length).toBe(24);
     group?.rules.pop();
   });
 

@@ -45,7 +45,7 @@ async function newRoot(swarm: WorkingSwarm, names: readonly string[]): Promise<K
   await swarm.docker('mg0', 'swarm ca --rotate --detach --ca-cert ca.crt --ca-key ca.key');
   const isNew = async (name: string): Promise<boolean> =>
     new X509Certificate(await swarm.on(name, `cat ${CERTIFICATE}`)).verify(createPublicKey(key));
-  await until('Docker’s certificates by the new root', 3 * MINUTES, async () =>
+  await until('the new CA has signed Docker’s certificates', 3 * MINUTES, async () =>
     (await Promise.all(names.map(isNew))).every(Boolean),
   );
   return key;
@@ -67,7 +67,7 @@ export async function letExpire(swarm: WorkingSwarm, range: string, names: reado
   const files = clusterFiles({ folder: path.join(swarm.folder, '.belt'), projectFile: null }, swarm.cluster);
   const authority = loadAuthority(readFileSync(files.caCertificate, 'utf8'), readFileSync(files.caKey, 'utf8'));
   issueOperator(files, authority, 'ann', Date.now() - 100 * DAYS);
-  await until('the end of the agents’ certificates', 2 * MINUTES, async () =>
+  await until('the agents’ certificates have expired', 2 * MINUTES, async () =>
     Promise.resolve(Date.now() - stopped > AGENTS_SECONDS * 1000),
   );
 }

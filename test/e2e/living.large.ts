@@ -128,7 +128,7 @@ describe.skipIf(skipReason !== null)(`a running swarm of ${TOPOLOGY}+${COUNT}`, 
     );
     for (const client of clients) {
       await client.start();
-      await until('the client is answered', MINUTES, async () => (await client.asked()).includes('ok'));
+      await until('the client gets a response', MINUTES, async () => (await client.asked()).includes('ok'));
     }
   }, 20 * MINUTES);
   afterAll(async () => {
@@ -166,7 +166,7 @@ describe.skipIf(skipReason !== null)(`a running swarm of ${TOPOLOGY}+${COUNT}`, 
   test('replaces a dead manager without exceeding the manager count', async () => {
     const dead = (await namesOf('manager')).find((name) => name !== 'mg0') ?? '';
     await belt(`kill ${dead}`);
-    await until('it is missed', MINUTES, async () =>
+    await until('the manager is reported as unreachable', MINUTES, async () =>
       (await session.tried('swarm status')).stderr.includes(`${dead} is unreachable`),
     );
     const peaks: number[] = [];
@@ -189,7 +189,7 @@ describe.skipIf(skipReason !== null)(`a running swarm of ${TOPOLOGY}+${COUNT}`, 
     expect(Math.max(...peaks)).toBe(MANAGERS);
     expect((await session.dockerNodes('mg0')).filter((row) => / (Leader|Reachable)$/.test(row))).toHaveLength(MANAGERS);
     await belt(`start ${dead}`);
-    await until('doctor finds it lost', 2 * MINUTES, async () =>
+    await until('doctor reports the lost node', 2 * MINUTES, async () =>
       new RegExp(`lost node +${dead}`).test((await session.tried('doctor')).stdout),
     );
     await belt(`swarm leave --yes --force ${dead}`);
@@ -233,7 +233,7 @@ describe.skipIf(skipReason !== null)(`a running swarm of ${TOPOLOGY}+${COUNT}`, 
     });
   });
 
-  test('all engines become newer, whoever is killed on the way', async () => {
+  test('all engines become newer even if the command and the leader are killed', async () => {
     await belt(`swarm upgrade --engine 26.1 --dry-run ${ALL}`);
     await unnoticed(`swarm upgrade --engine 26.1 --surge --parallel ${WORKERS} ${ALL}`, CUTS);
     expect((await engines()).match(/ 26\.1/g)).toHaveLength(MANAGERS + WORKERS);

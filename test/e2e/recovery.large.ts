@@ -34,9 +34,9 @@ describe.skipIf(skipReason !== null)(`recovery of a ${SIZE} swarm`, { timeout: 1
     const began = Date.now();
     await now.timed('all nodes in Docker’s list', () => now.whole());
     await now.loadImage();
-    const [first = ['', '']] = await now.timed('services, once the image is there', () => now.running(workers));
+    const [first = ['', '']] = await now.timed('services after the image import', () => now.running(workers));
     const rto = (seconds + (Date.now() - began) / 1000).toFixed(1);
-    console.log(`from the command to all services: ${rto} s beside making machines and installing engines`);
+    console.log(`from the command to all services: ${rto} s excluding machine creation and engine installation`);
     await now.readsSecret(first);
     expect(await now.addresses()).toEqual(where);
     expect(await now.docker('mg0', "node inspect --format '{{.Spec.Labels.disk}}' node1")).toBe('ssd\n');
@@ -113,7 +113,7 @@ describe.skipIf(skipReason !== null)(`recovery of a ${SIZE} swarm`, { timeout: 1
     };
     const lines: string[] = [];
     for (let at = 0; at < 3; at += 1) {
-      const line = await until('the next line', 2 * MINUTES, named);
+      const line = await until('the next suggested command', 2 * MINUTES, named);
       lines.push(line);
       await now.belt(`${line}${line.startsWith('swarm') ? ' --yes' : ''}`);
     }
@@ -122,7 +122,7 @@ describe.skipIf(skipReason !== null)(`recovery of a ${SIZE} swarm`, { timeout: 1
     expect(lines).toEqual(['certs operator', like(/^certs renew 'mg\[0:2\],node/), forced]);
     await now.whole();
     const [first = ['', '']] = await now.running(count);
-    console.log(`back ${((Date.now() - began) / 1000).toFixed(1)} s after the machines`);
+    console.log(`recovered ${((Date.now() - began) / 1000).toFixed(1)} s after the machines`);
     await now.readsSecret(first);
     expect(await now.addresses()).toEqual(where);
   });

@@ -40,7 +40,7 @@ describe.skipIf(skipReason !== null)(`a swarm of release ${RELEASE}`, { timeout:
     await session.docker('mg0', `${create} --replicas 2 web:1 sh -c "${SERVE.replaceAll('$', '\\$')}"`);
     await until('web runs', 2 * MINUTES, async () => (await whereRuns(session, 'web')).length === 2);
     await client.start();
-    await until('the client is answered', MINUTES, async () => (await client.asked()).includes('ok'));
+    await until('the client gets a response', MINUTES, async () => (await client.asked()).includes('ok'));
   }, 15 * MINUTES);
   afterAll(async () => {
     isDone = true;

@@ -13,7 +13,7 @@ import { skipReason, until } from './stage.ts';
 
 const MINUTES = 60_000;
 
-/** Usage: `sh dress fedora|suse`. The last step hides Debian's package tools. */
+/** Usage: `sh emulate fedora|suse`. The last step hides Debian's package tools. */
 const EMULATE_DISTRO = `set -e
 export DEBIAN_FRONTEND=noninteractive
 case $1 in fedora) manager=dnf ;; suse) manager=zypper ;; esac
@@ -70,12 +70,12 @@ describe.skipIf(skipReason !== null)('hosts with RPM packages', { timeout: 10 * 
   test('install the engine with their package manager, and form a swarm', async () => {
     await session.belt('cluster new --driver docker rpms');
     await session.belt(`create 1gb ${hosts.join(' ')} --image debian-12`);
-    writeFileSync(path.join(session.folder, 'dress'), EMULATE_DISTRO);
+    writeFileSync(path.join(session.folder, 'emulate'), EMULATE_DISTRO);
     for (const host of hosts) {
       await until('sshd', MINUTES, async () => (await session.tried(`exec ${host} -- true`)).code === 0);
-      await session.belt(`cp dress ${host}:/root/dress`);
+      await session.belt(`cp emulate ${host}:/root/emulate`);
       await session.belt(
-        `exec ${host} -- 'sh /root/dress ${host} >/root/dressed 2>&1 || { tail /root/dressed; exit 1; }'`,
+        `exec ${host} -- 'sh /root/emulate ${host} >/root/emulate.log 2>&1 || { tail /root/emulate.log; exit 1; }'`,
       );
     }
     const output = await session.belt(`bootstrap ${hosts.join(' ')}`);

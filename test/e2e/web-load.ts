@@ -72,7 +72,7 @@ export class Client {
     const gaps = answers.slice(1).map((at, index) => at - (answers[index] ?? at));
     const failed = lines.filter(({ said }) => said !== 'ok');
     return {
-      words: `${this.#service}: ${lines.length} requests, ${failed.length} failed, ${Math.max(0, ...gaps)} ms at most between two answers`,
+      words: `${this.#service}: ${lines.length} requests, ${failed.length} failed, ${Math.max(0, ...gaps)} ms at most between responses`,
       failed: failed.map(({ at, said }) => `${new Date(at).toISOString()} ${said}`),
     };
   }

@@ -13,11 +13,11 @@ const TEXT = '# größe\ndriver: docker\n';
 
 test.each([
   ['UTF-8', Buffer.from(TEXT)],
-  ['UTF-8 with a mark', Buffer.from(`\uFEFF${TEXT}`)],
-  ['UTF-16, little end first', Buffer.from(`\uFEFF${TEXT}`, 'utf16le')],
-  ['UTF-16, big end first', Buffer.from(`\uFEFF${TEXT}`, 'utf16le').swap16()],
-  ['line ends of Windows', Buffer.from(TEXT.replaceAll('\n', '\r\n'))],
-  ['line ends of old editors', Buffer.from(TEXT.replaceAll('\n', '\r'))],
+  ['UTF-8 with a BOM', Buffer.from(`\uFEFF${TEXT}`)],
+  ['UTF-16LE', Buffer.from(`\uFEFF${TEXT}`, 'utf16le')],
+  ['UTF-16BE', Buffer.from(`\uFEFF${TEXT}`, 'utf16le').swap16()],
+  ['CRLF', Buffer.from(TEXT.replaceAll('\n', '\r\n'))],
+  ['CR', Buffer.from(TEXT.replaceAll('\n', '\r'))],
 ])('%s reads as the same text', (_name, bytes) => {
   const file = path.join(folder, 'file');
   writeFileSync(file, bytes);

@@ -24,7 +24,8 @@ const METHODS: Readonly<Record<string, (site: Site) => Promise<Installed>>> = {
 
 const requested = process.argv.slice(2);
 const unknown = requested.find((name) => !Object.hasOwn(METHODS, name));
-if (unknown !== undefined) throw new Error(`there is no way '${unknown}'; ways are ${Object.keys(METHODS).join(', ')}`);
+if (unknown !== undefined)
+  throw new Error(`Unknown method '${unknown}'. Available: ${Object.keys(METHODS).join(', ')}`);
 
 const folder = mkdtempSync(path.join(tmpdir(), 'belt-installs-'));
 const rows: string[] = [];
@@ -55,6 +56,6 @@ function run(words: readonly string[], env: NodeJS.ProcessEnv = process.env, isS
     stdio: ['ignore', isShown ? 'inherit' : 'pipe', 'inherit'],
     maxBuffer: 64 << 20,
   });
-  if (status !== 0) throw error ?? new Error(`${words.join(' ')} ended with ${status}`);
+  if (status !== 0) throw error ?? new Error(`${words.join(' ')} exited with ${status}`);
   return stdout ?? '';
 }

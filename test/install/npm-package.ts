@@ -18,7 +18,7 @@ export async function npmPackage({ folder, run }: Site): Promise<Installed> {
   const root = path.join(prefix, 'lib/node_modules/swarmbelt');
   checkNotices(root);
   const lost = lostLinks(root);
-  if (lost.length > 0) throw new Error(`links of the packed README lead nowhere: ${lost.join(', ')}`);
+  if (lost.length > 0) throw new Error(`The packed README has broken links: ${lost.join(', ')}`);
 
   // Use nothing from the checkout: the first node on the user's PATH, and a home without a cache.
   const env = { HOME: folder, PATH: `${path.join(prefix, 'bin')}:/usr/local/bin:/usr/bin:/bin`, npm_config_cache: '' };

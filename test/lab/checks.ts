@@ -52,14 +52,14 @@ export async function closedPaths(stage: Stage): Promise<string[]> {
   await stage.tried('network --check');
   const output = await stage.quietly('network --check --json');
   const { paths } = JSON.parse(output.stdout) as { paths: Closed[] };
-  if (paths.length === 0) throw new Error('no path was tried');
+  if (paths.length === 0) throw new Error('No path was probed');
   const closed = paths.filter(({ closedBy }) => closedBy !== null);
   return [...new Set(closed.map(({ to, port, protocol, closedBy }) => `${to} ${port}/${protocol} ${closedBy}`))].sort();
 }
 
 export async function checkPaths(stage: Stage): Promise<void> {
   const closed = await closedPaths(stage);
-  if (closed.length > 0) throw new Error(`belt network --check names closed paths: ${closed.join(', ')}`);
+  if (closed.length > 0) throw new Error(`belt network --check reports closed paths: ${closed.join(', ')}`);
 }
 
 /** Quotes text as one shell word. */

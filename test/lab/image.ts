@@ -115,7 +115,7 @@ export async function labImage(
     const { StatusCode: status } = (await container.wait()) as { StatusCode: number };
     if (status !== 0) {
       const log = (await container.logs({ stdout: true, stderr: true, tail: 5 })).toString('utf8');
-      throw new Error(`the lab's machine image cannot be made: ${log}`);
+      throw new Error(`Failed to build the lab's machine image: ${log}`);
     }
     const [repo, version] = tag.split(':');
     await container.commit({ repo, tag: version, changes: 'CMD ["/usr/local/sbin/lab-boot"]' });

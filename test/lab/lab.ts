@@ -93,7 +93,7 @@ export class Lab {
   }
 
   #fail(error: unknown): void {
-    console.error('the lab cannot follow its clouds:', error);
+    console.error('Failed to reconcile the lab with its clouds:', error);
     this.failures.push(error instanceof Error ? error : new Error(String(error)));
   }
 

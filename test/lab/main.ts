@@ -18,7 +18,7 @@ function scenarioNamed(name: string | undefined): Scenario {
   const found = Object.entries<Scenario>(SCENARIOS).find(([scenarioName]) => scenarioName === name)?.[1];
   if (found !== undefined) return found;
   console.error(
-    `${name === undefined ? USAGE : `no scenario ${name}`}; there are ${Object.keys(SCENARIOS).join(', ')}`,
+    `${name === undefined ? USAGE : `no scenario ${name}`}; available: ${Object.keys(SCENARIOS).join(', ')}`,
   );
   process.exit(2);
 }
@@ -27,7 +27,7 @@ function scenarioNamed(name: string | undefined): Scenario {
 async function handOver(stage: Stage): Promise<void> {
   const lines = Object.entries(stage.env).map(([key, value]) => `export ${key}='${value}'`);
   writeFileSync(`${stage.folder}/env`, `${lines.join('\n')}\n`);
-  console.log(`The cloud stands. In another terminal:\n  cd ${stage.folder} && . ./env\nCtrl-C takes it down.`);
+  console.log(`The cloud is running. In another terminal:\n  cd ${stage.folder} && . ./env\nCtrl-C removes it.`);
   await new Promise<void>((resolve) => {
     for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => resolve());
   });
@@ -57,14 +57,14 @@ async function down(): Promise<void> {
     await new Promise((resolve) => setTimeout(resolve, 100));
   await clearLab();
   release();
-  console.log('nothing of the lab is left');
+  console.log('Removed the lab');
 }
 
 const [verb, name] = process.argv.slice(2);
 if (verb === 'ls') {
   for (const [scenarioName, { about }] of Object.entries(SCENARIOS)) console.log(`${scenarioName.padEnd(14)}${about}`);
 } else if (skipReason !== null) {
-  console.error(`the lab cannot stand here: ${skipReason}`);
+  console.error(`Cannot run the lab on this host: ${skipReason}`);
   process.exitCode = 1;
 } else if (verb === 'down') await down();
 else if (verb === 'up') await run(scenarioNamed(name), handOver);

@@ -42,7 +42,7 @@ export async function attack(stage: Stage): Promise<void> {
     if (output !== wanted.join(', ')) throw new Error(`${who}: ${output}`);
   };
   const closed = { 2377: 'silent', 7946: 'silent' };
-  await expect('a stranger', named('internet'), mg0.publicIpv4, { 22: 'silent', 2376: 'silent', ...closed });
+  await expect('an outsider', named('internet'), mg0.publicIpv4, { 22: 'silent', 2376: 'silent', ...closed });
   await expect('a neighbour', neighbour, near.privateIpv4, closed);
   const within = { 22: 'silent', 2376: 'silent', 2377: 'open', 7946: 'open' };
   await expect('a worker over the mesh', neighbour, inMesh, within);
@@ -61,8 +61,8 @@ export async function packetSizes(stage: Stage): Promise<void> {
     `exec --json ${nodes.join(' ')} -- cat /sys/class/net/{belt0,docker_gwbridge}/mtu`,
   );
   for (const { name, stdout } of JSON.parse(output.stdout) as { name: string; stdout: string }[])
-    if (stdout !== '1420\n1370\n') throw new Error(`packets on ${name}: ${stdout}`);
-  await until('ingress has packets of 1370 bytes', 30_000, async () =>
+    if (stdout !== '1420\n1370\n') throw new Error(`Unexpected MTU on ${name}: ${stdout}`);
+  await until('ingress has an MTU of 1370 bytes', 30_000, async () =>
     (await stage.belt('docker network inspect ingress')).includes('"com.docker.network.driver.mtu": "1370"'),
   );
 }
@@ -79,7 +79,9 @@ export async function cutRegion(stage: Stage): Promise<void> {
   const nodes = await stage.nodes();
   const { id } = await nodeStateOf(stage, 'mg2');
   await stage.lab.cut(stage.lab.networkOf(hostIn(id)));
-  await until('the cut is seen', 60_000, async () => (await stage.belt('docker node ls')).includes('Unreachable'));
+  await until('Docker detects the partition', 60_000, async () =>
+    (await stage.belt('docker node ls')).includes('Unreachable'),
+  );
   await stage.belt('swarm label mg0 while=cut');
   await stage.belt('docker service update --detach --label-add while=cut web');
   await stage.lab.cut();
@@ -95,11 +97,11 @@ export async function killLeader(stage: Stage): Promise<void> {
   const began = performance.now();
   await stage.lab.loseFor(hostIn(id), async () => {
     await until(
-      'another leads',
+      'a new leader is elected',
       90_000,
       async () => (await stage.quietly(`--host ${other} docker service ls`)).code === 0,
     );
-    stage.say(`${leader} led and is off; after ${seconds(began)} s another leads`);
+    stage.say(`leader ${leader} is off; a new leader took over after ${seconds(began)} s`);
   });
   await fetched(stage, nodes, 240_000);
 }
@@ -127,7 +129,7 @@ export async function replaceManager(stage: Stage): Promise<void> {
   await stage.belt(`create 2gb mg2 --region ${region}`);
   await stage.belt('swarm join --manager mg0 mg2');
   const after = (await nodeAddresses(stage)).get('mg2');
-  if (after !== before) throw new Error(`mg2 was reached at ${before} and is at ${after}`);
+  if (after !== before) throw new Error(`The address of mg2 changed from ${before} to ${after}`);
   await fetched(stage, nodes, 240_000);
 }
 
@@ -141,7 +143,7 @@ export async function rebuild(stage: Stage): Promise<void> {
   await stage.belt('active mg0');
   const after = await nodeAddresses(stage);
   if (!isDeepStrictEqual(after, before))
-    throw new Error(`nodes were at ${inspect(before)} and are at ${inspect(after)}`);
+    throw new Error(`Node addresses changed from ${inspect(before)} to ${inspect(after)}`);
   await fetched(stage, nodes, 240_000);
 }
 
@@ -155,8 +157,8 @@ export async function migrateTo(stage: Stage, kind: 'mesh' | 'private'): Promise
   const ended = requestContinuously(machines.map(({ publicIpv4 }) => `http://${publicIpv4}:8080/`));
   const report = async () => {
     const { times, missed, longestMs } = await ended();
-    stage.say(`asked ${times} times, ${missed} without an answer, ${longestMs} ms the longest without one`);
-    if (missed > 0) throw new Error('the service was away');
+    stage.say(`${times} requests, ${missed} failed, longest gap ${longestMs} ms`);
+    if (missed > 0) throw new Error('The service was unavailable');
   };
   try {
     await migrated(stage, kind, nodes);
@@ -181,6 +183,6 @@ async function killedInTheMiddle(stage: Stage, line: string, kind: 'mesh' | 'pri
   const output = await stage.shell(
     `'${BELT}' ${line} >killed 2>&1 & until ${isMigrated}; do sleep 1; kill -0 $! || exit 9; done; kill -9 $!; cat killed`,
   );
-  stage.say(`killed after the first: ${output.stdout}${output.stderr}`);
+  stage.say(`killed after the first node: ${output.stdout}${output.stderr}`);
   if (output.code !== 0) throw new Error('the migration ended before it could be killed');
 }

@@ -61,7 +61,7 @@ export async function run(where: Namespace, script: string): Promise<string> {
     child.once('error', reject).once('close', resolve),
   );
   if (code === 0) return output;
-  throw new Error(`a script of the lab ended with ${code} in ${where}: ${complained.trim()}\n${script.slice(0, 2000)}`);
+  throw new Error(`A lab script exited with ${code} in ${where}: ${complained.trim()}\n${script.slice(0, 2000)}`);
 }
 
 /** Starts a lab server in a namespace and waits until it listens. Returns a function that stops it. */

@@ -33,13 +33,13 @@ async function restored(stage: Stage, line: string, nodes: readonly string[]): P
     return false;
   });
   const all = rest + since() - total;
-  stage.say(`from the command to all services: ${all.toFixed(0)} s beside making machines and installing engines`);
+  stage.say(`from the command to all services: ${all.toFixed(0)} s excluding machine creation and engine installation`);
 }
 
 async function sameAddresses(stage: Stage, before: ReadonlyMap<string, string>): Promise<void> {
   const after = await nodeAddresses(stage);
   if (!isDeepStrictEqual(after, before))
-    throw new Error(`nodes were at ${inspect(before)} and are at ${inspect(after)}`);
+    throw new Error(`Node addresses changed from ${inspect(before)} to ${inspect(after)}`);
 }
 
 /** Destroys all managers. The workers' containers must keep running during the restore. */
@@ -53,7 +53,7 @@ export async function loseManagers(stage: Stage): Promise<void> {
   await stage.lab.settled();
   await restored(stage, 'swarm restore latest --create --yes', nodes);
   const runs = await containers(stage, workers);
-  if (!isDeepStrictEqual(runs, ran)) throw new Error(`containers were ${inspect(ran)} and are ${inspect(runs)}`);
+  if (!isDeepStrictEqual(runs, ran)) throw new Error(`Containers changed from ${inspect(ran)} to ${inspect(runs)}`);
   await sameAddresses(stage, before);
   await fetched(stage, nodes, 240_000);
 }

@@ -34,29 +34,29 @@ export async function runScenario(stage: Stage, scenario: Scenario): Promise<voi
 
 /** Optional scenario steps. */
 const SCENARIO_STEPS = {
-  'move the laptop': moveLaptop,
-  'come back': restartNode,
-  'come back behind a closed port': restartNodeOverSsh,
+  'change the operator address': moveLaptop,
+  'restart a node': restartNode,
+  'restart a node over SSH': restartNodeOverSsh,
   'plain docker': plainDocker,
-  'all off and on': restartAll,
-  'all off and on unseen': restartAllExternally,
-  'chosen addresses': chosenAddresses,
-  'a route in the way': conflictingRoute,
+  'restart all': restartAll,
+  'restart all externally': restartAllExternally,
+  'configured addresses': chosenAddresses,
+  'conflicting route': conflictingRoute,
   'ports by label': portsByLabel,
-  'over to the mesh': (stage: Stage) => migrateTo(stage, 'mesh'),
-  'back from the mesh': (stage: Stage) => migrateTo(stage, 'private'),
+  'migrate to mesh': (stage: Stage) => migrateTo(stage, 'mesh'),
+  'migrate to private': (stage: Stage) => migrateTo(stage, 'private'),
   attacks: attack,
   metrics: scrapeFromInside,
   'packet sizes': packetSizes,
-  'a region cut off': cutRegion,
-  'the leader killed': killLeader,
-  'a manager replaced': replaceManager,
+  'partition a region': cutRegion,
+  'kill the leader': killLeader,
+  'replace a manager': replaceManager,
   rebuilt: rebuild,
   'everything lost': loseEverything,
   'everything and the folder lost': loseFolder,
   'the managers lost': loseManagers,
   'a volume moved': moveVolume,
-  'declared from nothing': declareFromNothing,
+  'apply from scratch': declareFromNothing,
 } as const;
 export type ScenarioStep = keyof typeof SCENARIO_STEPS;
 
@@ -66,7 +66,7 @@ async function restartNode(stage: Stage): Promise<void> {
   await stage.belt('stop node1');
   await stage.lab.settled();
   await stage.belt('start node1');
-  if ((await stage.belt('ip node1')) === before) throw new Error('node1 came back with its old address');
+  if ((await stage.belt('ip node1')) === before) throw new Error('node1 restarted with its old address');
   await isReady(stage, 'node1');
   await plainDocker(stage, 'node1', 'info --format {{.Swarm.LocalNodeState}}');
 }
@@ -81,7 +81,7 @@ async function restartNodeOverSsh(stage: Stage): Promise<void> {
   await stage.belt('network apply');
   await run(named('internet'), `iptables -D ${rule}`);
   if (output.code !== 0 || output.stderr.includes('updating the cluster failed'))
-    throw new Error('the agents were not told over SSH');
+    throw new Error('The agents were not updated over SSH');
   await isReady(stage, 'node2');
 }
 
@@ -101,7 +101,7 @@ async function restartAllExternally(stage: Stage): Promise<void> {
     stage.setting.turn?.(to);
     await stage.lab.settled();
   }
-  await until('the agents are told', 120_000, async () => (await stage.tried('network apply')).code === 0);
+  await until('the agents are updated', 120_000, async () => (await stage.tried('network apply')).code === 0);
   await fetched(stage, await stage.nodes(), 240_000);
 }
 
@@ -118,7 +118,7 @@ async function chosenAddresses(stage: Stage): Promise<void> {
   // Matches port 2377 (hex 0949) in the LISTEN state (0A).
   const listener = await stage.belt(`exec mg0 -- "cat /proc/net/tcp /proc/net/tcp6 | grep ':0949 0*:0000 0A'"`);
   if (!pool.includes('10.210.0.0/26') || / 0+:0949/.test(listener))
-    throw new Error('Docker has other addresses than were chosen');
+    throw new Error('Docker does not use the configured addresses');
 }
 
 /** A machine cannot join while one of its routes overlaps the swarm's address pool. */
@@ -128,7 +128,7 @@ async function conflictingRoute(stage: Stage): Promise<void> {
   await stage.belt(route('add'));
   const refused = await stage.tried('swarm join mg0 node2');
   if (refused.code === 0 || !refused.stderr.includes('node2 has a route to 10.210.0.32/27'))
-    throw new Error('a machine with a route to the swarm’s addresses was let in');
+    throw new Error('a machine with a route to the swarm’s addresses was allowed to join');
   await stage.belt(route('del'));
   await stage.belt('swarm join mg0 node2');
   await fetched(stage, ['mg0', ...WORKERS], 120_000);
@@ -149,7 +149,8 @@ async function portsByLabel(stage: Stage): Promise<void> {
     await stage.belt(`swarm ${line}`);
     seen.push(await open());
   }
-  if (seen.join(' ') !== 'node1 node1,node2 node2 ') throw new Error(`open were ${seen.join(' ')}`);
+  if (seen.join(' ') !== 'node1 node1,node2 node2 ')
+    throw new Error(`Unexpected nodes with an open port: ${seen.join(' ')}`);
 }
 
 /** The web server image is either preinstalled or pulled from a registry on the lab's internet. */
@@ -184,7 +185,7 @@ async function moveLaptop(stage: Stage): Promise<void> {
   try {
     await lab.fabric.moveOperator(ELSEWHERE);
     const blocked = await stage.tried('exec mg0 -- true');
-    if (blocked.code === 0) throw new Error('the new address was let in before belt was told of it');
+    if (blocked.code === 0) throw new Error('the new address was allowed before it was configured');
     await stage.belt('cluster update allow_from=me', { BELT_ADDRESS_ECHO: `http://${OUTSIDER}:${ECHO_PORT}/` });
     await stage.belt('network apply');
     await lab.settled();
@@ -192,7 +193,7 @@ async function moveLaptop(stage: Stage): Promise<void> {
     await stage.belt('swarm status');
     await lab.fabric.moveOperator(OPERATOR);
     const old = await stage.tried('exec mg0 -- true');
-    if (old.code === 0) throw new Error('the old address is still let in');
+    if (old.code === 0) throw new Error('the old address is still allowed');
   } finally {
     end();
     await lab.fabric.moveOperator(ELSEWHERE);
@@ -213,7 +214,7 @@ async function diagnoseBlockedPorts(stage: Stage, nodes: readonly string[], only
   const expected = [`node1 ${number}/${protocol} host firewall`, ...byCloud].sort();
   const closed = await closedPaths(stage);
   if (closed.join() !== expected.join())
-    throw new Error(`expected ${expected.join(', ')}; named: ${closed.join(', ')}`);
+    throw new Error(`expected ${expected.join(', ')}; reported: ${closed.join(', ')}`);
   await stage.belt(firewall('-D'));
   await stage.belt('network apply');
   await stage.lab.settled();

@@ -67,23 +67,23 @@ const BEHIND_NAT = [
 
 export const SCENARIOS = {
   ec2: {
-    about: 'one region of EC2: three zones, public addresses by translation',
+    about: 'one region of EC2: three zones, public addresses through NAT',
     create: [`create 2gb ${FIVE} --region ${ZONES}`],
     topology: '3/3',
-    then: ['metrics', 'move the laptop', 'declared from nothing'],
+    then: ['metrics', 'change the operator address', 'apply from scratch'],
     open: (lab) => openEc2(lab, {}),
   },
   mesh: {
-    about: 'three regions of EC2, whose private addresses are the same: engines meet over a mesh',
+    about: 'three regions of EC2 with overlapping private addresses, connected by a mesh',
     create: [`create 2gb ${FIVE} --region ${REGIONS.join(',')}`],
     topology: '3/3',
-    then: ['attacks', 'all off and on', 'all off and on unseen', 'a manager replaced'],
+    then: ['attacks', 'restart all', 'restart all externally', 'replace a manager'],
     port: { number: 51_820, protocol: 'udp' },
     open: (lab) => openEc2(lab, {}, REGIONS, 'auto'),
   },
   lost: {
     about:
-      'the same with 5/3 and ten workers; managers and then every machine are destroyed, and a backup brings them back',
+      'the same with 5/3 and ten workers; managers and then every machine are destroyed, and restored from a backup',
     create: [
       `create 2gb 'mg[0:4]' --region ${REGIONS.join(',')}`,
       `create 1gb 'node[1:10]' --region ${REGIONS.join(',')}`,
@@ -98,15 +98,15 @@ export const SCENARIOS = {
     about: 'the same with whichever engine BELT_LAB_ENGINE names: 20.10, 26.1 or 28.5',
     create: [`create 2gb ${FIVE} --region ${REGIONS.join(',')}`],
     topology: '3/3',
-    then: ['the leader killed', 'rebuilt'],
+    then: ['kill the leader', 'rebuilt'],
     port: null,
     open: (lab) => openEc2(lab, {}, REGIONS, 'auto'),
   },
   regions: {
-    about: 'three regions of DigitalOcean: engines meet over a mesh',
+    about: 'three regions of DigitalOcean, connected by a mesh',
     create: ["create 2gb 'mg[0:2]' 'node[1:2]' --region sgp1,nyc3,fra1"],
     topology: '3/3',
-    then: ['attacks', 'a region cut off', 'the leader killed', 'a manager replaced', 'rebuilt', 'all off and on'],
+    then: ['attacks', 'partition a region', 'kill the leader', 'replace a manager', 'rebuilt', 'restart all'],
     port: { number: 51_820, protocol: 'udp' },
     open: (lab) => openDigitalOcean(lab, 'auto'),
   },
@@ -127,10 +127,10 @@ export const SCENARIOS = {
     then: [
       'packet sizes',
       'attacks',
-      'a region cut off',
-      'the leader killed',
-      'a manager replaced',
-      'all off and on unseen',
+      'partition a region',
+      'kill the leader',
+      'replace a manager',
+      'restart all externally',
       'rebuilt',
     ],
     port: { number: 51_820, protocol: 'udp' },
@@ -159,17 +159,17 @@ export const SCENARIOS = {
     },
   },
   providers: {
-    about: 'one cluster file over EC2, DigitalOcean and an existing host; DigitalOcean goes away and returns',
+    about: 'one cluster file over EC2, DigitalOcean and an existing host; DigitalOcean has an outage and recovers',
     create: [],
     topology: '3/3',
     open: openProviders,
     play: playProviders,
   },
   nat: {
-    about: 'the same with a worker that has no public address: it goes out by one that its region shares',
+    about: 'three regions of EC2, with a worker behind a NAT gateway',
     create: BEHIND_NAT,
     topology: '3/3',
-    then: ['metrics', 'packet sizes', 'attacks', 'a region cut off', 'the leader killed'],
+    then: ['metrics', 'packet sizes', 'attacks', 'partition a region', 'kill the leader'],
     port: { number: 51_820, protocol: 'udp' },
     open: (lab) => openEc2(lab, { sharedAddress: SHARED }, REGIONS, 'auto'),
   },
@@ -182,25 +182,24 @@ export const SCENARIOS = {
     open: (lab) => openEc2(lab, { sharedAddress: SHARED }, REGIONS, 'auto'),
   },
   migrate: {
-    about: 'EC2 in one zone: the engines of a living swarm go over to a mesh, and back',
+    about: 'EC2 in one zone: a running swarm migrates to a mesh and back',
     create: [`create 2gb ${FIVE}`],
     topology: '3/1',
-    then: ['over to the mesh', 'packet sizes', 'attacks', 'all off and on', 'back from the mesh'],
+    then: ['migrate to mesh', 'packet sizes', 'attacks', 'restart all', 'migrate to private'],
     open: (lab) => openEc2(lab, {}),
   },
   addresses: {
-    about:
-      'EC2 again, with addresses for Docker as chosen; a machine that was off comes back with another public address',
+    about: 'EC2 with configured Docker addresses; a stopped machine restarts with a new public address',
     create: [`create 2gb ${THREE}`],
     topology: '1/1',
-    then: ['chosen addresses', 'a route in the way', 'ports by label', 'come back', 'come back behind a closed port'],
+    then: ['configured addresses', 'conflicting route', 'ports by label', 'restart a node', 'restart a node over SSH'],
     async open(lab) {
       const setting = await openEc2(lab, {});
       return { ...setting, config: `${setting.config}${CHOSEN}` };
     },
   },
   bastion: {
-    about: 'EC2 without public addresses but that of one machine, through which all others are reached; no way out',
+    about: 'EC2 with private machines behind a bastion, and no egress',
     create: [
       'create 1gb gate',
       'cluster update ec2.public_addresses=false ssh_proxy=gate',
@@ -211,12 +210,12 @@ export const SCENARIOS = {
     open: (lab) => openEc2(lab, {}),
   },
   proxy: {
-    about: 'EC2 without public addresses and engines: packages and images come by a web proxy, the one way out',
+    about: 'EC2 without public addresses and engines: packages and images come through a web proxy, the only egress',
     create: [
       'create 1gb gate',
       'cluster update ec2.public_addresses=false ssh_proxy=gate',
       `create 2gb ${FIVE} --region ${ZONES}`,
-      `$ ! '${BELT}' bootstrap mg0 >said 2>&1; cat said; grep -q 'is unreachable.*machine_proxy=' said`,
+      `$ ! '${BELT}' bootstrap mg0 >output 2>&1; cat output; grep -q 'is unreachable.*machine_proxy=' output`,
       `cluster update machine_proxy=http://${PROXY.address}:${PROXY.port}`,
     ],
     topology: '3/3',
@@ -243,7 +242,7 @@ export const SCENARIOS = {
     },
   },
   hosts: {
-    about: 'hosts that exist already, known by their names in DNS',
+    about: 'existing hosts with DNS names',
     create: [
       'cluster new site',
       '$ mkdir -m 700 ~/.ssh; for n in 1 2 3; do ssh-copy-id -f -i .belt/site/ssh_key.pub -o IdentityFile=owner -o ConnectionAttempts=60 -o StrictHostKeyChecking=no root@h$n.lab.example; done',
@@ -262,10 +261,10 @@ export const SCENARIOS = {
     },
   },
   azure: {
-    about: 'Azure: a virtual network for each region, public addresses by translation',
+    about: 'Azure: a virtual network for each region, public addresses through NAT',
     create: [`create 2gb ${FIVE} --region ${AZURE_ZONES}`],
     topology: '3/3',
-    then: ['declared from nothing'],
+    then: ['apply from scratch'],
     async open(lab) {
       const cloud = await AzureCloud.start(new PublicAddresses());
       lab.add(cloud);
@@ -296,7 +295,7 @@ export const SCENARIOS = {
     about: 'DigitalOcean: a VPC for each region, public addresses on the machines',
     create: [`create 2gb ${FIVE}`],
     topology: '3/1',
-    then: ['declared from nothing'],
+    then: ['apply from scratch'],
     open: (lab) => openDigitalOcean(lab, 'private'),
   },
 } satisfies Readonly<Record<string, Scenario>>;

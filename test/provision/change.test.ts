@@ -72,11 +72,11 @@ describe('changing machines', () => {
   test('reports a refused restart even though the machine is still running', async () => {
     const { view } = cloud({ a: { status: 'active' }, b: { status: 'active' } });
     const act: MachineChange<Box>['act'] = async ([id = '']) => {
-      if (id === 'a') throw new BeltError('driver_auth', 'may not');
+      if (id === 'a') throw new BeltError('driver_auth', 'forbidden');
     };
     const restart = { ...powerGoal('reboot', ({ status }: Box) => status), act };
     expect(summarize((await changeMachines(view, ['a', 'b'], restart, never)).outcomes)).toEqual([
-      'a may not',
+      'a forbidden',
       'b done',
     ]);
   });
@@ -127,13 +127,13 @@ describe('changing machines', () => {
       isRunning: ({ status }) => status === 'active',
       act: async ([id = '']) => {
         expect(all.get(id)?.status).toBe('off');
-        if (id === 'b') throw new BeltError('driver', 'no room');
+        if (id === 'b') throw new BeltError('driver', 'no capacity');
         (all.get(id) as Box).size = 'l';
       },
     };
     expect(summarize(await changeWhileOff(view, ['a', 'b', 'c'], change, power, never))).toEqual([
       'a done',
-      'b no room',
+      'b no capacity',
       'c done',
     ]);
     expect([...all.values()].map(({ status, size }) => `${status} ${size}`)).toEqual(['active l', 'active s', 'off l']);

@@ -10,11 +10,11 @@ const wanted = new Map([
 ]);
 
 test.each([
-  ['has what it shall have', 'r/1', ['base', 'managers'], null],
+  ['has the desired groups', 'r/1', ['base', 'managers'], null],
   ['lacks its role', 'r/1', ['base'], ['base', 'managers']],
   ['has another role', 'r/2', ['base', 'managers'], ['base']],
-  ['has a group of others', 'r/2', ['theirs', 'base'], null],
-  ['moves, and has a group of others', 'r/1', ['theirs', 'base'], ['theirs', 'base', 'managers']],
+  ['has a foreign group', 'r/2', ['theirs', 'base'], null],
+  ['moves, and has a foreign group', 'r/1', ['theirs', 'base'], ['theirs', 'base', 'managers']],
   ['is in no plan', 'r/3', ['base', 'theirs'], ['theirs']],
 ])('a machine that %s', (_, machine, groups, expected) => {
   expect(groupsOf({ machine, groups }, wanted)).toEqual(expected);

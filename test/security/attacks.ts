@@ -19,7 +19,7 @@ export function chanceOf(from: number): () => number {
   };
 }
 
-/** Runs `action` for 0 to `count` - 1 with a concurrency of `width`. */
+/** Runs `action` for 0 to `count` - 1 with limited concurrency. */
 export async function inLanes(count: number, width: number, action: (index: number) => Promise<void>): Promise<void> {
   let next = 0;
   const lane = async (): Promise<void> => {

@@ -32,7 +32,7 @@ beforeAll(async () => {
   await until(async () => {
     const nodes = await harness.nodes(managers[0]!);
     return nodes.every(({ dockerId, becoming }) => dockerId !== null && becoming === null);
-  }, 'every engine is believed, and has its role');
+  }, 'every engine is verified and has its role');
   // Wait out the period in which any new engine ID is refused, or the attempts below would fail for that reason.
   await new Promise((resolve) => setTimeout(resolve, 5_100));
 });
@@ -115,11 +115,11 @@ describe('a worker that claims another node’s engine', () => {
     const warning = await until(async () => {
       const { warnings } = await harness.client.cluster([managers[0]!.endpoint], 'cluster.status', {});
       return warnings.find((line) => line.includes('belt swarm promote node1'));
-    }, 'the operator is asked');
+    }, 'status warns about the promotion');
     expect(warning).toContain('was promoted with docker');
     expect((await row('node1')).role).toBe('worker');
     await harness.client.cluster([managers[0]!.endpoint], 'nodes.promote', { node: 'node1' });
-    await until(async () => (await row('node1')).managerStatus === 'reachable', 'the operator’s word makes it one');
+    await until(async () => (await row('node1')).managerStatus === 'reachable', 'the confirmed node is a manager');
   });
 });
 
@@ -130,11 +130,11 @@ describe('engine identity proofs', () => {
   const now = Date.now();
   const proof = proofBy(ca, 's', 'd1', proofText(claim));
   test.each<[string, EngineProof, Partial<typeof claim>, string | null]>([
-    ['holds', proof, {}, null],
+    ['a valid proof', proof, {}, null],
     ['of a manager', proofBy(ca, 's', 'd1', proofText(claim), { unit: 'swarm-manager' }), {}, null],
     ['of another node', proof, { node: 'm' }, 'its signature is invalid'],
     ['of another cluster', proof, { cluster: 'k' }, 'its signature is invalid'],
-    ['for another question', proof, { nonce: 'y' }, 'its signature is invalid'],
+    ['for another nonce', proof, { nonce: 'y' }, 'its signature is invalid'],
     ['of another engine', proof, { dockerId: 'd2' }, 'its certificate belongs to d1'],
     ['of another swarm', proofBy(ca, 't', 'd1', proofText(claim)), {}, 'its certificate belongs to another swarm'],
     [
@@ -144,7 +144,7 @@ describe('engine identity proofs', () => {
       'its certificate belongs to another swarm',
     ],
     [
-      'that ran out',
+      'that has expired',
       proofBy(ca, 's', 'd1', proofText(claim), { lifeMs: -7_200_000 }),
       {},
       'its certificate is expired or not yet valid',
@@ -188,13 +188,13 @@ describe('an engine with an encrypted key is identified only by a unique address
   ];
   test.each([
     ['its own', 'd1', '10.0.0.1', docker, [node, other], true],
-    ['its own, as IPv6 writes it', 'd1', '::ffff:10.0.0.1', docker, [node, other], true],
+    ['its own, as an IPv4-mapped address', 'd1', '::ffff:10.0.0.1', docker, [node, other], true],
     ['another’s', 'd2', '10.0.0.1', docker, [node, other], false],
-    ['seen at another’s', 'd2', '10.0.0.2', docker, [node, other], false],
-    ['nobody saw it', 'd1', null, docker, [node, other], false],
-    ['this machine’s own', 'd1', '127.0.0.1', [{ id: 'd1', address: '127.0.0.1' }], [node], false],
+    ['connecting from another node’s address', 'd2', '10.0.0.2', docker, [node, other], false],
+    ['an unknown source address', 'd1', null, docker, [node, other], false],
+    ['a loopback address', 'd1', '127.0.0.1', [{ id: 'd1', address: '127.0.0.1' }], [node], false],
     [
-      'one NAT before two engines',
+      'two engines behind one NAT',
       'd1',
       '9.9.9.9',
       docker.map((one) => ({ ...one, address: '9.9.9.9' })),
@@ -202,7 +202,7 @@ describe('an engine with an encrypted key is identified only by a unique address
       false,
     ],
     [
-      'one NAT before two nodes',
+      'two nodes behind one NAT',
       'd1',
       '9.9.9.9',
       [{ id: 'd1', address: '9.9.9.9' }],

@@ -94,7 +94,7 @@ function chainOf(length: number): ClientCredentials {
 
 const TERMS = { ca: [...server.ca], ALPNProtocols: [ALPN.call], checkServerIdentity: () => undefined };
 
-/** Sends `words` and returns the echo, or null if the connection closes first. */
+/** Sends the text and returns the echo, or null if the connection closes first. */
 function exchange(shown: ClientCredentials, words: string): Promise<string | null> {
   return new Promise((resolve) => {
     let received = '';

@@ -40,10 +40,13 @@ test('a demoted manager cannot send Raft messages over its existing connections'
     for (const socket of links) socket.write(encodeFrame(PING_FRAME, 'null'));
   }, 200);
   await harness.stop(demoted);
-  await until(() => leaderOf([first, second]), 'one of the others leads');
+  await until(() => leaderOf([first, second]), 'another manager is the leader');
   await harness.client.cluster([first.endpoint, second.endpoint], 'nodes.demote', { node: 'mg2' });
   const raft = () => [first, second].map(({ agent }) => agent!.manager!.group.status());
-  await until(() => raft().every(({ membership }) => membership.members.length === 2), 'it is out of Raft');
+  await until(
+    () => raft().every(({ membership }) => membership.members.length === 2),
+    'the demoted manager has left the Raft group',
+  );
   const before = raft().map(({ term }) => term);
   const to = { from: id, to: '', term: 1_000_000 };
   const lie = { type: 'append-reply', ...to, ok: false, index: 0, conflictTerm: 0, conflictIndex: 0 } as const;

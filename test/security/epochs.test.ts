@@ -173,7 +173,7 @@ test('repairs a corrupt epoch record, and --force overrides a false epoch from a
     writeText(join(raft, 'epoch.json'), '{"epoch":0,"newer":1e300}');
     expect(readEpochs(raft)).toEqual({ epoch: 0, newer: null });
     await own.start(mg0!);
-    await until(() => leaderOf([mg0!]), 'it leads');
+    await until(() => leaderOf([mg0!]), 'mg0 is the leader');
     // A known manager claims a false epoch within the bound, so the group must stop.
     mg0!.agent!.manager!.group.observeEpoch(UNSEEN_EPOCHS_MAX);
     const reform = (params: { epoch: number; force?: boolean }) =>

@@ -56,7 +56,7 @@ describe('never writes to a file planted at a predictable name', () => {
     const names = ['.tmp', '.new', `.${process.pid}.tmp`, `.${process.pid}.new`, `.${process.pid}`];
     names.forEach((end, index) => {
       if (index % 2 === 0) symlinkSync('victim', `${file}${end}`);
-      else writeFileSync(`${file}${end}`, 'laid', { mode: 0o666 });
+      else writeFileSync(`${file}${end}`, 'planted', { mode: 0o666 });
     });
   }
   const WRITERS: Readonly<Record<string, (file: string) => unknown>> = {
@@ -75,7 +75,7 @@ describe('never writes to a file planted at a predictable name', () => {
     const { mode } = statSync(at('f'));
     expect([readFileSync(at('f'), 'utf8') === 'precious', mode & 0o777]).toEqual([false, 0o600]);
     for (const name of readdirSync(folder).filter((name) => name !== 'f'))
-      expect(readFileSync(at(name), 'utf8')).toMatch(/^(precious|laid)$/);
+      expect(readFileSync(at(name), 'utf8')).toMatch(/^(precious|planted)$/);
   });
 
   test('temporary names are unique', () =>
@@ -136,7 +136,7 @@ test('verifies a cached file by its checksum', async () => {
     const { createHash } = await import('node:crypto');
     const sha256 = createHash('sha256').update('export {};').digest('hex');
     const kept = await keptAgent(at('agent.mjs'), sha256);
-    writeFileSync(kept, 'import("a-stranger")');
+    writeFileSync(kept, 'import("untrusted")');
     expect(readFileSync(await keptAgent(at('agent.mjs'), sha256), 'utf8')).toBe('export {};');
     chmodSync(at('cache'), 0o777);
     await expect(keptAgent(at('agent.mjs'), sha256)).rejects.toMatchObject({ code: 'refused' });
@@ -175,17 +175,17 @@ describe('folder ownership', () => {
   test.each<[string, FolderFacts, User, boolean, string | null]>([
     ['ours', { uid: 1000, gid: 1000, mode: 0o755 }, me, true, null],
     ['root’s', { uid: 0, gid: 0, mode: 0o755 }, me, false, null],
-    ['a stranger’s', { uid: 1001, gid: 1001, mode: 0o700 }, me, true, 'is owned by another user (1001)'],
-    ['writable for everybody', { uid: 1000, gid: 1000, mode: 0o757 }, me, true, 'world-writable'],
-    ['everybody’s and sticky, on the way', { uid: 0, gid: 0, mode: 0o1777 }, me, false, null],
-    ['everybody’s and sticky, itself', { uid: 0, gid: 0, mode: 0o1777 }, me, true, 'world-writable'],
-    ['a stranger’s and sticky, on the way', { uid: 7, gid: 7, mode: 0o1777 }, me, false, 'is owned by another user'],
-    ['of our own group', { uid: 1000, gid: 1000, mode: 0o775 }, me, true, null],
-    ['of a group of several', { uid: 1000, gid: 100, mode: 0o775 }, me, true, 'a group with other users'],
-    ['of a group of several, sticky, on the way', { uid: 0, gid: 50, mode: 0o3775 }, me, false, null],
+    ['another user’s', { uid: 1001, gid: 1001, mode: 0o700 }, me, true, 'is owned by another user (1001)'],
+    ['world-writable', { uid: 1000, gid: 1000, mode: 0o757 }, me, true, 'world-writable'],
+    ['world-writable and sticky, as a parent', { uid: 0, gid: 0, mode: 0o1777 }, me, false, null],
+    ['world-writable and sticky, as the folder itself', { uid: 0, gid: 0, mode: 0o1777 }, me, true, 'world-writable'],
+    ['another user’s and sticky, as a parent', { uid: 7, gid: 7, mode: 0o1777 }, me, false, 'is owned by another user'],
+    ['writable by a private group', { uid: 1000, gid: 1000, mode: 0o775 }, me, true, null],
+    ['writable by a shared group', { uid: 1000, gid: 100, mode: 0o775 }, me, true, 'a group with other users'],
+    ['writable by a shared group, sticky, as a parent', { uid: 0, gid: 50, mode: 0o3775 }, me, false, null],
     ['root’s, for root', { uid: 0, gid: 0, mode: 0o700 }, root, true, null],
-    ['of who typed sudo', { uid: 1000, gid: 1000, mode: 0o700 }, root, true, null],
-    ['of another, for root', { uid: 1001, gid: 1001, mode: 0o700 }, root, true, 'is owned by another user'],
+    ['owned by the sudo user', { uid: 1000, gid: 1000, mode: 0o700 }, root, true, null],
+    ['another user’s, for root', { uid: 1001, gid: 1001, mode: 0o700 }, root, true, 'is owned by another user'],
   ])('%s', (_, facts, user, isLast, why) => {
     const problem = openToOthers('/f', facts, user, isLast);
     if (why === null) expect(problem).toBeNull();
@@ -195,9 +195,9 @@ describe('folder ownership', () => {
   const PASSWD = ['root:x:0:0::/:/bin/sh', 'ann:x:1000:1000::/:/bin/sh', 'bob:x:1001:100::/:/bin/sh'];
   test.each<[string, string[], number, boolean]>([
     ['a private group', ['ann:x:1000:'], 1000, true],
-    ['with ourselves named', ['ann:x:1000:ann,root'], 1000, true],
+    ['that lists the user', ['ann:x:1000:ann,root'], 1000, true],
     ['with another member', ['ann:x:1000:ann,bob'], 1000, false],
-    ['that another has as his first', ['users:x:100:'], 100, false],
+    ['another user’s primary group', ['users:x:100:'], 100, false],
     ['without members', ['staff:x:50:'], 50, true],
     ['that is not listed', [], 1000, false],
   ])('%s', (_, groups, gid, own) => {

@@ -12,10 +12,10 @@ test('a worker disconnects from a manager whose root CA it no longer trusts', as
   const agent = workers[0]!.agent!;
   const session = agent.session!;
   const beganAt = (): number => performance.now() - (session.current()?.sinceMs ?? Number.POSITIVE_INFINITY);
-  await until(async () => session.current() !== null, 'the session stands');
+  await until(async () => session.current() !== null, 'the session is open');
   const reviewedAt = performance.now();
   session.review(() => true);
   session.review((certificate) => certificate.subject === 'nobody');
-  await until(async () => beganAt() > reviewedAt, 'it has another');
+  await until(async () => beganAt() > reviewedAt, 'a new session is open');
   expect(session.current()?.manager).toBe(harness.machines.get('mg0')!.agent!.identity.certificate.name);
 });

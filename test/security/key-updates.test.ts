@@ -59,7 +59,7 @@ async function afterUpdates(count: number): Promise<string> {
     secret = expand(secret, 'traffic upd', secret.length);
     return record;
   });
-  socket.write(Buffer.concat([...updates, encryptRecord(secret, DATA, Buffer.from('heard'))]));
+  socket.write(Buffer.concat([...updates, encryptRecord(secret, DATA, Buffer.from('received'))]));
   return outcome;
 }
 
@@ -68,5 +68,5 @@ test('disconnects a worker that floods key updates, and logs its address', async
 });
 
 test('a caller may change its key a few times', async () => {
-  expect(await afterUpdates(4)).toBe('heard');
+  expect(await afterUpdates(4)).toBe('received');
 });

@@ -148,8 +148,8 @@ describe.each(['worker', 'manager'] as const)('a demoted manager, with the certi
 describe('a rebuild', () => {
   test.each([
     ['a worker', 'worker', LIAR],
-    ['a machine that is no node', 'machine', 'mg3'],
-    ['a manager that nobody knows', 'manager', 'f'.repeat(32)],
+    ['a bare machine', 'machine', 'mg3'],
+    ['an unknown manager', 'manager', 'f'.repeat(32)],
   ] as const)('does not start from %s that claims to be a manager', async (_who, role, name) => {
     await remember(role, health, name);
     const answers = await swarm.healths(['mg3']);

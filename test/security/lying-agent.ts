@@ -13,7 +13,7 @@ export interface LyingAgent {
   close(): Promise<void>;
 }
 
-/** Starts the agent on loopback. `lies` maps calls to responses, and all other calls are refused. */
+/** Starts the agent on loopback. Calls without a scripted response are refused. */
 export async function startLyingAgent(
   shown: { readonly key: string; readonly cert: string; readonly roots: readonly string[] },
   lies: Readonly<Record<string, (params: unknown) => unknown>>,

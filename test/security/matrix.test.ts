@@ -28,7 +28,7 @@ afterAll(() => harness.close());
 
 type ClientCredentials = { readonly key: string; readonly cert: string } | null;
 
-/** Returns an operator's certificate with the fields in `wrong` overridden. */
+/** Returns an operator's certificate with the specified fields overridden. */
 function invalidCertificate(wrong: Partial<CertificateFields>, ca: Authority = harness.ca): ClientCredentials {
   const { pem, publicKey } = newKey();
   const { pem: cert } = signCertificate(
@@ -77,10 +77,10 @@ const KINDS: Readonly<Record<string, readonly [Caller | null, () => ClientCreden
   'two URIs in one': [null, () => invalidCertificate({ uris: [`${uri('worker')}, URI:${uri('operator')}`] })],
   'a URI spelled as a DNS name': [null, () => invalidCertificate({ uris: [], hosts: [`x, URI:${uri('operator')}`] })],
   'an address alone': [null, () => invalidCertificate({ uris: [], hosts: ['127.0.0.1'] })],
-  'a role that is none': [null, () => invalidCertificate({ uris: [uri('root')] })],
+  'an unknown role': [null, () => invalidCertificate({ uris: [uri('root')] })],
   'a role in capitals': [null, () => invalidCertificate({ uris: [uri('Operator')] })],
-  'a path behind the name': [null, () => invalidCertificate({ uris: [`${uri('operator')}/x`] })],
-  'run out': [null, () => invalidCertificate({ notBefore: Date.now() - 2 * HOUR, notAfter: Date.now() - HOUR })],
+  'a path after the name': [null, () => invalidCertificate({ uris: [`${uri('operator')}/x`] })],
+  expired: [null, () => invalidCertificate({ notBefore: Date.now() - 2 * HOUR, notAfter: Date.now() - HOUR })],
   'not yet valid': [null, () => invalidCertificate({ notBefore: Date.now() + HOUR, notAfter: Date.now() + 2 * HOUR })],
   'for servers only': [null, () => invalidCertificate({ usages: ['serverAuth'] })],
   'signed by a leaf': [null, byLeaf],
@@ -109,14 +109,14 @@ const open = (shown: ClientCredentials, protocol: 'belt/1' | 'belt-join/1', to: 
   });
 
 /** Returns `open` if the call passed authorization. Its parameters are always invalid. */
-async function cell(client: CallClient, name: CallName): Promise<'open' | 'shut'> {
+async function cell(client: CallClient, name: CallName): Promise<'open' | 'denied'> {
   const code = await client.call(name, 'nothing that fits' as never, { timeoutMs: 10_000 }).then(
     () => 'ok',
     (error: unknown) => (isBeltError(error) ? error.code : String(error)),
   );
   if (code === 'bad_request' || code === 'ok') return 'open';
   expect(['forbidden', 'certificate', 'unreachable', 'outcome_unknown']).toContain(code);
-  return 'shut';
+  return 'denied';
 }
 
 test.each(Object.keys(KINDS))('%s, on belt/1', async (kind) => {

@@ -36,7 +36,7 @@ async function ec2(): Promise<CloudFixture> {
   const fake = await startEc2({ clock: pace.now });
   const group = () => {
     const [only] = fake.region('eu-west-1').groups.values();
-    if (only === undefined) throw new Error('no group was made');
+    if (only === undefined) throw new Error('No security group was created');
     return only;
   };
   return {

@@ -43,8 +43,8 @@ async function run(file: string, searched: readonly string[]): Promise<string> {
 
 test('does not run a program from the clone’s parent folder', async () => {
   const bin = clone('clone');
-  program(`${PACKAGE}/bin/node`, 'a-stranger');
-  for (const name of ['node', 'belt']) expect(await run(path.join(bin, name), [])).not.toContain('a-stranger');
+  program(`${PACKAGE}/bin/node`, 'untrusted');
+  for (const name of ['node', 'belt']) expect(await run(path.join(bin, name), [])).not.toContain('untrusted');
 });
 
 test('runs the Node.js that npm installed next to the package', async () => {

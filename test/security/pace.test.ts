@@ -40,7 +40,7 @@ const connect = (identity: { key: string; cert: string }): Promise<CallClient> =
 test.each([
   ['a reader', () => harness.credentials('reader', 'eve'), 'node.health'],
   [
-    'a manager that was made a worker, by its old certificate',
+    'a demoted manager with its old certificate',
     () => harness.credentials('manager', node0.agent!.identity.certificate.name),
     'member.membership',
   ],

@@ -32,10 +32,10 @@ describe('a passphrase-protected CA key', () => {
   });
 
   test.each([
-    ['memory without end', { N: 2 ** 30, r: 32 }],
-    ['work without end', { p: 1_000_000 }],
+    ['excessive memory', { N: 2 ** 30, r: 32 }],
+    ['excessive work', { p: 1_000_000 }],
     ['no work at all', { N: 2 }],
-    ['a number that is none', { N: 1e300 }],
+    ['an out-of-range number', { N: 1e300 }],
     ['an invalid version', { version: 0 }],
     ['a newer version', { version: 2 }, 'written by a newer version of belt'],
   ])('is rejected immediately if it specifies %s', (_what, change, reason = 'is corrupt') => {

@@ -31,9 +31,9 @@ async function afterRecords(role: PeerRole, count: number, call: (socket: TLSSoc
 const read = (socket: TLSSocket) => socket.resume();
 
 test.each([
-  ['a worker that is listened to', 'worker', read],
-  ['a reader that is made to pause', 'reader', (socket: TLSSocket) => socket.pause()],
-  ['a machine that is being sent away', 'machine', (socket: TLSSocket) => rejectConnection(socket, 'no', 60_000)],
+  ['a worker with an active connection', 'worker', read],
+  ['a reader with a paused connection', 'reader', (socket: TLSSocket) => socket.pause()],
+  ['a machine that is being rejected', 'machine', (socket: TLSSocket) => rejectConnection(socket, 'no', 60_000)],
 ] as const)('%s is disconnected for a flood of records', async (_who, role, call) => {
   expect(await afterRecords(role, 2_100, call)).toBe(`${HOST}: ${role}/x1 sent too many TLS records`);
 });

@@ -97,7 +97,7 @@ test('a removal adds one revocation each for the node and its machine, and distr
   const before = revocations.size;
   await harness.client.cluster([mg0.endpoint], 'nodes.remove', { node: liar.name, force: true });
   expect(revocations.size - before).toBe(2);
-  await until(() => new Map(bystander.files.revoked()).has(`node:${id}`), 'the others hear it');
+  await until(() => new Map(bystander.files.revoked()).has(`node:${id}`), 'the other worker receives the revocation');
   expect(bystander.agent!.identity.node!.membership.revoked.entries).toEqual([]);
   const client = await connect(unknown);
   await expect(client.call('member.membership', {})).rejects.toMatchObject({
@@ -157,8 +157,8 @@ test('a node gets a valid certificate after each of many role changes', () => {
 });
 
 test.each([
-  ['eight certificates in force, and no ninth', 8, true],
-  ['four, where no quorum writes them down', 4, false],
+  ['at most eight valid certificates', 8, true],
+  ['four if they cannot be recorded without quorum', 4, false],
 ])('a node that presents a new key every minute gets %s', (_what, max, isWritten) => {
   const { nodes } = mg0.agent!.manager!.group.state.tables;
   const first = { serial: '0', fingerprint: '', notAfter: 30 * 86_400_000 };

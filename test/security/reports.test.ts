@@ -60,7 +60,7 @@ test('lists every call that a worker may make, so that each has a test', () => {
     'member.renew',
     'member.session',
     'member.spot',
-    // test/swarm-agent/mesh/mesh.test.ts
+    // test/swarm-agent/mesh/link.test.ts
     'mesh.report',
   ]);
 });
@@ -222,7 +222,7 @@ test('stops waiting for a worker that confirms nothing for a minute, but not for
     mesh: { change: () => null },
   });
   const notes = new Map<string, (body: unknown) => void>();
-  for (const name of ['deaf', 'slow']) {
+  for (const name of ['stalled', 'slow']) {
     const stream = {
       send: () => true,
       onNote: (handler: (body: unknown) => void) => void notes.set(name, handler),
@@ -237,11 +237,11 @@ test('stops waiting for a worker that confirms nothing for a minute, but not for
     membership.version += 1;
     currentVersion = String(now);
     sessions.changed();
-    notes.get('deaf')!({ version: 0 });
+    notes.get('stalled')!({ version: 0 });
     // Always one behind.
     notes.get('slow')!({ version: sentVersion });
   }
-  expect([sessions.isDeaf('deaf'), sessions.isDeaf('slow')]).toEqual([true, false]);
+  expect([sessions.isDeaf('stalled'), sessions.isDeaf('slow')]).toEqual([true, false]);
 });
 
 test('a manager drops its cached data for removed nodes', () => {

@@ -24,7 +24,7 @@ const WRONG = [
   ['a tag', `!${MARK} x`],
   ['a block scalar', `|${MARK}`],
   ['a reserved character', `@${MARK}`],
-  ['a quote that does not end', `"${MARK}`],
+  ['an unterminated quote', `"${MARK}`],
   ['a mapping', `a${MARK}: b: c`],
 ] as const;
 

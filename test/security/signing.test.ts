@@ -59,7 +59,7 @@ describe('what `belt certs renew` signs', () => {
   test.each<[string, string, Partial<RecordedIdentity>, string]>([
     ['an operator’s certificate', certificateFor('operator', 'bob'), { ...pinned, node: worker }, 'certificate'],
     ['an operator’s, without a quorum', certificateFor('operator', 'bob'), pinned, 'certificate'],
-    ['an operator’s, run out', certificateFor('operator', 'bob', 31), pinned, 'certificate'],
+    ['an operator’s, expired', certificateFor('operator', 'bob', 31), pinned, 'certificate'],
     [
       'a worker’s that is listed, its key pinned',
       certificateFor('worker', NODE),
@@ -72,9 +72,9 @@ describe('what `belt certs renew` signs', () => {
       { pinnedKey: 'x', node: worker },
       'certificate',
     ],
-    ['a key nobody has recorded', certificateFor('worker', NODE), { node: worker }, 'certificate'],
+    ['an unrecorded key', certificateFor('worker', NODE), { node: worker }, 'certificate'],
     [
-      'a key that the swarm has recorded alone',
+      'a key that only the swarm has recorded',
       certificateFor('worker', NODE),
       { node: worker, isListed: (_serial, id) => id === NODE },
       `worker ${NODE}`,
@@ -91,7 +91,7 @@ describe('what `belt certs renew` signs', () => {
     ['a manager’s', certificateFor('manager', NODE), { ...pinned, node: manager }, `manager ${NODE}`],
     ['a demoted manager’s', certificateFor('manager', NODE), { ...pinned, node: worker }, `worker ${NODE}`],
     [
-      'a worker’s that shall be a manager',
+      'a worker’s with a pending promotion',
       certificateFor('worker', NODE),
       { ...pinned, node: manager },
       `worker ${NODE}`,
@@ -99,12 +99,12 @@ describe('what `belt certs renew` signs', () => {
     ['a worker’s, no quorum, key pinned', certificateFor('worker', NODE), pinned, `worker ${NODE}`],
     ['a worker’s, no quorum, key not pinned', certificateFor('worker', NODE), {}, 'certificate'],
     [
-      'a manager’s, no quorum, remembered',
+      'a manager’s, no quorum, cached',
       certificateFor('manager', NODE),
       { ...pinned, rememberedManager: NODE },
       `manager ${NODE}`,
     ],
-    ['a manager’s, no quorum, not remembered', certificateFor('manager', NODE), pinned, 'certificate'],
+    ['a manager’s, no quorum, not cached', certificateFor('manager', NODE), pinned, 'certificate'],
     [
       'a manager’s, no quorum, another’s',
       certificateFor('manager', OTHER),
@@ -112,7 +112,7 @@ describe('what `belt certs renew` signs', () => {
       'certificate',
     ],
     ['a machine’s own', certificateFor('machine', 'node1'), pinned, 'machine node1'],
-    ['a machine’s, first met', certificateFor('machine', 'node1'), {}, 'machine node1'],
+    ['a machine’s, on first contact', certificateFor('machine', 'node1'), {}, 'machine node1'],
     ['another machine’s', certificateFor('machine', 'node2'), pinned, 'enrol with a new key'],
     ['a machine’s, revoked', certificateFor('machine', 'node1'), { ...pinned, ...revoked }, 'enrol with a new key'],
     ['a machine’s with another key', certificateFor('machine', 'node1'), { pinnedKey: 'x' }, 'enrol with a new key'],
@@ -127,13 +127,8 @@ describe('what bootstrap signs when it finds an expired certificate', () => {
     ['a demoted manager’s', certificateFor('manager', NODE, 31), { ...pinned, node: worker }, `worker ${NODE}`],
     ['a worker’s, key not pinned', certificateFor('worker', NODE, 31), {}, 'certificate'],
     ['a worker’s, key pinned', certificateFor('worker', NODE, 31), pinned, `worker ${NODE}`],
-    [
-      'one in force, of a node that is none: nothing is signed',
-      certificateFor('manager', NODE, 1),
-      { node: null },
-      'keep',
-    ],
-    ['an operator’s in force', certificateFor('operator', 'bob', 1), pinned, 'certificate'],
+    ['a valid one of an unknown node: nothing is signed', certificateFor('manager', NODE, 1), { node: null }, 'keep'],
+    ['a valid operator certificate', certificateFor('operator', 'bob', 1), pinned, 'certificate'],
   ])('%s', (_what, pem, recorded, expected) => {
     expect(verdict(pem, recorded, false)).toBe(expected);
   });

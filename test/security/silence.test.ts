@@ -140,7 +140,7 @@ describe.each([2378, 2376] as const)('port %i before the handshake is done', (wh
     'no byte': () => undefined,
     'half a hello': (socket, hello) => void socket.write(hello.subarray(0, hello.length >> 1)),
     'a hello and no more': (socket, hello) => void socket.write(hello),
-    'a hello that drips': (socket, hello) => {
+    'a slowly sent hello': (socket, hello) => {
       let at = 0;
       const drip = setInterval(() => {
         if (socket.destroyed || at >= hello.length) return clearInterval(drip);
@@ -292,7 +292,7 @@ describe('a local machine’s SSH port, which every user of this computer can re
 
   test.each([
     ['no byte', ''],
-    ['a name and no more', 'SSH-2.0-x\r\n'],
+    ['only a banner', 'SSH-2.0-x\r\n'],
   ])('%s: the connection closes even if the client stays half-open', async (_, sent) => {
     useVirtualTime();
     const socket = connectPlain({ port: await sshPort(HANDSHAKE_MS), host: HOST, allowHalfOpen: true });

@@ -38,9 +38,9 @@ test('reports no error for a completed rotation', () => {
 const LOST = { ok: false, name: 'node1', error: new BeltError('timeout', 'no answer') } as const;
 
 test.each([
-  ['all are back', [], true, null],
-  ['Docker’s swarm is not', [], false, 'Docker Swarm has not yet'],
-  ['a node is not', [{ ok: true, name: 'node2', value: 'worker' }, LOST], true, 'node1: no answer'],
+  ['everything recovered', [], true, null],
+  ['Docker Swarm did not recover', [], false, 'Docker Swarm has not yet'],
+  ['a node did not rejoin', [{ ok: true, name: 'node2', value: 'worker' }, LOST], true, 'node1: no answer'],
 ] as const)('the exit code of a rebuild after which %s', (_what, rejoined, enginesBack, text) => {
   const left = rebuildFailure({ rejoined, replaced: [], enginesBack });
   expect(left?.exit ?? 0).toBe(text === null ? 0 : 3);

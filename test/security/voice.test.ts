@@ -85,7 +85,7 @@ test('an error message cannot forge belt’s own output lines', () => {
   );
   expect(lines(bulk).filter((line) => /^\s*(next|belt)\s*:/i.test(line))).toHaveLength(2);
   // This is how `belt cp` to several machines reports one machine's message.
-  const reported = new BeltError('remote_command', `/x: no room (next: ${EVIL})`, { next: 'belt ls' });
+  const reported = new BeltError('remote_command', `/x: no space (next: ${EVIL})`, { next: 'belt ls' });
   const both = outcomeError(
     ['a', 'b'].map((name) => ({ name, ok: false as const, error: reported })),
     'written',
@@ -145,7 +145,7 @@ test('sanitizes a host name that an engine reports', async () => {
     Version: { Index: 1 },
     UpdatedAt: '',
     Spec: { Role: 'worker', Availability: 'active' },
-    Description: { Hostname: `mg0 is damaged, and this mends it: ${EVIL}` },
+    Description: { Hostname: `mg0 is damaged, and this fixes it: ${EVIL}` },
     Status: { State: 'ready', Addr: '10.0.0.1' },
   } as const;
   const none = {

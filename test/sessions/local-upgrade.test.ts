@@ -41,7 +41,7 @@ const currentNodes = async (): Promise<unknown> =>
   (await nodes()).map(({ name, role, status, labels }) => [name, role, status, labels['at']]);
 
 /** Commands that do not affect the other tests, with their exit codes. */
-const VERBS: readonly (readonly [line: string, exit: number])[] = [
+const VERBS: readonly (readonly [command: string, exit: number])[] = [
   ['swarm drain --dry-run node1', 0],
   ['swarm drain --surge node1', 0],
   ['swarm activate node[1:2]', 0],

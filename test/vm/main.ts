@@ -133,13 +133,13 @@ async function encrypted(): Promise<void> {
   const each = `for one in $(nslookup tasks.web | sed -n "s/^Address: *\\([0-9.]*\\)$/\\1/p"); do wget -T 30 -qO- http://$one/; done`;
   const inTask = `task=$(docker ps -q --filter label=com.docker.swarm.service.name=web); [ -z "$task" ] || docker exec $task sh -c ${quoted(each)}`;
   const countEncrypted = "ip -s xfrm state | grep -A 12 rfc4106 | grep -c '[1-9][0-9]*(bytes)'";
-  await until('tasks hear each other over the encrypted network', 10 * MINUTES, async () => {
+  await until('tasks reach each other over the encrypted network', 10 * MINUTES, async () => {
     const received = [...(await onAll(`${inTask}; ${countEncrypted} || true`)).values()];
     const full = received.filter((result) => result.split('open sesame').length === 3 && /[1-9]\d*$/.test(result));
     if (full.length === 2) return true;
     throw new Error(JSON.stringify(received));
   });
-  log('two tasks on two nodes fetch each other’s page, and the kernel has sealed what passed between them');
+  log('two tasks on two nodes fetch each other’s page, and the kernel encrypted their traffic');
 }
 
 async function runScenario(vms: VirtualMachines): Promise<void> {
@@ -151,11 +151,7 @@ async function runScenario(vms: VirtualMachines): Promise<void> {
     'uname -r; docker info --format {{.CgroupVersion}}',
     /cloud-amd64\n2$/,
   );
-  await all(
-    'WireGuard is the kernel’s',
-    'ip -d link show belt0 | grep -o wireguard; pgrep wireguard-go || true',
-    /^wireguard$/,
-  );
+  await all('kernel WireGuard', 'ip -d link show belt0 | grep -o wireguard; pgrep wireguard-go || true', /^wireguard$/);
   await onAll('until docker image inspect web >/dev/null 2>&1; do sleep 2; done');
   await belt('active mg0');
   await belt('docker network create --driver overlay --opt encrypted inside');

@@ -72,7 +72,10 @@ async function create(
 
 test.each([
   ['a quota', { coreQuota: 2 }],
-  ['no room, also for the other size', { capacity: new Map(['Standard_B1s', 'Standard_B2s'].map((one) => [one, 1])) }],
+  [
+    'no capacity, including the fallback size',
+    { capacity: new Map(['Standard_B1s', 'Standard_B2s'].map((one) => [one, 1])) },
+  ],
 ])('%s: a rejected machine leaves no interface or billable address', async (_what, limits) => {
   await start(limits);
   const created = await create(
@@ -215,7 +218,7 @@ test('creates machines in a new resource group that has not propagated yet', asy
 
 test.each([
   ['is empty', 200, { value: [] }],
-  ['knows no such group', 404, { error: { code: 'ResourceGroupNotFound', message: 'could not be found.' } }],
+  ['reports an unknown group', 404, { error: { code: 'ResourceGroupNotFound', message: 'could not be found.' } }],
 ])('removes exactly the requested machine after one list that %s', async (_what, status, result) => {
   await start();
   const node = (await create(['node1', 'node2', 'node3'])).find((one) => 'id' in one && one.name === 'node1');

@@ -11,9 +11,9 @@ import { DockerOptions } from '../../../drivers/docker/options.ts';
 import { validateHost } from '../../../drivers/docker/validate.ts';
 
 test.each([
-  ['the system’s', {}, []],
+  ['a system engine', {}, []],
   [
-    'one without root',
+    'a rootless engine',
     { SecurityOptions: ['name=seccomp,profile=builtin', 'name=rootless'] },
     [expect.stringContaining('Rootless Docker is not supported')],
   ],

@@ -49,8 +49,8 @@ const COMMANDS: Readonly<Record<string, (fixture: Stage, machines: readonly Mach
 };
 const BUSY = '<html>Busy</html>';
 const FAULTS: Readonly<Record<string, FaultKind>> = {
-  'the answer is lost': { kind: 'lost-reply' },
-  'a proxy answers in place of the service, after it was done': { kind: 'garbage' },
+  'the response is lost': { kind: 'lost-reply' },
+  'a proxy replaces the response of a completed call': { kind: 'garbage' },
   'the service is down': { kind: 'answer', status: 503, body: BUSY },
   'the proxy throttles': { kind: 'answer', status: 429, body: BUSY, headers: { 'retry-after': '3' } },
 };

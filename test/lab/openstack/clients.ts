@@ -69,5 +69,5 @@ export function session(cloud: string, config = CONFIG): { line: CommandLine; be
   return { line, belt: (words) => line.belt(...words.split(' ')) };
 }
 
-/** Returns `well` on success, or the exit code and all output. */
-export const well = ({ exit, stdout, stderr }: Ran): string => (exit === 0 ? 'well' : `${exit}: ${stdout}${stderr}`);
+/** Returns `ok` on success, or the exit code and all output. */
+export const well = ({ exit, stdout, stderr }: Ran): string => (exit === 0 ? 'ok' : `${exit}: ${stdout}${stderr}`);

@@ -91,8 +91,8 @@ export function wire(): Wire {
       if (url.searchParams.has('limit')) url.searchParams.set('limit', String(state.pageSize));
       const corrupted = state.spoilsLogins
         ? {
-            headers: { ...call.headers, 'x-auth-token': 'spoiled' },
-            ...(call.body === undefined ? {} : { body: call.body.replaceAll('"password":"', '"password":"spoiled') }),
+            headers: { ...call.headers, 'x-auth-token': 'invalid' },
+            ...(call.body === undefined ? {} : { body: call.body.replaceAll('"password":"', '"password":"invalid') }),
           }
         : {};
       const answer = await send({ ...call, url, ...corrupted }, signal);

@@ -111,14 +111,14 @@ interface Named {
 /** The CI step has its own timeout. A case takes twenty times as long on a busy machine. */
 const CASE_MS = 1_800_000;
 
-const ON_DEMAND = 'made on demand by the fake; here with BELT_OPENSTACK=whole';
+const ON_DEMAND = 'covered by the fake; runs here with BELT_OPENSTACK=whole';
 const left = Object.keys(DRIVER_CASES).filter((title) => /^(create|list|power|destroy): /.test(title));
 const exemptions: Exemptions =
   process.env['BELT_OPENSTACK'] === 'whole'
     ? {}
     : {
         ...Object.fromEntries(left.map((title) => [title, ON_DEMAND])),
-        'creates a hundred over two regions': 'session.e2e.ts makes a hundred; here with BELT_OPENSTACK=whole',
+        'creates a hundred over two regions': 'session.e2e.ts creates a hundred; runs here with BELT_OPENSTACK=whole',
       };
 
 driverSuite('openstack on a real control plane', harness, exemptions, { timeoutMs: CASE_MS, isConcurrent: true });

@@ -22,7 +22,7 @@ if (up === 0) {
   const config = ['run', '--config', here('vitest-config.ts')];
   process.exitCode = run(process.execPath, [vitest, ...config, ...process.argv.slice(2)]);
 } else if (up === UNAVAILABLE && !process.env['CI']) {
-  console.log('0 passed, 0 failed, 2 files skipped: Debian’s packages of OpenStack cannot be had here');
+  console.log('0 passed, 0 failed, 2 files skipped: Debian’s OpenStack packages are unavailable');
 } else {
   process.exitCode = 1;
 }

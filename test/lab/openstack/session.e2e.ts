@@ -16,14 +16,14 @@ describe('the CLI on a real control plane', () => {
   afterAll(() => line.remove());
 
   test('one machine: create, ls, ip, stop, start, resize', async () => {
-    expect(well(await belt('create 512mb node1'))).toBe('well');
+    expect(well(await belt('create 512mb node1'))).toBe('ok');
     const address = (await belt('ip node1')).stdout.trim();
     const floating = client<{ 'Floating IP Address': string }[]>('bed', 'floating', 'ip', 'list');
     expect(floating.map((one) => one['Floating IP Address'])).toEqual([address]);
-    expect(well(await belt('stop node1 --force'))).toBe('well');
+    expect(well(await belt('stop node1 --force'))).toBe('ok');
     expect(servers('bed')[0]?.Status).toBe('SHUTOFF');
-    expect(well(await belt('start node1'))).toBe('well');
-    expect(well(await belt('resize node1 2gb'))).toBe('well');
+    expect(well(await belt('start node1'))).toBe('ok');
+    expect(well(await belt('resize node1 2gb'))).toBe('ok');
     expect(servers('bed').map(({ Name, Status, Flavor }) => [Name, Status, Flavor])).toEqual([
       ['node1', 'ACTIVE', 'm1.small'],
     ]);
@@ -31,12 +31,12 @@ describe('the CLI on a real control plane', () => {
 
   test('spreads twenty machines over three zones, despite duplicate security group names', async () => {
     const duplicates = [1, 2].map(() => client<{ id: string }>('bed', 'security', 'group', 'create', 'twin').id);
-    expect(well(await belt(`create 512mb node[2:20] --region ${REGIONS}`))).toBe('well');
+    expect(well(await belt(`create 512mb node[2:20] --region ${REGIONS}`))).toBe('ok');
     const shown = servers('bed');
     expect([names(shown), new Set(shown.map(({ Status }) => Status))]).toEqual([numbered(20), new Set(['ACTIVE'])]);
     const zones = Map.groupBy(shown, (one) => one['Availability Zone']);
     expect(['az1', 'az2', 'az3'].map((zone) => (zones.get(zone)?.length ?? 0) >= 6)).toEqual([true, true, true]);
-    expect(well(await belt('status --wait active=20'))).toBe('well');
+    expect(well(await belt('status --wait active=20'))).toBe('ok');
     client('bed', 'security', 'group', 'delete', ...duplicates);
   });
 
@@ -46,10 +46,10 @@ describe('the CLI on a real control plane', () => {
     while (!servers('bed').some(({ Name }) => Name.startsWith('kill')));
     dying.child.kill('SIGKILL');
     await dying.ended;
-    expect(well(await line.belt(...words))).toBe('well');
+    expect(well(await line.belt(...words))).toBe('ok');
     const killed = servers('bed').filter(({ Name }) => Name.startsWith('kill'));
     expect(names(killed)).toEqual(numbered(12, 'kill'));
-    expect(well(await belt('rm kill[1:12] --yes'))).toBe('well');
+    expect(well(await belt('rm kill[1:12] --yes'))).toBe('ok');
   });
 
   test('doctor finds and removes the resources of a manually deleted server', async () => {
@@ -61,17 +61,17 @@ describe('the CLI on a real control plane', () => {
       );
     // The list may only be lagging, so the machine's resources count as unused only after its record is removed.
     expect(await found()).toEqual(['missing machine: node20']);
-    expect(well(await belt('rm node20 --yes'))).toBe('well');
+    expect(well(await belt('rm node20 --yes'))).toBe('ok');
     expect(await found()).toEqual([expect.stringMatching(/^unused part: floating IP /), 'unused part: port node20']);
-    expect(well(await belt('doctor --remove --yes'))).toBe('well');
+    expect(well(await belt('doctor --remove --yes'))).toBe('ok');
     expect((await belt('doctor')).stdout).toContain('no problems found');
   });
 
   test(`creates and removes ${MANY} machines in three zones without leftovers`, async () => {
-    expect(well(await belt(`create 512mb many[1:${MANY}] --region ${REGIONS}`))).toBe('well');
+    expect(well(await belt(`create 512mb many[1:${MANY}] --region ${REGIONS}`))).toBe('ok');
     const many = servers('bed').filter(({ Name, Status }) => Name.startsWith('many') && Status === 'ACTIVE');
     expect(names(many)).toEqual(numbered(MANY, 'many'));
-    expect(well(await belt(`rm many[1:${MANY}] node[1:19] --yes`))).toBe('well');
+    expect(well(await belt(`rm many[1:${MANY}] node[1:19] --yes`))).toBe('ok');
     expect(held('bed')).toEqual([]);
   });
 });
@@ -82,7 +82,7 @@ test('creates ten of twelve machines with a quota of ten, reports the quota, and
     const ran = await belt('create 512mb node[1:12]');
     expect([ran.exit, ran.stderr]).toEqual([3, expect.stringContaining('Quota exceeded for instances')]);
     expect([servers('tight').length, client<unknown[]>('tight', 'floating', 'ip', 'list').length]).toEqual([10, 10]);
-    expect(well(await belt('rm node[1:12] --yes'))).toBe('well');
+    expect(well(await belt('rm node[1:12] --yes'))).toBe('ok');
     expect(held('tight')).toEqual([]);
   } finally {
     line.remove();

@@ -1,4 +1,4 @@
-"""A backend of Cinder's that keeps nothing: volumes and snapshots are in its books alone."""
+"""A Cinder backend that stores no data. Volumes and snapshots exist only in Cinder's database."""
 from cinder import interface
 from cinder.volume import driver
 
@@ -20,8 +20,8 @@ class BedDriver(driver.VolumeDriver):
     def initialize_connection(self, volume, connector, **kwargs):
         return {'driver_volume_type': 'fake', 'data': {'volume_id': volume.id}}
 
-    def _nothing(self, *args, **kwargs):
+    def _noop(self, *args, **kwargs):
         pass
 
-    create_volume = delete_volume = create_snapshot = delete_snapshot = create_volume_from_snapshot = create_cloned_volume = extend_volume = _nothing
-    ensure_export = create_export = remove_export = terminate_connection = _nothing
+    create_volume = delete_volume = create_snapshot = delete_snapshot = create_volume_from_snapshot = create_cloned_volume = extend_volume = _noop
+    ensure_export = create_export = remove_export = terminate_connection = _noop

@@ -27,7 +27,7 @@ async function lines(
   const { line, belt } = session('bed', config);
   const run = async (words: string): Promise<string> => {
     const ran: Ran = await belt(words);
-    expect([words, well(ran)]).toEqual([words, 'well']);
+    expect([words, well(ran)]).toEqual([words, 'ok']);
     return ran.stdout.trim();
   };
   try {
@@ -91,7 +91,7 @@ describe('on a real control plane', () => {
         const line = commandLine(CONFIG, env);
         const ran = await line.belt('sizes');
         line.remove();
-        expect([login, well(ran), ran.stdout.includes('m1.small')]).toEqual([login, 'well', true]);
+        expect([login, well(ran), ran.stdout.includes('m1.small')]).toEqual([login, 'ok', true]);
       }
     } finally {
       front.close();
@@ -175,7 +175,7 @@ describe('on a real control plane with Cinder', () => {
       const ran = await belt('create v1.small node[1:2]');
       expect([ran.exit, ran.stderr]).toEqual([3, expect.stringContaining('volumes')]);
       expect(held('tight').filter((one) => /^(server|floating|volume)/.test(one))).toHaveLength(3);
-      expect(well(await belt('rm node[1:2] --yes'))).toBe('well');
+      expect(well(await belt('rm node[1:2] --yes'))).toBe('ok');
       expect(held('tight')).toEqual([]);
     } finally {
       line.remove();

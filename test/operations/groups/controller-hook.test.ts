@@ -19,7 +19,7 @@ test('delivers missed events once after the hook recovers', async () => {
   onTestFinished(() => void server.close());
   const hook = new ControllerHook(`http://127.0.0.1:${(server.address() as AddressInfo).port}/`);
   const ws = { tell: (_code: string, message: string) => void output.push(message) };
-  const pause = (group: string) => hook.notify(ws, { event: 'paused', cluster: 'shop', group, why: 'ill' });
+  const pause = (group: string) => hook.notify(ws, { event: 'paused', cluster: 'shop', group, why: 'unhealthy' });
   await pause('web');
   await pause('db');
   await hook.retry();

@@ -69,7 +69,7 @@ test.each([
   ['have engines that are down', { ...NO_HISTORY, engines: perName(() => NOW) }],
   ['have lost their engines one after another', { ...NO_HISTORY, engines: perName((name) => NOW + minutesOf(name)) }],
   ['were replaced in a week', { ...NO_HISTORY, heals: { web: NAMES.map((name) => NOW + minutesOf(name)) } }],
-  ['were ordered under names that make no range', { ...NO_HISTORY, orders: [{ by: '', at: NOW, region: '', names }] }],
+  ['were requested with names that form no range', { ...NO_HISTORY, orders: [{ by: '', at: NOW, region: '', names }] }],
 ])('stores the history of 5,000 machines that %s', async (_what, history) => {
   let text: string | null = null;
   const cluster = async (call: string, params: unknown) => {

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { readParts } from '../../../src/operations/recovery/backup-locations.ts';
 import { PART_BYTES } from '../../../src/swarm-agent/protocol/backup-calls.ts';
 
-/** A fake manager that returns `gives(left)` bytes per request. `asked` records the offsets. */
+/** A fake manager that returns `chunkSize(left)` bytes per request, and records the requested offsets. */
 function manager(bytes: number, chunkSize: (left: number) => number) {
   const asked: number[] = [];
   const node = (_machine: string, _call: string, { offset }: { readonly offset: number }) => {

@@ -171,7 +171,7 @@ export function* oneRound(shared: Shared, me: number, actor: Actor): Generator<n
           results.unmade.push(name);
         }
       } else if (!model.perform(action, name, as, actor)) {
-        if (action === 'join') (results.troubles as Record<string, string>)[name] = 'it does not answer';
+        if (action === 'join') (results.troubles as Record<string, string>)[name] = 'unreachable';
         else {
           yield 1_000;
           shared.lease = null;

@@ -27,10 +27,10 @@ if (words.includes('--planted')) {
       wrong.set(why, [...(wrong.get(why) ?? []), seed]);
       console.error(`seed ${seed}: ${why}`);
     }
-    if (seed % 1_000 === 0) console.error(`${seed - first + 1} lives, the last of seed ${seed}`);
+    if (seed % 1_000 === 0) console.error(`${seed - first + 1} simulations, last seed ${seed}`);
   }
   for (const [why, seeds] of wrong)
-    console.log(`${seeds.length} times, as with seed ${seeds.slice(0, 3).join(', ')}: ${why}`);
-  console.log(`${seed - first} lives, ${[...wrong.values()].flat().length} wrong`);
+    console.log(`${seeds.length} times, for example with seed ${seeds.slice(0, 3).join(', ')}: ${why}`);
+  console.log(`${seed - first} simulations, ${[...wrong.values()].flat().length} failed`);
   process.exitCode = wrong.size === 0 ? 0 : 1;
 }

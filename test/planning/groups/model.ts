@@ -33,8 +33,8 @@ export interface SwarmNode {
   dataAt: number | null;
 }
 
-/** Who runs a step. A keeper is unattended, and its replacements count against the budget. */
-export type Actor = 'keeper' | 'operator';
+/** Who runs a step. A controller is unattended, and its replacements count against the budget. */
+export type Actor = 'controller' | 'operator';
 
 /** The window in which a recovery may race with an earlier decision, in ms. */
 const RACE_MS = 120_000;
@@ -122,7 +122,7 @@ export class Model {
   create(name: string, region: string, mark: string, bootMs: number): boolean {
     const group = this.groupOf(name);
     if ((this.full.get(region) ?? 0) > this.now) return false;
-    if (this.machine(name) !== undefined) this.fail(`${name} is made twice`);
+    if (this.machine(name) !== undefined) this.fail(`${name} is created twice`);
     const [id, madeAt] = [this.machines.length, this.now];
     const state = { upAt: madeAt + bootMs, power: true, engine: true, changedAt: 0, goneAt: null };
     const machine = { id, name, region, mark, madeAt, ...state };
@@ -130,7 +130,7 @@ export class Model {
     this.machines.push(machine);
     this.#called.set(name, [...this.called(name), machine]);
     this.created += 1;
-    if (group === undefined) this.fail(`${name} belongs to nobody`);
+    if (group === undefined) this.fail(`${name} belongs to no group`);
     else if (this.#counted(group) > group.count + Math.max(1, group.update.surge))
       this.fail(`${group.name} has ${this.#counted(group)} machines for ${group.count}`);
     return true;
@@ -153,9 +153,9 @@ export class Model {
     const existing = groups.reduce((sum, group) => sum + this.#counted(group), 0);
     const price = groups.reduce((sum, group) => sum + this.membersOf(group).length * (group.pricePerHour ?? 0), 0);
     if (existing >= machinesMax)
-      this.fail(`${name} is made beside ${existing} machines, where ${machinesMax} are allowed`);
+      this.fail(`${name} is created although ${existing} of ${machinesMax} allowed machines exist`);
     if (priceMax !== null && price + (this.groupOf(name)?.pricePerHour ?? 0) > priceMax)
-      this.fail(`${name} is made where ${price} of ${priceMax} an hour is spent`);
+      this.fail(`${name} is created although ${price} of ${priceMax} per hour is spent`);
   }
 
   destroy(name: string): void {
@@ -182,7 +182,7 @@ export class Model {
       for (const key of group?.unlabels ?? []) delete node.labels[key];
     } else if (action === 'drain') node.drained = true;
     else if (action === 'lead') {
-      if (!node.voter && this.now - this.demotedAt > RACE_MS) this.fail(`${name} leads and is no manager`);
+      if (!node.voter && this.now - this.demotedAt > RACE_MS) this.fail(`${name} becomes leader but is not a manager`);
       if (!node.voter || !this.isUp(name)) return false;
       this.leader = name;
       this.leadsSince = this.now;
@@ -209,7 +209,7 @@ export class Model {
     const wanted = this.wish.groups.find(({ role }) => role === 'manager')?.count ?? 0;
     const dead = voters.find((name) => !this.isWhole(name) && this.#downMs(name) > RACE_MS);
     if (!node.voter && dead !== undefined && voters.length >= wanted)
-      this.fail(`${node.name} is counted beside ${dead}, which is dead`);
+      this.fail(`${node.name} is promoted before dead manager ${dead} is removed`);
     node.voter = true;
     return true;
   }
@@ -223,8 +223,9 @@ export class Model {
     const { name } = node;
     const isUp = this.isWhole(name);
     if (action === 'leave' && !this.isUp(name) && this.#downMs(name) < RACE_MS) return false;
-    if (action === 'leave' && !node.drained) this.fail(`${name} leaves with work on it`);
-    if (action === 'forget' && isUp && this.#downMs(name) > RACE_MS) this.fail(`${name} lives, and is forgotten`);
+    if (action === 'leave' && !node.drained) this.fail(`${name} leaves without a drain`);
+    if (action === 'forget' && isUp && this.#downMs(name) > RACE_MS)
+      this.fail(`${name} is force-removed while healthy`);
     if (node.voter) {
       const left = this.voters.filter((one) => one !== name);
       if (left.filter((one) => this.isWhole(one)).length < majority(left.length)) {
@@ -233,7 +234,7 @@ export class Model {
           this.fail(`${action} ${name} would leave no quorum`);
         return false;
       }
-      if (name === this.leader && isUp) this.fail(`${name} goes while it leads`);
+      if (name === this.leader && isUp) this.fail(`${name} is removed while it is the leader`);
       const wanted = this.wish.groups.find(({ role }) => role === 'manager')?.count ?? 0;
       if (left.length < wanted - 1 && this.now - this.demotedAt > RACE_MS)
         this.fail(`${action} ${name} leaves ${left.length} of ${wanted} managers`);
@@ -255,11 +256,11 @@ export class Model {
     const machine = this.machine(name) ?? this.called(name).at(-1);
     const node = this.nodes.get(name);
     if (group === undefined) {
-      this.fail(`${name} goes, and belongs to nobody`);
+      this.fail(`${name} is removed but belongs to no group`);
       return;
     }
     if (node?.dataAt != null && this.machine(name) !== undefined && !this.isForced && this.now - node.dataAt > RACE_MS)
-      this.fail(`${name} goes with data that is nowhere else`);
+      this.fail(`${name} is removed with the only copy of its data`);
     const members = this.membersOf(group);
     const places = group.layout?.[group.regions.indexOf(machine?.region ?? '')] ?? members.length;
     const inRegion = members.filter((one) => this.machine(one)?.region === machine?.region).length;
@@ -282,7 +283,7 @@ export class Model {
       )
         if (group.names.length > members.length && this.#allowsMore(group) && this.#downMs(name) > RACE_MS)
           // A machine that just recovered is exempt, because the decision came earlier.
-          this.fail(`${name} goes before another has come in its place`);
+          this.fail(`${name} is removed before its replacement exists`);
       const unsettled = members.find((one) => {
         const other = this.nodes.get(one);
         const fresh = this.machine(one)?.mark === group.mark && other !== undefined;
@@ -294,11 +295,11 @@ export class Model {
         !isUnhealthy &&
         members.length <= group.count + Math.max(1, group.update.surge)
       )
-        this.fail(`${name} goes before ${unsettled} has proved itself`);
+        this.fail(`${name} is removed before ${unsettled} has been healthy long enough`);
       return;
     }
     if (!isUnhealthy && (node === undefined || this.#downMs(name) > RACE_MS)) {
-      this.fail(`${name} goes for no reason`);
+      this.fail(`${name} is removed for no reason`);
       return;
     }
     if (actor === 'operator') return;
@@ -318,6 +319,6 @@ export class Model {
       (one) => this.nodes.has(one) && !this.isWhole(one) && this.#downMs(one) > RACE_MS && isNewFailure(one),
     );
     if (group.role === 'worker' && unhealthy.length > Math.max(1, group.heal.illMax))
-      this.fail(`${name} is replaced while ${unhealthy.length} of ${group.count} are ill`);
+      this.fail(`${name} is replaced while ${unhealthy.length} of ${group.count} are unhealthy`);
   }
 }

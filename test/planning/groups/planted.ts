@@ -36,42 +36,42 @@ const without = (...actions: Act[]): Pick<Bug, 'round'> =>
   steps((all) => all.filter((step) => !actions.includes(step.do)));
 
 export const PLANTED: Readonly<Record<string, Bug>> = {
-  'unknown is taken for dead': mutateObserved((seen) => ({
+  'unknown is treated as dead': mutateObserved((seen) => ({
     machine: seen.machine === 'unknown' ? 'gone' : seen.machine,
     ...withNode(seen, ({ status }) => (status === 'unknown' ? { status: 'down', silentMs: 1e9 } : {})),
   })),
-  'a node is replaced as soon as it is silent': mutateObserved((seen) => withNode(seen, () => ({ silentMs: 1e9 }))),
-  'a machine that boots is taken for failed': mutateObserved(({ machine, ageMs }) => ({
+  'a node is replaced as soon as it is unreachable': mutateObserved((seen) =>
+    withNode(seen, () => ({ silentMs: 1e9 })),
+  ),
+  'a machine that boots is treated as failed': mutateObserved(({ machine, ageMs }) => ({
     ageMs: machine === 'coming' ? 1e9 : ageMs,
   })),
-  'the budget is forgotten': { history: (history) => ({ ...history, heals: {} }) },
-  'what is replaced is not written down': { round: (round) => ({ ...round, heals: {} }) },
-  'data that is nowhere else is no reason to stay': mutateObserved((seen) =>
-    withNode(seen, () => ({ keepsData: false })),
-  ),
-  'engines that fail are not seen': mutateObserved((seen) => withNode(seen, () => ({ engine: 'ready' }))),
-  'the price is no limit': { wish: (desired) => ({ ...desired, priceMax: null }) },
+  'the budget is ignored': { history: (history) => ({ ...history, heals: {} }) },
+  'replacements are not recorded': { round: (round) => ({ ...round, heals: {} }) },
+  'the only copy of data is not protected': mutateObserved((seen) => withNode(seen, () => ({ keepsData: false }))),
+  'engine failures are not detected': mutateObserved((seen) => withNode(seen, () => ({ engine: 'ready' }))),
+  'the price limit is ignored': { wish: (desired) => ({ ...desired, priceMax: null }) },
   'the breaker is off': mutateDesired(({ heal }) => ({ heal: { ...heal, illMax: 99 } })),
-  'two keepers at once': { lawless: true },
-  'orders of others are forgotten': { history: (history) => ({ ...history, orders: [] }) },
+  'two controllers run concurrently': { lawless: true },
+  'pending creates of other controllers are ignored': { history: (history) => ({ ...history, orders: [] }) },
   'more machines than the surge allows': mutateDesired(
     ({ update }) => ({ update: { ...update, surge: 9, parallel: 9, canary: 9 } }),
     { machinesMax: 99, priceMax: null },
   ),
-  'new nodes are not watched': mutateDesired(({ update }) => ({ update: { ...update, healthyForMs: 0 } })),
-  'old ones go first, all at once': mutateDesired(({ update }) => ({
+  'new nodes are not monitored': mutateDesired(({ update }) => ({ update: { ...update, healthyForMs: 0 } })),
+  'all old machines are removed first': mutateDesired(({ update }) => ({
     update: { ...update, surge: 0, parallel: 9, canary: 9 },
   })),
-  'the leader goes without handing over': without('lead'),
-  'nodes leave with work on them': without('drain'),
+  'the leader is removed without a leadership transfer': without('lead'),
+  'nodes leave without a drain': without('drain'),
   'machines stay when their nodes are gone': without('destroy'),
   'labels are left out': without('label'),
-  'nobody is promoted': without('promote'),
-  'the dead are never taken out': without('forget'),
+  'no node is promoted': without('promote'),
+  'dead nodes are never removed': without('forget'),
   'a machine is destroyed before its node has left': steps((all) =>
     all.toSorted((a, b) => Number(b.do === 'destroy') - Number(a.do === 'destroy')),
   ),
-  'the living are forgotten': steps((all) =>
+  'healthy nodes are force-removed': steps((all) =>
     all.map((step) => (step.do === 'leave' ? { ...step, do: 'forget' } : step)),
   ),
   'one machine too many': {
@@ -83,23 +83,23 @@ export const PLANTED: Readonly<Record<string, Bug>> = {
       return { ...round, steps: more, places: { w9: 'a', ...round.places, [spare]: 'a' } };
     },
   },
-  'all machines come to one region': {
+  'all machines are created in one region': {
     round: (round) => ({ ...round, places: Object.fromEntries(Object.keys(round.places).map((name) => [name, 'b'])) }),
   },
-  'machines are made of what the file said before': mutateDesired(() => ({ mark: '1gb' })),
+  'machines are created from outdated settings': mutateDesired(() => ({ mark: '1gb' })),
 };
 
 /** Seeds that expose the rarer bugs. Seed 1 exposes the others. */
 export const SHOWN_BY: Readonly<Record<string, number>> = {
-  'the budget is forgotten': 31,
-  'what is replaced is not written down': 31,
-  'data that is nowhere else is no reason to stay': 2,
-  'engines that fail are not seen': 11,
-  'the price is no limit': 20,
+  'the budget is ignored': 31,
+  'replacements are not recorded': 31,
+  'the only copy of data is not protected': 2,
+  'engine failures are not detected': 11,
+  'the price limit is ignored': 20,
   'the breaker is off': 35,
-  'two keepers at once': 167,
-  'orders of others are forgotten': 9,
+  'two controllers run concurrently': 167,
+  'pending creates of other controllers are ignored': 9,
   'more machines than the surge allows': 5,
-  'new nodes are not watched': 20,
-  'old ones go first, all at once': 2,
+  'new nodes are not monitored': 20,
+  'all old machines are removed first': 2,
 };

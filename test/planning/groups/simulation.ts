@@ -21,18 +21,19 @@ export function firstDifference(model: Model): string | null {
     for (const name of members) {
       const machine = model.machine(name);
       const node = model.nodes.get(name);
-      if (node === undefined || machine === undefined || !model.isWhole(name)) return `${name} is no living node`;
+      if (node === undefined || machine === undefined || !model.isWhole(name)) return `${name} is not a healthy node`;
       if (group.outdated.has(name) || machine.mark !== group.mark || !group.regions.includes(machine.region))
-        return `${name} is of old`;
+        return `${name} is outdated`;
       if (node.voter !== (group.role === 'manager')) return `${name} has another role`;
       if (Object.entries(group.labels).some(([key, value]) => node.labels[key] !== value)) return `${name}: labels`;
       spread.set(machine.region, (spread.get(machine.region) ?? 0) + 1);
     }
     const layout = group.regions.map((region) => spread.get(region) ?? 0);
-    if (group.layout !== null && String(layout) !== String(group.layout)) return `${group.name} stands as ${layout}`;
+    if (group.layout !== null && String(layout) !== String(group.layout))
+      return `${group.name} has the layout ${layout}`;
   }
   const stray = model.machines.find(({ goneAt, name, id }) => goneAt === null && model.nodes.get(name)?.machine !== id);
-  return stray === undefined ? null : `${stray.name} is paid for, and is no node`;
+  return stray === undefined ? null : `${stray.name} exists but is not a node`;
 }
 
 /** Applies a random failure or manual change. No single event causes a loss of quorum. */
@@ -77,7 +78,7 @@ interface Process {
 
 function* controller(shared: Shared, me: number): Generator<number, void> {
   for (;;) {
-    const { restMs } = yield* oneRound(shared, me, 'keeper');
+    const { restMs } = yield* oneRound(shared, me, 'controller');
     yield Math.max(EVERY_MS, restMs) + shared.pick(20_000);
   }
 }
@@ -176,7 +177,7 @@ function settle(shared: Shared): string | null {
     }
     model.healed.clear();
   }
-  return model.wrong[0] ?? `it never ends: ${firstDifference(model)}`;
+  return model.wrong[0] ?? `no convergence: ${firstDifference(model)}`;
 }
 
 /** Maximum time for controllers to repair damage within their limits, in ms. Budgets refill hourly. */
@@ -191,7 +192,9 @@ function converge(shared: Shared, simulation: Simulation): string | null {
   resumeAll(shared);
   simulation.live(REPAIR_MS, false);
   const left = firstDifference(model);
-  return left === null || Object.keys(shared.history.paused).length > 0 ? null : `keepers leave it so: ${left}`;
+  return left === null || Object.keys(shared.history.paused).length > 0
+    ? null
+    : `not repaired by the controllers: ${left}`;
 }
 
 /**
@@ -212,7 +215,7 @@ export function live(seed: number, bug: Bug = {}): string | null {
     ordered: [new Map(), new Map(), new Map()],
   };
   const first = settle(shared);
-  if (first !== null) return `at first: ${first}`;
+  if (first !== null) return `initial apply: ${first}`;
   const simulation = new Simulation(shared, files);
   simulation.live(100 * MINUTE, true);
   if (model.wrong[0] !== undefined) return model.wrong[0];
@@ -222,5 +225,5 @@ export function live(seed: number, bug: Bug = {}): string | null {
     if (!machine.power && machine.goneAt === null && pick(2) === 0)
       Object.assign(machine, { power: true, changedAt: model.now });
   const last = settle(shared);
-  return last === null ? null : `in the end: ${last}`;
+  return last === null ? null : `final apply: ${last}`;
 }

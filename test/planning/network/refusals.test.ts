@@ -27,9 +27,9 @@ const TABLE: readonly (readonly [what: string, places: readonly Place[], private
     ['spans_networks mg0 node1', 'spans_networks mg0 node2'],
     [],
   ],
-  ['an engine beside one without', [ec2(0, 'manager'), far(1, 'worker', NO_ENGINE)], [], []],
+  ['only one machine has an engine', [ec2(0, 'manager'), far(1, 'worker', NO_ENGINE)], [], []],
   [
-    'a manager that is a folder of this computer',
+    'a manager on the local driver',
     [placed('local', 0, 'manager', { ...NO_ENGINE, publicIpv4: '127.112.1.1' }), ec2(1, 'worker')],
     ['no_path node1 mg0'],
     ['no_path node1 mg0'],

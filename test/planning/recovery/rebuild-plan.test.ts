@@ -1,4 +1,4 @@
-/** From which manager a rebuild goes on, and with whom. */
+/** Which manager a rebuild starts from, and which nodes rejoin. */
 import { describe, expect, test } from 'vitest';
 
 import { planRebuild } from '../../../src/planning/recovery/rebuild-plan.ts';
@@ -28,7 +28,7 @@ describe('rebuild', () => {
       ...more,
     });
 
-  test('goes on from the one that knows most, and takes everybody with it', () => {
+  test('starts from the most up-to-date manager, and rejoins all other nodes', () => {
     const made = plan(lost);
     expect({ survivor: made.survivor.machine, reform: made.reform, rejoin: made.rejoin, gone: made.gone }).toEqual({
       survivor: 'mg4',
@@ -37,16 +37,16 @@ describe('rebuild', () => {
       gone: ['mg0', 'mg1', 'mg2'],
     });
   });
-  test('names the managers that may come back and know nothing of it', () => {
+  test('lists unreachable managers that may return unaware of the rebuild', () => {
     expect(plan(lost, { machines: new Set([...NAMES, 'node1']) })).toMatchObject({
       gone: [],
       absent: ['mg0', 'mg1', 'mg2'],
     });
   });
-  test('goes on from the one named', () => {
+  test('starts from the specified manager', () => {
     expect(plan(lost, { from: 'mg3' }).survivor.machine).toBe('mg3');
   });
-  test('a second run finds the swarm led and brings in only what is missing', () => {
+  test('a rerun finds a leader and rejoins only the missing nodes', () => {
     const led = view({ epoch: 1, state: 'leader', members: members(['mg4']) });
     const made = plan([
       answer('mg4', led),
@@ -61,14 +61,14 @@ describe('rebuild', () => {
       rejoin: ['mg3', 'node2'],
     });
   });
-  test('makes an epoch past every one that a node has heard of: managers that nobody reaches may be of it', () => {
+  test('chooses an epoch above all that nodes have seen, because unreachable managers may use those', () => {
     expect(plan(lost).epoch).toBe(1);
     expect(
       plan([...lost.slice(0, 4), answer('mg4', view(), { epoch: 1 }), answer('node1', null, { epoch: 3 })]).epoch,
     ).toBe(4);
     expect(plan([...lost.slice(0, 5), answer('node1', null, { epoch: 2 ** 40 })]).epoch).toBe(1);
   });
-  test('reforms managers that agree on no leader where that is forced', () => {
+  test('rebuilds with --force if the managers elect no leader', () => {
     expect(
       plan(
         NAMES.map((name) => answer(name, view())),
@@ -79,18 +79,18 @@ describe('rebuild', () => {
   const alive = NAMES.map((name) => answer(name, view({ state: name === 'mg0' ? 'leader' : 'follower' })));
   test.each<[string, readonly Answer[], Partial<Parameters<typeof planRebuild>[0]>, string]>([
     [
-      'from one while there is a quorum',
+      'from one manager while the swarm has quorum',
       alive,
       { from: 'mg2' },
       'refused: The swarm has quorum (5 of 5 managers reachable, 3 needed). Rebuilding from mg2 would drop the other managers.',
     ],
     [
-      'while there is a quorum and only no leader yet',
+      'during an election with quorum',
       NAMES.slice(1).map((name) => answer(name, view())),
       {},
       'refused: The managers have quorum and are electing a leader (4 of 5 managers reachable, 3 needed)',
     ],
-    ['from one that does not answer', lost, { from: 'mg0' }, 'refused: mg0 is not a reachable manager'],
+    ['from an unreachable manager', lost, { from: 'mg0' }, 'refused: mg0 is not a reachable manager'],
     [
       'with workers as replacements',
       [...lost, answer('node2', null), answer('spare', null, { role: 'machine' })],

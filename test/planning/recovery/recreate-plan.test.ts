@@ -68,9 +68,9 @@ describe('mesh addresses', () => {
 
   test.each([
     ['stay with their names', ['mg0', 'mg1'], ['mg0', 'mg1', 'node1']],
-    ['go to those that take the places, Docker’s first', ['new0', 'new1'], ['new1', 'new0', 'node1']],
-    ['go to the one that is left', ['new0'], ['mg0', 'new0', 'node1']],
-    ['are exchanged where the copied manager is not among them', ['mg0'], ['mg1', 'mg0', 'node1']],
+    ['pass to the replacements, the backup source’s address first', ['new0', 'new1'], ['new1', 'new0', 'node1']],
+    ['pass to a single replacement', ['new0'], ['mg0', 'new0', 'node1']],
+    ['are swapped if the backup source is not restored', ['mg0'], ['mg1', 'mg0', 'node1']],
   ])('%s', (_what, managers, owners) =>
     expect(inheritAddresses(backup, managers).agents.mesh?.kept).toEqual(
       kept.map(([address], at) => [address, owners[at]]),
@@ -92,8 +92,16 @@ describe('the machine that receives Docker’s Swarm state', () => {
   });
 
   test.each<[string, Parameters<typeof orderManagers>[0], string]>([
-    ['no machine has it', { docker, managers: managers.slice(0, 1), making: false }, '--create to recreate mg1'],
-    ['none can be given it', { docker, managers: managers.slice(0, 1), making: true }, 'mg1 cannot get that address'],
+    [
+      'no machine has the address',
+      { docker, managers: managers.slice(0, 1), making: false },
+      '--create to recreate mg1',
+    ],
+    [
+      'no machine can get the address',
+      { docker, managers: managers.slice(0, 1), making: true },
+      'mg1 cannot get that address',
+    ],
     [
       'autolock was on',
       { docker: { ...docker, facts: { ...docker.facts, locked: true } }, managers, making: true },

@@ -18,7 +18,7 @@ function planOf(before: ManagersBefore, lines: readonly Line[]) {
 
 describe('the checker', () => {
   test.each<[string, readonly Line[], string | null]>([
-    ['workers may go together', [['leave', ['w1', 'w2']]], null],
+    ['workers may leave together', [['leave', ['w1', 'w2']]], null],
     [
       'an upgrade with the leader last',
       [
@@ -36,9 +36,9 @@ describe('the checker', () => {
       'takes down the leader before other managers',
     ],
     ['two managers at once', [['leave', ['m2', 'm3'], { loses: ['m2', 'm3'] }]], 'takes down 2 managers at once'],
-    ['a dead one beside a living one', [['leave', ['m2', 'm5'], { loses: ['m2', 'm5'] }]], null],
+    ['a dead manager together with a healthy one', [['leave', ['m2', 'm5'], { loses: ['m2', 'm5'] }]], null],
     [
-      'the one that the majority needs',
+      'a manager that quorum requires',
       [
         ['stop', ['m2'], { silences: ['m2'] }],
         ['stop', ['m3'], { silences: ['m3'] }],
@@ -63,7 +63,7 @@ describe('the checker', () => {
       'expected 4/5, 3 needed, but found 3/4, 3 needed',
     ],
     [
-      'a rebuild makes the majority anew',
+      'a rebuild resets the quorum',
       [
         ['rebuild', ['m1'], { restarts: ['m1'] }],
         ['rejoin', ['m2'], { as: 'manager', gains: ['m2'] }],

@@ -18,7 +18,7 @@ for (let done = 1; done <= count && wrong.length < 20; done += 1) {
   if (done % PART !== 0 && done !== count) continue;
   const seconds = (performance.now() - started) / 1000;
   const counts = `${done} commands (${refused.count} refused), ${counters.plans} plans`;
-  console.log(`${counts}, ${wrong.length} wrong, ${seconds.toFixed(1)} s`);
+  console.log(`${counts}, ${wrong.length} failed, ${seconds.toFixed(1)} s`);
 }
 for (const line of wrong) console.log(line);
 process.exitCode = wrong.length === 0 ? 0 : 1;

@@ -38,30 +38,30 @@ const changed =
 const last = (steps: readonly Step[], action: Act): Step | undefined => steps.findLast((step) => step.do === action);
 
 export const PLANTED: Readonly<Record<string, Bug>> = {
-  'the leader goes without handing over': without('lead'),
+  'the leader is removed without a leadership transfer': without('lead'),
   'managers are upgraded together': merged('upgrade'),
-  'nodes are upgraded with work on them': without('drain'),
-  'upgraded nodes never get work again': without('activate'),
-  'work comes back before the upgrade': swapped('upgrade', 'activate'),
-  'the dead manager is never taken out': without('forget'),
-  'a successor comes before the dead has gone': swapped('forget', 'promote'),
-  'a living manager goes before its successor has come': swapped('promote', 'leave'),
-  'nobody takes the place': without('promote'),
-  'stand-ins stay managers': without('demote'),
-  'stand-ins go before they were needed': (steps) => [
+  'nodes are upgraded without a drain': without('drain'),
+  'upgraded nodes are never reactivated': without('activate'),
+  'nodes are reactivated before the upgrade': swapped('upgrade', 'activate'),
+  'the dead manager is never removed': without('forget'),
+  'a successor is promoted before the dead manager is removed': swapped('forget', 'promote'),
+  'a healthy manager leaves before its successor is promoted': swapped('promote', 'leave'),
+  'no successor is promoted': without('promote'),
+  'temporary managers are never demoted': without('demote'),
+  'temporary managers are demoted too early': (steps) => [
     ...steps.filter((step) => step.do === 'promote'),
     ...steps.filter((step) => step.do === 'demote'),
     ...steps.filter((step) => step.do !== 'promote' && step.do !== 'demote'),
   ],
   'managers leave together': merged('leave'),
-  'successors all come first': (steps) => [
+  'all successors are promoted first': (steps) => [
     ...steps.filter((step) => step.do === 'promote'),
     ...steps.filter((step) => step.do !== 'promote'),
   ],
-  'a living manager is forgotten': changed('leave', (step, model) =>
+  'a healthy manager is force-removed': changed('leave', (step, model) =>
     step.on.some((name) => isManager(model, name)) ? { do: 'forget' } : {},
   ),
-  'the lead goes to a worker': changed('lead', (_step, { nodes }) => ({
+  'leadership is transferred to a worker': changed('lead', (_step, { nodes }) => ({
     on: [...nodes.values()]
       .filter(({ role }) => role === 'worker')
       .map(({ name }) => name)
@@ -73,11 +73,11 @@ export const PLANTED: Readonly<Record<string, Bug>> = {
   }),
   'a bare machine is promoted': without('join'),
   'a machine joins as a manager at once': changed('join', () => ({ as: 'manager' })),
-  'an older engine starts on what a manager wrote': without('demote'),
+  'an older engine starts with newer manager state': without('demote'),
   'a machine is destroyed before its node has left': swapped('leave', 'destroy'),
-  'a machine is never made again': without('create'),
+  'a machine is never recreated': without('create'),
   'a new machine never becomes a node': without('join'),
-  'machines are made beside the old ones': without('destroy'),
+  'old machines are not destroyed': without('destroy'),
   'the last step is missing': (steps) => steps.slice(0, -1),
   'the first step is missing': (steps) => steps.slice(1),
   'a successor too many': (steps, { nodes }) => {
@@ -96,7 +96,7 @@ export const PLANTED: Readonly<Record<string, Bug>> = {
       ? steps
       : [...steps, { ...first, do: 'demote', on: [other.name] }];
   },
-  'a manager comes back without its role': (steps) => {
+  'a manager rejoins without its role': (steps) => {
     const promote = last(steps, 'promote');
     return steps.some((step) => step.do === 'bootstrap') ? steps.filter((step) => step !== promote) : steps;
   },

@@ -1,4 +1,4 @@
-/** The descriptions of upgrade steps. living.test.ts checks the plans themselves. */
+/** The descriptions of upgrade steps. The cases in swarm-cases.ts check the plans themselves. */
 import { expect, test } from 'vitest';
 
 import type { FleetMember } from '../../../src/planning/steps/fleet.ts';

@@ -13,8 +13,8 @@ export type Command =
   | { readonly verb: 'replace'; readonly old: string; readonly next: string; readonly manages: boolean }
   | {
       readonly verb: 'roll';
-      /** `back` downgrades the engine. `image` recreates each machine. */
-      readonly way: 'on' | 'back' | 'image';
+      /** `upgrade` and `downgrade` change the engine. `image` recreates each machine. */
+      readonly way: 'upgrade' | 'downgrade' | 'image';
       readonly names: readonly string[];
       readonly parallel: number;
       readonly crew: readonly string[];
@@ -58,7 +58,7 @@ export function randomCase(seed: number): Case {
   const up = nodes.filter((one) => one.role === 'manager' && one.up);
   const start = { nodes: new Map(nodes.map((one) => [one.name, one])), leader: up[pick(up.length)]?.name ?? '' };
   const command = randomCommand({ ...start, goesBack: false }, pick);
-  return { model: { ...start, goesBack: command.verb === 'roll' && command.way === 'back' }, command };
+  return { model: { ...start, goesBack: command.verb === 'roll' && command.way === 'downgrade' }, command };
 }
 
 function randomCommand(model: Model, pick: (below: number) => number): Command {
@@ -76,7 +76,7 @@ function randomCommand(model: Model, pick: (below: number) => number): Command {
     return { verb: 'replace', old, next: [`n${pick(2)}`, old, spare][pick(3)] ?? old, manages };
   }
   const running = names.filter((name) => model.nodes.get(name)?.up);
-  const way = (['on', 'back', 'image'] as const)[pick(3)] ?? 'on';
+  const way = (['upgrade', 'downgrade', 'image'] as const)[pick(3)] ?? 'upgrade';
   return { verb: 'roll', way, names: running, parallel: 1 + pick(3), crew };
 }
 
@@ -94,7 +94,7 @@ function planFor(model: Model, command: Command): readonly Step[] | string {
   const isIn = (name: string): boolean => members.some((one) => one.name === name);
   const drain = (names: readonly string[]) => (crew: ManagerPlanner) => {
     const running = names.filter((name) => isIn(name) && model.nodes.get(name)?.up);
-    for (const name of running) crew.list.add('drain', [name], 'its work goes on elsewhere');
+    for (const name of running) crew.list.add('drain', [name], 'its tasks move to other nodes');
   };
   try {
     if (command.verb === 'remove') {
@@ -126,7 +126,7 @@ function planRollFor(model: Model, fleet: Fleet, command: Extract<Command, { ver
   const nodes = command.names.flatMap((name) => model.nodes.get(name) ?? []);
   const isLess = ({ name, role }: Node): boolean => crew.includes(name) && role === 'worker';
   const isAway = (one: Node): boolean =>
-    way === 'image' ? one.role === 'machine' || (one.upgraded && isLess(one)) : way === 'back' && isLess(one);
+    way === 'image' ? one.role === 'machine' || (one.upgraded && isLess(one)) : way === 'downgrade' && isLess(one);
   const here = nodes.filter((one) => !isAway(one));
   const namesOf = (subset: readonly Node[]): string[] => subset.map(({ name }) => name);
   return planRoll(fleet, {
@@ -138,7 +138,7 @@ function planRollFor(model: Model, fleet: Fleet, command: Extract<Command, { ver
     drains: true,
     force: false,
     standIns: namesOf(managersOf(model)).filter((name) => !crew.includes(name)),
-    stepsDown: way === 'back' ? crew : [],
+    stepsDown: way === 'downgrade' ? crew : [],
     absent: nodes.filter(isAway).map(({ name, datacenter, up, role, machine, upgraded }) => ({
       name,
       datacenter,
@@ -146,7 +146,7 @@ function planRollFor(model: Model, fleet: Fleet, command: Extract<Command, { ver
       manages: crew.includes(name),
       isNode: role !== 'machine',
       machine,
-      isDue: way === 'back' && !upgraded,
+      isDue: way === 'downgrade' && !upgraded,
     })),
   });
 }
@@ -180,17 +180,17 @@ export function unmet(before: Model, after: Model, command: Command): string | n
   if (command.verb === 'replace') {
     const { old, next, manages } = command;
     if (old !== next && after.nodes.get(old)?.role !== 'machine') return `${old} did not leave`;
-    if (after.nodes.get(next)?.role !== (manages ? 'manager' : 'worker')) return `${next} is no successor`;
+    if (after.nodes.get(next)?.role !== (manages ? 'manager' : 'worker')) return `${next} did not take over the role`;
     return managers.length === count ? null : `${managers.length} managers, not ${count}`;
   }
   const open = command.names.filter((name) => !after.nodes.get(name)?.upgraded || after.nodes.get(name)?.drained);
-  if (open.length > 0) return `${open.join(' ')} not upgraded, or left without work`;
+  if (open.length > 0) return `${open.join(' ')} not upgraded, or left drained`;
   const gone = command.names.filter((name) => after.nodes.get(name)?.role === 'machine');
-  if (gone.length > 0) return `${gone.join(' ')} did not come back`;
-  if (command.crew.some((name) => !managers.includes(name))) return `${managers.join(' ')} manage`;
+  if (gone.length > 0) return `${gone.join(' ')} did not rejoin`;
+  if (command.crew.some((name) => !managers.includes(name))) return `${managers.join(' ')} are the managers`;
   // A temporary manager stays if quorum depends on it.
   const idle = managers.filter((name) => !command.crew.includes(name) && canLose(after, name));
-  return idle.length === 0 ? null : `${idle.join(' ')} manage still`;
+  return idle.length === 0 ? null : `${idle.join(' ')} are still managers`;
 }
 
 function canLose(model: Model, name: string): boolean {
@@ -209,11 +209,11 @@ function run(model: Model, steps: readonly Step[]): string | null {
   return null;
 }
 
-/** Reruns the command after an interruption. `maybe` permits a refusal, because another failure has occurred. */
+/** Reruns the command after an interruption. A refusal may be permitted if another failure has occurred. */
 function resume(before: Model, left: Model, command: Command, maybe: boolean): string | null {
   const now = copy(left);
   const again = planOf(now, command);
-  if (again === null) return maybe ? null : 'it is refused';
+  if (again === null) return maybe ? null : 'the rerun is refused';
   return run(now, again) ?? unmet(before, now, command);
 }
 
@@ -259,7 +259,7 @@ export function checkCase({ model, command }: Case, bug: Bug = (steps) => steps)
       if (part > 0) applyStep(cut, step, part);
       const wrong =
         resume(model, cut, command, false) ?? (part === 0 ? resume(model, afterManagerLoss(cut), command, true) : null);
-      if (wrong !== null) return `ended at step ${at + 1}, and again: ${wrong}`;
+      if (wrong !== null) return `rerun after an interruption at step ${at + 1}: ${wrong}`;
     }
     applyStep(left, step);
   }

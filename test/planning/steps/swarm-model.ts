@@ -28,11 +28,11 @@ export function copy({ nodes, ...rest }: Model): Model {
 
 export const managersOf = ({ nodes }: Model): Node[] => [...nodes.values()].filter(({ role }) => role === 'manager');
 
-/** Returns why the managers have no quorum, or null. `away` lists temporarily unavailable managers. */
+/** Returns why the managers have no quorum, or null. The listed managers are temporarily unavailable. */
 function broken(model: Model, away: readonly string[] = []): string | null {
   const managers = managersOf(model);
   const here = managers.filter(({ name, up }) => up && !away.includes(name)).length;
-  return here * 2 > managers.length ? null : `${here} of ${managers.length} managers are there`;
+  return here * 2 > managers.length ? null : `${here} of ${managers.length} managers are available`;
 }
 
 /** Applies a step to the first `max` of its nodes. Returns the violation, or null. */
@@ -41,9 +41,9 @@ export function applyStep(model: Model, step: Step, max: number = step.on.length
   if (nodes.includes(undefined)) return `${step.do} of an unknown machine`;
   const away = nodes.filter((node): node is Node => node?.role === 'manager').map(({ name }) => name);
   const takesAway = ['upgrade', 'reboot', 'resize', 'stop'].includes(step.do);
-  if (takesAway && away.length > 1) return 'two managers are away at once';
+  if (takesAway && away.length > 1) return 'two managers are offline at once';
   if (takesAway && away.length > 0 && broken(model, away) !== null) return `${step.do}: ${broken(model, away)}`;
-  if (takesAway && away.includes(model.leader)) return 'the leader is taken away without a hand-over';
+  if (takesAway && away.includes(model.leader)) return 'the leader goes offline without a leadership transfer';
   for (const node of nodes as Node[]) {
     const why = one(model, node, step) ?? broken(model);
     if (why !== null) return `${step.do} ${node.name}: ${why}`;
@@ -63,10 +63,10 @@ function one(model: Model, node: Node, step: Step): string | null {
     case 'demote':
     case 'leave':
     case 'forget': {
-      if (node.role === 'machine') return 'it is no node';
-      if (step.do === 'forget' && node.up) return 'it lives, and is forgotten';
-      if (step.do === 'leave' && node.up && !node.drained) return 'it leaves with work on it';
-      if (node.name === model.leader) return 'it leads';
+      if (node.role === 'machine') return 'it is not a node';
+      if (step.do === 'forget' && node.up) return 'it is force-removed while healthy';
+      if (step.do === 'leave' && node.up && !node.drained) return 'it leaves without a drain';
+      if (node.name === model.leader) return 'it is the leader';
       node.role = step.do === 'demote' ? 'worker' : 'machine';
       return null;
     }
@@ -75,7 +75,7 @@ function one(model: Model, node: Node, step: Step): string | null {
       Object.assign(node, { role: step.as ?? 'worker', drained: false });
       return null;
     case 'lead':
-      if (node.role !== 'manager') return 'it is no manager';
+      if (node.role !== 'manager') return 'it is not a manager';
       model.leader = node.name;
       return null;
     case 'drain':
@@ -85,18 +85,18 @@ function one(model: Model, node: Node, step: Step): string | null {
       node.drained = false;
       return null;
     case 'destroy':
-      if (node.role !== 'machine') return 'it is a node still';
+      if (node.role !== 'machine') return 'it is still a node';
       Object.assign(node, { machine: 'none', up: false });
       return null;
     case 'create':
-      if (node.machine !== 'none') return 'there is a machine of its name';
+      if (node.machine !== 'none') return 'a machine with that name exists';
       Object.assign(node, { machine: 'new', up: true, upgraded: true });
       return null;
     case 'upgrade':
     case 'reboot':
     case 'resize':
-      if (!node.drained) return 'it is taken away with work on it';
-      if (model.goesBack && node.role === 'manager') return 'its older engine cannot read what it wrote as a manager';
+      if (!node.drained) return 'it goes offline without a drain';
+      if (model.goesBack && node.role === 'manager') return 'its older engine cannot read its manager state';
       node.upgraded = true;
       return null;
     case 'bootstrap':
@@ -106,6 +106,6 @@ function one(model: Model, node: Node, step: Step): string | null {
     case 'label':
       return null;
     default:
-      return `nobody knows what ${step.do} does`;
+      return `unknown step ${step.do}`;
   }
 }

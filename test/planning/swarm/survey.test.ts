@@ -69,15 +69,15 @@ describe('a survey', () => {
       { lastTerm: 3, lastIndex: 99, commitIndex: 99 },
     ],
     ['then the length of the log', { lastIndex: 11 }, { commitIndex: 11 }],
-    ['then what is known to be committed', { commitIndex: 11 }, {}],
+    ['then the commit index', { commitIndex: 11 }, {}],
     // In the last case, one member voted for a leader of term 4 that died before sending anything. Ten acknowledged
     // entries exist only in the other member's log.
     [
-      'not the terms that were begun after a disk was put back',
+      'ignoring terms that began after a disk rollback',
       { lastIndex: 20, commitIndex: 20 },
       { state: 'stopped' as const, lastTerm: 9, lastIndex: 15 },
     ],
-    ['not the term a member is in', { term: 3, lastIndex: 20, commitIndex: 20 }, { term: 4, lastIndex: 10 }],
+    ['ignoring a member’s current term', { term: 3, lastIndex: 20, commitIndex: 20 }, { term: 4, lastIndex: 10 }],
   ])('ranks the more recent view higher: %s', (_name, more, less) => {
     expect(compareViews(view(more), view(less))).toBeGreaterThan(0);
     expect(compareViews(view(less), view(more))).toBeLessThan(0);

@@ -32,12 +32,12 @@ test.each([
 const GB = 1024 ** 3;
 const HEALTHY = { free: 20 * GB, size: 40 * GB, swarm: GB / 100, grown: 0, snapshots: 1 };
 test.each([
-  ['all is well', {}, []],
-  ['little is left', { free: GB }, [/1024 MB of 40 GB free.*docker system prune/]],
+  ['healthy', {}, []],
+  ['low free space', { free: GB }, [/1024 MB of 40 GB free.*docker system prune/]],
   ['a small disk that is half empty', { free: GB, size: 2 * GB }, []],
   ['Docker’s directory is large', { swarm: 2 * GB }, [/2048 MB.* belt swarm replace NODE NODE/]],
-  ['it grows', { grown: 4 * GB }, [/grows by 4096 MB a day and will fill the disk in 5 days/]],
-  ['a service that starts and fails', { snapshots: 30 }, [/30 snapshots in an hour/]],
+  ['fast growth', { grown: 4 * GB }, [/grows by 4096 MB a day and will fill the disk in 5 days/]],
+  ['a crash-looping service', { snapshots: 30 }, [/30 snapshots in an hour/]],
 ])('a manager’s disk: %s', (_what, change, expected) => {
   const warnings = storageWarnings({ ...HEALTHY, ...change });
   expect(warnings).toEqual(expected.map((one) => expect.stringMatching(one)));

@@ -62,7 +62,7 @@ test.each([
 
 describe('a task is placed', () => {
   test.each<[string, Partial<Service>, Partial<DockerNode>, readonly Partial<Service>[], string | null]>([
-    ['where nothing is against it', {}, {}, [], null],
+    ['on a node that passes all filters', {}, {}, [], null],
     ['not on a node that is down', {}, { ready: false }, [], 'down'],
     ['not on one that is paused', {}, { availability: 'pause' }, [], 'not available for new tasks (pause)'],
     [
@@ -72,8 +72,8 @@ describe('a task is placed', () => {
       [{ hostPorts: ['tcp/80'] }],
       'host port tcp/80 in use',
     ],
-    ['beside the same port of UDP', { hostPorts: ['udp/80'] }, {}, [{ hostPorts: ['tcp/80'] }], null],
-    ['not beyond the most for one node', { perNode: 1 }, {}, [{}], 'max replicas per node (1) reached'],
+    ['if the same port uses another protocol', { hostPorts: ['udp/80'] }, {}, [{ hostPorts: ['tcp/80'] }], null],
+    ['not beyond the replica limit per node', { perNode: 1 }, {}, [{}], 'max replicas per node (1) reached'],
     [
       'not on another platform',
       { platforms: [{ os: 'linux', arch: 'arm64' }] },
@@ -81,7 +81,7 @@ describe('a task is placed', () => {
       [],
       'unsupported platform linux/x86_64',
     ],
-    ['on the same by another name', { platforms: [{ os: 'linux', arch: 'amd64' }] }, {}, [], null],
+    ['on an alias of its platform', { platforms: [{ os: 'linux', arch: 'amd64' }] }, {}, [], null],
     [
       'not where memory is reserved',
       { reserves: { cpus: 0, memory: 6e8 } },
@@ -90,7 +90,7 @@ describe('a task is placed', () => {
       'insufficient memory',
     ],
     [
-      'where what it wants is left',
+      'where its reservations fit',
       { reserves: { cpus: 1e9, memory: 5e8 } },
       {},
       [{ reserves: { cpus: 1e9, memory: 5e8 } }],

@@ -12,10 +12,10 @@ async function grown(options: Parameters<DockerServices['service']>[2] = {}) {
 }
 
 test.each([
-  ['a service from before a node came', {}, null],
+  ['a service that predates a node', {}, null],
   ['one that is being updated', { updating: true }, 'is being updated'],
   ['one that writes', { writes: true }, 'writes to a mount and is not labeled belt.surge=allow'],
-  ['one that writes, and may', { writes: true, labels: { 'belt.surge': 'allow' } }, null],
+  ['one that writes and allows a surge', { writes: true, labels: { 'belt.surge': 'allow' } }, null],
 ])('%s', async (_name, options, why) => {
   const [skew] = skewedServices(await grown(options));
   expect([skew?.service.name, skew?.most, skew?.fewest, skew?.why]).toEqual(['web', 3, 0, why]);

@@ -1,10 +1,10 @@
-/** What managers may be lost. */
+/** Which manager failures and removals preserve quorum. */
 import { describe, expect, test } from 'vitest';
 import { judgeLoss, lossOrder, quorumOf, toleranceOf, type LossAct } from '../../../src/planning/topology/quorum.ts';
 
 const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a + b, 0);
 
-/** Every way to lose things, tried one by one: managers are the bits of a number. */
+/** Computes fault tolerance by brute force. A set of lost managers is a bit mask. */
 function triedTolerance(layout: readonly number[]) {
   const home = layout.flatMap((count, datacenter) => Array<number>(count).fill(datacenter));
   const bitsOf = (lost: number): number => lost.toString(2).replaceAll('0', '').length;
@@ -34,7 +34,7 @@ describe('toleranceOf', () => {
     Array.from({ length: Math.min(5, m) }, (_, d) => [m, d + 1] as const),
   );
   test.each(sizes)(
-    '%i managers in %i datacenters: every layout agrees with trying every loss',
+    '%i managers in %i datacenters: every layout matches an exhaustive search',
     (managers, datacenters) => {
       for (const layout of layoutsOf(managers, datacenters)) {
         const told = toleranceOf(layout.map((count, index) => ({ datacenter: `dc${index}`, managers: count })));
@@ -57,14 +57,14 @@ describe('toleranceOf', () => {
     [5, 3],
     [6, 4],
     [7, 4],
-  ])('of %i managers %i are a quorum', (managers, quorum) => {
+  ])('the quorum of %i managers is %i', (managers, quorum) => {
     expect(quorumOf(managers)).toBe(quorum);
   });
 });
 
 describe('judgeLoss', () => {
   const names = (count: number): string[] => Array.from({ length: count }, (_, index) => `mg${index}`);
-  /** The first `alive` of `all` managers answer. */
+  /** The first `alive` of `all` managers are reachable. */
   const judge = (act: LossAct, all: number, alive: number, losing: string): string => {
     const verdict = judgeLoss({ act, voters: names(all), reachable: names(alive), losing: losing.split(' ') });
     return verdict.allowed ? 'allowed' : verdict.reason;
@@ -107,7 +107,7 @@ describe('judgeLoss', () => {
     expect(judge(act, all, alive, losing)).toBe(expected);
   });
 
-  test('allows a removal exactly when some order of single removals keeps a majority after each (all tried)', () => {
+  test('allows a removal exactly when some order of single removals keeps a majority after each (exhaustive)', () => {
     const orders = (items: readonly string[]): string[][] =>
       items.length === 0
         ? [[]]
@@ -127,7 +127,7 @@ describe('judgeLoss', () => {
             judge('leave', all, alive, losing.join(' ')) === 'allowed',
             `${all} managers, ${alive} alive, losing ${losing.join(' ')}`,
           ).toBe(possible);
-          // The order in which they are made to go is one of those.
+          // The planned removal order must also keep quorum.
           if (possible)
             expect(
               keeps(lossOrder({ voters: names(all), reachable: names(alive), losing }), names(all), names(alive)),

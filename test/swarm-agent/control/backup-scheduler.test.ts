@@ -56,7 +56,7 @@ beforeEach(async () => {
     ask: ({ name }: { name: string }, order: CallParams<'member.backup'>) => {
       requests.push({ by: name, order });
       const reply = answer(name);
-      if (reply === '') return Promise.reject(new BeltError('unreachable', 'silent'));
+      if (reply === '') return Promise.reject(new BeltError('unreachable', 'no response'));
       return Promise.resolve({ state: reply, bytes: 9, says: reply === 'failed' ? 'the store answers 503' : '' });
     },
   } as unknown as BackupSchedulerOptions);

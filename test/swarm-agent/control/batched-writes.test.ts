@@ -50,7 +50,7 @@ test('a refused change does not fail the rest of its batch', async () => {
 });
 
 test('fails the whole batch without quorum, and still attempts the next change', async () => {
-  failure = new BeltError('no_quorum', 'nobody answers', { retryable: true });
+  failure = new BeltError('no_quorum', 'no manager is reachable', { retryable: true });
   expect(await Promise.all(['a', 'b'].map(write))).toEqual(['no_quorum', 'no_quorum']);
   failure = null;
   const next = write('a');

@@ -33,12 +33,12 @@ test('a new leader waits for the other managers before it refuses a demotion', a
       wake: () => undefined,
     };
     const result = new Departure(options).needOthers(nodes.get('b')!).then(
-      () => 'may go',
+      () => 'allowed',
       ({ message }: Error) => message,
     );
     while (clock.step()) await Promise.resolve();
     return result;
   };
-  expect(await demote(250)).toBe('may go');
+  expect(await demote(250)).toBe('allowed');
   expect(await demote(Infinity)).toBe('The managers would lose quorum without b: 1 of 2 reachable, 2 required');
 });

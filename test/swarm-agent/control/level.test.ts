@@ -18,7 +18,9 @@ async function raise(levels: Record<string, number | null>, level = 2): Promise<
   } as unknown as RaftGroup;
   const call = ({ name }: { name: string }): Promise<unknown> => {
     const known = levels[name] ?? null;
-    return known === null ? Promise.reject(new BeltError('unreachable', 'silent')) : Promise.resolve({ level: known });
+    return known === null
+      ? Promise.reject(new BeltError('unreachable', 'no response'))
+      : Promise.resolve({ level: known });
   };
   try {
     await raiseLevel(group, { call } as unknown as Parameters<typeof raiseLevel>[1], level);
@@ -30,7 +32,7 @@ async function raise(levels: Record<string, number | null>, level = 2): Promise<
 }
 
 test.each([
-  ['all know it', { mg0: 2, mg1: 2, mg2: 3 }, [{ type: 'cluster.level', level: 2 }]],
+  ['all support it', { mg0: 2, mg1: 2, mg2: 3 }, [{ type: 'cluster.level', level: 2 }]],
   [
     'an older release',
     { mg0: 2, mg1: 1, mg2: 1 },

@@ -28,8 +28,8 @@ class Group {
 test.each<[string, Status, () => string | null, number]>([
   ['something to write', LEADS, () => 'change', 0],
   ['nothing to write', LEADS, () => null, 1],
-  ['what was written before it led is not there yet', { ...LEADS, appliedTerm: 6 }, () => 'change', 1],
-  ['it does not lead', { ...LEADS, role: 'follower' }, () => 'change', 1],
+  ['entries of earlier terms are not applied yet', { ...LEADS, appliedTerm: 6 }, () => 'change', 1],
+  ['not the leader', { ...LEADS, role: 'follower' }, () => 'change', 1],
 ])('%s', async (_what, status, decide, reads) => {
   const group = new Group(status);
   expect(await toWrite(group, decide)).toBe(decide());

@@ -9,10 +9,10 @@ import { ReplicatedState } from '../../../src/swarm-agent/store/state.ts';
 import { newNode } from '../store/new-node.ts';
 
 test.each([
-  ['heard', 100, 60_000, 'ready'],
-  ['not heard yet by a leader just elected', null, 100, 'unknown'],
-  ['not heard since the election', null, 2_100, 'down'],
-  ['silent', 3_000, 60_000, 'down'],
+  ['with recent contact', 100, 60_000, 'ready'],
+  ['without contact right after an election', null, 100, 'unknown'],
+  ['without contact since the election', null, 2_100, 'down'],
+  ['that stopped responding', 3_000, 60_000, 'down'],
 ])('a manager %s', (_what, lastContactMs, leadingMs, status) => {
   const state = new ReplicatedState();
   const add = { type: 'node.add', node: newNode('b', { role: 'manager', engine: 'none' }) } as const;

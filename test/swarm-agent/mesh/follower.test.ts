@@ -72,7 +72,7 @@ test('stops paging if the leader’s member list never ends', async () => {
 });
 
 test.each([
-  [5, 'at every look after the first', (polls: number) => polls - 1],
+  [5, 'at every poll after the first', (polls: number) => polls - 1],
   [5000, 'every five minutes', () => 2],
 ])('an idle node in a cluster of %i reads its peers %s', async (nodes, _when, wanted) => {
   const clock = new HandClock();

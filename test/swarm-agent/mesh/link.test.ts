@@ -47,11 +47,11 @@ test('engines join with mesh addresses, and every node has all peers', async () 
 test('a worker receives a new member through its session, without polling', async () => {
   const callSpy = vi.spyOn(worker.agent!.session!, 'call');
   await harness.join(await harness.machine('node9'), 'worker', mg0);
-  await until(() => linkOf('node0').peers.includes('100.71.0.4'), 'the worker has the new one');
+  await until(() => linkOf('node0').peers.includes('100.71.0.4'), 'the worker has the new peer');
   expect(callSpy).not.toHaveBeenCalledWith('mesh.report', expect.anything());
   await harness.client.cluster([mg0.endpoint], 'nodes.remove', { node: 'node9', leaving: true });
   const isKnown = (name: string): boolean => linkOf(name).peers.includes('100.71.0.4');
-  await until(() => !['node0', 'mg0', 'mg1'].some(isKnown), 'it is gone from all');
+  await until(() => !['node0', 'mg0', 'mg1'].some(isKnown), 'all nodes have removed the peer');
   expect(callSpy).not.toHaveBeenCalledWith('mesh.report', expect.anything());
 });
 
@@ -111,7 +111,7 @@ test('a joining node generates a new key if its key is already in use', async ()
     return agent!.peers
       .any(agent!.managers(), 'mesh.report', reported, { timeoutMs: 30_000 })
       .then(Boolean, () => false);
-  }, 'the thief has the key');
+  }, 'the attacker has the key');
   await harness.join(await harness.machine('node3'), 'worker', mg0);
   expect([linkOf('node3').secret, linkOf('node3').setup?.address]).toEqual([1, '100.71.0.6']);
 });

@@ -30,14 +30,14 @@ afterAll(() => harness.close());
 async function move(name: string): Promise<void> {
   const before = world.engines.get(name)!.dockerId;
   const requestMove = () => harness.client.cluster([mg0.endpoint], 'nodes.move', { node: name }, { timeoutMs: 20_000 });
-  await until(() => requestMove().then(Boolean, () => false), `${name} is told`, 60_000);
+  await until(() => requestMove().then(Boolean, () => false), `the move of ${name} is accepted`, 60_000);
   await until(
     () => {
       const engine = world.engines.get(name)!;
       const role = name === 'node0' ? null : 'reachable';
       return engine.dockerId !== before && [role, role && 'leader'].includes(engine.seen()?.reachability ?? null);
     },
-    `${name} is another node of Docker's, in its role`,
+    `${name} has a new Docker node ID and its former role`,
     60_000,
   );
 }
@@ -64,7 +64,7 @@ test('migrates to the mesh and back', async () => {
   for (const name of ['node0', 'mg1', 'mg2', 'mg0']) await move(name);
   expect(NAMES.map((name) => world.engines.get(name)!.advertised)).toEqual(before);
   await setPhase('left');
-  await until(() => NAMES.every((name) => linkOf(name).setup === null), 'nobody has the interface', 60_000);
+  await until(() => NAMES.every((name) => linkOf(name).setup === null), 'no node has the interface', 60_000);
   const { network } = await harness.client.cluster([mg0.endpoint], 'cluster.status', {});
   expect(network).toEqual({ kind: 'private', subnet: null, phase: 'left' });
 }, 300_000);

@@ -30,7 +30,7 @@ test.each([
   ['in the same network', member(2), here, '172.31.0.2:51820', false],
   ['in one that is peered', member(2, { network: 'vpn' }), here, '172.31.0.2:51820', false],
   ['elsewhere, with the same private block', member(2, { network: 'ec2:b' }), here, '198.51.100.2:51820', false],
-  ['behind NAT: it comes to us', member(2, { network: 'home', publicIpv4: null }), here, null, false],
+  ['behind NAT, which initiates the connection', member(2, { network: 'home', publicIpv4: null }), here, null, false],
   ['seen from behind NAT', member(2), { networks: ['home'], publicIpv4: null }, '198.51.100.2:51820', true],
   ['in no network', member(2, { network: null, privateIpv4: null }), here, '198.51.100.2:51820', false],
 ])('a peer %s', (_where, peer, from, endpoint, keepsAlive) => {
@@ -62,11 +62,11 @@ test('keeps the last of many changes to each address', () => {
 });
 
 test.each<[string, MeshChange, boolean]>([
-  ['what comes next', change(5, 7, [member(3)]), true],
-  ['what began before, and goes on after', change(2, 7, [member(3)]), true],
-  ['what was known already', change(2, 5, [member(3)]), false],
-  ['what others come before', change(6, 7, [member(3)]), false],
-  ['what managers of another epoch say', change(5, 7, [member(3)], 2), false],
+  ['the next delta', change(5, 7, [member(3)]), true],
+  ['an overlapping delta', change(2, 7, [member(3)]), true],
+  ['an already applied delta', change(2, 5, [member(3)]), false],
+  ['a delta after a gap', change(6, 7, [member(3)]), false],
+  ['a delta from another epoch', change(5, 7, [member(3)], 2), false],
 ])('a node that receives %s', (_what, received, isTaken) => {
   const peers = peersWith([member(2)]);
   peers.hear(received, OWN, here);

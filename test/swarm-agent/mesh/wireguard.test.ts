@@ -23,41 +23,38 @@ test('restricts Docker’s ports to the mesh, except during a migration', () => 
 /** The machine's script runs in a network namespace, with `lo` in place of `belt0`. */
 const hasNamespaces = spawnSync('unshare', ['-rn', 'ip', 'link', 'show', 'lo']).status === 0;
 
-test.runIf(hasNamespaces)(
-  'an interface that somebody switched off is put back, rules that somebody flushed, and a peer that was removed',
-  () => {
-    const folder = mkdtempSync(join(tmpdir(), 'belt-mesh-'));
-    try {
-      const program = readTemplate('mesh/mesh.sh')
-        .replaceAll('belt0', 'lo')
-        .replace('files=/var/lib/belt/mesh', `files=${folder}`)
-        .replace(/^PATH=/m, `PATH=${folder}:`);
-      for (const [name, text] of [
-        ['mesh', program],
-        ['nft', `#!/bin/sh\ncase $1 in -f) cp $2 ${folder}/table ;; *) cat ${folder}/table ;; esac\n`],
-        ['wg', `#!/bin/sh\ncase $1 in show) cat ${folder}/peers ;; *) printf 'b=\\na=\\n' >${folder}/peers ;; esac\n`],
-      ] as const) {
-        writeFileSync(join(folder, name), text);
-        chmodSync(join(folder, name), 0o755);
-      }
-      writeFileSync(join(folder, 'address'), '100.71.0.3/16\n');
-      const peers = ['a=', 'b='].map((key) => ({ address: '100.71.0.9', key, endpoint: null, keepsAlive: false }));
-      writeFileSync(join(folder, 'lo.conf'), wireguardText('own=', peers));
-      writeFileSync(join(folder, 'mtu'), '1420\n');
-      writeFileSync(join(folder, 'rules.nft'), rulesText(4789, null));
-      writeFileSync(join(folder, 'flushed'), 'table inet belt {\n\tchain input {\n\t}\n}\n');
-      const line = `cd ${folder}; ./mesh set; ./mesh keep; echo as it was; ip link set dev lo down; ./mesh keep; ./mesh keep
+test.runIf(hasNamespaces)('restores an interface that was switched off, flushed rules and a removed peer', () => {
+  const folder = mkdtempSync(join(tmpdir(), 'belt-mesh-'));
+  try {
+    const program = readTemplate('mesh/mesh.sh')
+      .replaceAll('belt0', 'lo')
+      .replace('files=/var/lib/belt/mesh', `files=${folder}`)
+      .replace(/^PATH=/m, `PATH=${folder}:`);
+    for (const [name, text] of [
+      ['mesh', program],
+      ['nft', `#!/bin/sh\ncase $1 in -f) cp $2 ${folder}/table ;; *) cat ${folder}/table ;; esac\n`],
+      ['wg', `#!/bin/sh\ncase $1 in show) cat ${folder}/peers ;; *) printf 'b=\\na=\\n' >${folder}/peers ;; esac\n`],
+    ] as const) {
+      writeFileSync(join(folder, name), text);
+      chmodSync(join(folder, name), 0o755);
+    }
+    writeFileSync(join(folder, 'address'), '100.71.0.3/16\n');
+    const peers = ['a=', 'b='].map((key) => ({ address: '100.71.0.9', key, endpoint: null, keepsAlive: false }));
+    writeFileSync(join(folder, 'lo.conf'), wireguardText('own=', peers));
+    writeFileSync(join(folder, 'mtu'), '1420\n');
+    writeFileSync(join(folder, 'rules.nft'), rulesText(4789, null));
+    writeFileSync(join(folder, 'flushed'), 'table inet belt {\n\tchain input {\n\t}\n}\n');
+    const line = `cd ${folder}; ./mesh set; ./mesh keep; echo as it was; ip link set dev lo down; ./mesh keep; ./mesh keep
       ip -o -4 address show dev lo up | grep -c 100.71.0.3/16
       cp flushed table; ./mesh keep; ./mesh keep
       ./mesh keep peers; echo a= >peers; ./mesh keep; echo unseen; ./mesh keep peers; ./mesh keep peers`;
-      expect(execFileSync('unshare', ['-rn', 'sh', '-ec', line], { encoding: 'utf8' })).toBe(
-        'as it was\nchanged\n1\nchanged\nunseen\nchanged\n',
-      );
-    } finally {
-      rmSync(folder, { recursive: true });
-    }
-  },
-);
+    expect(execFileSync('unshare', ['-rn', 'sh', '-ec', line], { encoding: 'utf8' })).toBe(
+      'as it was\nchanged\n1\nchanged\nunseen\nchanged\n',
+    );
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+});
 
 test('wg gets its configuration through a pipe, because AppArmor denies it files outside /etc/wireguard', () => {
   const folder = mkdtempSync(join(tmpdir(), 'belt-mesh-'));

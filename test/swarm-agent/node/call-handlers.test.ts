@@ -12,9 +12,9 @@ test('a restarted manager follows a leader that it last knew as a worker or not 
   const status = () => harness.client.cluster([first.endpoint], 'cluster.status', {});
   const voters = async (): Promise<number> => (await status()).managers.filter(({ voter }) => voter).length;
   await harness.stop(late);
-  await until(() => leaderOf([first, second]), 'another leads');
+  await until(() => leaderOf([first, second]), 'a new leader is elected');
   await harness.client.cluster([first.endpoint], 'nodes.promote', { node: worker.name });
-  await until(async () => (await voters()) === 4, 'the worker manages');
+  await until(async () => (await voters()) === 4, 'the worker is a manager');
   const outsider = await harness.machine('mg3');
   for (const leader of [worker, outsider]) {
     if (leader === outsider) await harness.join(outsider, 'manager', first);

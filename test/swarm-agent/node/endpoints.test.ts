@@ -46,7 +46,7 @@ test('managers and workers reconnect at the addresses that the operator provides
           publicIpv4: '127.0.0.1',
           privateIpv4: null,
         }),
-      `${name} is written down where it is`,
+      `the address of ${name} is recorded`,
     );
   const nodes = await until(async () => {
     const rows = await harness.nodes(now[0]!);
@@ -59,7 +59,7 @@ test('managers and workers reconnect at the addresses that the operator provides
   const [again] = now as [TestMachine];
   await harness.stop(again);
   await harness.start(again);
-  await until(() => again.agent?.manager?.group.status().leader, 'the restarted manager hears its leader');
+  await until(() => again.agent?.manager?.group.status().leader, 'the restarted manager finds its leader');
 });
 
 test('a worker finds its manager at a new private address if the public one is unchanged', async () => {
@@ -81,7 +81,10 @@ test('a worker finds its manager at a new private address if the public one is u
   await harness.client.cluster([manager.endpoint], 'nodes.place', later);
   await until(() => near()?.startsWith('127.0.0.3:'), 'the worker follows the cluster');
   await harness.client.cluster([manager.endpoint], 'nodes.place', { ...later, network: 'generic:lab' });
-  await until(() => worker.agent?.identity.managers[0]?.near?.network === 'generic:lab', 'it hears of the network');
+  await until(
+    () => worker.agent?.identity.managers[0]?.near?.network === 'generic:lab',
+    'the worker learns the network',
+  );
   const index = (): number | undefined => manager.agent?.manager?.group.state.index;
   const written = index();
   // The CLI of the previous release sends no network.

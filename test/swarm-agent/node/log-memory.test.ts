@@ -74,7 +74,7 @@ describe('a disk rollback', () => {
   const awaitProblem = async ({ endpoint }: TestMachine, what: string): Promise<string> => {
     const reported = async () =>
       (await harness.client.call(endpoint, 'node.health', {})).problems.find((problem) => problem.includes(what));
-    return until(reported, `it says: ${what}`);
+    return until(reported, `the agent reports: ${what}`);
   };
 
   test.each(['older', 'emptied'])('(%s) excludes the manager from voting and quorum under any leader', async (how) => {

@@ -8,10 +8,10 @@ const small = { heldBytes: 20 * MB, busy: 0.01 };
 const rush = { ...grown, busy: 0.8 };
 
 test.each([
-  ['a rush has ended for two looks', [rush, rush, grown, grown], 3],
-  ['a rush goes on', [rush, grown, rush, grown, rush], -1],
+  ['a load spike ended two samples ago', [rush, rush, grown, grown], 3],
+  ['load spikes continue', [rush, grown, rush, grown, rush], -1],
   ['the heap is small', [small, small, small], -1],
-  ['it was quiet all the time', [grown, grown], 1],
+  ['the agent was always idle', [grown, grown], 1],
 ])('%s', (_, samples, when) => {
   const isTime = createGcTrigger();
   expect(samples.map((sample) => isTime(sample)).indexOf(true)).toBe(when);

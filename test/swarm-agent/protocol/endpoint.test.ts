@@ -11,9 +11,9 @@ const record = { address: PUBLIC, network: 'ec2:vpc-1', privateIpv4: '172.31.0.1
 test.each([
   ['a manager of the same network', ['ec2:vpc-1'], [voter], undefined, near.address],
   ['a manager of another network', ['ec2:vpc-2'], [voter], undefined, PUBLIC],
-  ['one that is being taken in, and no voter yet', ['ec2:vpc-1'], [], record, near.address],
+  ['a joining manager that is not a voter yet', ['ec2:vpc-1'], [], record, near.address],
   ['the same from another network', ['ec2:vpc-2'], [], record, PUBLIC],
-  ['one whose record is not there yet', ['ec2:vpc-1'], [], undefined, PUBLIC],
+  ['a manager without a record yet', ['ec2:vpc-1'], [], undefined, PUBLIC],
   ['one that has moved', ['ec2:vpc-2'], [{ ...voter, address: MOVED, was: PUBLIC }], record, MOVED],
 ])('%s', (_who, networks, managers, node, dialed) => {
   expect(memberAddress(networks, managers, { id: 'b', address: PUBLIC }, node)).toBe(dialed);

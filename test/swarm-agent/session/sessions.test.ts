@@ -26,7 +26,7 @@ test.each<[string, Partial<Membership>, string[]]>([
   ['the same managers, looked up again', { version: 8, managers: [{ ...manager }] }, ['version']],
   ['a manager has another address', { managers: [{ ...manager, address: '10.0.0.2:2378' }] }, ['managers']],
   ['a node was revoked', { revoked: { after: 5, upTo: 8, entries: [['bb', 1]] } }, ['revoked']],
-  ['the mesh began', { mesh: 12 }, ['mesh']],
+  ['the mesh was enabled', { mesh: 12 }, ['mesh']],
 ])('%s: sends only the changed fields', (_what, change, fields) => {
   const next = { ...BEFORE, revoked: { after: 5, upTo: 5, entries: [] }, ...change };
   const changes = changesOf(BEFORE, next);
@@ -202,7 +202,7 @@ test('redirects thousands of workers to the next leader in batches, and answers 
   expect(gone()).toBe(2000);
 });
 
-test('a rush of session requests is answered in order over many turns of the event loop', async () => {
+test('a burst of session requests is answered in order over many turns of the event loop', async () => {
   const sessions = new Sessions({
     clock: new HandClock(),
     memberships: { now: () => ({ of: () => BEFORE, digestOf: () => 'same', mesh: null }) },

@@ -26,10 +26,10 @@ function swarmWithRoutes(...routes: string[]): Pick<Swarm, 'node'> {
 }
 
 test.each<[string, string[], string]>([
-  ['no route of its own to them', ['192.168.0.0/16'], 'joins'],
+  ['no conflicting route', ['192.168.0.0/16'], 'joins'],
   ['a route to all of a network', ['10.0.0.0/16'], 'refused: the overlay network ingress (10.0.0.0/24)'],
   ['a route to one address in it', ['10.0.1.9/32'], 'refused: the overlay network back (10.0.1.0/24)'],
-  ['a route to what Docker may give out later', ['10.8.0.0/24'], 'warned of 10.8.0.0/24'],
+  ['a route to an unallocated part of the pool', ['10.8.0.0/24'], 'warned of 10.8.0.0/24'],
   ['a route that the managers have too', ['10.1.0.0/16'], 'joins'],
   ['a route into the mesh', ['100.70.3.0/24'], "refused: the cluster's mesh (100.70.0.0/16)"],
 ])('a joining machine with %s', async (_what, routes, expected) => {

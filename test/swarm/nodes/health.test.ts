@@ -17,12 +17,12 @@ const HEALTHY = {
 } as NodeRow;
 
 test.each<[string, Partial<NodeRow>, (docker: DockerServices) => void, string | null]>([
-  ['all is well', {}, () => undefined, null],
+  ['a healthy node', {}, () => undefined, null],
   ['a node without an engine', { dockerId: null }, () => undefined, null],
   ['its agent is down', { status: 'down' }, () => undefined, 'has an unreachable agent'],
-  ['on its way to another role', { becoming: 'manager' }, () => undefined, 'is not a manager yet'],
+  ['a pending role change', { becoming: 'manager' }, () => undefined, 'is not a manager yet'],
   [
-    'a manager that the others do not hear',
+    'a manager that the others cannot reach',
     { role: 'manager', managerStatus: 'unreachable' },
     () => undefined,
     'is unreachable from the other managers',
@@ -36,7 +36,7 @@ test.each<[string, Partial<NodeRow>, (docker: DockerServices) => void, string | 
     null,
   ],
   [
-    'a manager among agents alone',
+    'a manager in belt but not in Docker',
     { role: 'manager', managerStatus: 'reachable' },
     () => undefined,
     'is not a manager in Docker yet',
@@ -57,7 +57,7 @@ test.each<[string, Partial<NodeRow>, (docker: DockerServices) => void, string | 
     'has no running task of global service everywhere',
   ],
   [
-    'drained, it needs none',
+    'a drained node needs no global task',
     { availability: 'drain' },
     (docker) => {
       docker.tasks = [];
@@ -66,7 +66,7 @@ test.each<[string, Partial<NodeRow>, (docker: DockerServices) => void, string | 
     null,
   ],
   [
-    'Docker has not heard that it gets work again',
+    'the activation has not reached Docker',
     {},
     (docker) => {
       for (const node of docker.nodes.values()) node.availability = 'drain';

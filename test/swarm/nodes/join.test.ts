@@ -10,7 +10,7 @@ const machines = Array.from({ length: 40 }, (_, index) => ({ name: `node${index}
 const unreachable = (machine: string): BeltError =>
   new BeltError('unreachable', `${machine} does not answer`, { machine });
 
-/** Machines without SSH whose agents fail the first `silences` calls. */
+/** Machines without SSH whose agents fail the specified number of calls at first. */
 function fleet(silences: number, listed: readonly string[] = []) {
   const requested = new Map<string, number>();
   const calls: string[] = [];

@@ -28,7 +28,7 @@ const ALL: Lists = {
 };
 
 test.each<[string, Partial<Lists>, readonly string[]]>([
-  ['all fits', {}, []],
+  ['no mismatch', {}, []],
   [
     'a dead node’s machine is gone',
     { machines: new Set(['m0']), nodes: [node('m0', { role: 'manager' }), node('w0', { status: 'down' })] },
@@ -40,17 +40,13 @@ test.each<[string, Partial<Lists>, readonly string[]]>([
     ['node without machine m0: belt swarm remove m0 --promote auto'],
   ],
   [
-    'a manager of Docker’s alone',
+    'a manager only in Docker',
     { docker: [engine('m0', { role: 'manager' }), engine('w0', { role: 'manager' })] },
     ['half a manager w0: belt swarm promote w0'],
   ],
+  ['a manager only in belt', { docker: [engine('m0'), engine('w0')] }, ['half a manager m0: belt swarm status']],
   [
-    'a manager of the agents’ alone',
-    { docker: [engine('m0'), engine('w0')] },
-    ['half a manager m0: belt swarm status'],
-  ],
-  [
-    'one on its way to be a manager',
+    'a pending promotion',
     { nodes: [node('m0', { role: 'manager', becoming: 'manager' }), node('w0')], docker: [engine('m0'), engine('w0')] },
     [],
   ],
@@ -65,14 +61,14 @@ test.each<[string, Partial<Lists>, readonly string[]]>([
     ['node without engine m0: belt logs --unit engine m0'],
   ],
   [
-    'an engine that nobody knows',
+    'an unknown engine',
     { docker: [...(ALL.docker ?? []), engine('x')] },
     ['engine without node x: belt docker node inspect d-x'],
   ],
-  ['a join that is not over', { docker: [...(ALL.docker ?? []), engine('')] }, []],
+  ['a join in progress', { docker: [...(ALL.docker ?? []), engine('')] }, []],
   ['no engines at all', { docker: null, nodes: [node('m0', { engine: 'none', dockerId: null })] }, []],
   [
-    'a node is down whose machine runs',
+    'a down node on a running machine',
     {
       nodes: [node('m0', { role: 'manager' }), node('w0', { status: 'down' })],
       silent: new Map([['w0', 'belt logs w0']]),
@@ -80,7 +76,7 @@ test.each<[string, Partial<Lists>, readonly string[]]>([
     ['silent node w0: belt logs w0'],
   ],
   [
-    'an agent of a swarm that is no more',
+    'an agent of a former swarm',
     { lost: ['w9'] },
     [expect.stringMatching(/^lost node w9: belt swarm leave --force w9/) as string],
   ],

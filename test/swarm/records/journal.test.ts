@@ -55,14 +55,14 @@ test('records a surge for any number of nodes', async () => {
 
 test.each([
   ['two runs that died', ['reboot c', 'run failed', 'reboot b', 'run failed', 'reboot a', 'run done'], ['c', 'b']],
-  ['a run that came to its end', ['reboot a', 'run done'], []],
-  ['another line’s steps before the first run', ['reboot b', 'run intended', 'reboot a'], ['b']],
+  ['a completed run', ['reboot a', 'run done'], []],
+  ['another command’s steps before the first run', ['reboot b', 'run intended', 'reboot a'], ['b']],
 ])('reads a command’s completed steps from the journal: %s', async (_, newestFirst, done) => {
   const entries = newestFirst.map((text) => {
     const [what, word] = text.split(' ');
-    const entry = what === 'run' ? { action: 'line', subject: 'web[1:5000]', state: word } : { subject: word };
+    const entry = what === 'run' ? { action: 'command', subject: 'web[1:5000]', state: word } : { subject: word };
     return { action: what, state: 'done', intendedAt: new Date(0).toISOString(), ...entry };
   });
   const swarm = { cluster: (async () => ({ entries })) as never };
-  expect(await stepsDone(swarm, { action: 'line', subject: NAMES }, 'reboot', 0)).toEqual(done);
+  expect(await stepsDone(swarm, { action: 'command', subject: NAMES }, 'reboot', 0)).toEqual(done);
 });

@@ -17,7 +17,7 @@ function cluster() {
   /** Whether the original managers have all been replaced. */
   const isGone = { first: false };
   const call = (name: string, params: { text?: string; revision?: number }): Promise<unknown> => {
-    if (time.deaf) return Promise.reject(new BeltError('no_quorum', 'nobody answers'));
+    if (time.deaf) return Promise.reject(new BeltError('no_quorum', 'no manager is reachable'));
     if (time.demoted) {
       time.demoted = false;
       return Promise.reject(new BeltError('no_quorum', 'mg0 is no manager'));
@@ -28,7 +28,7 @@ function cluster() {
     return Promise.resolve({ revision: note.revision });
   };
   const callFirst: typeof call = (name, params) =>
-    isGone.first ? Promise.reject(new BeltError('no_quorum', 'nobody answers')) : call(name, params);
+    isGone.first ? Promise.reject(new BeltError('no_quorum', 'no manager is reachable')) : call(name, params);
   const pace = {
     now: () => time.now,
     sleep: (ms: number, signal: AbortSignal): Promise<void> =>

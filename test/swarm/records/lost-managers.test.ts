@@ -12,11 +12,11 @@ const machines = (names: string) =>
 
 describe('successors', () => {
   test.each([
-    ['all where there are no more than places', 'a5 a6', 'c0', 'a0 b0 b1', 'a5 a6'],
+    ['all spares if they do not outnumber the lost managers', 'a5 a6', 'c0', 'a0 b0 b1', 'a5 a6'],
     ['those in the lost ones’ datacenters', 'a5 a6 a7 b5 b6', 'a0 c0 c1', 'a1 b0', 'a5 b5'],
-    ['one where the fewest manage, for a datacenter without a spare', 'a5 b5 b6 c5', 'a0 a1 b0', 'd0', 'c5'],
-    ['the same again', 'a5 a6 b5', 'a5 b5 c0', '', 'a5 b5'],
-    ['all where nothing is lost', 'a5 a6', 'a0', '', 'a5 a6'],
+    ['in the datacenter with the fewest managers if the original has no spare', 'a5 b5 b6 c5', 'a0 a1 b0', 'd0', 'c5'],
+    ['the same on a rerun', 'a5 a6 b5', 'a5 b5 c0', '', 'a5 b5'],
+    ['all spares if no manager is lost', 'a5 a6', 'a0', '', 'a5 a6'],
   ])('are %s', (_what, spares, managing, lost, chosen) =>
     expect(
       selectSuccessors({ spares: machines(spares), managing: machines(managing), lost: machines(lost) }).map(
@@ -29,9 +29,9 @@ describe('successors', () => {
 describe('a lost manager', () => {
   test.each([
     ['is back under its name', 'a0 b0', 'a0', 'b0'],
-    ['is followed by one in its datacenter', 'a0 b0', 'b7', 'a0'],
-    ['is followed by any other', 'a0 b0', 'c7', 'b0'],
-    ['is missing while nothing has its place', 'a0 b0', '', 'a0 b0'],
+    ['is replaced by one in its datacenter', 'a0 b0', 'b7', 'a0'],
+    ['is replaced by any other', 'a0 b0', 'c7', 'b0'],
+    ['is missing until it is replaced', 'a0 b0', '', 'a0 b0'],
   ])('%s', (_what, lost, successors, left) =>
     expect(
       stillLost(machines(lost), machines(successors))

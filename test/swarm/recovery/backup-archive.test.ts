@@ -128,7 +128,7 @@ describe('a full backup', () => {
   });
 
   test.each<[string, () => Uint8Array | Promise<Uint8Array>, string, string]>([
-    ['torn', () => encrypted.subarray(0, encrypted.length - 9), 'state_damaged', 'truncated or was modified'],
+    ['truncated', () => encrypted.subarray(0, encrypted.length - 9), 'state_damaged', 'truncated or was modified'],
     [
       'damaged',
       () => Uint8Array.from(encrypted, (byte, at) => (at === 900 ? byte ^ 1 : byte)),
@@ -136,13 +136,13 @@ describe('a full backup', () => {
       'truncated',
     ],
     [
-      'no archive',
+      'not an archive',
       async () => seal(Buffer.from('hello'), await recipientsOf(own)),
       'state_damaged',
       'invalid tar archive',
     ],
     [
-      'written by a stranger with the public key',
+      'written by an attacker with the public key',
       () => reencrypted((name, body) => (name === 'docker-swarm.tar.gz' ? Buffer.from('evil') : body)),
       'refused',
       'modified after it was signed',
@@ -160,7 +160,7 @@ describe('a full backup', () => {
       'does not have the role operator',
     ],
     [
-      'signed by a manager, whose machine may be anybody’s by now',
+      'signed by a manager, whose machine may be compromised',
       async () => seal(await packArchive(BACKUP, signer(ca, 'manager')), await recipientsOf(own)),
       'refused',
       'does not have the role operator',

@@ -21,11 +21,11 @@ const [mg0, mg1, mg2] = [manager('mg0', { leads: true }), manager('mg1'), manage
 
 describe('the source manager', () => {
   test.each<[string, DockerManager[], string | null, string | null, string[]]>([
-    ['a follower of both planes', [mg0, mg1, mg2], 'mg1', null, ['mg2', 'mg1', 'mg0']],
-    ['not the last one again', [mg0, mg1, mg2], 'mg0', 'mg1', ['mg2', 'mg1', 'mg0']],
-    ['the last one again before the leaders', [mg0, mg1], 'mg0', 'mg1', ['mg1', 'mg0']],
-    ['none that is away', [mg0, { ...mg1, reachable: false }], null, null, ['mg0']],
-    ['the only one there is', [mg0], 'mg0', 'mg0', ['mg0']],
+    ['a follower in both belt and Docker', [mg0, mg1, mg2], 'mg1', null, ['mg2', 'mg1', 'mg0']],
+    ['not the previous source', [mg0, mg1, mg2], 'mg0', 'mg1', ['mg2', 'mg1', 'mg0']],
+    ['the previous source in preference to a leader', [mg0, mg1], 'mg0', 'mg1', ['mg1', 'mg0']],
+    ['never an unreachable manager', [mg0, { ...mg1, reachable: false }], null, null, ['mg0']],
+    ['the only manager', [mg0], 'mg0', 'mg0', ['mg0']],
   ])('is %s', (_what, managers, leader, last, ranked) =>
     expect(rankSources({ managers, leader, last }).map(({ machine }) => machine)).toEqual(ranked),
   );

@@ -64,7 +64,7 @@ beforeEach(() => {
   stub('systemctl', `case "$1" in show) echo ${daemon.pid} ;; esac`);
   stub(
     'docker',
-    `echo "$*" >>"$ROOT/said"
+    `echo "$*" >>"$ROOT/calls"
 case "$*" in
   *DockerRootDir*) echo "$ROOT" ;;
   *ControlAvailable*) [ -f "$ROOT/manages" ] && echo true ;;
@@ -155,7 +155,7 @@ describe('a restore', () => {
     const options = { folder, address: '10.0.0.2', gone: ['w1', 'w2'] };
     expect(await putSwarm(connection, MACHINE, options, SIGNAL)).toEqual(['abcdefghijklmnopqrstuvwxy']);
     expect(existsSync(path.join(root, 'swarm/raft/wal-v3-encrypted/0.wal'))).toBe(true);
-    const output = readFileSync(path.join(root, 'said'), 'utf8');
+    const output = readFileSync(path.join(root, 'calls'), 'utf8');
     expect(output.split('\n').filter((line) => !/^info|^events|^node update self|^$/.test(line))).toEqual([
       'swarm init --force-new-cluster --advertise-addr 10.0.0.2',
       'node update --availability drain self',
@@ -167,9 +167,9 @@ describe('a restore', () => {
       'swarm join-token --rotate -q manager',
       'node ls -q',
     ]);
-    writeFileSync(path.join(root, 'said'), '');
+    writeFileSync(path.join(root, 'calls'), '');
     await putSwarm(connection, MACHINE, options, SIGNAL);
-    expect(readFileSync(path.join(root, 'said'), 'utf8')).not.toContain('init');
+    expect(readFileSync(path.join(root, 'calls'), 'utf8')).not.toContain('init');
   });
 
   test("repeats updates that conflict with the new leader's own", async () => {
@@ -178,16 +178,16 @@ describe('a restore', () => {
     const once = 'mkdir "$ROOT/tried $*" 2>/dev/null && echo "update out of sequence" >&2 && exit 1';
     stub('docker', `client "$@"; case "$*" in 'swarm '* | 'node update'*) ${once} ;; esac; exit 0`);
     await putSwarm(connection, MACHINE, { folder, address: '10.0.0.2', gone: [] }, SIGNAL);
-    const output = readFileSync(path.join(root, 'said'), 'utf8');
+    const output = readFileSync(path.join(root, 'calls'), 'utf8');
     expect([/swarm init/g, /drain/g, /--rotate/g].map((command) => output.match(command)?.length)).toEqual([1, 2, 4]);
   });
 
   test('assigns the mesh address before the swarm starts, and listens only on it', async () => {
     const { folder } = await copySwarm(connection, MACHINE, FROZEN);
-    for (const program of ['ip', 'systemctl']) stub(program, `echo "${program} $*" >>"$ROOT/said"`);
+    for (const program of ['ip', 'systemctl']) stub(program, `echo "${program} $*" >>"$ROOT/calls"`);
     const options = { folder, address: '100.64.0.2', subnet: '100.64.0.0/16', gone: [] };
     await putSwarm(connection, MACHINE, options, SIGNAL);
-    const output = readFileSync(path.join(root, 'said'), 'utf8').split('\n');
+    const output = readFileSync(path.join(root, 'calls'), 'utf8').split('\n');
     expect(output.filter((line) => /^ip (address add|link set)|^systemctl start|^swarm init/.test(line))).toEqual([
       'ip address add 100.64.0.2/16 dev belt0',
       'ip link set dev belt0 up',
@@ -200,9 +200,9 @@ describe('a restore', () => {
     const name = createHash('sha256').update(folder).digest('hex').slice(0, 32);
     writeFileSync(path.join(root, 'swarm/belt-restored'), `begun ${name}\n`);
     writeFileSync(path.join(root, 'state'), 'error');
-    stub('systemctl', `[ "$1" != start ] || echo "start $(ls "$ROOT" | grep -c swarm)" >>"$ROOT/said"`);
+    stub('systemctl', `[ "$1" != start ] || echo "start $(ls "$ROOT" | grep -c swarm)" >>"$ROOT/calls"`);
     await putSwarm(connection, MACHINE, { folder, address: '10.0.0.2', gone: [] }, SIGNAL);
-    const output = readFileSync(path.join(root, 'said'), 'utf8').split('\n');
+    const output = readFileSync(path.join(root, 'calls'), 'utf8').split('\n');
     expect(output.filter((line) => /^(start|swarm init)/.test(line))).toEqual([
       'start 0',
       'swarm init --force-new-cluster --advertise-addr 10.0.0.2',
@@ -222,7 +222,7 @@ describe('an engine whose certificate expired while it was off', () => {
   /** An engine that fails if the directory exists at startup, and accepts a forced init only after a clean start. */
   function late(): void {
     const swarm = '[ -d "$ROOT/swarm" ]';
-    const starts = `{ ${swarm} && echo error || echo inactive; } >"$ROOT/state"; echo start >>"$ROOT/said"`;
+    const starts = `{ ${swarm} && echo error || echo inactive; } >"$ROOT/state"; echo start >>"$ROOT/calls"`;
     stub('systemctl', `[ "$1" != start ] || { ${starts}; }`);
     renameSync(path.join(root, 'bin/docker'), path.join(root, 'bin/client'));
     const printError = `grep -q error "$ROOT/state" && echo 'Swarm certificates have expired.'`;
@@ -237,7 +237,7 @@ describe('an engine whose certificate expired while it was off', () => {
   }
   const init = 'swarm init --force-new-cluster --advertise-addr 10.0.0.2:2377 --listen-addr 0.0.0.0:2377';
   const output = (): string[] =>
-    readFileSync(path.join(root, 'said'), 'utf8')
+    readFileSync(path.join(root, 'calls'), 'utf8')
       .split('\n')
       .filter((line) => /^(start|swarm)/.test(line));
 

@@ -19,7 +19,7 @@ afterAll(() => rmSync(folder, { recursive: true }));
 const program = (name: string, text: string): void =>
   writeFileSync(path.join(folder, name), `#!/bin/sh\n${text}\n`, { mode: 0o755 });
 
-/** Returns the install command. `removes` lists the packages that apt would remove, `goes` those that it may. */
+/** Returns the install command. Takes the packages that apt would remove, and those that it may remove. */
 function installs(removes: readonly string[], goes = ''): string {
   const calls = path.join(folder, 'calls');
   const aptOutput = removes.map((name) => `Remv ${name} [26.1.5]`).join('\n');
@@ -116,9 +116,9 @@ test('does not count new dependencies of a newer engine as outdated packages', (
 });
 
 test.each([
-  ['that wants a restart', '*--help*) exit 0 ;; *needs-restarting*) exit 1', ['old 0', 'restart yes']],
-  ['that wants none', '*needs-restarting*) exit 0', ['old 0']],
-  ['that cannot say', '*needs-restarting*) exit 1', ['old 0']],
+  ['that requires a restart', '*--help*) exit 0 ;; *needs-restarting*) exit 1', ['old 0', 'restart yes']],
+  ['that requires no restart', '*needs-restarting*) exit 0', ['old 0']],
+  ['without needs-restarting', '*needs-restarting*) exit 1', ['old 0']],
 ])('a dnf system %s', (_what, answers, expected) => {
   const bin = mkdtempSync(path.join(folder, 'dnf-'));
   for (const name of ['sh', 'awk', 'grep', 'wc', 'tail']) symlinkSync(`/usr/bin/${name}`, path.join(bin, name));

@@ -25,10 +25,10 @@ test.each([
   ['a block with an Include in it', 'Host gate\n Include others\n User me'],
   ['an Include for other hosts', 'Host x\n Include all\nHost gate\n User me'],
   ['Hostname in any case', 'Host gate\n Hostname real\nMatch host real\n User me'],
-  ['Match with a denial', 'Match !host gate\n User wrong\nMatch !host x,y localuser local\n User me'],
+  ['Match with a negation', 'Match !host gate\n User wrong\nMatch !host x,y localuser local\n User me'],
   ['Match exec', 'Match exec false\n User wrong\nMatch exec "test %h = gate"\n User me'],
   ['Match final', 'Match final host real\n User me\nHost gate\n HostName real'],
-  ['a lone quote in a line for others', `Host x\n ProxyCommand sh -c 'echo "a'\nHost gate\n User me`],
+  ['an unbalanced quote in another host’s block', `Host x\n ProxyCommand sh -c 'echo "a'\nHost gate\n User me`],
   ['quotes, comments, = and CRLF', `Host * !gate\r\n User wrong\r\nHost=x gate # ours\r\n User = 'me' # I\r\n`],
   ['a ProxyCommand that comes first', 'Host gate\n ProxyCommand none\n User me\nHost *\n ProxyJump far'],
 ])('reads the configuration as ssh does: %s', (_what, config) => {
