@@ -1,4 +1,4 @@
-# docker_source FOLDER: Docker's own repository among apt's sources, which lie below FOLDER.
+# docker_source FOLDER: adds Docker's repository to the apt sources in FOLDER.
 docker_source() {
   docker_key "$1/keyrings/docker.asc" "https://download.docker.com/linux/$repository/gpg" || return 1
   code=$(. "$R/etc/os-release" && echo "${UBUNTU_CODENAME:-${VERSION_CODENAME-}}")

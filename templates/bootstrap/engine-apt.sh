@@ -1,4 +1,4 @@
-# apt COMMAND…: waits while another process holds any of apt's locks. Never removes a package, never asks.
+# apt COMMAND…: waits while another process holds any of apt's locks. Never removes a package or prompts.
 apt() {
   until (umask 022 && apt-get -q --no-remove -o Dpkg::Options::=--force-confold "$@" >"$log.last" 2>&1 </dev/null); do
     if grep -q 'Could not get lock\|Unable to lock\|Unable to acquire the dpkg' "$log.last" &&
@@ -8,16 +8,16 @@ apt() {
   done
   cat "$log.last" >>"$log"
 }
-# missing PACKAGE…: those that are not there. One that is there stays of its version.
+# missing PACKAGE…: prints the packages that are not installed. Installed packages keep their version.
 missing() { for one; do dpkg-query -W -f '${Status}' "$one" 2>/dev/null | grep -q ' installed$' || echo "$one"; done; }
-# named PACKAGE: the newest version on offer that $version names, whole or by its beginning (26.1).
+# named PACKAGE: prints the newest available version that equals $version or starts with it (26.1).
 named() {
   apt-cache madison "$1" | awk -v want="$version" '{ plain = $3; sub(/^[0-9]+:/, "", plain); rest = substr(plain, length(want) + 1)
     if ($3 == want || (index(plain, want) == 1 && rest !~ /^[0-9]/)) { print $3; exit } }'
 }
 offered() { apt-cache policy "$1" 2>/dev/null | grep -q 'Candidate: [0-9]'; }
 
-# What apt would have to remove, and its own warnings and errors.
+# Prints the packages that apt would have to remove, and apt's warnings and errors. Then exits.
 explain() {
   removed=$(sed -n '/will be REMOVED/,/^[^ ]/{/^  /p;}' "$log" | tr -s '\n ' ' ')
   [ -z "$removed" ] || echo "apt would have to remove" $removed >&2
@@ -25,13 +25,13 @@ explain() {
   exit 1
 }
 
-# A source of the user's that fails is no reason to stop: the packages may come from another.
+# Ignores a failing repository of the user's, because the packages may come from another one.
 # One update serves all steps of a bootstrap. Translated descriptions are neither downloaded nor deleted.
 update() { apt update -o Acquire::Languages=none -o APT::Get::List-Cleanup=0 || :; }
 [ -n "${apt_updated-}" ] || update
 apt_updated=1
 if [ -n "$repository" ] && ! offered docker-ce; then
-  # One of ours that has nothing for this system would fail each later update of the host's.
+  # Remove the repository again if it has no packages for this system. Otherwise every later update would fail.
   added=$R/etc/apt/sources.list.d/docker.list
   [ ! -e "$added" ] || added=
   docker_source "$R/etc/apt"
@@ -46,13 +46,13 @@ for package in $wanted; do
   *) set -- "$@" "$package" ;;
   esac
 done
-# The client is a package of its own on Debian 13 and newer Ubuntu.
+# The client is a separate package on Debian 13 and newer Ubuntu.
 if [ -n "$client" ] && offered "$client"; then set -- "$@" "$client"; fi
 # Docker only recommends apparmor, and applies no profile without it.
 if [ "$current" = engine ] && grep -qs Y "$R/sys/module/apparmor/parameters/enabled" && offered apparmor; then
   set -- "$@" $(missing apparmor)
 fi
 apt install -y --no-install-recommends "$@" $(missing iptables ca-certificates) || explain
-# Machines that update their packages by themselves would restart all engines in one night: belt upgrades them node by node.
+# Unattended upgrades would restart all engines in one night. belt upgrades them node by node instead.
 (umask 022 && mkdir -p "$R/etc/apt/apt.conf.d" &&
   echo 'Unattended-Upgrade::Package-Blacklist { "docker"; "containerd"; "runc"; };' >"$R/etc/apt/apt.conf.d/52belt-engine")

@@ -1,4 +1,4 @@
-# The same words for dnf, yum and zypper: which waits for its lock by itself is told how long.
+# Common functions for dnf, yum and zypper. zypper requires a timeout to wait for its lock.
 if command -v zypper >/dev/null 2>&1; then
   packages() (umask 022 && ZYPP_LOCK_TIMEOUT=600 zypper --non-interactive --quiet "$@" >"$log" 2>&1 </dev/null)
   offered() { zypper --non-interactive search --match-exact "$1" >/dev/null 2>&1; }
@@ -26,5 +26,5 @@ for package in $wanted; do
   case $package in docker* | moby*) set -- "$@" "$package${version:+-$version}" ;; *) set -- "$@" "$package" ;; esac
 done
 if [ -n "$client" ] && offered "$client"; then set -- "$@" "$client"; fi
-# A repository of ours that has nothing for this system would fail each later update of the host's.
+# Remove the repository again if it has no packages for this system. Otherwise every later update would fail.
 packages install "$@" || { rm -f "$added"; grep -v '^$' "$log" | tail -n 3 >&2; exit 1; }

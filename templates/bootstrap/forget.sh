@@ -1,11 +1,11 @@
 begin identity
-# The agent first, which would write its files again.
+# Stop the agent first, or it would recreate its files.
 if systemd; then systemctl stop belt-agent 2>/dev/null || :; else stop_agent; fi
 [ -n "$R" ] || [ ! -x /opt/belt/mesh ] || /opt/belt/mesh clear || :
 for name in pki mesh raft raft.old node.json join.json endpoints.json pending-certificates.jsonl agent.pid; do rm -rf "$R/var/lib/belt/$name"; done
-# Two engines with one place in a swarm put each other out of it.
+# Two engines with the same Swarm node identity evict each other.
 data={{data_root}}
-# With user namespaces everything lies a folder deeper.
+# With user namespaces, the data is one directory deeper.
 for remapped in "$data"/[0-9]*.[0-9]*; do if [ -d "$remapped/swarm" ]; then data=$remapped; fi; done
 if [ -z "$R" ] && [ -e "$data/swarm/docker-state.json" ]; then
   running=

@@ -1,3 +1,3 @@
-# The CA's certificate and key, on the input of the program that puts them away.
+# Pipes the CA certificate and key from stdin to the agent, which stores them.
 r=${BELT_ROOT:-}
 head -c {{length}} | "$r/opt/belt/node" "$r/opt/belt/belt-agent.mjs" install-ca --root "${r:-/}" && printf 'belt: taken\n' || exit 1

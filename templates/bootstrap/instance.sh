@@ -1,4 +1,4 @@
-# One kernel's life and one tree of processes: two addresses that say the same are one host.
+# The boot ID and PID namespace. Two addresses that report the same value are the same host.
 instance() { printf '%s %s\n' "$(cat /proc/sys/kernel/random/boot_id)" "$(readlink /proc/self/ns/pid)"; }
-# Written at a system's first boot, and shared by copies of its disk.
+# The machine ID is written at first boot, and copies of the disk share it.
 machine_id() { cat /etc/machine-id 2>/dev/null || :; }

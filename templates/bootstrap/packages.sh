@@ -1,5 +1,5 @@
 begin {{step}}
-# The words of the package managers' scripts below.
+# Shared variables and functions for the package manager scripts that follow.
 use_proxy
 folder "$R/var/lib/belt"
 log=$R/var/lib/belt/packages.log
@@ -8,7 +8,7 @@ wanted={{packages}}
 client={{client}}
 version={{version}}
 
-# waiting HOLDER: said at first and then every 20 s. Ends after ten minutes.
+# waiting HOLDER: reports the wait at first and then every 20 s. Fails after ten minutes.
 tries=0
 waiting() {
   [ "$tries" -lt 300 ] || return 1

@@ -4,7 +4,8 @@ if command -v bash >/dev/null 2>&1 && ! timeout 10 bash -c ': >"/dev/tcp/$1/$2"'
   echo "machine_proxy $proxy is unreachable from this machine" >&2
   exit 1
 fi
-# An answer to the question for a way to Docker Hub, as the engine will ask it; what is refused here may be allowed for a registry of one's own.
+# Request a tunnel to Docker Hub, as the engine will. A refusal is only a note, because the proxy may still allow a
+# private registry.
 hub=registry-1.docker.io:443
 ask='exec 3<>"/dev/tcp/$1/$2" && printf "CONNECT $3 HTTP/1.1\r\nHost: $3\r\n\r\n" >&3 && IFS= read -r line <&3 && printf %s "${line%?}"'
 if command -v bash >/dev/null 2>&1; then
@@ -16,7 +17,7 @@ if command -v bash >/dev/null 2>&1; then
 fi
 folder /etc/systemd/system/docker.service.d
 take {{length}} /etc/systemd/system/docker.service.d/belt-proxy.conf 0644
-# The machine's own programs, and the packages below, go by what is written here. Lines of others stay.
+# The machine's programs and the later package installation use these settings. Other lines are preserved.
 [ -f /etc/environment ] || (umask 022 && : >>/etc/environment)
 sed -i '/^# belt: machine_proxy$/,+3d' /etc/environment
 append /etc/environment '# belt: machine_proxy\nhttp_proxy=%s\nhttps_proxy=%s\nno_proxy=%s\n' "$proxy" "$proxy" {{direct}}

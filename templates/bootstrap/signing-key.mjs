@@ -1,10 +1,10 @@
-// signing-key.mjs URL FINGERPRINTS FILE: fetches a repository's OpenPGP key and keeps it if its fingerprint is one of those given.
+// signing-key.mjs URL FINGERPRINTS FILE: fetches a repository's OpenPGP key, and saves it if its fingerprint is listed.
 import { createHash } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 
 const [url, fingerprints, file] = process.argv.slice(2);
 
-/** Tag and body of each packet (RFC 4880, 4.2), old and new format; packages of unknown length end the list. */
+/** Tag and body of each packet (RFC 4880, 4.2), old and new format; packets of unknown length end the list. */
 function* packets(bytes) {
   for (let at = 0; at < bytes.length; ) {
     const head = bytes[at++];
@@ -36,12 +36,12 @@ function fail(why) {
 }
 
 const text = await fetch(url, { signal: AbortSignal.timeout(60_000) }).then(
-  (answer) => (answer.ok ? answer.text() : fail(`${url} returned status ${answer.status}`)),
+  (response) => (response.ok ? response.text() : fail(`${url} returned status ${response.status}`)),
   (error) => fail(`${url}: ${error.cause?.message ?? error.message}`),
 );
 const blocks = [...text.matchAll(/-----BEGIN PGP PUBLIC KEY BLOCK-----\r?\n(?:[^\n]+: [^\n]*\n)*\r?\n([A-Za-z0-9+/=\s]+?)(?:\n=[A-Za-z0-9+/]{4})?\r?\n-----END/g)];
 const keys = blocks.flatMap((block) => [...packets(Buffer.from(block[1], 'base64'))].filter(({ tag }) => tag === 6));
-// Every key in the file would be believed, so there may be no other beside the known one.
+// Every key in the file would be trusted, so the file must contain only the expected key.
 const found = keys.map(({ body }) => fingerprint(body));
 if (found.length !== 1 || !fingerprints.split(' ').includes(found[0])) fail(`${url} has fingerprint ${found.join(' ') || 'none'}, expected ${fingerprints}`);
 writeFileSync(file, text, { mode: 0o644 });

@@ -1,4 +1,4 @@
-# Says how the host is before anything is installed or changed. Not asked of machines that are a folder of this computer (`local`).
+# Reports the host's state before anything is installed or changed. Not run for machines of the `local` driver.
 PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin:/snap/bin
 has() { command -v "$1" >/dev/null 2>&1; }
 
@@ -22,7 +22,7 @@ survey() {
   :
 }
 
-# Of each folder that is installed into: free KB, free files, and whether it can be written; mounts from which nothing may run.
+# Reports free KB, free inodes and writability for each installation directory, and noexec mounts.
 survey_disks() {
   set --
   for folder in /opt /etc /usr /var; do
@@ -40,16 +40,16 @@ survey_disks() {
   done </proc/self/mounts
 }
 
-# Engines of any origin: programs, processes, the socket, services and packages.
+# Reports engines from any source: binaries, processes, the socket, services and packages.
 survey_engines() {
   daemon=$(command -v dockerd 2>/dev/null) && say fact engine "$daemon"
   client=$(command -v docker 2>/dev/null) && say fact client "$client"
-  # Those in containers of this host have a tree of processes of their own.
+  # Skip daemons in this host's containers, which have their own PID namespace.
   here=$(readlink /proc/self/ns/pid)
   for process in /proc/[0-9]*; do
     { read -r name <"$process/comm"; } 2>/dev/null || continue
     if [ "$name" != dockerd ] || [ "$(readlink "$process/ns/pid")" != "$here" ]; then continue; fi
-    # Only the names of its flags: their values may be secret.
+    # Report only the flag names, because the values may be secret.
     flags=$(tr '\0' '\n' <"$process/cmdline" | sed -n 's/^\(-[-A-Za-z0-9]*\).*/ \1/p' | tr -d '\n')
     say fact daemon "$(stat -c %u "$process") $(readlink "$process/exe")$flags"
     daemon=${daemon:-$process/exe}
@@ -59,7 +59,7 @@ survey_engines() {
   if [ -S /var/run/docker.sock ] && grep -qs '"data-root"' /etc/docker/daemon.json && systemctl -q is-active docker.service 2>/dev/null; then
     say fact storage-driver "$(timeout 10 docker info --format '{{.Driver}}' 2>/dev/null)"
   fi
-  # In a container of another engine it lies on what cannot carry layers again.
+  # Inside another engine's container, the data root is on a file system that cannot hold further overlay layers.
   [ -n "$daemon" ] || say fact file-system "$(stat -f -c %T /var/lib/docker 2>/dev/null || stat -f -c %T /var/lib)"
   if [ -S /var/run/docker.sock ]; then say fact socket "$(readlink -f /var/run/docker.sock)"; fi
   if [ -d /run/systemd/system ]; then
@@ -74,16 +74,16 @@ survey_engines() {
     # shellcheck disable=SC2086
     rpm -q --qf '%{NAME} installed %{VERSION}\n' $names 2>/dev/null | grep ' installed '
   fi | while IFS= read -r line; do say fact package "$line"; done
-  # Whether packages can be had at all is asked only where an engine is missing.
+  # Check the package repositories only if no engine is installed.
   if [ -z "$daemon" ]; then survey_sources; fi
 }
 
-# Whether the sources of packages are found and reached, unless a proxy does that: of three one is enough.
+# Checks that one of up to three package repositories resolves and is reachable. Skipped if apt uses a proxy.
 survey_sources() {
   if apt-config dump 2>/dev/null | grep -qi '^acquire::https\{0,1\}::proxy[^ ]* "[^"]'; then return; fi
-  said=$(sed -n 's|^[^#]*\(https\{0,1\}\)://\([^/ ]*@\)\{0,1\}\([A-Za-z0-9.:-]*\).*|\1 \3|p' /etc/apt/sources.list /etc/apt/sources.list.d/*.list /etc/apt/sources.list.d/*.sources 2>/dev/null |
+  source_results=$(sed -n 's|^[^#]*\(https\{0,1\}\)://\([^/ ]*@\)\{0,1\}\([A-Za-z0-9.:-]*\).*|\1 \3|p' /etc/apt/sources.list /etc/apt/sources.list.d/*.list /etc/apt/sources.list.d/*.sources 2>/dev/null |
     sort -u | head -n 3 | { while read -r scheme at; do try_source "$scheme" "$at" & done; wait; })
-  case $said in '' | *fine*) ;; *) say fact "$(printf '%s\n' "$said" | head -n 1)" ;; esac
+  case $source_results in '' | *fine*) ;; *) say fact "$(printf '%s\n' "$source_results" | head -n 1)" ;; esac
 }
 
 # try_source SCHEME HOST[:PORT]
@@ -98,6 +98,6 @@ try_source() {
 survey_network() {
   if grep -qs '^ENABLED=yes' /etc/ufw/ufw.conf; then say fact firewall ufw; fi
   if grep -qsi '^\(export \)\{0,1\}https\{0,1\}_proxy=.' /etc/environment; then say fact proxy there; fi
-  # 51820, which belt0 has itself where it is there.
+  # CA6C is port 51820. If belt0 exists, that interface holds the port.
   if [ ! -e /sys/class/net/belt0 ] && grep -qs ': [0-9A-F]*:CA6C ' /proc/net/udp /proc/net/udp6; then say fact mesh-port taken; fi
 }

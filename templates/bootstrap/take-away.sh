@@ -1,8 +1,8 @@
-# Takes belt away from a host: its agent, keys, end of the mesh and kernel settings. What the host runs goes on; packages stay.
+# Uninstalls belt's agent, keys, mesh interface and kernel settings. Workloads keep running, and packages stay.
 config={{config}}
 belt=/var/lib/belt
 systemctl disable -q --now belt-agent.service 2>/dev/null
-# A node that the agent could not take out of Docker's swarm.
+# Leave Docker's swarm if the agent could not do so.
 if [ -e "$belt/node.json" ] && [ "$(docker info --format '{{.Swarm.LocalNodeState}}' 2>/dev/null)" != inactive ]; then docker swarm leave --force >/dev/null 2>&1; fi
 [ ! -x /opt/belt/mesh ] || /opt/belt/mesh clear 2>/dev/null
 systemctl disable -q --now belt-mesh.service 2>/dev/null
@@ -12,7 +12,7 @@ case $config in
   remove) rm -f /etc/docker/daemon.json ;;
   write) cat >/etc/docker/daemon.json.new && mv -f /etc/docker/daemon.json.new /etc/docker/daemon.json ;;
 esac
-# The host's name, where belt gave it another.
+# Restore the host name if belt changed it.
 if [ -s "$belt/hostname.before" ]; then
   read -r name <"$belt/hostname.before"
   printf '%s\n' "$name" >/etc/hostname

@@ -1,25 +1,25 @@
-# Puts a manager's swarm directory in the place of this engine's own, and has Docker's swarm go on from it with no other manager.
-# On stdin: the ids of nodes that are gone, as one line, then the packed directory. Prints the ids of the nodes that are left.
+# Replaces this engine's swarm directory with a manager's copy, and restarts the swarm from it as the only manager.
+# Stdin has one line with the IDs of lost nodes, then the packed directory. Prints the IDs of the remaining nodes.
 name={{name}}
 address={{address}}
-# The address with its block where it is one of the mesh, which the agent sets up later.
+# The address with its prefix length if it is a mesh address. The agent sets up the mesh later.
 mesh={{mesh}}
 fail() { echo "$1" >&2; exit 1; }
 root=$(timeout 30 docker info --format '{{.DockerRootDir}}' 2>/dev/null | grep '^/') || fail 'Docker is not responding'
 swarm=$root/swarm
-# Lies in the directory itself, and goes with it when the engine leaves the swarm.
+# The marker is stored in the swarm directory, so it is deleted when the engine leaves the swarm.
 mark=$swarm/belt-restored
 IFS= read -r gone
-manages() { [ "$(timeout 30 docker info --format '{{.Swarm.ControlAvailable}}' 2>/dev/null)" = true ]; }
-if [ "$(cat "$mark" 2>/dev/null)" = "done $name" ] && manages; then
+is_manager() { [ "$(timeout 30 docker info --format '{{.Swarm.ControlAvailable}}' 2>/dev/null)" = true ]; }
+if [ "$(cat "$mark" 2>/dev/null)" = "done $name" ] && is_manager; then
   cat >/dev/null
   docker node ls -q
   exit
 fi
 state=$(timeout 30 docker info --format '{{.Swarm.LocalNodeState}}' 2>/dev/null)
 [ "$state" = inactive ] || [ "$(cat "$mark" 2>/dev/null)" = "begun $name" ] || fail "Docker is already part of a swarm ($state)"
-# An engine that starts on the directory looks for the other managers for 20 s first, and takes up none whose certificate ran out since. One
-# that runs without a swarm is forced to go on from it at once, and whatever its age.
+# An engine that starts with the directory first looks for the other managers for 20 s, and rejects a directory whose
+# certificate has expired. An engine that runs without a swarm can be forced to load it at once, whatever its age.
 if [ "$state" != inactive ]; then
   systemctl stop docker.socket docker 2>/dev/null
   rm -rf "$swarm"
@@ -49,7 +49,7 @@ update() {
 error=$(docker swarm init --force-new-cluster --advertise-addr "$address" "$@" 2>&1 >/dev/null) || conflicts "$error"
 self=$(docker info --format '{{.Swarm.NodeID}}')
 update node update --availability drain "$self"
-# The other managers of then: whoever comes back is a stranger.
+# Remove the former managers and the lost nodes, so that any that return are no longer members.
 for id in $(docker node ls -q --filter role=manager) $gone; do
   [ "$id" = "$self" ] || docker node rm --force "$id" >/dev/null 2>&1
 done

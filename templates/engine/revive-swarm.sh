@@ -1,26 +1,28 @@
-# Has Docker's swarm go on from this manager's own directory, with no other manager, where its certificate ran out while the machine was off.
-# An engine takes up such a directory only by force, and forces only what it has not tried to take up: so it starts without, and is given it back.
+# Restarts the swarm from this manager's own directory, as the only manager, if its certificate expired while the
+# machine was off.
+# Docker only loads such a directory by force, and only if it has not tried to load it before. The engine therefore
+# starts without the directory, which is then moved back.
 root=$(timeout 30 docker info --format '{{.DockerRootDir}}' 2>/dev/null | grep '^/') || exit 0
 swarm=$root/swarm
-late=$swarm.late
+saved=$swarm.late
 fail() { echo "$1" >&2; exit 1; }
-if [ ! -d "$late" ] && [ ! -e "$swarm/belt-late" ]; then
+if [ ! -d "$saved" ] && [ ! -e "$swarm/belt-late" ]; then
   timeout 30 docker info --format '{{.Swarm.Error}}' 2>/dev/null | grep -Eq 'certificates? ha(s|ve) expired' || exit 0
   [ -d "$swarm/raft" ] || fail 'Docker has no Swarm manager state'
 fi
 systemctl stop docker.socket docker 2>/dev/null
-if [ ! -d "$late" ]; then
+if [ ! -d "$saved" ]; then
   touch "$swarm/belt-late"
-  mv "$swarm" "$late"
+  mv "$swarm" "$saved"
 fi
 systemctl start docker || fail 'Docker failed to start without Swarm state'
 rm -rf "$swarm"
-mv "$late" "$swarm"
-# As the engine had them.
-of() { sed -n "s/.*\"$1\": *\"\([^\"]*\)\".*/\1/p" "$swarm/docker-state.json"; }
-set -- --advertise-addr "$(of AdvertiseAddr)"
-[ -z "$(of ListenAddr)" ] || set -- "$@" --listen-addr "$(of ListenAddr)"
-[ -z "$(of DataPathAddr)" ] || set -- "$@" --data-path-addr "$(of DataPathAddr)"
+mv "$saved" "$swarm"
+# Reuse the engine's previous addresses.
+state_field() { sed -n "s/.*\"$1\": *\"\([^\"]*\)\".*/\1/p" "$swarm/docker-state.json"; }
+set -- --advertise-addr "$(state_field AdvertiseAddr)"
+[ -z "$(state_field ListenAddr)" ] || set -- "$@" --listen-addr "$(state_field ListenAddr)"
+[ -z "$(state_field DataPathAddr)" ] || set -- "$@" --data-path-addr "$(state_field DataPathAddr)"
 # "Out of sequence" comes from a needless update of the settings, when the swarm is already running.
 error=$(docker swarm init --force-new-cluster "$@" 2>&1 >/dev/null) ||
   case $error in *'out of sequence'*) ;; *) fail "$error" ;; esac

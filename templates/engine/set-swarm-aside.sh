@@ -1,4 +1,4 @@
-# For a node that has left the swarm: an engine that does not start since it cannot read what it knew of it begins without.
+# For a node that has left the swarm. If unreadable Swarm state keeps the engine from starting, starts it without.
 command -v dockerd >/dev/null 2>&1 || exit 0
 if systemctl is-active --quiet docker; then exit 0; fi
 root=$(sed -n 's/.*"data-root" *: *"\([^"]*\)".*/\1/p' /etc/docker/daemon.json 2>/dev/null)

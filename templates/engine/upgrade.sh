@@ -1,16 +1,17 @@
-# Installs that version of the engine, an older one too, and has the daemon run it. Removes no package but the client, where the engine's own has one, and those of another source that it takes the place of: /var/lib/docker stays.
+# Upgrades or downgrades the engine, and ensures that the daemon runs the new version. Only removes the replaced
+# packages from another source, and the client if the engine package includes one. Keeps /var/lib/docker.
 package={{package}}
 version={{version}}
-goes={{goes}}
+replaces={{goes}}
 log=/var/lib/belt/packages.log
 with_apt() {
   if [ "$package" = docker-ce ] && [ -z "$(apt-cache madison docker-ce)" ]; then
     docker_source /etc/apt || exit 1
-    # A source of the user's that fails is no reason to stop.
+    # Ignore a failing repository of the user's.
     apt-get -q -o DPkg::Lock::Timeout=600 update >/dev/null 2>&1
   fi
   set -- "$package=$version"
-  # The client is a package of its own on Debian 13 and in Docker's own packages.
+  # The client is a separate package on Debian 13 and in Docker's repository.
   for client in docker-cli docker-ce-cli; do
     if apt-cache madison "$client" 2>/dev/null | awk '{ print $3 }' | grep -qxF "$version"; then set -- "$@" "$client=$version"; fi
   done
@@ -18,20 +19,20 @@ with_apt() {
     apt-get -q -y --allow-downgrades -o Dpkg::Options::=--force-confold -o DPkg::Lock::Timeout=600 \
       install --no-install-recommends "$@" >"$log" 2>&1 </dev/null
   }
-  if [ -n "$goes" ] && [ "$package" = docker-ce ]; then set -- "$@" containerd.io; fi
-  for one in $goes; do set -- "$@" "$one-"; done
+  if [ -n "$replaces" ] && [ "$package" = docker-ce ]; then set -- "$@" containerd.io; fi
+  for one in $replaces; do set -- "$@" "$one-"; done
   removed=$(change -s "$@"; sed -n 's/^Remv \([^ ]*\).*/\1/p' "$log")
   remove=--no-remove
   if [ -n "$removed" ]; then
-    others=$(echo "$removed" | grep -vxF "$(printf '%s\n' docker-cli $goes)")
+    others=$(echo "$removed" | grep -vxF "$(printf '%s\n' docker-cli $replaces)")
     if [ -z "$others" ]; then remove=; else echo "apt would have to remove" $others >&2; fi
   fi
   if ! change $remove "$@"; then
     grep '^[WE]: ' "$log" | sort -u | head -n 3 >&2
     exit 1
   fi
-  # Debian's package leaves a script there by which its purge, even years later, would empty the folder under the engine that has it now.
-  [ -z "$goes" ] || rm -f /var/lib/docker/nuke-graph-directory.sh
+  # Debian's package leaves this script behind. A purge, even years later, would run it and wipe the new engine's data.
+  [ -z "$replaces" ] || rm -f /var/lib/docker/nuke-graph-directory.sh
 }
 with_dnf() {
   set -- "$package-$version"

@@ -1,4 +1,4 @@
-# Before apt installs: it asks nothing.
+# Prepares apt for a non-interactive installation.
 export DEBIAN_FRONTEND=noninteractive NEEDRESTART_MODE=l
-# What was interrupted is ended first, for nothing can be installed until then; where a package manager is at work still, apt waits for it.
+# Finish any interrupted installation, which would block new ones. If a package manager is still running, apt waits.
 dpkg --force-confold --configure -a >/dev/null 2>&1 </dev/null || :

@@ -1,11 +1,12 @@
-# Says how many of the system's packages are old, the engine's left out, and whether the machine waits for a restart. With `update` they are brought up to date first.
+# Prints the number of outdated packages, excluding the engine's, and whether a reboot is required. With `update`,
+# upgrades the packages first.
 act={{act}}
 engine='^(docker|moby|containerd|runc)'
 log=/var/lib/belt/packages.log
 fail() { tail -n 3 "$log" >&2; exit 1; }
 if command -v apt-get >/dev/null 2>&1; then
   apt() { apt-get -q --no-remove -o Dpkg::Options::=--force-confold -o DPkg::Lock::Timeout=600 "$@" </dev/null; }
-  # Neither packages that somebody holds are among these, nor new ones, which have no version to leave: a newer engine may want some.
+  # Excludes held packages. Also excludes new packages, which have no installed version and may be for a newer engine.
   old() { apt -s upgrade --with-new-pkgs 2>/dev/null | sed -n 's/^Inst \([^ ]*\) \[.*/\1/p' | grep -vE "$engine"; }
   apt update >/dev/null 2>&1
   if [ "$act" = update ]; then
@@ -22,6 +23,6 @@ else
 fi
 echo "old $(old | wc -l)"
 if [ -e /run/reboot-required ]; then echo 'restart yes'
-# It fails as well where the plugin that knows is missing.
+# needs-restarting also fails if its plugin is missing, so check for the plugin first.
 elif command -v dnf >/dev/null 2>&1 && dnf -q needs-restarting --help >/dev/null 2>&1 && ! dnf -q needs-restarting -r >/dev/null 2>&1; then echo 'restart yes'; fi
 exit 0

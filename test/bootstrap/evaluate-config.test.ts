@@ -16,7 +16,7 @@ const SNAP = 'daemon 0 /snap/docker/2915/bin/dockerd';
 
 function evaluate(lines: readonly string[], config: Record<string, unknown> | undefined, mayRestart = false): string {
   const { host } = hostFacts(lines);
-  if (host === null) throw new Error('the lines are of a host');
+  if (host === null) throw new Error('expected host facts');
   const verdict = evaluateConfig(
     host,
     { kind: 'docker', version: '', installUrl: '', config },
@@ -52,24 +52,29 @@ test.each([
 
 describe('daemon.json', () => {
   test.each<[string, readonly string[], Record<string, unknown> | undefined, string]>([
-    ['nothing is wanted', [...DOCKER_IO, file(LOGS)], undefined, 'keep'],
+    ['no engine_config', [...DOCKER_IO, file(LOGS)], undefined, 'keep'],
     ['no engine yet', [], MIRROR, `start {${ROTATION},"registry-mirrors":["https://mirror.example"]}`],
     [
-      'what a host has stays',
+      'existing settings are kept',
       [file({ bip: '172.26.0.1/16' })],
       { debug: true },
       `start {"bip":"172.26.0.1/16",${ROTATION},"debug":true}`,
     ],
-    ['as wanted', [...DOCKER_IO, file({ ...LOGS, mtu: 1400 })], LOGS, 'keep'],
+    ['already up to date', [...DOCKER_IO, file({ ...LOGS, mtu: 1400 })], LOGS, 'keep'],
     ['a mirror needs no restart', DOCKER_IO, MIRROR, 'reload {"registry-mirrors":["https://mirror.example"]}'],
-    ['a log driver does', DOCKER_IO, { ...LOGS, ...MIRROR }, 'wait for log-driver log-opts registry-mirrors'],
     [
-      'no JSON',
+      'a log driver requires a restart',
+      DOCKER_IO,
+      { ...LOGS, ...MIRROR },
+      'wait for log-driver log-opts registry-mirrors',
+    ],
+    [
+      'invalid JSON',
       [file('{"debug": true,}')],
       undefined,
       '/etc/docker/daemon.json is not valid JSON → belt exec mg0 -- cat /etc/docker/daemon.json',
     ],
-    ['an empty file is one', [...DOCKER_IO, file('\n')], undefined, 'keep'],
+    ['an empty file is valid', [...DOCKER_IO, file('\n')], undefined, 'keep'],
     [
       'live-restore excludes swarm mode',
       [...DOCKER_IO, file({ 'live-restore': true })],
@@ -77,15 +82,15 @@ describe('daemon.json', () => {
       `/etc/docker/daemon.json enables live-restore, which is incompatible with swarm mode → belt cluster update 'engine_config={"live-restore":false}'`,
     ],
     [
-      'and is switched off',
+      'live-restore can be disabled',
       [...DOCKER_IO, file({ 'live-restore': true })],
       { 'live-restore': false },
       'reload {"live-restore":false}',
     ],
-    ['a new folder for a new engine', [], { 'data-root': '/data' }, `start {${ROTATION},"data-root":"/data"}`],
-    ['the folder it has', [...DOCKER_IO, file({ 'data-root': '/data' })], { 'data-root': '/data' }, 'keep'],
+    ['a new data-root for a new engine', [], { 'data-root': '/data' }, `start {${ROTATION},"data-root":"/data"}`],
+    ['an unchanged data-root', [...DOCKER_IO, file({ 'data-root': '/data' })], { 'data-root': '/data' }, 'keep'],
     [
-      'a new folder for one that has things',
+      'a new data-root for an engine with data',
       DOCKER_IO,
       { 'data-root': '/data' },
       'Docker stores its images, volumes and Swarm state in /var/lib/docker, and would start empty with data-root /data → belt exec mg0 -- cat /etc/docker/daemon.json',

@@ -46,11 +46,11 @@ describe('facts', () => {
   test.each([
     ['no architecture', lines.filter((line) => !line.startsWith('arch')), /arch is ''/],
     [
-      'an architecture that is none',
+      'an invalid architecture',
       [...lines.filter((line) => !line.startsWith('arch')), 'arch $(reboot)'],
       /arch is '\$\(reboot\)'/,
     ],
-    ['a line without end', [...lines, `x ${'y'.repeat(70_000)}`], /too long/],
+    ['an overlong line', [...lines, `x ${'y'.repeat(70_000)}`], /too long/],
   ])('%s', (_name, given, why) => {
     expect(() => parseFacts('node1', given)).toThrow(why);
   });

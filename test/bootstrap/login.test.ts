@@ -38,13 +38,13 @@ async function exchange(conversation: Conversation): Promise<string> {
 describe('logins that get a shell', () => {
   const run = 'exec sh -c "$1"';
   test.each([
-    ['a plain one', run],
+    ['a plain login', run],
     ['a banner', `echo 'Welcome to mg0'; echo 'belt: is nice'; ${run}`],
-    ['a banner without its line end', `printf 'Welcome> '; ${run}`],
+    ['a banner without a trailing newline', `printf 'Welcome> '; ${run}`],
     ['a profile that reads a line', `read answer; ${run}`],
     ['a profile that asks three times', `for i in 1 2 3; do printf '? '; read answer; done; ${run}`],
     ['a slow profile', `sleep 1; ${run}`],
-    ['noise on the other stream', `echo 'stty: not a terminal' >&2; ${run}`],
+    ['noise on stderr', `echo 'stty: not a terminal' >&2; ${run}`],
   ])('%s', async (_what, script) => {
     expect(await exchange(await openShell(loginBy(script), local, AbortSignal.timeout(180_000), QUICK))).toBe(
       'here yes',
@@ -88,16 +88,16 @@ describe('logins that get no shell', () => {
       /forced command/,
     ],
     [
-      'a cloud that wants another user',
+      'a cloud that requires another user',
       `echo 'Please login as the user "ubuntu" rather than the user "root".'; exit 142`,
       '',
       'no_shell',
       /mg0 does not allow logging in as ops/,
       /ssh_user: ubuntu/,
     ],
-    ['a profile that ends', 'exit 0', '', 'no_shell', /cannot run commands on mg0$/, /chsh/],
+    ['a profile that exits', 'exit 0', '', 'no_shell', /cannot run commands on mg0$/, /chsh/],
     [
-      'a profile that waits for ever',
+      'a profile that waits forever',
       'echo "Press any key"; sleep 60',
       '',
       'no_shell',
@@ -129,7 +129,7 @@ describe('logins that get no shell', () => {
       /Defaults:ops !requiretty/,
     ],
     [
-      'no rights',
+      'not in sudoers',
       run,
       fakeSudo('rights', 'ops is not in the sudoers file.', 1),
       'no_root',
@@ -137,21 +137,14 @@ describe('logins that get no shell', () => {
       /NOPASSWD/,
     ],
     [
-      'other rights',
+      'sudo limited to other commands',
       run,
       fakeSudo('other', 'Sorry, user ops is not allowed to execute /bin/sh as root on mg0.', 1),
       'no_root',
       /not allowed to use sudo/,
       /NOPASSWD/,
     ],
-    [
-      'a sudo whose commands may start no others',
-      'echo "belt: hello "; cat',
-      '',
-      'no_root',
-      /sudo on mg0 .*\(noexec\)/,
-      /Defaults:ops !noexec/,
-    ],
+    ['sudo with noexec', 'echo "belt: hello "; cat', '', 'no_root', /sudo on mg0 .*\(noexec\)/, /Defaults:ops !noexec/],
     [
       'no sudo',
       'exec /bin/sh -c "$1"',

@@ -6,15 +6,15 @@ import { withoutOurs } from '../../src/bootstrap/own-config.ts';
 const [OWN, MIRROR, BOTH] = ['{"bip":"172.26.0.1/16"}', '{"debug":true}', '{"bip":"172.26.0.1/16","debug":true}'];
 test.each([
   ['belt changed nothing', { now: OWN, before: '', ours: '' }, 'keep'],
-  ['there was none', { now: MIRROR, before: '', ours: MIRROR }, 'remove'],
+  ['the file did not exist before', { now: MIRROR, before: '', ours: MIRROR }, 'remove'],
   ['a key was added', { now: BOTH, before: OWN, ours: BOTH }, '{"bip":"172.26.0.1/16"}'],
   [
     'a key was changed',
     { now: '{"debug":true}', before: '{"debug":false}', ours: '{"debug":true}' },
     '{"debug":false}',
   ],
-  ['its user has changed it since', { now: '{"debug":false,"mtu":1400}', before: OWN, ours: BOTH }, 'keep'],
-  ['it is no JSON any more', { now: '{', before: OWN, ours: BOTH }, 'keep'],
+  ['the user has changed the file since', { now: '{"debug":false,"mtu":1400}', before: OWN, ours: BOTH }, 'keep'],
+  ['the file is no longer valid JSON', { now: '{', before: OWN, ours: BOTH }, 'keep'],
 ])('%s', (_what, files, wanted) => {
   const own = withoutOurs(files);
   expect(own.do === 'write' ? JSON.stringify(JSON.parse(own.text)) : own.do).toBe(wanted);

@@ -14,7 +14,7 @@ const ON = 'belt exec mg0 --';
 /** Formats the verdict on a host's engine as one line. */
 function engine(lines: readonly string[], spec: EngineSpec = DOCKER): string {
   const { host } = hostFacts(lines);
-  if (host === null) throw new Error('the lines are of a host');
+  if (host === null) throw new Error('expected host facts');
   const verdict = evaluateEngine(host, spec, ON.split(' '));
   if (verdict.do === 'refuse') return `refuse: ${verdict.why} → ${formatHint(verdict.hint)}`;
   if (verdict.do === 'start') return `start ${verdict.unit}`;
@@ -52,7 +52,7 @@ describe('engines from any source', () => {
     ],
     ['failed', [...STOPPED, ...unit('docker.service', 'loaded', 'failed', 'enabled')], 'start docker.service'],
     [
-      'running, off after a reboot',
+      'running but disabled',
       [
         ...DOCKER_IO,
         ...unit('docker.service', 'loaded', 'active', 'disabled'),
@@ -100,12 +100,12 @@ describe('engines from any source', () => {
       `refuse: Podman is installed in place of Docker and does not support swarm mode → ${ON} unlink /var/run/docker.sock`,
     ],
     [
-      'rootless, the system’s switched off',
+      'rootless, with the system engine disabled',
       [...STOPPED, 'daemon 1000 /usr/bin/dockerd', ...unit('docker.service', 'loaded', 'inactive', 'disabled')],
       `refuse: Docker Engine runs rootless (user 1000), but swarm mode requires the system engine → ${ON} systemctl enable --now docker`,
     ],
     [
-      'interrupted in the middle',
+      'an interrupted installation',
       ['package docker.io half-configured 26.1.5', ...unit('docker.service', 'loaded', 'inactive', 'enabled')],
       'install docker.io by apt',
     ],
@@ -178,7 +178,7 @@ const ALL = new Set(['runtime', 'engine', 'agent', 'certificate']);
 describe('host preflight checks', () => {
   const blockers = (lines: readonly string[], planned = ALL): string[] => {
     const { host } = hostFacts(lines);
-    if (host === null) throw new Error('the lines are of a host');
+    if (host === null) throw new Error('expected host facts');
     return bootstrapBlockers(host, WANTED, planned).map(({ why, hint }) => `${why} → ${formatHint(hint)}`);
   };
   test('accept a stock host', () => expect(blockers([])).toEqual([]));
@@ -189,7 +189,7 @@ describe('host preflight checks', () => {
       [`the agent requires systemd, but this is Alpine Linux v3.22 with init as PID 1 → ${ON} cat /etc/os-release`],
     ],
     [
-      'a Raspberry Pi as it comes, where the kernel alone has 64 bits',
+      'a stock Raspberry Pi, with a 64-bit kernel and 32-bit userland',
       ['arch aarch64', 'bits 32', ...os('raspbian', 'Raspbian GNU/Linux 12', 'debian')],
       [`the agent requires a 64-bit system, but this is 32-bit Raspbian GNU/Linux 12 → ${ON} cat /etc/os-release`],
     ],
@@ -214,16 +214,16 @@ describe('host preflight checks', () => {
       ['/opt', '/usr', '/var'].map((folder) => `free ${folder} 500000 /`),
       [`/ has 500 MB free, but 810 MB are required → ${ON} df -h /`],
     ],
-    ['no more files', ['files /opt 12'], [`/ has too few free inodes (12) → ${ON} df -i /opt`]],
+    ['too few inodes', ['files /opt 12'], [`/ has too few free inodes (12) → ${ON} df -i /opt`]],
     ['a read-only /opt', ['read-only /opt'], [`/opt is not writable → ${ON} findmnt --target /opt`]],
-    ['/opt without programs', ['no-exec /opt'], [`/opt is mounted noexec → ${ON} mount -o remount,exec /opt`]],
+    ['/opt mounted noexec', ['no-exec /opt'], [`/opt is mounted noexec → ${ON} mount -o remount,exec /opt`]],
     [
       'dead DNS',
       ['unresolved deb.debian.org'],
       [`the package repository deb.debian.org cannot be resolved → ${ON} cat /etc/resolv.conf`],
     ],
     [
-      'no way out',
+      'no outbound access',
       ['unreached deb.debian.org:80'],
       [
         expect.stringMatching(
@@ -231,9 +231,9 @@ describe('host preflight checks', () => {
         ) as unknown as string,
       ],
     ],
-    ['a proxy that finds and reaches for it', ['unresolved deb.debian.org', 'proxy there'], []],
+    ['no DNS, but a proxy', ['unresolved deb.debian.org', 'proxy there'], []],
     [
-      'all of it at once',
+      'several problems at once',
       ['ahead -7200000', 'package containerd.io installed 1', 'free /opt 0 /opt'],
       [
         `its clock is 2 h behind this computer's → ${ON} timedatectl set-ntp true`,
@@ -270,19 +270,15 @@ test.each<[string, readonly string[], RegExp[]]>([
   ],
   ['an engine with those bugs fixed', ['engine-version Docker version 29.5.0'], []],
   ['a snap', SNAP, [/installed as a snap/]],
+  ['ufw on Ubuntu', ['firewall ufw'], [/ufw is active.*-- sh -c 'ufw allow 2376\/tcp[^'"]*ufw allow 4789\/udp'$/]],
   [
-    'a firewall of Ubuntu',
-    ['firewall ufw'],
-    [/ufw is active.*-- sh -c 'ufw allow 2376\/tcp[^'"]*ufw allow 4789\/udp'$/],
-  ],
-  [
-    'a firewall of Rocky',
+    'firewalld on Rocky',
     unit('firewalld.service', 'loaded', 'active', 'enabled'),
     [/firewalld is active.*--add-port=7946\/udp.*--reload/],
   ],
   ['a clock a minute off', ['ahead -60000'], [/60 s behind/]],
   ['little memory', ['memory 240000'], [/234 MB of memory/]],
-  ['the smallest of clouds', ['memory 470000'], []],
+  ['the smallest cloud instance', ['memory 470000'], []],
   ['a container of another engine', ['file-system overlayfs'], [/overlayfs/]],
   ['containers that cannot start', ['no-exec /var'], [/noexec.*data-root/]],
 ])('warnings for %s', (_what, lines, warnings) => {

@@ -1,4 +1,4 @@
-/** Whose identity lies on a machine. */
+/** Detecting an identity that belongs to another machine or cluster. */
 import { describe, expect, test } from 'vitest';
 
 import type { Facts } from '../../src/bootstrap/facts.ts';
@@ -11,7 +11,7 @@ import { certificate, NOW, ready, wanted } from './ready-machine.ts';
 
 const stranger = createAuthority('b'.repeat(32), NOW);
 
-describe('whose identity lies there', () => {
+describe('the identity on a machine', () => {
   const HOST = hostFacts().host?.instance ?? '';
   const copy: Partial<Facts> = { certificate: certificate('worker', 1), agentOf: 'node9' };
   const notPinned = { ...NO_RECORDED_IDENTITY, ownerOf: () => null };
@@ -21,17 +21,17 @@ describe('whose identity lies there', () => {
   const operators = { certificate: certificate('operator', 1) };
   test.each<[string, Partial<Facts>, DesiredState['standing'], string | null, boolean, string | null]>([
     ['its own', {}, wanted.standing, null, false, null],
-    ['nobody’s', { certificate: null }, pinned, null, false, null],
-    ['a copy of a machine that lives', copy, pinned, 'another host', false, 'node9'],
-    ['a copy whose key nobody remembers', copy, notPinned, 'gone', false, 'node9'],
+    ['none', { certificate: null }, pinned, null, false, null],
+    ['a copy of a running machine', copy, pinned, 'another host', false, 'node9'],
+    ['a copy whose key is not pinned', copy, notPinned, 'gone', false, 'node9'],
     ['a golden image of a machine that is gone', copy, pinned, 'gone', false, 'node9'],
     ['the same host by another name', copy, pinned, HOST, false, 'node1 and node9 are the same host'],
-    ['the same host, and asked for', copy, pinned, HOST, true, 'node1 and node9 are the same host'],
-    ['a copy of one that is silent', copy, pinned, null, false, 'which is unreachable'],
-    ['the same, asked for', copy, pinned, null, true, 'node9'],
+    ['the same host, with a reset requested', copy, pinned, HOST, true, 'node1 and node9 are the same host'],
+    ['a copy of an unreachable machine', copy, pinned, null, false, 'which is unreachable'],
+    ['a copy of an unreachable machine, with a reset requested', copy, pinned, null, true, 'node9'],
     ['a node of this swarm', copy, listed, 'another host', true, 'is a swarm node'],
     ['another cluster’s', other, notPinned, 'gone', false, 'node1 belongs to another cluster (bbbbbbbb...)'],
-    ['the same, asked for', other, notPinned, 'gone', true, 'another cluster (bbbbbbbb...)'],
+    ['another cluster’s, with a reset requested', other, notPinned, 'gone', true, 'another cluster (bbbbbbbb...)'],
     ['an operator’s', operators, notPinned, 'gone', false, 'node1 has the certificate of operator node1'],
   ])('%s', (_what, facts, standing, host, isAsked, verdict) => {
     const all = { ...ready, ...facts };

@@ -26,7 +26,7 @@ function file(name: string, text: string): string {
 const openssl = (...args: string[]): string =>
   execFileSync('openssl', args, { encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'] });
 
-describe('OpenSSL, as someone else who reads X.509', () => {
+describe('OpenSSL, as an independent X.509 implementation', () => {
   test('verifies what we sign, strictly', () => {
     const at = String(NOW / 1000);
     expect(
@@ -42,7 +42,7 @@ describe('OpenSSL, as someone else who reads X.509', () => {
     ).toContain('OK');
   });
 
-  test('reads the names, the addresses and the usages as they were meant', () => {
+  test('reads the intended names, addresses and key usages', () => {
     const text = openssl(
       'x509',
       '-in',
@@ -61,7 +61,7 @@ describe('OpenSSL, as someone else who reads X.509', () => {
     expect(text).toContain('Not Before: Nov 21 11:55:00 2026 GMT');
   });
 
-  test('verifies our requests, and we take its own', () => {
+  test('verifies our CSRs, and creates CSRs that we accept', () => {
     openssl('req', '-in', file('our.csr', csr), '-noout', '-verify');
     const theirs = join(folder, 'their.key');
     openssl('ecparam', '-name', 'prime256v1', '-genkey', '-noout', '-out', theirs);
@@ -107,7 +107,7 @@ describe('the CA', () => {
 });
 
 describe('over TLS 1.3', () => {
-  test('both ends see who the other is', async () => {
+  test('both ends identify their peer', async () => {
     const now = Date.now();
     const real = createAuthority(CLUSTER, now);
     const pair = (role: Role, name: string): { key: string; cert: string } => {

@@ -38,7 +38,7 @@ describe('requests', () => {
   test.each([
     ['nothing', () => '', 'it is not a certificate request'],
     ['a certificate', () => ca.certificate, 'it is not a certificate request'],
-    ['far too much', () => csr + ' '.repeat(5000), 'it is not a certificate request'],
+    ['an oversized request', () => csr + ' '.repeat(5000), 'it is not a certificate request'],
     [
       'a changed key',
       () => broken((der) => void (der[120] = (der[120] as number) ^ 1)),
@@ -50,7 +50,7 @@ describe('requests', () => {
       'its signature is invalid',
     ],
     [
-      'half a request',
+      'a truncated request',
       () => toPem((fromPem(csr, 'CERTIFICATE REQUEST') as Buffer).subarray(0, 100), 'CERTIFICATE REQUEST'),
       'it is malformed',
     ],

@@ -5,12 +5,12 @@ import { bits, decode, encode, integer, octets, oid, sequence, tagged, time } fr
 describe('DER', () => {
   test.each([
     ['a short value', octets(Buffer.alloc(127)), `047f${'00'.repeat(127)}`],
-    ['a length of one byte more', octets(Buffer.alloc(128)), `048180${'00'.repeat(128)}`],
-    ['a length of two bytes more', octets(Buffer.alloc(256)), `04820100${'00'.repeat(256)}`],
+    ['a one-byte long-form length', octets(Buffer.alloc(128)), `048180${'00'.repeat(128)}`],
+    ['a two-byte long-form length', octets(Buffer.alloc(256)), `04820100${'00'.repeat(256)}`],
     ['zero', integer(Buffer.of(0)), '020100'],
     ['leading zeros', integer(Buffer.of(0, 0, 1)), '020101'],
     ['a high first bit', integer(Buffer.of(0x80)), '02020080'],
-    ['bits with a rest', bits(Buffer.of(0x80), 7), '03020780'],
+    ['a bit string with unused bits', bits(Buffer.of(0x80), 7), '03020780'],
     ['an identifier', oid('1.2.840.10045.4.3.2'), '06082a8648ce3d040302'],
     ['a tag around items', tagged(3, [integer(Buffer.of(2))]), 'a303020102'],
     ['a tag around bytes', tagged(6, Buffer.from('a')), '860161'],

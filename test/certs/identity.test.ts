@@ -59,7 +59,7 @@ describe('verifyCertificate', () => {
       "worker node1 is not signed by the cluster's CA",
     ],
     ['expired', x509(good), { ...expected, nowMs: NOW + 30 * DAY }, 'worker node1 has expired (2026-12-21 12:00 UTC)'],
-    ['expired a moment ago', x509(good), { ...expected, nowMs: NOW + 30 * DAY - 1 }, null],
+    ['1 ms before expiry', x509(good), { ...expected, nowMs: NOW + 30 * DAY - 1 }, null],
     [
       'not yet valid',
       x509(good),

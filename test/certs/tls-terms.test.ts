@@ -28,8 +28,8 @@ async function agreed(server: SecureContextOptions, client: SecureContextOptions
 
 test.each([
   ['both are belt', tlsTerms(), tlsTerms()],
-  ['an agent of before answers', {}, tlsTerms()],
-  ['an agent of before asks', tlsTerms(), {}],
+  ['the server is an older agent', {}, tlsTerms()],
+  ['the client is an older agent', tlsTerms(), {}],
 ])('negotiates a post-quantum key exchange if both sides support it: %s', async (_, server, client) => {
   expect(await agreed(server, client)).toBe(knowsHybrids ? 'X25519MLKEM768' : 'X25519');
 });

@@ -5,7 +5,7 @@ import path from 'node:path';
 import type { Ec2Fake } from '../fakes/ec2/service.ts';
 import { type Stage, stage } from './line.ts';
 
-/** A stage with `config` as its `.belt.yml` and these variables. */
+/** A fixture with `config` as its `.belt.yml` and these variables. */
 export function cloudStage(config: string, env: Readonly<Record<string, string>> = {}): Stage {
   const on = stage();
   writeFileSync(path.join(on.folder, '.belt.yml'), config);
@@ -13,7 +13,7 @@ export function cloudStage(config: string, env: Readonly<Record<string, string>>
   return on;
 }
 
-/** A stage on EC2 with these regions searched; the first is the configured one. */
+/** A fixture on EC2 with these regions searched; the first is the configured one. */
 export function ec2Stage(fake: Ec2Fake, regions: readonly string[]): Stage {
   return cloudStage(
     `driver: ec2\nec2:\n  region: ${regions[0]}\n  regions: [${regions.join()}]\n  allow_from: [203.0.113.7]\n`,

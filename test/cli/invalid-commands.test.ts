@@ -23,7 +23,8 @@ function wordsOf(line: string): string[] {
 
 /** Returns the problem with a suggested command, or null if it works as printed. */
 async function findProblem(line: string): Promise<string | null> {
-  if (!line.startsWith('belt ')) return /^(curl|chmod|read|df|ls|export|unset|az) /.test(line) ? null : 'is no line';
+  if (!line.startsWith('belt '))
+    return /^(curl|chmod|read|df|ls|export|unset|az) /.test(line) ? null : 'is not a command';
   if (/[A-Z]{3,}|…/.test(line)) return 'has a placeholder';
   const words = wordsOf(line);
   const path = [words.slice(0, 2).join(' '), words[0] ?? ''].find((one) => DESTRUCTIVE.has(one));
@@ -60,7 +61,7 @@ describe('invalid commands', () => {
     for (const words of WRONG) {
       const { exit, stderr } = await on.belt(...words);
       const line = /^next: (.*)$/m.exec(stderr)?.[1] ?? '';
-      const why = exit === 0 ? 'is done' : await findProblem(line);
+      const why = exit === 0 ? 'succeeded' : await findProblem(line);
       if (why !== null) problems.push(`${words.join(' ')} → ${line}: ${why}`);
     }
     expect(problems).toEqual([]);

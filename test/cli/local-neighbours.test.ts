@@ -13,7 +13,7 @@ const at = (...parts: string[]): string => path.join(site.folder, ...parts);
 beforeAll(async () => {
   mkdirSync(at('.belt/hooks'), { recursive: true, mode: 0o700 });
   for (const name of ['pre-bootstrap', 'pre-join', 'post-join', 'pre-leave', 'post-leave'])
-    writeFileSync(at('.belt/hooks', name), '#!/bin/sh\necho "$BELT_HOOK $BELT_RANGE $BELT_RESULT" >> told\n', {
+    writeFileSync(at('.belt/hooks', name), '#!/bin/sh\necho "$BELT_HOOK $BELT_RANGE $BELT_RESULT" >> hooks.log\n', {
       mode: 0o755,
     });
   await site.done('cluster config --trust --yes');
@@ -43,7 +43,7 @@ function run(program: string, ...words: string[]): string {
 test('hooks receive the machines that join and leave', async () => {
   await site.done('swarm leave node2 --yes');
   await site.done('swarm join mg0 node2');
-  expect(readFileSync(at('told'), 'utf8').split('\n')).toEqual([
+  expect(readFileSync(at('hooks.log'), 'utf8').split('\n')).toEqual([
     ...['pre-bootstrap mg[0:2] ', 'pre-join mg[0:2] ', 'post-join mg[0:2] done'],
     ...['pre-bootstrap node[1:2] ', 'pre-join node[1:2] ', 'post-join node[1:2] done'],
     ...['pre-leave node2 ', 'post-leave node2 done', 'pre-join node2 ', 'post-join node2 done', ''],

@@ -22,39 +22,31 @@ function type(line: string, env: Readonly<Record<string, string>> = {}): { exit:
 
 test.each<[string, string, RegExp]>([
   [
-    'a folder that is gone',
+    'a deleted working directory',
     'mkdir x && cd x && rmdir ../x && "$belt" ls',
     /^belt: The current directory no longer exists\nnext: cd$/m,
   ],
   ['a file called .belt', 'touch .belt && "$belt" ls', /^belt: <here>\/\.belt is not a directory.*\nnext: ls -ld/m],
   ['a dangling link', 'ln -s /nowhere/x .belt && "$belt" create 512mb n1', /^belt: <here>\/\.belt is not a directory/m],
   [
-    'a backup on stdin that is none',
+    'an invalid backup on stdin',
     '"$belt" cluster new one >/dev/null; echo x | "$belt" swarm backup verify -',
     /^belt: .*stdin.*\nnext: /m,
   ],
+  ['importing a directory', 'mkdir alice && "$belt" cluster import alice', /^belt: Failed to read <here>\/alice: /m],
+  ['importing a missing file', '"$belt" cluster import alice.age', /^belt: Failed to read <here>\/alice\.age: /m],
+  ['copying a directory', 'cd / && "$belt" cp tmp node1:', /^belt: tmp is a directory.*\nnext: tar -C \/ -cf/m],
   [
-    'a folder as the file of a cluster',
-    'mkdir alice && "$belt" cluster import alice',
-    /^belt: Failed to read <here>\/alice: /m,
-  ],
-  ['an export that is not there', '"$belt" cluster import alice.age', /^belt: Failed to read <here>\/alice\.age: /m],
-  [
-    'a folder that is to be copied',
-    'cd / && "$belt" cp tmp node1:',
-    /^belt: tmp is a directory.*\nnext: tar -C \/ -cf/m,
-  ],
-  [
-    'a backup into a folder that is not there',
+    'a backup into a missing directory',
     '"$belt" create 512mb n1 >/dev/null 2>&1; "$belt" swarm backup x/y.age; e=$?; "$belt" rm n1 --yes >/dev/null; exit $e',
     /^belt: Directory <here>\/x not found\nnext: mkdir -p <here>\/x$/m,
   ],
   [
-    'a file where a folder goes',
+    'a file as the output directory',
     '"$belt" cluster new one >/dev/null; touch f; "$belt" certs operator bob --out f',
     /^belt: EEXIST.*\nnext: ls -ld <here>$/m,
   ],
-  ['a disk that is full', '"$belt" help > /dev/full', /^belt: Failed to write to stdout: ENOSPC.*\nnext: df/m],
+  ['a full disk', '"$belt" help > /dev/full', /^belt: Failed to write to stdout: ENOSPC.*\nnext: df/m],
 ])('%s', (_name, line, expected) => {
   const output = type(line);
   expect(output).toEqual({

@@ -25,8 +25,8 @@ afterAll(() => rmSync(folder, { recursive: true }));
 
 test.each([
   ['nothing else', ['one/bin', 'two/bin'], 1, /^belt: Node.js 24 or newer is needed; no node is on the PATH\./],
-  ['an old one', ['one/bin', 'v20.1.0', 'two/bin'], 1, /v20\.1\.0\/node is v20\.1\.0/],
-  ['a new one behind both', ['one/bin', 'two/bin', 'v20.1.0', 'v26.0.0'], 0, /^v26\.0\.0 hello$/m],
+  ['an old Node.js', ['one/bin', 'v20.1.0', 'two/bin'], 1, /v20\.1\.0\/node is v20\.1\.0/],
+  ['a supported Node.js last', ['one/bin', 'two/bin', 'v20.1.0', 'v26.0.0'], 0, /^v26\.0\.0 hello$/m],
 ])('exits at once with %s on the PATH', (_what, places, status, expected) => {
   const PATH = [...places, 'tools'].map((place) => at(place)).join(':');
   const ran = spawnSync('/bin/sh', [at('one/bin/node'), 'hello'], { env: { PATH }, encoding: 'utf8', timeout: 20_000 });

@@ -14,7 +14,7 @@ const TERMINALS: Readonly<Record<string, Terminal>> = {
   'a pipe': { redraws: false },
   'a terminal of 80 columns': { tty: { isTTY: true, columns: 80 }, redraws: true },
   'a terminal of 30 columns': { tty: { isTTY: true, columns: 30 }, redraws: true },
-  'a terminal that says 0 columns': { tty: { isTTY: true, columns: 0 }, redraws: true },
+  'a terminal that reports 0 columns': { tty: { isTTY: true, columns: 0 }, redraws: true },
   'a terminal without a size': { tty: { isTTY: true }, redraws: true },
   'TERM=dumb': { tty: { isTTY: true, columns: 80 }, env: { TERM: 'dumb' }, redraws: false },
   CI: { tty: { isTTY: true, columns: 80 }, env: { CI: 'true' }, redraws: false },
@@ -57,11 +57,11 @@ async function findProblem(terminal: Terminal, line: string, ends: string, refus
   const { exit, stderr } = await on.belt(...line.split(' '));
   const ending = lastLines(stderr).findLast((one) => one.includes(ends));
   if (exit !== (refuses ? 3 : 0)) return `exit ${exit}: ${stderr}`;
-  if (ending === undefined || !/\ds\)$/.test(ending)) return `ends otherwise: ${JSON.stringify(stderr)}`;
+  if (ending === undefined || !/\ds\)$/.test(ending)) return `unexpected last line: ${JSON.stringify(stderr)}`;
   // biome-ignore lint/suspicious/noControlCharactersInRegex: matches control characters on purpose
   const isDrawn = /[✔✖]|\u001b\[\d*[A-K]/.test(stderr);
-  if (isDrawn !== terminal.redraws) return `is ${isDrawn ? '' : 'not '}drawn over: ${JSON.stringify(stderr)}`;
-  return !isDrawn || ending.startsWith(refuses ? '✖ ' : '✔ ') ? null : `is ticked wrongly: ${ending}`;
+  if (isDrawn !== terminal.redraws) return `is ${isDrawn ? '' : 'not '}redrawn: ${JSON.stringify(stderr)}`;
+  return !isDrawn || ending.startsWith(refuses ? '✖ ' : '✔ ') ? null : `wrong status mark: ${ending}`;
 }
 
 test('the last progress line shows the result', async () => {

@@ -196,7 +196,7 @@ export async function* declareAtLimits(cloud: string, first: number, more: numbe
 export function faultsOf({ took, floor, waves, throttled }: Phase): string[] {
   const max = (floor + waves) * 1.2 + 10;
   return [
-    ...(took <= max ? [] : [`took ${took.toFixed(0)} s, where ${max.toFixed(0)} s are enough`]),
+    ...(took <= max ? [] : [`took ${took.toFixed(0)} s, expected at most ${max.toFixed(0)} s`]),
     ...(throttled <= 1 ? [] : [`${throttled} calls were throttled`]),
   ];
 }

@@ -99,8 +99,8 @@ const COMMANDS: Readonly<
   rm: ({ driver }, existing) => driver.destroy(idsOf(existing), signal),
 };
 const FAULTS: Readonly<Record<string, FaultKind>> = {
-  'the answer is lost': { kind: 'lost-reply' },
-  'a proxy answers in place of the cloud, after it was done': { kind: 'garbage' },
+  'the response is lost': { kind: 'lost-reply' },
+  'a proxy replaces the response of a successful call': { kind: 'garbage' },
   'the cloud is down': { kind: 'answer', status: 503, body: '<html>Busy</html>' },
   'a proxy throttles': { kind: 'answer', status: 429, headers: { 'retry-after': '3' }, body: '' },
 };

@@ -24,7 +24,7 @@ belt swarm join mg0 'node[1:3]'
 belt swarm nodes
 belt swarm label 'node[1:2]' disk=ssd
 belt exec 'node[1:3]' -- hostname
-belt kill mg0                            # the leader; the other two go on
+belt kill mg0                            # the leader; the other two keep quorum
 belt swarm status
 belt start mg0
 belt swarm backup

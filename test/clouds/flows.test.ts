@@ -74,8 +74,8 @@ function checkFlows(machines: Record<string, Machine>, passes: Passes, isOpenIns
   const names = ['mg0', 'mg1', 'mg2', 'node1', 'node2'];
   for (const to of names) {
     for (const port of [22, 2376, 2378]) probe(true, 'operator', OPERATOR, to, port);
-    for (const port of [22, 80, 2375, 2376, 2377, 2378, 7946]) probe(false, 'world', OUTSIDER, to, port);
-    for (const port of [4789, 7946]) probe(false, 'world', OUTSIDER, to, port, 'udp');
+    for (const port of [22, 80, 2375, 2376, 2377, 2378, 7946]) probe(false, 'internet', OUTSIDER, to, port);
+    for (const port of [4789, 7946]) probe(false, 'internet', OUTSIDER, to, port, 'udp');
     for (const from of names.filter((name) => name !== to)) {
       probe(isOpenInside || to.startsWith('mg'), from, at(from), to, 2378);
       probe(true, from, at(from), to, 7946);

@@ -63,7 +63,7 @@ function answer(shell: ReturnType<typeof spawn>, line: string): Promise<{ exit: 
       shell.off('close', gone);
       resolve({ exit: Number(exit), says: says.slice(0, -all.length) });
     };
-    const gone = (): void => reject(new Error(`the shell ended at: ${line}\n${says}`));
+    const gone = (): void => reject(new Error(`the shell exited at: ${line}\n${says}`));
     shell.stdout?.on('data', onOutput);
     shell.once('close', gone);
     // Redirect stdin, so that a command cannot consume the following lines.
@@ -74,5 +74,5 @@ function answer(shell: ReturnType<typeof spawn>, line: string): Promise<{ exit: 
 /** Summarizes a session on one line. */
 export function figures(name: string, { typed, errors }: Session): string {
   const seconds = typed.reduce((sum, { ms }) => sum + ms, 0) / 1_000;
-  return `first hour on ${name}: ${typed.length} lines typed, ${errors.length} errors met, ${seconds.toFixed(0)} s`;
+  return `first hour on ${name}: ${typed.length} commands, ${errors.length} errors, ${seconds.toFixed(0)} s`;
 }

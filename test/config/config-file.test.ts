@@ -28,27 +28,27 @@ const keys = new Set(['token', 'region', 'image', 'ssh_key_fingerprint', 'allow_
 
 test.each<[string, string, unknown]>([
   [
-    'the book’s file: numbers where texts are meant, and no driver',
+    'a file for the original belt (2016): numbers for strings, and no driver',
     'digitalocean:\n  access_token: t\n  region: sgp1\n  image: 18153887\n  ssh_key_fingerprint: 816630\n',
     { driver: 'digitalocean', token: 't', region: 'sgp1', image: '18153887', ssh_key_fingerprint: '816630' },
   ],
   [
-    'the book’s file as it is printed: keys that lost their indentation',
+    'a file for the original belt (2016) as published, without indentation',
     '---\ndigitalocean:\nregion: sgp1\nimage: 18153887\nssh_user: root\nssh_key_fingerprint: 816630\n',
     { driver: 'digitalocean', region: 'sgp1', image: '18153887', ssh_key_fingerprint: '816630' },
   ],
   [
-    'a number that ends with a 0, where a text is meant',
+    'a number with a trailing 0 where a string is expected',
     'digitalocean:\n  image: 20.10 # old\n',
     expect.objectContaining({ image: '20.10' }),
   ],
   [
-    'a place for what is merged into several blocks',
+    'an x- key for shared settings',
     'x-common: &c { region: nyc3 }\ndriver: digitalocean\ndigitalocean:\n  <<: *c\n',
     expect.objectContaining({ region: 'nyc3' }),
   ],
   [
-    'mistakes of a list, each at its line',
+    'errors in a list, each with its line',
     'driver: generic\ngeneric:\n  hosts:\n    - address: 127.0.0.1\n    - address: 999.1.1.1\n      port: 99999\n',
     expect.stringMatching(/\.belt\.yaml:5: generic\.hosts\.1\.address.*\n.*\.belt\.yaml:6: generic\.hosts\.1\.port/),
   ],
@@ -58,17 +58,17 @@ test.each<[string, string, unknown]>([
     expect.stringContaining('allow_from: variables are not expanded'),
   ],
   [
-    'a plain address where a list is meant',
+    'a plain address where a list is expected',
     'driver: digitalocean\nallow_from: 203.0.113.7\n',
     expect.objectContaining({ allow_from: ['203.0.113.7'] }),
   ],
   [
-    'addresses between commas',
+    'comma-separated addresses',
     'driver: digitalocean\nallow_from: 203.0.113.7, 198.51.100.0/24\n',
     expect.objectContaining({ allow_from: ['203.0.113.7', '198.51.100.0/24'] }),
   ],
   [
-    'an address that is none',
+    'an invalid address',
     'allow_from: 999.1.1.1\n',
     expect.stringContaining('.belt.yaml:1: allow_from.0: must be an IPv4 address'),
   ],
@@ -98,22 +98,22 @@ test.each<[string, string, unknown]>([
     expect.objectContaining({ region: 'nyc3' }),
   ],
   [
-    'values that are written once',
+    'an alias of a mapping',
     'x-cloud: &cloud { region: &r nyc3, image: &i 20.10 }\ndriver: digitalocean\ndigitalocean: *cloud\nopen: [80/tcp]\n',
     expect.objectContaining({ region: 'nyc3', image: '20.10' }),
   ],
   [
-    'a value that is written once',
+    'an alias of a scalar',
     'x-image: &i 20.10\ndriver: digitalocean\nimage: *i\n',
     expect.objectContaining({ image: '20.10' }),
   ],
   [
-    'an alias of what it stands in',
+    'a recursive alias',
     'digitalocean: &d { <<: *d }\nopen: &o [*o]\n',
     expect.stringMatching(/:1: <<: must be an alias of a mapping.*\n.*:2: open: invalid YAML: unknown alias/),
   ],
   [
-    'a text that was copied with the fences around it',
+    'text pasted with its Markdown fences',
     '```yaml\ndriver: digitalocean\nopen: [80/tcp]\n```\n',
     '.belt.yaml:1: ``` is a Markdown code fence. Remove this line.',
   ],

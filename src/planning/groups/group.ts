@@ -72,9 +72,9 @@ export interface Group {
     /** How many machines may be unhealthy at once before automatic replacement stops. */
     readonly illMax: number;
   };
-  /** The price of one machine of the dearest size. Null if it is unknown, or if the currency depends on the region. */
+  /** The price of one machine of the most expensive size. Null if unknown, or if the currency depends on the region. */
   readonly pricePerHour: number | null;
-  /** The price of the dearest size, by driver. */
+  /** The price of the most expensive size, by driver. */
   readonly prices?: Readonly<Record<string, Price>> | undefined;
   /** Why no machine can be created in a region now, for regions whose provider is unavailable. */
   readonly unavailable?: Readonly<Record<string, string>> | undefined;

@@ -120,7 +120,7 @@ export function trimWorkers(planner: RoundPlanner): void {
     const over = members.length - group.count;
     if (group.role === 'manager' || over <= 0) continue;
     if (group.leaving !== undefined) {
-      // A node that has got data since the decision stays, and no other node goes in its place.
+      // A node that has received data since the decision stays, and no other node is removed instead.
       const chosen = members.filter(({ name, dataRisk }) => group.leaving?.includes(name) && dataRisk === undefined);
       planner.remove(group, chosen.slice(0, over), `scale ${group.name} down to ${group.count}`);
       continue;

@@ -1,6 +1,6 @@
 /**
  * A server TLS socket that reads only on demand. Node.js otherwise processes all pending TLS input first, and 100 KB of
- * certificates from a stranger take OpenSSL half a second. The documented alternative, an intermediate stream, costs 12
+ * certificates from any client take OpenSSL half a second. The documented alternative, an intermediate stream, costs 12
  * KB per connection and 17 µs per message. Only this file uses Node's internal handles, and
  * `test/security/certificates.test.ts` fails if they change.
  */

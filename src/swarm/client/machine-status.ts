@@ -10,7 +10,8 @@ interface Lists {
 }
 
 /**
- * Returns each machine's standing, from the cache if there is no quorum. `searchManagers`: search for unknown managers.
+ * Returns each machine's recorded identity, from the cache if there is no quorum.
+ * `searchManagers`: search for unknown managers.
  */
 export async function readRecordedIdentities(
   swarm: Swarm,

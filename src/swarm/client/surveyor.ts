@@ -69,14 +69,14 @@ export class Surveyor {
     return this.#census;
   }
 
-  /** Takes a new census, and keeps all connections. */
+  /** Surveys all managers again, and keeps all connections. */
   recount(): Promise<Survey> {
     this.#survey = null;
     this.#census = null;
     return this.census();
   }
 
-  /** Discards the cached survey and census. */
+  /** Discards both cached surveys. */
   forget(): void {
     this.#survey = null;
     this.#census = null;

@@ -10,17 +10,17 @@ const forger = createAuthority(ID, NOW);
 
 describe('the certificate', () => {
   test.each<[string, Partial<Facts>, string]>([
-    ['there and young', {}, 'keep'],
+    ['present and recent', {}, 'keep'],
     ['of a node, however old', { certificate: certificate('worker', 29) }, 'keep'],
     ['of a node, expired', { certificate: certificate('worker', 31) }, 'resign'],
-    ['of a machine, past three quarters', { certificate: certificate('machine', 23) }, 'resign'],
+    ['of a machine, past 75% of its lifetime', { certificate: certificate('machine', 23) }, 'resign'],
     ['of a machine, from 0.1, without a datacenter', { certificate: certificate('machine', 1, ca, false) }, 'resign'],
     ['missing', { certificate: null }, 'enrol'],
     ['without its key', { hasKey: false }, 'enrol'],
     ['without roots', { roots: null }, 'enrol'],
-    ['of a machine, of a CA we do not know', { certificate: certificate('machine', 1, forger) }, 'enrol'],
+    ['of a machine, from an unknown CA', { certificate: certificate('machine', 1, forger) }, 'enrol'],
     [
-      'of a manager, of a CA we do not know',
+      'of a manager, from an unknown CA',
       { certificate: certificate('manager', 1, forger) },
       "certificate: node1 has a manager certificate that is not signed by this cluster's CA",
     ],

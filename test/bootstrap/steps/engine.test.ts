@@ -161,8 +161,8 @@ describe('apt', () => {
   });
 
   test.each([
-    ['is asked beside a source of the user’s that fails', 'docker-ce', ['engine Docker version 26.1.5', 'done engine']],
-    ['does not stay where it has nothing for this system', 'nothing', ['failed engine 1']],
+    ['is used even if another repository fails', 'docker-ce', ['engine Docker version 26.1.5', 'done engine']],
+    ['is removed if it has no packages for this system', 'nothing', ['failed engine 1']],
   ])('Docker’s own repository %s', async (_what, offered, end) => {
     const list = join(folder, 'etc/apt/sources.list.d/docker.list');
     writeFileSync(join(folder, 'etc/os-release'), 'VERSION_CODENAME=bookworm\n');
@@ -261,7 +261,7 @@ test.each([
   ['another that begins with it', '10.0.0.9 web-old\n', 1],
   ['another that ends with it', '10.0.0.9 old.web\n', 1],
   ['a comment', '10.0.0.9 db # web\n', 1],
-  ['a line without an end', '10.0.0.9 db', 1],
+  ['a line without a newline', '10.0.0.9 db', 1],
   ['itself, among aliases', '127.0.1.1\tweb.example.com web\n', 0],
 ])('a host name is added to /etc/hosts beside %s', (_what, before, added) => {
   writeFileSync(join(folder, 'etc/hosts'), before);
@@ -286,10 +286,10 @@ p7OpulcyXfNIhp8ZVqvP+ws=
 `;
 
 test.each<[string, string, string, number]>([
-  ['the known one is kept', KEY, 'A35A3B3AE9AB26342A4D724AF8F9C3E19CDF7FD4', 0],
-  ['another is not', KEY, '9DC858229FC7DD38854AE2D88D81803C0EBFCD88', 1],
-  ['nor one with a second beside it', `${KEY}${KEY}`, 'A35A3B3AE9AB26342A4D724AF8F9C3E19CDF7FD4', 1],
-  ['nor a page that is no key', '<html>log in first</html>', 'A35A3B3AE9AB26342A4D724AF8F9C3E19CDF7FD4', 1],
+  ['saves the expected key', KEY, 'A35A3B3AE9AB26342A4D724AF8F9C3E19CDF7FD4', 0],
+  ['rejects another key', KEY, '9DC858229FC7DD38854AE2D88D81803C0EBFCD88', 1],
+  ['rejects a file with two keys', `${KEY}${KEY}`, 'A35A3B3AE9AB26342A4D724AF8F9C3E19CDF7FD4', 1],
+  ['rejects an HTML page', '<html>log in first</html>', 'A35A3B3AE9AB26342A4D724AF8F9C3E19CDF7FD4', 1],
 ])('signing keys: %s', async (_what, text, fingerprint, code) => {
   const file = join(folder, `key-${(runs += 1)}`);
   const program = join(import.meta.dirname, '../../../templates/bootstrap/signing-key.mjs');

@@ -25,7 +25,7 @@ const planned = (facts: Facts, desired: DesiredState = wanted): string =>
 
 describe('steps', () => {
   test.each<[string, Partial<Facts>, Partial<DesiredState>, string]>([
-    ['as wanted', {}, {}, ''],
+    ['up to date', {}, {}, ''],
     ['bare', bare, {}, 'runtime hostname kernel engine-config engine agent configuration service certificate'],
     ['another runtime', { runtime: { sha256: '0'.repeat(64) } }, {}, 'runtime start'],
     [
@@ -35,23 +35,23 @@ describe('steps', () => {
       'agent start',
     ],
     ['another name', { hostname: 'x' }, {}, 'hostname'],
-    ['another name, of a host that belt did not make', { hostname: 'x' }, { hostname: null }, ''],
+    ['another name, of a host that belt did not create', { hostname: 'x' }, { hostname: null }, ''],
     ['a copy of another', {}, { forgets: 'node9' }, 'identity certificate'],
-    ['no engine wanted', { host: bare.host }, { engine: { kind: 'none', version: '', installUrl: '' } }, ''],
-    ['a proxy on the way out', {}, { engine: { ...wanted.engine, proxy: 'http://10.0.0.2:3128' } }, 'proxy'],
+    ['engine: none', { host: bare.host }, { engine: { kind: 'none', version: '', installUrl: '' } }, ''],
+    ['an outbound proxy', {}, { engine: { ...wanted.engine, proxy: 'http://10.0.0.2:3128' } }, 'proxy'],
     [
-      'a proxy, and no engine wanted',
+      'a proxy, and engine: none',
       {},
       { engine: { kind: 'none', version: '', installUrl: '', proxy: 'http://10.0.0.2:3128' } },
       '',
     ],
     ['not running', { running: false }, {}, 'start'],
     ['replaced under a running agent', { outdated: ['opt/belt/belt-agent.mjs'] }, {}, 'start'],
-    ['due', { certificate: certificate('machine', 25) }, {}, 'certificate'],
+    ['due for renewal', { certificate: certificate('machine', 25) }, {}, 'certificate'],
     ['expired and not running', { certificate: certificate('worker', 31), running: false }, {}, 'certificate start'],
     ['asked to renew', {}, { renew: true }, 'certificate'],
     [
-      'a folder of this host',
+      'a machine of the local driver',
       {
         service: 'start',
         hostname: null,
