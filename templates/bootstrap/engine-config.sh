@@ -36,7 +36,7 @@ case {{how}} in
     systemctl reset-failed docker.service 2>/dev/null || :
     if ! systemctl restart docker.service 2>/dev/null; then
       engine_output=$(engine_error docker.service)
-      [ ! -e "$file.before" ] || cp -p "$file.before" "$file"
+      if [ -e "$file.before" ]; then cp -p "$file.before" "$file"; else rm -f "$file"; fi
       systemctl reset-failed docker.service 2>/dev/null || :
       systemctl restart docker.service 2>/dev/null || :
       roll_back "${engine_output:-it does not start with it}"

@@ -289,6 +289,11 @@ describe.skipIf(skipReason !== null)('realistic hosts', () => {
       'registry-mirrors': ['http://10.9.9.9:5000'],
       'log-driver': 'local',
     });
+    // Without an earlier file, the engine returns to its defaults.
+    await belt(`exec mg1 -- mv ${file} ${file}.saved`);
+    expect((await belt('bootstrap --restart-engine mg1')).stderr).toMatch(/rejected engine_config: .*nonsense/);
+    expect((await belt('exec mg1 -- systemctl is-active docker')).stdout.trim()).toBe('active');
+    await belt(`exec mg1 -- mv ${file}.saved ${file}`);
   });
 
   /** Clones the host's current disk into a container on the same network. */
