@@ -83,13 +83,15 @@ This page is generated from the schemas by \`npm run build:reference\`.
 | \`BELT_CONTROLLER\` | Set for hooks that the controller runs on a manager: that manager's name |
 | \`BELT_OPERATOR\` | The name in your operator certificate |
 | \`BELT_ADDRESS_ECHO\` | A URL that returns your address, for \`allow_from=me\` |
+| \`BELT_PAGER\` | The pager for long lists, instead of \`PAGER\`. An empty value disables it. |
+| \`BELT_TOKEN\` | A [deploy token](../guides/ci.md) |
 | \`BELT_UPDATE_NOTICE\` | \`no\` disables the check for new releases |`;
 
 /** Generates configuration.md from the JSON Schemas of `.belt.yml` and `belt.cluster.yml`. */
 export async function configurationPage(schemaTexts: readonly string[]): Promise<string> {
   const schemas = schemaTexts.map((text) => JSON.parse(text) as Required<Schema> & { title: string });
   const keysOf = (file: string) => schemas.find(({ title }) => title === file)?.properties ?? {};
-  const [keys, { cluster = {}, groups = {}, limits = {}, load_balancers: balancers = {} }] = [
+  const [keys, { cluster = {}, groups = {}, limits = {}, backup = {}, load_balancers: balancers = {} }] = [
     keysOf('.belt.yml'),
     keysOf('belt.cluster.yml'),
   ];
@@ -119,7 +121,7 @@ export async function configurationPage(schemaTexts: readonly string[]): Promise
     ]),
     '## Cluster file\n',
     'A [cluster file](../guides/cluster-file.md) accepts the keys above, except secrets, and these:\n',
-    ...table(headings, nestedRows({ properties: { cluster, limits } }, '')),
+    ...table(headings, nestedRows({ properties: { cluster, limits, backup } }, '')),
     'Each entry under `groups` accepts:\n',
     ...table(headings, nestedRows(groups.additionalProperties ?? {}, '')),
     'Each entry under [`load_balancers`](../guides/load-balancers.md) accepts:\n',

@@ -6,12 +6,12 @@ import type { Context } from '../command-context.ts';
 const STATES: Readonly<Record<JournalEntry['state'], string>> = { intended: 'begun', done: 'done', failed: 'failed' };
 
 const COLUMNS: Columns<JournalEntry> = {
-  BEGUN: ({ intendedAt }) => intendedAt.replace('T', ' ').replace(/\.\d+Z$/, 'Z'),
-  DID: ({ action }) => action,
-  ON: ({ subject }) => subject,
+  STARTED: ({ intendedAt }) => intendedAt.replace('T', ' ').replace(/\.\d+Z$/, 'Z'),
+  ACTION: ({ action }) => action,
+  TARGET: ({ subject }) => subject,
   STATE: ({ state }) => STATES[state],
   BY: ({ by }) => by?.replace(/^operator /, ''),
-  WHY: ({ why, says }) => says || why,
+  REASON: ({ why, says }) => says || why,
 };
 
 export function showJournal(ctx: Context, entries: readonly JournalEntry[]): void {

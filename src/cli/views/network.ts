@@ -17,7 +17,7 @@ export function showNetwork(ui: Ui, plan: NetworkPlan, hasRules: (driver: string
     ui.table(plan.addresses, {
       MACHINE: ({ name }) => name,
       NETWORK: ({ network }) => network ?? 'none',
-      'YOU DIAL': ({ operator }) => addressText(operator),
+      'CLI USES': ({ operator }) => addressText(operator),
       'DOCKER USES': ({ node }) => (isMesh ? 'the mesh' : addressText(node)),
     });
   }
@@ -27,8 +27,8 @@ export function showNetwork(ui: Ui, plan: NetworkPlan, hasRules: (driver: string
     ui.table(
       ruled.flatMap(({ network, region, rules }) => rules.map((rule) => ({ of: network ?? region, ...rule }))),
       {
-        'RULES OF': ({ of }) => of,
-        BEFORE: ({ to }) => to,
+        NETWORK: ({ of }) => of,
+        TARGET: ({ to }) => to,
         PORT: portText,
         FROM: ({ sources }) => fromText(sources),
         FOR: ({ why }) => why,

@@ -169,6 +169,7 @@ export async function tryUpdatingController(ws: Workspace): Promise<string | nul
     return null;
   } catch (error) {
     if (!isBeltError(error) || ws.signal.aborted) throw error;
-    return `Failed to give the controller the new CA: ${error.message}. Run belt controller install.`;
+    const advice = 'Run belt controller install. If healing is off, add --no-heal.';
+    return `Failed to give the controller the new CA: ${error.message}. ${advice}`;
   }
 }
