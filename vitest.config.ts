@@ -9,7 +9,7 @@ const INTEGRATION = [
   'test/**/local-*.test.ts',
   'test/conformance/*.test.ts',
   // These start many processes, or large ones such as moto and the clouds' Python clients.
-  'test/cli/{cp,full-disk,odd-places,other-folder}.test.ts',
+  'test/cli/{cp,full-disk,unusual-directories,other-folder}.test.ts',
   'test/{drivers/ec2/driver,drivers/local/host,fakes/independent-clients,files/object-streams}.test.ts',
   'test/swarm/recovery/swarm-folder.test.ts',
 ];

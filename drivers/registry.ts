@@ -10,7 +10,7 @@ import type { OrderedMachine } from '../src/machines/machine.ts';
 import type { Firewalls } from '../src/provision/firewall.ts';
 import type { Parts } from '../src/provision/parts.ts';
 import type { Estimate } from '../src/concurrency/rate-limit.ts';
-import type { RegionList } from '../src/provision/places.ts';
+import type { RegionList } from '../src/provision/searched-regions.ts';
 import type { SpotPrices } from '../src/provision/sizes.ts';
 import type { Snapshots } from '../src/provision/snapshots.ts';
 import type { LoadBalancers } from '../src/provision/load-balancers.ts';
@@ -113,7 +113,7 @@ export const DRIVERS: Readonly<Record<string, Registered>> = {
     create: async (options) => (await import('./digitalocean/driver.ts')).createDriver(options),
     estimate: async (options, machines) =>
       (await import('./digitalocean/estimate.ts')).estimateCreate(options, machines),
-    allowances: async (options) => (await import('./digitalocean/quota.ts')).createAllowances(options),
+    allowances: async (options) => (await import('./digitalocean/quota.ts')).createQuotaReader(options),
     parts: async (options) => (await import('./digitalocean/parts.ts')).createParts(options),
     firewalls: async (options) => (await import('./digitalocean/firewalls.ts')).createFirewalls(options),
     loadBalancers: async (options) => (await import('./digitalocean/load-balancers.ts')).createLoadBalancers(options),
@@ -152,7 +152,7 @@ export const DRIVERS: Readonly<Record<string, Registered>> = {
     keptDefaults: async (state) => (await import('./azure/default-region.ts')).keptDefaults(state),
     create: async (options) => (await import('./azure/driver.ts')).createDriver(options),
     estimate: async (options, machines) => (await import('./azure/estimate.ts')).estimateCreate(options, machines),
-    allowances: async (options) => (await import('./azure/quota.ts')).createAllowances(options),
+    allowances: async (options) => (await import('./azure/quota.ts')).createQuotaReader(options),
     parts: async (options) => (await import('./azure/parts.ts')).createParts(options),
     firewalls: async (options) => (await import('./azure/firewalls.ts')).createFirewalls(options),
     loadBalancers: async (options) => (await import('./azure/load-balancers.ts')).createLoadBalancers(options),
@@ -171,8 +171,8 @@ export const DRIVERS: Readonly<Record<string, Registered>> = {
     complete: async (options) => (await import('./openstack/credentials.ts')).withRegion(options),
     create: async (options) => (await import('./openstack/driver.ts')).createDriver(options),
     estimate: async (options, machines) => (await import('./openstack/estimate.ts')).estimateCreate(options, machines),
-    allowances: async (options) => (await import('./openstack/quota.ts')).createAllowances(options),
-    parts: async (options) => (await import('./openstack/parts.ts')).createParts(options),
+    allowances: async (options) => (await import('./openstack/quota.ts')).createQuotaReader(options),
+    parts: async (options) => (await import('./openstack/cluster-resources.ts')).createParts(options),
     firewalls: async (options) => (await import('./openstack/firewalls.ts')).createFirewalls(options),
     loadBalancers: async (options) => (await import('./openstack/load-balancers.ts')).createLoadBalancers(options),
     snapshots: async (options) => (await import('./openstack/snapshots.ts')).createSnapshots(options),
@@ -189,7 +189,7 @@ export const DRIVERS: Readonly<Record<string, Registered>> = {
     create: async (options) => (await import('./hetzner/driver.ts')).createDriver(options),
     estimate: async (options, machines) => (await import('./hetzner/budget.ts')).estimateCreate(options, machines),
     restMs: async () => (await import('./hetzner/budget.ts')).takeRestMs(),
-    parts: async (options) => (await import('./hetzner/parts.ts')).createParts(options),
+    parts: async (options) => (await import('./hetzner/cluster-resources.ts')).createParts(options),
     firewalls: async (options) => (await import('./hetzner/firewalls.ts')).createFirewalls(options),
     loadBalancers: async (options) => (await import('./hetzner/load-balancers.ts')).createLoadBalancers(options),
     snapshots: async (options) => (await import('./hetzner/snapshots.ts')).createSnapshots(options),

@@ -6,7 +6,7 @@
  */
 import { createMachines, formSwarm, joinSwarm, removeMachines, type Workplace } from 'swarmbelt';
 
-const here: Workplace = {
+const workplace: Workplace = {
   driver: 'local',
   listener: {
     tell: ({ level, message }) => console.error(`${level}: ${message}`),
@@ -15,13 +15,13 @@ const here: Workplace = {
   },
 };
 
-const { machines, failure } = await createMachines(here, { size: '512mb', names: ['mg[0:2]', 'node[1:2]'] });
+const { machines, failure } = await createMachines(workplace, { size: '512mb', names: ['mg[0:2]', 'node[1:2]'] });
 if (failure !== null) throw failure;
 console.log(`${machines.length} machines`);
 
-const managers = await formSwarm(here, { topology: '3/1', names: 'mg[0:2]' });
-const workers = await joinSwarm(here, { by: 'mg0', names: 'node[1:2]' });
+const managers = await formSwarm(workplace, { topology: '3/1', names: 'mg[0:2]' });
+const workers = await joinSwarm(workplace, { by: 'mg0', names: 'node[1:2]' });
 for (const outcome of [...managers, ...workers])
   console.log(`${outcome.name}: ${outcome.ok ? outcome.value.role : outcome.error.message}`);
 
-await removeMachines(here, ['mg[0:2]', 'node[1:2]'], { force: true });
+await removeMachines(workplace, ['mg[0:2]', 'node[1:2]'], { force: true });

@@ -17,13 +17,13 @@ export function buildTypes(root: string): void {
   );
   if (status !== 0) throw new Error(`Failed to build types: tsc exited with ${status}`);
   const needed = new Set<string>();
-  const take = (file: string): void => {
+  const visit = (file: string): void => {
     if (needed.has(file)) return;
     needed.add(file);
     for (const [, target = ''] of readFileSync(file, 'utf8').matchAll(/from '(\.[^']+)\.ts'/g))
-      take(path.resolve(path.dirname(file), `${target}.d.ts`));
+      visit(path.resolve(path.dirname(file), `${target}.d.ts`));
   };
-  take(path.join(out, 'src/library.d.ts'));
+  visit(path.join(out, 'src/library.d.ts'));
   for (const name of readdirSync(out, { recursive: true, encoding: 'utf8' }))
     if (name.endsWith('.d.ts') && !needed.has(path.join(out, name))) rmSync(path.join(out, name));
 }

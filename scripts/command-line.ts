@@ -9,7 +9,7 @@ import path from 'node:path';
 import { build, type BuildOptions, type Metafile, transform } from 'esbuild';
 
 /** Entry points for the first file: help, shell completion, and `ls` with its dependencies. */
-const EVERY_DAY = [
+const FREQUENT_ENTRY_POINTS = [
   /^src\/cli\/(main|process|commands|command-context|views\/list|commands\/(ls|completion))\.ts$/,
   /^src\/(cli\/args\/parse|config\/(settings|variables)|workspace\/(consent|driver-options))\.ts$/,
   /^drivers\/(local\/driver|[a-z0-9]+\/options)\.ts$/,
@@ -58,16 +58,17 @@ export async function buildCommandLine(
     outExtension: {},
   });
   const outputs = new Map(Object.entries(metafile?.outputs ?? {}).map(([file, one]) => [path.basename(file), one]));
-  const early = new Set<string>();
-  const take = (name: string): void => {
-    if (early.has(name)) return;
-    early.add(name);
+  const eager = new Set<string>();
+  const visit = (name: string): void => {
+    if (eager.has(name)) return;
+    eager.add(name);
     for (const { path: file, kind } of outputs.get(name)?.imports ?? [])
-      if (kind === 'import-statement' && outputs.has(path.basename(file))) take(path.basename(file));
+      if (kind === 'import-statement' && outputs.has(path.basename(file))) visit(path.basename(file));
   };
-  for (const [name, { entryPoint = '' }] of outputs) if (EVERY_DAY.some((one) => one.test(entryPoint))) take(name);
+  for (const [name, { entryPoint = '' }] of outputs)
+    if (FREQUENT_ENTRY_POINTS.some((one) => one.test(entryPoint))) visit(name);
 
-  const parts = await Promise.all(
+  const chunks = await Promise.all(
     outputFiles.map(async ({ path: file, text }) => {
       const transformOptions = { sourcefile: file, sourcesContent: false, platform: 'node', target: 'node20' } as const;
       const { code: commonJs } = await transform(text, {
@@ -77,8 +78,8 @@ export async function buildCommandLine(
         supported: { 'dynamic-import': false },
       });
       // Keep the line breaks so that the source map stays valid.
-      const bare = commonJs.replace(HELPER, (helper) => helper.replaceAll(/[^\n]/g, ''));
-      const { code, map } = await transform(bare, {
+      const withoutHelpers = commonJs.replace(HELPER, (helper) => helper.replaceAll(/[^\n]/g, ''));
+      const { code, map } = await transform(withoutHelpers, {
         ...transformOptions,
         format: 'cjs',
         sourcemap: 'external',
@@ -93,14 +94,14 @@ export async function buildCommandLine(
       return { name, code: `${code}${end}`, map: JSON.parse(map) as object };
     }),
   );
-  const write = async (name: string, isEarly: boolean, before: string, after: string): Promise<void> => {
+  const write = async (name: string, isEager: boolean, before: string, after: string): Promise<void> => {
     const lines = [before];
     const sections: object[] = [];
-    for (const part of parts.filter((one) => early.has(one.name) === isEarly)) {
+    for (const chunk of chunks.filter((one) => eager.has(one.name) === isEager)) {
       // V8 compiles a parenthesized function eagerly and includes it in the compile cache.
-      lines.push(`"./${part.name}":(function(module,exports,require,__beltUrl){`);
-      sections.push({ offset: { line: lines.join('\n').split('\n').length, column: 0 }, map: part.map });
-      lines.push(`${part.code}}),`);
+      lines.push(`"./${chunk.name}":(function(module,exports,require,__beltUrl){`);
+      sections.push({ offset: { line: lines.join('\n').split('\n').length, column: 0 }, map: chunk.map });
+      lines.push(`${chunk.code}}),`);
     }
     await writeFile(path.join(folder, name), `${lines.join('\n')}\n${after}\n//# sourceMappingURL=${name}.map\n`);
     await writeFile(path.join(folder, `${name}.map`), JSON.stringify({ version: 3, sources: [], sections }));

@@ -18,36 +18,36 @@ import { composePage } from './compose-page.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 
-interface Described {
+interface CommandDoc {
   readonly path: string;
-  readonly line: string;
+  readonly usage: string;
   readonly summary: string;
   readonly flags: readonly HelpRow[];
   readonly examples: readonly string[];
 }
 
-async function described(entry: CommandEntry): Promise<Described> {
+async function describeCommand(entry: CommandEntry): Promise<CommandDoc> {
   const { command } = await entry.load();
   return {
     path: entry.path,
-    line: `belt ${entry.path} ${entry.synopsis}`.trim(),
+    usage: `belt ${entry.path} ${entry.synopsis}`.trim(),
     summary: entry.summary,
     flags: optionRows(command.options),
     examples: command.examples ?? [],
   };
 }
 
-async function allDescribed(): Promise<readonly (readonly [title: string, commands: readonly Described[]])[]> {
-  const groups: [string, Described[]][] = [];
+async function describeAllCommands(): Promise<readonly (readonly [title: string, commands: readonly CommandDoc[]])[]> {
+  const groups: [string, CommandDoc[]][] = [];
   for (const { title, entries } of COMMAND_GROUPS) {
-    const commands: Described[] = [];
-    for (const entry of entries.filter(({ summary }) => summary !== '')) commands.push(await described(entry));
+    const commands: CommandDoc[] = [];
+    for (const entry of entries.filter(({ summary }) => summary !== '')) commands.push(await describeCommand(entry));
     groups.push([title, commands]);
   }
   return groups;
 }
 
-const everywhere = (): HelpRow[] => optionRows(GLOBAL_OPTIONS);
+const globalOptionRows = (): HelpRow[] => optionRows(GLOBAL_OPTIONS);
 
 const optionTable = (flags: readonly HelpRow[]): string[] =>
   table(
@@ -55,13 +55,13 @@ const optionTable = (flags: readonly HelpRow[]): string[] =>
     flags.map(([flag, description]) => [`\`${flag}\``, description]),
   );
 
-function commandSection({ path: name, line, summary, flags, examples }: Described): string[] {
+function commandSection({ path: name, usage, summary, flags, examples }: CommandDoc): string[] {
   const listFlags = optionRows(LIST).map(String);
   const isList = listFlags.every((flag) => flags.map(String).includes(flag));
   return [
     `### belt ${name}\n`,
     `${capitalized(summary)}.${isList ? ' Accepts the [list options](#list-options).' : ''}\n`,
-    ...(line === `belt ${name}` ? [] : [`Usage: \`${line}\`\n`]),
+    ...(usage === `belt ${name}` ? [] : [`Usage: \`${usage}\`\n`]),
     ...optionTable(flags.filter((flag) => !(isList && listFlags.includes(String(flag))))),
     ...(examples.length === 0 ? [] : ['```sh', ...examples, '```\n']),
   ];
@@ -73,26 +73,31 @@ async function commandsPage(): Promise<string> {
     "A RANGE is a quoted [range or selector](../getting-started.md#ranges-and-selectors), such as `'node[1:10]'`.",
     "This page is generated from belt's help by `npm run build:reference`.\n",
     '## Global options\n',
-    ...optionTable(everywhere()),
+    ...optionTable(globalOptionRows()),
     '## List options\n',
     ...optionTable(optionRows(LIST)),
-    ...(await allDescribed()).flatMap(([title, commands]) => [`## ${title}\n`, ...commands.flatMap(commandSection)]),
+    ...(await describeAllCommands()).flatMap(([title, commands]) => [
+      `## ${title}\n`,
+      ...commands.flatMap(commandSection),
+    ]),
   ].join('\n');
 }
 
 /** Generates the man page `belt(1)`. */
 export async function manPage(version: string): Promise<string> {
-  const plain = (text: string): string =>
+  const escapeRoff = (text: string): string =>
     text.replaceAll('\\', '\\e').replaceAll('-', '\\-').replaceAll("'", '\\(aq').replace(/^\./, '\\&.');
   const flags = (all: readonly HelpRow[]): string[] =>
-    all.flatMap(([typed, help]) => ['.TP', `\\fB${plain(typed)}\\fR`, plain(help)]);
-  const groups = (await allDescribed()).flatMap(([title, commands]) => [
+    all.flatMap(([typed, help]) => ['.TP', `\\fB${escapeRoff(typed)}\\fR`, escapeRoff(help)]);
+  const groups = (await describeAllCommands()).flatMap(([title, commands]) => [
     `.SH ${JSON.stringify(title.toUpperCase())}`,
-    ...commands.flatMap(({ line, summary, flags: own, examples }) => [
-      `.SS "${plain(line)}"`,
-      plain(summary),
-      ...flags(own),
-      ...(examples.length === 0 ? [] : ['.PP', '.nf', ...examples.map((example) => `    ${plain(example)}`), '.fi']),
+    ...commands.flatMap(({ usage, summary, flags: commandFlags, examples }) => [
+      `.SS "${escapeRoff(usage)}"`,
+      escapeRoff(summary),
+      ...flags(commandFlags),
+      ...(examples.length === 0
+        ? []
+        : ['.PP', '.nf', ...examples.map((example) => `    ${escapeRoff(example)}`), '.fi']),
     ]),
   ]);
   const exits = Object.entries(EXIT).map(([name, status]) => {
@@ -100,7 +105,7 @@ export async function manPage(version: string): Promise<string> {
     return [
       '.TP',
       String(status),
-      plain(codes.length === 0 ? name : codes.map(([, { meaning }]) => meaning).join('; ')),
+      escapeRoff(codes.length === 0 ? name : codes.map(([, { meaning }]) => meaning).join('; ')),
     ];
   });
   return `${[
@@ -111,7 +116,7 @@ export async function manPage(version: string): Promise<string> {
     '.B belt',
     '[\\fIOPTION\\fR...] \\fICOMMAND\\fR [\\fIARG\\fR...]',
     '.SH GLOBAL OPTIONS',
-    ...flags(everywhere()),
+    ...flags(globalOptionRows()),
     ...groups,
     '.SH EXIT STATUS',
     ...exits.flat(),
@@ -126,21 +131,27 @@ export async function manPage(version: string): Promise<string> {
 
 /** Terminal widths, in columns. */
 const WIDTHS = [40, 60, 100, 200] as const;
-const LINES = [['--help'], ['create', '--help'], ['ls'], ['topology', '5/3'], ['rm', 'gone', 'nobody']] as const;
+const SAMPLE_COMMANDS = [
+  ['--help'],
+  ['create', '--help'],
+  ['ls'],
+  ['topology', '5/3'],
+  ['rm', 'gone', 'nobody'],
+] as const;
 
 /** Captures the output of some commands at each width. */
 async function screens(): Promise<Record<string, string>> {
   const { stage } = await import('../test/cli/line.ts');
-  using here = stage();
-  await here.belt('create', '512mb', 'mg[0:1]', 'a-longer-name', '--region', 'sgp1,nyc3');
+  using fixture = stage();
+  await fixture.belt('create', '512mb', 'mg[0:1]', 'a-longer-name', '--region', 'sgp1,nyc3');
   const generated: Record<string, string> = {};
   for (const columns of WIDTHS) {
-    here.terminal = { isTTY: true, columns };
-    here.screen = here.terminal;
+    fixture.terminal = { isTTY: true, columns };
+    fixture.screen = fixture.terminal;
     const shown: string[] = [];
-    for (const words of LINES) {
-      const { stdout, stderr } = await here.belt(...words);
-      shown.push(`$ belt ${words.join(' ')}\n${stdout}${stderr}`);
+    for (const args of SAMPLE_COMMANDS) {
+      const { stdout, stderr } = await fixture.belt(...args);
+      shown.push(`$ belt ${args.join(' ')}\n${stdout}${stderr}`);
     }
     generated[`test/cli/output/screens/${columns}.txt`] = shown.join('\n');
   }

@@ -10,11 +10,13 @@ import { fileURLToPath } from 'node:url';
 
 /** Returns the public web page of a Git remote. Returns null for a path, a private host name or an IP address. */
 export function publicPage(remote: string): string | null {
-  const [, host = '', place = ''] =
+  const [, host = '', repoPath = ''] =
     /^(?:(?:https?|ssh|git):\/\/)?(?:[^@/]+@)?([^:/@]+)(?::\d+\/|[:/])([^:?#]+?)(?:\.git)?\/?$/.exec(remote.trim()) ??
     [];
   const isPublic = /^[a-z0-9-]+(\.[a-z0-9-]+)+$/i.test(host) && isIP(host) === 0;
-  return isPublic && !/\.(local|localhost|internal|lan|test|example)$/i.test(host) ? `https://${host}/${place}` : null;
+  return isPublic && !/\.(local|localhost|internal|lan|test|example)$/i.test(host)
+    ? `https://${host}/${repoPath}`
+    : null;
 }
 
 /** Adds repository links to the text of a package.json. Returns null if it already has a repository. */

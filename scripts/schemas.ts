@@ -42,7 +42,7 @@ function convert(schema: GenericSchema): Json {
 }
 
 /** Also allows a single value for a list, and a number for a string. */
-function asWritten(schema: Json): Json {
+function withShorthands(schema: Json): Json {
   if (schema['type'] === 'array') return { anyOf: [schema, { type: ['string', 'number'] }] };
   return schema['type'] === 'string' ? { ...schema, type: ['string', 'number'] } : schema;
 }
@@ -51,16 +51,16 @@ function asWritten(schema: Json): Json {
 export function exampleDescriptions(example: string): Map<string, string> {
   const descriptions = new Map<string, string>();
   let block = '';
-  let words: string[] = [];
+  let commentLines: string[] = [];
   for (const line of example.split('\n')) {
     const [, text] = /^#(?: {2}#)? (\S.*)$/.exec(line) ?? [];
-    const [, lead, key] = /^#( {2})?([a-z0-9_]+):/.exec(line) ?? [];
-    if (text !== undefined) words.push(text);
+    const [, indent, key] = /^#( {2})?([a-z0-9_]+):/.exec(line) ?? [];
+    if (text !== undefined) commentLines.push(text);
     else {
-      if (key !== undefined && lead === undefined) block = key;
-      if (key !== undefined && words.length > 0)
-        descriptions.set(lead === undefined ? key : `${block}.${key}`, words.join(' '));
-      words = [];
+      if (key !== undefined && indent === undefined) block = key;
+      if (key !== undefined && commentLines.length > 0)
+        descriptions.set(indent === undefined ? key : `${block}.${key}`, commentLines.join(' '));
+      commentLines = [];
     }
   }
   return descriptions;
@@ -69,11 +69,11 @@ export function exampleDescriptions(example: string): Map<string, string> {
 type Properties = Readonly<Record<string, Json>>;
 
 /** Adds descriptions and the alternative notations. `block` is the prefix of the keys. */
-function explained(properties: Properties, descriptions: ReadonlyMap<string, string>, block = ''): Properties {
+function withDescriptions(properties: Properties, descriptions: ReadonlyMap<string, string>, block = ''): Properties {
   return Object.fromEntries(
     Object.entries(properties).map(([key, schema]) => {
       const description = descriptions.get(block + key);
-      return [key, { ...asWritten(schema), ...(description === undefined ? {} : { description }) }];
+      return [key, { ...withShorthands(schema), ...(description === undefined ? {} : { description }) }];
     }),
   );
 }
@@ -84,17 +84,19 @@ export async function schemaTexts(): Promise<Record<string, string>> {
   const descriptions = exampleDescriptions(readFileSync(at('.belt.yml.example'), 'utf8'));
   return Object.fromEntries(
     Object.entries(FILES).map(([title, { file, schema }]) => {
-      const { properties, ...whole } = convert(schema(blocks));
-      const own = Object.entries(properties as Properties).map(([key, one]) => {
-        if (Object.hasOwn(TOP_LEVEL, key)) return [key, explained({ [key]: one }, descriptions)[key]];
+      const { properties, ...rest } = convert(schema(blocks));
+      const entries = Object.entries(properties as Properties).map(([key, one]) => {
+        if (Object.hasOwn(TOP_LEVEL, key)) return [key, withDescriptions({ [key]: one }, descriptions)[key]];
         const isBlock = blocks.some(({ name }) => name === key);
         return [
           key,
-          isBlock ? { ...one, properties: explained(one['properties'] as Properties, descriptions, `${key}.`) } : one,
+          isBlock
+            ? { ...one, properties: withDescriptions(one['properties'] as Properties, descriptions, `${key}.`) }
+            : one,
         ];
       });
       // Keys that begin with x- hold YAML anchors.
-      const document = { title, ...whole, properties: Object.fromEntries(own), patternProperties: { '^x-': {} } };
+      const document = { title, ...rest, properties: Object.fromEntries(entries), patternProperties: { '^x-': {} } };
       return [file, `${JSON.stringify(document, null, 1)}\n`];
     }),
   );

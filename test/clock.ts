@@ -6,13 +6,13 @@ import { BeltError } from '../src/errors.ts';
 
 interface Timer {
   readonly at: number;
-  readonly act: () => void;
+  readonly callback: () => void;
 }
 
 /** Event loop turns that let the work started by a timer reach its next wait. */
 const TURNS = 4;
 
-export class HandClock implements Clock {
+export class ManualClock implements Clock {
   /** The elapsed time in ms. */
   time = 0;
   readonly #startMs: number;
@@ -30,8 +30,8 @@ export class HandClock implements Clock {
     return this.time;
   }
 
-  after(ms: number, act: () => void): () => void {
-    const timer = { at: this.time + ms, act };
+  after(ms: number, callback: () => void): () => void {
+    const timer = { at: this.time + ms, callback };
     this.#timers.push(timer);
     return () => void (this.#timers = this.#timers.filter((other) => other !== timer));
   }
@@ -45,7 +45,7 @@ export class HandClock implements Clock {
     if (next === null || next.at > until) return false;
     this.time = Math.max(this.time, next.at);
     this.#timers = this.#timers.filter((timer) => timer !== next);
-    next.act();
+    next.callback();
     return true;
   }
 
@@ -68,7 +68,7 @@ export class HandClock implements Clock {
 }
 
 /** Sleeps return at once, so hours of rate limiting take no real time. */
-export class HandPace implements Pace {
+export class InstantPace implements Pace {
   /** The elapsed time in ms. */
   at = 0;
   readonly now = (): number => this.at;

@@ -13,7 +13,7 @@ export class AgentCluster {
   readonly #harness = new Harness();
   readonly #managers: TestMachine[] = [];
   /** The last requested and the last acknowledged value of the label. */
-  readonly written = { asked: 0, acknowledged: 0 };
+  readonly written = { requested: 0, acknowledged: 0 };
   #writing: Promise<void> = Promise.resolve();
   #stopped = false;
 
@@ -36,7 +36,7 @@ export class AgentCluster {
   async #write(): Promise<void> {
     const endpoints = this.#managers.map(({ endpoint }) => endpoint);
     while (!this.#stopped) {
-      const n = (this.written.asked += 1);
+      const n = (this.written.requested += 1);
       await this.#harness.client.cluster(endpoints, 'nodes.label', { node: 'node0', set: { n: String(n) } });
       this.written.acknowledged = n;
       await new Promise((resolve) => setTimeout(resolve, WRITE_MS));
@@ -44,14 +44,14 @@ export class AgentCluster {
   }
 
   /** Takes a backup from the leader, like `belt swarm backup`. */
-  async copy(): Promise<Backup> {
+  async takeBackup(): Promise<Backup> {
     const from = leaderOf(this.#managers) ?? this.#managers[0];
     if (from === undefined) throw new Error('the agents’ managers have not started');
     return unpackBackup((await this.#harness.client.call(from.endpoint, 'node.backup', {})).backup);
   }
 
   /** Restores the backup on a new machine, like `belt swarm restore`, and returns the label's value. */
-  async restored(backup: Backup, name: string): Promise<number> {
+  async restoreAndRead(backup: Backup, name: string): Promise<number> {
     const machine = await this.#harness.machine(name);
     try {
       writeText(machine.files.paths.caKey, exportKey(this.#harness.ca));

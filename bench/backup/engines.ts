@@ -13,7 +13,7 @@ const START_MS = 120_000;
 const CALL_MS = 120_000;
 const BRIDGE = 'belt-bench';
 
-const sh = (line: string): string => execFileSync('sh', ['-ec', line], { encoding: 'utf8' });
+const sh = (script: string): string => execFileSync('sh', ['-ec', script], { encoding: 'utf8' });
 
 export interface EngineOptions {
   readonly name: string;
@@ -36,16 +36,16 @@ export class LocalEngine {
     this.#options = options;
     const { name, address, folder, connected } = options;
     mkdirSync(folder, { recursive: true });
-    sh(`ip netns add ${this.#space}; ip -n ${this.#space} link set lo up`);
+    sh(`ip netns add ${this.#namespace}; ip -n ${this.#namespace} link set lo up`);
     if (connected)
       sh(`ip link show ${BRIDGE} >/dev/null 2>&1 || ip link add ${BRIDGE} up type bridge
-        ip link add bb-${name} type veth peer name eth0 netns ${this.#space}
+        ip link add bb-${name} type veth peer name eth0 netns ${this.#namespace}
         ip link set bb-${name} master ${BRIDGE} up
-        ip -n ${this.#space} address add ${address}/24 dev eth0; ip -n ${this.#space} link set eth0 up`);
-    else sh(`ip -n ${this.#space} address add ${address}/32 dev lo`);
+        ip -n ${this.#namespace} address add ${address}/24 dev eth0; ip -n ${this.#namespace} link set eth0 up`);
+    else sh(`ip -n ${this.#namespace} address add ${address}/32 dev lo`);
   }
 
-  get #space(): string {
+  get #namespace(): string {
     return `belt-${this.#options.name}`;
   }
   get socket(): string {
@@ -58,8 +58,15 @@ export class LocalEngine {
   async start(): Promise<void> {
     const { folder, command } = this.#options;
     const log = openSync(path.join(folder, 'log'), 'a');
-    const own = ['--data-root', folder, '--exec-root', path.join(folder, 'x'), '--pidfile', path.join(folder, 'pid')];
-    const light = ['--containerd', this.#options.containerd, '--storage-driver', 'vfs', '--log-level', 'warn'];
+    const pathFlags = [
+      '--data-root',
+      folder,
+      '--exec-root',
+      path.join(folder, 'x'),
+      '--pidfile',
+      path.join(folder, 'pid'),
+    ];
+    const runtimeFlags = ['--containerd', this.#options.containerd, '--storage-driver', 'vfs', '--log-level', 'warn'];
     const isolationFlags = [
       '--host',
       `unix://${this.socket}`,
@@ -68,21 +75,21 @@ export class LocalEngine {
       '--iptables=false',
       '--ip6tables=false',
     ];
-    const words = [`--net=/run/netns/${this.#space}`, ...command, ...own, ...light, ...isolationFlags];
-    this.#process = spawn('nsenter', words, { stdio: ['ignore', log, log] });
+    const args = [`--net=/run/netns/${this.#namespace}`, ...command, ...pathFlags, ...runtimeFlags, ...isolationFlags];
+    this.#process = spawn('nsenter', args, { stdio: ['ignore', log, log] });
     const end = Date.now() + START_MS;
-    while (!(await this.ask('GET', '/info').catch(() => null))) {
+    while (!(await this.request('GET', '/info').catch(() => null))) {
       if (Date.now() > end || this.#process.exitCode !== null) throw new Error(`dockerd failed: see ${folder}/log`);
       await sleep(50);
     }
   }
 
-  ask<T>(method: string, where: string, body?: object, query?: Record<string, string>): Promise<T> {
-    return askEngine<T>(this.socket, { method, path: where, body, query }, AbortSignal.timeout(CALL_MS));
+  request<T>(method: string, apiPath: string, body?: object, query?: Record<string, string>): Promise<T> {
+    return askEngine<T>(this.socket, { method, path: apiPath, body, query }, AbortSignal.timeout(CALL_MS));
   }
 
   /** Returns a directory of stub commands that let scripts treat this engine as the system's Docker service. */
-  commands(): string {
+  stubCommandsDir(): string {
     const bin = path.join(this.#options.folder, 'bin');
     mkdirSync(bin, { recursive: true });
     writeFileSync(path.join(bin, 'systemctl'), `#!/bin/sh\necho ${this.#process?.pid}\n`);
@@ -91,17 +98,17 @@ export class LocalEngine {
   }
 
   async close(): Promise<void> {
-    const ended = new Promise((resolve) => this.#process?.once('exit', resolve));
-    if (this.#process?.exitCode === null && this.#process.kill()) await ended;
-    sh(`ip netns del ${this.#space}; umount -lq ${this.#options.folder}/x/netns/* 2>/dev/null || true`);
+    const exited = new Promise((resolve) => this.#process?.once('exit', resolve));
+    if (this.#process?.exitCode === null && this.#process.kill()) await exited;
+    sh(`ip netns del ${this.#namespace}; umount -lq ${this.#options.folder}/x/netns/* 2>/dev/null || true`);
     rmSync(this.#options.folder, { recursive: true, force: true });
   }
 }
 
 /** Starts containerd and returns its process. */
 export async function startContainerd(folder: string, socket: string): Promise<ChildProcess> {
-  const places = ['--root', path.join(folder, 'c'), '--state', path.join(folder, 'cs'), '--address', socket];
-  const child = spawn('containerd', ['--log-level', 'error', ...places], { stdio: 'ignore' });
+  const pathFlags = ['--root', path.join(folder, 'c'), '--state', path.join(folder, 'cs'), '--address', socket];
+  const child = spawn('containerd', ['--log-level', 'error', ...pathFlags], { stdio: 'ignore' });
   for (let tries = 0; !existsSync(socket) && tries < 300; tries += 1) await sleep(50);
   return child;
 }

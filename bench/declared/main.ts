@@ -15,18 +15,18 @@ const [workers = 100, rounds = 2] = process.argv.slice(2).map(Number);
 const MAX_RATIO = 1.2;
 
 /** Runs the commands in sequence and returns the elapsed seconds. Removes the cluster afterwards. */
-async function seconds(lines: readonly string[], file?: string): Promise<number> {
+async function timeCommands(commands: readonly string[], file?: string): Promise<number> {
   const site = new CrashSite();
   try {
     if (file !== undefined) writeFileSync(path.join(site.folder, 'belt.cluster.yml'), file);
-    const began = performance.now();
+    const startedAt = performance.now();
     // Some agents respond late on a busy machine. Rerunning the command completes it.
-    for (const line of lines)
-      await site.done(line).catch(() => {
-        console.log(`Retrying: ${line}`);
-        return site.done(line);
+    for (const command of commands)
+      await site.done(command).catch(() => {
+        console.log(`Retrying: ${command}`);
+        return site.done(command);
       });
-    return (performance.now() - began) / 1000;
+    return (performance.now() - startedAt) / 1000;
   } finally {
     await site.belt(['cluster', 'rm', file === undefined ? 'default' : 'shop', '--yes', '--force']);
     site.remove();
@@ -38,23 +38,23 @@ groups:
   managers: { role: manager, topology: 3/3, regions: [a, b, c], size: 1gb, names: 'mg[0:9]' }
   web: { count: ${workers}, regions: [a, b], size: 512mb, names: 'web[1:999]' }
 `;
-const BY_HAND = [
+const MANUAL_COMMANDS = [
   'create 1gb mg[0:2] --region a,b,c',
   `create 512mb web[1:${workers}] --region a,b`,
   'swarm form 3/3 mg[0:2]',
   `swarm join mg0 web[1:${workers}]`,
 ];
 
-const [declared, byHand]: [number[], number[]] = [[], []];
+const [declared, manual]: [number[], number[]] = [[], []];
 for (let round = 1; round <= rounds; round += 1) {
-  byHand.push(await seconds(BY_HAND));
-  declared.push(await seconds(['apply --yes'], FILE));
-  const [hand = 0, file = 0] = [byHand.at(-1), declared.at(-1)];
+  manual.push(await timeCommands(MANUAL_COMMANDS));
+  declared.push(await timeCommands(['apply --yes'], FILE));
+  const [manualSeconds = 0, file = 0] = [manual.at(-1), declared.at(-1)];
   console.log(
-    `3/3 + ${workers}: manual commands ${hand.toFixed(1)} s, cluster file ${file.toFixed(1)} s, load ${loadavg()[0]?.toFixed(0)}`,
+    `3/3 + ${workers}: manual commands ${manualSeconds.toFixed(1)} s, cluster file ${file.toFixed(1)} s, load ${loadavg()[0]?.toFixed(0)}`,
   );
 }
-const ratio = Math.min(...declared) / Math.min(...byHand);
+const ratio = Math.min(...declared) / Math.min(...manual);
 console.log(`${ratio.toFixed(2)} times as long (${MAX_RATIO} at most)`);
 // A single round is too noisy to judge.
 process.exitCode = rounds > 1 && ratio > MAX_RATIO ? 1 : 0;

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 
-import { measured, row } from '../lines/measured.ts';
+import { measureCommand, row } from '../lines/measure-command.ts';
 import { describeRatios } from '../ratios.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
@@ -19,7 +19,7 @@ async function install(revision: string): Promise<number> {
     run('git', '-C', `${cwd}/clone`, 'checkout', '-qB', 'install', run('git', '-C', ROOT, 'rev-parse', revision));
     const env = { ...process.env, npm_config_cache: `${cwd}/cache` };
     const command = ['npm', 'install', '--global', '--prefix', `${cwd}/prefix`, `git+file://${cwd}/clone`];
-    const { wallMs, cpuMs } = await measured(command, { cwd, env });
+    const { wallMs, cpuMs } = await measureCommand(command, { cwd, env });
     const cacheMb = Number.parseInt(run('du', '-sm', `${cwd}/cache`), 10);
     const times = [`${(wallMs / 1000).toFixed(1)} s`, `CPU ${(cpuMs / 1000).toFixed(1)} s`];
     row(run(`${cwd}/prefix/bin/belt`, '--version'), ...times, `cache ${cacheMb} MB`);

@@ -16,11 +16,11 @@ import { askEngine } from '../../src/swarm-agent/engine/call.ts';
 import { HOST, type Namespace, run } from '../../test/lab/namespaces.ts';
 
 const BRIDGE = 'belt-wave';
-const SEARCH = `${process.env['PATH'] ?? ''}:/usr/sbin:/sbin`;
+const SEARCH_PATH = `${process.env['PATH'] ?? ''}:/usr/sbin:/sbin`;
 /** The number of engines that start concurrently, and the start timeout in ms. */
-const START = { atOnce: 4, ms: 60_000 } as const;
+const START = { concurrency: 4, ms: 60_000 } as const;
 /** The nice value of the manager, the operator and processes with many agents, which represent no single worker. */
-export const FIRST_NICE = -20;
+export const HIGH_PRIORITY_NICE = -20;
 /** Limits Go to one running thread, and collects garbage only when the heap has grown fivefold. */
 const GO = 'GOMAXPROCS=1 GOGC=400';
 /** The timer slack, which is how late a thread may wake, in ns. */
@@ -31,7 +31,7 @@ const NEIGHBOURS = ['gc_thresh2', 'gc_thresh3'].map((name) => `/proc/sys/net/ipv
 export class PlainEngines {
   readonly count: number;
   /** The in-memory directory for the files of worker engines and their agents. */
-  readonly memory = mkdtempSync('/dev/shm/belt-engines-');
+  readonly memoryDir = mkdtempSync('/dev/shm/belt-engines-');
   readonly #folder = mkdtempSync('/var/tmp/belt-engines-');
   /** Processes by engine number. The shared containerd is -1. */
   readonly #running = new Map<number, ChildProcess>();
@@ -50,22 +50,25 @@ export class PlainEngines {
   }
 
   /** Calls an engine's API. */
-  ask<T>(at: number, method: string, where: string, body?: object, query?: Record<string, string>): Promise<T> {
-    return askEngine<T>(this.socket(at), { method, path: where, body, query }, AbortSignal.timeout(300_000));
+  request<T>(at: number, method: string, apiPath: string, body?: object, query?: Record<string, string>): Promise<T> {
+    return askEngine<T>(this.socket(at), { method, path: apiPath, body, query }, AbortSignal.timeout(300_000));
   }
 
   async open(): Promise<void> {
     const all = Array.from({ length: this.count }, (_, at) => at);
     for (const file of NEIGHBOURS)
       if (Number(readFileSync(file, 'utf8')) < this.count ** 2) writeFileSync(file, String(this.count ** 2));
-    await run(HOST, [`ip link add ${BRIDGE} up type bridge`, ...all.flatMap((at) => this.#wire(at))].join('\n'));
+    await run(
+      HOST,
+      [`ip link add ${BRIDGE} up type bridge`, ...all.flatMap((at) => this.#networkCommands(at))].join('\n'),
+    );
     mkdirSync(this.#programs);
     // An engine requires a runc file to start, and omits the runc version if the file fails to run.
     writeFileSync(path.join(this.#programs, 'runc'), '', { mode: 0o755 });
     const config = path.join(this.#folder, 'containerd.toml');
     writeFileSync(config, 'version = 2\ndisabled_plugins = ["io.containerd.grpc.v1.cri"]\n');
-    const places = ['root', 'state'].map((name) => `--${name}=${path.join(this.#folder, `containerd-${name}`)}`);
-    this.#start(-1, 'containerd', [`--config=${config}`, `--address=${this.#containerd}`, ...places]);
+    const pathFlags = ['root', 'state'].map((name) => `--${name}=${path.join(this.#folder, `containerd-${name}`)}`);
+    this.#start(-1, 'containerd', [`--config=${config}`, `--address=${this.#containerd}`, ...pathFlags]);
     await this.#startAll();
   }
 
@@ -73,36 +76,36 @@ export class PlainEngines {
    * Restarts all engines. Workers lose their data, and the manager keeps its swarm. Docker 20.10 continues to gossip
    * after leaving a swarm, and a manager tries to reach departed nodes for a day.
    */
-  async renew(): Promise<void> {
-    await this.#end([...this.#running.keys()].filter((at) => at >= 0));
-    for (let at = 1; at < this.count; at += 1) rmSync(this.#own(at), { recursive: true, force: true });
+  async restartAll(): Promise<void> {
+    await this.#kill([...this.#running.keys()].filter((at) => at >= 0));
+    for (let at = 1; at < this.count; at += 1) rmSync(this.#dataDir(at), { recursive: true, force: true });
     await this.#startAll();
   }
 
   async close(): Promise<void> {
-    await this.#end([...this.#running.keys()]);
-    const lines = Array.from({ length: this.count }, (_, at) => `ip netns del ${BRIDGE}-${at} || true`);
-    await run(HOST, [...lines, `ip link del ${BRIDGE}`].join('\n'));
-    for (const folder of [this.#folder, this.memory]) rmSync(folder, { recursive: true, force: true });
+    await this.#kill([...this.#running.keys()]);
+    const commands = Array.from({ length: this.count }, (_, at) => `ip netns del ${BRIDGE}-${at} || true`);
+    await run(HOST, [...commands, `ip link del ${BRIDGE}`].join('\n'));
+    for (const folder of [this.#folder, this.memoryDir]) rmSync(folder, { recursive: true, force: true });
   }
 
   async #startAll(): Promise<void> {
     const waiting = Array.from({ length: this.count }, (_, at) => at).values();
-    const lane = async (): Promise<void> => {
-      for (const at of waiting) await this.#engine(at);
+    const worker = async (): Promise<void> => {
+      for (const at of waiting) await this.#startEngine(at);
     };
-    await Promise.all(Array.from({ length: START.atOnce }, lane));
+    await Promise.all(Array.from({ length: START.concurrency }, worker));
   }
 
-  async #end(numbers: readonly number[]): Promise<void> {
+  async #kill(numbers: readonly number[]): Promise<void> {
     const children = numbers.flatMap((at) => this.#running.get(at) ?? []);
-    const ended = children.map((child) => (child.exitCode === null ? once(child, 'exit') : null));
+    const exited = children.map((child) => (child.exitCode === null ? once(child, 'exit') : null));
     for (const child of children) child.kill('SIGKILL');
-    await Promise.all(ended);
+    await Promise.all(exited);
   }
 
-  #own(at: number): string {
-    return path.join(at === 0 ? this.#folder : this.memory, String(at));
+  #dataDir(at: number): string {
+    return path.join(at === 0 ? this.#folder : this.memoryDir, String(at));
   }
 
   get #containerd(): string {
@@ -118,7 +121,7 @@ export class PlainEngines {
     return `/run/netns/${BRIDGE}-${at}`;
   }
 
-  #wire(at: number): string[] {
+  #networkCommands(at: number): string[] {
     const name = `${BRIDGE}-${at}`;
     return [
       `ip netns add ${name}`,
@@ -128,24 +131,24 @@ export class PlainEngines {
   }
 
   #start(at: number, command: string, args: readonly string[]): void {
-    this.#running.set(at, spawn(command, args, { stdio: 'ignore', env: { ...process.env, PATH: SEARCH } }));
+    this.#running.set(at, spawn(command, args, { stdio: 'ignore', env: { ...process.env, PATH: SEARCH_PATH } }));
   }
 
-  async #engine(at: number): Promise<void> {
-    const own = this.#own(at);
-    mkdirSync(own, { recursive: true });
-    const words = [
+  async #startEngine(at: number): Promise<void> {
+    const dataDir = this.#dataDir(at);
+    mkdirSync(dataDir, { recursive: true });
+    const args = [
       ...['/usr/sbin/dockerd', `--host=unix://${this.socket(at)}`, `--containerd=${this.#containerd}`],
       ...[`--containerd-namespace=e${at}`, `--containerd-plugins-namespace=p${at}`, '--storage-driver=vfs'],
-      ...[`--data-root=${own}/data`, `--exec-root=${own}/exec`, `--pidfile=${own}/pid`],
+      ...[`--data-root=${dataDir}/data`, `--exec-root=${dataDir}/exec`, `--pidfile=${dataDir}/pid`],
       ...['--bridge=none', '--iptables=false', '--ip6tables=false', '--ip-forward=false', '--log-level=fatal'],
     ];
     // Docker lists the node by its hostname.
-    const nice = `renice -n ${at === 0 ? FIRST_NICE : 0} -p $$ >/dev/null`;
-    const line = `${nice}; hostname e${at}; echo ${SLACK_NS} >/proc/self/timerslack_ns; exec env ${GO} PATH=${this.#programs} ${words.join(' ')}`;
-    this.#start(at, 'nsenter', [`--net=${this.#namespace(at)}`, 'unshare', '-m', '-u', 'sh', '-c', line]);
+    const nice = `renice -n ${at === 0 ? HIGH_PRIORITY_NICE : 0} -p $$ >/dev/null`;
+    const script = `${nice}; hostname e${at}; echo ${SLACK_NS} >/proc/self/timerslack_ns; exec env ${GO} PATH=${this.#programs} ${args.join(' ')}`;
+    this.#start(at, 'nsenter', [`--net=${this.#namespace(at)}`, 'unshare', '-m', '-u', 'sh', '-c', script]);
     for (const end = performance.now() + START.ms; ; await sleep(100)) {
-      const isUp = await this.ask(at, 'GET', '/info').then(
+      const isUp = await this.request(at, 'GET', '/info').then(
         () => true,
         () => false,
       );

@@ -4,18 +4,18 @@ import path from 'node:path';
 
 import { commandLine } from '../../test/clouds/command-line.ts';
 import { startSshd } from '../../test/ssh/sshd.ts';
-import { belt, type Cost, measured, row, formatCost } from './measured.ts';
+import { belt, type Cost, measureCommand, row, formatCost } from './measure-command.ts';
 
-export interface ExecChoice {
+export interface ExecOptions {
   readonly hosts: number;
   readonly rounds: number;
   /** The number of hosts contacted concurrently. */
-  readonly window: number;
+  readonly concurrency: number;
   readonly programs: readonly string[];
 }
 
 /** The number of hosts for plain ssh, which contacts them sequentially. */
-const ALONE = 20;
+const SEQUENTIAL_HOSTS = 20;
 
 /** Returns the hosts' CPU time so far, in ms. OpenSSH waits for its child processes, so it accumulates their time. */
 function hostsMs(pid: number): number {
@@ -25,11 +25,11 @@ function hostsMs(pid: number): number {
 }
 
 /** Runs the comparison. One OpenSSH server listens on all of 127/8 in a separate network namespace. */
-export async function compareExec({ hosts, rounds, window, programs }: ExecChoice): Promise<void> {
-  const line = commandLine('driver: generic\n');
-  const at = { cwd: line.folder, env: line.env };
-  await measured(belt('cluster', 'new', 'site'), at);
-  const key = path.join(line.folder, '.belt/site/ssh_key');
+export async function compareExec({ hosts, rounds, concurrency, programs }: ExecOptions): Promise<void> {
+  const cli = commandLine('driver: generic\n');
+  const spawnOptions = { cwd: cli.folder, env: cli.env };
+  await measureCommand(belt('cluster', 'new', 'site'), spawnOptions);
+  const key = path.join(cli.folder, '.belt/site/ssh_key');
   const authorizedKeys = [readFileSync(`${key}.pub`, 'utf8').trim()];
   // Disable sshd's re-exec for each connection, because the hosts share this computer with the clients.
   await using sshd = await startSshd({ authorizedKeys, addresses: ['0.0.0.0'], words: ['-r'] });
@@ -40,19 +40,19 @@ export async function compareExec({ hosts, rounds, window, programs }: ExecChoic
   const listed = addresses.map((address) => `${sshd.user}@${address}:${sshd.port}`);
   // One listener has a backlog of 128 connections, and the hosts are slow when they share two cores.
   const block = `  concurrency: 64\n  timeout: 60\n  hosts: ${JSON.stringify(listed)}\n`;
-  writeFileSync(path.join(line.folder, '.belt.yml'), `driver: generic\ngeneric:\n${block}`);
-  writeFileSync(path.join(line.folder, 'hosts'), addresses.map((address) => `${address}\n`).join(''));
+  writeFileSync(path.join(cli.folder, '.belt.yml'), `driver: generic\ngeneric:\n${block}`);
+  writeFileSync(path.join(cli.folder, 'hosts'), addresses.map((address) => `${address}\n`).join(''));
   const all = `node[1:${hosts}]`;
-  const exec = belt('exec', all, '--concurrency', String(window), '--', 'true');
-  await measured(belt('create', 'any', all, '--yes'), at);
+  const exec = belt('exec', all, '--concurrency', String(concurrency), '--', 'true');
+  await measureCommand(belt('create', 'any', all, '--yes'), spawnOptions);
   // The first connection pins the host keys.
-  await measured(exec, at);
+  await measureCommand(exec, spawnOptions);
   const ssh = `-o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null -o LogLevel=ERROR -o Port=${sshd.port} -o User=${sshd.user} -o IdentityFile=${key}`;
   const pssh = ssh.replaceAll('-o ', '-O ').split(' ');
-  const psshFlags = ['-p', String(window), '-t', '120', '-h', 'hosts', ...pssh];
+  const psshFlags = ['-p', String(concurrency), '-t', '120', '-h', 'hosts', ...pssh];
   const variants: Readonly<Record<string, readonly string[]>> = {
     belt: exec,
-    ssh: ['sh', '-c', `for host in $(head -n ${ALONE} hosts); do ssh -n ${ssh} $host true; done`],
+    ssh: ['sh', '-c', `for host in $(head -n ${SEQUENTIAL_HOSTS} hosts); do ssh -n ${ssh} $host true; done`],
     pssh: ['parallel-ssh', ...psshFlags, 'true'],
     'pssh, belt’s key exchange': ['parallel-ssh', ...psshFlags, '-O', 'KexAlgorithms=curve25519-sha256', 'true'],
     ansible: [
@@ -61,7 +61,7 @@ export async function compareExec({ hosts, rounds, window, programs }: ExecChoic
       '-i',
       'hosts',
       '-f',
-      String(window),
+      String(concurrency),
       '-m',
       'raw',
       '-a',
@@ -69,21 +69,21 @@ export async function compareExec({ hosts, rounds, window, programs }: ExecChoic
       `--ssh-common-args=${ssh}`,
     ],
   };
-  const took = new Map<string, (Cost & { readonly hostsMs: number })[]>();
+  const results = new Map<string, (Cost & { readonly hostsMs: number })[]>();
   for (let round = 0; round < rounds; round += 1)
-    for (const [name, words] of Object.entries(variants)) {
+    for (const [name, argv] of Object.entries(variants)) {
       if (!programs.includes(name.split(',')[0] as string)) continue;
       const before = hostsMs(sshd.pid);
-      const cost = await measured(words, at);
-      took.set(name, [...(took.get(name) ?? []), { ...cost, hostsMs: hostsMs(sshd.pid) - before }]);
+      const cost = await measureCommand(argv, spawnOptions);
+      results.set(name, [...(results.get(name) ?? []), { ...cost, hostsMs: hostsMs(sshd.pid) - before }]);
     }
   row('exec', 'hosts', 'wall, s', 'client CPU, s', 'peak, MB', 'client CPU per host, ms', 'server CPU per host, ms');
   row(...Array.from({ length: 7 }, () => '---'));
-  for (const [name, costs] of took) {
+  for (const [name, costs] of results) {
     const median = costs.toSorted((a, b) => a.wallMs - b.wallMs)[costs.length >> 1] as (typeof costs)[number];
-    const count = name === 'ssh' ? ALONE : hosts;
-    const each = [median.cpuMs, median.hostsMs].map((ms) => (ms / count).toFixed(1));
-    row(name, String(count), ...formatCost(median), ...each);
+    const count = name === 'ssh' ? SEQUENTIAL_HOSTS : hosts;
+    const perHost = [median.cpuMs, median.hostsMs].map((ms) => (ms / count).toFixed(1));
+    row(name, String(count), ...formatCost(median), ...perHost);
   }
-  line.remove();
+  cli.remove();
 }

@@ -3,8 +3,8 @@ import path from 'node:path';
 
 import { commandLine } from '../../test/clouds/command-line.ts';
 import { describeRatios, median } from '../ratios.ts';
-import { type LiveChoice, liveLines } from './live.ts';
-import { beltAt, type Cost, measured, PROGRAM, row, formatCost } from './measured.ts';
+import { type LiveOptions, measureJoin } from './live.ts';
+import { beltAt, type Cost, measureCommand, PROGRAM, row, formatCost } from './measure-command.ts';
 
 const HELP_RUNS = 21;
 
@@ -15,7 +15,7 @@ async function help(programs: readonly string[]): Promise<Cost[]> {
   try {
     for (let run = 0; run < HELP_RUNS; run += 1)
       for (const [at, program] of programs.entries())
-        runs[at].push(await measured(beltAt(program, '--help'), { cwd: line.folder, env: line.env }));
+        runs[at].push(await measureCommand(beltAt(program, '--help'), { cwd: line.folder, env: line.env }));
   } finally {
     line.remove();
   }
@@ -25,7 +25,7 @@ async function help(programs: readonly string[]): Promise<Cost[]> {
 async function create(program: string, machines: number): Promise<Cost> {
   const line = commandLine('driver: local\n');
   const run = (...words) =>
-    measured(beltAt(program, ...words, `node[1:${machines}]`, '--yes'), { cwd: line.folder, env: line.env });
+    measureCommand(beltAt(program, ...words, `node[1:${machines}]`, '--yes'), { cwd: line.folder, env: line.env });
   try {
     const cost = await run('create', '512mb');
     row('local', 'create', ...formatCost(cost), '');
@@ -35,7 +35,7 @@ async function create(program: string, machines: number): Promise<Cost> {
   }
 }
 
-export async function guard(baseline: string, rounds: number, choice: LiveChoice): Promise<void> {
+export async function guard(baseline: string, rounds: number, choice: LiveOptions): Promise<void> {
   const ratios = { '--help': [], create: [], 'swarm join': [] };
   for (let round = 0; round < rounds; round += 1) {
     const own = round % 2;
@@ -44,7 +44,7 @@ export async function guard(baseline: string, rounds: number, choice: LiveChoice
     for (const [at, program] of programs.entries()) {
       row(at === own ? 'this build' : 'baseline', '--help', ...formatCost(costs['--help'][at]), '');
       costs.create.push(await create(program, choice.workers));
-      costs['swarm join'].push(await liveLines({ ...choice, cli: program }));
+      costs['swarm join'].push(await measureJoin({ ...choice, cli: program }));
     }
     for (const [name, both] of Object.entries(costs)) ratios[name].push(both[own].wallMs / both[1 - own].wallMs);
   }

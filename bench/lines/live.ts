@@ -13,9 +13,9 @@ import { commandLine } from '../../test/clouds/command-line.ts';
 import { HOST } from '../../test/lab/namespaces.ts';
 import { Harness } from '../../test/swarm-agent/node/harness.ts';
 import { Host, hostProgram, type Machine } from '../scale/fleet.ts';
-import { beltAt, type Cost, measured, PROGRAM, row, formatCost } from './measured.ts';
+import { beltAt, type Cost, measureCommand, PROGRAM, row, formatCost } from './measure-command.ts';
 
-export interface LiveChoice {
+export interface LiveOptions {
   readonly workers: number;
   /** The number of processes that the worker agents share. */
   readonly hosts: number;
@@ -40,33 +40,33 @@ function clusterFile(workers: number): string {
 }
 
 /** Records the machines as if `create` and `bootstrap` had run in this folder. */
-function remember(home: string, machines: readonly Machine[]): void {
+function recordMachines(home: string, machines: readonly Machine[]): void {
   const file = path.join(home, 'state.json');
   const state = readState(home);
-  const [like] = Object.values(state.machines);
-  if (like === undefined) throw new Error('there are no managers');
+  const [template] = Object.values(state.machines);
+  if (template === undefined) throw new Error('there are no managers');
   for (const { name, endpoint } of machines) {
     const publicIpv4 = endpoint.address.replace(/:.*/, '');
-    state.machines[name] ??= { ...like, name, id: name, publicIpv4, privateIpv4: publicIpv4 };
+    state.machines[name] ??= { ...template, name, id: name, publicIpv4, privateIpv4: publicIpv4 };
   }
   writeFileSync(file, encodeState(state));
   agentCacheIn(home).learnAgents(machines.map(({ name }) => ({ machine: name, key: '0'.repeat(64), expires: null })));
 }
 
 /** Returns the cost of the command that joins the workers. */
-export async function liveLines({ workers, hosts, applies, cli = PROGRAM }: LiveChoice): Promise<Cost> {
-  const memory = mkdtempSync('/dev/shm/belt-lines-');
-  const line = commandLine('driver: local\n', { BELT_LOCAL_HOME: path.join(memory, 'local') });
+export async function measureJoin({ workers, hosts, applies, cli = PROGRAM }: LiveOptions): Promise<Cost> {
+  const memoryDir = mkdtempSync('/dev/shm/belt-lines-');
+  const project = commandLine('driver: local\n', { BELT_LOCAL_HOME: path.join(memoryDir, 'local') });
   const harness = new Harness();
   const running: Host[] = [];
-  const run = async (words: string): Promise<Cost> => {
-    const cost = await measured(beltAt(cli, ...words.split(' ')), { cwd: line.folder, env: line.env });
-    row('agents', words, ...formatCost(cost), '');
+  const run = async (command: string): Promise<Cost> => {
+    const cost = await measureCommand(beltAt(cli, ...command.split(' ')), { cwd: project.folder, env: project.env });
+    row('agents', command, ...formatCost(cost), '');
     return cost;
   };
   try {
     // belt reuses an existing CA.
-    const home = path.join(line.folder, '.belt/default');
+    const home = path.join(project.folder, '.belt/default');
     mkdirSync(home, { recursive: true, mode: 0o700 });
     writeFileSync(path.join(home, 'ca.key'), exportKey(harness.ca), { mode: 0o600 });
     writeFileSync(path.join(home, 'ca.crt'), harness.ca.certificate);
@@ -75,31 +75,36 @@ export async function liveLines({ workers, hosts, applies, cli = PROGRAM }: Live
     // `apply` replaces machines that the driver does not list.
     if (applies) await run(`create 512mb node[1:${workers}] --region a --yes`);
     const created = readState(home).machines;
-    const program = await hostProgram(memory);
-    const each = Math.ceil(workers / hosts);
-    for (let from = 0; from < workers; from += each) {
+    const program = await hostProgram(memoryDir);
+    const perHost = Math.ceil(workers / hosts);
+    for (let from = 0; from < workers; from += perHost) {
       const machines: Machine[] = [];
-      for (let number = from; number < Math.min(workers, from + each); number += 1) {
+      for (let number = from; number < Math.min(workers, from + perHost); number += 1) {
         const name = `node${number + 1}`;
         const address = `${created[name]?.publicIpv4 ?? addressOf(number)}:2378`;
-        await harness.machine(name, { start: false, root: memory, address });
-        machines.push({ name, folder: path.join(memory, name), datacenter: 0, endpoint: { machine: name, address } });
+        await harness.machine(name, { start: false, root: memoryDir, address });
+        machines.push({
+          name,
+          folder: path.join(memoryDir, name),
+          datacenter: 0,
+          endpoint: { machine: name, address },
+        });
       }
       const host = new Host(`host${from}`, machines, program, HOST);
       running.push(host);
       await host.start('0.0.0-bench');
-      remember(home, machines);
+      recordMachines(home, machines);
     }
-    if (applies) writeFileSync(path.join(line.folder, 'belt.cluster.yml'), clusterFile(workers));
+    if (applies) writeFileSync(path.join(project.folder, 'belt.cluster.yml'), clusterFile(workers));
     const joined = await run(applies ? 'apply --yes' : `swarm join mg0 node[1:${workers}]`);
     await run('swarm nodes');
     await run('swarm status');
     return joined;
   } finally {
-    await line.belt('rm', 'mg[0:4]', ...(applies ? [`node[1:${workers}]`] : []), '--yes', '--force');
+    await project.belt('rm', 'mg[0:4]', ...(applies ? [`node[1:${workers}]`] : []), '--yes', '--force');
     for (const host of running) await host.kill();
     await harness.close();
-    line.remove();
-    rmSync(memory, { recursive: true, force: true });
+    project.remove();
+    rmSync(memoryDir, { recursive: true, force: true });
   }
 }

@@ -9,8 +9,8 @@ import { parseArgs } from 'node:util';
 import { commandLine, type CommandLine } from '../../test/clouds/command-line.ts';
 import { EVERY_CLOUD } from '../../test/clouds/every-cloud.ts';
 import { compareExec } from './exec.ts';
-import { liveLines } from './live.ts';
-import { belt, measured, PROGRAM, row, formatCost } from './measured.ts';
+import { measureJoin } from './live.ts';
+import { belt, measureCommand, PROGRAM, row, formatCost } from './measure-command.ts';
 import { guard } from './guard.ts';
 
 const { values } = parseArgs({
@@ -29,22 +29,23 @@ const { values } = parseArgs({
     parts: { type: 'string', default: 'local,agents,apply,digitalocean,ec2,azure,openstack,exec' },
   },
 });
-const [machines, hosts, rounds, window] = [values.machines, values.hosts, values.rounds, values.window].map(Number) as [
-  number,
-  number,
-  number,
-  number,
-];
+const [machines, hosts, rounds, concurrency] = [values.machines, values.hosts, values.rounds, values.window].map(
+  Number,
+) as [number, number, number, number];
 
-async function lines(title: string, line: CommandLine, all: readonly (readonly string[])[]): Promise<void> {
+async function measureCommands(
+  title: string,
+  cli: CommandLine,
+  commands: readonly (readonly string[])[],
+): Promise<void> {
   try {
-    for (const words of all) {
-      const cost = await measured(belt(...words), { cwd: line.folder, env: line.env });
-      const state = statSync(path.join(line.folder, '.belt/default/state.json')).size;
-      row(title, words.join(' '), ...formatCost(cost), (state / 1e6).toFixed(1));
+    for (const args of commands) {
+      const cost = await measureCommand(belt(...args), { cwd: cli.folder, env: cli.env });
+      const state = statSync(path.join(cli.folder, '.belt/default/state.json')).size;
+      row(title, args.join(' '), ...formatCost(cost), (state / 1e6).toFixed(1));
     }
   } finally {
-    line.remove();
+    cli.remove();
   }
 }
 
@@ -53,13 +54,13 @@ const lifecycle = (...middle: readonly (readonly string[])[]): string[][] => [
   ['create', '512mb', `node[1:${machines}]`, '--yes'],
   ['ls'],
   ['status', `node[1:${machines}]`],
-  ...middle.map((words) => [...words]),
+  ...middle.map((args) => [...args]),
   ['rm', `node[1:${machines}]`, '--yes'],
 ];
 
 async function onLocal(): Promise<void> {
   const execCommands = [['exec', `node[1:${Math.min(machines, 1000)}]`, '--', 'true']];
-  await lines('local', commandLine('driver: local\n'), lifecycle(...execCommands));
+  await measureCommands('local', commandLine('driver: local\n'), lifecycle(...execCommands));
 }
 
 /** Settings that effectively disable belt's rate limiting for each cloud. */
@@ -77,7 +78,7 @@ async function onCloud(name: keyof typeof EVERY_CLOUD): Promise<void> {
     const block = ['allow_from: [203.0.113.7]', ...UNLIMITED[name], ...cloud.block]
       .map((text) => `  ${text}\n`)
       .join('');
-    await lines(
+    await measureCommands(
       name,
       commandLine(`driver: ${name}\nregion: ${cloud.region}\n${name}:\n${block}`, cloud.env),
       lifecycle(),
@@ -88,18 +89,18 @@ async function onCloud(name: keyof typeof EVERY_CLOUD): Promise<void> {
 }
 
 if (process.env['BELT_BENCH_APART'] === undefined && /agents|apply|exec|guard/.test(values.parts)) {
-  const words = ['unshare', '--net', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh'];
-  const again = [process.execPath, ...process.execArgv, ...process.argv.slice(1)];
-  process.execve?.('/usr/bin/unshare', [...words, ...again], { ...process.env, BELT_BENCH_APART: '1' } as never);
+  const args = ['unshare', '--net', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh'];
+  const ownCommand = [process.execPath, ...process.execArgv, ...process.argv.slice(1)];
+  process.execve?.('/usr/bin/unshare', [...args, ...ownCommand], { ...process.env, BELT_BENCH_APART: '1' } as never);
 }
 row('target', 'command', 'wall, s', 'CPU, s', 'peak, MB', 'state, MB');
 row(...Array.from({ length: 6 }, () => '---'));
 for (const part of values.parts.split(',')) {
   if (part === 'local') await onLocal();
   else if (part === 'agents' || part === 'apply')
-    await liveLines({ workers: machines, hosts: Number(values.shared), applies: part === 'apply' });
+    await measureJoin({ workers: machines, hosts: Number(values.shared), applies: part === 'apply' });
   else if (part === 'guard')
     await guard(values.baseline, rounds, { workers: machines, hosts: Number(values.shared), applies: false });
-  else if (part === 'exec') await compareExec({ hosts, rounds, window, programs: values.programs.split(',') });
+  else if (part === 'exec') await compareExec({ hosts, rounds, concurrency, programs: values.programs.split(',') });
   else await onCloud(part as keyof typeof EVERY_CLOUD);
 }

@@ -6,9 +6,9 @@ import type { Membership } from '../../src/swarm-agent/protocol/shapes.ts';
 import { changesOf } from '../../src/swarm-agent/protocol/membership-changes.ts';
 import { EngineWorld } from '../../test/fakes/engine-swarm.ts';
 import { Harness, until } from '../../test/swarm-agent/node/harness.ts';
-import { LinkMemory } from '../../test/swarm-agent/mesh/link-memory.ts';
+import { MemoryLink } from '../../test/swarm-agent/mesh/memory-link.ts';
 
-export interface Joined {
+export interface JoinMetrics {
   /** Time in ms from the join until the node has its address, until all managers have it, and until all nodes do. */
   readonly address: number;
   readonly managers: number;
@@ -19,11 +19,11 @@ export interface Joined {
 }
 
 /** Measures a join to a mesh of `nodes` nodes, three of which are managers. */
-export async function joinMesh(nodes: number): Promise<Joined> {
-  const links = new Map<string, LinkMemory>();
-  const linkOf = (name: string): LinkMemory => links.get(name) ?? links.set(name, new LinkMemory(name)).get(name)!;
-  const world = new EngineWorld();
-  const engineOf = (name: string) => world.engines.get(name) ?? world.engine(name, '127.0.0.1');
+export async function joinMesh(nodes: number): Promise<JoinMetrics> {
+  const links = new Map<string, MemoryLink>();
+  const linkOf = (name: string): MemoryLink => links.get(name) ?? links.set(name, new MemoryLink(name)).get(name)!;
+  const simulation = new EngineWorld();
+  const engineOf = (name: string) => simulation.engines.get(name) ?? simulation.engine(name, '127.0.0.1');
   const harness = new Harness({ engineOf, meshOf: linkOf });
   try {
     const mg0 = await harness.machine('mg0');
@@ -37,15 +37,15 @@ export async function joinMesh(nodes: number): Promise<Joined> {
     const last = harness.machines.get(others.at(-1) ?? '')?.agent;
     const before = last?.identity.node?.membership as Membership;
     const fresh = await harness.machine('fresh');
-    const began = performance.now();
-    const since = (): number => Math.round(performance.now() - began);
+    const startedAt = performance.now();
+    const elapsedMs = (): number => Math.round(performance.now() - startedAt);
     await harness.join(fresh, 'worker', mg0);
     await until(() => linkOf('fresh').address() !== null, 'the new node has an address');
-    const address = since();
+    const address = elapsedMs();
     await until(havePeers(['mg0', 'mg1', 'mg2'], nodes), 'the managers have the new peer');
-    const managers = since();
+    const managers = elapsedMs();
     await until(havePeers(others, nodes), 'all nodes have the new peer', 60_000);
-    const all = since();
+    const all = elapsedMs();
     const after = last?.identity.node?.membership as Membership;
     const update = {
       ...{

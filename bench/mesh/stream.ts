@@ -4,20 +4,20 @@ import { connect, createServer, type Socket } from 'node:net';
 const [role, host = '', port = ''] = process.argv.slice(2);
 const CHUNK = Buffer.alloc(256 * 1024);
 /** The duration of the throughput test in ms, and the number of timed round trips. */
-const FLOW_MS = 3000;
-const TRIPS = 2000;
+const THROUGHPUT_TEST_MS = 3000;
+const ROUND_TRIPS = 2000;
 
 /** The first byte selects the mode: `s` for an endless stream, or `e` for an echo. */
-function answer(socket: Socket): void {
+function handleConnection(socket: Socket): void {
   socket.setNoDelay(true);
   socket.on('error', () => socket.destroy());
   socket.once('data', (mode) => {
     if (mode[0] === 'e'.charCodeAt(0)) return void socket.on('data', (bytes) => socket.write(bytes));
-    const pour = (): void => {
+    const writeChunks = (): void => {
       while (!socket.destroyed && socket.write(CHUNK));
     };
-    socket.on('drain', pour);
-    pour();
+    socket.on('drain', writeChunks);
+    writeChunks();
   });
 }
 
@@ -28,29 +28,29 @@ async function open(mode: 's' | 'e'): Promise<Socket> {
   return socket;
 }
 
-async function megabytesASecond(): Promise<number> {
+async function megabytesPerSecond(): Promise<number> {
   const socket = await open('s');
   let bytes = 0;
   socket.on('data', (part) => (bytes += part.length));
-  await new Promise((resolve) => setTimeout(resolve, FLOW_MS));
+  await new Promise((resolve) => setTimeout(resolve, THROUGHPUT_TEST_MS));
   socket.destroy();
-  return bytes / 1000 / FLOW_MS;
+  return bytes / 1000 / THROUGHPUT_TEST_MS;
 }
 
 /** The median round trip of one byte, µs. */
-async function tripUs(): Promise<number> {
+async function roundTripUs(): Promise<number> {
   const socket = await open('e');
   await new Promise((resolve) => setTimeout(resolve, 100));
   const times: number[] = [];
-  for (let trip = 0; trip < TRIPS; trip += 1) {
-    const began = performance.now();
+  for (let trip = 0; trip < ROUND_TRIPS; trip += 1) {
+    const startedAt = performance.now();
     socket.write('.');
     await new Promise((resolve) => socket.once('data', resolve));
-    times.push(performance.now() - began);
+    times.push(performance.now() - startedAt);
   }
   socket.destroy();
-  return 1000 * (times.sort((a, b) => a - b)[TRIPS / 2] ?? 0);
+  return 1000 * (times.sort((a, b) => a - b)[ROUND_TRIPS / 2] ?? 0);
 }
 
-if (role === 'serve') createServer(answer).listen(Number(port), host);
-else process.stdout.write(JSON.stringify({ mbs: await megabytesASecond(), us: await tripUs() }));
+if (role === 'serve') createServer(handleConnection).listen(Number(port), host);
+else process.stdout.write(JSON.stringify({ mbs: await megabytesPerSecond(), us: await roundTripUs() }));

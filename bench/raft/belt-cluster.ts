@@ -7,7 +7,7 @@ import type { Duplex } from 'node:stream';
 import { connect as connectTls } from 'node:tls';
 import { FRAME_LIMITS, FrameDecoder, encodeFrame } from '../../src/swarm-agent/protocol/frames.ts';
 import { ALPN } from '../../src/swarm-agent/transport/listener.ts';
-import { SHIPPED } from '../../test/swarm-agent/shipped.ts';
+import { LAUNCH_SETTINGS } from '../../test/swarm-agent/launch-settings.ts';
 import type { Contender, WriteClient } from './contender.ts';
 import type { MemberProcessOptions } from './member-process.ts';
 import { FRAME, decodeDone, encodePut, type MemberReport, type WriteOutcome } from './wire.ts';
@@ -126,8 +126,8 @@ export class BeltCluster implements Contender {
     } satisfies MemberProcessOptions;
     const child = spawn(
       process.execPath,
-      [...SHIPPED.options, join(import.meta.dirname, 'member-process.ts'), JSON.stringify(argument)],
-      { env: { ...process.env, ...SHIPPED.variables }, stdio: ['ignore', 'pipe', 'inherit'] },
+      [...LAUNCH_SETTINGS.options, join(import.meta.dirname, 'member-process.ts'), JSON.stringify(argument)],
+      { env: { ...process.env, ...LAUNCH_SETTINGS.variables }, stdio: ['ignore', 'pipe', 'inherit'] },
     );
     this.#processes.set(id, child);
     child.once('exit', () => {

@@ -13,14 +13,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { agentBundle } from '../../src/swarm-agent/bundle.ts';
 import { Harness, until } from '../../test/swarm-agent/node/harness.ts';
-import { SHIPPED } from '../../test/swarm-agent/shipped.ts';
+import { LAUNCH_SETTINGS } from '../../test/swarm-agent/launch-settings.ts';
 
 const ROUNDS = Number(process.env['BELT_BENCH_ROUNDS'] ?? 5);
 /** The time that an agent needs after startup to release unused memory, in ms. */
 const IDLE_MS = 15_000;
 
 /** The baseline program. Like an agent, it acts as both a server and a client for mutual TLS. */
-const BARE = `
+const BASELINE_PROGRAM = `
 import { readFileSync } from 'node:fs';
 import { connect, createServer } from 'node:tls';
 const [key, cert, ca] = process.argv.slice(2, 5).map((file) => readFileSync(file, 'utf8'));
@@ -32,20 +32,20 @@ const server = createServer(tls, (socket) => socket.pipe(socket)).listen(0, '127
   setInterval(() => server.listening, 2500);
 });`;
 
-interface Figures {
+interface ProcessUsage {
   readonly cpuMs: number;
   readonly residentMb: number;
   /** The resident memory that is private to the process. */
-  readonly ownMb: number;
+  readonly privateMb: number;
 }
 
 /** Reads a process's usage. CPU time includes finished threads, such as the one that loads the root certificates. */
-function figuresOf(pid: number): Figures {
+function usageOf(pid: number): ProcessUsage {
   const [, fields = ''] = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ');
   const [user = 0, system = 0] = fields.split(' ').slice(11, 13).map(Number);
   const rollup = readFileSync(`/proc/${pid}/smaps_rollup`, 'utf8');
   const mb = (field: string): number => Number(new RegExp(`^${field}: +(\\d+)`, 'm').exec(rollup)?.[1] ?? 0) / 1024;
-  return { cpuMs: 10 * (user + system), residentMb: mb('Rss'), ownMb: mb('Private_Dirty') + mb('Private_Clean') };
+  return { cpuMs: 10 * (user + system), residentMb: mb('Rss'), privateMb: mb('Private_Dirty') + mb('Private_Clean') };
 }
 
 const median = (numbers: readonly number[]): number => numbers.toSorted((a, b) => a - b)[numbers.length >> 1] ?? NaN;
@@ -63,7 +63,7 @@ async function measure(
   variables: Readonly<Record<string, string>> = {},
 ): Promise<void> {
   const started: number[] = [];
-  const idle: Figures[] = [];
+  const idle: ProcessUsage[] = [];
   // The first run fills the compile cache.
   for (let round = -1; round < ROUNDS; round++) {
     await until(async () => !(await isReady()), 'the previous process has exited', 60_000);
@@ -73,23 +73,23 @@ async function measure(
     const child = spawn(process.execPath, args, { stdio: ['ignore', 'ignore', 'inherit'], env });
     running.add(child);
     await until(isReady, `${name} is ready`, 120_000);
-    const { cpuMs } = figuresOf(child.pid!);
+    const { cpuMs } = usageOf(child.pid!);
     await sleep(IDLE_MS);
     if (round >= 0) {
       started.push(cpuMs);
-      idle.push(figuresOf(child.pid!));
+      idle.push(usageOf(child.pid!));
     }
-    const gone = new Promise((resolve) => child.once('exit', resolve));
+    const exited = new Promise((resolve) => child.once('exit', resolve));
     child.kill('SIGKILL');
-    await gone;
+    await exited;
     running.delete(child);
   }
-  const [cpu, resident, own] = [
+  const [cpu, resident, privateMemory] = [
     mean(started),
     median(idle.map(({ residentMb }) => residentMb)),
-    median(idle.map(({ ownMb }) => ownMb)),
+    median(idle.map(({ privateMb }) => privateMb)),
   ];
-  process.stdout.write(`| ${name} | ${cpu.toFixed(0)} | ${resident.toFixed(1)} | ${own.toFixed(1)} |\n`);
+  process.stdout.write(`| ${name} | ${cpu.toFixed(0)} | ${resident.toFixed(1)} | ${privateMemory.toFixed(1)} |\n`);
 }
 
 try {
@@ -99,20 +99,24 @@ try {
   await harness.stop(worker);
   const { path: bundle } = await agentBundle();
   const hasSession = async (): Promise<boolean> => (manager.agent?.manager?.sessionCount ?? 0) > 0;
-  const bare = join(folder, 'bare.mjs');
-  writeFileSync(bare, BARE);
+  const baselineFile = join(folder, 'bare.mjs');
+  writeFileSync(baselineFile, BASELINE_PROGRAM);
   process.stdout.write('| | startup CPU, ms | resident, MB | private, MB |\n| --- | --- | --- | --- |\n');
   const { key, cert, roots } = worker.files.paths;
   let waited = 0;
-  await measure('bare Node', [bare, key, cert, roots, manager.endpoint.address], async () => (waited += 1) % 50 === 0);
+  await measure(
+    'bare Node',
+    [baselineFile, key, cert, roots, manager.endpoint.address],
+    async () => (waited += 1) % 50 === 0,
+  );
   const root = join(harness.root, worker.name);
   // Also measure without a compile cache, which is how an agent runs between bootstrap and the next reboot.
   for (const set of ['', 'NODE_COMPILE_CACHE=', ...process.argv.slice(2)]) {
     const words = set.split(' ').filter((word) => word !== '');
     const options = words.filter((word) => word.startsWith('-'));
     const variables = words.filter((word) => !word.startsWith('-')).map((word) => word.split('='));
-    const args = [...SHIPPED.options, ...options, bundle, 'run', '--root', root];
-    await measure(`agent ${set}`, args, hasSession, { ...SHIPPED.variables, ...Object.fromEntries(variables) });
+    const args = [...LAUNCH_SETTINGS.options, ...options, bundle, 'run', '--root', root];
+    await measure(`agent ${set}`, args, hasSession, { ...LAUNCH_SETTINGS.variables, ...Object.fromEntries(variables) });
   }
 } finally {
   for (const child of running) child.kill('SIGKILL');

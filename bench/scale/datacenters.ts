@@ -6,7 +6,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 
-import { HOST, type Namespace, processNamespace, type Step, take } from '../../test/lab/namespaces.ts';
+import { HOST, type Namespace, processNamespace, type Step, runSteps } from '../../test/lab/namespaces.ts';
 
 /** The prefix of all addresses, from the block reserved for benchmarks (RFC 2544). */
 const BLOCK = '198.18';
@@ -37,14 +37,14 @@ export class Datacenters {
   }
 
   /** Re-executes this program in a new network namespace, unless it already runs in one. Requires root. */
-  static apart(): void {
+  static isolate(): void {
     if (process.env[ISOLATED_ENV] !== undefined) return;
-    const words = ['unshare', '--net', process.execPath, ...process.execArgv, ...process.argv.slice(1)];
-    process.execve?.('/usr/bin/unshare', words, { ...process.env, [ISOLATED_ENV]: '1' } as Record<string, string>);
+    const args = ['unshare', '--net', process.execPath, ...process.execArgv, ...process.argv.slice(1)];
+    process.execve?.('/usr/bin/unshare', args, { ...process.env, [ISOLATED_ENV]: '1' } as Record<string, string>);
   }
 
-  /** Creates the datacenters. Call {@link apart} first. Rejects with the error from ip(8). */
-  static async make(count: number): Promise<Datacenters> {
+  /** Creates the datacenters. Call {@link isolate} first. Rejects with the error from ip(8). */
+  static async create(count: number): Promise<Datacenters> {
     // Each holder reads a pipe from this process, so it exits when this process does.
     const holders = Array.from({ length: count }, () =>
       spawn('unshare', ['--net', 'sh', '-c', 'echo ready; exec cat'], { stdio: ['pipe', 'pipe', 'ignore'] }),
@@ -52,7 +52,7 @@ export class Datacenters {
     const created = new Datacenters(count, holders);
     try {
       for (const { stdout } of holders) await once(stdout, 'data');
-      await take(created.#steps());
+      await runSteps(created.#steps());
       return created;
     } catch (error) {
       created.close();
@@ -71,11 +71,11 @@ export class Datacenters {
   }
 
   /** Disconnects a datacenter from the other datacenters and the operator, or reconnects it. */
-  async cut(index: number, isCut: boolean): Promise<void> {
-    const link = `link set dc${index} ${isCut ? 'down' : 'up'}`;
+  async setPartitioned(index: number, isPartitioned: boolean): Promise<void> {
+    const link = `link set dc${index} ${isPartitioned ? 'down' : 'up'}`;
     // A link that was down has lost its routes.
-    const route = isCut ? [] : [this.#routeTo(index)];
-    await take([{ in: HOST, ip: [link, ...route] }]);
+    const route = isPartitioned ? [] : [this.#routeTo(index)];
+    await runSteps([{ in: HOST, ip: [link, ...route] }]);
   }
 
   close(): void {
@@ -90,13 +90,13 @@ export class Datacenters {
     return [
       { in: HOST, settings: SETTINGS, ip: ['link set lo up'] },
       ...Array.from({ length: this.count }, (_, index): Step[] => {
-        const [near, far] = [`${BLOCK}.0.${4 * index + 1}`, `${BLOCK}.0.${4 * index + 2}`];
+        const [routerAddress, datacenterAddress] = [`${BLOCK}.0.${4 * index + 1}`, `${BLOCK}.0.${4 * index + 2}`];
         return [
           {
             in: HOST,
             ip: [
               `link add dc${index} type veth peer name router netns ${this.#holders[index]!.pid}`,
-              `addr add ${near}/30 dev dc${index}`,
+              `addr add ${routerAddress}/30 dev dc${index}`,
               `link set dc${index} up`,
             ],
           },
@@ -105,9 +105,9 @@ export class Datacenters {
             settings: SETTINGS,
             ip: [
               'link set lo up',
-              `addr add ${far}/30 dev router`,
+              `addr add ${datacenterAddress}/30 dev router`,
               'link set router up',
-              `route add default via ${near}`,
+              `route add default via ${routerAddress}`,
               // Treat the whole block as local, without assigning each address to an interface.
               `route add local ${BLOCK}.${firstOf(index)}.0/18 dev lo`,
             ],

@@ -14,13 +14,13 @@ import type { AgentCallOptions, AgentClient, AgentEndpoint, ClusterCall } from '
 import { bundled } from '../../src/swarm-agent/bundle.ts';
 import type { CallParams, CallResult } from '../../src/swarm-agent/protocol/calls.ts';
 import { Harness } from '../../test/swarm-agent/node/harness.ts';
-import { SHIPPED } from '../../test/swarm-agent/shipped.ts';
+import { LAUNCH_SETTINGS } from '../../test/swarm-agent/launch-settings.ts';
 import { cpuMs } from '../raft/contender.ts';
 import { Datacenters } from './datacenters.ts';
-import type { Answer, Hosted, Order } from './host.ts';
+import type { HostResponse, HostedAgent, HostRequest } from './host.ts';
 
 /** The Node.js options with which bootstrap starts an agent. */
-export const NODE = [...SHIPPED.options, '--disable-warning=ExperimentalWarning'];
+export const NODE = [...LAUNCH_SETTINGS.options, '--disable-warning=ExperimentalWarning'];
 /** Heap options for a shared process, in which hundreds of agents produce garbage. */
 const SHARED = ['--max-semi-space-size=32', '--heap-growing-percent=400', '--disable-warning=ExperimentalWarning'];
 
@@ -35,7 +35,7 @@ export interface FleetOptions {
   readonly mesh: boolean;
 }
 
-export interface Machine extends Hosted {
+export interface Machine extends HostedAgent {
   readonly endpoint: AgentEndpoint;
   readonly datacenter: number;
 }
@@ -53,9 +53,9 @@ export class Host {
   readonly machines: readonly Machine[];
   readonly #program: string;
   readonly #namespace: string;
-  readonly #waiting = new Map<number, (answer: Answer) => void>();
+  readonly #waiting = new Map<number, (response: HostResponse) => void>();
   #child: ChildProcess | null = null;
-  #last = 0;
+  #lastId = 0;
 
   constructor(name: string, machines: readonly Machine[], program: string, namespace: string) {
     this.name = name;
@@ -72,34 +72,34 @@ export class Host {
   async start(version: string): Promise<void> {
     const isShared = this.machines.length > 1;
     // Joins saturate the CPUs. Lower the workers' priority so that managers do not wait behind thousands of them.
-    const words = isShared ? ['nice', '-n', '10', process.execPath, ...SHARED] : [process.execPath, ...NODE];
-    const args = [`--net=${this.#namespace}`, '--', ...words, this.#program];
-    const env = { ...process.env, ...(isShared ? {} : SHIPPED.variables) };
+    const command = isShared ? ['nice', '-n', '10', process.execPath, ...SHARED] : [process.execPath, ...NODE];
+    const args = [`--net=${this.#namespace}`, '--', ...command, this.#program];
+    const env = { ...process.env, ...(isShared ? {} : LAUNCH_SETTINGS.variables) };
     const child = spawn('nsenter', args, { env, stdio: ['ignore', 'inherit', 'inherit', 'ipc'] });
     this.#child = child;
-    child.on('message', (answer: Answer) => {
-      this.#waiting.get(answer.id)?.(answer);
-      this.#waiting.delete(answer.id);
+    child.on('message', (response: HostResponse) => {
+      this.#waiting.get(response.id)?.(response);
+      this.#waiting.delete(response.id);
     });
     child.once('exit', () => {
       for (const [id, respond] of this.#waiting) respond({ id, error: `${this.name} has exited` });
       this.#waiting.clear();
     });
-    await this.ask({ do: 'start', machines: this.machines, version });
+    await this.send({ do: 'start', machines: this.machines, version });
   }
 
-  async ask(order: Order): Promise<unknown> {
-    const id = ++this.#last;
-    const { value, error } = await new Promise<Answer>((resolve) => {
+  async send(request: HostRequest): Promise<unknown> {
+    const id = ++this.#lastId;
+    const { value, error } = await new Promise<HostResponse>((resolve) => {
       this.#waiting.set(id, resolve);
-      this.#child?.send({ id, ...order });
+      this.#child?.send({ id, ...request });
     });
     if (error !== undefined) throw new Error(`${this.name}: ${error}`);
     return value;
   }
 
   /** Gives the process the same CPU priority as a manager. Otherwise its agents send heartbeats late. */
-  asManagers(): void {
+  useManagerPriority(): void {
     if (this.pid !== null) setPriority(this.pid, 0);
   }
 
@@ -108,26 +108,26 @@ export class Host {
     const child = this.#child;
     this.#child = null;
     if (child === null) return;
-    const gone = new Promise((resolve) => child.once('exit', resolve));
+    const exited = new Promise((resolve) => child.once('exit', resolve));
     child.kill('SIGKILL');
-    await gone;
+    await exited;
   }
 
   /** Stops gracefully. Agents close their sessions, and a leader transfers leadership. */
   async stop(): Promise<void> {
-    await this.ask({ do: 'stop' });
+    await this.send({ do: 'stop' });
     await this.kill();
   }
 }
 
 /** Cumulative usage of processes: CPU time in ms, and bytes written and read for network and disk combined. */
-export interface Used {
+export interface ResourceUsage {
   readonly cpuMs: number;
   readonly outBytes: number;
   readonly inBytes: number;
 }
 
-export function usedBy(hosts: readonly Host[]): Used {
+export function usageOf(hosts: readonly Host[]): ResourceUsage {
   const pids = hosts.flatMap(({ pid }) => (pid === null ? [] : [pid]));
   const io = pids.map((pid) => readFileSync(`/proc/${pid}/io`, 'utf8'));
   const sum = (field: string): number =>
@@ -143,50 +143,50 @@ export class Fleet {
   readonly harness: Harness;
   /** Replaced when the CA is rotated. */
   operator: AgentClient;
-  readonly #memory: string;
+  readonly #memoryDir: string;
   /** Selects the manager that receives calls. */
-  #turn = 0;
+  #managerIndex = 0;
 
   private constructor(
     options: FleetOptions,
     datacenters: Datacenters,
     harness: Harness,
-    memory: string,
+    memoryDir: string,
     program: string,
   ) {
     this.options = options;
     this.datacenters = datacenters;
     this.harness = harness;
     this.operator = harness.client;
-    this.#memory = memory;
+    this.#memoryDir = memoryDir;
     const machine = (name: string, index: number, number: number, root: string): Machine => {
       const address = `${datacenters.address(index, number)}:2378`;
       return { name, folder: join(root, name), datacenter: index, endpoint: { machine: name, address } };
     };
     const { managers, workers, hosts } = options;
-    const place = (number: number): number => number % datacenters.count;
+    const datacenterOf = (number: number): number => number % datacenters.count;
     this.managers = Array.from({ length: managers }, (_, number) => {
-      const index = place(number);
+      const index = datacenterOf(number);
       const one = machine(`mg${number}`, index, number, harness.root);
       return new Host(one.name, [one], program, datacenters.namespace(index));
     });
-    const each = Math.ceil(workers / hosts);
+    const perHost = Math.ceil(workers / hosts);
     this.workers = Array.from({ length: hosts }, (_, host) => {
-      const index = place(host);
-      const count = Math.min(each, workers - host * each);
+      const index = datacenterOf(host);
+      const count = Math.min(perHost, workers - host * perHost);
       const machines = Array.from({ length: count }, (_unused, at) => {
-        const number = host * each + at;
-        return machine(`node${number}`, index, managers + number, memory);
+        const number = host * perHost + at;
+        return machine(`node${number}`, index, managers + number, memoryDir);
       });
       return new Host(`host${host}`, machines, program, datacenters.namespace(index));
     });
   }
 
   /** Creates bootstrapped machines with running agents. None has joined a swarm yet. */
-  static async make(options: FleetOptions): Promise<Fleet> {
-    const datacenters = await Datacenters.make(options.datacenters);
-    const memory = mkdtempSync('/dev/shm/belt-scale-');
-    const fleet = new Fleet(options, datacenters, new Harness(), memory, await hostProgram(memory));
+  static async create(options: FleetOptions): Promise<Fleet> {
+    const datacenters = await Datacenters.create(options.datacenters);
+    const memoryDir = mkdtempSync('/dev/shm/belt-scale-');
+    const fleet = new Fleet(options, datacenters, new Harness(), memoryDir, await hostProgram(memoryDir));
     const started: Promise<void>[] = [];
     for (const host of [...fleet.managers, ...fleet.workers]) {
       for (const { name, folder, endpoint, datacenter } of host.machines)
@@ -214,12 +214,12 @@ export class Fleet {
     options: AgentCallOptions = {},
   ): Promise<CallResult<N>> {
     const running = this.managers.filter(({ pid }) => pid !== null);
-    const { endpoint } = running[this.#turn % running.length]!.machines[0]!;
-    const turn = this.#turn;
+    const { endpoint } = running[this.#managerIndex % running.length]!.machines[0]!;
+    const managerIndex = this.#managerIndex;
     try {
       return await this.operator.cluster([endpoint], name, params, options);
     } catch (error) {
-      if (isBeltError(error) && error.retryable && this.#turn === turn) this.#turn += 1;
+      if (isBeltError(error) && error.retryable && this.#managerIndex === managerIndex) this.#managerIndex += 1;
       throw error;
     }
   }
@@ -236,6 +236,6 @@ export class Fleet {
     await Promise.all([...this.workers, ...this.managers].map((host) => host.kill()));
     await this.harness.close();
     this.datacenters.close();
-    rmSync(this.#memory, { recursive: true, force: true });
+    rmSync(this.#memoryDir, { recursive: true, force: true });
   }
 }

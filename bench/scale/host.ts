@@ -15,7 +15,7 @@ import { startAgent } from '../../test/swarm-agent/node/harness.ts';
 import { RecordingLink } from './mesh.ts';
 import { STANDBY } from '../../src/swarm-agent/session/standby.ts';
 
-export interface Hosted {
+export interface HostedAgent {
   readonly name: string;
   /** The agent's root folder. */
   readonly folder: string;
@@ -24,8 +24,8 @@ export interface Hosted {
 }
 
 /** A request to the process. Each request gets one response with the same id. */
-export type Order =
-  | { readonly do: 'start'; readonly machines: readonly Hosted[]; readonly version: string }
+export type HostRequest =
+  | { readonly do: 'start'; readonly machines: readonly HostedAgent[]; readonly version: string }
   | { readonly do: 'stop' }
   | { readonly do: 'memory' }
   /** Whether all its workers have their standby connections. */
@@ -41,7 +41,7 @@ export type Order =
   /** The last lines of an agent's log. */
   | { readonly do: 'log'; readonly name: string };
 
-export interface Answer {
+export interface HostResponse {
   readonly id: number;
   readonly value?: unknown;
   readonly error?: string;
@@ -56,9 +56,9 @@ const agents = new Map<string, { readonly agent: Agent; readonly mesh: Recording
 const inspector = new Session();
 let profiled: string | null = null;
 
-async function start({ machines, version }: Extract<Order, { do: 'start' }>): Promise<number> {
+async function start({ machines, version }: Extract<HostRequest, { do: 'start' }>): Promise<number> {
   const waiting = [...machines];
-  const lane = async (): Promise<void> => {
+  const worker = async (): Promise<void> => {
     for (let next = waiting.shift(); next !== undefined; next = waiting.shift()) {
       const lines: string[] = [];
       const push = lines.push.bind(lines);
@@ -69,7 +69,7 @@ async function start({ machines, version }: Extract<Order, { do: 'start' }>): Pr
       agents.set(next.name, { agent, mesh, lines });
     }
   };
-  await Promise.all(Array.from({ length: CONCURRENCY }, lane));
+  await Promise.all(Array.from({ length: CONCURRENCY }, worker));
   return agents.size;
 }
 
@@ -105,10 +105,10 @@ const havePeers = (count: number): boolean =>
     return meshed.has(mesh);
   });
 
-function take(order: Order): unknown {
-  switch (order.do) {
+function handleRequest(request: HostRequest): unknown {
+  switch (request.do) {
     case 'start':
-      return start(order);
+      return start(request);
     case 'stop':
       return stop();
     case 'memory':
@@ -116,25 +116,25 @@ function take(order: Order): unknown {
     case 'standby':
       return [...agents.values()].every(({ agent }) => agent.session?.isReadyForFailover !== false);
     case 'tune':
-      return Object.assign(STANDBY, order.standby);
+      return Object.assign(STANDBY, request.standby);
     case 'snapshot':
       return Math.max(...[...agents.values()].map(({ agent }) => snapshotBytes(agent)));
     case 'peers':
-      return havePeers(order.count);
+      return havePeers(request.count);
     case 'profile':
-      return profile(order.file);
+      return profile(request.file);
     case 'log':
-      return agents.get(order.name)?.lines ?? [];
+      return agents.get(request.name)?.lines ?? [];
   }
 }
 
-process.on('message', ({ id, ...order }: Order & { id: number }) => {
-  const answer = (more: Omit<Answer, 'id'>): void => void process.send?.({ id, ...more });
+process.on('message', ({ id, ...request }: HostRequest & { id: number }) => {
+  const respond = (more: Omit<HostResponse, 'id'>): void => void process.send?.({ id, ...more });
   Promise.resolve()
-    .then(() => take(order))
+    .then(() => handleRequest(request))
     .then(
-      (value) => answer({ value: value ?? null }),
-      (error: unknown) => answer({ error: error instanceof Error ? (error.stack ?? error.message) : String(error) }),
+      (value) => respond({ value: value ?? null }),
+      (error: unknown) => respond({ error: error instanceof Error ? (error.stack ?? error.message) : String(error) }),
     );
 });
 process.on('disconnect', () => process.exit(0));

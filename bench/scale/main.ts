@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 
 import { Datacenters } from './datacenters.ts';
-import { Fleet, type Host, type Used, usedBy } from './fleet.ts';
-import { type Bench, form, PHASES, setStandby } from './phases.ts';
-import { Watch } from './watch.ts';
+import { Fleet, type Host, type ResourceUsage, usageOf } from './fleet.ts';
+import { type PhaseContext, form, PHASES, setStandby } from './phases.ts';
+import { InvariantMonitor } from './invariant-monitor.ts';
 
 const { values } = parseArgs({
   options: {
@@ -52,7 +52,7 @@ const ownCpuMs = (): number => {
 /** A thread or machine above this utilization is the bottleneck. */
 const BUSY = 0.8;
 
-function limitOf(row: Omit<Row, 'limit' | 'says'>, waits: string | undefined): string {
+function bottleneckOf(row: Omit<Row, 'limit' | 'says'>, waits: string | undefined): string {
   const cpu = row.managersCpu + row.workersCpu + row.operatorCpu;
   if (row.leaderCpu > BUSY * row.seconds) return 'the leader’s thread';
   if (row.operatorCpu > BUSY * row.seconds) return 'the operator’s thread';
@@ -60,54 +60,59 @@ function limitOf(row: Omit<Row, 'limit' | 'says'>, waits: string | undefined): s
   return waits ?? 'round trips and disks, or other programs';
 }
 
-const termOf = async ({ fleet }: Bench): Promise<number> => (await fleet.cluster('cluster.status', {})).term;
+const termOf = async ({ fleet }: PhaseContext): Promise<number> => (await fleet.cluster('cluster.status', {})).term;
 
 const log = (line: string): void => void process.stderr.write(`${line}\n`);
 
 /** Prints the managers' last log lines, after an election or a failure. */
 async function printLogs(managers: readonly Host[]): Promise<void> {
   for (const host of managers) {
-    const lines = (await host.ask({ do: 'log', name: host.name })) as readonly string[];
+    const lines = (await host.send({ do: 'log', name: host.name })) as readonly string[];
     for (const line of lines.slice(-LINES)) log(`  ${host.name}: ${line}`);
   }
 }
 const LINES = 12;
 
-async function measure(bench: Bench, name: string): Promise<Row> {
+async function measure(context: PhaseContext, name: string): Promise<Row> {
   const { run, waits } = PHASES.get(name)!;
-  const { managers, workers } = bench.fleet;
-  const sampleUsage = (hosts: readonly Host[]): Map<Host, Used> => new Map(hosts.map((host) => [host, usedBy([host])]));
+  const { managers, workers } = context.fleet;
+  const sampleUsage = (hosts: readonly Host[]): Map<Host, ResourceUsage> =>
+    new Map(hosts.map((host) => [host, usageOf([host])]));
   const profile = async (end: boolean): Promise<void> => {
     if (values.profile === undefined) return;
     for (const host of [...managers, ...workers.slice(0, 1)])
-      await host.ask({
+      await host.send({
         do: 'profile',
         file: end ? null : join(values.profile, `${name.replaceAll(' ', '-')}-${host.name}.cpuprofile`),
       });
   };
   await profile(false);
-  const term = await termOf(bench);
-  const [own, before, began] = [ownCpuMs(), sampleUsage([...managers, ...workers]), performance.now()];
+  const term = await termOf(context);
+  const [operatorCpuBefore, before, startedAt] = [
+    ownCpuMs(),
+    sampleUsage([...managers, ...workers]),
+    performance.now(),
+  ];
   let summary: string;
   try {
-    summary = await run(bench);
+    summary = await run(context);
   } catch (error) {
     await printLogs(managers);
     await profile(true);
     throw error;
   }
-  bench.watch.phaseEnded();
-  const seconds = (performance.now() - began) / 1000;
-  const elections = (await termOf(bench)) - term;
+  context.watch.phaseEnded();
+  const seconds = (performance.now() - startedAt) / 1000;
+  const elections = (await termOf(context)) - term;
   if (elections > 0) await printLogs(managers);
   const after = sampleUsage([...managers, ...workers]);
   // A restarted process counts from zero.
-  const used = (host: Host, what: keyof Used): number => {
-    const [was, is] = [before.get(host)?.[what] ?? 0, after.get(host)?.[what] ?? 0];
-    return is >= was ? is - was : is;
+  const used = (host: Host, metric: keyof ResourceUsage): number => {
+    const [previous, current] = [before.get(host)?.[metric] ?? 0, after.get(host)?.[metric] ?? 0];
+    return current >= previous ? current - previous : current;
   };
-  const sum = (hosts: readonly Host[], what: keyof Used): number =>
-    hosts.reduce((all, host) => all + used(host, what), 0);
+  const sum = (hosts: readonly Host[], metric: keyof ResourceUsage): number =>
+    hosts.reduce((all, host) => all + used(host, metric), 0);
   await profile(true);
   const row = {
     phase: name,
@@ -115,10 +120,14 @@ async function measure(bench: Bench, name: string): Promise<Row> {
     leaderCpu: Math.max(...managers.map((host) => used(host, 'cpuMs'))) / 1000,
     managersCpu: sum(managers, 'cpuMs') / 1000,
     workersCpu: sum(workers, 'cpuMs') / 1000,
-    operatorCpu: (ownCpuMs() - own) / 1000,
+    operatorCpu: (ownCpuMs() - operatorCpuBefore) / 1000,
     managersOut: sum(managers, 'outBytes') / 1e6,
   };
-  return { ...row, limit: limitOf(row, waits), says: elections > 0 ? `${summary}; ${elections} elections` : summary };
+  return {
+    ...row,
+    limit: bottleneckOf(row, waits),
+    says: elections > 0 ? `${summary}; ${elections} elections` : summary,
+  };
 }
 
 function print(row: Row): void {
@@ -137,19 +146,25 @@ const options = {
   mesh: values.mesh,
 };
 
-Datacenters.apart();
-const fleet = await Fleet.make(options);
+Datacenters.isolate();
+const fleet = await Fleet.create(options);
 // The fleet's processes exit with this one, but its in-memory folders must be removed.
 for (const signal of ['SIGINT', 'SIGTERM'])
   process.once(signal, () => void fleet.close().finally(() => process.exit(1)));
-const watch = new Watch(fleet);
+const watch = new InvariantMonitor(fleet);
 const joiner = fleet.harness.credentials('operator', 'joiner');
-const bench: Bench = { fleet, watch, joiner, window: Number(values.window), rounds: Number(values.rounds) };
+const context: PhaseContext = {
+  fleet,
+  watch,
+  joiner,
+  concurrency: Number(values.window),
+  rounds: Number(values.rounds),
+};
 const rows: Row[] = [];
 let lost: string[] = [];
 try {
-  await form(bench);
-  if (chosen.includes('failovers')) await setStandby(bench, false);
+  await form(context);
+  if (chosen.includes('failovers')) await setStandby(context, false);
   log(`${options.managers} managers, ${options.workers} workers in ${options.hosts} processes`);
   process.stdout.write(
     '| phase | s | leader’s CPU, s | managers’ | workers’ | operator’s | managers’ output, MB | limited by | |\n' +
@@ -157,14 +172,14 @@ try {
   );
   let watching = Promise.resolve();
   for (const name of chosen) {
-    const row = await measure(bench, name);
+    const row = await measure(context, name);
     rows.push(row);
     print(row);
     if (name === 'join') watching = watch.run();
   }
-  watch.end();
+  watch.stop();
   await watching;
-  lost = await watch.lost();
+  lost = await watch.lostWrites();
 } finally {
   await fleet.close();
 }

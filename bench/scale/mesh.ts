@@ -19,6 +19,6 @@ export class RecordingLink implements MeshLink {
   mtu = (): number | null => null;
   address = (): string | null => this.#setup?.address ?? null;
   set = (setup: MeshSetup): Promise<void> => Promise.resolve(void (this.#setup = setup));
-  keep = (): Promise<boolean> => Promise.resolve(false);
+  repair = (): Promise<boolean> => Promise.resolve(false);
   clear = (): Promise<void> => Promise.resolve(void (this.#setup = null));
 }

@@ -99,9 +99,9 @@ async function reach(
   const isReached = (one: Observed | undefined): boolean => one?.provisioning === 'Succeeded' && goal.isMet(one);
   const cloud = {
     noun: 'machine',
-    look: async (those: readonly string[]) => ({ found: await observe(api, those, signal) }),
+    fetch: async (those: readonly string[]) => ({ found: await observe(api, those, signal) }),
     pace,
-    window: CONCURRENCY,
+    concurrency: CONCURRENCY,
     pollMs: POLL_MS,
     settleMs: SETTLE_MS,
     lagMs: LAG_MS,
@@ -110,9 +110,9 @@ async function reach(
     cloud,
     ids,
     {
-      word: goal.word,
-      already: (one) => (goal.always !== true && isReached(one) ? `already ${goal.word}` : null),
-      async act([id = ''], found) {
+      targetState: goal.word,
+      skipNote: (one) => (goal.always !== true && isReached(one) ? `already ${goal.word}` : null),
+      async send([id = ''], found) {
         const { group, name } = placeOf(id);
         await api.call('changeVm', () => goal.submit(group, name, found.get(id) as Observed), signal);
         accepted.add(id);
@@ -121,7 +121,7 @@ async function reach(
       // The power state can trail the provisioning state, so only `Failed` ends the wait for an accepted operation.
       isBusy: (one) =>
         one.provisioning === 'Updating' || (accepted.has(one.id) && one.provisioning !== 'Failed' && !isReached(one)),
-      leftAs: ({ failure }) => operationError(failure),
+      unchangedError: ({ failure }) => operationError(failure),
     },
     signal,
   );

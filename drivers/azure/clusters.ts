@@ -5,18 +5,18 @@ import type { AzureApi } from './api.ts';
 import { type Sweep, sweepCluster } from './sweep.ts';
 
 /** Lists the machines of the cluster, or of all clusters with a name. `machineOf` builds each from one listing. */
-export async function sweepAll(
+export async function listClusterMachines(
   api: AzureApi,
-  wanted: ClusterTag | ClusterName,
+  selector: ClusterTag | ClusterName,
   signal: AbortSignal,
   machineOf: (cluster: ClusterTag, vm: VirtualMachine, name: string, sweep: Sweep) => Machine,
 ): Promise<Machine[]> {
   const found: Machine[] = [];
-  for (const cluster of await clustersOf(api, wanted, signal)) {
+  for (const cluster of await clustersOf(api, selector, signal)) {
     const sweep = await sweepCluster(api, cluster, signal);
     for (const vm of sweep.machines) {
-      const own = vm.name as string;
-      found.push(machineOf(cluster, vm, sweep.names.get(own) ?? own, sweep));
+      const vmName = vm.name as string;
+      found.push(machineOf(cluster, vm, sweep.names.get(vmName) ?? vmName, sweep));
     }
   }
   return found;

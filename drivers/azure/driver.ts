@@ -20,19 +20,19 @@ import {
 import { fanOut } from '../../src/concurrency/fan-out.ts';
 import { pollDelayMs } from '../../src/concurrency/poll.ts';
 import { realPace, type Pace } from '../../src/concurrency/clock.ts';
-import { requireApiReachable } from '../../src/provision/reach.ts';
+import { requireApiReachable } from '../../src/provision/api-reachability.ts';
 import { AzureApi, type AzurePorts, CONCURRENCY } from './api.ts';
 import { powerMachines, resizeMachines } from './changes.ts';
-import { sweepAll } from './clusters.ts';
+import { listClusterMachines } from './clusters.ts';
 import { regionsLacking, usableImage } from './image.ts';
 import { givenUp, jobsOf, type Job, setName } from './jobs.ts';
 import { machineOf, placeOf } from './machine.ts';
 import { scaleSetBody, withSecurityType } from './machine-body.ts';
 import { ensureSubnet, groupOf } from './network.ts';
 import type { AzureOptions } from './options.ts';
-import { clearRefused, putMachine } from './put-machine.ts';
+import { cleanUpRejected, putMachine } from './put-machine.ts';
 import { closedRegionError, isSizeRefusal, quotaError } from './refusals.ts';
-import { othersIn, removeFailed, removeMachines, staying } from './remove.ts';
+import { foreignResourcesIn, removeFailed, removeMachines, withBlockingResources } from './remove.ts';
 import {
   nameMembers,
   namesMadeBy,
@@ -46,7 +46,7 @@ import {
   withNew,
 } from './sweep.ts';
 import { isArmType, listTypes } from './types.ts';
-import { imageProblems, noImage, noMachinesIn, optionProblems } from './validate.ts';
+import { imageProblems, missingImageProblem, noSizesProblem, optionProblems } from './validate.ts';
 import { requireWrite } from './permissions.ts';
 
 /** Names written before the next look: what Azure takes in a minute. */
@@ -89,9 +89,9 @@ class AzureDriver implements Driver {
     if (problems.length > 0) return problems;
     try {
       await requireApiReachable('Azure', o.endpoint ?? 'https://management.azure.com', process.env, signal);
-      if ((await this.types(signal)).length === 0) return [noMachinesIn(o.region)];
+      if ((await this.types(signal)).length === 0) return [noSizesProblem(o.region)];
       const lacking = await regionsLacking((await this.#api()).look(), o.subscription_id, image, regions, signal);
-      return lacking.length === 0 ? [] : [noImage(image, lacking)];
+      return lacking.length === 0 ? [] : [missingImageProblem(image, lacking)];
     } catch (error) {
       return [problemOf(error, ({ code }) => (/^(driver_auth|config)$/.test(code) ? 'client_id' : null))];
     }
@@ -144,7 +144,7 @@ class AzureDriver implements Driver {
     );
     const refused = yield* this.#submitAll(api, order, missing, waiting, signal);
     // Beside the watch, which may be long and may fail: their addresses are billed.
-    const cleared = Promise.allSettled([clearRefused(api, order, refused, this.#options, signal)]);
+    const cleared = Promise.allSettled([cleanUpRejected(api, order, refused, this.#options, signal)]);
     try {
       yield* this.#watch(api, order, waiting, signal);
     } finally {
@@ -248,7 +248,7 @@ class AzureDriver implements Driver {
   }
 
   async list(wanted: ClusterTag | ClusterName, signal: AbortSignal): Promise<Machine[]> {
-    return sweepAll((await this.#api()).look(), wanted, signal, (cluster, vm, name, sweep) =>
+    return listClusterMachines((await this.#api()).look(), wanted, signal, (cluster, vm, name, sweep) =>
       this.#machine(cluster, vm, name, sweep),
     );
   }
@@ -276,13 +276,13 @@ class AzureDriver implements Driver {
       for (const id of members) if (!there.has(id)) outcomes.set(id, done(id, 'already gone'));
       const going = members.filter((id) => there.has(id));
       const isEmptied = going.length === there.size && !sweep.isShared;
-      const others = isEmptied ? await othersIn(api, group, signal) : [];
+      const others = isEmptied ? await foreignResourcesIn(api, group, signal) : [];
       if (isEmptied && others.length === 0) await removeGroup(api, group, this.#pace, signal);
       else {
         // Names without a tag yet are dealt out in order: when one of them goes, the others would move up.
         for await (const _ of nameMembers(api, clusterId, sweep, signal));
         const gone = await removeMachines(api, going, this.#pace, signal);
-        for (const one of staying(gone, group, others)) outcomes.set(one.name, one);
+        for (const one of withBlockingResources(gone, group, others)) outcomes.set(one.name, one);
       }
       for (const id of going) if (!outcomes.has(id)) outcomes.set(id, done(id));
     }

@@ -1,5 +1,5 @@
 /** The locations in which the subscription can create machines. */
-import type { RegionList } from '../../src/provision/places.ts';
+import type { RegionList } from '../../src/provision/searched-regions.ts';
 import { AzureApi, type AzurePorts } from './api.ts';
 import type { AzureOptions } from './options.ts';
 

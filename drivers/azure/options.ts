@@ -3,7 +3,13 @@ import * as v from 'valibot';
 
 import { count } from '../../src/machines/count-option.ts';
 import { FIREWALL_KEYS } from '../../src/machines/firewall-options.ts';
-import { CertificatesFile, Destination, hasEffect, selectsAccount, STARTS } from '../../src/machines/option-effects.ts';
+import {
+  CertificatesFile,
+  Destination,
+  hasEffect,
+  selectsAccount,
+  IMAGE_EFFECT,
+} from '../../src/machines/option-effects.ts';
 
 const Uuid = v.pipe(
   v.string(),
@@ -43,7 +49,11 @@ export const AzureOptions = v.strictObject({
   ),
   /** publisher:offer:sku:version */
   image: v.optional(
-    v.pipe(v.string(), v.regex(/^[^:]+:[^:]+:[^:]+:[^:]+$/, 'must be publisher:offer:sku:version'), hasEffect(STARTS)),
+    v.pipe(
+      v.string(),
+      v.regex(/^[^:]+:[^:]+:[^:]+:[^:]+$/, 'must be publisher:offer:sku:version'),
+      hasEffect(IMAGE_EFFECT),
+    ),
     'Canonical:ubuntu-24_04-lts:server:latest',
   ),
   /** Azure refuses root and admin. */

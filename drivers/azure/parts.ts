@@ -12,7 +12,7 @@ import { baseOf, ensureSubnet, groupOf, networkName, snapshotGroupOf } from './n
 import type { AzureOptions } from './options.ts';
 import { isOwn } from './ownership.ts';
 import { compareRules, type RuleDifference } from './rules.ts';
-import { othersIn } from './remove.ts';
+import { foreignResourcesIn } from './remove.ts';
 import { isBare } from './snapshots.ts';
 import { removeGroup, unlessNoGroup } from './sweep.ts';
 import { isBalancerName } from './load-balancer-body.ts';
@@ -73,7 +73,7 @@ async function findParts(
 
 async function emptyGroup(api: AzureApi, group: string, signal: AbortSignal): Promise<CloudPart[]> {
   const part = { kind: 'resource group', name: group, id: group, region: null };
-  const others = await othersIn(api, group, signal);
+  const others = await foreignResourcesIn(api, group, signal);
   if (others.length === 0) return [{ ...part, state: 'unused', why: 'contains no machines' }];
   // A load balancer keeps the group in use. doctor reports it separately if it is not declared.
   const foreign = others.filter((name) => !isBalancerName(name));

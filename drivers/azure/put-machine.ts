@@ -9,7 +9,7 @@ import { ensureInterface, groupOf, removeInterface } from './network.ts';
 import type { AzureOptions } from './options.ts';
 import { isSizeRefusal } from './refusals.ts';
 
-/** Returns once Azure accepts the request. Call {@link clearRefused} after a rejection. Throws `BeltError`. */
+/** Returns once Azure accepts the request. Call {@link cleanUpRejected} after a rejection. Throws `BeltError`. */
 export async function putMachine(
   api: AzureApi,
   order: CreateOrder,
@@ -32,15 +32,15 @@ export async function putMachine(
  * Removes the interfaces and addresses of rejected machines, by name. Azure reserves an interface for up to three
  * minutes, so this can take as long. `belt doctor` finds leftovers. Throws only `interrupted`.
  */
-export async function clearRefused(
+export async function cleanUpRejected(
   api: AzureApi,
   order: CreateOrder,
-  refused: ReadonlyMap<string, BeltError>,
+  rejected: ReadonlyMap<string, BeltError>,
   { fallback_types: types }: AzureOptions,
   signal: AbortSignal,
 ): Promise<void> {
   // The next type reuses the interface. After the last type, the unused address would still be billed.
   const hasNext = order.type !== (types.at(-1) ?? order.type);
-  const left = [...refused].filter(([, error]) => !error.retryable && !(isSizeRefusal(error) && hasNext));
-  await eachOf(left, ([name]) => removeInterface(api, groupOf(order.clusterId), name, signal)).catch(failureIn);
+  const abandoned = [...rejected].filter(([, error]) => !error.retryable && !(isSizeRefusal(error) && hasNext));
+  await eachOf(abandoned, ([name]) => removeInterface(api, groupOf(order.clusterId), name, signal)).catch(failureIn);
 }

@@ -4,14 +4,14 @@ import { AzureApi, type AzurePorts } from './api.ts';
 import type { AzureOptions } from './options.ts';
 
 /** Makes one call per region. Spot machines have a separate quota and do not count toward the regular one. */
-export function createAllowances(options: AzureOptions, ports: AzurePorts = {}): QuotaReader {
+export function createQuotaReader(options: AzureOptions, ports: AzurePorts = {}): QuotaReader {
   return async (regions, signal, spot) => {
     const api = (await AzureApi.open(options, ports)).look();
     const found: Quota[] = [];
-    const which = spot ? 'lowPriorityCores' : 'cores';
+    const quotaName = spot ? 'lowPriorityCores' : 'cores';
     for (const region of regions) {
       const list = () => api.compute.usage.list(region, { abortSignal: signal });
-      const cores = (await api.all('groupRead', list, signal)).find(({ name }) => name.value === which);
+      const cores = (await api.all('groupRead', list, signal)).find(({ name }) => name.value === quotaName);
       if (cores !== undefined) found.push({ of: 'vCPUs', region, most: cores.limit, used: cores.currentValue });
     }
     return found;

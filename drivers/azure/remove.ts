@@ -18,7 +18,7 @@ import { readsEverything } from './permissions.ts';
 import { disksIn, resourcesIn, unlessNoGroup } from './sweep.ts';
 
 const POLL_MS = 5_000;
-const GONE_MS = 900_000;
+const DELETE_TIMEOUT_MS = 900_000;
 
 /** Returns once Azure accepts the deletion. `id` is `group/name`. */
 async function deleteMachine(api: AzureApi, id: string, signal: AbortSignal): Promise<void> {
@@ -65,19 +65,26 @@ export async function removeMachines(
     }
     return { found };
   };
-  const view = { noun: 'machine', look: poll, pace, window: CONCURRENCY, pollMs: POLL_MS, settleMs: GONE_MS };
+  const view = {
+    noun: 'machine',
+    fetch: poll,
+    pace,
+    concurrency: CONCURRENCY,
+    pollMs: POLL_MS,
+    settleMs: DELETE_TIMEOUT_MS,
+  };
   const change = {
-    word: 'gone',
-    already: () => null,
-    gone: (id: string) => done(id, 'already gone'),
-    act: ([id = '']: readonly string[]) => deleteMachine(api, id, signal),
+    targetState: 'gone',
+    skipNote: () => null,
+    whenMissing: (id: string) => done(id, 'already gone'),
+    send: ([id = '']: readonly string[]) => deleteMachine(api, id, signal),
     isReached: (vm: VirtualMachine | undefined) => vm === undefined,
   };
   return (await changeMachines(view, ids, change, signal)).outcomes;
 }
 
 /** Annotates the outcomes with the resources that prevent deletion of the resource group. */
-export function staying(gone: readonly Outcome[], group: string, others: readonly string[]): Outcome[] {
+export function withBlockingResources(gone: readonly Outcome[], group: string, others: readonly string[]): Outcome[] {
   if (others.length === 0) return [...gone];
   return noteLeft(gone, usedByOthers(`resource group ${group}`, others));
 }
@@ -94,7 +101,7 @@ const MANAGED_TYPES = new Set([
 const LISTED_SEPARATELY = /^microsoft\.compute\/(disks|virtualmachines)(\/|$)/i;
 
 /** Returns the names of user-owned resources in a group, excluding machines. */
-export async function othersIn(api: AzureApi, group: string, signal: AbortSignal): Promise<string[]> {
+export async function foreignResourcesIn(api: AzureApi, group: string, signal: AbortSignal): Promise<string[]> {
   const disks = (await disksIn(api, group, signal)).filter((disk) => disk.osType === undefined || !isOwn(disk));
   const rest = (await resourcesIn(api, group, signal)).filter(
     ({ type = '', ...one }) => !LISTED_SEPARATELY.test(type) && !(MANAGED_TYPES.has(type.toLowerCase()) && isOwn(one)),

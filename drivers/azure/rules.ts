@@ -10,7 +10,8 @@ import type { BalancerSettings } from '../../src/planning/load-balancers/model.t
 export const RULE_LIMITS: RuleLimits = { rules: 1000, sources: null };
 
 /** The names that belt gives its rules. */
-const OWN = /^belt-(close-members|(base|managers|peers|services)-(tcp|udp|esp|icmp)-(all|\d+)(-\d+){0,2})$/;
+const MANAGED_RULE_NAME =
+  /^belt-(close-members|(base|managers|peers|services)-(tcp|udp|esp|icmp)-(all|\d+)(-\d+){0,2})$/;
 /** The rules of a load balancer, with its name. */
 const BALANCER_RULE = /^belt-lb-([a-z0-9-]+)_(?:clients|probe)$/;
 /** Rules of early versions. Users choose such names too, so the priority and the protocol must match as well. */
@@ -35,7 +36,7 @@ type DesiredRule = SecurityRule & { readonly name: string; readonly priority: nu
 const PROTOCOL: Readonly<Record<Protocol, string>> = { tcp: 'Tcp', udp: 'Udp', esp: 'Esp', icmp: 'Icmp' };
 
 /** Azure allows all traffic within a virtual network unless a rule denies it. */
-const CLOSE_MEMBERS: DesiredRule = {
+const DENY_VNET_RULE: DesiredRule = {
   name: 'belt-close-members',
   priority: LAST_PRIORITY,
   protocol: '*',
@@ -64,13 +65,13 @@ function prefixesOf({ sources }: Rule): string[][] {
 
 /**
  * Planned rules as inbound rules. One group covers the whole subnet, so a rule for specific machines uses their private
- * addresses (`behind`) as its destination. The last rule closes what Azure leaves open between machines of a network.
+ * addresses (`destinations`) as its destination. The last rule closes what Azure leaves open between machines of a network.
  */
 export function securityRules(
   rules: readonly Rule[],
-  behind: Readonly<Partial<Record<Rule['to'], readonly string[]>>> = {},
+  destinations: Readonly<Partial<Record<Rule['to'], readonly string[]>>> = {},
 ): DesiredRule[] {
-  const addressesOf = ({ to }: Rule): readonly string[] => (to === 'members' ? ['*'] : (behind[to] ?? []));
+  const addressesOf = ({ to }: Rule): readonly string[] => (to === 'members' ? ['*'] : (destinations[to] ?? []));
   const needed = rules.filter((rule) => addressesOf(rule).length > 0);
   const named = new Map<string, number>();
   const allowed = needed.flatMap((rule) => {
@@ -92,7 +93,7 @@ export function securityRules(
       };
     });
   });
-  return [...allowed.map((rule, at): DesiredRule => ({ ...rule, priority: FIRST_PRIORITY + at })), CLOSE_MEMBERS];
+  return [...allowed.map((rule, at): DesiredRule => ({ ...rule, priority: FIRST_PRIORITY + at })), DENY_VNET_RULE];
 }
 
 /** The rules for a balancer's members. Its probes belong to the tag `VirtualNetwork`, which the last rule denies. */
@@ -142,7 +143,7 @@ export interface ComparisonScope {
 function isOurs(rule: SecurityRule): boolean {
   const { name = '', direction, access, priority, protocol, destinationPortRanges: ports = [] } = rule;
   if (direction === 'Outbound') return false;
-  if (OWN.test(name) || BALANCER_RULE.test(name)) return true;
+  if (MANAGED_RULE_NAME.test(name) || BALANCER_RULE.test(name)) return true;
   const hasOwnPorts = protocol === 'Esp' || ports.some((port) => ['2376', '2378', '7946'].includes(port));
   return access === 'Allow' && hasOwnPorts && LEGACY.has(`${name} ${priority} ${protocol}`);
 }
@@ -159,40 +160,41 @@ export function compareRules(
     !(keepOperators && OPERATOR_RULES.test(name));
   const foreign = actual.filter((rule) => !isOurs(rule));
   const kept = inbound.filter((rule) => isOurs(rule) && !isCompared(rule));
-  const wanted = assignPriorities(planned, inbound, [...foreign, ...kept]);
-  const wantedTexts = new Map(wanted.map((rule) => [rule.name, textOf(rule)]));
+  const desired = assignPriorities(planned, inbound, [...foreign, ...kept]);
+  const desiredTexts = new Map(desired.map((rule) => [rule.name, textOf(rule)]));
   const existing = new Map(inbound.map((rule) => [rule.name ?? '', textOf(rule)]));
   return {
-    missing: wanted.filter(({ name }) => !existing.has(name)).map(({ name }) => name),
+    missing: desired.filter(({ name }) => !existing.has(name)).map(({ name }) => name),
     surplus: inbound
-      .filter((rule) => isOurs(rule) && isCompared(rule) && wantedTexts.get(rule.name ?? '') !== textOf(rule))
-      .map(described),
-    foreign: inbound.filter((rule) => !isOurs(rule)).map(described),
-    rules: [...wanted, ...kept, ...foreign],
+      .filter((rule) => isOurs(rule) && isCompared(rule) && desiredTexts.get(rule.name ?? '') !== textOf(rule))
+      .map(describeRule),
+    foreign: inbound.filter((rule) => !isOurs(rule)).map(describeRule),
+    rules: [...desired, ...kept, ...foreign],
   };
 }
 
 /** Assigns priorities. An existing rule keeps its own, since users place their rules before and after it. */
 function assignPriorities(
-  wanted: readonly DesiredRule[],
+  desired: readonly DesiredRule[],
   inbound: readonly SecurityRule[],
   others: readonly SecurityRule[],
 ): DesiredRule[] {
   const current = new Map(inbound.map(({ name, priority }) => [name, priority]));
   const taken = new Set([
     ...others.filter(({ direction }) => direction !== 'Outbound').map(({ priority }) => priority),
-    ...wanted.map(({ name }) => current.get(name)),
+    ...desired.map(({ name }) => current.get(name)),
   ]);
-  return wanted.map((rule) => {
+  return desired.map((rule) => {
     const isLast = rule.priority === LAST_PRIORITY;
     const priority =
-      current.get(rule.name) ?? (isLast ? free(LAST_PRIORITY, -1, taken) : free(FIRST_PRIORITY, 1, taken));
+      current.get(rule.name) ??
+      (isLast ? nextFreePriority(LAST_PRIORITY, -1, taken) : nextFreePriority(FIRST_PRIORITY, 1, taken));
     taken.add(priority);
     return { ...rule, priority };
   });
 }
 
-function free(from: number, step: number, taken: ReadonlySet<number | undefined>): number {
+function nextFreePriority(from: number, step: number, taken: ReadonlySet<number | undefined>): number {
   let priority = from;
   while (taken.has(priority)) priority += step;
   return priority;
@@ -211,6 +213,6 @@ function textOf(rule: SecurityRule): string {
   ]);
 }
 
-function described({ name = '', protocol, sourceAddressPrefix: from }: SecurityRule): string {
+function describeRule({ name = '', protocol, sourceAddressPrefix: from }: SecurityRule): string {
   return `${name} (${protocol}${from === undefined ? '' : ` ${from}`})`;
 }

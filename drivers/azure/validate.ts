@@ -53,14 +53,14 @@ export function imageProblems(image: string): Problem[] {
 }
 
 /** The configured region offers no size. */
-export const noMachinesIn = (region: string): Problem => ({
+export const noSizesProblem = (region: string): Problem => ({
   key: 'region',
   message: `Azure offers no VM sizes in ${region}`,
   hint: cmd`belt cluster update azure.region=${DEFAULT_REGION}`,
 });
 
 /** The image is unavailable in these regions. */
-export const noImage = (image: string, regions: readonly string[]): Problem => ({
+export const missingImageProblem = (image: string, regions: readonly string[]): Problem => ({
   key: 'image',
   message: `Azure has no image ${image} in ${regions.join(', ')}`,
   hint: image.startsWith('/') ? cmd`az image list --output table` : cmd`az vm image list --output table`,

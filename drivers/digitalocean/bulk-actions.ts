@@ -12,17 +12,17 @@ import { clusterTag, readTags } from './tags.ts';
  */
 export function bulkActions(
   api: DigitalOceanApi,
-  one: (id: string) => Promise<unknown>,
+  byId: (id: string) => Promise<unknown>,
   byTag: ((tag: string) => Promise<unknown>) | null,
   signal: AbortSignal,
 ): CloudRequest<Droplet> {
   const tagOf = (ids: readonly string[], found: ReadonlyMap<string, Droplet>): string | null =>
-    byTag !== null && ids.length > BATCH ? wholeCluster(found, ids) : null;
+    byTag !== null && ids.length > BATCH ? exactClusterTag(found, ids) : null;
   return {
     calls: (ids, found) => (tagOf(ids, found) === null ? ids.map((id) => [id]) : [ids]),
-    act: async (ids, found) => {
+    send: async (ids, found) => {
       const tag = tagOf(ids, found);
-      if (tag === null) return one(ids[0] ?? '');
+      if (tag === null) return byId(ids[0] ?? '');
       // A user's droplet may carry the tag to use the cluster's firewall. A rejected bulk call is retried per droplet.
       const requested = new Set(ids);
       if ((await api.dropletsByTag(tag, signal)).some(({ id }) => !requested.has(String(id))))
@@ -36,7 +36,7 @@ export function bulkActions(
  * Returns the tag of the cluster that consists of exactly these droplets, or null. Also returns null if any has a GPU,
  * because GPU droplets cannot be listed by tag.
  */
-function wholeCluster(before: ReadonlyMap<string, Droplet>, ids: readonly string[]): string | null {
+function exactClusterTag(before: ReadonlyMap<string, Droplet>, ids: readonly string[]): string | null {
   const clusterId = readTags((before.get(ids[0] as string) as Droplet).tags)['belt.cluster-id'];
   if (clusterId === undefined) return null;
   const tag = clusterTag(clusterId);

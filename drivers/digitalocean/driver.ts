@@ -24,7 +24,7 @@ import {
 } from '../../src/provision/driver.ts';
 import { firewallProblems } from '../../src/provision/firewall.ts';
 import { clearedUp } from '../../src/provision/parts.ts';
-import { requireApiReachable } from '../../src/provision/reach.ts';
+import { requireApiReachable } from '../../src/provision/api-reachability.ts';
 import { askFor } from '../../src/provision/secret-prompt.ts';
 import { Actions } from './actions.ts';
 import type { Droplet } from './responses.ts';
@@ -207,7 +207,7 @@ class DigitalOceanDriver implements Driver {
       isBusy: actions.isBusy,
       failure: actions.failure,
       // A shutdown that a machine ignores becomes a power cut.
-      harder: action === 'stop' ? { afterMs: SHUTDOWN_MS, ...actOn('power_off') } : undefined,
+      escalation: action === 'stop' ? { afterMs: SHUTDOWN_MS, ...actOn('power_off') } : undefined,
     };
     // A droplet looks the same before and after a reboot.
     const isDone = (droplet: Droplet): boolean => action !== 'reboot' && goal.isReached(droplet);
@@ -220,10 +220,10 @@ class DigitalOceanDriver implements Driver {
     const actions = new Actions(api, signal);
     const isSo = (droplet: Droplet | undefined): boolean => droplet?.size_slug === type;
     const change = {
-      word: type,
-      already: (droplet: Droplet) => (isSo(droplet) ? `already ${type}` : null),
+      targetState: type,
+      skipNote: (droplet: Droplet) => (isSo(droplet) ? `already ${type}` : null),
       // Without `disk` the droplet can be made smaller again later.
-      act: ([id = '']: readonly string[]) => actions.start(id, 'resize', { size: type, disk: false }),
+      send: ([id = '']: readonly string[]) => actions.start(id, 'resize', { size: type, disk: false }),
       isBusy: actions.isBusy,
       failure: actions.failure,
       isReached: isSo,
@@ -240,19 +240,19 @@ class DigitalOceanDriver implements Driver {
       api.destroy(id, signal).catch((error: unknown) => {
         if (!isNotFound(failureIn(error))) throw error;
       });
-    const { calls, act } = bulkActions(api, one, (tag) => api.destroyByTag(tag, signal), signal);
+    const { calls, send: act } = bulkActions(api, one, (tag) => api.destroyByTag(tag, signal), signal);
     let untagged: Promise<void> | undefined;
     const change = {
       calls,
-      act: async (those: readonly string[], found: ReadonlyMap<string, Droplet>) => {
+      send: async (those: readonly string[], found: ReadonlyMap<string, Droplet>) => {
         await (untagged ??= removeOrderTags(api, among(found, ids), signal));
         await act(those, found);
       },
-      word: 'gone',
-      already: () => null,
+      targetState: 'gone',
+      skipNote: () => null,
       // Deleted ones are listed as they were for up to a minute: a create of their names would find them there.
       isReached: (droplet: Droplet | undefined) => droplet === undefined,
-      gone: (id: string) => done(id, 'already gone'),
+      whenMissing: (id: string) => done(id, 'already gone'),
     };
     const { outcomes, before } = await changeMachines(this.#view(api, signal), ids, change, signal);
     return clearedUp(outcomes, () => this.#removeNetworks(api, before, new Set(ids), signal));
@@ -266,13 +266,13 @@ class DigitalOceanDriver implements Driver {
   ): CloudView<Droplet> {
     return {
       noun: 'droplet',
-      look: async () => {
+      fetch: async () => {
         const found = new Map((await api.dropletsByTag(EVERY, signal)).map((droplet) => [String(droplet.id), droplet]));
         await onList?.(found);
         return { found };
       },
       pace: this.#pace,
-      window: this.#options.concurrency,
+      concurrency: this.#options.concurrency,
       pollMs: POLL_MS,
       settleMs: SETTLE_MS,
       lagMs: LOOKUP_GAP_MS,

@@ -3,7 +3,7 @@
  * tag.
  */
 import { RULE_SETS } from '../../src/planning/network/rules.ts';
-import { type Firewalls, type PlannedPlace, type RuleChange, setIn } from '../../src/provision/firewall.ts';
+import { type Firewalls, type PlannedPlace, type RuleChange, ruleSetOf } from '../../src/provision/firewall.ts';
 import { partName } from '../../src/provision/parts.ts';
 import { type ApiPorts, DigitalOceanApi } from './api.ts';
 import { putFirewall, rangesOf } from './network.ts';
@@ -34,9 +34,9 @@ interface RulesOfSet {
 }
 
 /** A firewall spans all regions, so each set combines the rules of all locations. */
-function setsOver(places: readonly PlannedPlace[]): RulesOfSet[] {
+function mergeRuleSets(places: readonly PlannedPlace[]): RulesOfSet[] {
   return RULE_SETS.map((set) => {
-    const parts = places.map((place) => setIn(place, set));
+    const parts = places.map((place) => ruleSetOf(place, set));
     const rules = merged(parts.flatMap((part) => part.rules));
     return { set, rules, ids: new Set(parts.flatMap(({ machines }) => machines.map(({ id }) => id))) };
   });
@@ -54,7 +54,7 @@ async function applyAll(
   const members = await rangesOf(api, clusterId, signal);
   const tag = clusterTag(clusterId);
   const tags = { base: tag, managers: managersTag(clusterId), peers: tag, services: servicesTag(clusterId) };
-  const sets = setsOver(places);
+  const sets = mergeRuleSets(places);
   const put = async ({ set, rules }: RulesOfSet): Promise<void> => {
     const scope = { ...baseScope, tag, isForPeers: set === 'peers', isForManagers: set === 'managers' };
     const entry = { name: partName(clusterId, set), tag: tags[set], wanted: inboundRules(rules, members) };
@@ -92,12 +92,12 @@ async function retag(
 ): Promise<void> {
   const droplets = await api.dropletsByTag(clusterTag(clusterId), signal);
   for (const { tag, ids } of tags) {
-    const wrong = droplets.filter((one) => ids.has(String(one.id)) === isOn && one.tags.includes(tag) !== isOn);
-    if (wrong.length > 0)
+    const mismatched = droplets.filter((one) => ids.has(String(one.id)) === isOn && one.tags.includes(tag) !== isOn);
+    if (mismatched.length > 0)
       await api.tagDroplets(
         tag,
         isOn,
-        wrong.map(({ id }) => id),
+        mismatched.map(({ id }) => id),
         signal,
       );
   }

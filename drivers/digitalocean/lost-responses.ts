@@ -13,7 +13,7 @@ export const LOOKUP_GAP_MS = 2_000;
 /** A gateway times out long before the call ends, so its droplets can appear this late. */
 const LATE_MS = 30_000;
 
-interface Ordered {
+interface OrderContext {
   readonly api: DigitalOceanApi;
   readonly orderId: string;
   readonly pace: Pace;
@@ -21,7 +21,7 @@ interface Ordered {
 
 /** Returns the order's existing droplets by name. Tags can lag after a crashed run, as after a lost response. */
 export async function findExistingDroplets(
-  { api, orderId, pace }: Ordered,
+  { api, orderId, pace }: OrderContext,
   isResumed: boolean,
   signal: AbortSignal,
 ): Promise<Map<string, Droplet>> {
@@ -41,7 +41,7 @@ export async function findExistingDroplets(
 /** Finds the named droplets by order tag, then by name if the tag does not list them yet. */
 export async function lookUp(
   names: readonly string[],
-  { api, orderId, pace }: Ordered,
+  { api, orderId, pace }: OrderContext,
   signal: AbortSignal,
 ): Promise<Droplet[]> {
   const found = new Map<string, Droplet>();
@@ -61,8 +61,8 @@ export async function lookUp(
 /** Yields the created droplets. After a lost response, finishes by removing duplicates that appeared late. */
 export async function* withoutDuplicates(
   results: AsyncIterable<Created>,
-  hasLost: () => boolean,
-  { api, orderId, pace }: Ordered,
+  hasLostResponse: () => boolean,
+  { api, orderId, pace }: OrderContext,
   signal: AbortSignal,
 ): AsyncIterable<Created> {
   const reported = new Map<string, string | null>();
@@ -71,7 +71,7 @@ export async function* withoutDuplicates(
     else reported.set(one.name, one.id);
     yield one;
   }
-  if (!hasLost()) return;
+  if (!hasLostResponse()) return;
   await pace.sleep(LATE_MS, signal);
   const all = await api.dropletsByTag(orderTag(orderId), signal);
   const late = all.filter(({ name, id }) => reported.has(name) && reported.get(name) !== String(id));

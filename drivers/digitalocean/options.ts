@@ -3,14 +3,14 @@ import * as v from 'valibot';
 
 import { count } from '../../src/machines/count-option.ts';
 import { FIREWALL_KEYS } from '../../src/machines/firewall-options.ts';
-import { Destination, hasEffect, selectsAccount, STARTS } from '../../src/machines/option-effects.ts';
+import { Destination, hasEffect, selectsAccount, IMAGE_EFFECT } from '../../src/machines/option-effects.ts';
 import { SshUser } from '../../src/machines/user-option.ts';
 
 export const DigitalOceanOptions = v.strictObject({
   /** The account's token (`DIGITALOCEAN_ACCESS_TOKEN`). */
   token: v.optional(v.pipe(v.string(), v.minLength(1), selectsAccount)),
   region: v.optional(v.pipe(v.string(), v.regex(/^[a-z]{3}[0-9]?$/, 'must be a region such as sgp1')), 'nyc3'),
-  image: v.optional(v.pipe(v.string(), v.minLength(1), hasEffect(STARTS)), 'debian-13-x64'),
+  image: v.optional(v.pipe(v.string(), v.minLength(1), hasEffect(IMAGE_EFFECT)), 'debian-13-x64'),
   ssh_user: v.optional(SshUser, 'root'),
   /** A key that is in the account already, by fingerprint or id, and may log in besides the cluster's own. */
   ssh_key_fingerprint: v.optional(

@@ -13,12 +13,12 @@ export async function removeOrderTags(
   deleted: readonly Droplet[],
   signal: AbortSignal,
 ): Promise<void> {
-  const carried = Map.groupBy(
+  const byTag = Map.groupBy(
     deleted.flatMap(({ tags }) => tags.filter(isOrderTag)),
     (tag) => tag,
   );
   try {
-    for (const [tag, { length }] of carried)
+    for (const [tag, { length }] of byTag)
       if ((await api.tagged(tag, signal)) === length) await api.deleteTag(tag, signal);
   } catch (error) {
     failureIn(error);

@@ -4,7 +4,7 @@ import { type ApiPorts, DigitalOceanApi } from './api.ts';
 import type { DigitalOceanOptions } from './options.ts';
 
 /** Makes two calls, regardless of the number of regions. */
-export function createAllowances(options: DigitalOceanOptions, ports: ApiPorts = {}): QuotaReader {
+export function createQuotaReader(options: DigitalOceanOptions, ports: ApiPorts = {}): QuotaReader {
   return async (_regions, signal) => {
     const api = (await DigitalOceanApi.open(options, ports)).look();
     const [{ droplet_limit: most }, used] = await Promise.all([api.account(signal), api.countDroplets(signal)]);

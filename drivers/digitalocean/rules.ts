@@ -32,36 +32,36 @@ export interface RuleDifference {
  */
 export function compareRules(
   firewall: Pick<Firewall, 'inbound_rules'>,
-  wanted: readonly InboundRule[],
+  desired: readonly InboundRule[],
   scope: Judgement,
 ): RuleDifference {
   const found: readonly FoundRule[] = firewall.inbound_rules ?? [];
   const plain = plainRules(found);
-  const wantedTexts = new Set(ruleTexts(wanted));
-  const ownerOf = ownerIn(plain, wantedTexts, scope);
+  const desiredTexts = new Set(ruleTexts(desired));
+  const ownerOf = ownerIn(plain, desiredTexts, scope);
   const surplus: string[] = [];
   const foreign: string[] = [];
   const kept: FoundRule[] = [];
   for (const rule of found) {
     const textOf = (name: string): string => `${allows(rule) ? '' : `${rule['action']} `}${portOf(rule)} ${name}`;
     const owner = (name: string) => (plain.includes(rule) ? ownerOf(rule, name) : null);
-    const stays = (name: string): boolean =>
+    const isKept = (name: string): boolean =>
       owner(name) === null || (scope.keepOperators && owner(name) === 'operator');
-    const isSurplus = (name: string): boolean => !stays(name) && !wantedTexts.has(textOf(name));
+    const isSurplus = (name: string): boolean => !isKept(name) && !desiredTexts.has(textOf(name));
     const [names, resources] = [namesOf(rule), resourcesOf(rule)];
     surplus.push(...names.filter(isSurplus).map(textOf));
     foreign.push(...[...names.filter((name) => owner(name) === null), ...resources].map(textOf));
-    if (!names.some(stays) && resources.length === 0 && names.length > 0) continue;
+    if (!names.some(isKept) && resources.length === 0 && names.length > 0) continue;
     kept.push(names.some(isSurplus) ? without(rule, isSurplus) : rule);
   }
   const existing = new Set(ruleTexts(found.filter(allows)));
   const covered = new Set(ruleTexts(kept.filter(allows)));
-  const own = wanted.map((rule) => without(rule, (name) => covered.has(`${portOf(rule)} ${name}`)));
+  const managed = desired.map((rule) => without(rule, (name) => covered.has(`${portOf(rule)} ${name}`)));
   return {
-    missing: [...wantedTexts].filter((text) => !existing.has(text)),
+    missing: [...desiredTexts].filter((text) => !existing.has(text)),
     surplus,
     foreign,
-    rules: [...own.filter((rule) => namesOf(rule).length > 0), ...kept],
+    rules: [...managed.filter((rule) => namesOf(rule).length > 0), ...kept],
   };
 }
 

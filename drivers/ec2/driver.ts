@@ -198,7 +198,7 @@ class Ec2Driver implements Driver {
     const change = {
       ...goal,
       ...request,
-      already: (one: Found) => (before.set(one.instance.InstanceId, one.instance), goal.already(one)),
+      skipNote: (one: Found) => (before.set(one.instance.InstanceId, one.instance), goal.skipNote(one)),
       failure: ({ instance }: Found) =>
         action === 'start' ? failedStart(before.get(instance.InstanceId), instance) : null,
     };
@@ -212,8 +212,8 @@ class Ec2Driver implements Driver {
     }, 1);
     const change = {
       ...request,
-      word: type,
-      already: ({ instance }: Found) => (instance.InstanceType === type ? `already ${type}` : null),
+      targetState: type,
+      skipNote: ({ instance }: Found) => (instance.InstanceType === type ? `already ${type}` : null),
       isReached: (one: Found | undefined) => one?.instance.InstanceType === type,
       isRunning: ({ instance }: Found) => ['new', 'active'].includes(this.#status(instance)),
     };
@@ -230,7 +230,7 @@ class Ec2Driver implements Driver {
       }),
     );
     const gone = (id: string): Outcome => done(id, 'already gone');
-    const change = { ...request, word: 'gone', already: () => null, gone };
+    const change = { ...request, targetState: 'gone', skipNote: () => null, whenMissing: gone };
     const { outcomes, before } = await changeMachines(this.#view(signal), ids, change, signal);
     return clearedUp(outcomes, () => this.#removeNetworks(before, new Set(ids), signal));
   }
@@ -241,7 +241,7 @@ class Ec2Driver implements Driver {
     size: number = BATCH,
   ): CloudRequest<Found> {
     return {
-      act: async (ids) => act(await this.#regions.open(regionOfId(ids[0] ?? '')), ids.map(withinRegion)),
+      send: async (ids) => act(await this.#regions.open(regionOfId(ids[0] ?? '')), ids.map(withinRegion)),
       calls: (ids) =>
         [...Map.groupBy(ids, regionOfId).values()].flatMap((group) =>
           Array.from({ length: Math.ceil(group.length / size) }, (_, n) => group.slice(n * size, (n + 1) * size)),
@@ -253,12 +253,12 @@ class Ec2Driver implements Driver {
   #view(signal: AbortSignal): CloudView<Found> {
     return {
       noun: 'instance',
-      look: async (ids) => {
+      fetch: async (ids) => {
         const { found, down } = await this.#regions.byId(ids, signal);
-        return { found, silent: (id) => down.get(regionOfId(id)) };
+        return { found, regionError: (id) => down.get(regionOfId(id)) };
       },
       pace: this.#pace,
-      window: CONCURRENCY,
+      concurrency: CONCURRENCY,
       pollMs: POLL_MS,
       settleMs: SETTLE_MS,
       lagMs: LAG_MS,

@@ -4,9 +4,14 @@ import type * as Sdk from '@aws-sdk/client-ec2';
 import type { Rule, RuleSet } from '../../src/planning/network/rules.ts';
 import type { Firewalls } from '../../src/provision/firewall.ts';
 import { partName } from '../../src/provision/parts.ts';
-import { applyByGroups, type GroupHolder, type GroupPlace, type OpenedGroup } from '../../src/provision/rule-groups.ts';
+import {
+  applyByGroups,
+  type GroupHolder,
+  type SecurityGroupApi,
+  type OpenedGroup,
+} from '../../src/provision/rule-groups.ts';
 import type { Ec2Ports, Ec2Region } from './api.ts';
-import { closeGroup, findGroup, requireGroup, openGroup } from './groups.ts';
+import { revokeRules, findGroup, requireGroup, addMissingRules } from './groups.ts';
 import type { Ec2Options } from './options.ts';
 import { Regions } from './regions.ts';
 import { RULE_LIMITS, ruleTexts } from './rules.ts';
@@ -29,7 +34,12 @@ export function createFirewalls(options: Ec2Options, ports: Ec2Ports = {}): Fire
   };
 }
 
-async function groupsIn(region: Ec2Region, clusterId: string, vpc: string, signal: AbortSignal): Promise<GroupPlace> {
+async function groupsIn(
+  region: Ec2Region,
+  clusterId: string,
+  vpc: string,
+  signal: AbortSignal,
+): Promise<SecurityGroupApi> {
   const requireSet = (set: RuleSet) => requireGroup(region, clusterId, vpc, partName(clusterId, set), signal);
   const { GroupId: members = '' } = await requireSet('base');
   return {
@@ -38,14 +48,14 @@ async function groupsIn(region: Ec2Region, clusterId: string, vpc: string, signa
         ? requireSet(set)
         : findGroup(region, vpc, partName(clusterId, set), signal));
       if (group === undefined) return null;
-      const wanted = { rules, members, keepNetworks: false };
-      const { missing, surplus, foreign } = await openGroup(region, clusterId, group, wanted, signal);
+      const desired = { rules, members, keepNetworks: false };
+      const { missing, surplus, foreign } = await addMissingRules(region, clusterId, group, desired, signal);
       return {
         id: group.GroupId ?? '',
         added: ruleTexts(missing),
         removed: ruleTexts(surplus),
         foreign,
-        close: () => closeGroup(region, group, surplus, signal),
+        close: () => revokeRules(region, group, surplus, signal),
       };
     },
     async holders(): Promise<GroupHolder[]> {
@@ -53,14 +63,19 @@ async function groupsIn(region: Ec2Region, clusterId: string, vpc: string, signa
       return instances.map((instance) => ({
         machine: `${region.name}/${instance.InstanceId}`,
         groups: (instance.SecurityGroups ?? []).map(({ GroupId = '' }) => GroupId),
-        change: async (groups) => void (await region.call('mutate', regroup(region, instance, groups), signal)),
+        change: async (groups) =>
+          void (await region.call('mutate', setGroupsCommand(region, instance, groups), signal)),
       }));
     },
   };
 }
 
 /** EC2 requires an interface id if an instance has several. belt uses the one that the instance was created with. */
-function regroup({ sdk }: Ec2Region, { InstanceId, NetworkInterfaces = [] }: Sdk.Instance, groups: readonly string[]) {
+function setGroupsCommand(
+  { sdk }: Ec2Region,
+  { InstanceId, NetworkInterfaces = [] }: Sdk.Instance,
+  groups: readonly string[],
+) {
   const Groups = [...groups];
   const first = NetworkInterfaces.find(({ Attachment }) => Attachment?.DeviceIndex === 0);
   return first !== undefined && NetworkInterfaces.length > 1

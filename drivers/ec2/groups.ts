@@ -1,7 +1,7 @@
 /** The cluster's security groups and their rules. */
 import type * as Sdk from '@aws-sdk/client-ec2';
 import { BeltError, isBeltError } from '../../src/errors.ts';
-import type { WantedRules } from '../../src/provision/firewall.ts';
+import type { DesiredRules } from '../../src/provision/firewall.ts';
 import { type Ec2Region, OURS } from './api.ts';
 import { compareRules, RULE_LIMITS, type RuleDifference, ruleTexts } from './rules.ts';
 
@@ -55,33 +55,33 @@ export async function requireGroup(
 }
 
 /** Reconciles the group's rules. Adds before removing, so an operator allowed by both sets is never locked out. */
-export async function completeGroup(
+export async function reconcileGroup(
   region: Ec2Region,
   clusterId: string,
   group: Sdk.SecurityGroup,
-  wanted: WantedRules,
+  desired: DesiredRules,
   signal: AbortSignal,
 ): Promise<void> {
-  const { surplus } = await openGroup(region, clusterId, group, wanted, signal);
-  await closeGroup(region, group, surplus, signal);
+  const { surplus } = await addMissingRules(region, clusterId, group, desired, signal);
+  await revokeRules(region, group, surplus, signal);
 }
 
 /**
  * Adds missing rules and returns surplus ones. Foreign rules, and rules of a group without belt's tag, are never
  * surplus. If both sets would exceed the group's limit, the surplus is removed first.
  */
-export async function openGroup(
+export async function addMissingRules(
   region: Ec2Region,
   clusterId: string,
   group: Sdk.SecurityGroup,
-  { rules, members, keepNetworks }: WantedRules,
+  { rules, members, keepNetworks }: DesiredRules,
   signal: AbortSignal,
 ): Promise<RuleDifference> {
   const { sdk } = region;
   const { GroupId } = group;
   const isOurs = group.Tags?.some(({ Key, Value }) => Key === 'belt.cluster-id' && Value === clusterId) === true;
-  const { missing, surplus: over, foreign } = compareRules(group, rules, members, keepNetworks);
-  const surplus = isOurs ? over : [];
+  const { missing, surplus: unplanned, foreign } = compareRules(group, rules, members, keepNetworks);
+  const surplus = isOurs ? unplanned : [];
   // One duplicate rule would fail the whole call, so only missing rules are sent.
   if (missing.length > 0) {
     const command = new sdk.AuthorizeSecurityGroupIngressCommand({ GroupId, IpPermissions: missing });
@@ -91,7 +91,7 @@ export async function openGroup(
       // Keep the old rules if the new ones would still not fit.
       if (ruleTexts(group.IpPermissions ?? []).length + missing.length - surplus.length > RULE_LIMITS.rules)
         throw error;
-      await closeGroup(region, group, surplus, signal);
+      await revokeRules(region, group, surplus, signal);
       await add();
     });
   }
@@ -99,7 +99,7 @@ export async function openGroup(
 }
 
 /** Removes rules from a group. */
-export async function closeGroup(
+export async function revokeRules(
   region: Ec2Region,
   { GroupId }: Sdk.SecurityGroup,
   surplus: Sdk.IpPermission[],

@@ -16,7 +16,7 @@ import {
 import type { LoadBalancers } from '../../src/provision/load-balancers.ts';
 import { partName } from '../../src/provision/parts.ts';
 import type { Ec2Ports, Ec2Region } from './api.ts';
-import { completeGroup, requireGroup } from './groups.ts';
+import { reconcileGroup, requireGroup } from './groups.ts';
 import { balancerGroupPrefix, findVpc, groupsOf, removeGroup } from './network.ts';
 import { Nlb } from './nlb.ts';
 import { admitBalancer, admittedPorts, publicRules, subnetsByZone, zonesOf } from './nlb-network.ts';
@@ -55,7 +55,7 @@ class NetworkBalancers implements LoadBalancers {
     const vpc = await findVpc(region, this.#options.subnet, signal);
     const group = await requireGroup(region, clusterId, vpc, `${balancerGroupPrefix(clusterId)}${wanted.name}`, signal);
     const securityGroup = group.GroupId ?? '';
-    await completeGroup(
+    await reconcileGroup(
       region,
       clusterId,
       group,

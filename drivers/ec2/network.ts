@@ -9,7 +9,7 @@ import type { Pace } from '../../src/concurrency/clock.ts';
 import { baseRulesOf } from '../../src/provision/firewall.ts';
 import { partName, usedByOthers } from '../../src/provision/parts.ts';
 import type { Ec2Region } from './api.ts';
-import { completeGroup, requireGroup, ownTags } from './groups.ts';
+import { reconcileGroup, requireGroup, ownTags } from './groups.ts';
 import { tagsOf } from './machine.ts';
 import type { Ec2Options } from './options.ts';
 
@@ -116,7 +116,7 @@ export async function ensureGroup(
 ): Promise<string> {
   const vpc = await findVpc(region, options.subnet, signal);
   const group = await requireGroup(region, clusterId, vpc, partName(clusterId), signal);
-  await completeGroup(region, clusterId, group, baseRulesOf(options, group.GroupId), signal);
+  await reconcileGroup(region, clusterId, group, baseRulesOf(options, group.GroupId), signal);
   return group.GroupId ?? '';
 }
 

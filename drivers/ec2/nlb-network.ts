@@ -5,8 +5,8 @@ import type { Machine } from '../../src/machines/machine.ts';
 import { type BalancerSettings, memberPorts } from '../../src/planning/load-balancers/model.ts';
 import type { Rule } from '../../src/planning/network/rules.ts';
 import type { Ec2Region } from './api.ts';
-import { closeGroup } from './groups.ts';
-import { FOR_BALANCER } from './rules.ts';
+import { revokeRules } from './groups.ts';
+import { BALANCER_RULE_DESCRIPTION } from './rules.ts';
 
 /** The rules of the balancer's own group. */
 export const publicRules = ({ ports }: BalancerSettings): Rule[] =>
@@ -40,12 +40,12 @@ export async function admitBalancer(
     IpProtocol: 'tcp',
     FromPort: port,
     ToPort: port,
-    UserIdGroupPairs: [{ GroupId: balancerGroup, Description: FOR_BALANCER }],
+    UserIdGroupPairs: [{ GroupId: balancerGroup, Description: BALANCER_RULE_DESCRIPTION }],
   });
   const IpPermissions = wanted.filter((port) => !have.includes(port)).map(permission);
   const command = new region.sdk.AuthorizeSecurityGroupIngressCommand({ GroupId: base.GroupId, IpPermissions });
   if (IpPermissions.length > 0) await region.callUnless(['InvalidPermission.Duplicate'], command, signal);
-  await closeGroup(region, base, have.filter((port) => !wanted.includes(port)).map(permission), signal);
+  await revokeRules(region, base, have.filter((port) => !wanted.includes(port)).map(permission), signal);
 }
 
 export const zonesOf = (machines: readonly Machine[]): string[] => [

@@ -3,7 +3,7 @@ import * as v from 'valibot';
 
 import { count } from '../../src/machines/count-option.ts';
 import { FIREWALL_KEYS } from '../../src/machines/firewall-options.ts';
-import { Destination, hasEffect, selectsAccount, STARTS } from '../../src/machines/option-effects.ts';
+import { Destination, hasEffect, selectsAccount, IMAGE_EFFECT } from '../../src/machines/option-effects.ts';
 import { SshUser } from '../../src/machines/user-option.ts';
 
 const Name = v.pipe(v.string(), v.minLength(1), v.maxLength(255));
@@ -22,7 +22,7 @@ export const Ec2Options = v.strictObject({
     v.pipe(
       v.string(),
       v.regex(/^ami-[0-9a-f]{8,17}$/, 'must be an AMI ID such as ami-0123456789abcdef0'),
-      hasEffect(STARTS),
+      hasEffect(IMAGE_EFFECT),
     ),
   ),
   ssh_user: v.optional(SshUser, 'ubuntu'),

@@ -6,7 +6,7 @@ import { type CloudPart, mendEach, partName, type Parts, partsFound, ruleFinding
 import { realPace } from '../../src/concurrency/clock.ts';
 import { regionOfId, withinRegion } from '../../src/machines/regional-id.ts';
 import type { Ec2Ports, Ec2Region } from './api.ts';
-import { completeGroup } from './groups.ts';
+import { reconcileGroup } from './groups.ts';
 import { networkOf, removeGroup, removeKeyPair, usersOf } from './network.ts';
 import type { Ec2Options } from './options.ts';
 import { Regions } from './regions.ts';
@@ -27,7 +27,7 @@ export function createParts(options: Ec2Options, ports: Ec2Ports = {}): Parts {
           ({ GroupId }) => GroupId === own,
         );
         if (group !== undefined)
-          await completeGroup(region, cluster.clusterId, group, baseRulesOf(options, group.GroupId), signal);
+          await reconcileGroup(region, cluster.clusterId, group, baseRulesOf(options, group.GroupId), signal);
       });
     },
   };

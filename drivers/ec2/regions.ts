@@ -5,7 +5,7 @@
 import type * as Sdk from '@aws-sdk/client-ec2';
 import { BeltError } from '../../src/errors.ts';
 import { type Answers, askEach } from '../../src/concurrency/fan-out.ts';
-import type { RegionList } from '../../src/provision/places.ts';
+import type { RegionList } from '../../src/provision/searched-regions.ts';
 import { regionOfId } from '../../src/machines/regional-id.ts';
 import { Ec2Region, OURS, type Ec2Ports } from './api.ts';
 import type { Ec2Options } from './options.ts';

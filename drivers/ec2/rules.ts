@@ -5,23 +5,23 @@ import type { RuleLimits } from '../../src/planning/network/limits.ts';
 import type { Protocol } from '../../src/net/ports.ts';
 import type { Rule, Source } from '../../src/planning/network/rules.ts';
 
-/** AWS's default quota of rules per group. Each source counts as a rule, and {@link TOO_LARGE} is added. */
+/** AWS's default quota of rules per group. Each source counts as a rule, and {@link PATH_MTU_RULE} is added. */
 export const RULE_LIMITS: RuleLimits = { rules: 60, sources: null, added: 1 };
 
 /** The description on each rule that belt creates. */
-const OWN = 'belt';
+const RULE_DESCRIPTION = 'belt';
 /** The description of a rule that admits a load balancer. These rules are added and removed with the balancer. */
-export const FOR_BALANCER = 'belt: load balancer';
+export const BALANCER_RULE_DESCRIPTION = 'belt: load balancer';
 /**
  * ICMP type 3 code 4, which routers send for a packet that was too large. EC2 does not track a connection to a port
  * that is open to all addresses, such as the mesh's, so the message requires an explicit rule ("Path MTU Discovery" in
  * its user guide). Instances send 9001 bytes, and 1500 leave a region.
  */
-const TOO_LARGE: Sdk.IpPermission = {
+const PATH_MTU_RULE: Sdk.IpPermission = {
   IpProtocol: 'icmp',
   FromPort: 3,
   ToPort: 4,
-  IpRanges: [{ CidrIp: '0.0.0.0/0', Description: OWN }],
+  IpRanges: [{ CidrIp: '0.0.0.0/0', Description: RULE_DESCRIPTION }],
 };
 /** Ports open to operators. */
 const OPERATOR_PORTS: readonly string[] = ['tcp 22', 'tcp 2376', 'tcp 2378'];
@@ -47,16 +47,16 @@ export function compareRules(
   members: string,
   keepNetworks = false,
 ): RuleDifference {
-  const wanted = permissions(planned, members).flatMap(rulesOf);
+  const desired = permissions(planned, members).flatMap(rulesOf);
   const existing = (group.IpPermissions ?? [])
     .flatMap(rulesOf)
-    .filter(({ description }) => description !== FOR_BALANCER);
-  const wantedTexts = new Set(wanted.map(({ text }) => text));
-  const haveTexts = new Set(existing.map(({ text }) => text));
-  const others = existing.filter(({ text }) => !wantedTexts.has(text));
+    .filter(({ description }) => description !== BALANCER_RULE_DESCRIPTION);
+  const desiredTexts = new Set(desired.map(({ text }) => text));
+  const existingTexts = new Set(existing.map(({ text }) => text));
+  const others = existing.filter(({ text }) => !desiredTexts.has(text));
   const isOurs = ownerTest(existing, members);
   return {
-    missing: wanted.filter(({ text }) => !haveTexts.has(text)).map(({ permission }) => permission),
+    missing: desired.filter(({ text }) => !existingTexts.has(text)).map(({ permission }) => permission),
     surplus: others
       .filter((rule) => isOurs(rule) && !(keepNetworks && rule.isNetwork))
       .map(({ permission }) => permission),
@@ -72,7 +72,7 @@ function ownerTest(existing: readonly FoundRule[], members: string): (rule: Foun
   const unmarked = new Set(existing.filter(({ description }) => !description).map(({ text }) => text));
   const predatesMarks = unmarked.has(`tcp 2377 ${members}`);
   return ({ description, isNetwork, port, source, text }) => {
-    if (!predatesMarks || !unmarked.has(text)) return description === OWN;
+    if (!predatesMarks || !unmarked.has(text)) return description === RULE_DESCRIPTION;
     if (!isNetwork) return source === members && MEMBER_PORTS.includes(port);
     return OPERATOR_PORTS.includes(port) && unmarked.has(`tcp 22 ${source}`) && unmarked.has(`tcp 2378 ${source}`);
   };
@@ -121,21 +121,25 @@ function rulesOf(permission: Sdk.IpPermission): FoundRule[] {
     ...(ToPort === undefined ? {} : { ToPort }),
   };
   const port = portText(permission);
-  const rule = (source: string, isNetwork: boolean, description: string | undefined, its: object): FoundRule => ({
+  const rule = (source: string, isNetwork: boolean, description: string | undefined, entry: object): FoundRule => ({
     port,
     source,
     text: `${port} ${source}`,
     isNetwork,
     description,
-    permission: { ...ports, ...its },
+    permission: { ...ports, ...entry },
   });
   return [
-    ...IpRanges.map((its) => rule(canonicalCidr(its.CidrIp ?? ''), true, its.Description, { IpRanges: [its] })),
-    ...Ipv6Ranges.map((its) => rule(canonicalCidr(its.CidrIpv6 ?? ''), true, its.Description, { Ipv6Ranges: [its] })),
-    ...UserIdGroupPairs.map((its) =>
-      rule(its.GroupId ?? '', false, its.Description, { UserIdGroupPairs: [groupPair(its)] }),
+    ...IpRanges.map((entry) => rule(canonicalCidr(entry.CidrIp ?? ''), true, entry.Description, { IpRanges: [entry] })),
+    ...Ipv6Ranges.map((entry) =>
+      rule(canonicalCidr(entry.CidrIpv6 ?? ''), true, entry.Description, { Ipv6Ranges: [entry] }),
     ),
-    ...PrefixListIds.map((its) => rule(its.PrefixListId ?? '', false, its.Description, { PrefixListIds: [its] })),
+    ...UserIdGroupPairs.map((entry) =>
+      rule(entry.GroupId ?? '', false, entry.Description, { UserIdGroupPairs: [groupPair(entry)] }),
+    ),
+    ...PrefixListIds.map((entry) =>
+      rule(entry.PrefixListId ?? '', false, entry.Description, { PrefixListIds: [entry] }),
+    ),
   ];
 }
 
@@ -143,14 +147,14 @@ function rulesOf(permission: Sdk.IpPermission): FoundRule[] {
 const PROTOCOL: Readonly<Record<Protocol, string>> = { tcp: 'tcp', udp: 'udp', esp: '50', icmp: 'icmp' };
 
 /**
- * Converts planned rules to one permission per source. The ICMP rule also adds {@link TOO_LARGE}. `members` is the id
+ * Converts planned rules to one permission per source. The ICMP rule also adds {@link PATH_MTU_RULE}. `members` is the id
  * of the group that contains all members.
  */
 export function permissions(rules: readonly Rule[], members: string): Sdk.IpPermission[] {
   const source = (from: Source): object =>
     from.kind === 'members'
-      ? { UserIdGroupPairs: [{ GroupId: members, Description: OWN }] }
-      : { IpRanges: [{ CidrIp: canonicalCidr(from.cidr), Description: OWN }] };
+      ? { UserIdGroupPairs: [{ GroupId: members, Description: RULE_DESCRIPTION }] }
+      : { IpRanges: [{ CidrIp: canonicalCidr(from.cidr), Description: RULE_DESCRIPTION }] };
   const all = rules.flatMap(({ protocol, first, last, sources }) =>
     sources.map(
       (from): Sdk.IpPermission => ({
@@ -161,7 +165,7 @@ export function permissions(rules: readonly Rule[], members: string): Sdk.IpPerm
       }),
     ),
   );
-  if (rules.some(({ protocol }) => protocol === 'icmp')) all.push(TOO_LARGE);
+  if (rules.some(({ protocol }) => protocol === 'icmp')) all.push(PATH_MTU_RULE);
   // A duplicate would fail the whole call.
   const byText = new Map(all.flatMap(rulesOf).map(({ text, permission }) => [text, permission]));
   return [...byText.values()];

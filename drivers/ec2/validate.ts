@@ -2,7 +2,7 @@
 import { type BeltError, isBeltError } from '../../src/errors.ts';
 import { type Problem, problemOf } from '../../src/provision/driver.ts';
 import { firewallProblems } from '../../src/provision/firewall.ts';
-import { requireApiReachable } from '../../src/provision/reach.ts';
+import { requireApiReachable } from '../../src/provision/api-reachability.ts';
 import { askFor } from '../../src/provision/secret-prompt.ts';
 import { disabledRegion } from './account-limits.ts';
 import { findImage } from './network.ts';
@@ -28,24 +28,24 @@ export function optionProblems(options: Ec2Options): Problem[] {
   return problems;
 }
 
-/** Checks the credentials in region `home`, and the image in each `wanted` region because AMIs are regional. */
+/** Checks the credentials in region `defaultRegion`, and the image in each `requested` region because AMIs are regional. */
 export async function cloudProblems(
   regions: Regions,
-  home: string,
+  defaultRegion: string,
   image: string | undefined,
-  wanted: readonly string[],
+  requested: readonly string[],
   signal: AbortSignal,
 ): Promise<Problem[]> {
   try {
-    const region = (await regions.open(home)).look();
+    const region = (await regions.open(defaultRegion)).look();
     await requireApiReachable('EC2', region.url, process.env, signal);
-    await findImage(region, wanted.includes(home) ? image : undefined, signal);
+    await findImage(region, requested.includes(defaultRegion) ? image : undefined, signal);
   } catch (error) {
     const isRejected = isBeltError(error) && error.reason === 'AuthFailure';
-    const disabled = isRejected ? await disabledRegion(regions, home, signal) : null;
+    const disabled = isRejected ? await disabledRegion(regions, defaultRegion, signal) : null;
     return [disabled === null ? problemOf(error, keyOf) : problemOf(disabled, () => 'region')];
   }
-  const others = image === undefined ? [] : wanted.filter((name) => name !== home);
+  const others = image === undefined ? [] : requested.filter((name) => name !== defaultRegion);
   const { down } = await regions.ask(others, async (one) => [await findImage(one.look(), image, signal)]);
   // An unavailable region fails its own machines later. An unknown region is reported with the valid ones.
   return [...down]

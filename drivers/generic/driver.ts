@@ -9,7 +9,7 @@ import { fanOut } from '../../src/concurrency/fan-out.ts';
 import { done } from '../../src/machines/outcome.ts';
 import { type Claim, Claims } from './claims.ts';
 import { isIpv4, parseAddress } from '../../src/net/addresses.ts';
-import { ANYWHERE, byHand, fits, noFreeHostError, regionOf } from './match-hosts.ts';
+import { ANYWHERE, manualPowerHint, fits, noFreeHostError, regionOf } from './match-hosts.ts';
 import { greet } from './greeting.ts';
 import { addressesOf, ANY_TYPE, machineOf, typeName } from './machine.ts';
 import { findHost, HostsByAddress, type HostAddress } from './resolve-hosts.ts';
@@ -95,7 +95,7 @@ class GenericDriver implements Driver {
       else yield await this.#find(claim, 'new');
     }
     const met = new HostsByAddress(this.#wayTo);
-    if (missing.length > 0) await met.meet(claims, this.#options.concurrency);
+    if (missing.length > 0) await met.register(claims, this.#options.concurrency);
     const nameless = this.#options.hosts.filter(({ name }) => name === undefined);
     const passed = await this.#claims.ofOthers(nameless.map(hostId), order.clusterId);
     // The smallest that are large enough go first, as a cloud's size would.
@@ -136,8 +136,8 @@ class GenericDriver implements Driver {
         `${hostId(host)} ${greeting.why}`,
         'Power on the host, or correct its address in generic.hosts.',
       );
-    const clash = await met.clashOf(hostId(host), wanted.name);
-    if (clash !== null) return fail('driver', clash.why, clash.hint);
+    const clash = await met.conflictOf(hostId(host), wanted.name);
+    if (clash !== null) return fail('driver', clash.reason, clash.hint);
     return (
       (await this.#claim(order, wanted, host)) ??
       fail(
@@ -163,8 +163,8 @@ class GenericDriver implements Driver {
       if (host === undefined) break;
       const greeting = await this.#greet(wanted.name, host, signal);
       if (!greeting.isUp) passed.push(`${hostId(host)} ${greeting.why}`);
-      const clash = greeting.isUp ? await met.clashOf(hostId(host), wanted.name) : null;
-      if (clash?.isSame === false) passed.push(clash.why);
+      const clash = greeting.isUp ? await met.conflictOf(hostId(host), wanted.name) : null;
+      if (clash?.isSame === false) passed.push(clash.reason);
       const adopted = greeting.isUp && clash === null ? await this.#claim(order, wanted, host) : null;
       if (adopted !== null) return adopted;
     }
@@ -253,7 +253,9 @@ class GenericDriver implements Driver {
       const claim = action === 'start' ? claims.get(id) : undefined;
       if (claim && (await this.#greet(claim.name, this.#hostOf(id, claim.name) ?? claim, signal)).isUp)
         return [done(id, 'already active')];
-      return [failed(id, `Cannot ${action} a host that belt did not create`, byHand(action, claims.get(id)?.name))];
+      return [
+        failed(id, `Cannot ${action} a host that belt did not create`, manualPowerHint(action, claims.get(id)?.name)),
+      ];
     };
     const outcomes: Outcome[] = [];
     for await (const outcome of fanOut(ids, this.#options.concurrency, look)) outcomes.push(outcome);

@@ -9,12 +9,15 @@ export const ANY_TYPE = 'any';
 export const typeName = (memoryMb: number): string => `${memoryMb}mb`;
 
 /**
- * A host reached at a private address is behind a router, so machines outside its network cannot connect to it. `own`
+ * A host reached at a private address is behind a router, so machines outside its network cannot connect to it. `internalAddress`
  * is the address that other hosts use, if different.
  */
-export function addressesOf(dialed: string | null, own: string | null): Pick<Machine, 'publicIpv4' | 'privateIpv4'> {
-  const isHidden = dialed !== null && isPrivate(dialed) && (own ?? dialed) === dialed;
-  return isHidden ? { publicIpv4: null, privateIpv4: dialed } : { publicIpv4: dialed, privateIpv4: own };
+export function addressesOf(
+  dialed: string | null,
+  internalAddress: string | null,
+): Pick<Machine, 'publicIpv4' | 'privateIpv4'> {
+  const isBehindNat = dialed !== null && isPrivate(dialed) && (internalAddress ?? dialed) === dialed;
+  return isBehindNat ? { publicIpv4: null, privateIpv4: dialed } : { publicIpv4: dialed, privateIpv4: internalAddress };
 }
 
 /** `id` is the host's endpoint at adoption. It remains the host's identifier in the cluster. */

@@ -43,8 +43,8 @@ export async function findHost(address: string): Promise<HostAddress | null> {
   if (isIpv4(address)) return { publicIpv4: address, hostName: undefined };
   if (parseAddress(address) !== null) return { publicIpv4: null, hostName: address };
   let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<null>((resolve) => (timer = setTimeout(resolve, LOOKUP_MS, null)));
-  const found = await Promise.race([lookup(address, { all: true }).catch(() => null), late]);
+  const timeout = new Promise<null>((resolve) => (timer = setTimeout(resolve, LOOKUP_MS, null)));
+  const found = await Promise.race([lookup(address, { all: true }).catch(() => null), timeout]);
   clearTimeout(timer);
   const ipv4 = found?.find(({ family }) => family === 4)?.address;
   if (ipv4 !== undefined) return { publicIpv4: ipv4, hostName: undefined };
@@ -56,7 +56,7 @@ export async function findHost(address: string): Promise<HostAddress | null> {
 interface AddressConflict {
   /** Both are one host, listed by its name and by its address. */
   readonly isSame: boolean;
-  readonly why: string;
+  readonly reason: string;
   readonly hint: string;
 }
 
@@ -70,15 +70,15 @@ export class HostsByAddress {
   }
 
   /** Registers the hosts that are already machines, by id. */
-  async meet(machines: ReadonlyMap<string, { readonly name: string }>, limit: number): Promise<void> {
-    for await (const _ of fanOut(machines, limit, async ([id, { name }]) => [await this.clashOf(id, name)]));
+  async register(machines: ReadonlyMap<string, { readonly name: string }>, limit: number): Promise<void> {
+    for await (const _ of fanOut(machines, limit, async ([id, { name }]) => [await this.conflictOf(id, name)]));
   }
 
   /**
    * Returns null if no other host is registered at this address. Names behind a bastion cannot be resolved here, so
    * they are compared literally. `machine` is the host's current or future machine name.
    */
-  async clashOf(id: string, machine: string): Promise<AddressConflict | null> {
+  async conflictOf(id: string, machine: string): Promise<AddressConflict | null> {
     const { host = '', port } = splitHostPort(id) ?? {};
     const found = (await this.#routeTo(machine)) === null ? await findHost(host) : null;
     const address = parseAddress(found?.publicIpv4 ?? found?.hostName ?? host);
@@ -89,12 +89,12 @@ export class HostsByAddress {
     if (splitHostPort(first)?.port === port)
       return {
         isSame: true,
-        why: `${id} is the same host as ${first}, which is already a machine`,
+        reason: `${id} is the same host as ${first}, which is already a machine`,
         hint: 'List the host only once in generic.hosts.',
       };
     return {
       isSame: false,
-      why: `${id} has the same address as ${first}, but port ${AGENT_PORT} can only reach one host`,
+      reason: `${id} has the same address as ${first}, but port ${AGENT_PORT} can only reach one host`,
       hint: 'List hosts behind the same router by their private addresses, and set ssh_proxy to reach them.',
     };
   }

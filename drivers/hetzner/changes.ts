@@ -7,7 +7,7 @@ import { clearedUp } from '../../src/provision/parts.ts';
 import { ACTION_MS, type Api, isRunning, PAGE_SIZE } from './api.ts';
 import { actionError } from './errors.ts';
 import { statusOf } from './machine.ts';
-import { removeResources } from './parts.ts';
+import { removeResources } from './cluster-resources.ts';
 import { LABELS, owned, withLabel } from './resources.ts';
 import { type Action, Server } from './schemas.ts';
 
@@ -21,7 +21,7 @@ class ServerView implements CloudView<Server> {
   readonly pollMs = 10_000;
   readonly settleMs = ACTION_MS;
   readonly pace: Api['pace'];
-  readonly window: number;
+  readonly concurrency: number;
   readonly #api: Api;
   /** The last action, by server ID. */
   readonly #actions = new Map<number, Action>();
@@ -31,11 +31,11 @@ class ServerView implements CloudView<Server> {
   constructor(api: Api) {
     this.#api = api;
     this.pace = api.pace;
-    this.window = api.options.concurrency;
+    this.concurrency = api.options.concurrency;
   }
 
   /** Reads the actions first, so that a finished action is never paired with the server's earlier state. */
-  async look(ids: readonly string[]): Promise<{ found: Map<string, Server> }> {
+  async fetch(ids: readonly string[]): Promise<{ found: Map<string, Server> }> {
     const started = [...this.#actions];
     const actions = await this.#api.refresh(started.map(([, action]) => action));
     for (const [at, [id]] of started.entries()) this.#actions.set(id, actions[at] as Action);
@@ -58,7 +58,7 @@ class ServerView implements CloudView<Server> {
     return servers;
   }
 
-  /** The `act` of a change. */
+  /** The `send` of a change. */
   starts(command: string, body?: object): (ids: readonly string[]) => Promise<void> {
     return async ([id = '']) => {
       const [action] = await this.#api.start('server', id, command, body);
@@ -83,11 +83,11 @@ export async function power(api: Api, ids: readonly string[], action: PowerActio
   const view = new ServerView(api);
   const change = {
     ...powerGoal(action, statusOf),
-    act: view.starts(COMMANDS[action]),
+    send: view.starts(COMMANDS[action]),
     isBusy: view.isBusy,
     failure: view.failure,
     // `shutdown` succeeds once the signal is sent, even if the server ignores it.
-    harder: action === 'stop' ? { afterMs: SHUTDOWN_MS, act: view.starts(COMMANDS.kill) } : undefined,
+    escalation: action === 'stop' ? { afterMs: SHUTDOWN_MS, send: view.starts(COMMANDS.kill) } : undefined,
   };
   return (await changeMachines(view, ids, change, api.signal)).outcomes;
 }
@@ -97,10 +97,10 @@ export async function resize(api: Api, ids: readonly string[], type: string): Pr
   const stopped: string[] = [];
   const isResized = (server: Server | undefined): boolean => server?.server_type.name === type;
   const change = {
-    word: type,
-    already: (server: Server) => (isResized(server) ? `already ${type}` : null),
+    targetState: type,
+    skipNote: (server: Server) => (isResized(server) ? `already ${type}` : null),
     // A server whose disk has grown could never be made smaller again.
-    act: view.starts('change_type', { server_type: type, upgrade_disk: false }),
+    send: view.starts('change_type', { server_type: type, upgrade_disk: false }),
     isBusy: view.isBusy,
     failure: view.failure,
     isReached: isResized,
@@ -118,11 +118,11 @@ export async function resize(api: Api, ids: readonly string[], type: string): Pr
 /** The cluster's networks, firewalls, placement groups and key are deleted with its last server. */
 export async function destroy(api: Api, ids: readonly string[]): Promise<Outcome[]> {
   const change = {
-    word: 'deleted',
-    already: () => null,
-    act: ([id = '']: readonly string[]) => api.delete('server', id),
+    targetState: 'deleted',
+    skipNote: () => null,
+    send: ([id = '']: readonly string[]) => api.delete('server', id),
     isReached: (server: Server | undefined) => server === undefined,
-    gone: (id: string) => done(id, 'already gone'),
+    whenMissing: (id: string) => done(id, 'already gone'),
   };
   const { outcomes, before } = await changeMachines(new ServerView(api), ids, change, api.signal);
   const asked = new Set(ids);

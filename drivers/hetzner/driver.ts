@@ -2,7 +2,7 @@
 import { realPace } from '../../src/concurrency/clock.ts';
 import { type Driver, type Problem, problemOf } from '../../src/provision/driver.ts';
 import { firewallProblems } from '../../src/provision/firewall.ts';
-import { requireApiReachable } from '../../src/provision/reach.ts';
+import { requireApiReachable } from '../../src/provision/api-reachability.ts';
 import { cmd } from '../../src/errors.ts';
 import { Api, type ApiPorts, TOKEN_REQUIRED } from './api.ts';
 import { destroy, power, resize } from './changes.ts';

@@ -7,7 +7,7 @@ import {
   type Firewalls,
   type PlannedPlace,
   type RuleChange,
-  setIn,
+  ruleSetOf,
 } from '../../src/provision/firewall.ts';
 import { partName } from '../../src/provision/parts.ts';
 import { Api, type ApiPorts, chunks } from './api.ts';
@@ -33,7 +33,7 @@ export const appliedTo = ({ applied_to }: Firewall): number[] => applied_to.flat
 async function applyRules(api: Api, cluster: ClusterTag, places: readonly PlannedPlace[]): Promise<RuleChange> {
   const firewalls = await owned(api, 'firewall', Firewall, cluster);
   const sets = RULE_SETS.map((set) => {
-    const parts = places.map((place) => setIn(place, set));
+    const parts = places.map((place) => ruleSetOf(place, set));
     const rules = firewallRules(parts.flatMap((part) => part.rules));
     const isApplied = set === 'base' || rules.length > 0;
     const ids = isApplied ? parts.flatMap(({ machines }) => machines.map(({ id }) => Number(id))) : [];

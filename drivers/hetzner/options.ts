@@ -3,7 +3,7 @@ import * as v from 'valibot';
 
 import { count } from '../../src/machines/count-option.ts';
 import { FIREWALL_KEYS } from '../../src/machines/firewall-options.ts';
-import { Destination, hasEffect, selectsAccount, STARTS } from '../../src/machines/option-effects.ts';
+import { Destination, hasEffect, selectsAccount, IMAGE_EFFECT } from '../../src/machines/option-effects.ts';
 import { SshUser } from '../../src/machines/user-option.ts';
 
 export const DEFAULT_IMAGE = 'debian-13';
@@ -12,7 +12,7 @@ export const HetznerOptions = v.strictObject({
   /** A read and write token of the project (`HCLOUD_TOKEN`). */
   token: v.optional(v.pipe(v.string(), v.regex(/^[!-~]+$/, 'must not contain spaces or line breaks'), selectsAccount)),
   region: v.optional(v.pipe(v.string(), v.regex(/^[a-z]{3}[0-9]?$/, 'must be a location such as fsn1')), 'fsn1'),
-  image: v.optional(v.pipe(v.string(), v.minLength(1), hasEffect(STARTS)), DEFAULT_IMAGE),
+  image: v.optional(v.pipe(v.string(), v.minLength(1), hasEffect(IMAGE_EFFECT)), DEFAULT_IMAGE),
   ssh_user: v.optional(SshUser, 'root'),
   ...FIREWALL_KEYS,
   firewall: v.optional(v.boolean(), true),

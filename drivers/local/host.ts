@@ -11,7 +11,7 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
 import * as v from 'valibot';
 import { isBeltError, asBeltError, BeltError, type Outcome } from '../../src/errors.ts';
-import { writeBeside } from '../../src/files/atomic-file.ts';
+import { writeTemporary } from '../../src/files/atomic-file.ts';
 import { requireOwnFolder } from '../../src/files/own-folder.ts';
 import type { Created } from '../../src/provision/driver.ts';
 import { Machines } from './machines.ts';
@@ -149,7 +149,7 @@ function inodeOf(folder: string): number | undefined {
  */
 async function takeHome(home: string): Promise<boolean> {
   const file = join(home, 'host.id');
-  const aside = writeBeside(file, randomBytes(16).toString('hex'));
+  const aside = writeTemporary(file, randomBytes(16).toString('hex'));
   try {
     linkSync(aside, file);
   } catch (error) {

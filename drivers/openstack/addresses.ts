@@ -12,14 +12,14 @@ import type { OpenStackRegion } from './api.ts';
 import { ensure } from './ensure.ts';
 import { hasStatus } from './errors.ts';
 import { type RegionNetwork, ownPorts } from './network.ts';
-import { markOf } from './tags.ts';
+import { ownerDescription } from './tags.ts';
 
 /** Ports per bulk call. Neutron takes half a second for each. */
 export const PORT_BATCH_SIZE = 25;
 
 export interface PortOrder {
   readonly clusterId: string;
-  readonly ground: RegionNetwork;
+  readonly regionNetwork: RegionNetwork;
   /** Security group ids. Null selects the project's default group. */
   readonly groups: readonly string[] | null;
 }
@@ -34,14 +34,14 @@ export interface ReadyPorts {
 }
 
 /** Lists the unattached ports in the cluster's network. */
-async function freePorts(region: OpenStackRegion, { clusterId, ground }: PortOrder, signal: AbortSignal) {
-  const own = await ownPorts(region, clusterId, signal);
-  return own.filter((port) => !port.device_id && port.network_id === ground.network);
+async function freePorts(region: OpenStackRegion, { clusterId, regionNetwork }: PortOrder, signal: AbortSignal) {
+  const clusterPorts = await ownPorts(region, clusterId, signal);
+  return clusterPorts.filter((port) => !port.device_id && port.network_id === regionNetwork.network);
 }
 
 async function createPorts(region: OpenStackRegion, body: object, signal: AbortSignal): Promise<readonly Port[]> {
-  const answer = await region.once('neutron', 'POST', '/ports', { body }, signal);
-  return region.check('neutron', '/ports', v.object({ ports: v.array(Port) }), answer).ports;
+  const response = await region.once('neutron', 'POST', '/ports', { body }, signal);
+  return region.check('neutron', '/ports', v.object({ ports: v.array(Port) }), response).ports;
 }
 
 /**
@@ -55,11 +55,11 @@ export async function ensurePorts(
   signal: AbortSignal,
 ): Promise<ReadyPorts> {
   const found = new Map<string, Port | BeltError>();
-  const wanted = new Set(machines.map(({ name }) => name));
-  const takeFree = async (): Promise<void> => {
-    for (const port of await freePorts(region, order, signal)) if (wanted.has(port.name)) found.set(port.name, port);
+  const names = new Set(machines.map(({ name }) => name));
+  const reuseFreePorts = async (): Promise<void> => {
+    for (const port of await freePorts(region, order, signal)) if (names.has(port.name)) found.set(port.name, port);
   };
-  await takeFree();
+  await reuseFreePorts();
   const isResumed = found.size > 0;
   const { pace, retry: policy } = region.ports;
   let batchSize = PORT_BATCH_SIZE;
@@ -74,7 +74,7 @@ export async function ensurePorts(
         throw new BeltError('driver_unavailable', 'Neutron returned none of the requested ports');
     } catch (error) {
       // Reuse the ports created by a call whose response was lost.
-      if (isBeltError(error, 'driver_unavailable')) await takeFree();
+      if (isBeltError(error, 'driver_unavailable')) await reuseFreePorts();
       throw error;
     }
   };
@@ -91,12 +91,12 @@ export async function ensurePorts(
   return { ports: found, isResumed };
 }
 
-function portBody({ name, privateIpv4 }: OrderedMachine, { clusterId, ground, groups }: PortOrder): object {
-  const subnet = ground.subnet === null ? {} : { subnet_id: ground.subnet };
+function portBody({ name, privateIpv4 }: OrderedMachine, { clusterId, regionNetwork, groups }: PortOrder): object {
+  const subnet = regionNetwork.subnet === null ? {} : { subnet_id: regionNetwork.subnet };
   return {
     name,
-    network_id: ground.network,
-    description: markOf(clusterId),
+    network_id: regionNetwork.network,
+    description: ownerDescription(clusterId),
     ...(groups === null ? {} : { security_groups: groups }),
     ...(privateIpv4 === undefined ? {} : { fixed_ips: [{ ...subnet, ip_address: privateIpv4 }] }),
   };
@@ -119,8 +119,8 @@ export function ensureFloatingIp(
     }
     return floatingIpOf(region, port.id, signal);
   };
-  const body = { floating_network_id: floatingFrom, port_id: port.id, description: markOf(clusterId) };
-  const wanted = {
+  const body = { floating_network_id: floatingFrom, port_id: port.id, description: ownerDescription(clusterId) };
+  const spec = {
     find,
     service: 'neutron',
     path: '/floatingips',
@@ -128,7 +128,7 @@ export function ensureFloatingIp(
     body,
     schema: FloatingIp,
   } as const;
-  return ensure(region, wanted, signal).catch(async (error: unknown) => {
+  return ensure(region, spec, signal).catch(async (error: unknown) => {
     const existing =
       hasStatus(error, 409) && error.code !== 'driver_quota' && (await floatingIpOf(region, port.id, signal));
     if (existing === false || existing === undefined) throw error;
@@ -151,7 +151,7 @@ export async function removePort(
   floating: readonly FloatingIp[],
   signal: AbortSignal,
 ): Promise<void> {
-  for (const { id, port_id: tied } of floating)
-    if (tied === portId) await region.remove('neutron', `/floatingips/${id}`, signal);
+  for (const { id, port_id: attachedPort } of floating)
+    if (attachedPort === portId) await region.remove('neutron', `/floatingips/${id}`, signal);
   await region.remove('neutron', `/ports/${portId}`, signal);
 }

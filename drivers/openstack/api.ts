@@ -8,8 +8,8 @@ import type { Pace } from '../../src/concurrency/clock.ts';
 import type { RateLimiter } from '../../src/concurrency/rate-limit.ts';
 import { LOOK_RETRY, type RetryPolicy, withRetry } from '../../src/concurrency/retry.ts';
 import { isConfidential } from '../../src/machines/option-effects.ts';
-import { contentOf, hasStatus, lostCall, refusalOf, safeNames } from './errors.ts';
-import type { HttpAnswer, Send } from './http.ts';
+import { contentOf, hasStatus, noResponseError, responseError, safeNames } from './errors.ts';
+import type { HttpResponse, Send } from './http.ts';
 import type { Session, Token } from './identity.ts';
 import { NoAnswer } from '../../src/http/send.ts';
 
@@ -27,7 +27,7 @@ export type Service = keyof typeof SERVICES;
  * Nova's preferred microversion is that of Train (2019). From 2.96 on, one failed server can cause a 500 for every list
  * in the project. Versions below 2.64 (Rocky) lack tags on create or server group policies.
  */
-const MICROVERSION = { wanted: 79, least: 64 } as const;
+const MICROVERSION = { preferred: 79, minimum: 64 } as const;
 
 /** The maximum page size. Larger limits are silently reduced. */
 const PAGE = 1000;
@@ -52,7 +52,7 @@ export interface RegionPorts {
 export class OpenStackRegion {
   readonly name: string;
   readonly ports: RegionPorts;
-  #microversion = `${MICROVERSION.wanted}`;
+  #microversion = `${MICROVERSION.preferred}`;
 
   constructor(name: string, ports: RegionPorts) {
     this.name = name;
@@ -60,7 +60,7 @@ export class OpenStackRegion {
   }
 
   /** Returns a client for the same region that fails sooner when the region is down. */
-  look(): OpenStackRegion {
+  failFast(): OpenStackRegion {
     return new OpenStackRegion(this.name, { ...this.ports, retry: LOOK_RETRY });
   }
 
@@ -76,14 +76,14 @@ export class OpenStackRegion {
   async once(service: Service, method: string, path: string, request: Request, signal: AbortSignal): Promise<unknown> {
     const { session, retry } = this.ports;
     const token = await session.token(signal, retry);
-    let answer = await this.#send(service, method, path, request, token, signal);
+    let response = await this.#send(service, method, path, request, token, signal);
     // Services check the token before acting, so any call is safe to retry.
-    if (answer.status === 401)
-      answer = await this.#send(service, method, path, request, await session.token(signal, retry, token), signal);
-    if (answer.status === 406 && service === 'nova' && this.#lowerMicroversion(answer.body))
+    if (response.status === 401)
+      response = await this.#send(service, method, path, request, await session.token(signal, retry, token), signal);
+    if (response.status === 406 && service === 'nova' && this.#lowerMicroversion(response.body))
       return this.once(service, method, path, request, signal);
-    if (answer.status < 300) return contentOf(SERVICES[service].name, answer);
-    const refusal = refusalOf(SERVICES[service].name, answer);
+    if (response.status < 300) return contentOf(SERVICES[service].name, response);
+    const refusal = responseError(SERVICES[service].name, response);
     if (refusal.code === 'driver_throttled') this.ports.limiter.throttled('calls', refusal.retryAfterMs ?? 2_000);
     throw refusal;
   }
@@ -105,8 +105,8 @@ export class OpenStackRegion {
     return this.check(service, path, schema, await this.call(service, 'GET', path, { query }, signal));
   }
 
-  check<S extends v.GenericSchema>(service: Service, path: string, schema: S, answer: unknown): v.InferOutput<S> {
-    const checked = v.safeParse(schema, answer);
+  check<S extends v.GenericSchema>(service: Service, path: string, schema: S, response: unknown): v.InferOutput<S> {
+    const checked = v.safeParse(schema, response);
     if (checked.success) return checked.output;
     const [issue] = checked.issues;
     const where = `${v.getDotPath(issue) ?? ''} ${issue.message}`;
@@ -171,7 +171,7 @@ export class OpenStackRegion {
     { query = {}, body }: Request,
     token: Token,
     signal: AbortSignal,
-  ): Promise<HttpAnswer> {
+  ): Promise<HttpResponse> {
     const url = new URL(`${this.#endpoint(service, token)}${path}`);
     for (const [key, value] of Object.entries(query))
       for (const one of typeof value === 'string' ? [value] : value) url.searchParams.append(key, one);
@@ -186,7 +186,7 @@ export class OpenStackRegion {
     return this.ports.send(call, signal).catch((error: unknown) => {
       if (signal.aborted)
         throw new BeltError('interrupted', `Interrupted during a request to ${SERVICES[service].name}`);
-      throw error instanceof NoAnswer ? lostCall(SERVICES[service].name, error) : error;
+      throw error instanceof NoAnswer ? noResponseError(SERVICES[service].name, error) : error;
     });
   }
 
@@ -225,10 +225,10 @@ export class OpenStackRegion {
   #lowerMicroversion(errorText: string): boolean {
     const highest = Number(/maximum is 2\.(\d+)/i.exec(errorText)?.[1]);
     if (!Number.isFinite(highest) || highest >= Number(this.#microversion)) return false;
-    if (highest < MICROVERSION.least)
+    if (highest < MICROVERSION.minimum)
       throw new BeltError(
         'config',
-        `The cloud's Nova API supports version 2.${highest}, but belt requires 2.${MICROVERSION.least}`,
+        `The cloud's Nova API supports version 2.${highest}, but belt requires 2.${MICROVERSION.minimum}`,
         {
           hint: 'Ask the cloud operator to upgrade to OpenStack Rocky (2018) or newer.',
         },
@@ -239,7 +239,7 @@ export class OpenStackRegion {
 }
 
 /** The regions in which the catalog has Nova. */
-export function regionsOf({ catalog }: Token, side: string): string[] {
+export function regionsOf({ catalog }: Token, endpointInterface: string): string[] {
   const endpoints = catalog.filter(({ type }) => type === 'compute').flatMap((one) => one.endpoints);
-  return [...new Set(endpoints.flatMap((one) => (one.interface === side ? (one.region_id ?? []) : [])))];
+  return [...new Set(endpoints.flatMap((one) => (one.interface === endpointInterface ? (one.region_id ?? []) : [])))];
 }

@@ -3,10 +3,10 @@ import { BeltError, type Outcome, cmd } from '../../src/errors.ts';
 import { changeMachines } from '../../src/provision/change.ts';
 import { regionOfId } from '../../src/machines/regional-id.ts';
 import type { Server } from './responses.ts';
-import type { Cloud, Found } from './cloud.ts';
+import type { Cloud, RegionServer } from './cloud.ts';
 
 /** The number of servers changed concurrently. */
-const WINDOW = 32;
+const CONCURRENCY = 32;
 /** The timeout of a change. A clean stop waits a minute for the guest before cutting the power. */
 const SETTLE_MS = 300_000;
 const POLL_MS = 5_000;
@@ -15,16 +15,16 @@ const LAG_MS = 3_000;
 
 export interface Change {
   /** The target state for messages, such as `off`. */
-  readonly word: string;
+  readonly targetState: string;
   /** A possible cause, appended to the error if Nova leaves a server unchanged. */
-  readonly doubt?: string;
+  readonly possibleCause?: string;
   /** Returns a note if the server is already in the target state, otherwise undefined. */
   readonly already: (server: Server) => string | undefined;
-  readonly act: (found: Found) => Promise<void>;
+  readonly act: (found: RegionServer) => Promise<void>;
   /** Whether the change succeeded. `server` is undefined if it no longer exists. */
   readonly isReached: (server: Server | undefined) => boolean;
   /** Whether to call `act` again for an idle server that has not reached the target state. */
-  readonly goesOn?: (server: Server) => boolean;
+  readonly shouldRetry?: (server: Server) => boolean;
   /** The outcome for a missing machine. */
   readonly gone: (id: string) => Outcome;
 }
@@ -35,43 +35,43 @@ export function changeAll(
   ids: readonly string[],
   change: Change,
   signal: AbortSignal,
-): Promise<{ outcomes: Outcome[]; before: ReadonlyMap<string, Found> }> {
-  const { word, gone } = change;
+): Promise<{ outcomes: Outcome[]; before: ReadonlyMap<string, RegionServer> }> {
+  const { targetState, gone: whenMissing } = change;
   const view = {
     noun: 'server',
     pace: cloud.pace,
-    window: WINDOW,
+    concurrency: CONCURRENCY,
     pollMs: POLL_MS,
     settleMs: SETTLE_MS,
     lagMs: LAG_MS,
-    look: async (batch: readonly string[]) => {
+    fetch: async (batch: readonly string[]) => {
       const { found, down } = await cloud.byId(batch, signal);
-      return { found, silent: (id: string) => down.get(regionOfId(id)) };
+      return { found, regionError: (id: string) => down.get(regionOfId(id)) };
     },
   };
-  return changeMachines<Found>(
+  return changeMachines<RegionServer>(
     view,
     ids,
     {
-      word,
-      gone,
-      already: ({ server }) => change.already(server) ?? null,
-      act: ([id = ''], found) => change.act(found.get(id) as Found),
+      targetState,
+      whenMissing,
+      skipNote: ({ server }) => change.already(server) ?? null,
+      send: ([id = ''], found) => change.act(found.get(id) as RegionServer),
       isReached: (found) => change.isReached(found?.server),
       isBusy: ({ server }) => server['OS-EXT-STS:task_state'] !== null,
       // Nova rejects an action while another is in progress.
-      goesOn: ({ server }, refusal) => change.goesOn?.(server) === true || refusal?.retryable === true,
-      leftAs: ({ server }) => unchangedError(server, change),
+      shouldRetry: ({ server }, refusal) => change.shouldRetry?.(server) === true || refusal?.retryable === true,
+      unchangedError: ({ server }) => unchangedError(server, change),
     },
     signal,
   );
 }
 
 /** Nova accepts a change before it knows whether a host can apply it. If none can, the server stays unchanged. */
-function unchangedError({ id, status, fault }: Server, { word, doubt = '' }: Change): BeltError {
-  const why =
+function unchangedError({ id, status, fault }: Server, { targetState, possibleCause = '' }: Change): BeltError {
+  const reason =
     fault === undefined
-      ? `the request was accepted, but the server is ${status} instead of ${word}${doubt}`
+      ? `the request was accepted, but the server is ${status} instead of ${targetState}${possibleCause}`
       : fault.message;
-  return new BeltError('driver', `Nova: ${why}`, { hint: cmd`openstack server event list ${id}` });
+  return new BeltError('driver', `Nova: ${reason}`, { hint: cmd`openstack server event list ${id}` });
 }

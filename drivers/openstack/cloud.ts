@@ -16,7 +16,7 @@ import { type Login, Session } from './identity.ts';
 import { limitOf } from './limits.ts';
 import { machineId } from './machine.ts';
 import type { OpenStackOptions } from './options.ts';
-import { EVERY } from './tags.ts';
+import { MANAGED_TAG } from './tags.ts';
 
 export interface OpenStackPorts {
   readonly pace?: Pace;
@@ -28,7 +28,7 @@ export interface OpenStackPorts {
 const REGION_CONCURRENCY = 8;
 
 /** A server and its region. */
-export interface Found {
+export interface RegionServer {
   readonly region: OpenStackRegion;
   readonly server: Server;
 }
@@ -91,7 +91,7 @@ export class Cloud {
   }
 
   /** Returns the configured regions, or all of the cloud's. Fails quickly if Keystone is down. */
-  async searched(signal: AbortSignal): Promise<string[]> {
+  async regionNames(signal: AbortSignal): Promise<string[]> {
     const { regions } = this.options;
     if (regions !== undefined) return [...new Set([this.access.region, ...regions])];
     const existing = regionsOf(await this.#login().session.token(signal, LOOK_RETRY), this.access.interface);
@@ -99,15 +99,18 @@ export class Cloud {
   }
 
   /** Queries each region. Throws only on interruption or a rejected login, which is not specific to a region. */
-  ask<T>(names: Iterable<string>, question: (region: OpenStackRegion) => Promise<readonly T[]>): Promise<Answers<T>> {
-    const queryRegion = async (name: string): Promise<readonly T[]> => question(this.region(name));
+  queryRegions<T>(
+    names: Iterable<string>,
+    queryFn: (region: OpenStackRegion) => Promise<readonly T[]>,
+  ): Promise<Answers<T>> {
+    const queryRegion = async (name: string): Promise<readonly T[]> => queryFn(this.region(name));
     return askEach(names, REGION_CONCURRENCY, queryRegion, ({ code }) => code === 'driver_auth');
   }
 
   /** Lists the tagged servers in all searched regions. A region that is down fails quickly. */
-  async sweep(tag: string, signal: AbortSignal): Promise<Answers<Found>> {
-    return this.ask(await this.searched(signal), async (region) =>
-      (await serversIn(region.look(), tag, signal)).map((server) => ({ region, server })),
+  async listTagged(tag: string, signal: AbortSignal): Promise<Answers<RegionServer>> {
+    return this.queryRegions(await this.regionNames(signal), async (region) =>
+      (await serversIn(region.failFast(), tag, signal)).map((server) => ({ region, server })),
     );
   }
 
@@ -115,10 +118,10 @@ export class Cloud {
   async byId(
     ids: readonly string[],
     signal: AbortSignal,
-  ): Promise<{ found: Map<string, Found>; down: ReadonlyMap<string, BeltError> }> {
+  ): Promise<{ found: Map<string, RegionServer>; down: ReadonlyMap<string, BeltError> }> {
     const wanted = new Set(ids);
-    const { found, down } = await this.ask(ids.map(regionOfId), async (region) =>
-      (await serversIn(region, EVERY, signal)).map((server): [string, Found] => [
+    const { found, down } = await this.queryRegions(ids.map(regionOfId), async (region) =>
+      (await serversIn(region, MANAGED_TAG, signal)).map((server): [string, RegionServer] => [
         machineId(region.name, server.id),
         { region, server },
       ]),

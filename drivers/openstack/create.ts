@@ -10,36 +10,36 @@ import { type FloatingIp, OneServer, type Server } from './responses.ts';
 import type { OpenStackRegion } from './api.ts';
 import { ensureFloatingIp, ensurePorts, type Ports, type ReadyPorts, removePort } from './addresses.ts';
 import { ensureBaseGroup } from './groups.ts';
-import { isRefusedFor, meaningOf, OpenStackFailure } from './errors.ts';
-import { isSpread, type ServerBody, serverBody, type Site } from './launch.ts';
+import { isRefusedFor, classifyError, OpenStackFailure } from './errors.ts';
+import { isSpread, type ServerBody, serverBody, type LaunchResources } from './launch.ts';
 import { machineOf } from './machine.ts';
 import { ensureRegionNetwork } from './network.ts';
-import { ensureKeyPair, ensureServerGroup, findFlavor, findImage } from './nova-parts.ts';
+import { ensureKeyPair, ensureServerGroup, findFlavor, findImage } from './nova-resources.ts';
 import type { OpenStackOptions } from './options.ts';
-import { Watch } from './watch.ts';
+import { ServerPoller } from './server-poller.ts';
 
 /** The maximum number of servers that are requested but not yet scheduled. */
-export const WINDOW = 64;
+export const MAX_PENDING_SERVERS = 64;
 /** The number of lookups after a lost response before the request is retried. */
 const LOOKUPS = 5;
 /** Nova lists nothing until its checks finish, so the server of a lost call can appear this late. */
 const LATE_MS = 30_000;
 /** A server still unscheduled after this long is left to the caller that waits for it to become active. */
-const PLACED_MS = 120_000;
+const SCHEDULING_TIMEOUT_MS = 120_000;
 /** The timeout and polling interval for Nova to report why a server failed. */
 const REASON_MS = 10_000;
 const REASON_POLL_MS = 250;
 
-export class Creation {
+export class ServerCreator {
   /** The region's name. */
   readonly region: string;
   readonly #region: OpenStackRegion;
   readonly #order: CreateOrder;
   readonly #options: OpenStackOptions;
   readonly #signal: AbortSignal;
-  readonly #site: Site;
+  readonly #site: LaunchResources;
   readonly #ports: Ports;
-  readonly #watch: Watch;
+  readonly #poller: ServerPoller;
   /** Errors that prevent further servers: an exhausted project quota, or a zone without capacity. */
   readonly #exhausted = new Map<string | null, BeltError>();
   /** The names of abandoned machines. */
@@ -51,7 +51,7 @@ export class Creation {
     region: OpenStackRegion,
     order: CreateOrder,
     options: OpenStackOptions,
-    place: ReadyPorts & { readonly site: Site },
+    resources: ReadyPorts & { readonly site: LaunchResources },
     signal: AbortSignal,
   ) {
     this.region = region.name;
@@ -59,10 +59,10 @@ export class Creation {
     this.#order = order;
     this.#options = options;
     this.#signal = signal;
-    this.#site = place.site;
-    this.#ports = place.ports;
-    if (place.isResumed) this.#lostMs = region.ports.pace.now();
-    this.#watch = new Watch(region, order.id, signal);
+    this.#site = resources.site;
+    this.#ports = resources.ports;
+    if (resources.isResumed) this.#lostMs = region.ports.pace.now();
+    this.#poller = new ServerPoller(region, order.id, signal);
   }
 
   /** Prepares shared resources. Throws `BeltError` for a failure that affects all machines. */
@@ -72,54 +72,54 @@ export class Creation {
     machines: readonly OrderedMachine[],
     options: OpenStackOptions,
     signal: AbortSignal,
-  ): Promise<Creation> {
+  ): Promise<ServerCreator> {
     const { clusterId } = order;
     const [flavor, image] = await Promise.all([
       findFlavor(region, order.type, signal),
       findImage(region, order.image ?? options.image, signal),
     ]);
     const spread = machines.some((machine) => isSpread(machine, options.spread));
-    const [keyName, ground, own, spreadGroup] = await Promise.all([
+    const [keyName, regionNetwork, baseGroup, spreadGroup] = await Promise.all([
       ensureKeyPair(region, clusterId, order.sshPublicKeys, options, signal),
       ensureRegionNetwork(region, clusterId, options, signal),
       options.firewall ? ensureBaseGroup(region, clusterId, options, signal) : null,
       spread ? ensureServerGroup(region, clusterId, signal).catch(withoutGroup) : null,
     ]);
-    const groups = [...(own === null ? [] : [own]), ...options.security_groups];
-    const portOrder = { clusterId, ground, groups: groups.length === 0 ? null : groups };
+    const groups = [...(baseGroup === null ? [] : [baseGroup]), ...options.security_groups];
+    const portOrder = { clusterId, regionNetwork, groups: groups.length === 0 ? null : groups };
     const ready = await ensurePorts(region, portOrder, machines, signal);
-    const site = { ground, image, flavor, keyName, spreadGroup };
-    return new Creation(region, order, options, { site, ...ready }, signal);
+    const site = { regionNetwork, image, flavor, keyName, spreadGroup };
+    return new ServerCreator(region, order, options, { site, ...ready }, signal);
   }
 
   /**
    * A lost call, or one from a crashed run, may take effect late. Its server fails because the port is in use or
    * deleted.
    */
-  async removeDoubles(): Promise<void> {
+  async removeDuplicates(): Promise<void> {
     if (this.#lostMs === undefined) return;
     const { pace } = this.#region.ports;
     await pace.sleep(Math.max(0, this.#lostMs + LATE_MS - pace.now()), this.#signal);
-    const end = pace.now() + PLACED_MS;
-    for (let isOpen = true; isOpen && pace.now() < end; ) {
-      const byName = Map.groupBy(await this.#watch.look(), ({ name }) => name);
+    const end = pace.now() + SCHEDULING_TIMEOUT_MS;
+    for (let isPending = true; isPending && pace.now() < end; ) {
+      const byName = Map.groupBy(await this.#poller.poll(), ({ name }) => name);
       const isLate = ([name, { length }]: [string, readonly Server[]]): boolean =>
         length > 1 || this.#abandoned.has(name);
       const duplicates = [...byName].filter(isLate).flatMap(([, same]) => same);
       for (const { id, status } of duplicates)
         if (status === 'ERROR') await this.#region.remove('nova', `/servers/${id}`, this.#signal);
-      isOpen = duplicates.some(({ status }) => status === 'BUILD');
+      isPending = duplicates.some(({ status }) => status === 'BUILD');
     }
   }
 
-  #giveUp({ name, zone }: OrderedMachine, error: BeltError): void {
+  #abandon({ name, zone }: OrderedMachine, error: BeltError): void {
     this.#abandoned.add(name);
     if (error.code === 'driver_quota') this.#exhausted.set(QUOTA, error);
     if (error.code === 'driver_capacity') this.#exhausted.set(zone, error);
   }
 
   /** Creates one machine. Returns once it is scheduled, or has failed and been cleaned up. */
-  async make(machine: OrderedMachine): Promise<Created> {
+  async createMachine(machine: OrderedMachine): Promise<Created> {
     const { name } = machine;
     const port = this.#ports.get(name);
     if (port === undefined || port instanceof BeltError)
@@ -128,16 +128,16 @@ export class Creation {
     try {
       const exhausted = this.#exhausted.get(QUOTA) ?? this.#exhausted.get(machine.zone);
       if (exhausted !== undefined) throw exhausted;
-      const { floatingFrom } = this.#site.ground;
+      const { floatingFrom } = this.#site.regionNetwork;
       if (floatingFrom !== null)
         floating.push(await ensureFloatingIp(this.#region, this.#order.clusterId, port, floatingFrom, this.#signal));
       const body = serverBody(this.#order, machine, port, this.#site, this.#options);
       await this.#request(name, body);
-      const server = await this.#placed(name);
+      const server = await this.#awaitScheduled(name);
       return machineOf(server, this.#region.name, this.#options.ssh_user);
     } catch (thrown) {
       const error = failureIn(thrown);
-      this.#giveUp(machine, error);
+      this.#abandon(machine, error);
       // `belt doctor` finds a port that cannot be removed now, and the next create with this name reuses it.
       await removePort(this.#region, port.id, floating, this.#signal).catch(failureIn);
       return failedCreate(name, error);
@@ -145,9 +145,9 @@ export class Creation {
   }
 
   /** Requests the server until Nova accepts or rejects it. After a lost response, first checks whether it exists. */
-  async #request(name: string, wanted: ServerBody): Promise<void> {
+  async #request(name: string, initialBody: ServerBody): Promise<void> {
     const { pace, retry } = this.#region.ports;
-    let body = wanted;
+    let body = initialBody;
     let spentMs = 0;
     for (let attempt = 1; ; attempt += 1) {
       try {
@@ -176,7 +176,7 @@ export class Creation {
 
   async #exists(name: string): Promise<boolean> {
     for (let lookup = 0; lookup < LOOKUPS; lookup += 1)
-      if ((await this.#watch.look(name)).some((server) => server.name === name)) return true;
+      if ((await this.#poller.poll(name)).some((server) => server.name === name)) return true;
     return false;
   }
 
@@ -184,20 +184,20 @@ export class Creation {
    * Returns the machine's server once it is scheduled. A lost response can cause duplicates. Only one gets the port,
    * and the others fail and are removed.
    */
-  async #placed(name: string): Promise<Server> {
+  async #awaitScheduled(name: string): Promise<Server> {
     const { pace } = this.#region.ports;
     const start = pace.now();
     for (;;) {
-      const own = (await this.#watch.look(name)).filter((server) => server.name === name);
-      const failed = own.filter(({ status }) => status === 'ERROR');
-      const [alive, ...others] = own.filter(({ status }) => status !== 'ERROR');
-      const timedOut = pace.now() - start > PLACED_MS;
+      const matching = (await this.#poller.poll(name)).filter((server) => server.name === name);
+      const failed = matching.filter(({ status }) => status === 'ERROR');
+      const [alive, ...others] = matching.filter(({ status }) => status !== 'ERROR');
+      const timedOut = pace.now() - start > SCHEDULING_TIMEOUT_MS;
       const isSettled = alive === undefined ? failed.length > 0 : others.length === 0 && isScheduled(alive);
       if (!isSettled && !timedOut) continue;
-      const why = alive === undefined ? await this.#reasonOf(failed[0]) : null;
+      const failure = alive === undefined ? await this.#reasonOf(failed[0]) : null;
       for (const { id } of failed) await this.#region.remove('nova', `/servers/${id}`, this.#signal);
       if (alive !== undefined) return alive;
-      throw why;
+      throw failure;
     }
   }
 
@@ -229,7 +229,7 @@ const taskOf = (server: Server): string => server['OS-EXT-STS:task_state'] ?? ''
 
 function faultOf(server: Server | undefined): BeltError {
   const message = server?.fault?.message ?? '';
-  const [code, hint] = meaningOf(0, message);
+  const [code, hint] = classifyError(0, message);
   return new BeltError(
     code,
     `Nova: ${message === '' ? 'the server failed and no reason was given' : message.slice(0, 400)}`,

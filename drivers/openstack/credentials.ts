@@ -62,21 +62,21 @@ export function readAccess(options: OpenStackOptions): Access {
   const keys = entry === undefined ? options : completeLogin(keysOf(entry.cloud, problem), options);
   const before = problems.length;
   const missing: LoginKey[] = [];
-  const need = (...names: readonly LoginKey[]): string => {
+  const requireKey = (...names: readonly LoginKey[]): string => {
     const value = names.map((name) => keys[name]).find((one) => one !== undefined);
     if (value === undefined) missing.push(...names.slice(0, 1));
     return value ?? '';
   };
-  const login = isFromFile && entry === undefined ? null : loginOf(keys, need, problem);
+  const login = isFromFile && entry === undefined ? null : loginOf(keys, requireKey, problem);
   if (missing.length > 0) reportMissing(missing, entry, problem);
   const cacert =
     options.cacert ?? (entry?.cloud.cacert === undefined ? undefined : inFolder(entry.folder, entry.cloud.cacert));
-  const side = options.interface ?? entry?.cloud.interface ?? entry?.cloud.endpoint_type ?? 'public';
+  const endpointInterface = options.interface ?? entry?.cloud.interface ?? entry?.cloud.endpoint_type ?? 'public';
   return {
     login: problems.length > before ? null : login,
     region: options.region ?? entry?.cloud.region_name ?? DEFAULT_REGION,
     // Old files use `publicURL`.
-    interface: side.replace(/URL$/, ''),
+    interface: endpointInterface.replace(/URL$/, ''),
     ca: cacert === undefined ? undefined : readCertificates(cacert, problem),
     problems,
   };
@@ -111,12 +111,12 @@ function firstExisting(files: readonly string[]): { readonly file: string; reado
 }
 
 function reportNoFile({ clouds_file: named, cloud }: OpenStackOptions, report: Report): void {
-  const here = named === undefined && FILES.find((file) => existsSync(file));
-  if (here)
+  const localFile = named === undefined && FILES.find((file) => existsSync(file));
+  if (localFile)
     report(
       'clouds_file',
-      `${here} in the current directory is only used if you specify it`,
-      cmd`export OS_CLIENT_CONFIG_FILE=${here}`,
+      `${localFile} in the current directory is only used if you specify it`,
+      cmd`export OS_CLIENT_CONFIG_FILE=${localFile}`,
     );
   else if (cloud === undefined) report('auth_url', 'No OpenStack cloud is configured', LOGIN_HINT);
   else report('cloud', `Cannot load cloud '${cloud}': ${named ?? 'clouds.yaml'} not found`, LOGIN_HINT);
@@ -126,9 +126,9 @@ function reportNoFile({ clouds_file: named, cloud }: OpenStackOptions, report: R
 function reportNoCloud(name: string | undefined, names: readonly string[], file: string, report: Report): void {
   const available = `${file} defines ${names.join(', ') || 'no clouds'}`;
   // The user runs the command as printed, so only suggest a shell-safe name.
-  const plain = names.find((one) => /^[A-Za-z0-9_][A-Za-z0-9_.-]*$/.test(one));
+  const safeName = names.find((one) => /^[A-Za-z0-9_][A-Za-z0-9_.-]*$/.test(one));
   const message = name === undefined ? `No cloud selected: ${available}` : `Cloud '${name}' not found: ${available}`;
-  report('cloud', message, plain === undefined ? LOGIN_HINT : cmd`export OS_CLOUD=${plain}`);
+  report('cloud', message, safeName === undefined ? LOGIN_HINT : cmd`export OS_CLOUD=${safeName}`);
 }
 
 /** Unlike other clients, belt skips the current directory, which may hold another user's project. */
@@ -137,7 +137,7 @@ function defaultFiles(): string[] {
   return [home, '/etc/openstack'].flatMap((folder) => FILES.map((file) => path.join(folder, file)));
 }
 
-const isBeside = (one: string, other: string): boolean =>
+const isSameDirectory = (one: string, other: string): boolean =>
   path.dirname(realpathSync(one)) === path.dirname(realpathSync(other));
 
 function readEntry(options: OpenStackOptions, report: Report): Entry | undefined {
@@ -148,7 +148,7 @@ function readEntry(options: OpenStackOptions, report: Report): Entry | undefined
   const clouds = cloudsIn(found.file, found.text, report);
   const secure = firstExisting(SECURE_FILES.map((file) => path.join(folder, file)));
   const secrets = secure === undefined ? {} : cloudsIn(secure.file, secure.text, report);
-  if (secure !== undefined && !isBeside(secure.file, found.file)) {
+  if (secure !== undefined && !isSameDirectory(secure.file, found.file)) {
     // A symlink in a project directory could expose the passwords of the user's own clouds.
     const message = `${secure.file} is a symlink to a file outside the directory of ${found.file}`;
     return void report('clouds_file', message, 'Replace the symlink with a copy of the file.');
@@ -182,18 +182,18 @@ function cloudsIn(file: string, text: string, report: Report): Record<string, un
   const read = toData(root, (leaf) => (leaf.value === null ? undefined : textOf(leaf))) as { clouds?: unknown } | null;
   if (typeof read?.clouds === 'object' && read.clouds !== null) return read.clouds as Record<string, unknown>;
   const [first] = problems;
-  const why =
+  const reason =
     first === undefined ? " has no 'clouds' key" : `:${position(first.offset).line}: invalid YAML: ${first.message}`;
-  report('clouds_file', `${file}${why}`, 'Compare the file with the clouds.yaml from Horizon.');
+  report('clouds_file', `${file}${reason}`, 'Compare the file with the clouds.yaml from Horizon.');
   return {};
 }
 
-function mergeDeep(base: unknown, over: unknown): unknown {
+function mergeDeep(base: unknown, override: unknown): unknown {
   const isBlock = (value: unknown): value is Record<string, unknown> =>
     typeof value === 'object' && value !== null && !Array.isArray(value);
-  if (!isBlock(base) || !isBlock(over)) return over === undefined ? base : over;
-  const keys = new Set([...Object.keys(base), ...Object.keys(over)]);
-  return Object.fromEntries([...keys].map((key) => [key, mergeDeep(base[key], over[key])]));
+  if (!isBlock(base) || !isBlock(override)) return override === undefined ? base : override;
+  const keys = new Set([...Object.keys(base), ...Object.keys(override)]);
+  return Object.fromEntries([...keys].map((key) => [key, mergeDeep(base[key], override[key])]));
 }
 
 /** Returns an entry's login keys and reports unsupported settings. */
@@ -214,12 +214,12 @@ function keysOf(cloud: CloudEntry, report: Report): LoginKeys {
     );
   // Some files put login keys next to `auth:`.
   const given: Record<string, unknown> = { ...cloud, ...cloud.auth, auth_token: cloud.auth['token'] };
-  const domain = (of: string): object =>
-    `${of}_domain_name` in given || `${of}_domain_id` in given
+  const domain = (owner: string): object =>
+    `${owner}_domain_name` in given || `${owner}_domain_id` in given
       ? {}
       : {
-          [`${of}_domain_name`]: given['domain_name'] ?? given['default_domain_name'],
-          [`${of}_domain_id`]: given['domain_id'] ?? given['default_domain_id'] ?? given['default_domain'],
+          [`${owner}_domain_name`]: given['domain_name'] ?? given['default_domain_name'],
+          [`${owner}_domain_id`]: given['domain_id'] ?? given['default_domain_id'] ?? given['default_domain'],
         };
   const oldNames = { project_name: given['tenant_name'], project_id: given['tenant_id'] };
   const all: Record<string, unknown> = { ...oldNames, ...domain('user'), ...domain('project'), ...given };
@@ -230,47 +230,49 @@ function keysOf(cloud: CloudEntry, report: Report): LoginKeys {
   );
 }
 
-function domainOf(keys: LoginKeys, of: 'user' | 'project'): object {
-  const [name, id] = [keys[`${of}_domain_name`], keys[`${of}_domain_id`]];
+function domainOf(keys: LoginKeys, owner: 'user' | 'project'): object {
+  const [name, id] = [keys[`${owner}_domain_name`], keys[`${owner}_domain_id`]];
   return id === undefined && name !== undefined ? { name } : { id: id ?? 'default' };
 }
 
 /** Returns the Keystone v3 URL, whichever version was configured. */
-const versionThree = (url: string): string => `${url.replace(/\/+$/, '').replace(/\/v[23](\.0)?$/, '')}/v3`;
+const keystoneV3Url = (url: string): string => `${url.replace(/\/+$/, '').replace(/\/v[23](\.0)?$/, '')}/v3`;
 
-/** Builds the token request. `need` returns the first key that is set, and records missing keys. */
-function loginOf(keys: LoginKeys, need: (...names: readonly LoginKey[]) => string, report: Report): Login {
-  const authUrl = versionThree(need('auth_url'));
+/** Builds the token request. `requireKey` returns the first key that is set, and records missing keys. */
+function loginOf(keys: LoginKeys, requireKey: (...names: readonly LoginKey[]) => string, report: Report): Login {
+  const authUrl = keystoneV3Url(requireKey('auth_url'));
   if (keys.auth_url !== undefined && !isConfidential(authUrl)) {
     const message = `${keys.auth_url} is not encrypted and would expose your password`;
     report('auth_url', message, 'Use an https:// URL.');
   }
-  const user = (): object => userOf(keys, need);
+  const user = (): object => userOf(keys, requireKey);
   const type =
     keys.auth_type ?? (keys.application_credential_secret === undefined ? 'password' : 'v3applicationcredential');
   if (type === 'v3applicationcredential') {
-    const secret = need('application_credential_secret');
+    const secret = requireKey('application_credential_secret');
     const { application_credential_id: id, application_credential_name: name } = keys;
     const isNamed = id === undefined && name !== undefined;
-    const which = isNamed ? { name, user: user() } : { id: need('application_credential_id') };
+    const credential = isNamed ? { name, user: user() } : { id: requireKey('application_credential_id') };
     // The credential includes the project, so Keystone rejects an explicit scope.
-    const identity = { methods: ['application_credential'], application_credential: { ...which, secret } };
+    const identity = { methods: ['application_credential'], application_credential: { ...credential, secret } };
     return { authUrl, auth: { identity } };
   }
   const identity = type.endsWith('token')
-    ? { methods: ['token'], token: { id: need('auth_token') } }
-    : { methods: ['password'], password: { user: { ...user(), password: need('password') } } };
-  return { authUrl, auth: { identity, scope: { project: projectOf(keys, need) } } };
+    ? { methods: ['token'], token: { id: requireKey('auth_token') } }
+    : { methods: ['password'], password: { user: { ...user(), password: requireKey('password') } } };
+  return { authUrl, auth: { identity, scope: { project: projectOf(keys, requireKey) } } };
 }
 
-function userOf(keys: LoginKeys, need: (...names: readonly LoginKey[]) => string): object {
+function userOf(keys: LoginKeys, requireKey: (...names: readonly LoginKey[]) => string): object {
   const { user_id: id } = keys;
-  return id === undefined ? { name: need('username', 'user_id'), domain: domainOf(keys, 'user') } : { id };
+  return id === undefined ? { name: requireKey('username', 'user_id'), domain: domainOf(keys, 'user') } : { id };
 }
 
-function projectOf(keys: LoginKeys, need: (...names: readonly LoginKey[]) => string): object {
+function projectOf(keys: LoginKeys, requireKey: (...names: readonly LoginKey[]) => string): object {
   const { project_id: id } = keys;
-  return id === undefined ? { name: need('project_name', 'project_id'), domain: domainOf(keys, 'project') } : { id };
+  return id === undefined
+    ? { name: requireKey('project_name', 'project_id'), domain: domainOf(keys, 'project') }
+    : { id };
 }
 
 function readCertificates(file: string, report: Report): string | undefined {

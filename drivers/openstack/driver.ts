@@ -16,21 +16,21 @@ import {
 } from '../../src/provision/driver.ts';
 import { firewallProblems } from '../../src/provision/firewall.ts';
 import { clearedUp } from '../../src/provision/parts.ts';
-import { requireApiReachable } from '../../src/provision/reach.ts';
+import { requireApiReachable } from '../../src/provision/api-reachability.ts';
 import { regionOfId } from '../../src/machines/regional-id.ts';
 import { removePort } from './addresses.ts';
 import type { OpenStackRegion } from './api.ts';
 import { changeAll } from './changes.ts';
-import { Cloud, type Found, type OpenStackPorts, serversIn } from './cloud.ts';
-import { Creation, failedCreate, WINDOW } from './create.ts';
+import { Cloud, type RegionServer, type OpenStackPorts, serversIn } from './cloud.ts';
+import { ServerCreator, failedCreate, MAX_PENDING_SERVERS } from './create.ts';
 import { machineOf, PORT } from './machine.ts';
 import { findExternal, findNetwork, ownFloatingIps } from './network.ts';
-import { findImage, flavorsOf } from './nova-parts.ts';
+import { findImage, flavorsOf } from './nova-resources.ts';
 import { hasFloatingIps, type OpenStackOptions } from './options.ts';
 import { powerChange, removal, resizeChange } from './power.ts';
 import { removeCluster } from './remove.ts';
 import { RULE_LIMITS } from './rules.ts';
-import { clusterTag, EVERY, orderTag } from './tags.ts';
+import { clusterTag, MANAGED_TAG, orderTag } from './tags.ts';
 
 /** How long the last servers requested by a crashed run may remain unlisted. */
 const LAG_MS = 3_000;
@@ -56,10 +56,10 @@ class OpenStackDriver implements Driver {
     image = this.#options.image,
     regions: readonly string[] = [this.#cloud.access.region],
   ): Promise<Problem[]> {
-    const { login, problems: unread } = this.#cloud.access;
-    const problems: Problem[] = [...unread];
+    const { login, problems: accessProblems } = this.#cloud.access;
+    const problems: Problem[] = [...accessProblems];
     if (this.#options.firewall) problems.push(...firewallProblems(this.#options, RULE_LIMITS));
-    if (login === null || unread.length > 0) return problems;
+    if (login === null || accessProblems.length > 0) return problems;
     await requireApiReachable('OpenStack', login.authUrl, process.env, signal);
     for (const [key, check] of this.#checks(image, regions, signal)) {
       try {
@@ -81,7 +81,7 @@ class OpenStackDriver implements Driver {
     regions: readonly string[],
     signal: AbortSignal,
   ): (readonly [string, () => Promise<unknown>])[] {
-    const region = this.#cloud.region(this.#cloud.access.region).look();
+    const region = this.#cloud.region(this.#cloud.access.region).failFast();
     const { network } = this.#options;
     return [
       ['image', () => this.#requireImage(image, regions, signal)],
@@ -97,16 +97,19 @@ class OpenStackDriver implements Driver {
    * machines later, and an unknown region is reported with the valid ones.
    */
   async #requireImage(image: string | undefined, regions: readonly string[], signal: AbortSignal): Promise<void> {
-    const home = this.#cloud.access.region;
-    if (image === undefined || regions.includes(home)) await findImage(this.#cloud.region(home).look(), image, signal);
-    const others = regions.filter((name) => name !== home);
-    const { down } = await this.#cloud.ask(others, async (one) => [await findImage(one.look(), image, signal)]);
+    const defaultRegion = this.#cloud.access.region;
+    if (image === undefined || regions.includes(defaultRegion))
+      await findImage(this.#cloud.region(defaultRegion).failFast(), image, signal);
+    const others = regions.filter((name) => name !== defaultRegion);
+    const { down } = await this.#cloud.queryRegions(others, async (one) => [
+      await findImage(one.failFast(), image, signal),
+    ]);
     const notFound = [...down.values()].find(({ slip }) => slip !== undefined);
     if (notFound !== undefined) throw notFound;
   }
 
   async types(signal: AbortSignal): Promise<MachineType[]> {
-    const flavors = await flavorsOf(this.#cloud.region(this.#cloud.access.region).look(), signal);
+    const flavors = await flavorsOf(this.#cloud.region(this.#cloud.access.region).failFast(), signal);
     return flavors
       .toSorted((a, b) => a.ram - b.ram || a.vcpus - b.vcpus || a.disk - b.disk)
       .map(({ name, ram, vcpus }) => {
@@ -116,7 +119,7 @@ class OpenStackDriver implements Driver {
   }
 
   #serversOf({ id }: CreateOrder, regions: ReadonlySet<string>, signal: AbortSignal) {
-    return this.#cloud.ask(regions, async (region) =>
+    return this.#cloud.queryRegions(regions, async (region) =>
       (await serversIn(region, orderTag(id), signal)).map((server) => ({ region, server })),
     );
   }
@@ -130,23 +133,28 @@ class OpenStackDriver implements Driver {
       if (found.server.status !== 'ERROR' && names.delete(found.server.name)) yield this.#machine(found);
     const missing = order.machines.filter(({ name }) => names.has(name));
     const wanted = new Set(missing.map(({ region }) => region).filter((region) => !existing.down.has(region)));
-    const prepared = await this.#cloud.ask(wanted, async (region) => {
+    const prepared = await this.#cloud.queryRegions(wanted, async (region) => {
       const machines = missing.filter((machine) => machine.region === region.name);
-      return [await Creation.prepare(region, order, machines, this.#options, signal)];
+      return [await ServerCreator.prepare(region, order, machines, this.#options, signal)];
     });
-    const creations = new Map(prepared.found.map((creation) => [creation.region, creation]));
+    const creators = new Map(prepared.found.map((creator) => [creator.region, creator]));
     // A region that is down, or cannot be prepared, fails its own machines.
     for (const { name, region } of missing) {
       const error = existing.down.get(region) ?? prepared.down.get(region);
       if (error !== undefined) yield failedCreate(name, error);
     }
-    const ready = missing.filter(({ region }) => creations.has(region));
-    yield* fanOut(ready, WINDOW, async (machine) => [await (creations.get(machine.region) as Creation).make(machine)]);
-    for (const creation of creations.values()) await creation.removeDoubles();
+    const ready = missing.filter(({ region }) => creators.has(region));
+    yield* fanOut(ready, MAX_PENDING_SERVERS, async (machine) => [
+      await (creators.get(machine.region) as ServerCreator).createMachine(machine),
+    ]);
+    for (const creator of creators.values()) await creator.removeDuplicates();
   }
 
   async list({ cluster, clusterId }: ClusterTag | ClusterName, signal: AbortSignal): Promise<Machine[]> {
-    const { found, down } = await this.#cloud.sweep(clusterId === null ? EVERY : clusterTag(clusterId), signal);
+    const { found, down } = await this.#cloud.listTagged(
+      clusterId === null ? MANAGED_TAG : clusterTag(clusterId),
+      signal,
+    );
     const wanted = found.filter(({ server }) => clusterId !== null || server.metadata['belt.cluster'] === cluster);
     const machines = wanted.map((one) => this.#machine(one));
     if (down.size > 0) throw new ListedInPart(machines, down);
@@ -155,7 +163,7 @@ class OpenStackDriver implements Driver {
 
   async verifyWrite({ id }: Machine, { clusterId }: ClusterTag, signal: AbortSignal): Promise<void> {
     const path = `/servers/${id.slice(id.lastIndexOf('/') + 1)}/tags/${encodeURIComponent(clusterTag(clusterId))}`;
-    await this.#cloud.region(regionOfId(id)).look().call('nova', 'PUT', path, {}, signal);
+    await this.#cloud.region(regionOfId(id)).failFast().call('nova', 'PUT', path, {}, signal);
   }
 
   async power(ids: readonly string[], action: PowerAction, signal: AbortSignal): Promise<Outcome[]> {
@@ -164,7 +172,7 @@ class OpenStackDriver implements Driver {
   }
 
   async resize(ids: readonly string[], type: string, signal: AbortSignal): Promise<Outcome[]> {
-    const { found } = await this.#cloud.ask(ids.map(regionOfId), async (region) => {
+    const { found } = await this.#cloud.queryRegions(ids.map(regionOfId), async (region) => {
       const flavor = (await flavorsOf(region, signal)).find(({ name }) => name === type);
       return flavor === undefined ? [] : [[region.name, flavor.id] as const];
     });
@@ -174,13 +182,16 @@ class OpenStackDriver implements Driver {
 
   async destroy(ids: readonly string[], signal: AbortSignal): Promise<Outcome[]> {
     const { outcomes, before } = await changeAll(this.#cloud, ids, removal(signal), signal);
-    const gone = outcomes.flatMap(({ name, ok }) => (ok ? (before.get(name) ?? []) : []));
-    const clusters = Map.groupBy(gone, ({ region, server }) => `${region.name} ${server.metadata['belt.cluster-id']}`);
-    const clear = (members: readonly Found[]): Promise<void> => removeLeftovers(members, signal);
+    const removed = outcomes.flatMap(({ name, ok }) => (ok ? (before.get(name) ?? []) : []));
+    const clusters = Map.groupBy(
+      removed,
+      ({ region, server }) => `${region.name} ${server.metadata['belt.cluster-id']}`,
+    );
+    const clear = (members: readonly RegionServer[]): Promise<void> => removeLeftovers(members, signal);
     return clearedUp(outcomes, () => eachOf([...clusters.values()], clear, 1));
   }
 
-  #machine({ region, server }: Found): Machine {
+  #machine({ region, server }: RegionServer): Machine {
     return machineOf(server, region.name, this.#options.ssh_user);
   }
 }
@@ -197,12 +208,12 @@ async function isEmptied(region: OpenStackRegion, clusterId: string, signal: Abo
  * Removes ports and floating IPs of servers of one region and cluster, and after the last server everything else that
  * the cluster has there.
  */
-async function removeLeftovers(gone: readonly Found[], signal: AbortSignal): Promise<void> {
-  const [{ region, server }] = gone as readonly [Found];
+async function removeLeftovers(removed: readonly RegionServer[], signal: AbortSignal): Promise<void> {
+  const [{ region, server }] = removed as readonly [RegionServer];
   const clusterId = server.metadata['belt.cluster-id'];
   if (clusterId === undefined) return;
   if (await isEmptied(region, clusterId, signal)) return removeCluster(region, clusterId, signal);
   const floating = await ownFloatingIps(region, clusterId, signal);
-  const ports = gone.flatMap((one) => one.server.metadata[PORT] ?? []);
+  const ports = removed.flatMap((one) => one.server.metadata[PORT] ?? []);
   await eachOf(ports, (port) => removePort(region, port, floating, signal));
 }

@@ -6,9 +6,9 @@ import type { OpenStackRegion, Service } from './api.ts';
 import { hasStatus } from './errors.ts';
 
 /** A resource stays in use for a few seconds while its dependents are deleted. */
-const HELD_MS = 60_000;
+const IN_USE_TIMEOUT_MS = 60_000;
 
-export interface Wanted<S extends v.GenericSchema> {
+export interface ResourceSpec<S extends v.GenericSchema> {
   /** Finds the existing resource. */
   readonly find: () => Promise<v.InferOutput<S> | undefined>;
   readonly service: Service;
@@ -22,17 +22,17 @@ export interface Wanted<S extends v.GenericSchema> {
 /** Finds or creates a resource. After a lost response, checks whether it exists before retrying. */
 export async function ensure<S extends v.GenericSchema>(
   region: OpenStackRegion,
-  wanted: Wanted<S>,
+  spec: ResourceSpec<S>,
   signal: AbortSignal,
 ): Promise<v.InferOutput<S>> {
   const { pace, retry: policy } = region.ports;
-  const { service, path, body, key, schema } = wanted;
+  const { service, path, body, key, schema } = spec;
   return withRetry(
     async () => {
-      const existing = await wanted.find();
+      const existing = await spec.find();
       if (existing !== undefined) return existing;
-      const answer = await region.once(service, 'POST', path, { body: { [key]: body } }, signal);
-      return region.check(service, path, schema, (answer as Record<string, unknown> | undefined)?.[key]);
+      const response = await region.once(service, 'POST', path, { body: { [key]: body } }, signal);
+      return region.check(service, path, schema, (response as Record<string, unknown> | undefined)?.[key]);
     },
     signal,
     { pace, policy },
@@ -40,21 +40,21 @@ export async function ensure<S extends v.GenericSchema>(
 }
 
 /** Removes a resource that may briefly remain in use, retrying on conflict. */
-export async function removeHeld(
+export async function removeWhenUnused(
   region: OpenStackRegion,
   service: Service,
   path: string,
   signal: AbortSignal,
 ): Promise<void> {
-  await whileHeld(region, () => region.remove(service, path, signal), signal);
+  await retryWhileInUse(region, () => region.remove(service, path, signal), signal);
 }
 
 /** Retries `action` while it is rejected because a dependent resource still exists. */
-export async function whileHeld(
+export async function retryWhileInUse(
   region: OpenStackRegion,
   action: () => Promise<void>,
   signal: AbortSignal,
 ): Promise<void> {
   const { pace } = region.ports;
-  await whileFailing((error) => hasStatus(error, 409), action, { forMs: HELD_MS, pace }, signal);
+  await whileFailing((error) => hasStatus(error, 409), action, { forMs: IN_USE_TIMEOUT_MS, pace }, signal);
 }

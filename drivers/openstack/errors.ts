@@ -1,7 +1,7 @@
 /** Maps OpenStack failures to belt errors by status, then by message if the status is ambiguous. */
 import { BeltError, type ErrorCode, cmd, type HintInput } from '../../src/errors.ts';
 import { otherProxy } from '../../src/http/proxy.ts';
-import type { HttpAnswer } from './http.ts';
+import type { HttpResponse } from './http.ts';
 import type { NoAnswer } from '../../src/http/send.ts';
 
 /** A rejected or lost call, with details that `BeltError` omits. */
@@ -40,7 +40,7 @@ export function hasStatus(error: unknown, ...statuses: readonly number[]): error
  * Parses a successful response. Returns undefined for an empty body. Throws for invalid JSON, such as a proxy's page,
  * in which case the call may have taken effect.
  */
-export function contentOf(service: string, { status, body }: HttpAnswer): unknown {
+export function contentOf(service: string, { status, body }: HttpResponse): unknown {
   if (body === '') return undefined;
   try {
     return JSON.parse(body);
@@ -51,9 +51,9 @@ export function contentOf(service: string, { status, body }: HttpAnswer): unknow
 }
 
 /** Converts a response with status 300 or above to an error. `service` is `Nova`, `Neutron`, etc. */
-export function refusalOf(service: string, answer: HttpAnswer): OpenStackFailure {
-  const { status, headers } = answer;
-  const detail = messageIn(answer.body) ?? `status ${status}`;
+export function responseError(service: string, reply: HttpResponse): OpenStackFailure {
+  const { status, headers } = reply;
+  const detail = messageIn(reply.body) ?? `status ${status}`;
   const id = headers['x-openstack-request-id'];
   const text = `${service}: ${detail}${typeof id === 'string' ? ` (${id.slice(0, 60)})` : ''}`;
   const wait = Number(headers['retry-after']);
@@ -67,7 +67,7 @@ export function refusalOf(service: string, answer: HttpAnswer): OpenStackFailure
   // The resource is temporarily busy, so a retry will succeed.
   if (status === 409 && /in task_state|is immutable|Invalid state PENDING/i.test(detail))
     return new OpenStackFailure('driver_unavailable', text, { status, retryAfterMs: 1_000 });
-  const [code, hint] = meaningOf(status, detail);
+  const [code, hint] = classifyError(status, detail);
   return new OpenStackFailure(code, text, { status, hint, reason: reasonOf(detail) });
 }
 
@@ -89,7 +89,7 @@ export function isRefusedFor(error: unknown, reason: Reason): boolean {
 }
 
 /** Classifies a service message from a rejection or a server's `fault`. */
-export function meaningOf(status: number, detail: string): [code: ErrorCode, hint: HintInput | undefined] {
+export function classifyError(status: number, detail: string): [code: ErrorCode, hint: HintInput | undefined] {
   const kinds = quotaKinds(detail);
   if (kinds !== null)
     return [
@@ -110,8 +110,8 @@ export function meaningOf(status: number, detail: string): [code: ErrorCode, hin
         text: 'Check the password or application credential, the project, and their domain names.',
       },
     ];
-  const [, kept] = /image ([0-9a-f-]{36}) is protected/i.exec(detail) ?? [];
-  if (kept !== undefined) return ['driver', cmd`openstack image set --unprotected ${kept}`];
+  const [, protectedImage] = /image ([0-9a-f-]{36}) is protected/i.exec(detail) ?? [];
+  if (protectedImage !== undefined) return ['driver', cmd`openstack image set --unprotected ${protectedImage}`];
   if (status === 403) return ['driver_auth', 'The account requires a role in the project, such as member.'];
   return ['driver', undefined];
 }
@@ -131,7 +131,7 @@ function quotaKinds(detail: string): string | null {
 }
 
 /** Builds the error for a request that got no response. */
-export function lostCall(service: string, { code, isUnsent }: NoAnswer): OpenStackFailure {
+export function noResponseError(service: string, { code, isUnsent }: NoAnswer): OpenStackFailure {
   if (/CERT|SIGNED|UNABLE_TO|ERR_TLS/.test(code))
     return new OpenStackFailure('driver', `${service} presented an untrusted certificate: ${code}`, {
       status: 0,

@@ -6,13 +6,13 @@ import { limitOf } from './limits.ts';
 import { hasFloatingIps, type OpenStackOptions } from './options.ts';
 
 /** Before the first machine of a region: flavor, image, key pair, network, subnet, router and security group. */
-const SETUP = 18;
+const SETUP_CALLS = 18;
 
 /** Regions run in parallel, so the slowest determines the duration. */
 export function estimateCreate(options: OpenStackOptions, machines: readonly OrderedMachine[]): Estimate {
-  const each = hasFloatingIps(options) ? 2 : 1;
+  const callsPerMachine = hasFloatingIps(options) ? 2 : 1;
   const costs = [...Map.groupBy(machines, ({ region }) => region).values()].map(
-    ({ length }) => SETUP + Math.ceil(length / PORT_BATCH_SIZE) + each * length,
+    ({ length }) => SETUP_CALLS + Math.ceil(length / PORT_BATCH_SIZE) + callsPerMachine * length,
   );
   return {
     calls: costs.reduce((sum, cost) => sum + cost, 0),

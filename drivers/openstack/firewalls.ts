@@ -2,10 +2,15 @@
 import type { Rule, RuleSet } from '../../src/planning/network/rules.ts';
 import type { Firewalls } from '../../src/provision/firewall.ts';
 import { partName } from '../../src/provision/parts.ts';
-import { applyByGroups, type GroupHolder, type GroupPlace, type OpenedGroup } from '../../src/provision/rule-groups.ts';
+import {
+  applyByGroups,
+  type GroupHolder,
+  type SecurityGroupApi,
+  type OpenedGroup,
+} from '../../src/provision/rule-groups.ts';
 import type { OpenStackRegion } from './api.ts';
 import { Cloud, type OpenStackPorts } from './cloud.ts';
-import { closeGroup, requireGroup, openGroup, ownGroups } from './groups.ts';
+import { revokeRules, requireGroup, addMissingRules, ownGroups } from './groups.ts';
 import { machineId } from './machine.ts';
 import { ownPorts } from './network.ts';
 import type { OpenStackOptions } from './options.ts';
@@ -25,7 +30,7 @@ export function createFirewalls(options: OpenStackOptions, ports: OpenStackPorts
   };
 }
 
-async function groupsIn(region: OpenStackRegion, clusterId: string, signal: AbortSignal): Promise<GroupPlace> {
+async function groupsIn(region: OpenStackRegion, clusterId: string, signal: AbortSignal): Promise<SecurityGroupApi> {
   const { id: members } = await requireGroup(region, clusterId, 'base', signal);
   const existing = await ownGroups(region, clusterId, signal);
   return {
@@ -33,22 +38,22 @@ async function groupsIn(region: OpenStackRegion, clusterId: string, signal: Abor
       const known = existing.find(({ name }) => name === partName(clusterId, set));
       const group = known ?? (rules.length > 0 ? await requireGroup(region, clusterId, set, signal) : null);
       if (group === null) return null;
-      const wanted = { rules, members, keepNetworks: false };
-      const { missing, surplus, foreign } = await openGroup(region, group, wanted, signal);
+      const desired = { rules, members, keepNetworks: false };
+      const { missing, surplus, foreign } = await addMissingRules(region, group, desired, signal);
       return {
         id: group.id,
         added: missing.map(ruleText),
         removed: surplus.map(ruleText),
         foreign,
-        close: () => closeGroup(region, surplus, signal),
+        close: () => revokeRules(region, surplus, signal),
       };
     },
     async holders(): Promise<GroupHolder[]> {
       return (await ownPorts(region, clusterId, signal)).map(({ id, device_id: server, security_groups: groups }) => ({
         machine: machineId(region.name, server ?? ''),
         groups,
-        async change(wanted): Promise<void> {
-          const body = { port: { security_groups: wanted } };
+        async change(desired): Promise<void> {
+          const body = { port: { security_groups: desired } };
           await region.call('neutron', 'PUT', `/ports/${id}`, { body }, signal);
         },
       }));

@@ -10,14 +10,14 @@ export interface HttpCall {
   readonly body?: string;
 }
 
-export interface HttpAnswer {
+export interface HttpResponse {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   readonly body: string;
 }
 
 /** Sends a request; rejects with `NoAnswer`. */
-export type Send = (call: HttpCall, signal: AbortSignal) => Promise<HttpAnswer>;
+export type Send = (call: HttpCall, signal: AbortSignal) => Promise<HttpResponse>;
 
 /** The idle timeout of a request. Creating hundreds of ports takes 15 s. */
 const IDLE_TIMEOUT_MS = 60_000;

@@ -6,7 +6,7 @@ import * as v from 'valibot';
 import { BeltError, failureIn, isBeltError, cmd } from '../../src/errors.ts';
 import type { Pace } from '../../src/concurrency/clock.ts';
 import { type RetryPolicy, withRetry } from '../../src/concurrency/retry.ts';
-import { contentOf, lostCall, messageIn, refusalOf } from './errors.ts';
+import { contentOf, noResponseError, messageIn, responseError } from './errors.ts';
 import type { Send } from './http.ts';
 import { NoAnswer } from '../../src/http/send.ts';
 
@@ -35,9 +35,9 @@ export interface Token {
   readonly freshUntilMs: number;
 }
 
-/** A token is renewed when this fraction of its lifetime remains, but at most `LAST_MS` before it expires. */
+/** A token is renewed when this fraction of its lifetime remains, but at most `RENEW_MARGIN_MAX_MS` before it expires. */
 const RENEW_FRACTION = 0.2;
-const LAST_MS = 120_000;
+const RENEW_MARGIN_MAX_MS = 120_000;
 
 export interface SessionPorts {
   readonly send: Send;
@@ -61,8 +61,8 @@ export class Session {
    */
   async token(signal: AbortSignal, retry: RetryPolicy, refused?: Token): Promise<Token> {
     for (;;) {
-      const held = this.#token;
-      if (held !== undefined && held !== refused && this.#ports.pace.now() < held.freshUntilMs) return held;
+      const cached = this.#token;
+      if (cached !== undefined && cached !== refused && this.#ports.pace.now() < cached.freshUntilMs) return cached;
       const isOurs = this.#pendingLogin === undefined;
       this.#pendingLogin ??= { retry, token: this.#requestToken(signal, retry) };
       const pending = this.#pendingLogin;
@@ -99,16 +99,16 @@ export class Session {
       headers: { 'content-type': 'application/json', accept: 'application/json' },
       body: JSON.stringify({ auth }),
     };
-    const answer = await this.#ports.send(call, signal).catch((error: unknown) => {
+    const response = await this.#ports.send(call, signal).catch((error: unknown) => {
       if (signal.aborted) throw new BeltError('interrupted', 'Interrupted during a request to Keystone');
-      throw error instanceof NoAnswer ? lostCall('Keystone', error) : error;
+      throw error instanceof NoAnswer ? noResponseError('Keystone', error) : error;
     });
-    if (answer.status === 404 && /token/i.test(messageIn(answer.body) ?? '')) throw tokenExpired();
+    if (response.status === 404 && /token/i.test(messageIn(response.body) ?? '')) throw tokenExpired();
     // A server that is not Keystone rejects this path or redirects.
-    if ([301, 302, 307, 308, 404, 405].includes(answer.status)) throw noKeystone(answer.status);
-    if (answer.status === 401 && answer.headers['openstack-auth-receipt'] !== undefined) throw needsSecondFactor();
-    if (answer.status >= 300) throw refusalOf('Keystone', answer);
-    return readToken(contentOf('Keystone', answer), answer.headers['x-subject-token'], requestedMs);
+    if ([301, 302, 307, 308, 404, 405].includes(response.status)) throw notKeystoneError(response.status);
+    if (response.status === 401 && response.headers['openstack-auth-receipt'] !== undefined) throw needsSecondFactor();
+    if (response.status >= 300) throw responseError('Keystone', response);
+    return readToken(contentOf('Keystone', response), response.headers['x-subject-token'], requestedMs);
   }
 }
 
@@ -133,7 +133,7 @@ function needsSecondFactor(): BeltError {
   });
 }
 
-function noKeystone(status: number): BeltError {
+function notKeystoneError(status: number): BeltError {
   return new BeltError('config', `auth_url is not a Keystone v3 endpoint (status ${status})`, {
     hint: "Check auth_url against the cloud's clouds.yaml. The URL ends in /v3.",
   });
@@ -142,13 +142,13 @@ function noKeystone(status: number): BeltError {
 /** Measures the lifetime from the request time, because the cloud's clock may differ. Throws `config`. */
 function readToken(content: unknown, id: unknown, requestedMs: number): Token {
   const read = v.safeParse(TokenReply, content);
-  if (!read.success || typeof id !== 'string') throw noKeystone(200);
+  if (!read.success || typeof id !== 'string') throw notKeystoneError(200);
   const { expires_at, issued_at, project, catalog } = read.output.token;
   if (project === undefined || catalog === undefined)
     throw new BeltError('config', 'The OpenStack credentials do not specify a project', {
       hint: 'Set project_name (OS_PROJECT_NAME), and project_domain_name unless it is Default.',
     });
   const lifetimeMs = Math.max(0, Date.parse(expires_at) - Date.parse(issued_at));
-  const freshMs = lifetimeMs - Math.min(LAST_MS, lifetimeMs * RENEW_FRACTION);
+  const freshMs = lifetimeMs - Math.min(RENEW_MARGIN_MAX_MS, lifetimeMs * RENEW_FRACTION);
   return { id, catalog, freshUntilMs: requestedMs + freshMs };
 }

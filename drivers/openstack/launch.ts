@@ -9,10 +9,10 @@ import type { OrderedMachine } from '../../src/machines/machine.ts';
 import type { Flavor, Image, Port } from './responses.ts';
 import { IMAGE, LOGIN, NETWORK, PORT } from './machine.ts';
 import type { RegionNetwork } from './network.ts';
-import { loginOfImage } from './nova-parts.ts';
+import { loginOfImage } from './nova-resources.ts';
 import type { OpenStackOptions } from './options.ts';
-import { clusterTag, EVERY, orderTag } from './tags.ts';
-import { copiesOf } from './volumes.ts';
+import { clusterTag, MANAGED_TAG, orderTag } from './tags.ts';
+import { backingSnapshotsOf } from './volumes.ts';
 
 /** Nova's limit on base64-encoded user data, in bytes. */
 const USER_DATA_MAX = 65_535;
@@ -20,8 +20,8 @@ const USER_DATA_MAX = 65_535;
 const VOLUME_GB = 20;
 
 /** What all servers of an order share in a region. */
-export interface Site {
-  readonly ground: RegionNetwork;
+export interface LaunchResources {
+  readonly regionNetwork: RegionNetwork;
   readonly image: Image;
   readonly flavor: Flavor;
   readonly keyName: string | undefined;
@@ -41,17 +41,17 @@ export interface ServerBody {
 }
 
 /** Uses a boot volume if a size is configured, the flavor has no disk, or a volume snapshot backs the image. */
-function diskFor({ flavor, image }: Site, { disk_gb: wanted }: OpenStackOptions): object {
+function diskFor({ flavor, image }: LaunchResources, { disk_gb: diskGb }: OpenStackOptions): object {
   // Cinder would create an empty disk from such an image.
-  const copy = copiesOf(image).find(({ boot_index: index }) => index === 0);
-  if (wanted === undefined && flavor.disk !== 0 && copy === undefined) return { imageRef: image.id };
+  const snapshot = backingSnapshotsOf(image).find(({ boot_index: index }) => index === 0);
+  if (diskGb === undefined && flavor.disk !== 0 && snapshot === undefined) return { imageRef: image.id };
   const volume = {
     boot_index: 0,
-    ...(copy === undefined
+    ...(snapshot === undefined
       ? { uuid: image.id, source_type: 'image' }
-      : { uuid: copy.snapshot_id, source_type: 'snapshot' }),
+      : { uuid: snapshot.snapshot_id, source_type: 'snapshot' }),
     destination_type: 'volume',
-    volume_size: Math.max(wanted ?? VOLUME_GB, image.min_disk, copy?.volume_size ?? 0),
+    volume_size: Math.max(diskGb ?? VOLUME_GB, image.min_disk, snapshot?.volume_size ?? 0),
     delete_on_termination: true,
   };
   return { block_device_mapping_v2: [volume] };
@@ -62,7 +62,7 @@ export function serverBody(
   order: CreateOrder,
   machine: OrderedMachine,
   port: Port,
-  site: Site,
+  resources: LaunchResources,
   options: OpenStackOptions,
 ): ServerBody {
   const userData = order.userData === null ? undefined : Buffer.from(order.userData, 'utf8').toString('base64');
@@ -71,19 +71,19 @@ export function serverBody(
       'config',
       `User data is ${userData.length} bytes in base64, but Nova's limit is ${USER_DATA_MAX}`,
     );
-  const { flavor, image, keyName, spreadGroup } = site;
+  const { flavor, image, keyName, spreadGroup } = resources;
   const server = {
     name: machine.name,
     flavorRef: flavor.id,
-    ...diskFor(site, options),
+    ...diskFor(resources, options),
     networks: [{ port: port.id }],
-    tags: [EVERY, clusterTag(order.clusterId), orderTag(order.id)],
+    tags: [MANAGED_TAG, clusterTag(order.clusterId), orderTag(order.id)],
     metadata: {
       ...order.tags,
       'belt.cluster-id': order.clusterId,
       'belt.cluster': order.cluster,
       'belt.order': order.id,
-      [NETWORK]: site.ground.network,
+      [NETWORK]: resources.regionNetwork.network,
       [PORT]: port.id,
       [LOGIN]: loginOfImage(image),
       [IMAGE]: image.name ?? image.id,

@@ -6,12 +6,12 @@ import { partName } from '../../src/provision/parts.ts';
 import { groupsOf } from '../../src/provision/rule-groups.ts';
 import { FloatingIp, Subnet } from './responses.ts';
 import type { OpenStackRegion } from './api.ts';
-import { ensure, removeHeld } from './ensure.ts';
-import { completeGroup, ensureNamedGroup, ownGroups } from './groups.ts';
+import { ensure, removeWhenUnused } from './ensure.ts';
+import { reconcileGroup, ensureNamedGroup, ownGroups } from './groups.ts';
 import { machineId } from './machine.ts';
 import { ownPorts } from './network.ts';
 import { type LoadBalancer, OVN } from './octavia-model.ts';
-import { markOf } from './tags.ts';
+import { ownerDescription } from './tags.ts';
 
 /** The name of a balancer and of its security group. */
 export const balancerName = (clusterId: string, name: string): string => `${partName(clusterId)}-lb-${name}`;
@@ -28,7 +28,7 @@ export class BalancerNetwork {
     this.#region = region;
     this.#clusterId = clusterId;
     this.#groupName = balancerName(clusterId, name);
-    this.#mark = `${markOf(clusterId)}:lb:${name}`;
+    this.#mark = `${ownerDescription(clusterId)}:lb:${name}`;
     this.#signal = signal;
   }
 
@@ -57,7 +57,7 @@ export class BalancerNetwork {
     const rule = { to: 'labelled', set: 'services', protocol: 'tcp', sources, why: 'load balancer' } as const;
     const rules = memberPorts(settings).map((port): Rule => ({ ...rule, first: port, last: port }));
     const group = await ensureNamedGroup(this.#region, this.#clusterId, this.#groupName, this.#signal);
-    await completeGroup(this.#region, group, { rules, members: group.id, keepNetworks: false }, this.#signal);
+    await reconcileGroup(this.#region, group, { rules, members: group.id, keepNetworks: false }, this.#signal);
     await this.#assign(group.id, new Set(machines));
   }
 
@@ -65,7 +65,7 @@ export class BalancerNetwork {
     for (const { id, name } of await ownGroups(this.#region, this.#clusterId, this.#signal)) {
       if (name !== this.#groupName) continue;
       await this.#assign(id, new Set());
-      await removeHeld(this.#region, 'neutron', `/security-groups/${id}`, this.#signal);
+      await removeWhenUnused(this.#region, 'neutron', `/security-groups/${id}`, this.#signal);
     }
     const address = await this.floatingIp();
     if (address !== undefined) await this.#region.remove('neutron', `/floatingips/${address.id}`, this.#signal);

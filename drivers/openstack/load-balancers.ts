@@ -21,7 +21,7 @@ import {
   type WantedMember,
 } from './octavia-model.ts';
 import { hasFloatingIps, type OpenStackOptions } from './options.ts';
-import { markOf } from './tags.ts';
+import { ownerDescription } from './tags.ts';
 
 const PATH = '/lbaas/loadbalancers';
 const Providers = v.object({ providers: v.array(v.object({ name: v.string() })) });
@@ -43,7 +43,7 @@ async function ownBalancers(
 ): Promise<Map<string, LoadBalancer[]>> {
   if (!(await region.has('octavia', signal))) return new Map();
   const prefix = balancerName(clusterId, '');
-  const all = await region.all('octavia', PATH, LoadBalancer, signal, { description: markOf(clusterId) });
+  const all = await region.all('octavia', PATH, LoadBalancer, signal, { description: ownerDescription(clusterId) });
   const own = all.filter(({ name }) => name.startsWith(prefix));
   return Map.groupBy(own, ({ name }) => name.slice(prefix.length));
 }
@@ -141,7 +141,7 @@ class Operations {
     const ground = await ensureRegionNetwork(this.#region, this.#clusterId, this.#options, this.#signal);
     const body = {
       name: balancerName(this.#clusterId, this.#name),
-      description: markOf(this.#clusterId),
+      description: ownerDescription(this.#clusterId),
       // Given a network, Octavia prefers its IPv4 subnet.
       vip_network_id: ground.network,
       provider: await providerIn(this.#region, this.#signal),
@@ -191,16 +191,16 @@ export function createLoadBalancers(options: OpenStackOptions, ports: OpenStackP
     // OpenStack reports no prices.
     pricePerHour: 0,
     async unsupported({ region: name, settings }, signal) {
-      const region = cloud.region(name).look();
+      const region = cloud.region(name).failFast();
       if (!(await region.has('octavia', signal))) return ['The region has no load balancer service (Octavia).'];
       return (await providerIn(region, signal)) === OVN ? unsupportedByOvn(settings) : [];
     },
     async list(cluster, signal, only) {
-      const { found, down } = await cloud.ask(
-        only === undefined ? await cloud.searched(signal) : [only],
+      const { found, down } = await cloud.queryRegions(
+        only === undefined ? await cloud.regionNames(signal) : [only],
         async (region) => {
           const own: Balancer[] = [];
-          for (const [name, all] of await ownBalancers(region.look(), cluster.clusterId, signal))
+          for (const [name, all] of await ownBalancers(region.failFast(), cluster.clusterId, signal))
             own.push(await on(cluster, { name, region: region.name }, signal).describe(all));
           return own;
         },

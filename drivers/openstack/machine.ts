@@ -50,11 +50,11 @@ function addressesOf(server: Server): Pick<Machine, 'publicIpv4' | 'privateIpv4'
 }
 
 /** Task states in which a server still counts as active. */
-const HARMLESS = /^image_/;
+const BACKGROUND_TASK = /^image_/;
 
 export function statusOf(server: Server): MachineStatus {
   const task = server['OS-EXT-STS:task_state'];
-  const isIdle = task === null || HARMLESS.test(task);
+  const isIdle = task === null || BACKGROUND_TASK.test(task);
   switch (server.status) {
     case 'BUILD':
       return 'new';

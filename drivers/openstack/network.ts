@@ -8,10 +8,10 @@ import { BeltError, cmd } from '../../src/errors.ts';
 import { partName, usedByOthers } from '../../src/provision/parts.ts';
 import { FloatingIp, Network, Port, Router, Subnet } from './responses.ts';
 import type { OpenStackRegion } from './api.ts';
-import { ensure, removeHeld, whileHeld } from './ensure.ts';
+import { ensure, removeWhenUnused, retryWhileInUse } from './ensure.ts';
 import { hasStatus, isRefusedFor, safeNames } from './errors.ts';
 import { hasFloatingIps, type OpenStackOptions } from './options.ts';
-import { markOf } from './tags.ts';
+import { ownerDescription } from './tags.ts';
 
 /** The network of a region's machines. */
 export interface RegionNetwork {
@@ -28,10 +28,10 @@ export async function ensureRegionNetwork(
   options: OpenStackOptions,
   signal: AbortSignal,
 ): Promise<RegionNetwork> {
-  const floats = hasFloatingIps(options);
+  const usesFloatingIps = hasFloatingIps(options);
   if (options.network !== undefined) {
     const network = await findNetwork(region, 'network', options.network, signal);
-    const floatingFrom = floats ? (await findExternal(region, options, signal)).id : null;
+    const floatingFrom = usesFloatingIps ? (await findExternal(region, options, signal)).id : null;
     return { network: network.id, subnet: network.subnets[0] ?? null, floatingFrom };
   }
   const external = await findExternal(region, options, signal);
@@ -44,10 +44,13 @@ export async function ensureRegionNetwork(
     // "Router already has a port on subnet": an earlier run did it.
     if (!isRefusedFor(error, 'router_has_port')) throw error;
   });
-  return { network: subnet.network_id, subnet: subnet.id, floatingFrom: floats ? external.id : null };
+  return { network: subnet.network_id, subnet: subnet.id, floatingFrom: usesFloatingIps ? external.id : null };
 }
 
-const markedBody = (clusterId: string): object => ({ name: partName(clusterId), description: markOf(clusterId) });
+const markedBody = (clusterId: string): object => ({
+  name: partName(clusterId),
+  description: ownerDescription(clusterId),
+});
 
 /** Finds or creates the subnet of the cluster's dedicated network. */
 async function ensureSubnet(
@@ -134,11 +137,11 @@ export async function findNetwork(
 }
 
 /** Builds the error that lists the networks and asks the user to choose one. */
-function ambiguousNetwork(what: string, key: string, networks: readonly Network[], by: 'id' | 'name'): BeltError {
-  const words = safeNames(networks.map((network) => network[by]));
-  const [first] = words;
-  if (first === undefined) return new BeltError('config', what, { hint: cmd`openstack network list` });
-  return new BeltError('config', `${what} (available: ${words.join(', ')})`, {
+function ambiguousNetwork(message: string, key: string, networks: readonly Network[], by: 'id' | 'name'): BeltError {
+  const choices = safeNames(networks.map((network) => network[by]));
+  const [first] = choices;
+  if (first === undefined) return new BeltError('config', message, { hint: cmd`openstack network list` });
+  return new BeltError('config', `${message} (available: ${choices.join(', ')})`, {
     hint: cmd`belt cluster update openstack.${key}=${first}`,
   });
 }
@@ -166,23 +169,23 @@ export async function findExternal(
 }
 
 export function ownNetworks(region: OpenStackRegion, clusterId: string, signal: AbortSignal): Promise<Network[]> {
-  return region.all('neutron', '/networks', Network, signal, { description: markOf(clusterId) });
+  return region.all('neutron', '/networks', Network, signal, { description: ownerDescription(clusterId) });
 }
 export function ownRouters(region: OpenStackRegion, clusterId: string, signal: AbortSignal) {
-  return region.all('neutron', '/routers', Router, signal, { description: markOf(clusterId) });
+  return region.all('neutron', '/routers', Router, signal, { description: ownerDescription(clusterId) });
 }
 export function ownPorts(region: OpenStackRegion, clusterId: string, signal: AbortSignal): Promise<Port[]> {
-  return region.all('neutron', '/ports', Port, signal, { description: markOf(clusterId) });
+  return region.all('neutron', '/ports', Port, signal, { description: ownerDescription(clusterId) });
 }
 export function ownFloatingIps(region: OpenStackRegion, clusterId: string, signal: AbortSignal): Promise<FloatingIp[]> {
-  return region.all('neutron', '/floatingips', FloatingIp, signal, { description: markOf(clusterId) });
+  return region.all('neutron', '/floatingips', FloatingIp, signal, { description: ownerDescription(clusterId) });
 }
 
 /** Detaches a router from its networks and removes it. */
 export async function removeRouter(region: OpenStackRegion, id: string, signal: AbortSignal): Promise<void> {
   const interfaces = (await region.all('neutron', '/ports', Port, signal, { device_id: id })).filter(isRouterInterface);
   for (const { id: port_id } of interfaces)
-    await whileHeld(
+    await retryWhileInUse(
       region,
       async () => {
         await region
@@ -193,27 +196,25 @@ export async function removeRouter(region: OpenStackRegion, id: string, signal: 
       },
       signal,
     );
-  await removeHeld(region, 'neutron', `/routers/${id}`, signal);
+  await removeWhenUnused(region, 'neutron', `/routers/${id}`, signal);
 }
 
 /** Lists foreign ports that depend on the cluster's network, because they are in it or use its router. */
-export async function portsOfOthers(
-  region: OpenStackRegion,
-  clusterId: string,
-  signal: AbortSignal,
-): Promise<string[]> {
+export async function foreignPorts(region: OpenStackRegion, clusterId: string, signal: AbortSignal): Promise<string[]> {
   const networks = (await ownNetworks(region, clusterId, signal)).map(({ id }) => id);
   const routers = (await ownRouters(region, clusterId, signal)).map(({ id }) => id);
   const portsOf = async (key: 'network_id' | 'device_id', ids: readonly string[]): Promise<readonly Port[]> =>
     ids.length === 0 ? [] : region.all('neutron', '/ports', Port, signal, { [key]: ids });
-  const inside = (await portsOf('network_id', networks)).filter(({ description }) => description !== markOf(clusterId));
+  const inside = (await portsOf('network_id', networks)).filter(
+    ({ description }) => description !== ownerDescription(clusterId),
+  );
   const interfaces = (await portsOf('device_id', routers)).filter(isRouterInterface);
-  const through = interfaces.filter(({ network_id: network }) => !networks.includes(network));
-  return [...inside.filter(isMachines), ...through].map(({ id }) => `port ${id}`);
+  const routed = interfaces.filter(({ network_id: network }) => !networks.includes(network));
+  return [...inside.filter(isMachinePort), ...routed].map(({ id }) => `port ${id}`);
 }
 
 /** Whether the port is for a machine, and not one of Neutron's own ports for routers, DHCP and similar services. */
-export const isMachines = ({ device_owner: owner }: Port): boolean => !/^network:/.test(owner ?? '');
+export const isMachinePort = ({ device_owner: owner }: Port): boolean => !/^network:/.test(owner ?? '');
 const isRouterInterface = ({ device_owner: owner }: Port): boolean => owner?.includes('router_interface') === true;
 
 /**
@@ -226,10 +227,10 @@ export async function removeRegionNetwork(
   signal: AbortSignal,
 ): Promise<void> {
   const remove = (path: string) => (one: { readonly id: string }) =>
-    removeHeld(region, 'neutron', `${path}/${one.id}`, signal);
+    removeWhenUnused(region, 'neutron', `${path}/${one.id}`, signal);
   await eachOf(await ownFloatingIps(region, clusterId, signal), remove('/floatingips'));
   await eachOf(await ownPorts(region, clusterId, signal), remove('/ports'));
-  const others = await portsOfOthers(region, clusterId, signal);
+  const others = await foreignPorts(region, clusterId, signal);
   if (others.length > 0) throw usedByOthers(`network ${partName(clusterId)}`, others);
   await eachOf(await ownRouters(region, clusterId, signal), ({ id }) => removeRouter(region, id, signal));
   await eachOf(await ownNetworks(region, clusterId, signal), remove('/networks'));

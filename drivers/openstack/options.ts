@@ -3,7 +3,13 @@ import * as v from 'valibot';
 
 import { count } from '../../src/machines/count-option.ts';
 import { FIREWALL_KEYS } from '../../src/machines/firewall-options.ts';
-import { CertificatesFile, Destination, hasEffect, selectsAccount, STARTS } from '../../src/machines/option-effects.ts';
+import {
+  CertificatesFile,
+  Destination,
+  hasEffect,
+  selectsAccount,
+  IMAGE_EFFECT,
+} from '../../src/machines/option-effects.ts';
 import { SshUser } from '../../src/machines/user-option.ts';
 
 const ShortString = v.pipe(v.string(), v.minLength(1, 'must not be empty'), v.maxLength(255));
@@ -50,7 +56,7 @@ export const OpenStackOptions = v.strictObject({
   /** Regions to search for machines. Defaults to all. */
   regions: v.optional(v.pipe(v.array(Region), v.minLength(1))),
   /** Image name or id. If several images share the name, the newest is used. */
-  image: v.optional(v.pipe(ShortString, hasEffect(STARTS))),
+  image: v.optional(v.pipe(ShortString, hasEffect(IMAGE_EFFECT))),
   /** The login user. Defaults to the user that the image specifies. */
   ssh_user: v.optional(SshUser),
   /**
@@ -85,8 +91,8 @@ export const OpenStackOptions = v.strictObject({
 export type OpenStackOptions = v.InferOutput<typeof OpenStackOptions>;
 
 /** Whether each machine gets a floating IP. */
-export const hasFloatingIps = ({ public_addresses: wanted, network }: OpenStackOptions): boolean =>
-  wanted ?? network === undefined;
+export const hasFloatingIps = ({ public_addresses: configured, network }: OpenStackOptions): boolean =>
+  configured ?? network === undefined;
 
 /** The variables of `openrc` and the `openstack` client for each key, in order of precedence. */
 export const ENVIRONMENT = {

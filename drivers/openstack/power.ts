@@ -4,10 +4,10 @@ import { BeltError, cmd } from '../../src/errors.ts';
 import type { Server } from './responses.ts';
 import { done, failed } from '../../src/machines/outcome.ts';
 import type { Change } from './changes.ts';
-import type { Found } from './cloud.ts';
+import type { RegionServer } from './cloud.ts';
 
 /** Each action's target state, and the note for a server that is already in it. */
-const GOALS: Readonly<Record<PowerAction, { readonly status: string; readonly note?: string }>> = {
+const TARGET_STATES: Readonly<Record<PowerAction, { readonly status: string; readonly note?: string }>> = {
   start: { status: 'ACTIVE', note: 'already active' },
   stop: { status: 'SHUTOFF', note: 'already off' },
   kill: { status: 'SHUTOFF', note: 'already off' },
@@ -32,19 +32,19 @@ const isIdle = (server: Server): boolean => server['OS-EXT-STS:task_state'] === 
  */
 const needsResume = ({ status }: Server): boolean => status !== 'PAUSED' && status in RESUME_ACTIONS;
 
-function sendAction({ region, server }: Found, body: object, signal: AbortSignal): Promise<unknown> {
+function sendAction({ region, server }: RegionServer, body: object, signal: AbortSignal): Promise<unknown> {
   return region.call('nova', 'POST', `/servers/${server.id}/action`, { body }, signal);
 }
 
 const gone: Change['gone'] = (id) => failed(id, new BeltError('driver', `No such server: ${id}`));
 
 export function powerChange(action: PowerAction, signal: AbortSignal): Change {
-  const { status, note } = GOALS[action];
+  const { status, note } = TARGET_STATES[action];
   const isInTargetState = (server: Server | undefined): boolean =>
     server !== undefined &&
     isIdle(server) &&
     (server.status === status || (status === 'SHUTOFF' && needsResume(server)));
-  const act = async (found: Found): Promise<void> => {
+  const act = async (found: RegionServer): Promise<void> => {
     const isPaused = found.server.status === 'PAUSED';
     if (action === 'reboot') await sendAction(found, { reboot: { type: 'SOFT' } }, signal);
     else if (action === 'pause') await sendAction(found, { pause: null }, signal);
@@ -58,7 +58,7 @@ export function powerChange(action: PowerAction, signal: AbortSignal): Change {
     }
   };
   return {
-    word: status === 'SHUTOFF' ? 'off' : status.toLowerCase(),
+    targetState: status === 'SHUTOFF' ? 'off' : status.toLowerCase(),
     already: (server) => (isInTargetState(server) ? note : undefined),
     act,
     isReached: isInTargetState,
@@ -76,8 +76,8 @@ export function resizeChange(type: string, flavors: ReadonlyMap<string, string>,
   const isWaiting = ({ status }: Server): boolean => status === 'VERIFY_RESIZE';
   const confirmed = new Set<string>();
   return {
-    word: type,
-    doubt: ' (possibly no host has capacity for it)',
+    targetState: type,
+    possibleCause: ' (possibly no host has capacity for it)',
     already: (server) => (hasFlavor(server) && isSettled(server) ? `already ${type}` : undefined),
     act: async (found) => {
       const { server, region } = found;
@@ -92,19 +92,19 @@ export function resizeChange(type: string, flavors: ReadonlyMap<string, string>,
       await sendAction(found, { resize: { flavorRef } }, signal);
     },
     isReached: (server) => server !== undefined && hasFlavor(server) && isSettled(server),
-    goesOn: (server) => isWaiting(server) || confirmed.has(server.id),
+    shouldRetry: (server) => isWaiting(server) || confirmed.has(server.id),
     gone,
   };
 }
 
 export function removal(signal: AbortSignal): Change {
   return {
-    word: 'gone',
+    targetState: 'gone',
     already: () => undefined,
     act: ({ region, server }) => region.remove('nova', `/servers/${server.id}`, signal),
     isReached: (server) => server === undefined,
     // Concurrent calls can leave a server in an error state during deletion. Another call completes it.
-    goesOn: ({ status }) => status === 'ERROR',
+    shouldRetry: ({ status }) => status === 'ERROR',
     gone: (id) => done(id, 'already gone'),
   };
 }

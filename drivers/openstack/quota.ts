@@ -17,15 +17,16 @@ const Limits = v.object({
 });
 
 /** Makes one call per region. */
-export function createAllowances(options: OpenStackOptions, ports: OpenStackPorts = {}): QuotaReader {
+export function createQuotaReader(options: OpenStackOptions, ports: OpenStackPorts = {}): QuotaReader {
   const cloud = new Cloud(options, ports);
   return async (regions, signal) => {
     const found: Quota[] = [];
     for (const region of regions) {
-      const { absolute: has } = (await cloud.region(region).look().read('nova', '/limits', Limits, signal)).limits;
+      const { absolute: limits } = (await cloud.region(region).failFast().read('nova', '/limits', Limits, signal))
+        .limits;
       found.push(
-        { of: 'machines', region, most: has.maxTotalInstances, used: has.totalInstancesUsed },
-        { of: 'vCPUs', region, most: has.maxTotalCores, used: has.totalCoresUsed },
+        { of: 'machines', region, most: limits.maxTotalInstances, used: limits.totalInstancesUsed },
+        { of: 'vCPUs', region, most: limits.maxTotalCores, used: limits.totalCoresUsed },
       );
     }
     // Nova writes -1 for no limit.

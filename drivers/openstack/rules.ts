@@ -8,7 +8,7 @@ import type { GroupRule } from './responses.ts';
 export const RULE_LIMITS: RuleLimits = { rules: 100, sources: null };
 
 /** The description on each rule that belt creates. */
-const OWN = 'belt';
+const RULE_DESCRIPTION = 'belt';
 const ANYWHERE = '0.0.0.0/0';
 
 /** A rule as it is sent. */
@@ -35,16 +35,16 @@ export interface RuleDifference {
 /** `keepNetworks` leaves CIDR rules unchanged when the plan has no operators. */
 export function compareRules(
   existing: readonly GroupRule[],
-  wanted: readonly RuleBody[],
+  desired: readonly RuleBody[],
   keepNetworks = false,
 ): RuleDifference {
   const inbound = existing.filter(({ direction }) => direction === 'ingress');
-  const wantedTexts = new Set(wanted.map(ruleText));
-  const haveTexts = new Set(inbound.map(ruleText));
-  const others = inbound.filter((rule) => !wantedTexts.has(ruleText(rule)));
-  const isOwn = ({ description }: GroupRule): boolean => description === OWN;
+  const desiredTexts = new Set(desired.map(ruleText));
+  const existingTexts = new Set(inbound.map(ruleText));
+  const others = inbound.filter((rule) => !desiredTexts.has(ruleText(rule)));
+  const isOwn = ({ description }: GroupRule): boolean => description === RULE_DESCRIPTION;
   return {
-    missing: wanted.filter((rule) => !haveTexts.has(ruleText(rule))),
+    missing: desired.filter((rule) => !existingTexts.has(ruleText(rule))),
     surplus: others.filter((rule) => isOwn(rule) && !(keepNetworks && rule.remote_group_id === null)),
     foreign: others.filter((rule) => !isOwn(rule)).map(ruleText),
   };
@@ -80,7 +80,7 @@ export function ruleBodies(rules: readonly Rule[], members: string): RuleBody[] 
         protocol,
         ...(first === 0 ? {} : { port_range_min: first, port_range_max: last }),
         ...from(source),
-        description: OWN,
+        description: RULE_DESCRIPTION,
       }),
     ),
   );

@@ -20,9 +20,9 @@ import { Image } from './responses.ts';
 import type { OpenStackRegion } from './api.ts';
 import { Cloud, type OpenStackPorts } from './cloud.ts';
 import type { OpenStackOptions } from './options.ts';
-import { copiesOf, removeCopies } from './volumes.ts';
+import { backingSnapshotsOf, removeVolumeSnapshots } from './volumes.ts';
 
-const WINDOW = 8;
+const CONCURRENCY = 8;
 /** The image property used to list a cluster's snapshots. */
 const CLUSTER_PROPERTY = 'belt_cluster_id';
 
@@ -31,15 +31,15 @@ export function createSnapshots(options: OpenStackOptions, ports: OpenStackPorts
   return {
     take(cluster, machines, label, signal): AsyncIterable<Outcome<Snapshot>> {
       const list = (batch: readonly Machine[]) =>
-        cloud.ask(new Set(batch.map(({ region }) => region)), (region) => listIn(region, cluster, signal));
-      const ask = (machine: Machine): Promise<'asked'> =>
+        cloud.queryRegions(new Set(batch.map(({ region }) => region)), (region) => listIn(region, cluster, signal));
+      const request = (machine: Machine): Promise<'asked'> =>
         requestSnapshot(cloud.region(machine.region), cluster, machine, label, signal);
-      const snapshotApi = { cloud: 'OpenStack', limit: WINDOW, pace: cloud.pace, list, ask };
+      const snapshotApi = { cloud: 'OpenStack', limit: CONCURRENCY, pace: cloud.pace, list, ask: request };
       return takeSnapshots(machines, label, snapshotApi, signal);
     },
     async list(cluster, signal): Promise<Snapshot[]> {
-      const { found, down } = await cloud.ask(await cloud.searched(signal), (region) =>
-        listIn(region.look(), cluster, signal),
+      const { found, down } = await cloud.queryRegions(await cloud.regionNames(signal), (region) =>
+        listIn(region.failFast(), cluster, signal),
       );
       const [unreachable] = down;
       if (unreachable !== undefined && found.length === 0) throw unreachable[1];
@@ -64,17 +64,17 @@ async function requestSnapshot(
   const createImage = { name, metadata: { [CLUSTER_PROPERTY]: cluster.clusterId, os_admin_user: machine.sshUser } };
   const path = `/servers/${withinRegion(machine.id)}/action`;
   const { pace, retry: policy } = region.ports;
-  const ask = async (attempt: number): Promise<'asked'> => {
+  const request = async (attempt: number): Promise<'asked'> => {
     const exists = async (): Promise<boolean> =>
       (await listIn(region, cluster, signal)).some((one) => one.name === snapshotName(machine.name, label));
     if (attempt === 1 || !(await exists())) await region.once('nova', 'POST', path, { body: { createImage } }, signal);
     return 'asked';
   };
-  return withRetry(ask, signal, { pace, policy });
+  return withRetry(request, signal, { pace, policy });
 }
 
 /** Snapshot properties, in addition to the common image fields. */
-const Owned = v.object({
+const SnapshotImage = v.object({
   ...Image.entries,
   [CLUSTER_PROPERTY]: v.optional(v.nullable(v.string())),
   /** Glance refuses to delete a protected image. */
@@ -82,7 +82,7 @@ const Owned = v.object({
 });
 
 function imagesIn(region: OpenStackRegion, cluster: ClusterTag, signal: AbortSignal) {
-  return region.all('glance', '/images', Owned, signal, { [CLUSTER_PROPERTY]: cluster.clusterId });
+  return region.all('glance', '/images', SnapshotImage, signal, { [CLUSTER_PROPERTY]: cluster.clusterId });
 }
 
 async function listIn(region: OpenStackRegion, cluster: ClusterTag, signal: AbortSignal): Promise<Snapshot[]> {
@@ -108,8 +108,8 @@ async function listIn(region: OpenStackRegion, cluster: ClusterTag, signal: Abor
 
 /** Returns the size in GB, or null until it is known. */
 function sizeOf(image: Image): number | null {
-  const copies = copiesOf(image);
-  if (copies.length > 0) return copies.reduce((sum, { volume_size: size }) => sum + (size ?? 0), 0);
+  const volumeSnapshots = backingSnapshotsOf(image);
+  if (volumeSnapshots.length > 0) return volumeSnapshots.reduce((sum, { volume_size: size }) => sum + (size ?? 0), 0);
   return image.size === null ? null : Math.ceil(image.size / 2 ** 30);
 }
 
@@ -119,23 +119,23 @@ async function removeAll(
   snapshots: readonly Snapshot[],
   signal: AbortSignal,
 ): Promise<Outcome[]> {
-  const places = new Set(snapshots.flatMap(({ regions }) => regions));
-  const { found, down } = await cloud.ask(places, (region) => imagesIn(region, cluster, signal));
+  const regionNames = new Set(snapshots.flatMap(({ regions }) => regions));
+  const { found, down } = await cloud.queryRegions(regionNames, (region) => imagesIn(region, cluster, signal));
   // An image that is kept also keeps its volume snapshots.
-  const behind = new Map(found.map((image) => [image.id, image.protected ? [] : copiesOf(image)]));
-  const removeBehind = async ({ id, regions }: Snapshot): Promise<void> => {
-    for (const place of regions) {
-      const why = down.get(place);
-      if (why !== undefined) throw why;
-      await removeCopies(cloud.region(place), behind.get(id) ?? [], signal);
+  const backingSnapshots = new Map(found.map((image) => [image.id, image.protected ? [] : backingSnapshotsOf(image)]));
+  const removeBackingSnapshots = async ({ id, regions }: Snapshot): Promise<void> => {
+    for (const regionName of regions) {
+      const error = down.get(regionName);
+      if (error !== undefined) throw error;
+      await removeVolumeSnapshots(cloud.region(regionName), backingSnapshots.get(id) ?? [], signal);
     }
   };
   const nameOf = ({ name }: Snapshot): string => name;
   // Run sequentially, because removing a volume's last snapshot also removes the orphaned volume.
-  const first = await runAll(snapshots, removeBehind, { limit: 1, signal, nameOf });
-  const held = first.filter(({ ok }) => !ok);
-  const free = snapshots.filter(({ name }) => !held.some((one) => one.name === name));
-  const removeImage = ({ id, regions: [place = ''] }: Snapshot): Promise<void> =>
-    cloud.region(place).remove('glance', `/images/${id}`, signal);
-  return [...held, ...(await runAll(free, removeImage, { limit: WINDOW, signal, nameOf }))];
+  const first = await runAll(snapshots, removeBackingSnapshots, { limit: 1, signal, nameOf });
+  const blocked = first.filter(({ ok }) => !ok);
+  const removable = snapshots.filter(({ name }) => !blocked.some((one) => one.name === name));
+  const removeImage = ({ id, regions: [regionName = ''] }: Snapshot): Promise<void> =>
+    cloud.region(regionName).remove('glance', `/images/${id}`, signal);
+  return [...blocked, ...(await runAll(removable, removeImage, { limit: CONCURRENCY, signal, nameOf }))];
 }

@@ -4,8 +4,8 @@
  */
 
 /** The tag on every server that belt creates. */
-export const EVERY = 'belt';
+export const MANAGED_TAG = 'belt';
 export const clusterTag = (clusterId: string): string => `belt-c:${clusterId}`;
 export const orderTag = (orderId: string): string => `belt-req:${orderId}`;
 /** The description of everything but servers. */
-export const markOf = clusterTag;
+export const ownerDescription = clusterTag;

@@ -11,10 +11,10 @@ import type { OpenStackRegion } from './api.ts';
 import { hasStatus } from './errors.ts';
 
 /** The timeout for deleting a volume or snapshot. */
-const GONE_MS = 300_000;
+const DELETE_TIMEOUT_MS = 300_000;
 
 /** A volume snapshot that a server image references instead of holding data. */
-const Copy = v.object({
+const BackingSnapshot = v.object({
   snapshot_id: Id,
   boot_index: v.nullish(v.number(), null),
   /** The size in GB. */
@@ -22,15 +22,15 @@ const Copy = v.object({
   /** Whether the volume was set to be deleted with its server. */
   delete_on_termination: v.nullish(v.boolean(), false),
 });
-export type Copy = v.InferOutput<typeof Copy>;
+export type BackingSnapshot = v.InferOutput<typeof BackingSnapshot>;
 
 /** Returns the snapshots that back an image. Empty if the image holds its own data. */
-export function copiesOf({ block_device_mapping: text }: Image): Copy[] {
+export function backingSnapshotsOf({ block_device_mapping: text }: Image): BackingSnapshot[] {
   if (text === null) return [];
   try {
     const disks = JSON.parse(text) as unknown;
     return (Array.isArray(disks) ? disks : []).flatMap((disk) => {
-      const read = v.safeParse(Copy, disk);
+      const read = v.safeParse(BackingSnapshot, disk);
       return read.success ? [read.output] : [];
     });
   } catch {
@@ -42,18 +42,18 @@ const Volume = v.object({ id: Id, status: v.string() });
 const VolumeSnapshot = v.object({ ...Volume.entries, volume_id: Id });
 
 /** Removes snapshots. A volume that outlived its server is removed with its last snapshot. */
-export async function removeCopies(
+export async function removeVolumeSnapshots(
   region: OpenStackRegion,
-  copies: readonly Copy[],
+  snapshots: readonly BackingSnapshot[],
   signal: AbortSignal,
 ): Promise<void> {
-  for (const { snapshot_id: id, delete_on_termination: deleteOnTermination } of copies) {
-    const copy = await getResource(region, 'snapshot', id, VolumeSnapshot, signal);
-    if (copy === undefined) continue;
-    const { volume_id } = copy;
+  for (const { snapshot_id: id, delete_on_termination: deleteOnTermination } of snapshots) {
+    const snapshot = await getResource(region, 'snapshot', id, VolumeSnapshot, signal);
+    if (snapshot === undefined) continue;
+    const { volume_id } = snapshot;
     const volume = await getResource(region, 'volume', volume_id, Volume, signal);
-    const isLeft = deleteOnTermination && volume?.status === 'available';
-    const all = isLeft ? await region.all('cinder', '/snapshots', VolumeSnapshot, signal, { volume_id }) : [];
+    const isOrphaned = deleteOnTermination && volume?.status === 'available';
+    const all = isOrphaned ? await region.all('cinder', '/snapshots', VolumeSnapshot, signal, { volume_id }) : [];
     // Use one call, so that a crash leaves both or neither.
     if (all.length === 1) await removeAndWait(region, 'volume', volume_id, '?cascade=true', signal);
     else await removeAndWait(region, 'snapshot', id, '', signal);
@@ -83,22 +83,26 @@ async function removeAndWait(
   region: OpenStackRegion,
   kind: Kind,
   id: string,
-  how: string,
+  query: string,
   signal: AbortSignal,
 ): Promise<void> {
   const { pace } = region.ports;
-  await region.remove('cinder', `/${kind}s/${id}${how}`, signal);
-  const left = await pollUntil(
+  await region.remove('cinder', `/${kind}s/${id}${query}`, signal);
+  const remaining = await pollUntil(
     () => getResource(region, kind, id, Volume, signal),
     (seen) => seen?.status !== 'deleting',
-    { forMs: GONE_MS, pace },
+    { forMs: DELETE_TIMEOUT_MS, pace },
     signal,
   );
-  if (left === undefined) return;
+  if (remaining === undefined) return;
   const hint = cmd`openstack volume ${kind === 'volume' ? [] : ['snapshot']} show ${id}`;
-  throw left.status === 'deleting'
-    ? new BeltError('timeout', `Timed out after ${GONE_MS / 60_000}m waiting for Cinder to delete ${kind} ${id}`, {
-        hint,
-      })
-    : new BeltError('driver', `Cinder left ${kind} ${id} in state ${left.status}`, { hint });
+  throw remaining.status === 'deleting'
+    ? new BeltError(
+        'timeout',
+        `Timed out after ${DELETE_TIMEOUT_MS / 60_000}m waiting for Cinder to delete ${kind} ${id}`,
+        {
+          hint,
+        },
+      )
+    : new BeltError('driver', `Cinder left ${kind} ${id} in state ${remaining.status}`, { hint });
 }

@@ -61,7 +61,7 @@ async function change(
   client: PluginClient,
   ids: readonly string[],
   [method, params]: readonly ['power' | 'resize' | 'destroy', object],
-  goal: Omit<MachineChange<Machine>, 'act'>,
+  goal: Omit<MachineChange<Machine>, 'send'>,
   signal: AbortSignal,
 ): Promise<Outcome[]> {
   const { plugin, description, pace } = client;
@@ -71,15 +71,15 @@ async function change(
   }
   const cloud = {
     noun: 'machine',
-    look: async () => ({ found: new Map((await client.list({}, signal)).map((machine) => [machine.id, machine])) }),
+    fetch: async () => ({ found: new Map((await client.list({}, signal)).map((machine) => [machine.id, machine])) }),
     pace,
-    window: description.concurrency,
+    concurrency: description.concurrency,
     pollMs: POLL_MS,
     settleMs: SETTLE_MS,
     lagMs: description.listLagSeconds * 1000,
   };
-  const act: MachineChange<Machine>['act'] = ([id]) => client.call(method, { id, ...params }, signal);
-  return (await changeMachines(cloud, ids, { ...goal, act }, signal)).outcomes;
+  const send: MachineChange<Machine>['send'] = ([id]) => client.call(method, { id, ...params }, signal);
+  return (await changeMachines(cloud, ids, { ...goal, send }, signal)).outcomes;
 }
 
 async function power(
@@ -94,9 +94,9 @@ async function power(
 }
 
 function resize(client: PluginClient, ids: readonly string[], size: string, signal: AbortSignal): Promise<Outcome[]> {
-  const goal: Omit<MachineChange<Machine>, 'act'> = {
-    word: size,
-    already: (machine) => (machine.size === size ? `already ${size}` : null),
+  const goal: Omit<MachineChange<Machine>, 'send'> = {
+    targetState: size,
+    skipNote: (machine) => (machine.size === size ? `already ${size}` : null),
     isReached: (machine) => machine?.size === size,
     isBusy: ({ status }) => status === 'new',
   };
@@ -104,11 +104,11 @@ function resize(client: PluginClient, ids: readonly string[], size: string, sign
 }
 
 async function destroy(client: PluginClient, ids: readonly string[], signal: AbortSignal): Promise<Outcome[]> {
-  const goal: Omit<MachineChange<Machine>, 'act'> = {
-    word: 'destroyed',
-    already: () => null,
+  const goal: Omit<MachineChange<Machine>, 'send'> = {
+    targetState: 'destroyed',
+    skipNote: () => null,
     isReached: (machine) => machine === undefined,
-    gone: (id) => done(id, GONE),
+    whenMissing: (id) => done(id, GONE),
   };
   const outcomes = new Map((await change(client, ids, ['destroy', {}], goal, signal)).map((one) => [one.name, one]));
   // belt is about to forget these machines, and a faulty `list` must not leave them running.

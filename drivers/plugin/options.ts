@@ -3,7 +3,7 @@ import * as v from 'valibot';
 
 import { durationMs } from '../../src/input/duration.ts';
 import { isSecretKey } from '../../src/input/secrets.ts';
-import { hasEffect, STARTS } from '../../src/machines/option-effects.ts';
+import { hasEffect, IMAGE_EFFECT } from '../../src/machines/option-effects.ts';
 import { SshUser } from '../../src/machines/user-option.ts';
 
 const Scalar = v.union([v.string(), v.number(), v.boolean()]);
@@ -12,7 +12,7 @@ const TIMEOUT_MAX_MS = 3_600_000;
 export const PluginOptions = v.strictObject({
   /** Default: the first region that the plugin describes. */
   region: v.optional(v.pipe(v.string(), v.regex(/^[A-Za-z0-9][\w.-]*$/, 'must be a region such as fra1'))),
-  image: v.optional(v.pipe(v.string(), v.nonEmpty('must not be empty'), hasEffect(STARTS))),
+  image: v.optional(v.pipe(v.string(), v.nonEmpty('must not be empty'), hasEffect(IMAGE_EFFECT))),
   /** Default: the user that the plugin reports for each machine, or root. */
   ssh_user: v.optional(SshUser),
   /** How long one call of the plugin may take. */

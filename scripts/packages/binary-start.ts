@@ -21,10 +21,10 @@ import { requireOwnFolder } from '../../src/files/own-folder.ts';
 declare const BELT_PACKAGE: string;
 
 /** Runs a script, like `node [FLAG…] FILE [ARG…]`. */
-async function runFile(words: readonly string[]): Promise<void> {
-  const at = words.findIndex((word) => !word.startsWith('-'));
-  for (const flag of words.slice(0, at)) setFlagsFromString(flag);
-  const [file = '', ...rest] = words.slice(at);
+async function runFile(args: readonly string[]): Promise<void> {
+  const at = args.findIndex((arg) => !arg.startsWith('-'));
+  for (const flag of args.slice(0, at)) setFlagsFromString(flag);
+  const [file = '', ...rest] = args.slice(at);
   process.argv = [process.execPath, path.resolve(file), ...rest];
   // A single-executable application has no module loader of its own, so use the default Node.js loader.
   const load = new Script('(url) => import(url)', {

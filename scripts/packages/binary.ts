@@ -39,7 +39,7 @@ export async function buildBinary(file: string, runtime: string, archive: string
   run(postject, file, 'NODE_SEA_BLOB', at('blob'), '--sentinel-fuse', FUSE);
 }
 
-function run(...words: string[]): void {
-  const { status } = spawnSync(process.execPath, words, { stdio: ['ignore', 'ignore', 'inherit'] });
-  if (status !== 0) throw new Error(`node ${words.join(' ')} exited with ${status}`);
+function run(...args: string[]): void {
+  const { status } = spawnSync(process.execPath, args, { stdio: ['ignore', 'ignore', 'inherit'] });
+  if (status !== 0) throw new Error(`node ${args.join(' ')} exited with ${status}`);
 }

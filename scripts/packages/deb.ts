@@ -18,7 +18,7 @@ export interface Release {
 }
 
 /** Copies the package's files into `root`. */
-export function layOut(root: string, { unpacked, runtime, name }: Release): void {
+export function stageFiles(root: string, { unpacked, runtime, name }: Release): void {
   const home = path.join(root, 'usr/lib/belt');
   const node = path.join(home, 'node_modules', name);
   for (const folder of [home, path.join(root, 'usr/bin'), path.join(root, 'usr/share/doc/belt'), `${node}/bin`])
@@ -35,19 +35,19 @@ export function layOut(root: string, { unpacked, runtime, name }: Release): void
     ['dist/sbom.cdx.json', 'sbom.cdx.json'],
   ] as const)
     cpSync(path.join(unpacked, from), path.join(root, 'usr/share/doc/belt', to));
-  const found: Readonly<Record<string, string | Uint8Array>> = {
+  const extraFiles: Readonly<Record<string, string | Uint8Array>> = {
     'usr/share/man/man1/belt.1.gz': gzipSync(readFileSync(path.join(unpacked, 'dist/belt.1')), { level: 9 }),
     'usr/share/bash-completion/completions/belt': COMPLETION_SCRIPTS.bash,
     'usr/share/fish/vendor_completions.d/belt.fish': COMPLETION_SCRIPTS.fish,
   };
-  for (const [file, content] of Object.entries(found)) {
+  for (const [file, content] of Object.entries(extraFiles)) {
     mkdirSync(path.dirname(path.join(root, file)), { recursive: true });
     writeFileSync(path.join(root, file), content);
   }
-  const start = path.join(root, 'usr/bin/belt');
+  const launcher = path.join(root, 'usr/bin/belt');
   const program = `/usr/lib/belt/node_modules/${name}/bin/node`;
-  writeFileSync(start, `#!/bin/sh\nexec ${program} /usr/lib/belt/dist/belt.cjs "$@"\n`);
-  chmodSync(start, 0o755);
+  writeFileSync(launcher, `#!/bin/sh\nexec ${program} /usr/lib/belt/dist/belt.cjs "$@"\n`);
+  chmodSync(launcher, 0o755);
 }
 
 /** Builds `file` from the directory `root` with dpkg-deb. */
@@ -69,7 +69,7 @@ export function buildDeb(file: string, root: string, { version, arch }: Release)
     '',
   ];
   writeFileSync(path.join(root, 'DEBIAN/control'), control.join('\n'));
-  const words = ['--build', '--root-owner-group', '-Zgzip', '-z6', root, file];
-  const { status, error } = spawnSync('dpkg-deb', words, { stdio: ['ignore', 'ignore', 'inherit'] });
+  const args = ['--build', '--root-owner-group', '-Zgzip', '-z6', root, file];
+  const { status, error } = spawnSync('dpkg-deb', args, { stdio: ['ignore', 'ignore', 'inherit'] });
   if (status !== 0) throw error ?? new Error(`dpkg-deb exited with ${status}`);
 }

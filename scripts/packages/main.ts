@@ -21,7 +21,7 @@ import { fileURLToPath } from 'node:url';
 
 import { runtimeProgram } from '../../src/bootstrap/runtime-program.ts';
 import { buildBinary } from './binary.ts';
-import { layOut, buildDeb } from './deb.ts';
+import { stageFiles, buildDeb } from './deb.ts';
 import { addRuntimeNotices } from './runtime-notices.ts';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
@@ -29,8 +29,8 @@ const out = path.join(root, 'packages');
 const { version } = JSON.parse(readFileSync(path.join(root, 'package.json'), 'utf8')) as { version: string };
 const requested = process.argv.slice(2);
 const folder = mkdtempSync(path.join(tmpdir(), 'belt-packages-'));
-const run = (program: string, ...words: string[]): void =>
-  void execFileSync(program, words, { stdio: ['ignore', 'inherit', 'inherit'] });
+const run = (program: string, ...args: string[]): void =>
+  void execFileSync(program, args, { stdio: ['ignore', 'inherit', 'inherit'] });
 
 try {
   rmSync(out, { recursive: true, force: true });
@@ -54,7 +54,7 @@ try {
     await buildBinary(path.join(out, `belt-${version}-linux-${node}`), program, embedded, folder);
     const files = path.join(folder, arch);
     const release = { version, arch, unpacked, runtime: program, name: `node-linux-${node}` };
-    layOut(files, release);
+    stageFiles(files, release);
     buildDeb(path.join(out, `belt_${version}_${arch}.deb`), files, release);
   }
   const image = requested.indexOf('--image');

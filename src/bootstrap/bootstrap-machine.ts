@@ -9,7 +9,7 @@ import { openShell } from './login.ts';
 import { versionWarnings } from './evaluate-engine.ts';
 import type { HostFacts } from './host-facts.ts';
 import { describeHost, requireSuitableHost, hostWarnings } from './preflight.ts';
-import { checkForeignIdentity, type OtherHost, sharedId, foreignOwnerOf } from './origin.ts';
+import { checkForeignIdentity, type OtherHost, duplicateMachineIdWarning, foreignOwnerOf } from './origin.ts';
 import { renderShell } from '../files/template.ts';
 import type { Deed, StepTools, BootstrapStep } from './step.ts';
 import { notStarted } from './steps/certificate.ts';
@@ -103,7 +103,10 @@ export async function bootstrapMachine(job: MachineJob): Promise<Bootstrapped> {
     const { steps, planned } = planSteps(facts, wanted, job.only);
     requireSuitableHost(facts, wanted, new Set(planned.map(({ step }) => step)));
     const found = facts.host === null ? null : describeHost(facts.host);
-    const remarks = [...hostWarnings(facts, wanted), ...(twin === null ? [] : [sharedId(wanted, twin)])];
+    const remarks = [
+      ...hostWarnings(facts, wanted),
+      ...(twin === null ? [] : [duplicateMachineIdWarning(wanted, twin)]),
+    ];
     if (job.dryRun || steps.length === 0)
       return { planned, found, notes: remarks, signed: null, ...describe(facts.certificate) };
     const exchanges = steps.map((step) => ({ step, exchange: step.exchange?.(facts, wanted, job) ?? null }));

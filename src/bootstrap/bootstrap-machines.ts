@@ -11,12 +11,12 @@ import { bootstrapMachine, type Bootstrapped, type MachineJob } from './bootstra
 import type { Remote } from './conversation.ts';
 import type { Facts } from './facts.ts';
 import { rootCommand } from './login.ts';
-import { type OtherHost, sameHost } from './origin.ts';
+import { type OtherHost, sameHostError } from './origin.ts';
 import { type ArchiveTarget, keptAgent, runtimeArchive, type RuntimeArchive } from './runtime.ts';
 import { hostRuntime } from './runtime-program.ts';
 import { Seeds } from './seeds.ts';
 import type { Signer } from './signer.ts';
-import type { RecordedIdentity } from './standing.ts';
+import type { RecordedIdentity } from './recorded-identity.ts';
 import {
   agentConfig,
   serviceFiles,
@@ -151,7 +151,7 @@ function meetHost(
 ): string | null {
   const seen = (id: string | null): string | undefined => (id === null ? undefined : hosts.get(id));
   const [same, twin] = [seen(instance), seen(machineId)];
-  if (same !== undefined) throw sameHost(name, same);
+  if (same !== undefined) throw sameHostError(name, same);
   for (const id of [instance, machineId]) if (id !== null && !hosts.has(id)) hosts.set(id, name);
   return twin ?? null;
 }

@@ -9,7 +9,7 @@ import type { AgentBundle } from '../swarm-agent/bundle.ts';
 import type { AgentConfig } from '../swarm-agent/identity/config.ts';
 import type { Machine } from '../machines/machine.ts';
 import { renderFile, renderShell } from '../files/template.ts';
-import type { RecordedIdentity } from './standing.ts';
+import type { RecordedIdentity } from './recorded-identity.ts';
 
 /** The cluster a machine is made part of. */
 export interface BootstrapCluster {

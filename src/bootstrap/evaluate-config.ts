@@ -11,19 +11,19 @@ import { logDefaults } from './log-defaults.ts';
 
 export type ConfigVerdict =
   | { readonly do: 'keep' }
-  /** `keys` are the changed keys. `how` applies them to the engine, and is `start` if no engine is running. */
+  /** `keys` are the changed keys. `method` applies them to the engine, and is `start` if no engine is running. */
   | {
       readonly do: 'write';
       readonly text: string;
       readonly keys: readonly string[];
-      readonly how: 'reload' | 'restart' | 'start';
+      readonly method: 'reload' | 'restart' | 'start';
     }
   /** The change requires a restart that the operator has not allowed. */
   | { readonly do: 'wait'; readonly keys: readonly string[] }
-  | { readonly do: 'refuse'; readonly why: string; readonly hint: HintInput };
+  | { readonly do: 'refuse'; readonly reason: string; readonly hint: HintInput };
 
 /** Keys that a running engine applies without a restart (dockerd's manual, "Configuration reload behavior"). */
-const RELOADED: ReadonlySet<string> = new Set([
+const RELOADABLE_KEYS: ReadonlySet<string> = new Set([
   'debug',
   'labels',
   'live-restore',
@@ -33,7 +33,7 @@ const RELOADED: ReadonlySet<string> = new Set([
 ]);
 
 /** Flags of dockerd whose names differ from their keys in daemon.json. */
-const OTHER_FLAGS: Readonly<Record<string, readonly string[]>> = {
+const FLAG_ALIASES: Readonly<Record<string, readonly string[]>> = {
   'registry-mirrors': ['--registry-mirror'],
   'insecure-registries': ['--insecure-registry'],
   'log-opts': ['--log-opt'],
@@ -49,8 +49,8 @@ export const DATA_ROOT = '/var/lib/docker';
 /** Returns the data directory of the host's engine. */
 export function dataRoot({ config, running }: EngineFacts): string {
   if (isSnap({ running })) return '/var/snap/docker/common/var-lib-docker';
-  const named = config === null || config === 'damaged' ? undefined : config['data-root'];
-  return typeof named === 'string' && named.startsWith('/') ? named : DATA_ROOT;
+  const configured = config === null || config === 'damaged' ? undefined : config['data-root'];
+  return typeof configured === 'string' && configured.startsWith('/') ? configured : DATA_ROOT;
 }
 
 /** The host's daemon.json with `engine_config` applied. */
@@ -85,40 +85,45 @@ function blocksSwarm({ version }: EngineFacts, config: Readonly<Record<string, u
 export function evaluateConfig(host: HostFacts, spec: EngineSpec, asRoot: Command, mayRestart: boolean): ConfigVerdict {
   const { engine } = host;
   if (spec.kind === 'none' || isSnap(engine)) return { do: 'keep' };
-  const refuse = (why: string, hint: HintInput): ConfigVerdict => ({ do: 'refuse', why, hint });
+  const refuse = (reason: string, hint: HintInput): ConfigVerdict => ({ do: 'refuse', reason, hint });
   const inspectCommand = cmd`${asRoot} cat /etc/docker/daemon.json`;
   if (engine.config === 'damaged') return refuse('/etc/docker/daemon.json is not valid JSON', inspectCommand);
-  const has = engine.config ?? {};
-  const wanted: Readonly<Record<string, unknown>> = { ...logDefaults(host, has, spec.config ?? {}), ...spec.config };
-  if (has['live-restore'] === true && wanted['live-restore'] !== false)
+  const current = engine.config ?? {};
+  const desired: Readonly<Record<string, unknown>> = {
+    ...logDefaults(host, current, spec.config ?? {}),
+    ...spec.config,
+  };
+  if (current['live-restore'] === true && desired['live-restore'] !== false)
     return refuse(
       '/etc/docker/daemon.json enables live-restore, which is incompatible with swarm mode',
       cmd`belt cluster update engine_config={"live-restore":false}`,
     );
-  if (blocksSwarm(engine, has))
+  if (blocksSwarm(engine, current))
     return refuse(
       '/etc/docker/daemon.json sets firewall-backend to nftables, which is incompatible with swarm mode',
       cmd`${asRoot} sh -c ${'sed -i s/\\"nftables\\"/\\"iptables\\"/ /etc/docker/daemon.json && systemctl try-restart docker'}`,
     );
-  const keys = Object.keys(wanted).filter((key) => !isDeepStrictEqual(has[key], wanted[key]));
+  const keys = Object.keys(desired).filter((key) => !isDeepStrictEqual(current[key], desired[key]));
   if (keys.length === 0) return { do: 'keep' };
   const flags = engine.running.flatMap((daemon) => (daemon.uid === 0 ? (daemon.flags ?? []) : []));
-  const doubled = keys.filter((key) => [`--${key}`, ...(OTHER_FLAGS[key] ?? [])].some((flag) => flags.includes(flag)));
-  if (doubled.length > 0)
+  const conflicting = keys.filter((key) =>
+    [`--${key}`, ...(FLAG_ALIASES[key] ?? [])].some((flag) => flags.includes(flag)),
+  );
+  if (conflicting.length > 0)
     return refuse(
-      `${doubled.join(', ')} is set both as a dockerd flag and in engine_config, so dockerd would fail to start. Remove the flag or the key`,
+      `${conflicting.join(', ')} is set both as a dockerd flag and in engine_config, so dockerd would fail to start. Remove the flag or the key`,
       cmd`systemctl cat docker.service`,
     );
   const isInstalled = engine.program !== null;
   const root = dataRoot(engine);
-  if (keys.includes('data-root') && isInstalled && wanted['data-root'] !== root)
+  if (keys.includes('data-root') && isInstalled && desired['data-root'] !== root)
     return refuse(
-      `Docker stores its images, volumes and Swarm state in ${root}, and would start empty with data-root ${String(wanted['data-root'])}`,
+      `Docker stores its images, volumes and Swarm state in ${root}, and would start empty with data-root ${String(desired['data-root'])}`,
       inspectCommand,
     );
-  const how = applyMethod(engine, keys, has);
-  if (how === 'restart' && !mayRestart) return { do: 'wait', keys };
-  return { do: 'write', text: `${JSON.stringify({ ...has, ...wanted }, null, 2)}\n`, keys, how };
+  const method = applyMethod(engine, keys, current);
+  if (method === 'restart' && !mayRestart) return { do: 'wait', keys };
+  return { do: 'write', text: `${JSON.stringify({ ...current, ...desired }, null, 2)}\n`, keys, method };
 }
 
 /** Returns the action that makes the engine apply the changed keys. */
@@ -128,7 +133,7 @@ function applyMethod(
   config: Readonly<Record<string, unknown>>,
 ): 'start' | 'reload' | 'restart' {
   if (!running.some(({ uid }) => uid === 0)) return 'start';
-  return keys.every((key) => RELOADED.has(key)) && !breaksOnReload(version, config) ? 'reload' : 'restart';
+  return keys.every((key) => RELOADABLE_KEYS.has(key)) && !breaksOnReload(version, config) ? 'reload' : 'restart';
 }
 
 /** A snap has a separate configuration, which snap updates overwrite. */

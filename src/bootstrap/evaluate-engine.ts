@@ -7,8 +7,8 @@ import type { EngineSpec } from './desired-state.ts';
 import { effectiveConfig, imageStoreWarnings } from './evaluate-config.ts';
 
 /** How to install an engine: the package manager and the packages to request. */
-export interface Recipe {
-  readonly by: 'apt' | 'dnf' | 'zypper' | 'script';
+export interface InstallRecipe {
+  readonly installer: 'apt' | 'dnf' | 'zypper' | 'script';
   readonly packages: readonly string[];
   /** The separate package for the `docker` command, if any. It is installed if available. */
   readonly client: string | null;
@@ -19,25 +19,25 @@ export interface Recipe {
 export type EngineVerdict =
   | { readonly do: 'keep' }
   /** `only` is set if just the client is missing. */
-  | { readonly do: 'install'; readonly recipe: Recipe; readonly only: 'client' | null }
+  | { readonly do: 'install'; readonly recipe: InstallRecipe; readonly only: 'client' | null }
   /** The engine is installed, but is stopped or not enabled at boot. */
   | { readonly do: 'start'; readonly unit: string }
-  | { readonly do: 'refuse'; readonly why: string; readonly hint: HintInput };
+  | { readonly do: 'refuse'; readonly reason: string; readonly hint: HintInput };
 
-const DOCKER_CE = cmd`belt cluster update engine=docker-ce`;
-const DISTRIBUTIONS = cmd`belt cluster update engine=docker`;
+const USE_DOCKER_CE = cmd`belt cluster update engine=docker-ce`;
+const USE_DISTRO_ENGINE = cmd`belt cluster update engine=docker`;
 
 /** Checks the host's engine. A conflicting one is refused, never removed. `asRoot` prefixes a root command there. */
 export function evaluateEngine(host: HostFacts, spec: EngineSpec, asRoot: Command): EngineVerdict {
   if (spec.kind === 'none') return { do: 'keep' };
   const { engine, units, packages } = host;
-  const refuse = (why: string, hint: HintInput): EngineVerdict => ({ do: 'refuse', why, hint });
+  const refuse = (reason: string, hint: HintInput): EngineVerdict => ({ do: 'refuse', reason, hint });
   const masked = ['docker.service', 'docker.socket'].filter((name) => units.get(name)?.load === 'masked');
   if (masked.length > 0) return refuse('Docker Engine is masked in systemd', cmd`${asRoot} systemctl unmask ${masked}`);
   if (isPodman(host))
     return refuse(
       'Podman is installed in place of Docker and does not support swarm mode',
-      cmd`${asRoot} ${packages.has('podman-docker') ? removes(host, 'podman-docker') : cmd`unlink /var/run/docker.sock`}`,
+      cmd`${asRoot} ${packages.has('podman-docker') ? removeCommand(host, 'podman-docker') : cmd`unlink /var/run/docker.sock`}`,
     );
   const unit = unitOf(host);
   if (!engine.running.some(({ uid }) => uid === 0)) return evaluateStopped(host, spec, asRoot);
@@ -50,20 +50,20 @@ export function evaluateEngine(host: HostFacts, spec: EngineSpec, asRoot: Comman
 function evaluateStopped(host: HostFacts, spec: EngineSpec, asRoot: Command): EngineVerdict {
   const { program, running } = host.engine;
   const unit = unitOf(host);
-  const isHalf = [...host.packages.values()].some((status) => status !== 'installed');
+  const isPartlyInstalled = [...host.packages.values()].some((status) => status !== 'installed');
   const [rootless] = running;
   if (rootless !== undefined) {
-    const why = `Docker Engine runs rootless (user ${rootless.uid}), but swarm mode requires the system engine`;
+    const reason = `Docker Engine runs rootless (user ${rootless.uid}), but swarm mode requires the system engine`;
     // A rootless engine and the system engine can coexist, but the user must choose to add the system engine.
-    const line = unit === null ? installs(host, 'docker.io') : cmd`systemctl enable --now docker`;
-    return { do: 'refuse', why, hint: cmd`${asRoot} ${line}` };
+    const command = unit === null ? installCommand(host, 'docker.io') : cmd`systemctl enable --now docker`;
+    return { do: 'refuse', reason, hint: cmd`${asRoot} ${command}` };
   }
   // Finish an interrupted installation. The step waits if the package manager is still running.
-  if (isHalf) return install(host, spec, asRoot);
+  if (isPartlyInstalled) return install(host, spec, asRoot);
   if (unit !== null) return { do: 'start', unit };
   if (program !== null) {
-    const why = `${program} is installed, but no systemd service starts it`;
-    return { do: 'refuse', why, hint: cmd`${asRoot} systemctl status docker` };
+    const reason = `${program} is installed, but no systemd service starts it`;
+    return { do: 'refuse', reason, hint: cmd`${asRoot} systemctl status docker` };
   }
   return install(host, spec, asRoot);
 }
@@ -71,56 +71,61 @@ function evaluateStopped(host: HostFacts, spec: EngineSpec, asRoot: Command): En
 /** Decides how to install a missing engine. */
 function install(host: HostFacts, spec: EngineSpec, asRoot: Command): EngineVerdict {
   if (spec.installUrl !== '')
-    return { do: 'install', recipe: { by: 'script', packages: [], client: null, repository: null }, only: null };
-  const own = spec.source === 'docker-ce';
+    return { do: 'install', recipe: { installer: 'script', packages: [], client: null, repository: null }, only: null };
+  const isDockerCe = spec.source === 'docker-ce';
   // Docker's packages conflict with the distribution's. Installing one set would remove the other.
   const conflicting = (
-    own ? ['docker.io', 'docker-cli', 'containerd', 'runc'] : ['containerd.io', 'docker-ce-cli']
+    isDockerCe ? ['docker.io', 'docker-cli', 'containerd', 'runc'] : ['containerd.io', 'docker-ce-cli']
   ).filter((name) => host.packages.has(name));
   if (conflicting.length > 0)
     return {
       do: 'refuse',
-      why: `installing ${own ? 'docker-ce' : "the distribution's Docker Engine"} would remove the installed ${conflicting.join(' and ')}`,
-      hint: own ? DISTRIBUTIONS : DOCKER_CE,
+      reason: `installing ${isDockerCe ? 'docker-ce' : "the distribution's Docker Engine"} would remove the installed ${conflicting.join(' and ')}`,
+      hint: isDockerCe ? USE_DISTRO_ENGINE : USE_DOCKER_CE,
     };
-  const recipe = recipeOf(host, own);
+  const recipe = recipeOf(host, isDockerCe);
   if (typeof recipe === 'string') {
-    const isElsewhere = typeof recipeOf(host, !own) !== 'string';
-    const byHand = host.packager === 'pacman' ? cmd`pacman -Sy --noconfirm docker` : cmd`cat /etc/os-release`;
+    const hasAlternative = typeof recipeOf(host, !isDockerCe) !== 'string';
+    const manualCommand = host.packager === 'pacman' ? cmd`pacman -Sy --noconfirm docker` : cmd`cat /etc/os-release`;
     return {
       do: 'refuse',
-      why: recipe,
-      hint: isElsewhere ? (own ? DISTRIBUTIONS : DOCKER_CE) : cmd`${asRoot} ${byHand}`,
+      reason: recipe,
+      hint: hasAlternative ? (isDockerCe ? USE_DISTRO_ENGINE : USE_DOCKER_CE) : cmd`${asRoot} ${manualCommand}`,
     };
   }
   return { do: 'install', recipe, only: null };
 }
 
 /** Returns the engine packages for this system, or the reason why there are none. */
-function recipeOf({ family, packager, system }: HostFacts, own: boolean): Recipe | string {
+function recipeOf({ family, packager, system }: HostFacts, isDockerCe: boolean): InstallRecipe | string {
   const is = (...names: string[]): boolean => names.some((name) => family.includes(name));
-  const by = packager === 'apt-get' ? 'apt' : packager === 'yum' ? 'dnf' : packager;
-  if (by !== 'apt' && by !== 'dnf' && by !== 'zypper')
+  const installer = packager === 'apt-get' ? 'apt' : packager === 'yum' ? 'dnf' : packager;
+  if (installer !== 'apt' && installer !== 'dnf' && installer !== 'zypper')
     return `${system} has no supported package manager (apt, dnf, zypper)`;
-  if (own) {
+  if (isDockerCe) {
     const repository =
-      by === 'apt'
+      installer === 'apt'
         ? is('ubuntu')
           ? 'ubuntu'
           : 'debian'
-        : by === 'zypper' || family[0] === 'amzn'
+        : installer === 'zypper' || family[0] === 'amzn'
           ? null
           : family[0] === 'fedora' || family[0] === 'rhel'
             ? family[0]
             : 'centos';
     return repository === null
       ? `Docker publishes no packages for ${system}`
-      : { by, packages: ['docker-ce', 'containerd.io'], client: 'docker-ce-cli', repository };
+      : { installer, packages: ['docker-ce', 'containerd.io'], client: 'docker-ce-cli', repository };
   }
-  const plain = (...packages: string[]): Recipe => ({ by, packages, client: 'docker-cli', repository: null });
-  if (by === 'apt') return plain('docker.io');
-  if (by === 'zypper' || family[0] === 'amzn') return plain('docker');
-  return family[0] === 'fedora' ? plain('moby-engine') : `${system} has no Docker Engine package`;
+  const distroRecipe = (...packages: string[]): InstallRecipe => ({
+    installer,
+    packages,
+    client: 'docker-cli',
+    repository: null,
+  });
+  if (installer === 'apt') return distroRecipe('docker.io');
+  if (installer === 'zypper' || family[0] === 'amzn') return distroRecipe('docker');
+  return family[0] === 'fedora' ? distroRecipe('moby-engine') : `${system} has no Docker Engine package`;
 }
 
 /** Whether the engine needs `kernel-modules-extra`, as on RHEL 10 and its rebuilds. Fedora is numbered differently. */
@@ -155,8 +160,10 @@ function isPodman({ engine, packages }: HostFacts): boolean {
   return packages.has('podman-docker') || (engine.socket?.includes('podman') ?? false);
 }
 
-const removes = ({ packager }: HostFacts, name: string): Command => cmd`${packager ?? 'apt-get'} remove -y ${name}`;
-const installs = ({ packager }: HostFacts, name: string): Command => cmd`${packager ?? 'apt-get'} install -y ${name}`;
+const removeCommand = ({ packager }: HostFacts, name: string): Command =>
+  cmd`${packager ?? 'apt-get'} remove -y ${name}`;
+const installCommand = ({ packager }: HostFacts, name: string): Command =>
+  cmd`${packager ?? 'apt-get'} install -y ${name}`;
 
 /** Known bugs of the host's engine version, and settings that this version treats differently. */
 export function versionWarnings(engine: HostFacts['engine'], spec: EngineSpec): string[] {

@@ -87,14 +87,14 @@ const PACKAGERS = /^(apt-get|dnf|yum|zypper|apk|pacman)$/;
 /** Paths without shell metacharacters, which are safe in suggested commands. */
 const FOLDER = /^\/[A-Za-z0-9_./-]*$/;
 
-interface Readings {
+interface SurveyReader {
   readonly all: (name: string) => readonly string[];
   /** Returns the first value, truncated for display, or null. */
   readonly one: (name: string) => string | null;
   readonly words: (name: string) => readonly string[][];
 }
 
-function readingsOf(values: ReadonlyMap<string, readonly string[]>): Readings {
+function surveyReader(values: ReadonlyMap<string, readonly string[]>): SurveyReader {
   const all = (name: string): readonly string[] => values.get(name) ?? [];
   return {
     all,
@@ -103,7 +103,7 @@ function readingsOf(values: ReadonlyMap<string, readonly string[]>): Readings {
   };
 }
 
-const engineIn = ({ all, one, words }: Readings): HostFacts['engine'] => ({
+const engineIn = ({ all, one, words }: SurveyReader): HostFacts['engine'] => ({
   program: one('engine'),
   client: one('client'),
   version: /version (\d+\.\d+(\.\d+)?)/.exec(one('engine-version') ?? '')?.[1] ?? null,
@@ -119,7 +119,7 @@ const engineIn = ({ all, one, words }: Readings): HostFacts['engine'] => ({
 
 type Disks = Pick<HostFacts, 'fileSystem' | 'freeKb' | 'freeFiles' | 'readOnly' | 'noExec'>;
 
-const disksIn = ({ all, one, words }: Readings): Disks => ({
+const disksIn = ({ all, one, words }: SurveyReader): Disks => ({
   fileSystem: one('file-system'),
   freeKb: new Map(
     words('free').map(([folder = '', kb, mount = '']) => [
@@ -132,7 +132,7 @@ const disksIn = ({ all, one, words }: Readings): Disks => ({
   noExec: all('no-exec').filter((mount) => FOLDER.test(mount)),
 });
 
-function systemIn({ all }: Readings): Pick<HostFacts, 'system' | 'family' | 'release'> {
+function systemIn({ all }: SurveyReader): Pick<HostFacts, 'system' | 'family' | 'release'> {
   const os = new Map(
     all('os').map((line) => [line.slice(0, line.indexOf('=')), line.slice(line.indexOf('=') + 1).replaceAll('"', '')]),
   );
@@ -145,12 +145,12 @@ function systemIn({ all }: Readings): Pick<HostFacts, 'system' | 'family' | 'rel
 
 /** Parses the survey's values, grouped by name. Any value may be missing or malformed. */
 export function parseHost(values: ReadonlyMap<string, readonly string[]>, isSystemd: boolean): HostFacts {
-  const readings = readingsOf(values);
-  const { all, one, words } = readings;
+  const reader = surveyReader(values);
+  const { all, one, words } = reader;
   const glibc = /^glibc (\d+)\.(\d+)/.exec(one('libc') ?? '');
   const units = parseUnits(all('unit'));
   return {
-    ...systemIn(readings),
+    ...systemIn(reader),
     isSystemd,
     init: one('init') ?? 'unknown',
     packager: PACKAGERS.exec(one('manager') ?? '')?.[0] ?? null,
@@ -159,7 +159,7 @@ export function parseHost(values: ReadonlyMap<string, readonly string[]>, isSyst
     aheadMs: /^-?\d{1,15}$/.test(one('ahead') ?? '') ? Number(one('ahead')) : null,
     instance: one('instance'),
     machineId: /^[0-9a-f]{32}$/.test(one('machine-id') ?? '') ? one('machine-id') : null,
-    engine: engineIn(readings),
+    engine: engineIn(reader),
     units,
     packages: new Map(
       words('package').flatMap(([name = '', status = '']) =>
@@ -168,7 +168,7 @@ export function parseHost(values: ReadonlyMap<string, readonly string[]>, isSyst
     ),
     addresses: (values.get('addresses')?.[0] ?? '').split(' ').filter(Boolean),
     memoryMb: /^\d{1,12}$/.test(one('memory') ?? '') ? Math.round(Number(one('memory')) / 1024) : null,
-    ...disksIn(readings),
+    ...disksIn(reader),
     unresolved: one('unresolved'),
     unreached: one('unreached'),
     firewall:
@@ -197,19 +197,19 @@ function parseConfig(base64: string | undefined): EngineFacts['config'] {
 /** Parses the `Key=value` lines of `systemctl show`. Empty lines separate the units. */
 function parseUnits(lines: readonly string[]): Map<string, Unit> {
   const units = new Map<string, Unit>();
-  let held = new Map<string, string>();
+  let properties = new Map<string, string>();
   for (const line of [...lines, '']) {
     const [, key, value = ''] = /^(\w+)=(.*)$/.exec(line) ?? [];
-    if (key !== undefined) held.set(key, value);
+    if (key !== undefined) properties.set(key, value);
     else {
-      const id = held.get('Id');
+      const id = properties.get('Id');
       if (id !== undefined && units.size < 20)
         units.set(id, {
-          load: held.get('LoadState') ?? '',
-          active: held.get('ActiveState') ?? '',
-          file: held.get('UnitFileState') ?? '',
+          load: properties.get('LoadState') ?? '',
+          active: properties.get('ActiveState') ?? '',
+          file: properties.get('UnitFileState') ?? '',
         });
-      held = new Map();
+      properties = new Map();
     }
   }
   return units;

@@ -57,13 +57,13 @@ export async function openShell(
   }
 }
 
-/** Login waits, ms. A profile that reads stdin gets up to `lines` empty lines: after `quiet`, then each `between`. */
+/** Login waits, ms. A profile that reads stdin gets up to `lines` empty lines: after `initialMs`, then each `intervalMs`. */
 interface LoginTimeouts {
-  readonly quiet: number;
-  readonly between: number;
+  readonly initialMs: number;
+  readonly intervalMs: number;
   readonly lines: number;
 }
-const LOGIN_TIMEOUTS: LoginTimeouts = { quiet: 4_000, between: 1_000, lines: 20 };
+const LOGIN_TIMEOUTS: LoginTimeouts = { initialMs: 4_000, intervalMs: 1_000, lines: 20 };
 /** The timeout for a login that keeps printing but never becomes ready, in ms. */
 const LOGIN_MS = 60_000;
 
@@ -75,10 +75,10 @@ async function awaitShell(
   timeouts: LoginTimeouts,
 ): Promise<void> {
   for (let lines = 0; ; lines += 1) {
-    const output = await conversation.hear(lines === 0 ? timeouts.quiet : timeouts.between, signal);
+    const output = await conversation.hear(lines === 0 ? timeouts.initialMs : timeouts.intervalMs, signal);
     if (output === 'ended') throw loginProblem(login, await conversation.lastWords());
     if (output === 'quiet') {
-      if (lines >= timeouts.lines) throw hangs(login, await conversation.lastWords(), timeouts);
+      if (lines >= timeouts.lines) throw loginTimeoutError(login, await conversation.lastWords(), timeouts);
       await conversation.raw(Buffer.from('\n'));
     } else if (output.word === 'hello') {
       // An external program prints the user ID, so an empty value means that programs cannot be started.
@@ -88,7 +88,7 @@ async function awaitShell(
           `sudo on ${login.name} does not allow commands to start other programs (noexec)`,
           {
             machine: login.name,
-            hint: grant(login, `Defaults:${login.sshUser} !noexec`, '92-belt'),
+            hint: sudoersHint(login, `Defaults:${login.sshUser} !noexec`, '92-belt'),
           },
         );
       if (login.driver !== 'local' && output.rest !== '0')
@@ -110,13 +110,13 @@ export interface CommandTail {
 }
 
 /** The maximum length of machine output quoted in a message, in characters. */
-const WORDS_MAX = 300;
+const EXCERPT_MAX = 300;
 
 /** Matches the message with which cloud images reject root. The suggested name is quoted or follows "user". */
 const OTHER_USER =
   /log ?in as (?:the )?user ["'“]?([a-z_][a-z0-9_.-]{0,31})["'”]?|log ?in as ["'“]([a-z_][a-z0-9_.-]{0,31})["'”]/i;
 
-const grant = ({ name }: Login, line: string, file: string): string =>
+const sudoersHint = ({ name }: Login, line: string, file: string): string =>
   `Log in as root, or run this as root on ${name}: echo '${line}' > /etc/sudoers.d/${file}`;
 
 /** Returns why sudo refused and how to grant access, or null if sudo did not refuse. */
@@ -126,21 +126,21 @@ function sudoRefusal(login: Login, stderr: string): [message: string, hint: stri
   if (/must have a tty/i.test(stderr))
     return [
       `sudo on ${name} requires a terminal (requiretty)`,
-      grant(login, `Defaults:${sshUser} !requiretty`, '91-belt'),
+      sudoersHint(login, `Defaults:${sshUser} !requiretty`, '91-belt'),
     ];
   return [
     /password|authentication|terminal|tty/i.test(stderr)
       ? `sudo on ${name} requires a password or a terminal for user ${sshUser}`
       : `User ${sshUser} is not allowed to use sudo on ${name}`,
-    grant(login, `${sshUser} ALL=(ALL) NOPASSWD: ALL`, '90-belt'),
+    sudoersHint(login, `${sshUser} ALL=(ALL) NOPASSWD: ALL`, '90-belt'),
   ];
 }
 
 /** Builds the error for a login that exited without starting a shell. Pure. */
 export function loginProblem(login: Login, { code, stdout, stderr }: CommandTail): BeltError {
   const { name, sshUser } = login;
-  const words = endOf(stderr) || endOf(stdout);
-  const output = words === '' ? '' : `: "${words}"`;
+  const excerpt = outputTail(stderr) || outputTail(stdout);
+  const output = excerpt === '' ? '' : `: "${excerpt}"`;
   const fail = (kind: 'no_root' | 'no_shell', message: string, hint: string): BeltError =>
     new BeltError(kind, `${message}${output}`, { machine: name, hint });
   const refusal = sudoRefusal(login, stderr);
@@ -156,20 +156,24 @@ export function loginProblem(login: Login, { code, stdout, stderr }: CommandTail
     .find((word) => word !== undefined);
   if (other !== undefined && other !== sshUser)
     return fail('no_shell', `${name} does not allow logging in as ${sshUser}`, `Set ssh_user: ${other}.`);
-  const ending = code === null || code === 0 ? '' : ` (exit ${code})`;
+  const exitSuffix = code === null || code === 0 ? '' : ` (exit ${code})`;
   return fail(
     'no_shell',
-    `User ${sshUser} cannot run commands on ${name}${ending}`,
+    `User ${sshUser} cannot run commands on ${name}${exitSuffix}`,
     `Give the user a shell (chsh -s /bin/sh ${sshUser}) without a forced command, or set ssh_user to another user.`,
   );
 }
 
-function hangs({ name, sshUser }: Login, { stdout, stderr }: CommandTail, timeouts: LoginTimeouts): BeltError {
-  const words = endOf(`${stdout}\n${stderr}`);
-  const output = words === '' ? '' : `. ${name} reported: "${words}"`;
+function loginTimeoutError(
+  { name, sshUser }: Login,
+  { stdout, stderr }: CommandTail,
+  timeouts: LoginTimeouts,
+): BeltError {
+  const excerpt = outputTail(`${stdout}\n${stderr}`);
+  const output = excerpt === '' ? '' : `. ${name} reported: "${excerpt}"`;
   return new BeltError(
     'no_shell',
-    `Timed out after ${(timeouts.quiet + timeouts.between * timeouts.lines) / 1000}s waiting for the shell of user ${sshUser} on ${name}. ` +
+    `Timed out after ${(timeouts.initialMs + timeouts.intervalMs * timeouts.lines) / 1000}s waiting for the shell of user ${sshUser} on ${name}. ` +
       `A login script may be waiting for input${output}`,
     {
       machine: name,
@@ -179,7 +183,7 @@ function hangs({ name, sshUser }: Login, { stdout, stderr }: CommandTail, timeou
 }
 
 /** Joins the last non-empty lines into one. */
-function endOf(text: string): string {
+function outputTail(text: string): string {
   const lines = text
     // biome-ignore lint/suspicious/noControlCharactersInRegex: matches control characters on purpose
     .replaceAll(/\u001b\[[0-9;?]*[A-Za-z]/g, '')
@@ -187,5 +191,5 @@ function endOf(text: string): string {
     .replaceAll(/[\u0000-\u0009\u000b-\u001f\u007f]/g, '')
     .split('\n')
     .filter((line) => line.trim() !== '' && !line.startsWith('belt: '));
-  return lines.slice(-3).join(' / ').slice(-WORDS_MAX);
+  return lines.slice(-3).join(' / ').slice(-EXCERPT_MAX);
 }

@@ -15,13 +15,13 @@ export type ForeignOwner = { readonly machine: string } | { readonly cluster: st
 export function foreignOwnerOf(facts: Facts, { machine, cluster, standing }: DesiredState): ForeignOwner | null {
   if (facts.certificate === null) return null;
   const x509 = readPem(facts.certificate);
-  const held = factsOf(x509);
-  if (held.cluster !== cluster.id) return { cluster: held.cluster };
-  if (isCallersOwn(held.role)) return { operator: held.name };
+  const certificate = factsOf(x509);
+  if (certificate.cluster !== cluster.id) return { cluster: certificate.cluster };
+  if (isCallersOwn(certificate.role)) return { operator: certificate.name };
   const key = keyDigest(x509);
   if (standing.pinnedKey === key) return null;
   // The name in the host's files is untrusted and only a fallback. A host that forges it just gets a new identity.
-  const issuedTo = standing.ownerOf(key) ?? (held.role === 'machine' ? held.name : facts.agentOf);
+  const issuedTo = standing.ownerOf(key) ?? (certificate.role === 'machine' ? certificate.name : facts.agentOf);
   return issuedTo === null || issuedTo === machine ? null : { machine: issuedTo };
 }
 
@@ -34,15 +34,15 @@ export type OtherHost = Pick<HostFacts, 'instance' | 'machineId'> | null | 'gone
  */
 export function checkForeignIdentity(
   facts: Facts,
-  wanted: DesiredState,
+  desired: DesiredState,
   foreign: ForeignOwner,
   host: OtherHost,
   isResetRequested: boolean,
 ): string {
-  const { machine } = wanted;
+  const { machine } = desired;
   const reset = cmd`belt bootstrap --reset ${machine}`;
-  const refuse = (why: string, hint = reset): BeltError => new BeltError('refused', why, { machine, hint });
-  if (isNode(wanted))
+  const refuse = (reason: string, hint = reset): BeltError => new BeltError('refused', reason, { machine, hint });
+  if (isNode(desired))
     throw refuse(`${machine} is a swarm node, but has another machine's identity`, cmd`belt swarm nodes`);
   if ('cluster' in foreign) {
     const owner = `another cluster (${foreign.cluster.slice(0, 8)}...)`;
@@ -62,7 +62,7 @@ export function checkForeignIdentity(
     return owner;
   }
   const other = foreign.machine;
-  if (host !== 'gone' && host !== null && host.instance === facts.host?.instance) throw sameHost(machine, other);
+  if (host !== 'gone' && host !== null && host.instance === facts.host?.instance) throw sameHostError(machine, other);
   if (host === null && !isResetRequested)
     throw refuse(
       `${machine} has the identity of ${other}, which is unreachable. It is either a clone of ${other} or the same host at another address. If it is a clone, pass --reset to give it a new identity.`,
@@ -76,7 +76,7 @@ function isNode({ standing: { node, rememberedManager } }: DesiredState): boolea
 }
 
 /** Builds the error for two machines on one host, where the second agent would replace the first. */
-export function sameHost(machine: string, other: string): BeltError {
+export function sameHostError(machine: string, other: string): BeltError {
   return new BeltError(
     'unfit_host',
     `${machine} and ${other} are the same host at two addresses. List the host only once, and remove ${machine}.`,
@@ -85,7 +85,10 @@ export function sameHost(machine: string, other: string): BeltError {
 }
 
 /** Builds the warning for a duplicate machine ID. DHCP leases and logs use this ID to distinguish hosts. */
-export function sharedId({ machine, asRoot }: Pick<DesiredState, 'machine' | 'asRoot'>, other: string): string {
+export function duplicateMachineIdWarning(
+  { machine, asRoot }: Pick<DesiredState, 'machine' | 'asRoot'>,
+  other: string,
+): string {
   return (
     `it has the same /etc/machine-id as ${other}, and probably the same SSH host keys. To regenerate them, run ` +
     `${formatCommand(asRoot)} sh -c 'rm /etc/machine-id /etc/ssh/ssh_host_*; systemd-machine-id-setup; ssh-keygen -A; reboot', ` +

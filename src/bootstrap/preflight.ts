@@ -1,7 +1,7 @@
 /** Preflight checks that decide whether a host can be bootstrapped, before anything is changed. Pure. */
 import { BeltError, cmd, type HintInput } from '../errors.ts';
 import { type Command, formatCommand } from '../hint.ts';
-import { openingLine } from '../net/host-firewall.ts';
+import { openPortsCommand } from '../net/host-firewall.ts';
 import { AGENT_PORT, DATA_PATH_PORT, ENGINE_PORT, GOSSIP_PORT, MESH_PORT, SWARM_PORT } from '../net/ports.ts';
 import type { Facts } from './facts.ts';
 import type { HostFacts } from './host-facts.ts';
@@ -9,9 +9,9 @@ import { evaluateConfig } from './evaluate-config.ts';
 import { engineWarnings, evaluateEngine } from './evaluate-engine.ts';
 import type { DesiredState } from './desired-state.ts';
 
-/** A problem that blocks bootstrap. `why` is a sentence fragment, and `hint` is the command that fixes it. */
+/** A problem that blocks bootstrap. `reason` is a sentence fragment, and `hint` is the command that fixes it. */
 export interface BootstrapBlocker {
-  readonly why: string;
+  readonly reason: string;
   readonly hint: HintInput;
 }
 
@@ -33,42 +33,42 @@ const REQUIRED_DISK_KB: Readonly<Record<string, Readonly<Record<string, number>>
   certificate: { '/var': 2_000 },
 };
 /** The free inodes that an installation needs, with a margin. */
-const FILES_MIN = 5_000;
+const INODES_MIN = 5_000;
 
 /** Throws `unfit_host`, listing everything that blocks the planned steps. */
-export function requireSuitableHost(facts: Facts, wanted: DesiredState, planned: ReadonlySet<string>): void {
+export function requireSuitableHost(facts: Facts, desired: DesiredState, planned: ReadonlySet<string>): void {
   if (facts.host === null || planned.size === 0) return;
-  const blockers = bootstrapBlockers(facts.host, wanted, planned);
+  const blockers = bootstrapBlockers(facts.host, desired, planned);
   const [first] = blockers;
   if (first === undefined) return;
   throw new BeltError(
     'unfit_host',
-    `Cannot bootstrap ${wanted.machine}: ${blockers.map(({ why }) => why).join('; ')}`,
-    { machine: wanted.machine, hint: first.hint },
+    `Cannot bootstrap ${desired.machine}: ${blockers.map(({ reason }) => reason).join('; ')}`,
+    { machine: desired.machine, hint: first.hint },
   );
 }
 
 /** Lists the problems that block the planned steps, most permanent first. */
 export function bootstrapBlockers(
   host: HostFacts,
-  wanted: DesiredState,
+  desired: DesiredState,
   planned: ReadonlySet<string>,
 ): BootstrapBlocker[] {
-  const { asRoot } = wanted;
+  const { asRoot } = desired;
   const permanent = systemBlocker(host, asRoot);
   // Other problems are irrelevant on an unsupported system.
   if (permanent !== null) return [permanent];
-  const engine = evaluateEngine(host, wanted.engine, asRoot);
-  const config = evaluateConfig(host, wanted.engine, asRoot, wanted.mayRestart);
+  const engine = evaluateEngine(host, desired.engine, asRoot);
+  const config = evaluateConfig(host, desired.engine, asRoot, desired.mayRestart);
   const installs = planned.has('engine') && engine.do === 'install' && engine.recipe.packages.length > 0;
   return [
     ...clockBlockers(host, planned, asRoot),
-    ...addressBlockers(host, wanted),
-    ...(planned.has('mesh') && host.isMeshPortTaken ? [{ why: PORT_TAKEN, hint: cmd`${asRoot} ss -lunp` }] : []),
+    ...addressBlockers(host, desired),
+    ...(planned.has('mesh') && host.isMeshPortTaken ? [{ reason: PORT_TAKEN, hint: cmd`${asRoot} ss -lunp` }] : []),
     ...(planned.has('engine') && engine.do === 'refuse' ? [engine] : []),
     ...(planned.has('engine-config') && config.do === 'refuse' ? [config] : []),
     ...diskBlockers(host, planned, installs, asRoot),
-    ...(installs ? sourceBlockers(host, wanted) : []),
+    ...(installs ? sourceBlockers(host, desired) : []),
   ];
 }
 
@@ -78,7 +78,7 @@ function addressBlockers(
 ): BootstrapBlocker[] {
   if (!expectedAddress || addresses.length === 0 || addresses.includes(expectedAddress)) return [];
   const hint: HintInput = { commands: [cmd`belt restart ${machine}`], verbatim: true };
-  return [{ why: `its private interface with ${expectedAddress} is not up`, hint }];
+  return [{ reason: `its private interface with ${expectedAddress} is not up`, hint }];
 }
 
 const PORT_TAKEN = `the mesh requires port ${MESH_PORT}/udp, which is in use (possibly by another WireGuard interface)`;
@@ -88,11 +88,11 @@ function systemBlocker(
   asRoot: Command,
 ): BootstrapBlocker | null {
   const hint = cmd`${asRoot} cat /etc/os-release`;
-  if (!isSystemd) return { why: `the agent requires systemd, but this is ${system} with ${init} as PID 1`, hint };
-  if (is32Bit) return { why: `the agent requires a 64-bit system, but this is 32-bit ${system}`, hint };
+  if (!isSystemd) return { reason: `the agent requires systemd, but this is ${system} with ${init} as PID 1`, hint };
+  if (is32Bit) return { reason: `the agent requires a 64-bit system, but this is 32-bit ${system}`, hint };
   if (glibc === null || glibc[0] < GLIBC[0] || (glibc[0] === GLIBC[0] && glibc[1] < GLIBC[1]))
     return {
-      why: `the agent requires glibc ${GLIBC.join('.')} or newer, but ${system} has ${glibc === null ? 'a different C library' : `glibc ${glibc.join('.')}`}`,
+      reason: `the agent requires glibc ${GLIBC.join('.')} or newer, but ${system} has ${glibc === null ? 'a different C library' : `glibc ${glibc.join('.')}`}`,
       hint,
     };
   return null;
@@ -107,14 +107,14 @@ function sourceBlockers(
   if (unresolved !== null)
     return [
       {
-        why: `the package repository ${unresolved} cannot be resolved`,
+        reason: `the package repository ${unresolved} cannot be resolved`,
         hint: cmd`${asRoot} cat /etc/resolv.conf`,
       },
     ];
   if (unreached === null) return [];
   return [
     {
-      why: `the package repository ${unreached} is unreachable. Use a NAT gateway, an HTTP proxy (machine_proxy=http://HOST:PORT) or an image that includes Docker Engine`,
+      reason: `the package repository ${unreached} is unreachable. Use a NAT gateway, an HTTP proxy (machine_proxy=http://HOST:PORT) or an image that includes Docker Engine`,
       hint: cmd`belt cluster update --help`,
     },
   ];
@@ -123,7 +123,7 @@ function sourceBlockers(
 function clockBlockers({ aheadMs }: HostFacts, planned: ReadonlySet<string>, asRoot: Command): BootstrapBlocker[] {
   return aheadMs === null || Math.abs(aheadMs) <= CLOCK_MAX_MS || !planned.has('certificate')
     ? []
-    : [{ why: clockText(aheadMs), hint: cmd`${asRoot} timedatectl set-ntp true` }];
+    : [{ reason: clockText(aheadMs), hint: cmd`${asRoot} timedatectl set-ntp true` }];
 }
 
 /** Formats clock skew, such as `its clock is 3 h behind this computer's`. */
@@ -140,12 +140,16 @@ function clockText(aheadMs: number): string {
   return `its clock is ${Math.round(seconds / size)} ${unit} ${aheadMs < 0 ? 'behind' : 'ahead of'} this computer's`;
 }
 
-/** Reports mounts with too little free space. `needs` is the required KB by mount. */
-function fullMounts({ freeKb }: HostFacts, needs: ReadonlyMap<string, number>, asRoot: Command): BootstrapBlocker[] {
-  return [...needs].flatMap(([mount, kb]) => {
+/** Reports mounts with too little free space. `requiredByMount` is the required KB by mount. */
+function fullMounts(
+  { freeKb }: HostFacts,
+  requiredByMount: ReadonlyMap<string, number>,
+  asRoot: Command,
+): BootstrapBlocker[] {
+  return [...requiredByMount].flatMap(([mount, kb]) => {
     const free = Math.min(...[...freeKb.values()].filter((one) => one.mount === mount).map((one) => one.kb));
-    const why = `${mount} has ${Math.floor(free / 1000)} MB free, but ${Math.ceil(kb / 1000)} MB are required`;
-    return free < kb ? [{ why, hint: cmd`${asRoot} df -h ${mount}` }] : [];
+    const reason = `${mount} has ${Math.floor(free / 1000)} MB free, but ${Math.ceil(kb / 1000)} MB are required`;
+    return free < kb ? [{ reason, hint: cmd`${asRoot} df -h ${mount}` }] : [];
   });
 }
 
@@ -162,41 +166,43 @@ function diskBlockers(
       requiredKb.set(folder, (requiredKb.get(folder) ?? 0) + kb);
   }
   const found: BootstrapBlocker[] = [];
-  const needs = new Map<string, number>();
+  const requiredByMount = new Map<string, number>();
   for (const [folder, kb] of requiredKb) {
     const mount = host.freeKb.get(folder)?.mount ?? '/';
     if (host.readOnly.includes(folder))
-      found.push({ why: `${folder} is not writable`, hint: cmd`${asRoot} findmnt --target ${folder}` });
-    else needs.set(mount, (needs.get(mount) ?? 0) + kb);
+      found.push({ reason: `${folder} is not writable`, hint: cmd`${asRoot} findmnt --target ${folder}` });
+    else requiredByMount.set(mount, (requiredByMount.get(mount) ?? 0) + kb);
     const files = host.freeFiles.get(folder);
-    if (files !== undefined && files < FILES_MIN)
-      found.push({ why: `${mount} has too few free inodes (${files})`, hint: cmd`${asRoot} df -i ${folder}` });
+    if (files !== undefined && files < INODES_MIN)
+      found.push({ reason: `${mount} has too few free inodes (${files})`, hint: cmd`${asRoot} df -i ${folder}` });
   }
-  found.push(...fullMounts(host, needs, asRoot));
-  const barred = host.noExec.find((mount) => planned.has('runtime') && (mount === '/' || mount.startsWith('/opt')));
-  if (barred !== undefined)
+  found.push(...fullMounts(host, requiredByMount, asRoot));
+  const noExecMount = host.noExec.find(
+    (mount) => planned.has('runtime') && (mount === '/' || mount.startsWith('/opt')),
+  );
+  if (noExecMount !== undefined)
     found.push({
-      why: `${barred} is mounted noexec`,
-      hint: cmd`${asRoot} mount -o remount,exec ${barred}`,
+      reason: `${noExecMount} is mounted noexec`,
+      hint: cmd`${asRoot} mount -o remount,exec ${noExecMount}`,
     });
   return found;
 }
 
 /** Returns warnings about a usable host. They do not include the machine's name. */
-export function hostWarnings({ host }: Facts, wanted: DesiredState): string[] {
+export function hostWarnings({ host }: Facts, desired: DesiredState): string[] {
   if (host === null) return [];
   const { aheadMs, firewall, noExec, memoryMb, fileSystem } = host;
-  const hasEngine = wanted.engine.kind !== 'none';
-  const config = evaluateConfig(host, wanted.engine, wanted.asRoot, wanted.mayRestart);
+  const hasEngine = desired.engine.kind !== 'none';
+  const config = evaluateConfig(host, desired.engine, desired.asRoot, desired.mayRestart);
   return [
-    ...engineWarnings(host, wanted.engine),
+    ...engineWarnings(host, desired.engine),
     ...(config.do === 'wait'
       ? [
-          `changing ${config.keys.join(', ')} in engine_config requires a restart of Docker Engine: belt bootstrap --restart-engine ${wanted.machine}`,
+          `changing ${config.keys.join(', ')} in engine_config requires a restart of Docker Engine: belt bootstrap --restart-engine ${desired.machine}`,
         ]
       : []),
     ...(aheadMs !== null && Math.abs(aheadMs) > CLOCK_WARNING_MS ? [clockText(aheadMs)] : []),
-    ...(firewall === null ? [] : [firewallText(firewall, wanted)]),
+    ...(firewall === null ? [] : [firewallText(firewall, desired)]),
     ...(hasEngine && memoryMb !== null && memoryMb < MEMORY_MIN_MB
       ? [`only ${memoryMb} MB of memory; the agent and Docker Engine use about 200 MB`]
       : []),
@@ -214,17 +220,17 @@ export function hostWarnings({ host }: Facts, wanted: DesiredState): string[] {
 /** Builds the firewall warning, with the command that opens the ports for other nodes and operators. */
 function firewallText(firewall: 'ufw' | 'firewalld', { asRoot, cluster }: DesiredState): string {
   const tcp = [ENGINE_PORT, AGENT_PORT].map((port) => `${port}/tcp`);
-  const line =
+  const command =
     cluster.mesh === true
-      ? openingLine(firewall, [`${MESH_PORT}/udp`, ...tcp], 'belt0')
-      : openingLine(firewall, [
+      ? openPortsCommand(firewall, [`${MESH_PORT}/udp`, ...tcp], 'belt0')
+      : openPortsCommand(firewall, [
           ...tcp,
           // Encrypted overlay networks.
           'esp',
           ...[SWARM_PORT, GOSSIP_PORT].map((port) => `${port}/tcp`),
           ...[GOSSIP_PORT, DATA_PATH_PORT].map((port) => `${port}/udp`),
         ]);
-  return `${firewall} is active. To open the ports that nodes require, run: ${formatCommand(cmd`${asRoot} sh -c ${line}`)}`;
+  return `${firewall} is active. To open the ports that nodes require, run: ${formatCommand(cmd`${asRoot} sh -c ${command}`)}`;
 }
 
 /** Summarizes the host for a dry run: operating system, engine or package manager, proxy and free disk space. */
@@ -236,6 +242,6 @@ export function describeHost({ system, engine, freeKb, packages, packager, usesP
     engine.program === null && running === undefined
       ? `no Docker Engine (package manager: ${packager ?? 'unknown'})`
       : `Docker Engine ${engine.version ?? '(unknown version)'}${from === undefined ? '' : ` (${from})`}${running === undefined ? ', not running' : ''}`;
-  const least = Math.min(...[...freeKb.values()].map(({ kb }) => kb));
-  return `${system}, ${engineText}${usesProxy ? ', behind a proxy' : ''}${Number.isFinite(least) ? `, ${Math.floor(least / 1_000_000)} GB free` : ''}`;
+  const minFreeKb = Math.min(...[...freeKb.values()].map(({ kb }) => kb));
+  return `${system}, ${engineText}${usesProxy ? ', behind a proxy' : ''}${Number.isFinite(minFreeKb) ? `, ${Math.floor(minFreeKb / 1_000_000)} GB free` : ''}`;
 }

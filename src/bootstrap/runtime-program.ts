@@ -12,7 +12,7 @@ import { gunzipSync } from 'node:zlib';
 import { BeltError, cmd } from '../errors.ts';
 import { clearTemporaries, temporaryName } from '../files/atomic-file.ts';
 import { cacheFolder } from '../files/user-folders.ts';
-import { isOwn, requireOwnFolder, thisUser } from '../files/own-folder.ts';
+import { isOwn, requireOwnFolder, currentUser } from '../files/own-folder.ts';
 import { packageRoot } from '../swarm-agent/bundle.ts';
 import { programOutput } from '../concurrency/subprocess.ts';
 
@@ -55,11 +55,11 @@ const runtimes = (): readonly RuntimePackage[] =>
   typeof BELT_RUNTIMES === 'undefined' ? lockedRuntimes(packageRoot()) : BELT_RUNTIMES;
 
 /** Whether this computer's Node.js executable runs on machines of the architecture. Always false on macOS. */
-export function runsThere(
+export function isCompatibleRuntime(
   arch: string,
-  here: { readonly platform: NodeJS.Platform; readonly arch: NodeJS.Architecture },
+  local: { readonly platform: NodeJS.Platform; readonly arch: NodeJS.Architecture },
 ): boolean {
-  return here.platform === 'linux' && PACKAGES[arch] === `node-linux-${here.arch}`;
+  return local.platform === 'linux' && PACKAGES[arch] === `node-linux-${local.arch}`;
 }
 
 const isNewEnough = (version: string): boolean => Number(version.split('.')[0]) >= AGENT_NODE;
@@ -70,40 +70,40 @@ export async function hostRuntime(onFetch: () => void = () => undefined): Promis
   return runtimeProgram(process.platform === 'darwin' ? `darwin-${process.arch}` : machine(), onFetch);
 }
 
-const found = new Map<string, Promise<string>>();
+const lookups = new Map<string, Promise<string>>();
 
 /** Returns the runtime for an architecture (`uname -m`). Throws `config` if none is found or can be downloaded. */
 export function runtimeProgram(arch: string, onFetch: () => void = () => undefined): Promise<string> {
-  const known = found.get(arch) ?? findProgram(arch, onFetch);
-  found.set(arch, known);
+  const known = lookups.get(arch) ?? findProgram(arch, onFetch);
+  lookups.set(arch, known);
   // Do not cache failures, because the cause may be fixed before the next call.
-  known.catch(() => found.delete(arch));
+  known.catch(() => lookups.delete(arch));
   return known;
 }
 
 async function findProgram(arch: string, onFetch: () => void): Promise<string> {
-  const wanted = runtimes().find(({ name }) => name === PACKAGES[arch]);
-  if (wanted === undefined)
+  const runtime = runtimes().find(({ name }) => name === PACKAGES[arch]);
+  if (runtime === undefined)
     throw new BeltError('config', `Unsupported machine architecture ${arch}`, {
       hint: 'Use x86_64 or aarch64 machines.',
     });
-  const installed = findInstalledRuntime(wanted.name);
+  const installed = findInstalledRuntime(runtime.name);
   if (installed !== null) return installed;
-  if (runsThere(arch, process) && isNewEnough(process.versions.node)) return realpathSync(process.execPath);
-  const kept = keptProgram(wanted);
-  if (existsSync(kept)) {
+  if (isCompatibleRuntime(arch, process) && isNewEnough(process.versions.node)) return realpathSync(process.execPath);
+  const cached = cachedProgram(runtime);
+  if (existsSync(cached)) {
     // The checksum was verified only on download, so trust the cached file only if no other user can write to it.
-    requireOwnFolder(dirname(kept));
-    return kept;
+    requireOwnFolder(dirname(cached));
+    return cached;
   }
   onFetch();
-  return fetchProgram(wanted);
+  return fetchProgram(runtime);
 }
 
 /** Finds the runtime that npm installed next to belt or in its clone. Skips one that is too old or another user's. */
 function findInstalledRuntime(name: string): string | null {
   const root = packageRoot();
-  const user = thisUser();
+  const user = currentUser();
   for (const folder of [
     join(root, 'node_modules'),
     ...(basename(dirname(root)) === 'node_modules' ? [dirname(root)] : []),
@@ -116,21 +116,21 @@ function findInstalledRuntime(name: string): string | null {
   return null;
 }
 
-const keptProgram = ({ name, version }: RuntimePackage): string => join(cacheFolder(), `${name}-${version}`, 'node');
+const cachedProgram = ({ name, version }: RuntimePackage): string => join(cacheFolder(), `${name}-${version}`, 'node');
 
-async function fetchProgram(wanted: RuntimePackage): Promise<string> {
+async function fetchProgram(runtime: RuntimePackage): Promise<string> {
   // npm reads settings from its working directory. Use an empty one so that no project's settings apply.
-  const folder = temporaryName(join(await ownCache(), 'npm'));
+  const folder = temporaryName(join(await prepareCache(), 'npm'));
   await mkdir(folder, { mode: 0o700 });
-  const spec = `${wanted.name}@${wanted.version}`;
+  const spec = `${runtime.name}@${runtime.version}`;
   try {
-    const words = ['pack', spec, '--ignore-scripts', '--silent', '--pack-destination', folder];
-    await programOutput('npm', words, { cwd: folder, timeoutMs: FETCH_MS });
+    const args = ['pack', spec, '--ignore-scripts', '--silent', '--pack-destination', folder];
+    await programOutput('npm', args, { cwd: folder, timeoutMs: FETCH_MS });
     const [file = ''] = await readdir(folder);
-    return await unpack(await readFile(join(folder, file)), wanted);
+    return await unpack(await readFile(join(folder, file)), runtime);
   } catch (error) {
-    const [why] = (error as Error).message.trim().split('\n');
-    throw new BeltError('config', `Failed to download Node.js for the agents (${spec}): ${why}`, {
+    const [reason] = (error as Error).message.trim().split('\n');
+    throw new BeltError('config', `Failed to download Node.js for the agents (${spec}): ${reason}`, {
       cause: error,
       // The first command must run on a computer with network access.
       hint: {
@@ -144,13 +144,13 @@ async function fetchProgram(wanted: RuntimePackage): Promise<string> {
 }
 
 /** Imports a runtime from an npm tarball for this and later commands. Throws `config` if it is not a pinned one. */
-export async function takeRuntime(file: string): Promise<void> {
+export async function importRuntime(file: string): Promise<void> {
   const bytes = await readFile(file).catch((error: unknown) => {
     throw new BeltError('usage', `Failed to read ${file}: ${(error as Error).message}`, { cause: error });
   });
   const known = runtimes();
-  const wanted = known.find(({ integrity }) => integrity === checksum(bytes));
-  if (wanted === undefined) {
+  const runtime = known.find(({ integrity }) => integrity === checksum(bytes));
+  if (runtime === undefined) {
     const specs = known
       .filter(({ name }) => name.includes('linux') || name.includes(process.platform))
       .map(({ name, version }) => `${name}@${version}`);
@@ -158,14 +158,14 @@ export async function takeRuntime(file: string): Promise<void> {
       hint: cmd`npm pack ${specs.slice(0, 1)}`,
     });
   }
-  await ownCache();
-  await unpack(bytes, wanted);
+  await prepareCache();
+  await unpack(bytes, runtime);
 }
 
 const checksum = (bytes: Buffer): string => `sha512-${createHash('sha512').update(bytes).digest('base64')}`;
 
 /** Prepares the user's cache. Removes temporary files from killed runs, which leave 100 MB each. */
-export async function ownCache(): Promise<string> {
+export async function prepareCache(): Promise<string> {
   const folder = cacheFolder();
   await mkdir(folder, { recursive: true, mode: 0o700 });
   requireOwnFolder(folder);
@@ -174,13 +174,13 @@ export async function ownCache(): Promise<string> {
 }
 
 /** Verifies a package, extracts its executable into the cache, and returns the path. */
-async function unpack(bytes: Buffer, wanted: RuntimePackage): Promise<string> {
-  if (checksum(bytes) !== wanted.integrity)
-    throw new BeltError('config', `Checksum mismatch for ${wanted.name}@${wanted.version} from npm`);
+async function unpack(bytes: Buffer, runtime: RuntimePackage): Promise<string> {
+  if (checksum(bytes) !== runtime.integrity)
+    throw new BeltError('config', `Checksum mismatch for ${runtime.name}@${runtime.version} from npm`);
   const { unpackTar } = await import('modern-tar');
   const [entry] = await unpackTar(gunzipSync(bytes), { filter: ({ name }) => name === 'package/bin/node' });
-  if (entry?.data === undefined) throw new BeltError('config', `Package ${wanted.name} does not contain bin/node`);
-  const program = keptProgram(wanted);
+  if (entry?.data === undefined) throw new BeltError('config', `Package ${runtime.name} does not contain bin/node`);
+  const program = cachedProgram(runtime);
   const folder = temporaryName(dirname(program));
   await mkdir(folder, { mode: 0o700 });
   await writeFile(join(folder, 'node'), entry.data, { mode: 0o755 });

@@ -14,7 +14,7 @@ import { replaceFile, temporaryName } from '../files/atomic-file.ts';
 import { cacheFolder } from '../files/user-folders.ts';
 import { requireOwnFolder } from '../files/own-folder.ts';
 import type { Facts } from './facts.ts';
-import { ownCache, runtimeProgram } from './runtime-program.ts';
+import { prepareCache, runtimeProgram } from './runtime-program.ts';
 
 /** zstd is smaller than gzip and about four times as fast in both directions, but not every machine can unpack it. */
 export type ArchiveFormat = 'gz' | 'zst';
@@ -72,7 +72,7 @@ export function runtimeArchive({ arch, hasZstd }: ArchiveTarget): Promise<Runtim
 }
 
 async function pack(program: string, name: string, format: ArchiveFormat): Promise<RuntimeArchive> {
-  const path = join(await ownCache(), name);
+  const path = join(await prepareCache(), name);
   const { size, mtimeMs } = await stat(program);
   const known = await readPacked(`${path}.json`);
   if (

@@ -4,7 +4,7 @@ import { X509Certificate } from 'node:crypto';
 import { signCsr, signKey, type Authority } from '../certs/authority.ts';
 import type { Role } from '../certs/profiles.ts';
 import type { Machine } from '../machines/machine.ts';
-import type { SignedIdentity } from './standing.ts';
+import type { SignedIdentity } from './recorded-identity.ts';
 
 /** Signs for the cluster: a request's key, or the key of a certificate that the CA gave before. Returns PEM. */
 export interface Signer {

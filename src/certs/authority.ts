@@ -15,7 +15,7 @@ import {
   type Identity,
 } from './profiles.ts';
 import { isWrapped, unwrapKey, wrapKey } from './wrapped-key.ts';
-import { placeExtension, type CertifiedPlace } from './place.ts';
+import { locationExtension, type CertifiedLocation } from './location-extension.ts';
 import { keyId, signCertificate, type Subject } from './x509.ts';
 
 /** A CA that can sign. `certificate` is PEM; `key` never leaves the process but through {@link exportKey}. */
@@ -114,7 +114,7 @@ export interface SignOptions {
   /** Default: the role's own lifetime. */
   readonly lifetimeMs?: number;
   /** Where a machine stands. */
-  readonly place?: CertifiedPlace;
+  readonly place?: CertifiedLocation;
 }
 
 /** Signs the key of a request for `identity`. Throws `certificate` for a request that does not prove its key. */
@@ -152,7 +152,7 @@ export function signKey(
       usages: isCallersOwn(identity.role) ? ['clientAuth'] : ['serverAuth', 'clientAuth'],
       uris: [identityUri(identity)],
       hosts: options.hosts ?? [],
-      more: options.place === undefined ? [] : [placeExtension(options.place)],
+      more: options.place === undefined ? [] : [locationExtension(options.place)],
     },
     authority.key,
   );

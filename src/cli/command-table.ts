@@ -20,10 +20,10 @@ const REST: Readonly<Record<string, CommandEntry['rest']>> = {
  */
 export function commandGroup(title: string, rows: Readonly<Record<string, Load>>): CommandGroup<Command> {
   const entries = Object.entries(rows).map(([row, load]): CommandEntry<Command> => {
-    const [line = '', summary = ''] = row.split('  ');
-    const path = /^[a-z-]+( [a-z-]+(?= |$))?/.exec(line)?.[0] ?? '';
+    const [usage = '', summary = ''] = row.split('  ');
+    const path = /^[a-z-]+( [a-z-]+(?= |$))?/.exec(usage)?.[0] ?? '';
     const rest = REST[path];
-    return { path, synopsis: line.slice(path.length + 1), summary, ...(rest === undefined ? {} : { rest }), load };
+    return { path, synopsis: usage.slice(path.length + 1), summary, ...(rest === undefined ? {} : { rest }), load };
   });
   return { title, entries };
 }

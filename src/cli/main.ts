@@ -1,8 +1,8 @@
 /** The process `belt`: the cache of compiled code first, and a short way for a Tab, which each shell waits for. */
-import { keepCompiledCode } from '../files/user-folders.ts';
+import { enableCompileCache } from '../files/user-folders.ts';
 
 const isWindows = process.platform === 'win32';
-if (!isWindows) keepCompiledCode();
+if (!isWindows) enableCompileCache();
 const [, , first, second, , ...typed] = process.argv;
 if (isWindows) void import('./output/windows.ts').then(({ refuseWindows }) => refuseWindows());
 else if (first === 'completion' && second === 'words')

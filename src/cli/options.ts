@@ -72,7 +72,7 @@ export const ROLLING = {
 } as const;
 
 /** Reads {@link DRY_RUN} and {@link DRAINING}. Throws `usage`. */
-export const changeChoice = (args: {
+export const readChangeOptions = (args: {
   readonly 'dry-run': boolean;
   readonly timeout: string;
   readonly surge: boolean;

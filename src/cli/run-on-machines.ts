@@ -2,7 +2,7 @@
 import type { Outcome } from '../errors.ts';
 import type { MachineRecord } from '../state/state.ts';
 import { failureLines } from '../machines/outcome-error.ts';
-import { type OnOutput, ranDocument, ranError, runOnMachines } from '../operations/remote/run-on-machines.ts';
+import { type OnOutput, runDocument, runError, runOnMachines } from '../operations/remote/run-on-machines.ts';
 import type { ExitStatus } from '../ssh/channel.ts';
 import { combinedExit, exitCodeOf, UNREACHABLE } from '../ssh/exit-code.ts';
 import type { TerminalStreams } from '../ssh/terminal.ts';
@@ -10,10 +10,10 @@ import { resolveErrorIn } from '../workspace/hints/resolve-error.ts';
 import type { Context } from './command-context.ts';
 
 /** The maximum number of machines whose non-zero exit codes are listed. */
-const NAMED = 50;
+const LISTED_MAX = 50;
 
 /** Returns this process's standard streams, for attaching to a remote command. */
-export function ownStreams(): TerminalStreams {
+export function processStreams(): TerminalStreams {
   const { stdin, stdout, stderr } = process;
   return { stdin, stdout, stderr };
 }
@@ -23,19 +23,24 @@ export async function runAndPrint(
   ctx: Context,
   names: readonly string[],
   commandFor: (machine: MachineRecord) => string,
-  atOnce: number,
+  concurrency: number,
   isLog = false,
 ): Promise<number> {
   const onOutput = ctx.ui.json ? null : byMachine(ctx, names, isLog);
-  const outcomes = await runOnMachines(ctx, names, commandFor, { atOnce, onOutput, byLine: isLog, withStdin: !isLog });
-  ctx.ui.report(outcomes.map(ranDocument), () => undefined);
+  const outcomes = await runOnMachines(ctx, names, commandFor, {
+    concurrency,
+    onOutput,
+    byLine: isLog,
+    withStdin: !isLog,
+  });
+  ctx.ui.report(outcomes.map(runDocument), () => undefined);
   const codes = outcomes.map((outcome) => (outcome.ok ? exitCodeOf(outcome.value.status) : null));
-  const error = ranError(outcomes, codes);
+  const error = runError(outcomes, codes);
   if (error !== null && (ctx.ui.json || outcomes.length === 1)) ctx.ui.error(resolveErrorIn(ctx, error));
   else if (outcomes.length > 1) {
     warnAboutUnreachable(ctx, outcomes);
-    const ended = outcomes.flatMap(({ name }, at) => (codes[at] ? `  ${name}: exit ${codes[at]}` : []));
-    for (const line of ended.slice(0, NAMED)) ctx.ui.note(line);
+    const exitLines = outcomes.flatMap(({ name }, at) => (codes[at] ? `  ${name}: exit ${codes[at]}` : []));
+    for (const line of exitLines.slice(0, LISTED_MAX)) ctx.ui.note(line);
   }
   return combinedExit(codes);
 }

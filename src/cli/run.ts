@@ -118,7 +118,7 @@ async function runParsed(command: Command, parsed: ParsedLine, { ports, ui, path
   const status = (await withCommandJournal(selecting, () => command.run(selecting, args)).catch(showPlan)) ?? EXIT.done;
   if (PRECEDES_SWARM.test(path)) await (await noticeSwarm()).warnOfUnmanagedSwarm(selecting);
   if (!flags.dryRun && MOVES_CONTEXT.test(path))
-    await (await import('../operations/docker/docker-context.ts')).keepContext(selecting);
+    await (await import('../operations/docker/docker-context.ts')).refreshContext(selecting);
   // All was done but what the user wants to happen afterwards.
   return status === EXIT.done && ui.warned.has('hook_failed') ? EXIT.partly : status;
 }

@@ -1,7 +1,7 @@
 /** `belt swarm backup --every` sets the backup schedule and prints its status. */
-import { readSchedule, type TypedSchedule } from './requests/schedule.ts';
+import { readSchedule, type ScheduleArgs } from './requests/schedule.ts';
 import { backupLine } from '../operations/nodes/status-lines.ts';
-import { endSchedule, scheduleBackups, type Scheduled } from '../operations/recovery/schedule-backups.ts';
+import { disableSchedule, scheduleBackups, type Scheduled } from '../operations/recovery/schedule-backups.ts';
 import type { Ui } from './output/ui.ts';
 import type { Context } from './command-context.ts';
 import { flag, numberOr, text } from './options.ts';
@@ -22,9 +22,9 @@ export const SCHEDULE = {
   'store-key': flag('Read an access key ID and secret from stdin (default: use the EC2 instance role)'),
 } as const;
 
-export async function setSchedule(ctx: Context, args: TypedSchedule): Promise<void> {
+export async function setSchedule(ctx: Context, args: ScheduleArgs): Promise<void> {
   if (args.every === 'off') {
-    await endSchedule(ctx);
+    await disableSchedule(ctx);
     return ctx.ui.report({ schedule: null }, (ui) =>
       ui.text('Scheduled backups are disabled. Existing backups are kept.'),
     );

@@ -22,9 +22,9 @@ export const monotonicMs = (): number => Number(process.hrtime.bigint()) / 1e6;
 /** `toISOString` for the years 1000 to 9999. Workers use it because V8's version loads 1 MB of time zone data. */
 export function isoTime(ms: number): string {
   const at = new Date(ms);
-  const two = (part: number): string => String(part).padStart(2, '0');
-  const day = [at.getUTCFullYear(), at.getUTCMonth() + 1, at.getUTCDate()].map(two).join('-');
-  const time = [at.getUTCHours(), at.getUTCMinutes(), at.getUTCSeconds()].map(two).join(':');
+  const pad = (part: number): string => String(part).padStart(2, '0');
+  const day = [at.getUTCFullYear(), at.getUTCMonth() + 1, at.getUTCDate()].map(pad).join('-');
+  const time = [at.getUTCHours(), at.getUTCMinutes(), at.getUTCSeconds()].map(pad).join(':');
   return `${day}T${time}.${String(at.getUTCMilliseconds()).padStart(3, '0')}Z`;
 }
 
@@ -41,9 +41,9 @@ export const systemClock: Clock = {
 /** Aborts with `signal` or after `ms` of real time. For external calls, which a simulated clock cannot end. */
 export function within(ms: number, signal: AbortSignal): AbortSignal {
   // Node.js 20 garbage-collects an `AbortSignal.timeout` that only another signal references, so it never fires.
-  const late = new AbortController();
-  setTimeout(() => late.abort(new DOMException(`timed out after ${ms} ms`, 'TimeoutError')), ms).unref();
-  return AbortSignal.any([signal, late.signal]);
+  const timeout = new AbortController();
+  setTimeout(() => timeout.abort(new DOMException(`timed out after ${ms} ms`, 'TimeoutError')), ms).unref();
+  return AbortSignal.any([signal, timeout.signal]);
 }
 
 /** Resolves after `ms`, or at once when `signal` fires. */
@@ -93,21 +93,21 @@ export function interruption(signal: AbortSignal): BeltError {
     : new BeltError('interrupted', 'Interrupted', { cause: signal.reason });
 }
 
-/** Makes `promise` abortable. Rejects with `why` ({@link interruption} by default) if `signal` aborts first. */
+/** Makes `promise` abortable. Rejects with `toError` ({@link interruption} by default) if `signal` aborts first. */
 export async function untilAborted<T>(
   promise: Promise<T>,
   signal: AbortSignal,
-  why: (signal: AbortSignal) => BeltError = interruption,
+  toError: (signal: AbortSignal) => BeltError = interruption,
 ): Promise<T> {
-  let leave = (): void => undefined;
-  const left = new Promise<never>((_resolve, reject) => {
-    leave = () => reject(why(signal));
-    if (signal.aborted) leave();
-    else signal.addEventListener('abort', leave, { once: true });
+  let onAbort = (): void => undefined;
+  const abortPromise = new Promise<never>((_resolve, reject) => {
+    onAbort = () => reject(toError(signal));
+    if (signal.aborted) onAbort();
+    else signal.addEventListener('abort', onAbort, { once: true });
   });
   try {
-    return await Promise.race([promise, left]);
+    return await Promise.race([promise, abortPromise]);
   } finally {
-    signal.removeEventListener('abort', leave);
+    signal.removeEventListener('abort', onAbort);
   }
 }

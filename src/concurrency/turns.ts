@@ -12,12 +12,12 @@ export function forEachInBatches<T>(
   pauseMs = 0,
 ): Promise<void> {
   return new Promise((resolve) => {
-    const from = (start: number): void => {
+    const runBatch = (start: number): void => {
       for (const item of items.slice(start, start + limit)) task(item);
       if (start + limit >= items.length) resolve();
-      else clock.after(pauseMs, () => from(start + limit));
+      else clock.after(pauseMs, () => runBatch(start + limit));
     };
-    from(0);
+    runBatch(0);
   });
 }
 
@@ -31,35 +31,35 @@ export function createTurnLimiter(
 ): (task: () => number, owner?: string) => void {
   /** Queued tasks by owner. The owner that has waited longest is first. */
   const waiting = new Map<string, (() => number)[]>();
-  let left = limit;
+  let budget = limit;
   let isNextDue = false;
-  const begin = (): void => {
-    left = limit;
+  const startTurn = (): void => {
+    budget = limit;
     isNextDue = waiting.size > 0;
-    if (isNextDue) next(begin);
+    if (isNextDue) next(startTurn);
     for (const [owner, tasks] of waiting) {
-      if (left <= 0) return;
+      if (budget <= 0) return;
       waiting.delete(owner);
       const task = tasks.shift();
       if (task === undefined) continue;
       // Requeue the owner last. This loop will visit it again.
       if (tasks.length > 0) waiting.set(owner, tasks);
-      left -= task();
+      budget -= task();
     }
   };
   return (task, owner = '') => {
-    if (left <= 0) {
+    if (budget <= 0) {
       const tasks = waiting.get(owner);
       return void (tasks === undefined ? waiting.set(owner, [task]) : tasks.push(task));
     }
-    if (!isNextDue) next(begin);
+    if (!isNextDue) next(startTurn);
     isNextDue = true;
-    left -= task();
+    budget -= task();
   };
 }
 
 /** Batches the socket's writes for the rest of this tick, because a write costs more than encoding its data. */
-export function gatherTurn(socket: Writable): void {
+export function corkUntilNextTick(socket: Writable): void {
   if (socket.writableCorked > 0) return;
   socket.cork();
   process.nextTick(() => socket.uncork());

@@ -1,5 +1,5 @@
 /** Finds the values in configuration files that affect the user's credentials or machines. */
-import { effectOf, type OptionEffect, STARTS } from '../machines/option-effects.ts';
+import { effectOf, type OptionEffect, IMAGE_EFFECT } from '../machines/option-effects.ts';
 import { isSecretKey, withoutSecrets } from './config-problem.ts';
 import { claimHash, type FileClaim } from './consent.ts';
 import { inForce, type Settings, type Sourced } from './settings.ts';
@@ -13,11 +13,11 @@ export function claimsOf(settings: Settings, driver: DriverBlock | null, project
   const top = Object.entries(TOP_LEVEL).map(
     ([key, schema]) => [key, schema, settings.top[key as keyof typeof TOP_LEVEL]] as const,
   );
-  const own = Object.entries(driver?.schema.entries ?? {}).map(
+  const driverKeys = Object.entries(driver?.schema.entries ?? {}).map(
     ([key, schema]) =>
       [`${driver?.name}.${key}`, schema as typeof schema & object, inForce(settings, driver?.name ?? '', key)] as const,
   );
-  return [...top, ...own].flatMap(([key, schema, sourced]) => {
+  return [...top, ...driverKeys].flatMap(([key, schema, sourced]) => {
     const effect = effectOf(schema as Parameters<typeof effectOf>[0]);
     return effect === null || sourced?.fromFile !== true ? [] : [claim(key, effect, sourced, project)];
   });
@@ -33,7 +33,7 @@ export function imageClaims(groups: Images, file: string, project: string): File
       : [
           claim(
             `groups.${name}.image`,
-            STARTS,
+            IMAGE_EFFECT,
             { value: typeof image === 'object' ? image : String(image), source: file },
             project,
           ),

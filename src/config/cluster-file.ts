@@ -54,22 +54,23 @@ export function clusterNamedIn(content: string): string | undefined {
 
 /** Parses a cluster file. Throws `config` with all problems, each with its line and column. */
 export function readClusterFile(file: ConfigFile, blocks: readonly DriverBlock[]): Declaration {
-  const whole = { ...file, columns: true };
-  const { values, problems } = readConfigFile(whole, { ...TOP_LEVEL, ...CLUSTER_KEYS }, blocks);
-  const found = (key: string): unknown => values.find((value) => value.block === null && value.key === key)?.value;
+  const withColumns = { ...file, columns: true };
+  const { values, problems } = readConfigFile(withColumns, { ...TOP_LEVEL, ...CLUSTER_KEYS }, blocks);
+  const topLevelValue = (key: string): unknown =>
+    values.find((value) => value.block === null && value.key === key)?.value;
   const config = values.filter(({ block, key }) => block !== null || !Object.hasOwn(CLUSTER_KEYS, key));
-  const all = [...problems.map(nearMiss), ...config.flatMap(secretProblem)];
-  const groups = found('groups') as Declaration['groups'] | undefined;
+  const all = [...problems.map(withSuggestion), ...config.flatMap(secretProblem)];
+  const groups = topLevelValue('groups') as Declaration['groups'] | undefined;
   if (groups === undefined && !/^groups\s*:/m.test(file.content) && !problems.some(isAboutLimit))
     all.push({ place: `${file.name}:1:1`, message: 'groups is required. Run belt init to write an example file.' });
-  const loadBalancers = (found('load_balancers') as BalancerEntries | undefined) ?? {};
+  const loadBalancers = (topLevelValue('load_balancers') as BalancerEntries | undefined) ?? {};
   if (groups !== undefined) all.push(...unknownGroups(file, loadBalancers, groups));
   if (all.length > 0) throw configError(all.toSorted((a, b) => offsetOf(a) - offsetOf(b)));
   return {
-    cluster: (found('cluster') as string | undefined) ?? null,
+    cluster: (topLevelValue('cluster') as string | undefined) ?? null,
     groups: groups ?? {},
-    limits: (found('limits') as Limits | undefined) ?? {},
-    backup: found('backup') as BackupEntry | undefined,
+    limits: (topLevelValue('limits') as Limits | undefined) ?? {},
+    backup: topLevelValue('backup') as BackupEntry | undefined,
     loadBalancers,
     config,
   };
@@ -121,10 +122,10 @@ const GROUP_KEYS =
   'role topology count autoscale min max cpu memory down_after driver size regions names image spot labels spread move_volumes packages files setup setup_timeout source content mode owner run update heal canary parallel surge healthy_for on_failure after budget breaker machines price group ports health port path proxy_protocol to every keep last daily weekly monthly endpoint instance_role recipients';
 
 /** Adds a suggestion to an unknown-key error. */
-function nearMiss(problem: ConfigProblem): ConfigProblem {
+function withSuggestion(problem: ConfigProblem): ConfigProblem {
   const [, key] = /^(?:groups|limits|backup|load_balancers)\..*?([^.]+): unknown key$/.exec(problem.message) ?? [];
-  const near = key === undefined ? null : closest(key, GROUP_KEYS.split(' '));
-  return near === null ? problem : { ...problem, message: `${problem.message}. Did you mean ${near}?` };
+  const match = key === undefined ? null : closest(key, GROUP_KEYS.split(' '));
+  return match === null ? problem : { ...problem, message: `${problem.message}. Did you mean ${match}?` };
 }
 
 /** Formats a declaration as a cluster file with all defaults filled in. */
@@ -145,7 +146,7 @@ export function scaled(content: string, sizes: Readonly<Record<string, string>>)
   return Object.entries(sizes).reduce((text, [group, size]) => {
     const [key, value] = /\D/.test(size) ? ['topology', size] : ['count', Number(size)];
     const entry = groupIn(text, group);
-    if (valueAt(entry, [key]) === undefined) throw noSuchSize(entry, group, size);
+    if (valueAt(entry, [key]) === undefined) throw wrongSizeKindError(entry, group, size);
     return editYaml(text, ['groups', group, key], value);
   }, content);
 }
@@ -155,18 +156,18 @@ const groupIn = (content: string, group: string): unknown =>
   valueAt(configData({ name: CLUSTER_FILE, content }), ['groups', group]);
 
 /** Builds the error for the wrong kind of size, and suggests a topology for managers or a count for workers. */
-function noSuchSize(entry: unknown, group: string, size: string): BeltError {
+function wrongSizeKindError(entry: unknown, group: string, size: string): BeltError {
   const [key, other] = /\D/.test(size) ? (['topology', 'count'] as const) : (['count', 'topology'] as const);
   if (valueAt(entry, ['autoscale']) !== undefined)
     return new BeltError('usage', `Group ${group} scales automatically`, {
       hint: 'Change autoscale.min or autoscale.max in the cluster file, and apply it.',
     });
-  const held = valueAt(entry, [other]);
-  if (held === undefined)
+  const currentSize = valueAt(entry, [other]);
+  if (currentSize === undefined)
     return new BeltError('usage', `Group ${group} has no ${key} in the cluster file`, {
       hint: cmd`belt group ls`,
     });
-  const datacenters = other === 'count' ? 0 : Math.min(Number(size), parseTopology(String(held)).layout.length);
+  const datacenters = other === 'count' ? 0 : Math.min(Number(size), parseTopology(String(currentSize)).layout.length);
   const suggestion = other === 'count' ? size.replace(/\D.*/, '') : `${size}/${datacenters}`;
   return new BeltError('usage', `The size of group ${group} must be a ${other}`, {
     hint: cmd`belt group scale ${group}=${suggestion}`,
@@ -176,7 +177,7 @@ function noSuchSize(entry: unknown, group: string, size: string): BeltError {
 /** Removes groups from the file and preserves other comments. Throws `usage` for an unknown group. */
 export function withoutGroups(content: string, names: readonly string[]): string {
   const missing = names.find((name) => groupIn(content, name) === undefined);
-  if (missing !== undefined) throw noGroup(missing);
+  if (missing !== undefined) throw groupNotFound(missing);
   // An alias follows its anchor, so removing from the end frees the anchors in time.
   const order = (name: string): number =>
     offsetOf({ place: placeOfKey({ name: '', content }, ['groups', name]), message: '' });
@@ -198,17 +199,17 @@ export function rolledBack(
   before: GroupEntry,
   others: readonly (keyof GroupEntry)[] = [],
 ): string {
-  const now = groupIn(content, name);
-  if (now === undefined) throw noGroup(name);
+  const currentEntry = groupIn(content, name);
+  if (currentEntry === undefined) throw groupNotFound(name);
   const isSame = (key: (typeof MACHINE_SETTINGS)[number]): boolean =>
-    textOf(valueAt(now, [key]) ?? (key === 'spot' ? false : undefined)) === textOf(before[key]);
+    textOf(valueAt(currentEntry, [key]) ?? (key === 'spot' ? false : undefined)) === textOf(before[key]);
   return [...MACHINE_SETTINGS.filter((key) => !isSame(key)), ...others].reduce(
     (text, key) => editYaml(text, ['groups', name, key], before[key]),
     content,
   );
 }
 
-function noGroup(name: string): BeltError {
+function groupNotFound(name: string): BeltError {
   return new BeltError('usage', `Group ${name} not found in the cluster file`, { hint: cmd`belt group ls` });
 }
 

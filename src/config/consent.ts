@@ -21,8 +21,8 @@ export interface FileClaim {
 }
 
 /** Identifies a consent by project, key and value. */
-export const claimHash = (...what: readonly unknown[]): string =>
-  process.getBuiltinModule('node:crypto').createHash('sha256').update(JSON.stringify(what)).digest('hex');
+export const claimHash = (...values: readonly unknown[]): string =>
+  process.getBuiltinModule('node:crypto').createHash('sha256').update(JSON.stringify(values)).digest('hex');
 
 /** Builds the claim for a cluster, identified by its SSH key. The key's creator can log in to all machines. */
 export function clusterClaim(name: string, publicKey: string): FileClaim {
@@ -51,16 +51,16 @@ export class Consents {
   }
 
   /** Whether consents persist across processes. */
-  get areKept(): boolean {
+  get isPersistent(): boolean {
     return this.#file !== null;
   }
 
   /** Returns the claims that are not recorded yet. Throws `refused` if other users can write to the directory. */
-  without(claims: readonly FileClaim[]): FileClaim[] {
-    const open = claims.filter(({ hash }) => !this.#recordedHashes.has(hash));
-    if (open.length === 0) return open;
+  unrecorded(claims: readonly FileClaim[]): FileClaim[] {
+    const pending = claims.filter(({ hash }) => !this.#recordedHashes.has(hash));
+    if (pending.length === 0) return pending;
     const known = new Set(this.#read().map((line) => line.split(' ', 1)[0]));
-    return open.filter(({ hash }) => !known.has(hash));
+    return pending.filter(({ hash }) => !known.has(hash));
   }
 
   #read(): string[] {
@@ -78,7 +78,7 @@ export class Consents {
 
   /** Records the claims. Each hash is followed by its key to keep the file readable. */
   add(claims: readonly FileClaim[]): void {
-    const fresh = this.without(claims);
+    const fresh = this.unrecorded(claims);
     for (const { hash } of fresh) this.#recordedHashes.add(hash);
     if (this.#file === null || fresh.length === 0) return;
     const folder = path.dirname(this.#file);

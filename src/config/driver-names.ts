@@ -2,7 +2,7 @@
 import { BeltError } from '../errors.ts';
 import { closest } from '../input/closest.ts';
 
-const OTHERS: Readonly<Record<string, string>> = {
+const ALIASES: Readonly<Record<string, string>> = {
   do: 'digitalocean',
   aws: 'ec2',
   amazon: 'ec2',
@@ -23,15 +23,15 @@ const OTHERS: Readonly<Record<string, string>> = {
 /** Suggests a driver in `known` for an unknown name. Returns undefined if there is no close match. */
 export function suggestDriver(name: string, known: readonly string[]): string | undefined {
   const lowercase = name.toLowerCase();
-  const other = Object.hasOwn(OTHERS, lowercase) ? OTHERS[lowercase] : undefined;
-  return other ?? closest(lowercase, known) ?? undefined;
+  const alias = Object.hasOwn(ALIASES, lowercase) ? ALIASES[lowercase] : undefined;
+  return alias ?? closest(lowercase, known) ?? undefined;
 }
 
 /** Builds the `config` error for an unknown driver. */
 export function unknownDriver(name: string, known: readonly string[]): BeltError {
   const suggestion = suggestDriver(name, known);
-  const near = suggestion === undefined ? '' : `. Did you mean ${suggestion}?`;
-  return new BeltError('config', `Unknown driver '${name}'${near}`, {
+  const suffix = suggestion === undefined ? '' : `. Did you mean ${suggestion}?`;
+  return new BeltError('config', `Unknown driver '${name}'${suffix}`, {
     hint: `Available drivers: ${known.join(', ')}.`,
     slip: suggestion === undefined ? undefined : { typed: name, meant: suggestion },
   });

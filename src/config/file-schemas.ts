@@ -8,26 +8,34 @@ import { type DriverBlock, TOP_LEVEL } from './top-level-keys.ts';
 type Entries = Readonly<Record<string, v.GenericSchema>>;
 
 /** Makes every key optional. */
-function open(entries: Entries): Record<string, v.GenericSchema> {
+function allOptional(entries: Entries): Record<string, v.GenericSchema> {
   return Object.fromEntries(Object.entries(entries).map(([key, schema]) => [key, v.optional(schema)]));
 }
 
 const withoutSecrets = (entries: Entries): Entries =>
   Object.fromEntries(Object.entries(entries).filter(([key]) => !isSecretKey(key)));
 
-function blocksOf(blocks: readonly DriverBlock[], chosen: (entries: Entries) => Entries) {
+function blocksOf(blocks: readonly DriverBlock[], select: (entries: Entries) => Entries) {
   return Object.fromEntries(
-    blocks.map(({ name, schema }) => [name, v.optional(v.strictObject(open(chosen(schema.entries as Entries))))]),
+    blocks.map(({ name, schema }) => [
+      name,
+      v.optional(v.strictObject(allOptional(select(schema.entries as Entries)))),
+    ]),
   );
 }
 
 /** `belt.cluster.yml`, which has no secrets. */
 export function clusterFileSchema(blocks: readonly DriverBlock[]): v.GenericSchema {
   const { groups, ...others } = CLUSTER_KEYS;
-  return v.strictObject({ ...open(others), groups, ...open(TOP_LEVEL), ...blocksOf(blocks, withoutSecrets) });
+  return v.strictObject({
+    ...allOptional(others),
+    groups,
+    ...allOptional(TOP_LEVEL),
+    ...blocksOf(blocks, withoutSecrets),
+  });
 }
 
 /** `.belt.yml`, and a cluster's own `config.yml`. */
 export function configFileSchema(blocks: readonly DriverBlock[]): v.GenericSchema {
-  return v.strictObject({ ...open(TOP_LEVEL), ...blocksOf(blocks, (entries) => entries) });
+  return v.strictObject({ ...allOptional(TOP_LEVEL), ...blocksOf(blocks, (entries) => entries) });
 }

@@ -13,7 +13,7 @@ export interface InitialFileOptions {
 }
 
 /** The default regions for each driver. */
-export const FIRST_REGIONS: Readonly<Record<string, string>> = {
+export const DEFAULT_REGIONS: Readonly<Record<string, string>> = {
   digitalocean: 'nyc3,sfo3,tor1',
   ec2: 'us-east-1a,us-east-1b,us-east-1c',
   azure: 'swedencentral/1,swedencentral/2,swedencentral/3',
@@ -23,7 +23,7 @@ export const FIRST_REGIONS: Readonly<Record<string, string>> = {
 
 export function renderInitialFile(options: InitialFileOptions): string {
   const { cluster, driver, topology, regions, size, workers, workerSize, allowFrom } = options;
-  const where = `[${regions.join(', ')}]`;
+  const regionList = `[${regions.join(', ')}]`;
   const from =
     allowFrom === null
       ? ''
@@ -39,13 +39,13 @@ groups:
     role: manager
     # Managers/datacenters. Run 'belt topology ${topology}' to see which failures this tolerates.
     topology: ${topology}
-    regions: ${where}
+    regions: ${regionList}
     size: ${size}
     # Machines with these names belong to the group.
     names: mg[0:9]
   workers:
     count: ${workers}
-    regions: ${where}
+    regions: ${regionList}
     size: ${workerSize}
     names: node[1:99]
     #labels: { tier: web }

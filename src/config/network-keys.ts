@@ -10,7 +10,7 @@ const Network = v.pipe(
   v.check((text) => parseCidr(text)?.family === 4, 'must be an IPv4 address or a network such as 203.0.113.0/24'),
 );
 /** A selector that picks one address on each machine. */
-const Chosen = v.pipe(
+const AddressSelector = v.pipe(
   v.string(),
   v.regex(
     /^(private|public|[a-z][a-z0-9._-]{0,14}|\d+\.\d+\.\d+\.\d+\/\d+)$/,
@@ -60,9 +60,9 @@ export const NETWORK_KEYS = {
   ),
   /** Install the NFS client on every node, and open the NFS port between the machines of a network. */
   nfs: v.boolean(),
-  advertise_address: Chosen,
-  listen_address: Chosen,
-  data_path_address: Chosen,
+  advertise_address: AddressSelector,
+  listen_address: AddressSelector,
+  data_path_address: AddressSelector,
   data_path_port: v.unwrap(FIREWALL_KEYS.data_path_port),
   /** The address pools from which Docker allocates overlay networks. */
   default_address_pool: list(Pool, 8),

@@ -58,7 +58,7 @@ export function unknownVariables(
     .filter((name) => !known.includes(name))
     .sort()
     .map((name) => {
-      const near = closest(name, known);
-      return near === null ? name : `${name} (did you mean ${near}?)`;
+      const suggestion = closest(name, known);
+      return suggestion === null ? name : `${name} (did you mean ${suggestion}?)`;
     });
 }

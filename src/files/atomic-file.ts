@@ -16,15 +16,15 @@ import path from 'node:path';
 /** The mode of belt's private files. */
 const PRIVATE = 0o600;
 /** Exclusive create. Fails if the path exists, even as a dangling symlink. */
-const NEW = 'wx';
+const CREATE_EXCLUSIVE = 'wx';
 const TEMPORARY = /\.[0-9a-f]{24}\.tmp$/;
 /** The age in ms at which a temporary file counts as a leftover of a killed process. No write takes this long. */
-const LEFT_BEHIND_MS = 3_600_000;
+const STALE_TEMPORARY_MS = 3_600_000;
 
 /** Replaces `file` (temporary file, fsync, rename, directory fsync). Throws file system errors such as `ENOSPC`. */
 export async function replaceFile(file: string, content: string | Uint8Array): Promise<void> {
   const temporary = temporaryName(file);
-  const handle = await open(temporary, NEW, PRIVATE);
+  const handle = await open(temporary, CREATE_EXCLUSIVE, PRIVATE);
   try {
     try {
       await handle.chmod(PRIVATE);
@@ -36,7 +36,7 @@ export async function replaceFile(file: string, content: string | Uint8Array): P
     await rename(temporary, file);
   } catch (error) {
     await rm(temporary, { force: true });
-    throw writing(file, error);
+    throw withErrorPath(file, error);
   }
   const folder = await open(path.dirname(file), 'r');
   try {
@@ -48,7 +48,7 @@ export async function replaceFile(file: string, content: string | Uint8Array): P
 
 /** Synchronous {@link replaceFile}, for small files whose update must not interleave with other work. */
 export function replaceFileSync(file: string, content: string | Uint8Array): void {
-  const temporary = writeBeside(file, content);
+  const temporary = writeTemporary(file, content);
   try {
     renameSync(temporary, file);
   } catch (error) {
@@ -61,9 +61,9 @@ export function replaceFileSync(file: string, content: string | Uint8Array): voi
 }
 
 /** Writes and syncs a temporary file (mode 0600) next to `file`. Returns its path for the caller to link or rename. */
-export function writeBeside(file: string, content: string | Uint8Array): string {
+export function writeTemporary(file: string, content: string | Uint8Array): string {
   const temporary = temporaryName(file);
-  const handle = openSync(temporary, NEW, PRIVATE);
+  const handle = openSync(temporary, CREATE_EXCLUSIVE, PRIVATE);
   try {
     try {
       fchmodSync(handle, PRIVATE);
@@ -75,7 +75,7 @@ export function writeBeside(file: string, content: string | Uint8Array): string 
     }
   } catch (error) {
     rmSync(temporary, { force: true });
-    throw writing(file, error);
+    throw withErrorPath(file, error);
   }
   return temporary;
 }
@@ -86,7 +86,7 @@ export function isUnwritable(error: unknown): boolean {
 }
 
 /** Adds `file` to a write error that has no path, so that the user can see which disk is full. */
-export function writing(file: string, error: unknown): unknown {
+export function withErrorPath(file: string, error: unknown): unknown {
   return error instanceof Error && 'syscall' in error && !('path' in error)
     ? Object.assign(error, { path: file })
     : error;
@@ -103,6 +103,6 @@ export function clearTemporaries(folder: string, nowMs: number): void {
     if (!TEMPORARY.test(name)) continue;
     const file = path.join(folder, name);
     const modified = statSync(file, { throwIfNoEntry: false })?.mtimeMs;
-    if (modified !== undefined && nowMs - modified > LEFT_BEHIND_MS) rmSync(file, { recursive: true, force: true });
+    if (modified !== undefined && nowMs - modified > STALE_TEMPORARY_MS) rmSync(file, { recursive: true, force: true });
   }
 }

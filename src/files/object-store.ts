@@ -13,7 +13,7 @@ export interface StoreKey {
   readonly token?: string | undefined;
 }
 
-export interface StorePlace {
+export interface BucketLocation {
   readonly bucket: string;
   /** A URL such as `https://minio.example:9000`, or null for the region's Amazon S3 endpoint. */
   readonly endpoint: string | null;
@@ -33,7 +33,7 @@ export interface StoreOptions {
   /** How long to retry failed requests, in ms. */
   readonly retryMs?: number;
   /** Called before each retry. */
-  readonly onRetry?: (why: string) => void;
+  readonly onRetry?: (detail: string) => void;
   readonly pace?: Pace;
 }
 
@@ -74,15 +74,15 @@ class Digest {
 
   constructor(secret?: Source) {
     this.#secret = secret;
-    this.#hash = this.#begin();
+    this.#hash = this.#createHash();
   }
 
-  #begin(): Hash | Hmac {
+  #createHash(): Hash | Hmac {
     return this.#secret === undefined ? createHash('sha256') : createHmac('sha256', bytesOf(this.#secret));
   }
 
   reset(): void {
-    this.#hash = this.#begin();
+    this.#hash = this.#createHash();
   }
 
   update(data: Source): void {
@@ -96,27 +96,27 @@ class Digest {
 
 /** A bucket. Methods reject with `failed` (reason `not_found` for a missing object), and with `disk` if it is full. */
 export class ObjectStore {
-  #place: StorePlace;
-  #hasAnswered = false;
+  #location: BucketLocation;
+  #hasResponded = false;
   readonly #key: StoreKey | (() => Promise<StoreKey>);
   readonly #options: StoreOptions;
   readonly signal: AbortSignal;
 
   constructor(
-    place: StorePlace,
+    location: BucketLocation,
     key: StoreKey | (() => Promise<StoreKey>),
     signal: AbortSignal,
     options: StoreOptions = {},
   ) {
-    this.#place = place;
+    this.#location = location;
     this.#key = key;
     this.signal = signal;
     this.#options = options;
   }
 
   /** The same bucket for cleaning up, which must also work after an interruption. */
-  detached(forMs: number): ObjectStore {
-    return new ObjectStore(this.#place, this.#key, AbortSignal.timeout(forMs), this.#options);
+  detached(timeoutMs: number): ObjectStore {
+    return new ObjectStore(this.#location, this.#key, AbortSignal.timeout(timeoutMs), this.#options);
   }
 
   async put(name: string, body: Uint8Array, sha256?: string): Promise<void> {
@@ -153,21 +153,21 @@ export class ObjectStore {
       if (next === query['continuation-token']) break;
       query['continuation-token'] = next;
     }
-    throw new BeltError('failed', `The list of s3://${this.#place.bucket}/${prefix} does not end`);
+    throw new BeltError('failed', `The list of s3://${this.#location.bucket}/${prefix} does not end`);
   }
 
   /** Sends a signed request and retries transient failures. */
   async send(request: StoreRequest): Promise<StoreReply> {
-    const shown = `s3://${this.#place.bucket}/${request.name}`;
+    const shown = `s3://${this.#location.bucket}/${request.name}`;
     try {
-      let reply = await this.#repeat(request);
+      let reply = await this.#sendWithRetries(request);
       const region = reply.status < 300 ? null : bucketRegion(reply);
       if (region !== null) {
         // The signature is for one host and region, so a redirect is followed by signing again.
-        this.#place = { ...this.#place, region };
-        if (reply.status !== 404 && !isTransient(request, reply)) reply = await this.#repeat(request);
+        this.#location = { ...this.#location, region };
+        if (reply.status !== 404 && !isTransient(request, reply)) reply = await this.#sendWithRetries(request);
       }
-      if (hasFailed(request, reply)) throw refusal(shown, reply);
+      if (hasFailed(request, reply)) throw responseError(shown, reply);
       return reply;
     } catch (error) {
       if (this.signal.aborted) throw interruption(this.signal);
@@ -180,22 +180,22 @@ export class ObjectStore {
   }
 
   get #base(): URL {
-    return new URL(this.#place.endpoint ?? `https://s3.${this.#place.region}.amazonaws.com`);
+    return new URL(this.#location.endpoint ?? `https://s3.${this.#location.region}.amazonaws.com`);
   }
 
-  async #repeat(request: StoreRequest): Promise<StoreReply> {
+  async #sendWithRetries(request: StoreRequest): Promise<StoreReply> {
     const { retryMs = STORE_RETRY_MS.known, onRetry, pace } = this.#options;
-    let why: string | null = null;
+    let detail: string | null = null;
     const attempt = async (): Promise<StoreReply> => {
-      if (why !== null) onRetry?.(why);
-      why = 'no response';
+      if (detail !== null) onRetry?.(detail);
+      detail = 'no response';
       const reply = await this.#attempt(request);
-      this.#hasAnswered = true;
-      why = `status ${reply.status}`;
+      this.#hasResponded = true;
+      detail = `status ${reply.status}`;
       return reply;
     };
     const options = { signal: this.signal, pace, isTransient: (reply: StoreReply) => isTransient(request, reply) };
-    if (!this.#hasAnswered) {
+    if (!this.#hasResponded) {
       const reply = await withHttpRetries(attempt, { ...options, forMs: Math.min(retryMs, STORE_RETRY_MS.unknown) });
       if (retryMs <= STORE_RETRY_MS.unknown || !isTransient(request, reply)) return reply;
     }
@@ -204,7 +204,7 @@ export class ObjectStore {
 
   async #attempt({ method, name, query = {}, body, sha256, headers, streams }: StoreRequest): Promise<StoreReply> {
     const base = this.#base;
-    const path = `${base.pathname.replace(/\/$/, '')}/${this.#place.bucket}/${name}`;
+    const path = `${base.pathname.replace(/\/$/, '')}/${this.#location.bucket}/${name}`;
     const search = new URLSearchParams(query).toString().replaceAll('+', '%20');
     const call = {
       method,
@@ -230,7 +230,7 @@ export class ObjectStore {
     };
     const signer = new SignatureV4({
       service: 's3',
-      region: this.#place.region,
+      region: this.#location.region,
       credentials,
       sha256: Digest,
       uriEscapePath: false,
@@ -284,31 +284,35 @@ interface Unsigned {
 
 export const xmlValue = (text: string, tag: string): string => new RegExp(`<${tag}>([^<]*)<`).exec(text)?.[1] ?? '';
 
-const endOf = ({ body }: HttpReply): string => body.subarray(-4096).toString();
+const bodyTail = ({ body }: HttpReply): string => body.subarray(-4096).toString();
 
 /** S3 reports a late failure of a multipart upload with status 200. */
 const hasFailed = ({ method }: StoreRequest, reply: HttpReply): boolean =>
-  reply.status >= 300 || (method === 'POST' && endOf(reply).includes('<Error>'));
+  reply.status >= 300 || (method === 'POST' && bodyTail(reply).includes('<Error>'));
 
 const isTransient = (request: StoreRequest, reply: HttpReply): boolean =>
-  hasFailed(request, reply) && ([408, 429, 500, 502, 503, 504].includes(reply.status) || TRANSIENT.test(endOf(reply)));
+  hasFailed(request, reply) &&
+  ([408, 429, 500, 502, 503, 504].includes(reply.status) || TRANSIENT.test(bodyTail(reply)));
 
 /** The region that a store names for a bucket when it rejects a request; null if it names none. */
 function bucketRegion(reply: HttpReply): string | null {
-  const named = String(reply.headers['x-amz-bucket-region'] ?? xmlValue(endOf(reply), 'Region'));
+  const named = String(reply.headers['x-amz-bucket-region'] ?? xmlValue(bodyTail(reply), 'Region'));
   // It becomes a part of the host name.
   return /^[a-z0-9-]{1,40}$/.test(named) ? named : null;
 }
 
-function refusal(what: string, reply: HttpReply): BeltError {
+function responseError(url: string, reply: HttpReply): BeltError {
   const { status } = reply;
-  const code = xmlValue(endOf(reply), 'Code');
-  const why = (xmlValue(endOf(reply), 'Message') || code || `the object store returned status ${status}`).slice(0, 300);
+  const code = xmlValue(bodyTail(reply), 'Code');
+  const detail = (xmlValue(bodyTail(reply), 'Message') || code || `the object store returned status ${status}`).slice(
+    0,
+    300,
+  );
   if (status === 507 || /Quota|StorageFull/.test(code))
-    return new BeltError('disk', `${what}: the object store is full (${why})`, {
+    return new BeltError('disk', `${url}: the object store is full (${detail})`, {
       hint: 'Free some space or raise the quota.',
     });
-  return new BeltError('failed', `${what}: ${why}`, {
+  return new BeltError('failed', `${url}: ${detail}`, {
     retryable: status >= 500 || status === 429,
     ...(status === 404 && code !== 'NoSuchBucket' ? { reason: 'not_found' } : {}),
   });

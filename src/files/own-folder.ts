@@ -21,7 +21,7 @@ export interface User {
 export type FolderFacts = Pick<Stats, 'uid' | 'gid' | 'mode'>;
 
 /** Returns the user of this process, or null on a system without file ownership. */
-export function thisUser(env: Readonly<Record<string, string | undefined>> = process.env): User | null {
+export function currentUser(env: Readonly<Record<string, string | undefined>> = process.env): User | null {
   const uid = process.geteuid?.();
   if (uid === undefined) return null;
   const sudo = Number(env['SUDO_UID'] ?? 'none');
@@ -56,7 +56,7 @@ export function isOwn({ uid }: FolderFacts, user: User): boolean {
 }
 
 /** Returns why other users can write here, or null. `isLast` is true for the target and false for its ancestors. */
-export function openToOthers(folder: string, facts: FolderFacts, user: User, isLast: boolean): string | null {
+export function writableByOthers(folder: string, facts: FolderFacts, user: User, isLast: boolean): string | null {
   if (!isOwn(facts, user)) return `${folder} is owned by another user (${facts.uid})`;
   const group = (facts.mode & 0o020) !== 0 && !user.isOwnGroup(facts.gid);
   const isWorldWritable = (facts.mode & 0o002) !== 0;
@@ -69,36 +69,37 @@ export function openToOthers(folder: string, facts: FolderFacts, user: User, isL
  * Throws `refused` if others can write to or replace an existing path, a parent or a link. `risk` is the consequence.
  */
 export function requireOwnFolder(folder: string, risk = "other users could read or replace belt's files"): void {
-  const user = thisUser();
-  const open = user === null ? null : findOpening(folder, user);
-  if (open !== null)
-    throw new BeltError('refused', `${open.why}: ${risk}`, { hint: { commands: [open.fix], verbatim: true } });
+  const user = currentUser();
+  const unsafe = user === null ? null : findUnsafeComponent(folder, user);
+  if (unsafe !== null)
+    throw new BeltError('refused', `${unsafe.reason}: ${risk}`, { hint: { commands: [unsafe.fix], verbatim: true } });
 }
 
 /** Like {@link requireOwnFolder}, but returns the reason, or null if the directory is safe. */
 export function ownershipProblem(folder: string, user: User): string | null {
-  return findOpening(folder, user)?.why ?? null;
+  return findUnsafeComponent(folder, user)?.reason ?? null;
 }
 
 /** The fix for a directory that another user owns is to work elsewhere. */
-const LEAVE = cmd`mkdir -p ~/belt && cd ~/belt`;
+const CHANGE_DIRECTORY = cmd`mkdir -p ~/belt && cd ~/belt`;
 
 /** Finds the first path component of `folder` that other users can write to, and a command that fixes or avoids it. */
-function findOpening(folder: string, user: User): { readonly why: string; readonly fix: Command } | null {
+function findUnsafeComponent(folder: string, user: User): { readonly reason: string; readonly fix: Command } | null {
   let rest = path.resolve(folder).split(path.sep).filter(Boolean);
   let at: string = path.sep;
   for (let links = 0; ; ) {
     const facts = lstatSync(at);
     if (facts.isSymbolicLink()) {
-      if (!isOwn(facts, user)) return { why: `Symlink ${at} is owned by another user (${facts.uid})`, fix: LEAVE };
+      if (!isOwn(facts, user))
+        return { reason: `Symlink ${at} is owned by another user (${facts.uid})`, fix: CHANGE_DIRECTORY };
       links += 1;
-      if (links > LINKS_MAX) return { why: `${folder} has too many levels of symlinks`, fix: LEAVE };
+      if (links > LINKS_MAX) return { reason: `${folder} has too many levels of symlinks`, fix: CHANGE_DIRECTORY };
       rest = [...path.resolve(path.dirname(at), readlinkSync(at)).split(path.sep).filter(Boolean), ...rest];
       at = path.sep;
       continue;
     }
-    const why = at === path.sep ? null : openToOthers(at, facts, user, rest.length === 0);
-    if (why !== null) return { why, fix: facts.uid === user.uid ? cmd`chmod go-w ${at}` : LEAVE };
+    const reason = at === path.sep ? null : writableByOthers(at, facts, user, rest.length === 0);
+    if (reason !== null) return { reason, fix: facts.uid === user.uid ? cmd`chmod go-w ${at}` : CHANGE_DIRECTORY };
     const next = rest.shift();
     if (next === undefined) return null;
     at = path.join(at, next);

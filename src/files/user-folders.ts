@@ -8,13 +8,13 @@ export function cacheFolder(): string {
 }
 
 /** Returns belt's configuration or state directory for the user, or null if the environment has no home directory. */
-export function userFolder(what: 'config' | 'state', env: Readonly<Record<string, string | undefined>>): string | null {
-  const usual = what === 'config' ? '.config' : '.local/state';
-  const folder = env[`XDG_${what.toUpperCase()}_HOME`] || (env['HOME'] ? path.join(env['HOME'], usual) : '');
+export function userFolder(kind: 'config' | 'state', env: Readonly<Record<string, string | undefined>>): string | null {
+  const defaultPath = kind === 'config' ? '.config' : '.local/state';
+  const folder = env[`XDG_${kind.toUpperCase()}_HOME`] || (env['HOME'] ? path.join(env['HOME'], defaultPath) : '');
   return path.isAbsolute(folder) ? path.join(folder, 'belt') : null;
 }
 
 /** Enables the compile cache (not in Node.js 20). Avoids the default in /tmp, where other users could plant code. */
-export function keepCompiledCode(): void {
+export function enableCompileCache(): void {
   module.enableCompileCache?.(path.join(cacheFolder(), 'code'));
 }

@@ -20,8 +20,8 @@ export function readHead(file: string, bytesMax: number): Buffer {
 }
 
 function encodingOf(bytes: Buffer): 'utf-16le' | 'utf-16be' | 'utf-8' {
-  const mark = bytes.subarray(0, 2).toString('hex');
-  return mark === 'fffe' ? 'utf-16le' : mark === 'feff' ? 'utf-16be' : 'utf-8';
+  const bom = bytes.subarray(0, 2).toString('hex');
+  return bom === 'fffe' ? 'utf-16le' : bom === 'feff' ? 'utf-16be' : 'utf-8';
 }
 
 /**
@@ -43,16 +43,16 @@ function encodeLike(old: Buffer, text: string): Buffer {
   const isWide = encoding !== 'utf-8';
   // For UTF-8, one character of `raw` is one byte, so bytes that are not valid UTF-8 survive.
   const raw = isWide ? new TextDecoder(encoding, { ignoreBOM: true }).decode(old) : old.toString('latin1');
-  const mark = /^(\ufeff|\xef\xbb\xbf)/.exec(raw)?.[0] ?? '';
+  const bom = /^(\ufeff|\xef\xbb\xbf)/.exec(raw)?.[0] ?? '';
   const ending = /\r\n?|\n/.exec(raw)?.[0] ?? '\n';
-  const linesOf = (whole: string): string[] => whole.split(/(?<=\n|\r(?!\n))/);
+  const linesOf = (content: string): string[] => content.split(/(?<=\n|\r(?!\n))/);
   const decoded = (line: string): string =>
     (isWide ? line : Buffer.from(line, 'latin1').toString()).replace(/\r\n?$/, '\n');
-  const known = Map.groupBy(linesOf(raw.slice(mark.length)).toReversed(), decoded);
+  const known = Map.groupBy(linesOf(raw.slice(bom.length)).toReversed(), decoded);
   const lines = linesOf(text).map(
     (line) => known.get(line)?.pop() ?? (isWide ? line : Buffer.from(line).toString('latin1')).replace('\n', ending),
   );
-  const bytes = Buffer.from(mark + lines.join(''), isWide ? 'utf16le' : 'latin1');
+  const bytes = Buffer.from(bom + lines.join(''), isWide ? 'utf16le' : 'latin1');
   return encoding === 'utf-16be' ? bytes.swap16() : bytes;
 }
 

@@ -62,8 +62,8 @@ export function backupSwarm(place: Workplace, request: BackupRequest = {}): Prom
     const { file: named, recipients, cold } = readRequest(BACKUP, request);
     await validateRecipients(recipients);
     const file = newBackupFile(ws, named);
-    const { sealed, backup, quorum, failure, warnings } = await backUpSwarm(ws, { recipients, cold });
-    await writeBackup(ws, file, sealed);
+    const { encrypted, backup, quorum, failure, warnings } = await backUpSwarm(ws, { recipients, cold });
+    await writeBackup(ws, file, encrypted);
     return {
       file,
       ...backupDocument(backup),

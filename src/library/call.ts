@@ -1,6 +1,6 @@
 /** Runs one library call: its workspace, its cancellation and its errors. */
 import { BeltError, isBeltError } from '../errors.ts';
-import { keepContext } from '../operations/docker/docker-context.ts';
+import { refreshContext } from '../operations/docker/docker-context.ts';
 import { withSelected } from '../operations/machines/select-names.ts';
 import { completeListener } from '../workspace/listener.ts';
 import { readSystemError } from '../workspace/hints/system-error.ts';
@@ -36,7 +36,7 @@ export async function on<T>(place: Workplace, act: (workspace: Workspace) => Pro
 export function changing<T>(place: Workplace, act: (workspace: Workspace) => Promise<T>): Promise<T> {
   return on(place, async (workspace) => {
     const result = await act(workspace);
-    await keepContext(workspace);
+    await refreshContext(workspace);
     return result;
   });
 }

@@ -1,7 +1,7 @@
 /** `belt swarm drain`, `activate` and `upgrade`. */
 import * as v from 'valibot';
 
-import type { Changed } from '../operations/nodes/change-nodes.ts';
+import type { ChangeResult } from '../operations/nodes/change-nodes.ts';
 import { activate, drain, planToDrain } from '../operations/tasks/drain.ts';
 import { checkServices } from '../operations/services/check-services.ts';
 import { readUpgrade } from '../operations/upgrade/upgrade-request.ts';
@@ -106,7 +106,7 @@ export function activateNodes(place: Workplace, request: { readonly names: Names
   });
 }
 
-async function runUpgrade(ws: Workspace, request: UpgradeRequest, dryRun: boolean): Promise<Changed> {
+async function runUpgrade(ws: Workspace, request: UpgradeRequest, dryRun: boolean): Promise<ChangeResult> {
   const { names, timeout, surge, parallel, healthyFor, ...rest } = readRequest(UPGRADE, request);
   const timeoutMs = parseDuration(timeout, 'timeout');
   const ranges = await rangesOf(ws, names);

@@ -47,7 +47,7 @@ export function isConfidential(text: string): boolean {
 }
 
 /** The effect of an image key. An image's creator effectively has root access to every machine that uses it. */
-export const STARTS: OptionEffect = { first: 'tell', does: 'creates machines from the image' };
+export const IMAGE_EFFECT: OptionEffect = { first: 'tell', does: 'creates machines from the image' };
 
 /** The effect of a key that selects the cloud account. The account's owner can read the machines' disks. */
 export const selectsAccount = hasEffect<string>({ first: 'tell', does: 'creates machines in the account' });

@@ -13,23 +13,23 @@ import {
 } from '../hint.ts';
 
 /** The most failures that are listed. The rest are counted. */
-const NAMED_MAX = 50;
+const LISTED_MAX = 50;
 
 /** One line for each distinct failure: the machines, the message and the hint. */
 export function failureLines(outcomes: readonly Outcome<unknown>[]): string[] {
   const all = outcomes.filter((outcome) => !outcome.ok);
   // Ctrl-C is listed once for all machines.
-  const cut = all.filter((outcome) => outcome.error.code === 'interrupted').map((outcome) => outcome.name);
+  const interrupted = all.filter((outcome) => outcome.error.code === 'interrupted').map((outcome) => outcome.name);
   const failed = all.filter((outcome) => outcome.error.code !== 'interrupted');
   const reasons = [...Map.groupBy(failed, ({ error }) => `${error.message}\n${error.next ?? ''}`).values()];
-  const lines = reasons.slice(0, NAMED_MAX).map((group) => {
+  const lines = reasons.slice(0, LISTED_MAX).map((group) => {
     const { message, hint } = (group[0] as (typeof failed)[number]).error;
     const names = compressNames(group.map(({ name }) => name));
     return `  ${messageWithHint(withName(names, message), hint)}`;
   });
-  const left = reasons.slice(NAMED_MAX).flat().length;
-  if (left > 0) lines.push(`  … and ${left} more`);
-  if (cut.length > 0) lines.push(`  interrupted: ${compressNames(cut)}`);
+  const omitted = reasons.slice(LISTED_MAX).flat().length;
+  if (omitted > 0) lines.push(`  … and ${omitted} more`);
+  if (interrupted.length > 0) lines.push(`  interrupted: ${compressNames(interrupted)}`);
   return lines;
 }
 
@@ -59,8 +59,8 @@ export function outcomeError(
   if (first === undefined) return null;
   if (outcomes.length === 1) return first.error;
   const text = `${failed.length} of ${outcomes.length} ${noun} were not ${action}:\n${failureLines(outcomes).join('\n')}`;
-  const isCut = failed.every(({ error }) => error.code === 'interrupted');
-  const code = failed.length < outcomes.length ? 'partly' : isCut ? 'interrupted' : 'failed';
+  const isInterrupted = failed.every(({ error }) => error.code === 'interrupted');
+  const code = failed.length < outcomes.length ? 'partly' : isInterrupted ? 'interrupted' : 'failed';
   // A failure that a rerun cannot fix keeps its own hint.
   const hasSameCause = failed.every(({ error }) => error.code === first.error.code && error.next === first.error.next);
   const isForAll = first.error.code === 'config' || (failed.length === outcomes.length && !first.error.retryable);

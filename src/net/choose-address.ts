@@ -9,16 +9,16 @@ export interface InterfaceAddress {
 
 /** Returns the matching address, or null if the machine has none. */
 export function chooseAddress(
-  chosen: string,
+  selector: string,
   known: { readonly privateIpv4: string | null; readonly publicIpv4: string | null },
   interfaces: readonly InterfaceAddress[],
 ): string | null {
-  if (chosen === 'private') return known.privateIpv4;
-  if (chosen === 'public') return known.publicIpv4;
-  const block = parseCidr(chosen);
+  if (selector === 'private') return known.privateIpv4;
+  if (selector === 'public') return known.publicIpv4;
+  const block = parseCidr(selector);
   const matches = ({ name, address }: InterfaceAddress): boolean => {
-    const own = parseCidr(address);
-    return block === null ? name === chosen : own !== null && contains(block, own);
+    const parsed = parseCidr(address);
+    return block === null ? name === selector : parsed !== null && contains(block, parsed);
   };
   return interfaces.find(matches)?.address ?? null;
 }

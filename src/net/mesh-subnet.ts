@@ -5,7 +5,7 @@ import { formatCidr, requireCidr, overlaps, parseCidr } from './cidr.ts';
 /** The carrier-grade NAT range (RFC 6598), which private networks rarely use. */
 const SHARED = requireCidr('100.64.0.0/10');
 /** The second octet of 100.100.0.0/16, which some clouds and VPNs use for their own services. */
-const OTHERS = 100;
+const RESERVED_OCTET = 100;
 /** The number of /16 blocks (65,536 addresses) in each range. */
 const BLOCKS = { shared: 64, private: 256 } as const;
 
@@ -15,13 +15,13 @@ const BLOCKS = { shared: 64, private: 256 } as const;
  */
 export function chooseMeshSubnet(clusterId: string, taken: readonly string[]): string | null {
   const blocks = taken.flatMap((text) => parseCidr(text) ?? []);
-  const drawn = hash(clusterId);
+  const seed = hash(clusterId);
   if (!blocks.some((block) => overlaps(block, SHARED))) {
-    const second = 64 + (drawn % (BLOCKS.shared - 1));
-    return `100.${second >= OTHERS ? second + 1 : second}.0.0/16`;
+    const second = 64 + (seed % (BLOCKS.shared - 1));
+    return `100.${second >= RESERVED_OCTET ? second + 1 : second}.0.0/16`;
   }
   for (let step = 0; step < BLOCKS.private; step += 1) {
-    const block = requireCidr(`10.${(drawn + step) % BLOCKS.private}.0.0/16`);
+    const block = requireCidr(`10.${(seed + step) % BLOCKS.private}.0.0/16`);
     if (!blocks.some((one) => overlaps(one, block))) return formatCidr(block);
   }
   return null;

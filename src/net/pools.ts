@@ -7,7 +7,7 @@ const DEFAULT = requireCidr('10.0.0.0/8');
 /** Largest first: a /12 has room for 4,096 networks of 254 addresses. */
 const PREFIXES = [12, 14, 16] as const;
 /** The assumed prefix around a known address. Cloud networks are usually a /16, and only the machine knows its own. */
-const NEIGHBOURS = 16;
+const ASSUMED_PREFIX = 16;
 
 /** Chooses an address pool that avoids these routes. Null if Docker's default works, undefined if none is free. */
 export function choosePool(routes: readonly string[], addresses: readonly string[]): string | null | undefined {
@@ -15,7 +15,7 @@ export function choosePool(routes: readonly string[], addresses: readonly string
     ...routes.flatMap((route) => parseCidr(route) ?? []),
     ...addresses.flatMap((text): Cidr[] => {
       const address = parseAddress(text);
-      return address === null ? [] : [cidr(address, NEIGHBOURS)];
+      return address === null ? [] : [cidr(address, ASSUMED_PREFIX)];
     }),
   ].filter((block) => overlaps(block, DEFAULT));
   if (taken.length === 0) return null;

@@ -11,14 +11,14 @@ import type { PowerAction } from './driver.ts';
 export interface CloudView<T> {
   /** What the cloud calls a machine, for messages: `droplet`. */
   readonly noun: string;
-  /** Fetches machines by ID. `silent` returns the error for a machine whose region is unreachable. */
-  look(ids: readonly string[]): Promise<{
+  /** Fetches machines by ID. `regionError` returns the error for a machine whose region is unreachable. */
+  fetch(ids: readonly string[]): Promise<{
     readonly found: ReadonlyMap<string, T>;
-    readonly silent?: (id: string) => BeltError | undefined;
+    readonly regionError?: (id: string) => BeltError | undefined;
   }>;
   readonly pace: Pace;
   /** The maximum number of concurrent calls. */
-  readonly window: number;
+  readonly concurrency: number;
   /** The maximum poll interval, in ms. */
   readonly pollMs: number;
   /** How long a change may take, ms. */
@@ -32,16 +32,16 @@ type Found<T> = ReadonlyMap<string, T>;
 /** The API calls that request a change. */
 export interface CloudRequest<T> {
   /** One call, for all of `ids`. */
-  readonly act: (ids: readonly string[], found: Found<T>) => Promise<unknown>;
+  readonly send: (ids: readonly string[], found: Found<T>) => Promise<unknown>;
   /** Splits the IDs into calls. Default: one call per machine. */
   readonly calls?: ((ids: readonly string[], found: Found<T>) => readonly (readonly string[])[]) | undefined;
 }
 
 export interface MachineChange<T> extends CloudRequest<T> {
   /** The target state for messages, such as `off`. */
-  readonly word: string;
+  readonly targetState: string;
   /** Returns a note if the machine is already in the target state, or null if a change is required. */
-  readonly already: (machine: T) => string | null;
+  readonly skipNote: (machine: T) => string | null;
   /**
    * Whether the target state is reached. `machine` is undefined if it no longer exists. Without this function, an
    * accepted call completes the change.
@@ -52,13 +52,13 @@ export interface MachineChange<T> extends CloudRequest<T> {
   /** The failure that the cloud reports for the accepted call; null while there is none. */
   readonly failure?: (machine: T) => BeltError | null;
   /** Whether to repeat the request for an idle machine that has not reached the target state. */
-  readonly goesOn?: (machine: T, refusal: BeltError | undefined) => boolean;
+  readonly shouldRetry?: (machine: T, refusal: BeltError | undefined) => boolean;
   /** Returns the error for a machine that stays idle and unchanged. Omit if the cloud does not report idleness. */
-  readonly leftAs?: (machine: T) => BeltError;
+  readonly unchangedError?: (machine: T) => BeltError;
   /** Returns the outcome for a missing machine. Default: a failure. */
-  readonly gone?: (id: string) => Outcome;
+  readonly whenMissing?: (id: string) => Outcome;
   /** A forceful request for machines that have not reached the target state after `afterMs`. */
-  readonly harder?: (CloudRequest<T> & { readonly afterMs: number }) | undefined;
+  readonly escalation?: (CloudRequest<T> & { readonly afterMs: number }) | undefined;
 }
 
 /** How many polls must find a machine idle and not in the target state before the change counts as failed. */
@@ -80,16 +80,16 @@ export async function changeMachines<T>(
 ): Promise<Changes<T>> {
   if (ids.length === 0) return { outcomes: [], before: new Map() };
   const outcomes = new Map<string, Outcome>();
-  const { found, silent } = await firstPoll(cloud, ids, signal);
-  const gone = change.gone ?? unknownTo(cloud);
+  const { found, regionError } = await firstPoll(cloud, ids, signal);
+  const gone = change.whenMissing ?? notFoundOutcome(cloud);
   for (const id of ids) {
     const machine = found.get(id);
     if (machine === undefined) {
-      const why = silent?.(id);
+      const why = regionError?.(id);
       outcomes.set(id, why === undefined ? gone(id) : failed(id, why));
       continue;
     }
-    const note = change.already(machine);
+    const note = change.skipNote(machine);
     if (note !== null) outcomes.set(id, done(id, note));
   }
   const acting = ids.filter((id) => !outcomes.has(id));
@@ -100,7 +100,7 @@ export async function changeMachines<T>(
     // A machine is in the target state both before and after a restart, so only the API response shows a failure.
     for (const [id, error] of refused) {
       const one = found.get(id) as T;
-      if (change.isReached(one) && change.goesOn?.(one, error) !== true) outcomes.set(id, failed(id, error));
+      if (change.isReached(one) && change.shouldRetry?.(one, error) !== true) outcomes.set(id, failed(id, error));
     }
     const open = acting.filter((id) => !outcomes.has(id));
     await settle(cloud, open, change, refused, outcomes, signal);
@@ -108,7 +108,7 @@ export async function changeMachines<T>(
   return { outcomes: ids.map((id) => outcomes.get(id) as Outcome), before: found };
 }
 
-const unknownTo =
+const notFoundOutcome =
   ({ noun }: { readonly noun: string }) =>
   (id: string): Outcome =>
     failed(id, new BeltError('driver', `No such ${noun}: ${id}`));
@@ -118,12 +118,12 @@ async function firstPoll<T>(
   cloud: CloudView<T>,
   ids: readonly string[],
   signal: AbortSignal,
-): ReturnType<CloudView<T>['look']> {
-  const seen = await cloud.look(ids);
-  const isComplete = ids.every((id) => seen.found.has(id) || seen.silent?.(id) !== undefined);
+): ReturnType<CloudView<T>['fetch']> {
+  const seen = await cloud.fetch(ids);
+  const isComplete = ids.every((id) => seen.found.has(id) || seen.regionError?.(id) !== undefined);
   if (isComplete || cloud.lagMs === undefined) return seen;
   await cloud.pace.sleep(cloud.lagMs, signal);
-  return cloud.look(ids);
+  return cloud.fetch(ids);
 }
 
 /** Error codes that a single machine in a batch can cause. */
@@ -131,27 +131,27 @@ const PER_MACHINE_CODES: readonly string[] = ['driver', 'driver_capacity', 'driv
 
 /** Sends the requests and returns their errors by machine ID. */
 async function requestChange<T>(
-  { window }: CloudView<T>,
+  { concurrency }: CloudView<T>,
   ids: readonly string[],
   found: Found<T>,
-  { act, calls = (all) => all.map((id) => [id]) }: CloudRequest<T>,
+  { send, calls = (all) => all.map((id) => [id]) }: CloudRequest<T>,
 ): Promise<Map<string, BeltError>> {
   const refused = new Map<string, BeltError>();
-  const alone: string[] = [];
+  const retrySingly: string[] = [];
   const run = async (batch: readonly string[]): Promise<never[]> => {
     try {
-      await act(batch, found);
+      await send(batch, found);
     } catch (thrown) {
       const error = failureIn(thrown);
       // One machine that cannot be changed fails the whole batch.
-      if (batch.length > 1 && PER_MACHINE_CODES.includes(error.code)) alone.push(...batch);
+      if (batch.length > 1 && PER_MACHINE_CODES.includes(error.code)) retrySingly.push(...batch);
       else for (const id of batch) refused.set(id, error);
     }
     return [];
   };
-  for await (const _ of fanOut(calls(ids, found), window, run));
-  const each = alone.map((id) => [id]);
-  for await (const _ of fanOut(each, window, run));
+  for await (const _ of fanOut(calls(ids, found), concurrency, run));
+  const each = retrySingly.map((id) => [id]);
+  for await (const _ of fanOut(each, concurrency, run));
   return refused;
 }
 
@@ -177,35 +177,36 @@ async function settle<T>(
 ): Promise<void> {
   const start = cloud.pace.now();
   const idle = new Map<string, number>();
-  let { harder } = change;
+  let { escalation } = change;
   let waiting = acting;
   for (let poll = 0; waiting.length > 0; poll += 1) {
-    const { found, silent } = await cloud.look(waiting);
+    const { found, regionError } = await cloud.fetch(waiting);
     const elapsedMs = cloud.pace.now() - start;
-    const seen = waiting.filter((id) => silent?.(id) === undefined);
+    const seen = waiting.filter((id) => regionError?.(id) === undefined);
     for (const id of seen) {
       const outcome = evaluate(cloud, id, found.get(id), change, refused.get(id), idle, elapsedMs);
       if (outcome !== null) outcomes.set(id, outcome);
     }
     waiting = waiting.filter((id) => !outcomes.has(id));
-    const again = seen.filter((id) => !outcomes.has(id) && isLeft(found.get(id), change, refused.get(id)));
-    await retryChange(cloud, again, found, change, refused);
+    const toRetry = seen.filter((id) => !outcomes.has(id) && needsRetry(found.get(id), change, refused.get(id)));
+    await retryChange(cloud, toRetry, found, change, refused);
     if (waiting.length === 0) return;
     if (elapsedMs > cloud.settleMs) {
-      for (const id of waiting) outcomes.set(id, failed(id, refused.get(id) ?? tooLate(cloud, id, change.word)));
+      for (const id of waiting)
+        outcomes.set(id, failed(id, refused.get(id) ?? timeoutError(cloud, id, change.targetState)));
       return;
     }
-    if (harder !== undefined && elapsedMs > harder.afterMs) {
-      await requestChange(cloud, waiting, found, harder);
-      harder = undefined;
+    if (escalation !== undefined && elapsedMs > escalation.afterMs) {
+      await requestChange(cloud, waiting, found, escalation);
+      escalation = undefined;
     }
     await cloud.pace.sleep(pollDelayMs(poll, found.size, cloud.pollMs), signal);
   }
 }
 
 /** Whether to repeat the request for a listed, idle machine that has not reached the target state. */
-function isLeft<T>(machine: T | undefined, change: MachineChange<T>, refusal: BeltError | undefined): boolean {
-  return machine !== undefined && change.isBusy?.(machine) !== true && change.goesOn?.(machine, refusal) === true;
+function needsRetry<T>(machine: T | undefined, change: MachineChange<T>, refusal: BeltError | undefined): boolean {
+  return machine !== undefined && change.isBusy?.(machine) !== true && change.shouldRetry?.(machine, refusal) === true;
 }
 
 /** Returns a machine's outcome, or null while it is pending. `idle` counts the polls that found each machine idle. */
@@ -227,12 +228,12 @@ function evaluate<T>(
   if (change.isReached?.(machine) === true) return done(id);
   if (machine === undefined) {
     if (elapsedMs < lagMs) return null;
-    return change.gone?.(id) ?? failed(id, new BeltError('driver', `The ${noun} ${id} no longer exists`));
+    return change.whenMissing?.(id) ?? failed(id, new BeltError('driver', `The ${noun} ${id} no longer exists`));
   }
-  if (change.goesOn?.(machine, refusal) === true) return null;
+  if (change.shouldRetry?.(machine, refusal) === true) return null;
   const polls = (idle.get(id) ?? 0) + 1;
   idle.set(id, polls);
-  const why = refusal ?? (polls < IDLE_POLLS ? undefined : change.leftAs?.(machine));
+  const why = refusal ?? (polls < IDLE_POLLS ? undefined : change.unchangedError?.(machine));
   return why === undefined ? null : failed(id, why);
 }
 
@@ -240,12 +241,12 @@ function evaluate<T>(
 export function powerGoal<T>(
   action: PowerAction,
   statusOf: (machine: T) => MachineStatus,
-): Required<Pick<MachineChange<T>, 'word' | 'already' | 'isReached'>> {
-  const word = action === 'start' || action === 'reboot' ? 'active' : 'off';
-  const hasStatus = (machine: T | undefined): boolean => machine !== undefined && statusOf(machine) === word;
+): Required<Pick<MachineChange<T>, 'targetState' | 'skipNote' | 'isReached'>> {
+  const targetState = action === 'start' || action === 'reboot' ? 'active' : 'off';
+  const hasStatus = (machine: T | undefined): boolean => machine !== undefined && statusOf(machine) === targetState;
   return {
-    word,
-    already: (machine) => (action !== 'reboot' && hasStatus(machine) ? `already ${word}` : null),
+    targetState,
+    skipNote: (machine) => (action !== 'reboot' && hasStatus(machine) ? `already ${targetState}` : null),
     isReached: hasStatus,
   };
 }
@@ -266,7 +267,7 @@ export async function changeWhileOff<T>(
   const { found } = await firstPoll(cloud, ids, signal);
   const running = ids.filter((id) => {
     const machine = found.get(id);
-    return machine !== undefined && change.already(machine) === null && change.isRunning(machine);
+    return machine !== undefined && change.skipNote(machine) === null && change.isRunning(machine);
   });
   const byName = (outcomes: readonly Outcome[]): Map<string, Outcome> =>
     new Map(outcomes.map((one) => [one.name, one]));
@@ -281,8 +282,16 @@ export async function changeWhileOff<T>(
   });
 }
 
-function tooLate({ noun, settleMs }: Pick<CloudView<never>, 'noun' | 'settleMs'>, id: string, word: string): BeltError {
-  return new BeltError('timeout', `Timed out after ${settleMs / 60_000}m waiting for ${noun} ${id} to be ${word}`, {
-    hint: cmd`belt ls`,
-  });
+function timeoutError(
+  { noun, settleMs }: Pick<CloudView<never>, 'noun' | 'settleMs'>,
+  id: string,
+  targetState: string,
+): BeltError {
+  return new BeltError(
+    'timeout',
+    `Timed out after ${settleMs / 60_000}m waiting for ${noun} ${id} to be ${targetState}`,
+    {
+      hint: cmd`belt ls`,
+    },
+  );
 }

@@ -5,19 +5,19 @@ import { BeltError, cmd } from '../errors.ts';
 import { keyOf, readYaml } from '../input/yaml.ts';
 
 /** The first line of a cloud-init configuration. */
-const HEAD = '#cloud-config';
+const HEADER = '#cloud-config';
 /** The settings that belt relies on to authenticate a new machine. */
-const KEPT = ['ssh_keys', 'ssh_deletekeys'] as const;
+const RESERVED_KEYS = ['ssh_keys', 'ssh_deletekeys'] as const;
 
 /** Lists in which belt's items and the user's are concatenated. */
-const JOINED = ['bootcmd', 'ssh_authorized_keys'];
+const MERGED_LISTS = ['bootcmd', 'ssh_authorized_keys'];
 
 // Preserves values as written. cloud-init reads YAML 1.1, which interprets yes, 0644 and '12:30' differently.
 const read = (text: string) => readYaml(text, 'failsafe');
 
 /** Returns a document in which `changed` keys can be replaced without affecting an alias. */
 function parseUserConfig(text: string, changed: readonly string[], refuse: (why: string) => BeltError): Document {
-  if (!text.startsWith(HEAD)) throw refuse(`must begin with ${HEAD}`);
+  if (!text.startsWith(HEADER)) throw refuse(`must begin with ${HEADER}`);
   const { document, root, problems, position } = read(text.replace(/^.*\n?/, ''));
   const [problem] = problems;
   if (problem !== undefined)
@@ -25,7 +25,7 @@ function parseUserConfig(text: string, changed: readonly string[], refuse: (why:
   const resolved = new Document({}, { schema: 'failsafe' });
   if (root === null || document === null) return resolved;
   if (!isMap(root)) throw refuse('must be a YAML mapping');
-  const taken = KEPT.filter((key) => root.has(key));
+  const taken = RESERVED_KEYS.filter((key) => root.has(key));
   if (taken.length > 0)
     throw refuse(`must not set ${taken.join(' and ')}, which belt uses to authenticate a new machine`);
   if (!changed.some((key) => root.has(key))) return document;
@@ -60,9 +60,9 @@ export function mergeCloudInit(ours: string, userConfig: string, file: string): 
     const [key, given] = [keyOf(pair), merged.get(keyOf(pair), true)];
     const isEmpty = given === undefined || (isScalar(given) && /^(|~|null)$/.test(String(given.value ?? '')));
     const { value } = pair;
-    const isJoined = JOINED.includes(key) && isSeq(value) && !isEmpty;
+    const isJoined = MERGED_LISTS.includes(key) && isSeq(value) && !isEmpty;
     if (isJoined && isMap(given)) throw refuse(`must have a list under ${key}`);
     replace(key, isJoined ? listOf([...value.items, ...(isSeq(given) ? given.items : [given])]) : value);
   }
-  return `${HEAD}\n${merged.toString({ lineWidth: 0, doubleQuotedAsJSON: true })}`;
+  return `${HEADER}\n${merged.toString({ lineWidth: 0, doubleQuotedAsJSON: true })}`;
 }

@@ -1,6 +1,6 @@
 /** Machines in bulk: look first, write the intent down, let the driver make them, save each as it comes. */
 import { failed } from '../machines/outcome.ts';
-import { createFirstContact } from './injected-key.ts';
+import { createInjectedKey } from './injected-key.ts';
 import { asBeltError, BeltError, type Outcome, cmd } from '../errors.ts';
 import { realPace } from '../concurrency/clock.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -141,8 +141,8 @@ export async function executeCreate(
   onProgress: (done: number, failed: number) => void = () => undefined,
 ): Promise<Outcome<Machine>[]> {
   const { store, withOwn = (userData: string) => userData } = deps;
-  const contactOf = (): ReturnType<typeof createFirstContact> => {
-    const { hostKey, userData } = createFirstContact(deps.sshPublicKeys);
+  const contactOf = (): ReturnType<typeof createInjectedKey> => {
+    const { hostKey, userData } = createInjectedKey(deps.sshPublicKeys);
     return { hostKey, userData: withOwn(userData) };
   };
   await store.change((state) => {

@@ -24,7 +24,7 @@ function rulesOfOptions(options: FirewallOptions): Rule[] {
 }
 
 /** The desired rules of the group that contains all machines. */
-export interface WantedRules {
+export interface DesiredRules {
   readonly rules: readonly Rule[];
   /** The ID of the group that represents all members. */
   readonly members: string;
@@ -33,7 +33,7 @@ export interface WantedRules {
 }
 
 /** Returns the rules that the configuration alone requires for the group of all machines, whose ID is `members`. */
-export function baseRulesOf(options: FirewallOptions, members = ''): WantedRules {
+export function baseRulesOf(options: FirewallOptions, members = ''): DesiredRules {
   const rules = rulesOfOptions(options).filter(({ set }) => set === 'base');
   return { rules, members, keepNetworks: options.allow_from === undefined };
 }
@@ -73,12 +73,12 @@ export interface PlannedMachine {
 }
 
 /** Returns a rule set of a network and the machines that it applies to. A set without machines has no rules. */
-export function setIn(
+export function ruleSetOf(
   { rules, machines, managers, labelled }: PlannedPlace,
   set: RuleSet,
 ): { readonly rules: readonly Rule[]; readonly machines: readonly PlannedMachine[] } {
-  const behind = { base: machines, managers, peers: machines, services: labelled }[set];
-  return { rules: behind.length === 0 ? [] : rules.filter((rule) => rule.set === set), machines: behind };
+  const targets = { base: machines, managers, peers: machines, services: labelled }[set];
+  return { rules: targets.length === 0 ? [] : rules.filter((rule) => rule.set === set), machines: targets };
 }
 
 /** The rule changes in one network. Each rule has the form `tcp 22 203.0.113.7/32`. */

@@ -3,7 +3,7 @@ import { generateSshKeyPair } from '../ssh/key-pair.ts';
 import { renderFile } from '../files/template.ts';
 
 /** The temporary host key for the machines of one create request. */
-export interface Contact {
+export interface InjectedKey {
   /** The public key that the machines will present, as an OpenSSH line. */
   readonly hostKey: string;
   /** Cloud-init user data that contains the private key. */
@@ -11,7 +11,7 @@ export interface Contact {
 }
 
 /** Generates a temporary host key, and user data that installs that key and authorizes the public keys in `logins`. */
-export function createFirstContact(logins: readonly string[]): Contact {
+export function createInjectedKey(logins: readonly string[]): InjectedKey {
   const { privateKey, publicKey } = generateSshKeyPair('throw-away');
   // A JSON string is valid YAML, with line breaks escaped as \n.
   const variables = {

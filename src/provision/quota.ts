@@ -15,7 +15,11 @@ export interface Quota {
 export type QuotaReader = (regions: readonly string[], signal: AbortSignal, spot: boolean) => Promise<readonly Quota[]>;
 
 /** Returns a message for each limit that the machines would exceed. `vcpus` is per machine, or null if unknown. */
-export function beyond(quotas: readonly Quota[], machines: readonly OrderedMachine[], vcpus: number | null): string[] {
+export function exceededQuotas(
+  quotas: readonly Quota[],
+  machines: readonly OrderedMachine[],
+  vcpus: number | null,
+): string[] {
   return quotas.flatMap(({ of, region, most, used }) => {
     const ordered = machines.filter((machine) => region === null || machine.region === region).length;
     const wanted = of === 'machines' ? ordered : ordered * (vcpus ?? 0);

@@ -1,7 +1,7 @@
 /** Maps rules to security groups: one for all machines, and one per other rule set. Groups are filled before use. */
 import { fanOut } from '../concurrency/fan-out.ts';
 import { RULE_SETS, type Rule, type RuleSet } from '../planning/network/rules.ts';
-import { type PlannedPlace, type RuleChange, setIn } from './firewall.ts';
+import { type PlannedPlace, type RuleChange, ruleSetOf } from './firewall.ts';
 
 /** A security group whose new rules have been added, and whose old rules have yet to be removed. */
 export interface OpenedGroup {
@@ -23,7 +23,7 @@ export interface GroupHolder {
 }
 
 /** A cloud's security group operations in one network. */
-export interface GroupPlace {
+export interface SecurityGroupApi {
   /** Adds missing rules to the set's group, creating the group if required. Null if there is no group and no rule. */
   open(set: RuleSet, rules: readonly Rule[]): Promise<OpenedGroup | null>;
   /** Lists the cluster's machines or ports in the network. */
@@ -34,11 +34,11 @@ export interface GroupPlace {
 const CONCURRENCY = 8;
 
 /** Updates the groups' rules and the machines' group memberships to match the plan. */
-export async function applyByGroups(place: PlannedPlace, cloud: GroupPlace): Promise<RuleChange> {
+export async function applyByGroups(place: PlannedPlace, cloud: SecurityGroupApi): Promise<RuleChange> {
   const wanted = new Map<string, ReadonlySet<string>>();
   const opened: OpenedGroup[] = [];
   for (const set of RULE_SETS) {
-    const { rules, machines } = setIn(place, set);
+    const { rules, machines } = ruleSetOf(place, set);
     const group = await cloud.open(set, rules);
     if (group === null) continue;
     opened.push(group);

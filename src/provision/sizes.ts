@@ -5,7 +5,7 @@
 import { BeltError, isBeltError, cmd } from '../errors.ts';
 import { closest } from '../input/closest.ts';
 import type { Machine, MachineType } from '../machines/machine.ts';
-import { regionsOffering } from './places.ts';
+import { regionsOffering } from './searched-regions.ts';
 
 const MEMORY = /^(\d+(?:\.\d+)?)\s*(m|mb|mi|mib|g|gb|gi|gib|t|tb|ti|tib)$/i;
 

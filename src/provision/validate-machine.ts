@@ -46,8 +46,8 @@ async function* checkedCreate(driver: Driver, order: CreateOrder, signal: AbortS
 /** Replaces invalid addresses with null. Otherwise belt would connect to them and put them in certificates. */
 function checkedMachine(machine: Machine): Machine {
   const { publicIpv4, privateIpv4 } = machine;
-  const isRight = isMachineAddress(publicIpv4) && isMachineAddress(privateIpv4);
-  return isRight
+  const isValid = isMachineAddress(publicIpv4) && isMachineAddress(privateIpv4);
+  return isValid
     ? machine
     : {
         ...machine,

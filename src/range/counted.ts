@@ -1,8 +1,8 @@
 /** Formats counts and durations for display. Pure. */
 
 /** `1 node`, `3 nodes`. */
-export function counted(count: number, one: string): string {
-  return `${count} ${one}${count === 1 ? '' : 's'}`;
+export function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? '' : 's'}`;
 }
 
 /** `45s`, `12m`, `5h`, `3 days`. */

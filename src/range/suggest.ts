@@ -2,7 +2,7 @@
 import { expandRange } from './expand.ts';
 
 /** Replacements for typos, other tools' syntax and typographic characters. They are applied in order. */
-const SLIPS: readonly (readonly [RegExp, string])[] = [
+const CORRECTIONS: readonly (readonly [RegExp, string])[] = [
   [/[\u2010-\u2015\u2212]/g, '-'],
   [/[^ -~]|["'`]/g, ''],
   // `ssh://root@node1:22` and `default/node1` are node1.
@@ -35,7 +35,7 @@ function inBrackets(text: string): string {
 
 /** Returns valid ranges to suggest, the most likely first. Empty if `text` is an address or cannot be corrected. */
 export function suggestedRanges(text: string): string[] {
-  const plain = SLIPS.reduce(
+  const plain = CORRECTIONS.reduce(
     (current, [wrong, right]) => current.replace(wrong, right),
     text.normalize('NFKD').toLowerCase(),
   ).replace(/\[([^\]]*)\]?/g, (_, inner: string) => `[${inBrackets(inner)}]`);

@@ -25,7 +25,7 @@ export function loginMethods(user: string, sources: KeySources, ownKey: SshPriva
   const files = sources.identityFiles.flatMap((file) => readIfExists(file, (text) => loadPrivateKey(text, file)));
   const named = sources.identityFiles.flatMap((file) => [
     ...readIfExists(`${file}.pub`, (text) => parseHostKey(text).openssh),
-    ...readIfExists(file, publicHalf),
+    ...readIfExists(file, extractPublicKey),
   ]);
   return [
     ...(sources.agent === null
@@ -57,7 +57,7 @@ function readIfExists<T>(file: string, read: (text: string) => T): T[] {
 const MAGIC = Buffer.from('openssh-key-v1\0');
 
 /** Extracts the public key from the unencrypted header of an OpenSSH key file (PROTOCOL.key). Throws if it has none. */
-export function publicHalf(text: string): string {
+export function extractPublicKey(text: string): string {
   if (!text.startsWith('-----BEGIN OPENSSH PRIVATE KEY-----')) return parseHostKey(text).openssh;
   const blob = Buffer.from(text.replaceAll(/^-----.*$/gm, ''), 'base64');
   let at = MAGIC.length;

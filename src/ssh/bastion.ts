@@ -11,7 +11,7 @@ import { openBridge, type Bridge } from './bridge.ts';
 import type { SshPrivateKey } from './client.ts';
 import { forwardThrough } from './forward.ts';
 import { hostKeyAlgorithms, HostKeyCheck, type HostKeyPolicy, type HostKey } from './host-key.ts';
-import { type OpenSshLogin, OpenSshWay } from './openssh-way.ts';
+import { type OpenSshLogin, OpenSshWay } from './openssh-route.ts';
 import { type ExecResult, runCommand } from './channel.ts';
 import { setTimeout as sleep } from 'node:timers/promises';
 
@@ -37,7 +37,7 @@ const HOP_MS = 15_000;
 /** How long an idle login stays open for reuse, in ms. */
 const IDLE_MS = 300;
 /** How long a new route waits for the login, ms. */
-const AHEAD_MS = 5_000;
+const EARLY_LOGIN_MS = 5_000;
 
 export class Bastion {
   readonly #hops: readonly Hop[];
@@ -59,10 +59,10 @@ export class Bastion {
     this.#open += 1;
     try {
       const channel = await channelTo((await this.#login()).at(-1) as Ssh2Client, this.#hops.at(-1) as Hop, host, port);
-      channel.once('close', () => this.#ended());
+      channel.once('close', () => this.#release());
       return channel;
     } catch (error) {
-      this.#ended();
+      this.#release();
       // The agent may hold a certificate, which the built-in client cannot offer.
       if (isBeltError(error, 'ssh_auth')) this.#openssh ??= OpenSshWay.ifInstalled(this.#hops);
       if (this.#openssh !== null) return this.#openssh.forward(host, port);
@@ -83,8 +83,8 @@ export class Bastion {
   async #logInAhead(): Promise<void> {
     if (this.#openssh !== null) return;
     this.#open += 1;
-    await Promise.race([this.#login().catch(() => undefined), sleep(AHEAD_MS, undefined, { ref: false })]);
-    this.#ended();
+    await Promise.race([this.#login().catch(() => undefined), sleep(EARLY_LOGIN_MS, undefined, { ref: false })]);
+    this.#release();
   }
 
   /** Closes the local ports. The login closes automatically once it is idle. */
@@ -93,7 +93,7 @@ export class Bastion {
     this.#bridges.clear();
   }
 
-  #ended(): void {
+  #release(): void {
     this.#open -= 1;
     setTimeout(() => {
       if (this.#open > 0 || this.#clients === null) return;

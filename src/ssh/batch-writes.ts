@@ -1,6 +1,6 @@
 import type { Duplex } from 'node:stream';
 
-import { gatherTurn } from '../concurrency/turns.ts';
+import { corkUntilNextTick } from '../concurrency/turns.ts';
 
 /**
  * Batches the writes of one event loop turn. ssh2 writes each packet in three parts, which would be sent separately.
@@ -8,7 +8,7 @@ import { gatherTurn } from '../concurrency/turns.ts';
 export function batchWrites(socket: Duplex): void {
   const write = socket.write.bind(socket) as (...all: unknown[]) => boolean;
   socket.write = (...all: unknown[]): boolean => {
-    gatherTurn(socket);
+    corkUntilNextTick(socket);
     return write(...all);
   };
 }

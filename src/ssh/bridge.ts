@@ -14,7 +14,7 @@ export interface Bridge extends AsyncDisposable {
 /** Listens on a local port. Each connection is piped to its own stream from `open`, and is closed if `open` fails. */
 export async function openBridge(open: () => Promise<Duplex>): Promise<Bridge> {
   const sockets = new Set<Duplex>();
-  const server = createServer({ noDelay: true }, (socket) => void pass(socket, open, sockets));
+  const server = createServer({ noDelay: true }, (socket) => void pipeConnection(socket, open, sockets));
   server.listen(0, '127.0.0.1');
   await once(server, 'listening');
   const close = async (): Promise<void> => {
@@ -28,7 +28,7 @@ export async function openBridge(open: () => Promise<Duplex>): Promise<Bridge> {
   return { address: joinHostPort('127.0.0.1', port), close, [Symbol.asyncDispose]: close };
 }
 
-async function pass(socket: Socket, open: () => Promise<Duplex>, sockets: Set<Duplex>): Promise<void> {
+async function pipeConnection(socket: Socket, open: () => Promise<Duplex>, sockets: Set<Duplex>): Promise<void> {
   sockets.add(socket);
   socket.on('error', () => socket.destroy());
   socket.once('close', () => sockets.delete(socket));

@@ -125,14 +125,15 @@ export class HostConfig {
 
   /** Reads one file. A `Host` or `Match` block ends with its file, and does not affect the including file. */
   #read({ text, folder }: ConfigFile): void {
-    let counts = true;
+    let applies = true;
     for (const line of text.split('\n')) {
       const [, keyword = '', rest = ''] = /^(\w+)[\s=]+(.*)$/.exec(line.trim()) ?? [];
       const key = keyword.toLowerCase();
-      if (key === 'host') counts = fitsPatterns(wordsOf(rest), this.#finalHost ?? this.#query.host, fitsExactly);
-      else if (key === 'match') counts = this.#matches(wordsOf(rest));
-      else if (counts && key === 'include') for (const word of wordsOf(rest)) this.#include(word, folder);
-      else if (counts) this.#take(key, key === 'proxycommand' ? [rest] : wordsOf(rest));
+      if (key === 'host')
+        applies = matchesPatterns(wordsOf(rest), this.#finalHost ?? this.#query.host, matchesCaseSensitive);
+      else if (key === 'match') applies = this.#matches(wordsOf(rest));
+      else if (applies && key === 'include') for (const word of wordsOf(rest)) this.#include(word, folder);
+      else if (applies) this.#setValue(key, key === 'proxycommand' ? [rest] : wordsOf(rest));
     }
   }
 
@@ -140,7 +141,7 @@ export class HostConfig {
     for (const text of this.#query.include(this.expand(word), folder)) this.#read({ text, folder });
   }
 
-  #take(key: string, words: string[]): void {
+  #setValue(key: string, words: string[]): void {
     if (LISTS.includes(key)) this.#found.set(key, [...new Set([...this.all(key), ...words])]);
     else if (!(PROXY_KEYWORDS.includes(key) ? PROXY_KEYWORDS : [key]).some((one) => this.#found.has(one)))
       this.#found.set(key, words);
@@ -155,24 +156,25 @@ export class HostConfig {
       const argument = ['all', 'final', 'canonical'].includes(criterion) ? '' : (attached ?? words.shift() ?? '');
       // Requests the second pass even where an earlier criterion has failed.
       this.#needsFinalPass ||= criterion === 'final' && negation === '';
-      result &&= this.#holds(criterion, argument) === (negation === '');
+      result &&= this.#evaluate(criterion, argument) === (negation === '');
     }
     return result;
   }
 
   /** Null for an unknown criterion. */
-  #holds(criterion: string, word: string): boolean | null {
+  #evaluate(criterion: string, word: string): boolean | null {
     const { host, localUser, succeeds, isLocalNetwork, version } = this.#query;
     const user = this.one('user') ?? localUser;
     const list = word.split(',');
-    const is = (value: string): boolean => (value === '' ? word === '' : fitsPatterns(list, value, fitsExactly));
+    const is = (value: string): boolean =>
+      value === '' ? word === '' : matchesPatterns(list, value, matchesCaseSensitive);
     const criteria: Readonly<Record<string, () => boolean>> = {
       all: () => true,
       final: () => this.#finalHost !== null,
       canonical: () => this.#finalHost !== null,
       exec: () => succeeds(this.#substitute(word, /%./g, user)),
-      host: () => fitsPatterns(list, this.host),
-      originalhost: () => fitsPatterns(list, host),
+      host: () => matchesPatterns(list, this.host),
+      originalhost: () => matchesPatterns(list, host),
       user: () => is(user),
       localuser: () => is(localUser),
       localnetwork: () => list.some(isLocalNetwork),
@@ -199,18 +201,18 @@ function wordsOf(text: string): string[] {
 }
 
 /** Whether the name matches at least one pattern and no negated (`!`) pattern. */
-export function fitsPatterns(patterns: readonly string[], name: string, isNamed = fitsPattern): boolean {
-  const naming = patterns.filter((pattern) => isNamed(pattern.replace(/^!/, ''), name));
-  return naming.length > 0 && !naming.some((pattern) => pattern.startsWith('!'));
+export function matchesPatterns(patterns: readonly string[], name: string, isNamed = matchesPattern): boolean {
+  const matching = patterns.filter((pattern) => isNamed(pattern.replace(/^!/, ''), name));
+  return matching.length > 0 && !matching.some((pattern) => pattern.startsWith('!'));
 }
 
 /** Matches a pattern with `*` and `?`, ignoring case. */
-export function fitsPattern(pattern: string, name: string): boolean {
-  return fitsExactly(pattern.toLowerCase(), name.toLowerCase());
+export function matchesPattern(pattern: string, name: string): boolean {
+  return matchesCaseSensitive(pattern.toLowerCase(), name.toLowerCase());
 }
 
 /** Matches a pattern with `*` and `?`, case-sensitively. */
-function fitsExactly(pattern: string, name: string): boolean {
+function matchesCaseSensitive(pattern: string, name: string): boolean {
   const source = pattern
     .replaceAll(/[.+^${}()|[\]\\]/g, '\\$&')
     .replaceAll('*', '.*')

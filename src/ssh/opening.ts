@@ -59,7 +59,7 @@ function readOffers(packet: Buffer): Offers | null {
 const PURPOSES = { kex: 'key exchange', hostKey: 'host key', cipher: 'cipher', mac: 'MAC' } as const;
 
 /** Authenticated ciphers, for which no MAC is negotiated. */
-const CHECKED = /gcm@openssh\.com$|^chacha20-poly1305/;
+const AEAD_CIPHERS = /gcm@openssh\.com$|^chacha20-poly1305/;
 
 export interface Mismatch {
   /** `key exchange`, `host key`, `cipher` or `MAC`. */
@@ -72,7 +72,7 @@ export interface Mismatch {
 export function mismatch(theirs: Offers, ours: Offers): Mismatch | null {
   const chosen = ours.cipher.find((name) => theirs.cipher.includes(name));
   for (const kind of ['kex', 'hostKey', 'cipher', 'mac'] as const) {
-    if (kind === 'mac' && chosen !== undefined && CHECKED.test(chosen)) continue;
+    if (kind === 'mac' && chosen !== undefined && AEAD_CIPHERS.test(chosen)) continue;
     if (!ours[kind].some((name) => theirs[kind].includes(name)))
       return { purpose: PURPOSES[kind], theirs: theirs[kind], ours: ours[kind] };
   }

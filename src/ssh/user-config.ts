@@ -3,9 +3,9 @@ import { createHmac } from 'node:crypto';
 import { existsSync, globSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 
-import { fitsPattern, HostConfig, fitsPatterns } from './config-text.ts';
+import { matchesPattern, HostConfig, matchesPatterns } from './config-text.ts';
 import { localSystem } from './local-system.ts';
-import type { OpenSshLogin } from './openssh-way.ts';
+import type { OpenSshLogin } from './openssh-route.ts';
 
 /** How the user logs in to a host. */
 export interface UserLogin {
@@ -113,8 +113,8 @@ export function hostResolver(home: string, env: Env, systemFolder = '/etc/ssh') 
 }
 
 /** Returns the files that `key` specifies, or the defaults. */
-const filesOf = (config: HostConfig, key: string, usual: readonly string[]): string[] =>
-  (config.one(key) === undefined ? usual : config.all(key))
+const filesOf = (config: HostConfig, key: string, defaults: readonly string[]): string[] =>
+  (config.one(key) === undefined ? defaults : config.all(key))
     .filter((word) => word !== 'none')
     .map((word) => path.resolve(config.expand(word)));
 
@@ -123,10 +123,10 @@ const filesOf = (config: HostConfig, key: string, usual: readonly string[]): str
  * disabled them for ssh. That user can still add a key there.
  */
 function knownHostsFiles(config: HostConfig, systemFolder: string): string[] {
-  const usual = ['~/.ssh/known_hosts', '~/.ssh/known_hosts2'];
-  const remembersNone = /^(\/dev\/null|none)$/.test(config.all('userknownhostsfile').join(' '));
+  const defaults = ['~/.ssh/known_hosts', '~/.ssh/known_hosts2'];
+  const isDisabled = /^(\/dev\/null|none)$/.test(config.all('userknownhostsfile').join(' '));
   return [
-    ...(remembersNone ? usual.map((file) => config.expand(file)) : filesOf(config, 'userknownhostsfile', usual)),
+    ...(isDisabled ? defaults.map((file) => config.expand(file)) : filesOf(config, 'userknownhostsfile', defaults)),
     ...filesOf(config, 'globalknownhostsfile', [`${systemFolder}/ssh_known_hosts`, `${systemFolder}/ssh_known_hosts2`]),
   ];
 }
@@ -175,13 +175,13 @@ export function knownKeys(text: string, host: string, port: number, marker?: Mar
     const found = words[0]?.startsWith('@') === true ? words.shift() : undefined;
     const [names = '', type, key] = words;
     if (found !== marker || names.startsWith('#') || type === undefined || key === undefined) return [];
-    return fitsPatterns(names.split(','), name, isNamed) ? [`${type} ${key}`] : [];
+    return matchesPatterns(names.split(','), name, isNamed) ? [`${type} ${key}`] : [];
   });
 }
 
 function isNamed(entry: string, name: string): boolean {
   const [, salt, hash] = /^\|1\|([^|]+)\|(.+)$/.exec(entry) ?? [];
-  if (salt === undefined) return fitsPattern(entry, name);
+  if (salt === undefined) return matchesPattern(entry, name);
   return createHmac('sha1', Buffer.from(salt, 'base64')).update(name).digest('base64') === hash;
 }
 

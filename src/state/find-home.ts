@@ -16,7 +16,7 @@ export const CLUSTER_FILE = 'belt.cluster.yml';
 const CLUSTER_FILES = [CLUSTER_FILE, 'belt.cluster.yaml'] as const;
 
 /** Names that look like one of belt's files, and the name that belt reads. */
-const NEAR_NAMES: readonly (readonly [RegExp, string])[] = [
+const MISNAMED_FILES: readonly (readonly [RegExp, string])[] = [
   [/^(belt\.ya?ml|\.?belt\.ya?ml\.txt|\.beltrc)$/i, '.belt.yml'],
   [/^(\.belt[._-]cluster\.ya?ml|belt[_-]cluster\.ya?ml|belt\.cluster\.ya?ml\.txt)$/i, CLUSTER_FILE],
 ];
@@ -32,7 +32,7 @@ function namesIn(folder: string): string[] {
 /** Warnings about files in the working directory or the project that belt ignores because of their names. */
 export function misnamedFiles(cwd: string, home: Home): string[] {
   const names = [...new Set([cwd, path.dirname(home.folder)])].flatMap(namesIn);
-  return NEAR_NAMES.flatMap(([pattern, right]) =>
+  return MISNAMED_FILES.flatMap(([pattern, right]) =>
     names.filter((name) => pattern.test(name)).map((name) => `${name} is ignored. Rename it to ${right}.`),
   );
 }

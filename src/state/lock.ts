@@ -9,7 +9,7 @@ import { hostname } from 'node:os';
 import * as v from 'valibot';
 
 import { BeltError } from '../errors.ts';
-import { writeBeside } from '../files/atomic-file.ts';
+import { writeTemporary } from '../files/atomic-file.ts';
 import { quoteWord } from '../quote.ts';
 
 const Holder = v.object({
@@ -71,7 +71,7 @@ function take(file: string, command: string, nowMs: number, depth: number): Lock
     since: new Date(nowMs).toISOString(),
   };
   const text = `${JSON.stringify(mine)}\n`;
-  const prepared = writeBeside(file, text);
+  const prepared = writeTemporary(file, text);
   try {
     // A link is made whole or not at all, so no process ever reads half a lock.
     if (!link(prepared, file) && !takeOver(file, prepared, mine, depth)) throw heldBy(file, readHolder(file));

@@ -27,7 +27,7 @@ import { awaitCertificate, tellBootstrap } from './identity/await-certificate.ts
 import { AgentFiles, readText, writeText } from './identity/files.ts';
 import { LogBuffer } from './node/log-buffer.ts';
 import { boundedFile } from './node/log-file.ts';
-import { managing, collectAfterStartup } from './node/release-memory.ts';
+import { tuneForManager, collectAfterStartup } from './node/release-memory.ts';
 import type { AgentPorts } from './recovery/agent-handle.ts';
 import { systemClock } from '../concurrency/clock.ts';
 import { DATA_PATH_PORT } from '../net/ports.ts';
@@ -91,7 +91,7 @@ function tellFailure(files: AgentFiles, error: unknown): void {
 function managerPorts(): Pick<AgentPorts, 'startGroup' | 'reformGroup'> {
   let loaded: Promise<typeof import('./node/raft-group.ts')> | undefined;
   const load = async () => {
-    managing(systemClock);
+    tuneForManager(systemClock);
     trustPublicRoots();
     return import('./node/raft-group.ts');
   };

@@ -10,32 +10,32 @@ import type { Ports } from './workspace.ts';
 const SECRET_BYTES_MAX = 65_536;
 
 /** Reads secrets from stdin (`KEY=-`) or a private file (`KEY=@FILE`). Throws `usage` for a non-empty inline secret. */
-export async function fetchSecrets(words: readonly string[], ports: Ports): Promise<string[]> {
+export async function fetchSecrets(assignments: readonly string[], ports: Ports): Promise<string[]> {
   const fetched: string[] = [];
   let isRead = false;
-  for (const word of words) {
-    const [key, value] = split(word);
-    if (value === '' || !isSecretKey(key)) fetched.push(word);
+  for (const assignment of assignments) {
+    const [key, value] = split(assignment);
+    if (value === '' || !isSecretKey(key)) fetched.push(assignment);
     else if (value === '-') {
-      if (isRead) throw new BeltError('usage', 'Only one secret can be read from stdin', { hint: howTo(key) });
+      if (isRead) throw new BeltError('usage', 'Only one secret can be read from stdin', { hint: secretHint(key) });
       isRead = true;
       fetched.push(`${key}=${oneLine(key, await readStdin(key, ports))}`);
     } else if (value.startsWith('@'))
-      fetched.push(`${key}=${oneLine(key, readOwn(path.resolve(ports.cwd, value.slice(1))))}`);
+      fetched.push(`${key}=${oneLine(key, readPrivateFile(path.resolve(ports.cwd, value.slice(1))))}`);
     else
       throw new BeltError('usage', `${key} is a secret and must not be passed on the command line`, {
-        hint: howTo(key),
+        hint: secretHint(key),
       });
   }
   return fetched;
 }
 
-function split(word: string): [key: string, value: string] {
-  const equals = word.indexOf('=');
-  return equals < 1 ? [word, ''] : [word.slice(0, equals), word.slice(equals + 1)];
+function split(assignment: string): [key: string, value: string] {
+  const equals = assignment.indexOf('=');
+  return equals < 1 ? [assignment, ''] : [assignment.slice(0, equals), assignment.slice(equals + 1)];
 }
 
-function howTo(key: string): HintInput {
+function secretHint(key: string): HintInput {
   const [first = '', second] = key.split('.');
   // Without a block prefix, only the configuration can determine which driver the key belongs to.
   const variable = second === undefined ? '' : ` You can also set $${variableName(second, first)}.`;
@@ -45,12 +45,12 @@ function howTo(key: string): HintInput {
 
 async function readStdin(key: string, ports: Ports): Promise<string> {
   if (ports.readStdin === undefined)
-    throw new BeltError('usage', `Cannot read ${key}: stdin is not available`, { hint: howTo(key) });
+    throw new BeltError('usage', `Cannot read ${key}: stdin is not available`, { hint: secretHint(key) });
   return ports.readStdin(SECRET_BYTES_MAX);
 }
 
 /** Reads a private file. Throws `usage` if another user could have read or written it. */
-function readOwn(file: string): string {
+function readPrivateFile(file: string): string {
   let descriptor: number | null = null;
   try {
     descriptor = openSync(file, 'r');
@@ -81,6 +81,6 @@ function readOwn(file: string): string {
 function oneLine(key: string, text: string): string {
   const value = text.replace(/\r?\n$/, '');
   if (value === '' || /[\r\n]/.test(value))
-    throw new BeltError('usage', `${key} must be a single line with only the secret`, { hint: howTo(key) });
+    throw new BeltError('usage', `${key} must be a single line with only the secret`, { hint: secretHint(key) });
   return value;
 }

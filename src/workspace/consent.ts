@@ -15,23 +15,23 @@ export interface ConsentContext {
 }
 
 /** Prompts for dangerous values from files, or throws `protected`. `--yes` does not count: it confirms the command. */
-export async function needConsent(ctx: ConsentContext, settings: Settings, driver: DriverBlock): Promise<void> {
-  await needYes(
+export async function requireConsent(ctx: ConsentContext, settings: Settings, driver: DriverBlock): Promise<void> {
+  await requireApproval(
     ctx,
     claimsOf(settings, driver, ctx.home.folder).filter(({ first }) => first === 'ask'),
   );
 }
 
-/** Prompts for the claims that are not approved yet. Throws as {@link needConsent} does. */
-export async function needYes(
+/** Prompts for the claims that are not approved yet. Throws as {@link requireConsent} does. */
+export async function requireApproval(
   ctx: Pick<ConsentContext, 'consents' | 'ask'>,
   claims: readonly FileClaim[],
   instead = 'belt cluster config --trust',
 ): Promise<void> {
-  const open = ctx.consents.without(claims);
-  if (open.length === 0) return;
-  await ctx.ask({ ...questionOf(open), instead });
-  ctx.consents.add(open);
+  const unapproved = ctx.consents.unrecorded(claims);
+  if (unapproved.length === 0) return;
+  await ctx.ask({ ...questionOf(unapproved), instead });
+  ctx.consents.add(unapproved);
 }
 
 /** Reports, once per value, the file settings that affect machines: top-level ones and those of `driver`. */
@@ -49,9 +49,9 @@ export function reportGroupImages(ctx: ConsentContext, groups: Parameters<typeof
 }
 
 function reportOnce(ctx: ConsentContext, claims: readonly FileClaim[]): void {
-  const open = ctx.consents.without(claims);
-  for (const claim of open) ctx.tell('file_effect', sentence(claim));
-  ctx.consents.add(open);
+  const unapproved = ctx.consents.unrecorded(claims);
+  for (const claim of unapproved) ctx.tell('file_effect', describeClaim(claim));
+  ctx.consents.add(unapproved);
 }
 
 /** Approves the values that the user passed as `KEY=VALUE`. `typed` is a configuration with only those values. */
@@ -73,17 +73,17 @@ export async function approve(
   ctx: Pick<ConsentContext, 'consents' | 'ask'>,
   claims: readonly FileClaim[],
 ): Promise<void> {
-  const open = ctx.consents.without([...new Map(claims.map((claim) => [claim.hash, claim])).values()]);
-  if (open.length > 0) await ctx.ask(questionOf(open));
-  ctx.consents.add(open);
+  const unapproved = ctx.consents.unrecorded([...new Map(claims.map((claim) => [claim.hash, claim])).values()]);
+  if (unapproved.length > 0) await ctx.ask(questionOf(unapproved));
+  ctx.consents.add(unapproved);
 }
 
 function questionOf(claims: readonly FileClaim[]): Question {
-  const message = `${claims.map(sentence).join('\n')}\nAllow this?`;
+  const message = `${claims.map(describeClaim).join('\n')}\nAllow this?`;
   return { code: 'file_effects', message, default: false };
 }
 
 /** `.belt.yml:4: ec2.endpoint sends your credentials to https://cloud.example` */
-function sentence({ place, key, does }: FileClaim): string {
+function describeClaim({ place, key, does }: FileClaim): string {
   return `${place}: ${key} ${does}`;
 }

@@ -9,13 +9,13 @@ import path from 'node:path';
 import { createInterface } from 'node:readline';
 
 import { BeltError, isBeltError, cmd } from '../errors.ts';
-import { thisUser, ownershipProblem } from '../files/own-folder.ts';
+import { currentUser, ownershipProblem } from '../files/own-folder.ts';
 import { claimHash, type FileClaim } from '../config/consent.ts';
 import { isFolder } from '../state/find-home.ts';
 import type { Home } from '../state/home.ts';
 import { compressNames } from '../range/compress.ts';
 import { agentCacheIn } from '../swarm/client/agent-cache.ts';
-import { needYes } from './consent.ts';
+import { requireApproval } from './consent.ts';
 import { durationMs } from '../input/duration.ts';
 import type { WorkspaceView } from './workspace.ts';
 import type { Step } from '../planning/steps/step.ts';
@@ -25,20 +25,20 @@ import { checkInterpreter, refuseDanglingLink } from './hook-file.ts';
 const MACHINE_HOOKS = ['create', 'bootstrap', 'join', 'leave', 'rm'] as const;
 /** These get a stack's name instead of machines. */
 const STACK_HOOKS = ['deploy', 'rollback'] as const;
-const HOOKED = [...MACHINE_HOOKS, ...STACK_HOOKS];
-type Hooked = (typeof HOOKED)[number];
+const HOOK_EVENTS = [...MACHINE_HOOKS, ...STACK_HOOKS];
+type HookEvent = (typeof HOOK_EVENTS)[number];
 /** The names of the affected machines, by upcoming event. */
-export type HookTargets = Readonly<Partial<Record<Hooked, readonly string[]>>>;
+export type HookTargets = Readonly<Partial<Record<HookEvent, readonly string[]>>>;
 
 /** Returns the events for machines that join. Those without an agent are bootstrapped first. */
-export function joining(ws: WorkspaceView, names: readonly string[]): HookTargets {
+export function joinHookTargets(ws: WorkspaceView, names: readonly string[]): HookTargets {
   const cluster = ws.cluster();
   const bootstrapped = new Set(cluster.exists ? agentCacheIn(cluster.files.folder).bootstrapped : []);
   return { bootstrap: names.filter((name) => !bootstrapped.has(name)), join: names };
 }
 
 /** The default of `hook_timeout`. */
-const LIMIT = '5m';
+const DEFAULT_TIMEOUT = '5m';
 /** The grace period between SIGTERM and SIGKILL, and for leftover processes' output after a hook exits, in ms. */
 const GRACE_MS = 2_000;
 /** The maximum size of a hook file, which is read for approval, and of the range in `BELT_RANGE`, in bytes. */
@@ -54,15 +54,15 @@ interface Hook {
 
 /** Returns the existing hooks as claims that require approval. Throws as {@link readHook} does. */
 export function hookClaims(home: Home): FileClaim[] {
-  return HOOKED.flatMap((what) => [readHook(home, `pre-${what}`), readHook(home, `post-${what}`)]).flatMap(
+  return HOOK_EVENTS.flatMap((event) => [readHook(home, `pre-${event}`), readHook(home, `post-${event}`)]).flatMap(
     (hook) => hook?.claim ?? [],
   );
 }
 
 /** Whether the project has any hook for machines. */
 export function hasHooks({ folder }: Home): boolean {
-  return MACHINE_HOOKS.some((what) =>
-    ['pre', 'post'].some((when) => existsSync(path.join(folder, 'hooks', `${when}-${what}`))),
+  return MACHINE_HOOKS.some((event) =>
+    ['pre', 'post'].some((when) => existsSync(path.join(folder, 'hooks', `${when}-${event}`))),
   );
 }
 
@@ -70,15 +70,15 @@ export function hasHooks({ folder }: Home): boolean {
 function readHook({ folder }: Home, name: string): Hook | null {
   const file = path.join(folder, 'hooks', name);
   for (const one of [path.dirname(file), file]) refuseDanglingLink(one);
-  const facts = statSync(file, { throwIfNoEntry: false });
-  if (facts === undefined) return null;
-  const user = thisUser();
+  const stats = statSync(file, { throwIfNoEntry: false });
+  if (stats === undefined) return null;
+  const user = currentUser();
   const why = user === null ? null : ownershipProblem(file, user);
   if (why !== null)
     throw new BeltError('refused', `Refusing to run a hook that other users can modify: ${why}`, {
       hint: cmd`ls -l ${file}`,
     });
-  if (!facts.isFile() || facts.size > PROGRAM_MAX || (facts.mode & 0o111) === 0)
+  if (!stats.isFile() || stats.size > PROGRAM_MAX || (stats.mode & 0o111) === 0)
     throw new BeltError('config', `The hook ${file} is not an executable file`, { hint: cmd`chmod +x ${file}` });
   const bytes = readFileSync(file);
   checkInterpreter(file, bytes);
@@ -99,19 +99,19 @@ export async function withHooks<T>(
   failureOf: (result: T) => BeltError | null = () => null,
 ): Promise<T> {
   const pending = pendingHooks(ws, targets);
-  const hooks = await readyHooks(ws, pending);
+  const hooks = await approvedHooks(ws, pending);
   if (hooks.size === 0) return action();
-  const limit = String((await ws.settings()).top.hook_timeout?.value ?? LIMIT);
-  const run = async (when: 'pre' | 'post', what: Hooked, result?: string): Promise<void> => {
-    const hook = hooks.get(`${when}-${what}`);
-    if (hook !== undefined) await runHook(ws, hook, targets[what] ?? [], limit, result);
+  const limit = String((await ws.settings()).top.hook_timeout?.value ?? DEFAULT_TIMEOUT);
+  const run = async (when: 'pre' | 'post', event: HookEvent, result?: string): Promise<void> => {
+    const hook = hooks.get(`${when}-${event}`);
+    if (hook !== undefined) await runHook(ws, hook, targets[event] ?? [], limit, result);
   };
-  const started: Hooked[] = [];
+  const started: HookEvent[] = [];
   let result = 'failed';
   try {
-    for (const what of pending) {
-      await run('pre', what);
-      started.push(what);
+    for (const event of pending) {
+      await run('pre', event);
+      started.push(event);
     }
     const done = await action();
     result = failureOf(done)?.code ?? 'done';
@@ -120,19 +120,19 @@ export async function withHooks<T>(
     if (isBeltError(error)) result = error.code;
     throw error;
   } finally {
-    for (const what of started)
-      await run('post', what, result).catch((error: unknown) => ws.tell('hook_failed', (error as Error).message));
+    for (const event of started)
+      await run('post', event, result).catch((error: unknown) => ws.tell('hook_failed', (error as Error).message));
   }
 }
 
-function pendingHooks(ws: WorkspaceView, targets: HookTargets): Hooked[] {
+function pendingHooks(ws: WorkspaceView, targets: HookTargets): HookEvent[] {
   // A belt command inside a hook runs no hooks, which prevents endless recursion.
-  return ws.ports.env['BELT_HOOK'] ? [] : HOOKED.filter((what) => (targets[what] ?? []).length > 0);
+  return ws.ports.env['BELT_HOOK'] ? [] : HOOK_EVENTS.filter((event) => (targets[event] ?? []).length > 0);
 }
 
-function readHooks(ws: WorkspaceView, pending: readonly Hooked[]): Hook[] {
+function readHooks(ws: WorkspaceView, pending: readonly HookEvent[]): Hook[] {
   if (pending.length > 0) warnAboutUnknownHooks(ws);
-  return pending.flatMap((what) => [`pre-${what}`, `post-${what}`]).flatMap((name) => readHook(ws.home, name) ?? []);
+  return pending.flatMap((event) => [`pre-${event}`, `post-${event}`]).flatMap((name) => readHook(ws.home, name) ?? []);
 }
 
 /** Throws what {@link withHooks} would throw for a hook that cannot be run. Runs nothing. */
@@ -153,10 +153,10 @@ export function hookedSteps(steps: readonly Step[]): HookTargets {
 }
 
 /** Loads the pre- and post-hooks of the upcoming events, and requires approval of their content. */
-async function readyHooks(ws: WorkspaceView, pending: readonly Hooked[]): Promise<Map<string, Hook>> {
+async function approvedHooks(ws: WorkspaceView, pending: readonly HookEvent[]): Promise<Map<string, Hook>> {
   const hooks = readHooks(ws, pending);
   if (hooks.length === 0) return new Map();
-  await needYes(
+  await requireApproval(
     ws,
     hooks.map(({ claim }) => claim),
   );
@@ -167,7 +167,7 @@ async function readyHooks(ws: WorkspaceView, pending: readonly Hooked[]): Promis
 function warnAboutUnknownHooks(ws: WorkspaceView): void {
   const folder = path.join(ws.home.folder, 'hooks');
   if (!isFolder(folder)) return;
-  const known = HOOKED.flatMap((what) => [`pre-${what}`, `post-${what}`]);
+  const known = HOOK_EVENTS.flatMap((event) => [`pre-${event}`, `post-${event}`]);
   const others = readdirSync(folder).filter(
     (name) =>
       /^(pre|post)[-_.]?[a-z]+(\.(?!sample$|disabled$|bak$|orig$|old$|md$)\w+)?$/i.test(name) && !known.includes(name),
@@ -180,7 +180,7 @@ function warnAboutUnknownHooks(ws: WorkspaceView): void {
 }
 
 /** Waits for a process to exit. Returns a description of its failure, or null on success. */
-function endOf(child: ChildProcess): Promise<string | null> {
+function awaitExit(child: ChildProcess): Promise<string | null> {
   return new Promise((resolve) => {
     child.once('error', ({ message }) => resolve(`failed to start: ${message}`));
     child.once('exit', (code, signal) => resolve(code === 0 ? null : `exited with ${code ?? signal}`));
@@ -188,7 +188,7 @@ function endOf(child: ChildProcess): Promise<string | null> {
 }
 
 /** Terminates a process group, with a grace period before SIGKILL. */
-function endGroup({ pid }: ChildProcess): void {
+function terminateGroup({ pid }: ChildProcess): void {
   const kill = (signal: NodeJS.Signals): void => {
     try {
       if (pid !== undefined) process.kill(-pid, signal);
@@ -208,35 +208,40 @@ async function runHook(
   limit: string,
   result: string | undefined,
 ): Promise<void> {
-  const env = { ...ws.ports.env, BELT_CLUSTER: ws.clusterName, BELT_RESULT: result, ...namesFor(name, machines) };
-  const late = AbortSignal.timeout(durationMs(limit));
+  const env = {
+    ...ws.ports.env,
+    BELT_CLUSTER: ws.clusterName,
+    BELT_RESULT: result,
+    ...hookEnvironment(name, machines),
+  };
+  const timeout = AbortSignal.timeout(durationMs(limit));
   // A post-hook still runs after Ctrl-C.
-  const stop = ws.signal.aborted ? late : AbortSignal.any([late, ws.signal]);
+  const stop = ws.signal.aborted ? timeout : AbortSignal.any([timeout, ws.signal]);
   const child = spawn(file, { cwd: path.dirname(ws.home.folder), env, detached: true, stdio: 'pipe' });
-  const ended = endOf(child);
+  const ended = awaitExit(child);
   const closed = new Promise((resolve) => child.once('close', resolve));
   for (const input of [child.stdout, child.stderr])
     createInterface({ input }).on('line', (line) => ws.tell('hook_says', `${name}: ${line}`));
   child.stdin.on('error', () => undefined);
   child.stdin.end(machines.map((machine) => `${machine}\n`).join(''));
-  const end = (): void => endGroup(child);
+  const end = (): void => terminateGroup(child);
   stop.addEventListener('abort', end, { once: true });
-  const wrong = await ended;
+  const failure = await ended;
   stop.removeEventListener('abort', end);
   // The hook's background processes may keep its output open.
   await Promise.race([closed, new Promise((resolve) => setTimeout(resolve, GRACE_MS).unref())]);
   for (const output of [child.stdout, child.stderr]) output.destroy();
   if (result === undefined) ws.signal.throwIfAborted();
-  if (wrong === null) return;
-  const why = late.aborted ? `timed out after ${limit}` : wrong;
+  if (failure === null) return;
+  const why = timeout.aborted ? `timed out after ${limit}` : failure;
   throw hookFailed({ name, file }, `${why}${result === undefined ? '. Nothing was changed.' : ''}`);
 }
 
 const hookFailed = ({ name, file }: Pick<Hook, 'name' | 'file'>, why: string): BeltError =>
   new BeltError('failed', `The hook ${name} ${why}`, { hint: cmd`cat ${file}` });
 
-function namesFor(hook: string, machines: readonly string[]): Record<string, string | undefined> {
-  if (STACK_HOOKS.some((what) => hook.endsWith(`-${what}`))) return { BELT_HOOK: hook, BELT_STACK: machines[0] };
+function hookEnvironment(hook: string, machines: readonly string[]): Record<string, string | undefined> {
+  if (STACK_HOOKS.some((event) => hook.endsWith(`-${event}`))) return { BELT_HOOK: hook, BELT_STACK: machines[0] };
   const range = compressNames(machines);
   return { BELT_HOOK: hook, BELT_RANGE: range.length > RANGE_MAX ? undefined : range };
 }

@@ -100,7 +100,7 @@ export async function clusterDrivers(ctx: WorkspaceView, cluster: ClusterView) {
 }
 
 /** Returns the machines' drivers that only forget a removed machine, because they did not create it. */
-export async function forgettingDrivers(
+export async function nonDestroyingDrivers(
   ctx: WorkspaceView,
   machines: readonly { readonly driver: string }[],
 ): Promise<ReadonlySet<string>> {

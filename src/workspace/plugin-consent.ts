@@ -6,7 +6,7 @@ import path from 'node:path';
 import { driverNames, pluginOf } from '../../drivers/registry.ts';
 import { claimHash, type FileClaim } from '../config/consent.ts';
 import { BeltError, cmd } from '../errors.ts';
-import { thisUser, ownershipProblem } from '../files/own-folder.ts';
+import { currentUser, ownershipProblem } from '../files/own-folder.ts';
 import type { Home } from '../state/home.ts';
 
 type Environment = Readonly<Record<string, string | undefined>>;
@@ -20,7 +20,7 @@ const isInside = (folder: string, file: string): boolean => !path.relative(folde
 export function pluginClaim(name: string, { folder }: Home, env: Environment): FileClaim[] {
   const file = pluginOf(name, env);
   if (file === null) return [];
-  const user = thisUser();
+  const user = currentUser();
   const why = user === null ? null : ownershipProblem(file, user);
   if (why !== null)
     throw new BeltError('refused', `Refusing to run a plugin that other users can modify: ${why}`, {

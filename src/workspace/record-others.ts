@@ -16,7 +16,7 @@ import { Workspace, type WorkspaceView } from './workspace.ts';
 const isWithoutCloud = (ws: WorkspaceView): boolean => Boolean(ws.ports.env['BELT_NO_CLOUD']);
 
 /** Looks for replacements when no known manager answers. Returns all machine names, or null if nothing changed. */
-export async function findAgain({
+export async function rediscoverMachines({
   ports,
   listener,
   choice,

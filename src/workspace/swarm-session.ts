@@ -65,7 +65,7 @@ export async function withSwarm<T>(
   } catch (error) {
     // Nothing was done where no manager has answered.
     if (isBeltError(error, 'no_quorum') && ctx.choice.grant === undefined && (await mayBeReplaced(swarm)))
-      found = await (await import('./record-others.ts')).findAgain(ctx);
+      found = await (await import('./record-others.ts')).rediscoverMachines(ctx);
     if (found === null) throw error;
   } finally {
     swarm.close();
@@ -177,7 +177,7 @@ function waysTo(
     readKey,
     onKeyRefused: tellOfBooting(ctx),
     now: ctx.ports.now,
-    viaOf: (machine) => (way?.leadsTo(machine) === true ? way.bastion.forward : undefined),
+    viaOf: (machine) => (way?.appliesTo(machine) === true ? way.bastion.forward : undefined),
     onFirstSight: (machine, hostKey) => {
       // Those of `local` are files on this computer.
       if (machine.driver !== 'local') ctx.tell('first_host_key', firstSight(machine.name, hostKey));
@@ -222,14 +222,14 @@ function openSwarm(
     machines: new Map(Object.entries(state.machines)),
     active,
     peerings,
-    met,
+    contacted: met,
     signal: ctx.signal,
     idle: ctx.choice.idle,
     // These directories cannot list the machines in the cloud.
     followsManagers: !existsSync(files.sshKey) || Boolean(ctx.ports.env['BELT_NO_CLOUD']) || ctx.choice.followsShared,
     route: async ({ machine, address }) => {
       const there = state.machines[machine];
-      return way !== null && there !== undefined && way.leadsTo(there) ? way.bastion.route(address) : address;
+      return way !== null && there !== undefined && way.appliesTo(there) ? way.bastion.route(address) : address;
     },
     warn: (message) => ctx.tell('agent_problem', message),
   });

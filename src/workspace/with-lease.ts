@@ -48,20 +48,22 @@ export async function withLease<T>(
   const { files } = ws.cluster();
   const isFormed = allowWithoutQuorum ? agentCache(files).managers.length > 0 : await hasSwarm(ws);
   if (!isFormed) return withLocalLock(ws, action, { waitMs, allowWithoutQuorum });
-  using outliving = outlive(ws);
-  return await withSwarm(outliving.ws, ws.cluster(), async (swarm) => {
-    const lease = await take(ws, outliving.ws, swarm, waitMs).catch((error: unknown) => {
+  using graceful = withGracePeriod(ws);
+  return await withSwarm(graceful.ws, ws.cluster(), async (swarm) => {
+    const lease = await acquire(ws, graceful.ws, swarm, waitMs).catch((error: unknown) => {
       if (!allowWithoutQuorum || !isBeltError(error) || error.code === 'locked' || error.code === 'interrupted')
         throw error;
       return null;
     });
     if (lease === null)
-      return restoresQuorum ? sharing(holding(ws, ws.signal), null, action) : action(holding(ws, ws.signal));
-    const held = holding(ws, allowWithoutQuorum ? ws.signal : AbortSignal.any([ws.signal, lease.lost]));
+      return restoresQuorum
+        ? runAndShare(leasedWorkspace(ws, ws.signal), null, action)
+        : action(leasedWorkspace(ws, ws.signal));
+    const held = leasedWorkspace(ws, allowWithoutQuorum ? ws.signal : AbortSignal.any([ws.signal, lease.lost]));
     try {
       if (isToken) return await action(held);
-      if (lease.before !== folderId(ws)) await catchUp(held).then(() => learnShared(held, swarm));
-      return await sharing(held, swarm, action);
+      if (lease.previousFolder !== folderId(ws)) await catchUp(held).then(() => learnShared(held, swarm));
+      return await runAndShare(held, swarm, action);
     } finally {
       await lease.release();
     }
@@ -74,7 +76,7 @@ export function withLeasedSwarm<T>(ws: Workspace, action: (ws: Workspace, swarm:
 }
 
 /** Runs `action`, and then shares its changes with other operators, also if it failed. */
-async function sharing<T>(held: Workspace, swarm: Swarm | null, action: (ws: Workspace) => Promise<T>): Promise<T> {
+async function runAndShare<T>(held: Workspace, swarm: Swarm | null, action: (ws: Workspace) => Promise<T>): Promise<T> {
   const share = changeSharer(held, swarm);
   try {
     return await action(
@@ -85,7 +87,7 @@ async function sharing<T>(held: Workspace, swarm: Swarm | null, action: (ws: Wor
   }
 }
 
-function holding(ws: Workspace, signal: AbortSignal): Workspace {
+function leasedWorkspace(ws: Workspace, signal: AbortSignal): Workspace {
   return new Workspace({ ...ws.ports, signal }, ws.listener, { ...ws.choice, leased: true }, ws.command, ws.consents);
 }
 
@@ -96,27 +98,27 @@ export function folderId(ws: WorkspaceView): string {
 }
 
 /** A workspace that is aborted shortly after `ws`, so that an interrupted command can still release its lease. */
-function outlive(ws: Workspace): Disposable & { readonly ws: Workspace } {
-  const late = new AbortController();
-  const end = (): void => void setTimeout(() => late.abort(ws.signal.reason), GRACE_MS).unref();
+function withGracePeriod(ws: Workspace): Disposable & { readonly ws: Workspace } {
+  const delayedAbort = new AbortController();
+  const end = (): void => void setTimeout(() => delayedAbort.abort(ws.signal.reason), GRACE_MS).unref();
   ws.signal.addEventListener('abort', end, { once: true });
-  if (ws.signal.aborted) late.abort(ws.signal.reason);
-  const ports = { ...ws.ports, signal: late.signal };
+  if (ws.signal.aborted) delayedAbort.abort(ws.signal.reason);
+  const ports = { ...ws.ports, signal: delayedAbort.signal };
   return {
     ws: new Workspace(ports, ws.listener, ws.choice, ws.command, ws.consents),
     [Symbol.dispose]: () => ws.signal.removeEventListener('abort', end),
   };
 }
 
-function take(ws: Workspace, outliving: Workspace, swarm: Swarm, waitMs: number): Promise<Lease | null> {
+function acquire(ws: Workspace, graceful: Workspace, swarm: Swarm, waitMs: number): Promise<Lease | null> {
   return acquireLease(swarm, {
     who: operatorOf(ws.cluster().files),
     folder: folderId(ws),
     command: ws.command,
-    patienceMs: waitMs,
+    timeoutMs: waitMs,
     signal: ws.signal,
     now: ws.ports.now,
-    anew: (call) => withSwarm(outliving, ws.cluster(), call),
+    reconnect: (call) => withSwarm(graceful, ws.cluster(), call),
     onWait: (message) => ws.tell('another_operator', message),
   });
 }
@@ -129,11 +131,11 @@ const operatorOf = (files: ClusterFiles): string =>
 async function withLocalLock<T>(
   ws: Workspace,
   action: (ws: Workspace) => Promise<T>,
-  choice: LeaseOptions,
+  options: LeaseOptions,
 ): Promise<T> {
   const { env, now } = ws.ports;
   const home = userFolder('state', env);
-  const held = holding(ws, ws.signal);
+  const held = leasedWorkspace(ws, ws.signal);
   if (home === null) return action(held);
   const folder = path.join(home, 'forming');
   mkdirSync(folder, { recursive: true, mode: 0o700 });
@@ -141,10 +143,10 @@ async function withLocalLock<T>(
   const lock = takeLock(path.join(folder, ws.cluster().state.cluster.id), ws.command, now());
   try {
     // Another command may have formed the swarm meanwhile. Its managers then grant the lease.
-    if (choice.allowWithoutQuorum !== true) await ensureCaughtUp(ws);
-    if (agentCache(ws.cluster().files).managers.length === 0) return await sharing(held, null, action);
+    if (options.allowWithoutQuorum !== true) await ensureCaughtUp(ws);
+    if (agentCache(ws.cluster().files).managers.length === 0) return await runAndShare(held, null, action);
   } finally {
     lock.release();
   }
-  return withLease(ws, action, choice);
+  return withLease(ws, action, options);
 }

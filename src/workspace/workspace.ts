@@ -28,7 +28,7 @@ import { checkedDriver } from '../provision/validate-machine.ts';
 import type { Firewalls } from '../provision/firewall.ts';
 import type { LoadBalancers } from '../provision/load-balancers.ts';
 import type { Parts } from '../provision/parts.ts';
-import { type RegionList, searchingRecorded } from '../provision/places.ts';
+import { type RegionList, withRecordedRegions } from '../provision/searched-regions.ts';
 import type { SpotPrices } from '../provision/sizes.ts';
 import type { Snapshots } from '../provision/snapshots.ts';
 import type { Report } from '../machines/progress.ts';
@@ -235,8 +235,8 @@ export class Workspace {
 
   /** Says once that a cluster came from elsewhere, as a folder of a repository may. */
   #tellOrigin(name: string, files: ClusterFiles): void {
-    if (!this.consents.areKept || !existsSync(files.sshPublicKey)) return;
-    const open = this.consents.without([clusterClaim(name, clusterPublicKey(files))]);
+    if (!this.consents.isPersistent || !existsSync(files.sshPublicKey)) return;
+    const open = this.consents.unrecorded([clusterClaim(name, clusterPublicKey(files))]);
     for (const { place, does } of open) this.tell('foreign_cluster', `Cluster ${place} ${does}`);
     this.consents.add(open);
   }
@@ -303,9 +303,9 @@ export class Workspace {
   async #allowedOptions(name: string, settings: Settings): Promise<Record<string, unknown>> {
     const options = await this.driverOptions(name, settings);
     const block = await findDriver(name, this.ports.env)?.block();
-    if (block !== undefined) await (await import('./consent.ts')).needConsent(this, settings, block);
+    if (block !== undefined) await (await import('./consent.ts')).requireConsent(this, settings, block);
     if (!clusterExists(this.home, this.clusterName)) return options;
-    return searchingRecorded(options, name, viewCluster(this.home, this.clusterName));
+    return withRecordedRegions(options, name, viewCluster(this.home, this.clusterName));
   }
 
   /** Whether the list of the driver of this name may lack, for a while, what was made. */
@@ -319,7 +319,7 @@ export class Workspace {
     // A plugin runs for the first time here, to name its default region.
     if (pluginOf(name, this.ports.env) !== null) {
       const { pluginClaim } = await import('./plugin-consent.ts');
-      await (await import('./consent.ts')).needYes(this, pluginClaim(name, this.home, this.ports.env));
+      await (await import('./consent.ts')).requireApproval(this, pluginClaim(name, this.home, this.ports.env));
     }
     const exists = clusterExists(this.home, this.clusterName);
     const place = { env: this.ports.env, clusterFolder: clusterFiles(this.home, this.clusterName).folder };

@@ -24,17 +24,17 @@ function evaluate(lines: readonly string[], config: Record<string, unknown> | un
     mayRestart,
   );
   if (verdict.do === 'keep') return 'keep';
-  if (verdict.do === 'refuse') return `${verdict.why} → ${formatHint(verdict.hint)}`;
+  if (verdict.do === 'refuse') return `${verdict.reason} → ${formatHint(verdict.hint)}`;
   if (verdict.do === 'wait') return `wait for ${verdict.keys.join(' ')}`;
-  return `${verdict.how} ${JSON.stringify(JSON.parse(verdict.text))}`;
+  return `${verdict.method} ${JSON.stringify(JSON.parse(verdict.text))}`;
 }
 
 test.each([
   ['29.1.3', { dns: ['10.0.0.2'] }, /^wait for registry-mirrors/],
   ['29.1.3', {}, /^reload/],
   ['29.3.0', { dns: ['10.0.0.2'] }, /^reload/],
-])('engine %s with %j is reloaded only if that keeps its name servers', (version, has, verdict) => {
-  expect(evaluate([`engine-version Docker version ${version}`, ...DOCKER_IO, file(has)], MIRROR)).toMatch(verdict);
+])('engine %s with %j is reloaded only if that keeps its name servers', (version, existing, verdict) => {
+  expect(evaluate([`engine-version Docker version ${version}`, ...DOCKER_IO, file(existing)], MIRROR)).toMatch(verdict);
 });
 
 const NFTABLES = { 'firewall-backend': 'nftables' };
@@ -46,8 +46,10 @@ test.each([
   ['29.7.2', { ...NFTABLES, features: { 'swarm-nftables': true } }, /^keep$/],
   ['29.1.3', { ...NFTABLES, iptables: false }, /^keep$/],
   ['29.1.3', { 'firewall-backend': 'iptables', features: null }, /^keep$/],
-])('engine %s with the firewall backend of %j', (version, has, verdict) => {
-  expect(evaluate([`engine-version Docker version ${version}`, ...DOCKER_IO, file(has)], undefined)).toMatch(verdict);
+])('engine %s with the firewall backend of %j', (version, existing, verdict) => {
+  expect(evaluate([`engine-version Docker version ${version}`, ...DOCKER_IO, file(existing)], undefined)).toMatch(
+    verdict,
+  );
 });
 
 describe('daemon.json', () => {

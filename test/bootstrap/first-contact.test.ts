@@ -5,7 +5,7 @@ import path from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
 
-import { type Contact, createFirstContact } from '../../src/provision/injected-key.ts';
+import { type InjectedKey, createInjectedKey } from '../../src/provision/injected-key.ts';
 import { takeOwnKey } from '../../src/bootstrap/first-contact.ts';
 import type { HostKeyRecord } from '../../src/state/state.ts';
 import { loadPrivateKey, type SshConnection } from '../../src/ssh/client.ts';
@@ -23,12 +23,12 @@ interface UserData {
 const LOGINS = ['ssh-ed25519 AAAAcluster belt', 'ssh-rsa AAAAyou# "you" <you@example.com>'];
 
 test('the user data carries one fresh key and all that may log in, in the words of cloud-init, small enough for every cloud', () => {
-  const contact = createFirstContact(LOGINS);
+  const contact = createInjectedKey(LOGINS);
   expect(contact.userData.startsWith('#cloud-config\n')).toBe(true);
   const { ssh_keys: keys, ssh_deletekeys: deleted, ssh_authorized_keys: logins } = parse(contact.userData) as UserData;
   expect([deleted, keys.ed25519_public, logins]).toEqual([true, contact.hostKey, LOGINS]);
   expect(loadPrivateKey(keys.ed25519_private).publicKey).toBe(parseHostKey(contact.hostKey).openssh);
-  expect(createFirstContact(LOGINS).hostKey).not.toBe(contact.hostKey);
+  expect(createInjectedKey(LOGINS).hostKey).not.toBe(contact.hostKey);
   expect(contact.userData.length).toBeLessThan(2_000);
 });
 
@@ -37,11 +37,11 @@ describe.skipIf(SSHD_MISSING !== false)(
   () => {
     let folder: string;
     let sshd: TestSshd;
-    let contact: Contact;
+    let contact: InjectedKey;
     const login = generateSshKeyPair('login');
     beforeEach(async () => {
       folder = mkdtempSync(path.join(tmpdir(), 'belt-etc-ssh-'));
-      contact = createFirstContact(LOGINS);
+      contact = createInjectedKey(LOGINS);
       const { ssh_keys: keys } = parse(contact.userData) as UserData;
       writeFileSync(path.join(folder, 'ssh_host_ed25519_key'), keys.ed25519_private, { mode: 0o600 });
       writeFileSync(path.join(folder, 'ssh_host_ed25519_key.pub'), `${keys.ed25519_public}\n`);

@@ -47,12 +47,12 @@ export function unit(name: string, load: string, active: string, file: string): 
 
 /** Returns the facts of a modified Debian host. Each of `lines` replaces the base line with the same key. */
 export function hostFacts(lines: readonly string[] = [], base: readonly string[] = DEBIAN): Facts {
-  const begins = (line: string): string =>
+  const keyOf = (line: string): string =>
     line
       .split(/[ =]/)
       .slice(0, /^(free|files|os) /.test(line) ? 2 : 1)
       .join(' ');
-  const isMany = (line: string): boolean => /^(unit|package|daemon) /.test(line);
-  const specified = new Set(lines.filter((line) => !isMany(line)).map(begins));
-  return parseFacts('mg0', [...base.filter((line) => !specified.has(begins(line))), ...lines]);
+  const isRepeatable = (line: string): boolean => /^(unit|package|daemon) /.test(line);
+  const specified = new Set(lines.filter((line) => !isRepeatable(line)).map(keyOf));
+  return parseFacts('mg0', [...base.filter((line) => !specified.has(keyOf(line))), ...lines]);
 }

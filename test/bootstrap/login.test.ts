@@ -15,7 +15,7 @@ afterAll(() => rmSync(folder, { recursive: true }));
 const local: Login = { name: 'mg0', driver: 'local', sshUser: 'root' };
 const ops: Login = { name: 'mg0', driver: 'generic', sshUser: 'ops' };
 
-const QUICK = { quiet: 300, between: 100, lines: 20 };
+const QUICK = { initialMs: 300, intervalMs: 100, lines: 20 };
 
 /** Simulates a login whose shell is `script`. The command is passed as `$1`. */
 function loginBy(script: string, path = process.env['PATH'] ?? '') {

@@ -9,18 +9,18 @@ import { DEBIAN, DOCKER_IO, hostFacts, unit } from './host-lines.ts';
 
 const DOCKER: EngineSpec = { kind: 'docker', version: '', installUrl: '' };
 const CE: EngineSpec = { ...DOCKER, source: 'docker-ce' };
-const ON = 'belt exec mg0 --';
+const EXEC = 'belt exec mg0 --';
 
 /** Formats the verdict on a host's engine as one line. */
 function engine(lines: readonly string[], spec: EngineSpec = DOCKER): string {
   const { host } = hostFacts(lines);
   if (host === null) throw new Error('expected host facts');
-  const verdict = evaluateEngine(host, spec, ON.split(' '));
-  if (verdict.do === 'refuse') return `refuse: ${verdict.why} → ${formatHint(verdict.hint)}`;
+  const verdict = evaluateEngine(host, spec, EXEC.split(' '));
+  if (verdict.do === 'refuse') return `refuse: ${verdict.reason} → ${formatHint(verdict.hint)}`;
   if (verdict.do === 'start') return `start ${verdict.unit}`;
   if (verdict.do === 'keep') return 'keep';
-  const { by, packages, repository, client } = verdict.recipe;
-  return `install ${verdict.only === 'client' ? client : packages.join(' ')} by ${by}${repository === null ? '' : ` from ${repository}`}`;
+  const { installer, packages, repository, client } = verdict.recipe;
+  return `install ${verdict.only === 'client' ? client : packages.join(' ')} by ${installer}${repository === null ? '' : ` from ${repository}`}`;
 }
 
 const STOPPED = DOCKER_IO.filter((line) => !/^(daemon|socket|unit)/.test(line));
@@ -63,7 +63,7 @@ describe('engines from any source', () => {
     [
       'masked',
       [...STOPPED, ...unit('docker.service', 'masked', 'inactive', 'masked')],
-      `refuse: Docker Engine is masked in systemd → ${ON} systemctl unmask docker.service`,
+      `refuse: Docker Engine is masked in systemd → ${EXEC} systemctl unmask docker.service`,
     ],
     [
       'masked before it was ever installed',
@@ -71,7 +71,7 @@ describe('engines from any source', () => {
         ...unit('docker.service', 'masked', 'inactive', 'masked'),
         ...unit('docker.socket', 'masked', 'inactive', 'masked'),
       ],
-      `refuse: Docker Engine is masked in systemd → ${ON} systemctl unmask docker.service docker.socket`,
+      `refuse: Docker Engine is masked in systemd → ${EXEC} systemctl unmask docker.service docker.socket`,
     ],
     ['a snap', SNAP, 'keep'],
     [
@@ -92,17 +92,17 @@ describe('engines from any source', () => {
     [
       'podman in its place',
       ['client /usr/bin/docker', 'package podman-docker installed 4.3.1'],
-      `refuse: Podman is installed in place of Docker and does not support swarm mode → ${ON} apt-get remove -y podman-docker`,
+      `refuse: Podman is installed in place of Docker and does not support swarm mode → ${EXEC} apt-get remove -y podman-docker`,
     ],
     [
       'podman’s socket in its place',
       ['socket /run/podman/podman.sock'],
-      `refuse: Podman is installed in place of Docker and does not support swarm mode → ${ON} unlink /var/run/docker.sock`,
+      `refuse: Podman is installed in place of Docker and does not support swarm mode → ${EXEC} unlink /var/run/docker.sock`,
     ],
     [
       'rootless, with the system engine disabled',
       [...STOPPED, 'daemon 1000 /usr/bin/dockerd', ...unit('docker.service', 'loaded', 'inactive', 'disabled')],
-      `refuse: Docker Engine runs rootless (user 1000), but swarm mode requires the system engine → ${ON} systemctl enable --now docker`,
+      `refuse: Docker Engine runs rootless (user 1000), but swarm mode requires the system engine → ${EXEC} systemctl enable --now docker`,
     ],
     [
       'an interrupted installation',
@@ -112,12 +112,12 @@ describe('engines from any source', () => {
     [
       'a program without a service',
       ['engine /usr/local/bin/dockerd'],
-      `refuse: /usr/local/bin/dockerd is installed, but no systemd service starts it → ${ON} systemctl status docker`,
+      `refuse: /usr/local/bin/dockerd is installed, but no systemd service starts it → ${EXEC} systemctl status docker`,
     ],
     [
       'on TCP only',
       DOCKER_IO.filter((line) => !line.startsWith('socket')),
-      `refuse: Docker Engine is not listening on /var/run/docker.sock → ${ON} cat /etc/docker/daemon.json`,
+      `refuse: Docker Engine is not listening on /var/run/docker.sock → ${EXEC} cat /etc/docker/daemon.json`,
     ],
   ])('%s', (_what, lines, verdict) => {
     expect(engine(lines)).toBe(verdict);
@@ -164,63 +164,63 @@ describe('engines from any source', () => {
     [
       'Arch',
       ['manager pacman', ...os('arch', 'Arch Linux')],
-      `refuse: Arch Linux has no supported package manager (apt, dnf, zypper) → ${ON} pacman -Sy --noconfirm docker`,
-      `refuse: Arch Linux has no supported package manager (apt, dnf, zypper) → ${ON} pacman -Sy --noconfirm docker`,
+      `refuse: Arch Linux has no supported package manager (apt, dnf, zypper) → ${EXEC} pacman -Sy --noconfirm docker`,
+      `refuse: Arch Linux has no supported package manager (apt, dnf, zypper) → ${EXEC} pacman -Sy --noconfirm docker`,
     ],
   ])('%s', (_system, lines, own, ce) => {
     expect([engine(lines), engine(lines, CE)]).toEqual([own, ce]);
   });
 });
 
-const WANTED = { machine: 'mg0', asRoot: ON.split(' '), engine: DOCKER, cluster: {} } as DesiredState;
+const DESIRED = { machine: 'mg0', asRoot: EXEC.split(' '), engine: DOCKER, cluster: {} } as DesiredState;
 const ALL = new Set(['runtime', 'engine', 'agent', 'certificate']);
 
 describe('host preflight checks', () => {
   const blockers = (lines: readonly string[], planned = ALL): string[] => {
     const { host } = hostFacts(lines);
     if (host === null) throw new Error('expected host facts');
-    return bootstrapBlockers(host, WANTED, planned).map(({ why, hint }) => `${why} → ${formatHint(hint)}`);
+    return bootstrapBlockers(host, DESIRED, planned).map(({ reason, hint }) => `${reason} → ${formatHint(hint)}`);
   };
   test('accept a stock host', () => expect(blockers([])).toEqual([]));
   test.each<[string, readonly string[], string[]]>([
     [
       'Alpine',
       ['service start', 'init init', 'manager apk', 'libc other', ...os('alpine', 'Alpine Linux v3.22')],
-      [`the agent requires systemd, but this is Alpine Linux v3.22 with init as PID 1 → ${ON} cat /etc/os-release`],
+      [`the agent requires systemd, but this is Alpine Linux v3.22 with init as PID 1 → ${EXEC} cat /etc/os-release`],
     ],
     [
       'a stock Raspberry Pi, with a 64-bit kernel and 32-bit userland',
       ['arch aarch64', 'bits 32', ...os('raspbian', 'Raspbian GNU/Linux 12', 'debian')],
-      [`the agent requires a 64-bit system, but this is 32-bit Raspbian GNU/Linux 12 → ${ON} cat /etc/os-release`],
+      [`the agent requires a 64-bit system, but this is 32-bit Raspbian GNU/Linux 12 → ${EXEC} cat /etc/os-release`],
     ],
     [
       'CentOS 7',
       ['manager yum', 'libc glibc 2.17', ...os('centos', 'CentOS Linux 7')],
-      [`the agent requires glibc 2.28 or newer, but CentOS Linux 7 has glibc 2.17 → ${ON} cat /etc/os-release`],
+      [`the agent requires glibc 2.28 or newer, but CentOS Linux 7 has glibc 2.17 → ${EXEC} cat /etc/os-release`],
     ],
     [
       'a clock 3 h behind',
       ['ahead -10800400'],
-      [`its clock is 3 h behind this computer's → ${ON} timedatectl set-ntp true`],
+      [`its clock is 3 h behind this computer's → ${EXEC} timedatectl set-ntp true`],
     ],
     [
       'a clock 35 days ahead',
       ['ahead 3024000000'],
-      [`its clock is 35 d ahead of this computer's → ${ON} timedatectl set-ntp true`],
+      [`its clock is 35 d ahead of this computer's → ${EXEC} timedatectl set-ntp true`],
     ],
-    ['/opt of 30 MB', ['free /opt 30000 /opt'], [`/opt has 30 MB free, but 208 MB are required → ${ON} df -h /opt`]],
+    ['/opt of 30 MB', ['free /opt 30000 /opt'], [`/opt has 30 MB free, but 208 MB are required → ${EXEC} df -h /opt`]],
     [
       'a full disk',
       ['/opt', '/usr', '/var'].map((folder) => `free ${folder} 500000 /`),
-      [`/ has 500 MB free, but 810 MB are required → ${ON} df -h /`],
+      [`/ has 500 MB free, but 810 MB are required → ${EXEC} df -h /`],
     ],
-    ['too few inodes', ['files /opt 12'], [`/ has too few free inodes (12) → ${ON} df -i /opt`]],
-    ['a read-only /opt', ['read-only /opt'], [`/opt is not writable → ${ON} findmnt --target /opt`]],
-    ['/opt mounted noexec', ['no-exec /opt'], [`/opt is mounted noexec → ${ON} mount -o remount,exec /opt`]],
+    ['too few inodes', ['files /opt 12'], [`/ has too few free inodes (12) → ${EXEC} df -i /opt`]],
+    ['a read-only /opt', ['read-only /opt'], [`/opt is not writable → ${EXEC} findmnt --target /opt`]],
+    ['/opt mounted noexec', ['no-exec /opt'], [`/opt is mounted noexec → ${EXEC} mount -o remount,exec /opt`]],
     [
       'dead DNS',
       ['unresolved deb.debian.org'],
-      [`the package repository deb.debian.org cannot be resolved → ${ON} cat /etc/resolv.conf`],
+      [`the package repository deb.debian.org cannot be resolved → ${EXEC} cat /etc/resolv.conf`],
     ],
     [
       'no outbound access',
@@ -236,9 +236,9 @@ describe('host preflight checks', () => {
       'several problems at once',
       ['ahead -7200000', 'package containerd.io installed 1', 'free /opt 0 /opt'],
       [
-        `its clock is 2 h behind this computer's → ${ON} timedatectl set-ntp true`,
+        `its clock is 2 h behind this computer's → ${EXEC} timedatectl set-ntp true`,
         expect.stringContaining('remove the installed containerd.io') as unknown as string,
-        `/opt has 0 MB free, but 208 MB are required → ${ON} df -h /opt`,
+        `/opt has 0 MB free, but 208 MB are required → ${EXEC} df -h /opt`,
       ],
     ],
   ])('%s', (_what, lines, found) => {
@@ -247,7 +247,7 @@ describe('host preflight checks', () => {
   test('report an existing WireGuard port only if the mesh is planned', () => {
     const [why] = blockers(['mesh-port taken'], new Set(['mesh']));
     expect([why, blockers(['mesh-port taken'])]).toEqual([
-      `the mesh requires port 51820/udp, which is in use (possibly by another WireGuard interface) → ${ON} ss -lunp`,
+      `the mesh requires port 51820/udp, which is in use (possibly by another WireGuard interface) → ${EXEC} ss -lunp`,
       [],
     ]);
   });
@@ -282,7 +282,7 @@ test.each<[string, readonly string[], RegExp[]]>([
   ['a container of another engine', ['file-system overlayfs'], [/overlayfs/]],
   ['containers that cannot start', ['no-exec /var'], [/noexec.*data-root/]],
 ])('warnings for %s', (_what, lines, warnings) => {
-  const reported = hostWarnings(hostFacts(lines), WANTED);
+  const reported = hostWarnings(hostFacts(lines), DESIRED);
   expect(reported).toHaveLength(warnings.length);
   for (const [at, warning] of warnings.entries()) expect(reported[at]).toMatch(warning);
 });
@@ -291,7 +291,7 @@ test.each([
   ['firewall ufw', 'ufw allow proto esp from any to any'],
   [unit('firewalld.service', 'loaded', 'active', 'enabled'), '--add-protocol=esp'],
 ])('the command for a host firewall admits encrypted overlay networks: %#', (lines, command) => {
-  expect(hostWarnings(hostFacts([lines].flat()), WANTED)).toEqual([expect.stringContaining(command)]);
+  expect(hostWarnings(hostFacts([lines].flat()), DESIRED)).toEqual([expect.stringContaining(command)]);
 });
 
 test.each([
@@ -304,7 +304,7 @@ test.each([
   ['29.5.2', [], { features: { 'containerd-snapshotter': false } }, false],
 ])('images outside data-root are reported for engine %s, %j, %j: %s', (version, lines, config, isReported) => {
   const facts = hostFacts([`engine-version Docker version ${version}`, ...lines]);
-  const wanted = { ...WANTED, engine: { ...DOCKER, config: { 'data-root': '/data/docker', ...config } } };
+  const wanted = { ...DESIRED, engine: { ...DOCKER, config: { 'data-root': '/data/docker', ...config } } };
   expect(hostWarnings(facts, wanted).join().includes('/var/lib/containerd')).toBe(isReported);
 });
 

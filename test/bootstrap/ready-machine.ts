@@ -2,10 +2,10 @@
 import { createHash, generateKeyPairSync } from 'node:crypto';
 
 import type { Facts } from '../../src/bootstrap/facts.ts';
-import { NO_RECORDED_IDENTITY } from '../../src/bootstrap/standing.ts';
+import { NO_RECORDED_IDENTITY } from '../../src/bootstrap/recorded-identity.ts';
 import { agentConfig, serviceFiles, type DesiredState } from '../../src/bootstrap/desired-state.ts';
 import { createAuthority, signKey } from '../../src/certs/authority.ts';
-import { NOWHERE } from '../../src/certs/place.ts';
+import { NO_LOCATION } from '../../src/certs/location-extension.ts';
 import type { Role } from '../../src/certs/profiles.ts';
 import { DOCKER_IO, hostFacts } from './host-lines.ts';
 
@@ -22,7 +22,7 @@ export const certificate = (role: Role, ageDays: number, by = ca, hasPlace = rol
     by,
     publicKey,
     { cluster: by.cluster, role, name: 'node1' },
-    { nowMs: NOW - ageDays * DAY, lifetimeMs: 30 * DAY, ...(hasPlace ? { place: NOWHERE } : {}) },
+    { nowMs: NOW - ageDays * DAY, lifetimeMs: 30 * DAY, ...(hasPlace ? { place: NO_LOCATION } : {}) },
   ).certificate;
 
 const machine = {

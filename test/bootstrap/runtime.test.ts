@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 
-import { runsThere } from '../../src/bootstrap/runtime-program.ts';
+import { isCompatibleRuntime } from '../../src/bootstrap/runtime-program.ts';
 
 test.each([
   ['linux', 'x64', 'x86_64', true],
@@ -15,7 +15,7 @@ test.each([
   ['darwin', 'x64', 'x86_64', false],
   ['win32', 'x64', 'x86_64', false],
 ] as const)('the Node.js binary for %s on %s runs on %s machines: %s', (platform, arch, machine, runs) => {
-  expect(runsThere(machine, { platform, arch })).toBe(runs);
+  expect(isCompatibleRuntime(machine, { platform, arch })).toBe(runs);
 });
 
 test('the next download deletes the files of a killed download once they are an hour old', async () => {

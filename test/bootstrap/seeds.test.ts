@@ -31,12 +31,12 @@ describe('seeds', () => {
     seeds.expect('a');
     seeds.expect('a');
     seeds.settle('a');
-    let over = false;
-    const drained = seeds.drained('a').then(() => (over = true));
+    let isDrained = false;
+    const drained = seeds.drained('a').then(() => (isDrained = true));
     await Promise.resolve();
-    expect(over).toBe(false);
+    expect(isDrained).toBe(false);
     seeds.settle('a');
     await drained;
-    expect(over).toBe(true);
+    expect(isDrained).toBe(true);
   });
 });

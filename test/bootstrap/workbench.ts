@@ -11,7 +11,7 @@ import type { Bootstrapped } from '../../src/bootstrap/bootstrap-machine.ts';
 import { executeBootstrap, type BootstrapOrder } from '../../src/bootstrap/bootstrap-machines.ts';
 import type { RuntimeArchive } from '../../src/bootstrap/runtime.ts';
 import { authoritySigner, type Signer } from '../../src/bootstrap/signer.ts';
-import { NO_RECORDED_IDENTITY, type RecordedIdentity } from '../../src/bootstrap/standing.ts';
+import { NO_RECORDED_IDENTITY, type RecordedIdentity } from '../../src/bootstrap/recorded-identity.ts';
 import { createAuthority, type Authority } from '../../src/certs/authority.ts';
 import type { Outcome } from '../../src/errors.ts';
 import type { Machine } from '../../src/machines/machine.ts';

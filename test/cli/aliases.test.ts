@@ -4,7 +4,7 @@ import { beforeEach, expect, test, vi } from 'vitest';
 import { bootstrapMachines } from '../../src/operations/machines/bootstrap-machines.ts';
 import { unmanageGroups } from '../../src/operations/groups/manage-groups.ts';
 import { formSwarm } from '../../src/operations/nodes/form-swarm.ts';
-import { beginSwarm } from '../../src/operations/nodes/init-swarm.ts';
+import { initializeSwarm } from '../../src/operations/nodes/init-swarm.ts';
 import { stage } from './line.ts';
 
 vi.mock('../../src/operations/machines/bootstrap-machines.ts');
@@ -15,14 +15,14 @@ vi.mock('../../src/operations/nodes/init-swarm.ts');
 beforeEach(() => {
   vi.mocked(bootstrapMachines).mockReset().mockResolvedValue([]);
   vi.mocked(formSwarm).mockReset().mockResolvedValue([]);
-  vi.mocked(beginSwarm).mockReset().mockResolvedValue({ already: false });
+  vi.mocked(initializeSwarm).mockReset().mockResolvedValue({ already: false });
   vi.mocked(unmanageGroups).mockReset();
 });
 
 test.each([
   ['bootstrap', 'mg0', () => vi.mocked(bootstrapMachines).mock.lastCall?.[2].anew],
   ['swarm form', '1/1 mg0', () => vi.mocked(formSwarm).mock.lastCall?.[1].anew],
-  ['swarm init', 'mg0', () => vi.mocked(beginSwarm).mock.lastCall?.[2]],
+  ['swarm init', 'mg0', () => vi.mocked(initializeSwarm).mock.lastCall?.[2]],
 ])('belt %s accepts --reset and --anew', async (command, args, isReset) => {
   using on = stage();
   const belt = (text: string) => on.belt(...text.trim().split(' '));

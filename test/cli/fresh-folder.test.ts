@@ -16,21 +16,21 @@ test.each<[string, RegExp]>([
   ['logs --help', /agent, engine or the name of a systemd unit/],
   ['ls', /^NAME/],
   ['cluster ls --json', /^\[\]$/m],
-])('belt %s', async (line, expected) => {
-  using here = stage();
-  const { exit, stdout } = await here.belt(...line.split(' '));
+])('belt %s', async (command, expected) => {
+  using cli = stage();
+  const { exit, stdout } = await cli.belt(...command.split(' '));
   expect([exit, stdout]).toEqual([0, expect.stringMatching(expected)]);
 });
 
 test('belt doctor reports that no cluster exists', async () => {
-  using here = stage();
-  expect((await here.belt('doctor')).stderr).toMatch(/^Cluster default not found/);
+  using cli = stage();
+  expect((await cli.belt('doctor')).stderr).toMatch(/^Cluster default not found/);
 });
 
-test.each(['active', 'docker ps', 'env'])('belt %s reports that the cluster has no machines', async (line) => {
-  using here = stage();
-  await here.belt('cluster', 'new', 'book');
-  expect((await here.belt(...line.split(' '))).stderr).toBe(
+test.each(['active', 'docker ps', 'env'])('belt %s reports that the cluster has no machines', async (command) => {
+  using cli = stage();
+  await cli.belt('cluster', 'new', 'book');
+  expect((await cli.belt(...command.split(' '))).stderr).toBe(
     "belt: Cluster book has no machines\nnext: belt create 512mb 'node[1:3]'\n",
   );
 });
@@ -40,10 +40,10 @@ test.each([
   'inventory',
   'certs operator alice --out keys/alice',
   'swarm backup --every 6h --to node:mg0',
-])('belt %s reports that no cluster exists, and creates no files', async (line) => {
-  using here = stage();
-  const { exit, stderr } = await here.belt(...line.split(' '));
-  expect([exit, stderr, readdirSync(here.folder)]).toEqual([
+])('belt %s reports that no cluster exists, and creates no files', async (command) => {
+  using cli = stage();
+  const { exit, stderr } = await cli.belt(...command.split(' '));
+  expect([exit, stderr, readdirSync(cli.folder)]).toEqual([
     1,
     expect.stringMatching(/^belt: Cluster default not found/),
     [],
@@ -51,16 +51,16 @@ test.each([
 });
 
 test('belt sizes lists a single size for hosts with unknown memory', async () => {
-  using here = stage();
-  writeFileSync(path.join(here.folder, '.belt.yml'), 'driver: generic\ngeneric: { hosts: [203.0.113.5] }\n');
-  const { stdout } = await here.belt('sizes', '--json');
+  using cli = stage();
+  writeFileSync(path.join(cli.folder, '.belt.yml'), 'driver: generic\ngeneric: { hosts: [203.0.113.5] }\n');
+  const { stdout } = await cli.belt('sizes', '--json');
   expect(JSON.parse(stdout)).toEqual([
     { size: 'any', driver: 'generic', type: 'any', memoryMb: null, pricePerHour: null },
   ]);
 });
 
-test.each(['Shop', 'shop --region a,b:c'])('belt init %s writes no file that belt plan refuses', async (words) => {
-  using here = stage();
-  const { exit, stderr } = await here.belt('init', ...words.split(' '));
-  expect([exit, stderr, readdirSync(here.folder)]).toEqual([2, expect.stringMatching(/must be /), []]);
+test.each(['Shop', 'shop --region a,b:c'])('belt init %s writes no file that belt plan refuses', async (args) => {
+  using cli = stage();
+  const { exit, stderr } = await cli.belt('init', ...args.split(' '));
+  expect([exit, stderr, readdirSync(cli.folder)]).toEqual([2, expect.stringMatching(/must be /), []]);
 });

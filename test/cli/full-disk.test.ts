@@ -25,8 +25,8 @@ const WRITES = [
 describe.skipIf(process.getuid?.() !== 0)('a full disk', () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'belt-full-'));
   const disk = path.join(folder, 'disk');
-  const runCommands = (lines: readonly string[]) =>
-    runScript(lines.join('\n'), disk, { BELT_LOCAL_HOME: path.join(folder, 'machines') });
+  const runCommands = (commands: readonly string[]) =>
+    runScript(commands.join('\n'), disk, { BELT_LOCAL_HOME: path.join(folder, 'machines') });
   beforeAll(() => {
     mkdirSync(disk);
     expect(spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=40m,mode=700', 'tmpfs', disk]).status).toBe(0);
@@ -45,21 +45,21 @@ describe.skipIf(process.getuid?.() !== 0)('a full disk', () => {
     expect(before.errors).toEqual([]);
     const full = await runCommands([
       'dd if=/dev/zero of=fill bs=1k',
-      ...READ_COMMANDS.map((line) => `belt ${line}`),
-      ...WRITES.map((line) => `belt ${line}`),
+      ...READ_COMMANDS.map((command) => `belt ${command}`),
+      ...WRITES.map((command) => `belt ${command}`),
     ]);
-    const ends = full.typed.slice(1).map(({ line, exit, says }) => {
-      const next = /^next: (df -h .*)$|"next":"(df -h [^"]*)"/m.exec(says);
+    const outcomes = full.results.slice(1).map(({ command, exit, output }) => {
+      const next = /^next: (df -h .*)$|"next":"(df -h [^"]*)"/m.exec(output);
       const shown = (next?.[1] ?? next?.[2])?.replace(/ \S*belt-full\S*/, ' DISK');
-      return `${line}: ${exit}${shown === undefined ? '' : ` ${shown}`}`;
+      return `${command}: ${exit}${shown === undefined ? '' : ` ${shown}`}`;
     });
-    expect(ends).toEqual([
-      ...READ_COMMANDS.map((line) => `belt ${line}: 0`),
-      ...WRITES.map((line) => `belt ${line}: 1 df -h ${line.includes('>') ? '.' : 'DISK'}`),
+    expect(outcomes).toEqual([
+      ...READ_COMMANDS.map((command) => `belt ${command}: 0`),
+      ...WRITES.map((command) => `belt ${command}: 1 df -h ${command.includes('>') ? '.' : 'DISK'}`),
     ]);
     const after = await runCommands([
       'rm fill',
-      ...WRITES.map((line) => `belt --cluster default ${line}`),
+      ...WRITES.map((command) => `belt --cluster default ${command}`),
       'belt cluster rm default --yes',
     ]);
     expect(after.errors).toEqual([]);
@@ -67,19 +67,19 @@ describe.skipIf(process.getuid?.() !== 0)('a full disk', () => {
 
   test('still allows read-only commands and ssh when mounted read-only', async () => {
     const home = path.join(folder, 'home');
-    const on = (...lines: string[]) =>
-      runScript(lines.join('\n'), disk, {
+    const runWithHome = (...commands: string[]) =>
+      runScript(commands.join('\n'), disk, {
         BELT_LOCAL_HOME: path.join(folder, 'machines'),
         HOME: home,
         XDG_CACHE_HOME: '',
       });
     const ssh = `ssh -F ${home}/.cache/belt/ssh/*/ssh_config node1 true`;
-    expect((await on('belt cluster new still', 'belt create 512mb node1')).errors).toEqual([]);
+    expect((await runWithHome('belt cluster new still', 'belt create 512mb node1')).errors).toEqual([]);
     spawnSync('mount', ['-o', 'remount,ro', disk]);
-    const results = await on('belt ls', 'belt ssh-config', 'belt inventory', ssh, 'belt doctor');
+    const results = await runWithHome('belt ls', 'belt ssh-config', 'belt inventory', ssh, 'belt doctor');
     expect(results.errors).toEqual([]);
-    expect((await on('belt group ls')).typed[0]?.says).toContain('has no groups');
+    expect((await runWithHome('belt group ls')).results[0]?.output).toContain('has no groups');
     spawnSync('mount', ['-o', 'remount,rw', disk]);
-    expect((await on('belt cluster rm still --yes')).errors).toEqual([]);
+    expect((await runWithHome('belt cluster rm still --yes')).errors).toEqual([]);
   });
 });

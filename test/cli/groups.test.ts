@@ -5,9 +5,9 @@ import { expect, test } from 'vitest';
 
 import { type Stage, stage } from './line.ts';
 
-function declared(on: Stage, text: string): Stage {
-  writeFileSync(path.join(on.folder, 'belt.cluster.yml'), text);
-  return on;
+function withClusterFile(cli: Stage, text: string): Stage {
+  writeFileSync(path.join(cli.folder, 'belt.cluster.yml'), text);
+  return cli;
 }
 
 const FILE = `cluster: shop
@@ -18,10 +18,10 @@ groups:
 `;
 
 test('plan shows steps, machines and price, and creates nothing', async () => {
-  using on = declared(stage(), FILE);
-  const { exit, stdout, stderr } = await on.belt('plan');
+  using cli = withClusterFile(stage(), FILE);
+  const { exit, stdout, stderr } = await cli.belt('plan');
   expect([exit, stderr]).toEqual([0, '']);
-  expect(stdout.split('\n').map((line) => line.trim().replace(/ {2,}/g, ' | '))).toEqual([
+  expect(stdout.split('\n').map((command) => command.trim().replace(/ {2,}/g, ' | '))).toEqual([
     'Configuration: region not set → "a,b,c"',
     '# | DO | ON | WHY',
     '1 | create | mg[0:2] | 0 of 3 exist; create in a, b, c',
@@ -33,8 +33,8 @@ test('plan shows steps, machines and price, and creates nothing', async () => {
     '',
   ]);
   // The only API call checks whether the cloud already has a cluster with that name.
-  expect(new Set(on.cloud.calls)).toEqual(new Set(['list shop']));
-  const document = JSON.parse((await on.belt('plan', '--json')).stdout) as Record<string, unknown>;
+  expect(new Set(cli.cloud.calls)).toEqual(new Set(['list shop']));
+  const document = JSON.parse((await cli.belt('plan', '--json')).stdout) as Record<string, unknown>;
   expect(Object.keys(document)).toEqual([
     'cluster',
     'steps',
@@ -52,50 +52,50 @@ test('plan shows steps, machines and price, and creates nothing', async () => {
 });
 
 test('plan and create treat a machine as missing if its cloud deleted it a minute after it started', async () => {
-  using on = declared(stage(), FILE);
-  on.nowMs = Date.parse('2026-01-01T00:01:00Z');
-  await on.belt('cluster', 'new', 'shop');
-  await on.belt('create', '512mb', 'web[1:2]', '--region', 'a,b');
-  for (const [id, { name }] of on.cloud.machines) if (name === 'web2') on.cloud.machines.delete(id);
-  expect((await on.belt('plan')).stdout).toMatch(/create +web2 /);
-  await on.belt('create', '512mb', 'web[1:2]', '--region', 'a,b');
-  expect(on.cloud.names()).toEqual(['web1', 'web2']);
+  using cli = withClusterFile(stage(), FILE);
+  cli.nowMs = Date.parse('2026-01-01T00:01:00Z');
+  await cli.belt('cluster', 'new', 'shop');
+  await cli.belt('create', '512mb', 'web[1:2]', '--region', 'a,b');
+  for (const [id, { name }] of cli.cloud.machines) if (name === 'web2') cli.cloud.machines.delete(id);
+  expect((await cli.belt('plan')).stdout).toMatch(/create +web2 /);
+  await cli.belt('create', '512mb', 'web[1:2]', '--region', 'a,b');
+  expect(cli.cloud.names()).toEqual(['web1', 'web2']);
 });
 
 test.each([
   ['web=99999', 'belt: web=99999: must be at most 10000\nnext: belt group ls\n'],
   ['managers=3/5', '3 managers cannot span 5 datacenters'],
 ])('group scale %s blames the argument, not the file', async (size, expected) => {
-  using on = declared(stage(), FILE);
-  const { exit, stderr } = await on.belt('group', 'scale', size);
+  using cli = withClusterFile(stage(), FILE);
+  const { exit, stderr } = await cli.belt('group', 'scale', size);
   expect([exit, stderr]).toEqual([2, expect.stringContaining(expected)]);
   expect(stderr).not.toContain('EDITOR');
 });
 
 test('plan respects the limits in the cluster file', async () => {
-  using on = declared(stage(), `${FILE}limits: { machines: 4, price: 1 }\n`);
-  const { exit, stdout, stderr } = await on.belt('plan');
+  using cli = withClusterFile(stage(), `${FILE}limits: { machines: 4, price: 1 }\n`);
+  const { exit, stdout, stderr } = await cli.belt('plan');
   expect(exit).toBe(0);
   expect(stdout).toContain('create           web1');
   expect(stderr).toContain('belt: warning: web: the limit of 4 machines is reached (limits.machines)\n');
 });
 
 test('plan prints the command that applies a changed setting to existing machines', async () => {
-  using on = declared(stage(), `open: [80/tcp]\n${FILE}`);
-  expect((await on.belt('plan')).stdout).toContain('Configuration: open not set → ["80/tcp"]\n');
-  await on.belt('cluster', 'new', 'shop');
-  await on.belt('create', '1gb', 'mg[0:2]');
-  expect((await on.belt('plan')).stdout).toContain(
+  using cli = withClusterFile(stage(), `open: [80/tcp]\n${FILE}`);
+  expect((await cli.belt('plan')).stdout).toContain('Configuration: open not set → ["80/tcp"]\n');
+  await cli.belt('cluster', 'new', 'shop');
+  await cli.belt('create', '1gb', 'mg[0:2]');
+  expect((await cli.belt('plan')).stdout).toContain(
     'Configuration: open not set → ["80/tcp"]. To update existing machines afterwards, run: belt network apply\n',
   );
-  expect((await on.belt('cluster', 'update', 'open=80/tcp')).stderr).toContain(
+  expect((await cli.belt('cluster', 'update', 'open=80/tcp')).stderr).toContain(
     'existing machines, run: belt network apply\n',
   );
 });
 
 test('reports too few or overlapping regions as errors in the cluster file', async () => {
-  using on = declared(stage(), FILE.replace('a,b,c', 'a,a/1').replace('512mb', '512mb, regions: [b, c, b]'));
-  expect(await on.belt('plan')).toMatchObject({
+  using cli = withClusterFile(stage(), FILE.replace('a,b,c', 'a,a/1').replace('512mb', '512mb, regions: [b, c, b]'));
+  expect(await cli.belt('plan')).toMatchObject({
     exit: 2,
     stderr: expect.stringMatching(
       /:4:13: groups\.managers\.regions: .*3 regions.* only a\..* 3\/1 .*\n.*:5:42: groups\.web\.regions: two of b, c, b /,
@@ -104,31 +104,31 @@ test('reports too few or overlapping regions as errors in the cluster file', asy
 });
 
 test('apply requires confirmation', async () => {
-  using on = declared(stage(), FILE);
-  expect(await on.belt('apply')).toMatchObject({
+  using cli = withClusterFile(stage(), FILE);
+  expect(await cli.belt('apply')).toMatchObject({
     exit: 5,
     stderr: expect.stringMatching(/Confirmation required.*cluster shop\?.*\nnext: belt apply --yes\n$/) as string,
   });
-  expect(on.cloud.names()).toEqual([]);
+  expect(cli.cloud.names()).toEqual([]);
 });
 
 test('refuses to create a cluster that already exists in the cloud with another ID', async () => {
   using first = stage();
   await first.belt('cluster', 'new', 'shop');
   await first.belt('create', '1gb', 'mg[0:2]');
-  using second = declared(stage(first.cloud), FILE);
+  using second = withClusterFile(stage(first.cloud), FILE);
   const why = /local already has a cluster shop .*another directory: mg\[0:2\]\. Nothing was created/;
-  for (const line of [['plan'], ['apply', '--yes'], ['group', 'scale', 'web=3', '--yes']])
-    expect({ line, ...(await second.belt(...line)) }).toMatchObject({
-      line,
+  for (const command of [['plan'], ['apply', '--yes'], ['group', 'scale', 'web=3', '--yes']])
+    expect({ line: command, ...(await second.belt(...command)) }).toMatchObject({
+      line: command,
       exit: 5,
       stdout: '',
       stderr: expect.stringMatching(why) as string,
     });
   expect(existsSync(path.join(second.folder, '.belt'))).toBe(false);
   await second.belt('cluster', 'new', 'shop');
-  for (const words of [[], ['--dry-run']])
-    expect(await second.belt('create', '1gb', 'node1', ...words)).toMatchObject({
+  for (const flags of [[], ['--dry-run']])
+    expect(await second.belt('create', '1gb', 'node1', ...flags)).toMatchObject({
       exit: 5,
       stderr: expect.stringMatching(why) as string,
     });
@@ -148,23 +148,23 @@ test('refuses to create a cluster that already exists in the cloud with another 
 });
 
 test('commands that use the last apply target the cluster named in the file', async () => {
-  using on = declared(stage(), FILE);
-  await on.belt('cluster', 'new', 'other');
-  await on.belt('cluster', 'new', 'shop');
-  await on.belt('use', 'other');
-  for (const line of [
+  using cli = withClusterFile(stage(), FILE);
+  await cli.belt('cluster', 'new', 'other');
+  await cli.belt('cluster', 'new', 'shop');
+  await cli.belt('use', 'other');
+  for (const command of [
     ['keep', '--once'],
     ['group', 'ls'],
     ['group', 'show', 'web'],
   ])
-    expect({ line, ...(await on.belt(...line)) }).toMatchObject({
-      line,
+    expect({ line: command, ...(await cli.belt(...command)) }).toMatchObject({
+      line: command,
       exit: 1,
       stderr: expect.stringContaining('Cluster shop has no groups') as string,
     });
-  expect((await on.belt('group', 'ls', '--cluster', 'other')).stderr).toContain('Cluster other has no groups');
-  on.env['BELT_CLUSTER'] = 'other';
-  expect(await on.belt('plan')).toMatchObject({
+  expect((await cli.belt('group', 'ls', '--cluster', 'other')).stderr).toContain('Cluster other has no groups');
+  cli.env['BELT_CLUSTER'] = 'other';
+  expect(await cli.belt('plan')).toMatchObject({
     exit: 2,
     stderr: expect.stringContaining(
       'belt.cluster.yml declares cluster shop, but $BELT_CLUSTER selects other',
@@ -173,12 +173,12 @@ test('commands that use the last apply target the cluster named in the file', as
 });
 
 test('keep --policy uses the cloud of the cluster file', async () => {
-  using on = declared(stage(), `driver: ec2\n${FILE}`);
-  await on.belt('cluster', 'new', 'other', '--define', 'driver=digitalocean');
-  expect(await on.belt('keep', '--policy')).toMatchObject({
+  using cli = withClusterFile(stage(), `driver: ec2\n${FILE}`);
+  await cli.belt('cluster', 'new', 'other', '--define', 'driver=digitalocean');
+  expect(await cli.belt('keep', '--policy')).toMatchObject({
     exit: 0,
     stdout: expect.stringContaining('ec2:') as string,
   });
-  const other = await on.belt('keep', '--policy', '--cluster', 'other');
+  const other = await cli.belt('keep', '--policy', '--cluster', 'other');
   expect(other).toMatchObject({ exit: 0, stdout: expect.stringContaining('droplet') as string });
 });

@@ -225,9 +225,9 @@ test.each<[string[], string, ...string[]]>([
     'Specify what to upgrade: --agent, --engine, --os, --reboot, --size or --image',
     'belt swarm upgrade --help',
   ],
-])('belt %j', async (words, facts, ...next) => {
-  using on = stage();
-  const { exit, stdout, stderr } = await on.belt(...words);
+])('belt %j', async (args, facts, ...next) => {
+  using cli = stage();
+  const { exit, stdout, stderr } = await cli.belt(...args);
   expect([exit, stdout]).toEqual([2, '']);
   expectError(stderr, facts, next);
 });

@@ -4,15 +4,15 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { isSelected, readSelector } from '../../src/operations/machines/select-names.ts';
 import { stage } from './line.ts';
 
-const on = stage();
+const cli = stage();
 beforeAll(async () => {
-  await on.belt('create', '512mb', 'node[1:10]', '--region', 'sgp1,nyc3');
-  await on.belt('create', '2gb', 'mg0', '--region', 'sgp1');
+  await cli.belt('create', '512mb', 'node[1:10]', '--region', 'sgp1,nyc3');
+  await cli.belt('create', '2gb', 'mg0', '--region', 'sgp1');
 });
-afterAll(() => on[Symbol.dispose]());
+afterAll(() => cli[Symbol.dispose]());
 
-const outputOf = async (...words: string[]): Promise<string[]> => {
-  const { exit, stdout, stderr } = await on.belt(...words);
+const outputOf = async (...args: string[]): Promise<string[]> => {
+  const { exit, stdout, stderr } = await cli.belt(...args);
   expect([exit, stderr]).toEqual([0, '']);
   return stdout.trimEnd().split('\n');
 };
@@ -43,8 +43,8 @@ test.each<[string[], string[]]>([
     ['-q', 'mg0,@region=nyc3', '--sort', 'name'],
     ['mg0', 'node2', 'node4', 'node6', 'node8', 'node10'],
   ],
-])('belt ls %j', async (words, lines) => {
-  expect(await outputOf('ls', ...words)).toEqual(lines);
+])('belt ls %j', async (args, lines) => {
+  expect(await outputOf('ls', ...args)).toEqual(lines);
 });
 
 test('JSON and YAML output contain only the requested rows', async () => {
@@ -55,17 +55,17 @@ test('JSON and YAML output contain only the requested rows', async () => {
 });
 
 test('quotes the status off, which YAML 1.1 parsers would read as false', async () => {
-  await on.belt('stop', 'mg0');
+  await cli.belt('stop', 'mg0');
   expect(await outputOf('ls', '-o', 'yaml', 'mg0')).toContain('  status: "off"');
-  await on.belt('start', 'mg0');
+  await cli.belt('start', 'mg0');
 });
 
 test('wraps text around tables to the terminal width, but not on a pipe', async () => {
   const first = 'Network: private (nodes connect over private addresses), MTU 1500, overlay MTU 1450';
   expect((await outputOf('network'))[0]).toBe(first);
-  on.screen = { isTTY: true, columns: 60 };
+  cli.screen = { isTTY: true, columns: 60 };
   const lines = await outputOf('network');
-  on.screen = undefined;
+  cli.screen = undefined;
   expect(lines[0]).toBe('Network: private (nodes connect over private addresses), MTU');
   expect(Math.max(...lines.map(({ length }) => length))).toBeLessThanOrEqual(60);
 });
@@ -79,7 +79,7 @@ test('planned machines have no address in JSON output', async () => {
 });
 
 test('reports invalid columns, filters and selectors', async () => {
-  const first = async (...words: string[]) => (await on.belt(...words)).stderr.split('\n')[0];
+  const first = async (...args: string[]) => (await cli.belt(...args)).stderr.split('\n')[0];
   expect(await first('ls', '--sort', 'rgion')).toMatch(/^belt: Unknown column 'rgion'.*: name, driver/);
   expect(await first('ls', '--filter', 'region')).toMatch(/--filter 'region'.*KEY=VALUE/);
   expect(await first('ls', '@color=red')).toMatch(/^belt: Unknown selector @color.*: @region=/);
@@ -95,21 +95,22 @@ test('accepts a selector in place of a range', async () => {
 });
 
 test('--watch exits with 0 on Ctrl-C', async () => {
-  const watched = on.belt('ls', '--watch', '-q', 'mg0');
-  setImmediate(() => on.stop.abort());
+  const watched = cli.belt('ls', '--watch', '-q', 'mg0');
+  setImmediate(() => cli.stop.abort());
   expect(await watched).toMatchObject({ exit: 0 });
 });
 
 test('nodes are selected by role and label', () => {
   const machine = { name: 'a', region: 'r', driver: 'd', datacenter: 'd:r', size: 's' } as never;
   const node = { role: 'worker', labels: { disk: 'ssd' }, availability: 'active', status: 'ready' } as never;
-  const is = (text: string, of: never | undefined = node): boolean => isSelected(readSelector(text) ?? [], machine, of);
+  const selects = (text: string, row: never | undefined = node): boolean =>
+    isSelected(readSelector(text) ?? [], machine, row);
   expect(
-    ['@role=worker', '@role=manager', '@label:disk=ssd', '@label:disk', '@label:disk=hdd'].map((text) => is(text)),
+    ['@role=worker', '@role=manager', '@label:disk=ssd', '@label:disk', '@label:disk=hdd'].map((text) => selects(text)),
   ).toEqual([true, false, true, true, false]);
-  expect([isSelected(readSelector('@role=machine') ?? [], machine, undefined), is('@role=worker@region=q')]).toEqual([
-    true,
-    false,
-  ]);
+  expect([
+    isSelected(readSelector('@role=machine') ?? [], machine, undefined),
+    selects('@role=worker@region=q'),
+  ]).toEqual([true, false]);
   expect(readSelector('node1@golden')).toBeNull();
 });

@@ -28,7 +28,7 @@ test('finds the current addresses and all machines, whichever directory created 
   const address = (await controller.done('ip a')).trim();
 
   expect(await mine.quick('exec a -- true')).toMatchObject({ code: 0 });
-  for (const [line, wanted] of [
+  for (const [command, expected] of [
     ['ip a', address],
     ['ssh-config', `Host a a.default\n  HostName ${address}\n`],
     ['ssh-config', 'Host c c.default\n'],
@@ -36,9 +36,9 @@ test('finds the current addresses and all machines, whichever directory created 
     ['exec @driver=local -- echo is', 'c  is\n'],
   ] as const) {
     copy(early, mine);
-    expect([line, await mine.quick(line)]).toEqual([
-      line,
-      expect.objectContaining({ code: 0, stdout: expect.stringContaining(wanted) as string }),
+    expect([command, await mine.quick(command)]).toEqual([
+      command,
+      expect.objectContaining({ code: 0, stdout: expect.stringContaining(expected) as string }),
     ]);
   }
 });

@@ -27,8 +27,12 @@ test.each([
   ['nothing else', ['one/bin', 'two/bin'], 1, /^belt: Node.js 24 or newer is needed; no node is on the PATH\./],
   ['an old Node.js', ['one/bin', 'v20.1.0', 'two/bin'], 1, /v20\.1\.0\/node is v20\.1\.0/],
   ['a supported Node.js last', ['one/bin', 'two/bin', 'v20.1.0', 'v26.0.0'], 0, /^v26\.0\.0 hello$/m],
-])('exits at once with %s on the PATH', (_what, places, status, expected) => {
-  const PATH = [...places, 'tools'].map((place) => at(place)).join(':');
-  const ran = spawnSync('/bin/sh', [at('one/bin/node'), 'hello'], { env: { PATH }, encoding: 'utf8', timeout: 20_000 });
-  expect([ran.status, ran.stdout + ran.stderr]).toEqual([status, expect.stringMatching(expected)]);
+])('exits at once with %s on the PATH', (_what, directories, status, expected) => {
+  const PATH = [...directories, 'tools'].map((directory) => at(directory)).join(':');
+  const result = spawnSync('/bin/sh', [at('one/bin/node'), 'hello'], {
+    env: { PATH },
+    encoding: 'utf8',
+    timeout: 20_000,
+  });
+  expect([result.status, result.stdout + result.stderr]).toEqual([status, expect.stringMatching(expected)]);
 });

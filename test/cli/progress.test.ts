@@ -47,15 +47,20 @@ function lastLines(text: string): string[] {
 }
 
 /** Returns the problem with one command's progress output, or null. */
-async function findProblem(terminal: Terminal, line: string, ends: string, refuses: boolean): Promise<string | null> {
-  using on = stage();
-  await on.belt('create', '512mb', 'node[1:3]');
-  on.terminal = terminal.tty;
-  Object.assign(on.env, terminal.env);
-  on.showAfterMs = 0;
-  if (refuses) on.cloud.refused.add('node2').add('late2');
-  const { exit, stderr } = await on.belt(...line.split(' '));
-  const ending = lastLines(stderr).findLast((one) => one.includes(ends));
+async function findProblem(
+  terminal: Terminal,
+  line: string,
+  expectedEnd: string,
+  refuses: boolean,
+): Promise<string | null> {
+  using cli = stage();
+  await cli.belt('create', '512mb', 'node[1:3]');
+  cli.terminal = terminal.tty;
+  Object.assign(cli.env, terminal.env);
+  cli.showAfterMs = 0;
+  if (refuses) cli.cloud.refused.add('node2').add('late2');
+  const { exit, stderr } = await cli.belt(...line.split(' '));
+  const ending = lastLines(stderr).findLast((one) => one.includes(expectedEnd));
   if (exit !== (refuses ? 3 : 0)) return `exit ${exit}: ${stderr}`;
   if (ending === undefined || !/\ds\)$/.test(ending)) return `unexpected last line: ${JSON.stringify(stderr)}`;
   // biome-ignore lint/suspicious/noControlCharactersInRegex: matches control characters on purpose
@@ -67,13 +72,13 @@ async function findProblem(terminal: Terminal, line: string, ends: string, refus
 test('the last progress line shows the result', async () => {
   const rows = Object.entries(TERMINALS).flatMap(([name, terminal]) =>
     COMMANDS.flatMap(([line, done, partly]) => [
-      { name, terminal, line, ends: done, refuses: false },
-      { name, terminal, line, ends: partly, refuses: true },
+      { name, terminal, line, expectedEnd: done, refuses: false },
+      { name, terminal, line, expectedEnd: partly, refuses: true },
     ]),
   );
   const problems = await Promise.all(
-    rows.map(async ({ name, terminal, line, ends, refuses }) => {
-      const why = await findProblem(terminal, line, ends, refuses);
+    rows.map(async ({ name, terminal, line, expectedEnd, refuses }) => {
+      const why = await findProblem(terminal, line, expectedEnd, refuses);
       return why === null ? [] : [`${line} on ${name}${refuses ? ', partly refused' : ''}: ${why}`];
     }),
   );

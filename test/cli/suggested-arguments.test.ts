@@ -3,12 +3,12 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 
 import { type Stage, stage } from './line.ts';
 
-let on: Stage;
+let cli: Stage;
 beforeAll(async () => {
-  on = stage();
-  await on.belt('create', '512mb', 'mg0', 'node[1:3]');
+  cli = stage();
+  await cli.belt('create', '512mb', 'mg0', 'node[1:3]');
 });
-afterAll(() => on[Symbol.dispose]());
+afterAll(() => cli[Symbol.dispose]());
 
 test.each<[string[], string]>([
   [['swrm', 'label', 'node1', 'why=a: b; belt c'], "belt swarm label node1 'why=a: b; belt c'"],
@@ -83,9 +83,9 @@ test.each<[string[], string]>([
   [['doctor', '--remov'], 'belt doctor --help'],
   [['swarm', 'availability', 'drain'], 'belt swarm availability drain node3'],
   [['swarm', 'backup', 'ls'], expect.stringMatching(/^ls .*backups$/) as string],
-])('belt %j', async (typed, line) => {
-  const { exit, stderr } = await on.belt(...typed);
-  expect([exit, /^next: (.*)$/m.exec(stderr)?.[1]]).toEqual([2, line]);
+])('belt %j', async (typed, suggestion) => {
+  const { exit, stderr } = await cli.belt(...typed);
+  expect([exit, /^next: (.*)$/m.exec(stderr)?.[1]]).toEqual([2, suggestion]);
 });
 
 test.each<[string[], string]>([
@@ -94,12 +94,12 @@ test.each<[string[], string]>([
   [['exec', 'all', '--', 'uptime'], "belt exec 'mg0,node[1:3]' -- uptime"],
   [['ls', 'node*'], "belt ls 'node[1:3]'"],
   [['stop', 'all'], 'belt ls'],
-])('suggests machines for an informal name: belt %j', async (typed, line) => {
-  expect(/^next: (.*)$/m.exec((await on.belt(...typed)).stderr)?.[1]).toBe(line);
+])('suggests machines for an informal name: belt %j', async (typed, suggestion) => {
+  expect(/^next: (.*)$/m.exec((await cli.belt(...typed)).stderr)?.[1]).toBe(suggestion);
 });
 
 test('treats different letters as a typo, but a different number as another machine', async () => {
-  const errorFor = async (name: string) => (await on.belt('ip', name)).stderr.split('\n')[0];
+  const errorFor = async (name: string) => (await cli.belt('ip', name)).stderr.split('\n')[0];
   expect([await errorFor('nod1'), await errorFor('node7')]).toEqual([
     expect.stringMatching(/nod1 not found in cluster default\. Did you mean node1\?/),
     expect.stringMatching(/node7 not found in cluster default\. Nothing was changed/),
@@ -113,5 +113,5 @@ test.each([
   ['--cluster default ip other7', 'belt --cluster default ls'],
   ['swarm status --cluster=default', expect.stringMatching(/^belt --cluster default swarm /)],
 ])('a suggestion for belt %s acts on nothing else', async (typed, command) => {
-  expect(/^next: (.*)$/m.exec((await on.belt(...typed.split(' '))).stderr)?.[1]).toEqual(command);
+  expect(/^next: (.*)$/m.exec((await cli.belt(...typed.split(' '))).stderr)?.[1]).toEqual(command);
 });

@@ -3,14 +3,14 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 
 import { type Stage, stage } from './line.ts';
 
-let on: Stage;
+let cli: Stage;
 beforeAll(async () => {
-  on = stage();
-  await on.belt('create', '512mb', 'mg0', 'node[1:3]');
+  cli = stage();
+  await cli.belt('create', '512mb', 'mg0', 'node[1:3]');
 });
-afterAll(() => on[Symbol.dispose]());
+afterAll(() => cli[Symbol.dispose]());
 
-const MARKS: [string[], string][] = [
+const PUNCTUATION: [string[], string][] = [
   [['ls', '–json'], 'belt ls --json'],
   [['–version'], 'belt --version'],
   [['ls', '—o', 'wide'], 'belt ls -o wide'],
@@ -109,27 +109,27 @@ const VALUES: [string[], string][] = [
   [['belt', 'ls'], 'belt ls'],
 ];
 
-it.each([...MARKS, ...FLAGS, ...NAMES, ...VALUES])('belt %j', async (typed, line) => {
-  const { exit, stderr } = await on.belt(...typed);
-  expect([exit > 0, /^next: (.*)$/m.exec(stderr)?.[1]]).toEqual([true, line]);
+it.each([...PUNCTUATION, ...FLAGS, ...NAMES, ...VALUES])('belt %j', async (typed, suggestion) => {
+  const { exit, stderr } = await cli.belt(...typed);
+  expect([exit > 0, /^next: (.*)$/m.exec(stderr)?.[1]]).toEqual([true, suggestion]);
 });
 
 it('does not print the secret value of a misspelled key', async () => {
-  const { stderr } = await on.belt('cluster', 'update', 'digitalocean.tokn=dop_v1_abc');
+  const { stderr } = await cli.belt('cluster', 'update', 'digitalocean.tokn=dop_v1_abc');
   expect(stderr).not.toContain('dop_v1_abc');
 });
 
 it('rm suggests the existing name when a misspelled one is not found', async () => {
-  const machine = await on.belt('rm', 'nod1', '--yes');
+  const machine = await cli.belt('rm', 'nod1', '--yes');
   expect([machine.exit, machine.stdout, machine.stderr]).toEqual([
     0,
     'nod1: already gone\n',
     'belt: warning: Machine nod1 not found. Did you mean node1?\n',
   ]);
-  const cluster = await on.belt('cluster', 'rm', 'defautl', '--yes');
+  const cluster = await cli.belt('cluster', 'rm', 'defautl', '--yes');
   expect([cluster.exit, cluster.stderr]).toEqual([0, expect.stringContaining("Did you mean 'default'?")]);
-  expect((await on.belt('rm', 'all', '--yes')).exit).toBe(1);
-  expect(on.cloud.names()).toEqual(['mg0', 'node1', 'node2', 'node3']);
+  expect((await cli.belt('rm', 'all', '--yes')).exit).toBe(1);
+  expect(cli.cloud.names()).toEqual(['mg0', 'node1', 'node2', 'node3']);
 });
 
 it.each([

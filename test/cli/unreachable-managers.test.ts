@@ -4,36 +4,36 @@ import { expect, test } from 'vitest';
 
 import { AgentCache } from '../../src/swarm/client/agent-cache.ts';
 import { startEc2 } from '../fakes/ec2/service.ts';
-import { ec2Stage } from './cloud-stage.ts';
+import { ec2Fixture } from './cloud-fixture.ts';
 import { expectError } from './expect-error.ts';
 import { stage } from './line.ts';
 
 test('status suggests starting the managers first, and doctor reports the problem', async () => {
-  using on = stage();
-  await on.belt('create', '512mb', 'mg[0:2]');
+  using cli = stage();
+  await cli.belt('create', '512mb', 'mg[0:2]');
   // Nothing listens on the in-memory cloud's machines.
   const managers = ['mg0', 'mg1', 'mg2'].map((name, at) => ({ name, id: `${at}`, address: `127.9.0.${at + 2}:2378` }));
-  new AgentCache(path.join(on.folder, '.belt/default/agents.json')).learnManagers(managers, 'mg0');
-  const status = await on.belt('swarm', 'status');
+  new AgentCache(path.join(cli.folder, '.belt/default/agents.json')).learnManagers(managers, 'mg0');
+  const status = await cli.belt('swarm', 'status');
   expect([status.exit, status.stderr]).toEqual([
     5,
     expect.stringMatching(
       /0 of 3 managers reachable, 2 needed.*\nnext: belt start 'mg\[0:2\]'\n {2}or: belt swarm restore latest --create --dry-run\n$/,
     ),
   ]);
-  const doctor = await on.belt('doctor');
+  const doctor = await cli.belt('doctor');
   expect([doctor.exit, doctor.stdout]).toEqual([1, expect.stringContaining('default: belt swarm status')]);
 });
 
 test('with a cloud firewall, suggests that the operator’s own address may be blocked', async () => {
   const fake = await startEc2({ publicAddress: () => '127.9.0.2' });
-  using on = ec2Stage(fake, ['us-east-1']);
+  using cli = ec2Fixture(fake, ['us-east-1']);
   try {
-    expect((await on.belt('create', '512mb', 'mg0', '--no-wait')).exit).toBe(0);
-    const cache = new AgentCache(path.join(on.folder, '.belt/default/agents.json'));
+    expect((await cli.belt('create', '512mb', 'mg0', '--no-wait')).exit).toBe(0);
+    const cache = new AgentCache(path.join(cli.folder, '.belt/default/agents.json'));
     cache.learnManagers([{ name: 'mg0', id: '0', address: '127.9.0.2:2378' }], 'mg0');
     expectError(
-      (await on.belt('swarm', 'status')).stderr,
+      (await cli.belt('swarm', 'status')).stderr,
       '0 of 1 managers reachable, 1 needed … your own IP address',
       [
         'belt start mg0',

@@ -21,9 +21,9 @@ test.each([
   ['three-regions', 'create mg[0:4]', '0 → 17 machines'],
 ])(
   '%s can be planned unmodified',
-  async (name, first, sum) => {
+  async (name, first, summary) => {
     const [digitalOcean, ec2] = [await startDigitalOcean({ token: 'right' }), await startEc2()];
-    const line = commandLine('', {
+    const cli = commandLine('', {
       DIGITALOCEAN_ACCESS_TOKEN: 'right',
       DIGITALOCEAN_API_URL: digitalOcean.apiUrl,
       AWS_ACCESS_KEY_ID: 'AKIAFAKE',
@@ -31,13 +31,13 @@ test.each([
       AWS_ENDPOINT_URL: ec2.url,
     });
     try {
-      writeFileSync(path.join(line.folder, 'belt.cluster.yml'), fileOf(name));
-      const { exit, stdout, stderr } = await line.belt('plan', '--progress', 'none');
+      writeFileSync(path.join(cli.folder, 'belt.cluster.yml'), fileOf(name));
+      const { exit, stdout, stderr } = await cli.belt('plan', '--progress', 'none');
       expect([exit, stderr]).toEqual([0, '']);
       expect(stdout.replace(/ {2,}/g, ' ')).toContain(` ${first} `);
-      expect(stdout).toContain(sum);
+      expect(stdout).toContain(summary);
     } finally {
-      line.remove();
+      cli.remove();
       await digitalOcean.close();
       await ec2.close();
     }
@@ -47,17 +47,17 @@ test.each([
 
 test('suggests the command that sets allow_from if the file omits it', async () => {
   const fake = await startDigitalOcean({ token: 'right' });
-  const line = commandLine('', { DIGITALOCEAN_ACCESS_TOKEN: 'right', DIGITALOCEAN_API_URL: fake.apiUrl });
+  const cli = commandLine('', { DIGITALOCEAN_ACCESS_TOKEN: 'right', DIGITALOCEAN_API_URL: fake.apiUrl });
   try {
     const file = fileOf('README.md').replace(/^allow_from.*\n/m, '');
-    writeFileSync(path.join(line.folder, 'belt.cluster.yml'), file);
-    const { stderr } = await line.belt('plan');
+    writeFileSync(path.join(cli.folder, 'belt.cluster.yml'), file);
+    const { stderr } = await cli.belt('plan');
     expect(stderr).toMatch(/\nnext: belt cluster new shop && belt cluster update allow_from=me\n$/);
-    await line.belt('cluster', 'new', 'shop');
-    await line.belt('cluster', 'update', 'allow_from=203.0.113.7');
-    expect(await line.belt('plan')).toMatchObject({ exit: 0 });
+    await cli.belt('cluster', 'new', 'shop');
+    await cli.belt('cluster', 'update', 'allow_from=203.0.113.7');
+    expect(await cli.belt('plan')).toMatchObject({ exit: 0 });
   } finally {
-    line.remove();
+    cli.remove();
     await fake.close();
   }
 }, 120_000);

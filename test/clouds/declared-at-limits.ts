@@ -22,11 +22,11 @@ import { BOOT_MS, callsOf, LIMITS_TAG, openStage, orderOf, type Stage } from './
 
 /** The cost of converging on the cluster file. */
 export interface Phase {
-  readonly what: string;
+  readonly title: string;
   /** The number of machines created. */
-  readonly made: number;
+  readonly created: number;
   /** The duration in virtual seconds. */
-  readonly took: number;
+  readonly seconds: number;
   /** The minimum duration that the cloud's rate limits allow for these calls, in seconds. */
   readonly floor: number;
   /** The time spent on boots and health checks in consecutive waves, in seconds. */
@@ -47,8 +47,8 @@ const NODE = {
 const STATES = { new: 'coming', active: 'there', off: 'off', error: 'broken', unknown: 'unknown' } as const;
 
 class DeclaredCluster {
-  made = 0;
-  readonly #stage: Stage;
+  created = 0;
+  readonly #fixture: Stage;
   readonly #pace: VirtualPace;
   readonly #signal = new AbortController().signal;
   /** The created machines by name, because the cloud's list may lag. */
@@ -58,8 +58,8 @@ class DeclaredCluster {
   #history: History = NO_HISTORY;
   #orders = 0;
 
-  constructor(stage: Stage, pace: VirtualPace) {
-    this.#stage = stage;
+  constructor(fixture: Stage, pace: VirtualPace) {
+    this.#fixture = fixture;
     this.#pace = pace;
   }
 
@@ -67,45 +67,45 @@ class DeclaredCluster {
   async apply(desired: DesiredState): Promise<void> {
     for (;;) {
       const now = this.#pace.now();
-      const { world, listed } = await this.#observe(desired, now);
-      const before = recordObservation(this.#history, world, listed, now);
-      const round = nextRound(desired, world, before, { now, attended: true, force: false });
+      const { observed, listed } = await this.#observe(desired, now);
+      const before = recordObservation(this.#history, observed, listed, now);
+      const round = nextRound(desired, observed, before, { now, attended: true, force: false });
       this.#history = recordRoundStart(before, round, now, 'here');
       if (round.steps.length === 0) {
         if (round.waits.length === 0) return;
         const soonest = Math.min(...round.waits.map(({ forMs }) => forMs ?? Infinity));
         if (soonest === Infinity) throw new Error(round.waits.map(({ why }) => why).join('; '));
-        await this.#pace.sleep(pollDelayMs(soonest, world.members.size), this.#signal);
+        await this.#pace.sleep(pollDelayMs(soonest, observed.members.size), this.#signal);
         continue;
       }
       await this.#execute(desired, round);
-      const results = { refused: {}, taken: [], unmade: [], troubles: {} };
+      const results = { refused: {}, hadCapacity: [], notCreated: [], joinFailures: {} };
       this.#history = recordRoundEnd(this.#history, results, this.#pace.now());
     }
   }
 
-  async #observe(desired: DesiredState, now: number): Promise<{ world: ObservedState; listed: Set<string> }> {
+  async #observe(desired: DesiredState, now: number): Promise<{ observed: ObservedState; listed: Set<string> }> {
     const listed = new Map(
-      (await this.#stage.driver.list(LIMITS_TAG, this.#signal)).map((machine) => [machine.id, machine]),
+      (await this.#fixture.driver.list(LIMITS_TAG, this.#signal)).map((machine) => [machine.id, machine]),
     );
     const members = new Map<string, ObservedMember>();
     for (const name of desired.groups.flatMap(({ names }) => names)) {
-      const made = this.#machines.get(name);
-      if (made === undefined) continue;
-      const machine = listed.get(made.id);
+      const record = this.#machines.get(name);
+      if (record === undefined) continue;
+      const machine = listed.get(record.id);
       const node = this.#nodes.get(name);
       members.set(name, {
         name,
-        place: made.region,
+        place: record.region,
         machine: machine === undefined ? 'coming' : STATES[machine.status],
-        ageMs: now - Date.parse(made.createdAt ?? ''),
-        mark: made.tags[SPEC_TAG] ?? null,
+        ageMs: now - Date.parse(record.createdAt ?? ''),
+        mark: record.tags[SPEC_TAG] ?? null,
         node: node === undefined ? null : { ...NODE, memberMs: now - node.since, labels: {} },
       });
     }
     const voters = [...this.#nodes].flatMap(([name, { voter }]) => (voter ? [name] : []));
     const names = new Set([...listed.values()].map(({ name }) => name));
-    return { world: { voters, reachable: voters, leader: this.#leader, members }, listed: names };
+    return { observed: { voters, reachable: voters, leader: this.#leader, members }, listed: names };
   }
 
   async #execute(desired: DesiredState, { steps }: Round): Promise<void> {
@@ -126,18 +126,18 @@ class DeclaredCluster {
   async #create(desired: DesiredState, on: readonly string[]): Promise<void> {
     const mark = desired.groups.find(({ names }) => names.includes(on[0] ?? ''))?.mark ?? '';
     const id = String((this.#orders += 1)).padStart(32, '0');
-    const order = orderOf(this.#stage, on, id, { [SPEC_TAG]: mark });
-    for await (const created of this.#stage.driver.create(order, this.#signal)) {
+    const order = orderOf(this.#fixture, on, id, { [SPEC_TAG]: mark });
+    for await (const created of this.#fixture.driver.create(order, this.#signal)) {
       if ('failed' in created) throw created.error;
       // Use the local time, which may differ from the cloud's clock.
       this.#machines.set(created.name, { ...created, createdAt: new Date(this.#pace.now()).toISOString() });
-      this.made += 1;
+      this.created += 1;
     }
   }
 
   async #destroy(on: readonly string[]): Promise<void> {
     const ids = on.flatMap((name) => this.#machines.get(name)?.id ?? []);
-    for (const outcome of await this.#stage.driver.destroy(ids, this.#signal)) if (!outcome.ok) throw outcome.error;
+    for (const outcome of await this.#fixture.driver.destroy(ids, this.#signal)) if (!outcome.ok) throw outcome.error;
     for (const name of on) this.#machines.delete(name);
   }
 }
@@ -153,50 +153,50 @@ function fileOf(count: number, size: string): DesiredState {
 /** Declares `first` workers, scales to `more`, then changes their size. Yields each phase when it ends. */
 export async function* declareAtLimits(cloud: string, first: number, more: number): AsyncGenerator<Phase> {
   const pace = virtualPace();
-  const stage = await openStage(cloud, pace);
-  const cluster = new DeclaredCluster(stage, pace);
-  const live = async (what: string, count: number, size: string, waves: number): Promise<Phase> => {
+  const fixture = await openStage(cloud, pace);
+  const cluster = new DeclaredCluster(fixture, pace);
+  const runPhase = async (title: string, count: number, size: string, waves: number): Promise<Phase> => {
     const desired = fileOf(count, size);
-    const here = desired.groups.map((group) => ({ ...group, regions: [stage.region] }));
-    const [made, floor, calls, throttled] = [
-      cluster.made,
-      stage.floor(cluster.made),
-      callsOf(stage.calls),
-      stage.throttled(),
+    const regionalGroups = desired.groups.map((group) => ({ ...group, regions: [fixture.region] }));
+    const [createdBefore, floor, calls, throttled] = [
+      cluster.created,
+      fixture.floor(cluster.created),
+      callsOf(fixture.calls),
+      fixture.throttled(),
     ];
     const began = pace.now();
-    await cluster.apply({ ...desired, groups: here });
+    await cluster.apply({ ...desired, groups: regionalGroups });
     return {
-      what,
-      made: cluster.made - made,
-      took: (pace.now() - began) / 1000,
-      floor: stage.floor(cluster.made) - floor,
+      title,
+      created: cluster.created - createdBefore,
+      seconds: (pace.now() - began) / 1000,
+      floor: fixture.floor(cluster.created) - floor,
       waves,
-      calls: callsOf(stage.calls) - calls,
-      throttled: stage.throttled() - throttled,
+      calls: callsOf(fixture.calls) - calls,
+      throttled: fixture.throttled() - throttled,
     };
   };
   try {
     // An Azure create completes only after boot, so the network, managers and workers are created in sequence.
     const boots = cloud === 'azure' ? 3 : 1;
-    yield await live(`${first} declared`, first, 'small', (boots * BOOT_MS) / 1000);
-    yield await live(`scaled to ${more}`, more, 'small', BOOT_MS / 1000);
+    yield await runPhase(`${first} declared`, first, 'small', (boots * BOOT_MS) / 1000);
+    yield await runPhase(`scaled to ${more}`, more, 'small', BOOT_MS / 1000);
     // The canary, then 10% at a time. Each wave boots, passes its health check, and ends when the old machines are
     // gone.
     const waves = 1 + Math.ceil((more - 1) / Math.max(1, Math.floor(more / 10)));
     const goneMs = ['azure', 'digitalocean'].includes(cloud) ? BOOT_MS : 0;
-    yield await live('exchanged in waves', more, 'large', (waves * (BOOT_MS + HEALTHY_MS + goneMs)) / 1000);
+    yield await runPhase('exchanged in waves', more, 'large', (waves * (BOOT_MS + HEALTHY_MS + goneMs)) / 1000);
   } finally {
-    await stage.close();
+    await fixture.close();
     pace.close();
   }
 }
 
 /** Returns a phase's problems: it took longer than limits and waves explain, or more than one call was throttled. */
-export function faultsOf({ took, floor, waves, throttled }: Phase): string[] {
+export function problemsOf({ seconds, floor, waves, throttled }: Phase): string[] {
   const max = (floor + waves) * 1.2 + 10;
   return [
-    ...(took <= max ? [] : [`took ${took.toFixed(0)} s, expected at most ${max.toFixed(0)} s`]),
+    ...(seconds <= max ? [] : [`took ${seconds.toFixed(0)} s, expected at most ${max.toFixed(0)} s`]),
     ...(throttled <= 1 ? [] : [`${throttled} calls were throttled`]),
   ];
 }

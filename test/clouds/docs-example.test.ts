@@ -15,13 +15,13 @@ import { commandLine } from './command-line.ts';
 
 const PAGE = readFileSync(new URL('../../docs/getting-started.md', import.meta.url), 'utf8');
 const BIN = new URL('../../bin', import.meta.url).pathname;
-const ends: (() => unknown)[] = [];
+const cleanups: (() => unknown)[] = [];
 afterAll(async () => {
-  for (const end of ends) await end();
+  for (const cleanup of cleanups) await cleanup();
 });
 
 /** Returns the commands of the code block that starts by exporting the token. */
-function sessionLines(): string[] {
+function exampleCommands(): string[] {
   const [, block = ''] = /^export DIGITALOCEAN_ACCESS_TOKEN=\.\.\.\n([^`]+)```/m.exec(PAGE) ?? [];
   return block.split('\n').flatMap((line) => line.trim() || []);
 }
@@ -30,20 +30,20 @@ test('every command of the cloud example succeeds', async () => {
   const fake = await startDigitalOcean({ token: 'right' });
   const echo = createServer((_request, reply) => void reply.end('203.0.113.7\n')).listen(0, '127.0.0.1');
   await once(echo, 'listening');
-  const line = commandLine('', {
+  const cli = commandLine('', {
     DIGITALOCEAN_ACCESS_TOKEN: 'right',
     DIGITALOCEAN_API_URL: fake.apiUrl,
     BELT_ADDRESS_ECHO: `http://127.0.0.1:${(echo.address() as AddressInfo).port}/`,
   });
-  ends.push(
-    () => line.remove(),
+  cleanups.push(
+    () => cli.remove(),
     () => fake.close(),
     () => echo.close(),
   );
-  const lines = sessionLines();
-  expect(lines.length).toBeGreaterThan(6);
-  const env = { ...line.env, PATH: `${BIN}:${line.env['PATH']}` };
-  for (const typed of lines) await promisify(execFile)('bash', ['-c', typed], { cwd: line.folder, env });
+  const commands = exampleCommands();
+  expect(commands.length).toBeGreaterThan(6);
+  const env = { ...cli.env, PATH: `${BIN}:${cli.env['PATH']}` };
+  for (const command of commands) await promisify(execFile)('bash', ['-c', command], { cwd: cli.folder, env });
   const names = [...fake.account.droplets.values()].map(({ name }) => name).sort();
   expect(names).toEqual(['copy1', 'copy2', 'copy3', 'mg0', 'mg1', 'mg2', 'node1', 'node2', 'node3', 'node4']);
   const sources = JSON.stringify([...fake.account.firewalls.values()]);
@@ -55,16 +55,16 @@ test('every command of the cloud example succeeds', async () => {
 
 test('create fails early at a cloud’s firewall rule limit, and suggests a command that works', async () => {
   const fake = await startEc2();
-  const line = ec2Line(fake, '', ['eu-west-1', 'us-east-1']);
-  ends.push(
-    () => line.remove(),
+  const cli = ec2Line(fake, '', ['eu-west-1', 'us-east-1']);
+  cleanups.push(
+    () => cli.remove(),
     () => fake.close(),
   );
-  const words = ['create', '1gb', 'mg0,node[1:150]', '--region', 'eu-west-1,us-east-1'];
-  const refused = await line.belt(...words);
+  const args = ['create', '1gb', 'mg0,node[1:150]', '--region', 'eu-west-1,us-east-1'];
+  const refused = await cli.belt(...args);
   expect(refused).toMatchObject({ exit: 2 });
   expect(refused.stderr).toContain('belt cluster update members_from=anywhere');
   expect(fake.region('us-east-1').instances.size).toBe(0);
-  await line.belt('cluster', 'update', 'members_from=anywhere');
-  expect(await line.belt(...words, '--no-wait')).toMatchObject({ exit: 0 });
+  await cli.belt('cluster', 'update', 'members_from=anywhere');
+  expect(await cli.belt(...args, '--no-wait')).toMatchObject({ exit: 0 });
 }, 120_000);

@@ -20,7 +20,7 @@ export interface AnyCloud {
   /** The name of the required credential variable. */
   readonly secret: string;
   readonly region: string;
-  readonly elsewhere: string;
+  readonly otherRegion: string;
   /** Sets the account's quota, in machines of the smallest type. Null if belt cannot read the quota. */
   readonly limitTo: ((max: number) => void) | null;
   /** Counts the billed machines. */
@@ -38,7 +38,7 @@ async function digitalocean(limitScale = 1): Promise<AnyCloud> {
     block: [],
     secret: 'DIGITALOCEAN_ACCESS_TOKEN',
     region: 'nyc3',
-    elsewhere: 'sgp1',
+    otherRegion: 'sgp1',
     limitTo: (max) => void ((fake.account.options as { dropletLimit: number }).dropletLimit = max),
     machines: () => fake.account.droplets.size,
     close: fake.close,
@@ -55,7 +55,7 @@ async function ec2(limitScale = 1): Promise<AnyCloud> {
     block: [],
     secret: 'AWS_SECRET_ACCESS_KEY',
     region: regions[0],
-    elsewhere: regions[1],
+    otherRegion: regions[1],
     limitTo: null,
     machines: () =>
       regions.flatMap((name) => [...fake.region(name).instances.values()]).filter((one) => one.target !== 'terminated')
@@ -84,7 +84,7 @@ async function azure(limitScale = 1): Promise<AnyCloud> {
     block: [],
     secret: 'AZURE_CLIENT_SECRET',
     region: 'swedencentral',
-    elsewhere: 'eastus',
+    otherRegion: 'eastus',
     limitTo: (max) => void ((fake.subscription.options as { coreQuota: number }).coreQuota = max),
     machines: () =>
       fake.subscription.list(null, 'Microsoft.Compute/virtualMachines').filter((one) => one.goneAtMs === null).length,
@@ -110,7 +110,7 @@ async function openstack(): Promise<AnyCloud> {
     block: ['image: debian-13'],
     secret: 'OS_PASSWORD',
     region: 'RegionOne',
-    elsewhere: 'RegionTwo',
+    otherRegion: 'RegionTwo',
     limitTo: (max) => void (fake.settings.instances = max),
     machines: () => fake.servers().length,
     close: fake.close,
@@ -126,7 +126,7 @@ async function hetzner(limitScale = 1): Promise<AnyCloud> {
     block: [],
     secret: 'HCLOUD_TOKEN',
     region: 'fsn1',
-    elsewhere: 'ash',
+    otherRegion: 'ash',
     limitTo: null,
     machines: () => fake.project.all('servers').length,
     close: fake.close,

@@ -28,14 +28,14 @@ const CLUSTER = { cluster: 'c', clusterId: '0123456789abcdef0123456789abcdef' };
 const { signal } = new AbortController();
 const allow_from = ['203.0.113.7'];
 
-interface Stage {
+interface Fixture {
   readonly fake: RunningFake;
   readonly driver: Driver;
   readonly region: string;
   readonly types: readonly [string, string];
 }
 
-const STAGES: Readonly<Record<string, (pace: VirtualPace) => Promise<Stage>>> = {
+const FIXTURES: Readonly<Record<string, (pace: VirtualPace) => Promise<Fixture>>> = {
   async digitalocean(pace) {
     const fake = await startDigitalOcean({ clock: pace.now, bootMs: 3_000, token: 'right' });
     const options = v.parse(DigitalOceanOptions, { token: 'right', api_url: fake.apiUrl, allow_from });
@@ -55,8 +55,8 @@ const STAGES: Readonly<Record<string, (pace: VirtualPace) => Promise<Stage>>> = 
     const ca_file = path.join(folder, 'ca.pem');
     writeFileSync(ca_file, fake.ca);
     const login = { subscription_id: FAKE_SUBSCRIPTION, tenant_id: FAKE_TENANT, client_id: 'c', ca_file };
-    const places = { client_secret: 'fake-secret', endpoint: fake.url, authority_host: fake.url };
-    const driver = createAzure(v.parse(AzureOptions, { ...login, ...places, allow_from }), {
+    const endpoints = { client_secret: 'fake-secret', endpoint: fake.url, authority_host: fake.url };
+    const driver = createAzure(v.parse(AzureOptions, { ...login, ...endpoints, allow_from }), {
       pace,
       operationPollMs: 20,
     });
@@ -70,11 +70,11 @@ const STAGES: Readonly<Record<string, (pace: VirtualPace) => Promise<Stage>>> = 
 
 type Results = readonly (Created | Outcome)[];
 
-async function create({ driver, region, types }: Stage, pace: VirtualPace): Promise<Results> {
+async function create({ driver, region, types }: Fixture, pace: VirtualPace): Promise<Results> {
   const created: Created[] = [];
   const machines = ['node1', 'node2', 'node3'].map((name) => ({ name, region, zone: null }));
   const key = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIKlPcpBnzv3sGwrkISTvVVkZvjlPZ3gMUmfe1AzkpYP9 t';
-  const what = {
+  const spec = {
     type: types[0],
     memoryMb: 1024,
     image: null,
@@ -83,7 +83,7 @@ async function create({ driver, region, types }: Stage, pace: VirtualPace): Prom
     tags: {},
     spot: false,
   };
-  for await (const one of driver.create({ ...CLUSTER, id: 'b'.repeat(32), machines, ...what }, signal))
+  for await (const one of driver.create({ ...CLUSTER, id: 'b'.repeat(32), machines, ...spec }, signal))
     created.push(one);
   await pace.sleep(20_000, signal);
   return created;
@@ -91,9 +91,9 @@ async function create({ driver, region, types }: Stage, pace: VirtualPace): Prom
 
 const idsOf = (machines: readonly Machine[]): string[] => machines.map(({ id }) => id);
 const COMMANDS: Readonly<
-  Record<string, (fixture: Stage, existing: readonly Machine[], pace: VirtualPace) => Promise<Results>>
+  Record<string, (fixture: Fixture, existing: readonly Machine[], pace: VirtualPace) => Promise<Results>>
 > = {
-  create: (fixture, _there, pace) => create(fixture, pace),
+  create: (fixture, _existing, pace) => create(fixture, pace),
   stop: ({ driver }, existing) => driver.power(idsOf(existing), 'stop', signal),
   resize: ({ driver, types }, existing) => driver.resize(idsOf(existing), types[1], signal),
   rm: ({ driver }, existing) => driver.destroy(idsOf(existing), signal),
@@ -108,7 +108,7 @@ const FAULTS: Readonly<Record<string, FaultKind>> = {
 /** Returns the reported failures and the resulting machines. */
 async function outcomeAfter(cloud: string, command: string, fault: FaultKind | null): Promise<unknown> {
   const pace = virtualPace();
-  const fixture = await (STAGES[cloud] as (typeof STAGES)[string])(pace);
+  const fixture = await (FIXTURES[cloud] as (typeof FIXTURES)[string])(pace);
   try {
     if (command !== 'create') await create(fixture, pace);
     const existing = command === 'create' ? [] : await fixture.driver.list(CLUSTER, signal);
@@ -130,7 +130,7 @@ async function outcomeAfter(cloud: string, command: string, fault: FaultKind | n
   }
 }
 
-describe.each(Object.keys(STAGES))('%s', (cloud) => {
+describe.each(Object.keys(FIXTURES))('%s', (cloud) => {
   test.each(Object.keys(COMMANDS))(
     '%s',
     async (command) => {

@@ -6,36 +6,36 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
-import { cloudStage } from '../cli/cloud-stage.ts';
+import { cloudFixture } from '../cli/cloud-fixture.ts';
 import type { Result, Stage } from '../cli/line.ts';
 import { commandLine } from './command-line.ts';
 import { type AnyCloud, EVERY_CLOUD } from './every-cloud.ts';
 
 describe.each(Object.entries(EVERY_CLOUD))('on %s', (_name, start) => {
   let cloud: AnyCloud;
-  let on: Stage;
-  const belt = (line: string): Promise<Result> => on.belt(...line.split(' '));
+  let cli: Stage;
+  const belt = (command: string): Promise<Result> => cli.belt(...command.split(' '));
   const config = (more: readonly string[]): string =>
     `driver: ${cloud.driver}\n${cloud.driver}:\n${[`region: ${cloud.region}`, ...cloud.block, ...more].map((line) => `  ${line}\n`).join('')}`;
   /** Runs a command as another user, with a different configuration or environment. */
-  const elsewhere = async (more: readonly string[], env: object, line: string): Promise<Result> => {
-    using other = cloudStage(config(more), { ...cloud.env, ...env });
+  const runAsOtherUser = async (more: readonly string[], env: object, command: string): Promise<Result> => {
+    using other = cloudFixture(config(more), { ...cloud.env, ...env });
     await other.belt('cluster', 'new', 'other');
-    return await other.belt(...line.split(' '));
+    return await other.belt(...command.split(' '));
   };
   beforeAll(async () => {
     cloud = await start();
-    const regions = cloud.driver === 'ec2' ? [`regions: [${cloud.region},${cloud.elsewhere}]`] : [];
-    on = cloudStage(config(['allow_from: 203.0.113.7', ...regions]), cloud.env);
+    const regions = cloud.driver === 'ec2' ? [`regions: [${cloud.region},${cloud.otherRegion}]`] : [];
+    cli = cloudFixture(config(['allow_from: 203.0.113.7', ...regions]), cloud.env);
   });
   afterAll(async () => {
-    on[Symbol.dispose]();
+    cli[Symbol.dispose]();
     await cloud.close();
   });
 
   test('reports all argument and configuration errors at once, without calling the cloud', async () => {
     const callCount = cloud.fake.calls.size;
-    const output = await elsewhere([], { [cloud.secret]: '' }, 'create 512mb node[1: --timeout soon');
+    const output = await runAsOtherUser([], { [cloud.secret]: '' }, 'create 512mb node[1: --timeout soon');
     expect([output.exit, cloud.fake.calls.size]).toEqual([2, callCount]);
     expect(output.stderr).toMatch(/^belt: Found 4 problems\. Nothing was changed\.\n/);
     for (const part of ['"[" is not closed', "'soon' for --timeout", 'allow_from', cloud.secret])
@@ -43,7 +43,7 @@ describe.each(Object.entries(EVERY_CLOUD))('on %s', (_name, start) => {
   });
 
   test('suggests the command that sets a missing allow_from', async () => {
-    const output = await elsewhere([], {}, 'create 1gb node1');
+    const output = await runAsOtherUser([], {}, 'create 1gb node1');
     expect([output.exit, output.stderr]).toEqual([
       2,
       expect.stringMatching(/\nnext: belt cluster update allow_from=me\n$/),
@@ -51,7 +51,7 @@ describe.each(Object.entries(EVERY_CLOUD))('on %s', (_name, start) => {
   });
 
   test('waiting for machines without credentials fails at once', async () => {
-    const output = await elsewhere(
+    const output = await runAsOtherUser(
       ['allow_from: 203.0.113.7'],
       { [cloud.secret]: '' },
       'status --wait active=3 --timeout 1h',
@@ -81,8 +81,11 @@ describe.each(Object.entries(EVERY_CLOUD))('on %s', (_name, start) => {
   test('refuses an unavailable size, in a dry run too', async () => {
     const output = await belt('create 1tb node1 --dry-run');
     expect([output.exit, output.stderr]).toEqual([1, expect.stringMatching(/1048576 MB.*\nnext: belt sizes\n$/s)]);
-    const word = await belt('create enormous node1 --dry-run');
-    expect([word.exit, word.stderr]).toEqual([2, expect.stringMatching(/not a memory size.*\nnext: belt sizes\n$/s)]);
+    const invalidSize = await belt('create enormous node1 --dry-run');
+    expect([invalidSize.exit, invalidSize.stderr]).toEqual([
+      2,
+      expect.stringMatching(/not a memory size.*\nnext: belt sizes\n$/s),
+    ]);
   });
 
   test('refuses an unknown image, in a dry run too', async () => {
@@ -99,7 +102,7 @@ describe.each(Object.entries(EVERY_CLOUD))('on %s', (_name, start) => {
   });
 
   test('accepts credentials with surrounding spaces and a newline', async () => {
-    const output = await elsewhere(
+    const output = await runAsOtherUser(
       ['allow_from: 203.0.113.7'],
       { [cloud.secret]: ` ${cloud.env[cloud.secret]}\r\n` },
       'create 1gb node1 --dry-run',
@@ -108,10 +111,10 @@ describe.each(Object.entries(EVERY_CLOUD))('on %s', (_name, start) => {
   });
 
   test('lists a machine that was created in another region', async () => {
-    const created = await belt(`create 1gb far1 --region ${cloud.elsewhere}`);
+    const created = await belt(`create 1gb far1 --region ${cloud.otherRegion}`);
     expect(created.exit).toBe(0);
     await belt(`cluster update region=${cloud.region}`);
-    expect((await belt('ls')).stdout).toMatch(new RegExp(`^far1 .* ${cloud.elsewhere} .* active$`, 'm'));
+    expect((await belt('ls')).stdout).toMatch(new RegExp(`^far1 .* ${cloud.otherRegion} .* active$`, 'm'));
     expect(cloud.machines()).toBe(1);
   });
 
@@ -146,14 +149,14 @@ describe.each(Object.entries(EVERY_CLOUD))('on %s', (_name, start) => {
         value.replace(/https?:\/\/127\.0\.0\.1/, 'https://cloud.invalid'),
       ]),
     );
-    const line = commandLine(config(['allow_from: 203.0.113.7']), { ...env, HTTP_PROXY: url, HTTPS_PROXY: url });
+    const proxied = commandLine(config(['allow_from: 203.0.113.7']), { ...env, HTTP_PROXY: url, HTTPS_PROXY: url });
     try {
-      const running = line.start('create', '1gb', 'node1', '--dry-run');
+      const running = proxied.start('create', '1gb', 'node1', '--dry-run');
       await expect.poll(() => seen.join(' '), { timeout: 20_000, interval: 20 }).toContain('cloud.invalid');
       running.child.kill('SIGINT');
       await running.ended;
     } finally {
-      line.remove();
+      proxied.remove();
       proxy.close();
     }
   });

@@ -10,7 +10,7 @@ import path from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 
 import { EVERY_CLOUD } from './every-cloud.ts';
-import { figures, runScript, type Session } from './terminal-script.ts';
+import { summarize, runScript, type Session } from './terminal-script.ts';
 
 const LOCAL = `
 belt --version
@@ -72,14 +72,14 @@ afterAll(() => {
 });
 
 function expectNoErrors(name: string, session: Session): void {
-  console.log(figures(name, session));
-  expect(session.errors.map(({ line, exit, says }) => `${line}: exit ${exit}: ${says}`)).toEqual([]);
+  console.log(summarize(name, session));
+  expect(session.errors.map(({ command, exit, output }) => `${command}: exit ${exit}: ${output}`)).toEqual([]);
 }
 
 test('on this computer', async () => {
   const session = await runScript(LOCAL, folder, { BELT_LOCAL_HOME: path.join(folder, 'machines') });
   expectNoErrors('local', session);
-  const output = session.typed.find(({ line }) => line === 'belt swarm status')?.says;
+  const output = session.results.find(({ command }) => command === 'belt swarm status')?.output;
   expect(output).toMatch(/^Leader: mg[12]\nManagers: 2 of 3 reachable/m);
 }, 300_000);
 

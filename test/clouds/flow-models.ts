@@ -76,13 +76,13 @@ export function digitalOceanPasses({ account }: DigitalOceanFake, privateOf: (dr
   return ({ source, to, protocol, port }) => {
     const target = droplets.find(({ id }) => privateOf(id) === to);
     const sender = droplets.find(({ id }) => privateOf(id) === source);
-    const before = [...account.firewalls.values()].filter(
+    const attached = [...account.firewalls.values()].filter(
       (firewall) =>
         (firewall['tags'] as string[]).some((tag) => target?.tags.includes(tag)) ||
         (firewall['droplet_ids'] as number[]).includes(target?.id ?? -1),
     );
-    if (before.length === 0) return true;
-    return before
+    if (attached.length === 0) return true;
+    return attached
       .flatMap((firewall) => firewall['inbound_rules'] as Inbound[])
       .some(({ protocol: ruleProtocol, ports = '0', sources }) => {
         const [first = '0', last = first] = ports === 'all' ? ['0'] : ports.split('-');
@@ -132,7 +132,7 @@ export function azurePasses({ subscription }: AzureFake, space: string): Passes 
     .sort((a, b) => a.priority - b.priority);
   const all = (rule: SecurityRule, one: string): string[] =>
     [rule[one] ?? [], rule[`${one}es`] ?? rule[`${one}s`] ?? []].flat() as string[];
-  const holds = (prefixes: string[], address: string): boolean =>
+  const matches = (prefixes: string[], address: string): boolean =>
     prefixes.some((prefix) => {
       if (prefix === '*') return true;
       if (prefix === 'VirtualNetwork') return isWithin(address, space);
@@ -142,8 +142,8 @@ export function azurePasses({ subscription }: AzureFake, space: string): Passes 
     rules.find(
       (rule) =>
         (rule.protocol === '*' || rule.protocol.toLowerCase() === protocol) &&
-        holds(all(rule, 'sourceAddressPrefix'), source) &&
-        holds(all(rule, 'destinationAddressPrefix'), to) &&
+        matches(all(rule, 'sourceAddressPrefix'), source) &&
+        matches(all(rule, 'destinationAddressPrefix'), to) &&
         all(rule, 'destinationPortRange').some((range) => {
           const [first = '', last = first] = range.split('-');
           return range === '*' || (port >= Number(first) && port <= Number(last));

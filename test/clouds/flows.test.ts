@@ -30,46 +30,54 @@ import {
 
 const OPERATOR = '203.0.113.7';
 const OUTSIDER = '198.51.100.9';
-const ends: (() => unknown)[] = [];
+const cleanups: (() => unknown)[] = [];
 afterAll(async () => {
-  for (const end of ends) await end();
+  for (const cleanup of cleanups) await cleanup();
 });
 
 /** An operation's context, and a function that runs belt commands in this process and returns their exit code. */
-interface Session {
+interface Fixture {
   readonly ctx: Context;
-  readonly typed: (...words: string[]) => Promise<number>;
+  readonly belt: (...args: string[]) => Promise<number>;
 }
 
 /** Creates three managers and two workers, and only applies the firewall rules of `swarm form` and `swarm join`. */
-async function formed(line: CommandLine): Promise<Session> {
-  ends.push(() => line.remove());
-  const env = { ...line.env, AZURE_CA_FILE: path.join(line.folder, 'ca.pem') };
-  const ports = { cwd: line.folder, env, now: Date.now, signal: AbortSignal.timeout(100_000) };
+async function formed(cli: CommandLine): Promise<Fixture> {
+  cleanups.push(() => cli.remove());
+  const env = { ...cli.env, AZURE_CA_FILE: path.join(cli.folder, 'ca.pem') };
+  const ports = { cwd: cli.folder, env, now: Date.now, signal: AbortSignal.timeout(100_000) };
   const actual: string[] = [];
   const terminal = {
     stdout: { write: () => true },
     stderr: { write: (text: unknown) => actual.push(String(text)) },
     stdin: null,
   };
-  const typed = (...words: string[]): Promise<number> => run(words, terminal, ports, 'test');
-  const exit = await typed('create', '2gb', 'mg[0:2],node[1:2]');
+  const belt = (...args: string[]): Promise<number> => run(args, terminal, ports, 'test');
+  const exit = await belt('create', '2gb', 'mg[0:2],node[1:2]');
   expect([exit, exit === 0 ? [] : actual]).toEqual([0, []]);
   const ui = createUi({ ...terminal, json: false, debug: false, yes: true, color: false });
   const ctx = new Context(ports, ui, { json: false, debug: false, yes: true } as never, 'swarm form');
   await ctx.change(({ store }) =>
     openPaths(ctx, store, { managers: ['mg0', 'mg1', 'mg2'], joining: ['node1', 'node2'] }),
   );
-  return { ctx, typed };
+  return { ctx, belt };
 }
 
 /** Asserts the allowed and blocked flows, which are the same on every cloud that filters its private networks. */
 function checkFlows(machines: Record<string, Machine>, passes: Passes, isOpenInside: boolean): void {
   const at = (name: string): string => machines[name]?.privateIpv4 ?? '';
-  const wrong: string[] = [];
-  const probe = (isWanted: boolean, from: string, source: string, to: string, port: number, protocol = 'tcp'): void => {
+  const mismatches: string[] = [];
+  const probe = (
+    isExpected: boolean,
+    from: string,
+    source: string,
+    to: string,
+    port: number,
+    protocol = 'tcp',
+  ): void => {
     const actual = passes({ source, to: at(to), protocol: protocol as 'tcp' | 'udp', port });
-    if (actual !== isWanted) wrong.push(`${from} → ${to} ${port}/${protocol} ${actual ? 'passes' : 'is dropped'}`);
+    if (actual !== isExpected)
+      mismatches.push(`${from} → ${to} ${port}/${protocol} ${actual ? 'passes' : 'is dropped'}`);
   };
   const names = ['mg0', 'mg1', 'mg2', 'node1', 'node2'];
   for (const to of names) {
@@ -84,23 +92,23 @@ function checkFlows(machines: Record<string, Machine>, passes: Passes, isOpenIns
       for (const port of [22, 2375, 2376]) probe(isOpenInside, from, at(from), to, port);
     }
   }
-  expect(wrong).toEqual([]);
+  expect(mismatches).toEqual([]);
 }
 
 /** The address of a client of the published services. */
-const GUEST = '192.0.2.5';
+const CLIENT = '192.0.2.5';
 
 /**
  * Asserts that service ports open to their clients and close again, and that an operator's new address replaces the old
  * one.
  */
-async function followsConfiguration({ ctx, typed }: Session, probe: () => Passes | Promise<Passes>): Promise<void> {
+async function followsConfiguration({ ctx, belt }: Fixture, probe: () => Passes | Promise<Passes>): Promise<void> {
   const { machines } = ctx.cluster().state;
   const apply = async (...keys: string[]): Promise<string[]> => {
-    expect([await typed('cluster', 'update', ...keys), await typed('network', 'apply')]).toEqual([0, 0]);
+    expect([await belt('cluster', 'update', ...keys), await belt('network', 'apply')]).toEqual([0, 0]);
     const passes = await probe();
     const to = machines['node1']?.privateIpv4 ?? '';
-    return [GUEST, OUTSIDER, OPERATOR].flatMap((source) =>
+    return [CLIENT, OUTSIDER, OPERATOR].flatMap((source) =>
       ['22/tcp', '80/tcp', '443/tcp', '5005/udp', '5011/udp'].flatMap((port) => {
         const [number, protocol] = port.split('/');
         return passes({ source, to, protocol: protocol as 'tcp', port: Number(number) }) ? `${source} ${port}` : [];
@@ -108,21 +116,21 @@ async function followsConfiguration({ ctx, typed }: Session, probe: () => Passes
     );
   };
   expect(await apply('open=80,5000:5010/udp', 'open_from=192.0.2.0/24', `allow_from=${OUTSIDER}`)).toEqual([
-    `${GUEST} 80/tcp`,
-    `${GUEST} 5005/udp`,
+    `${CLIENT} 80/tcp`,
+    `${CLIENT} 5005/udp`,
     `${OUTSIDER} 22/tcp`,
   ]);
   // No manager is reachable to report labels, so record node1 as the last known labeled node.
   await ctx.change(({ store }) => store.change((state) => void (state.openNodes = ['node1'])));
-  expect(await apply('open_on=tier=web')).toContain(`${GUEST} 80/tcp`);
+  expect(await apply('open_on=tier=web')).toContain(`${CLIENT} 80/tcp`);
   const passes = await probe();
   const open = Object.values(machines).filter(({ privateIpv4 }) =>
-    passes({ source: GUEST, to: privateIpv4 ?? '', protocol: 'tcp', port: 80 }),
+    passes({ source: CLIENT, to: privateIpv4 ?? '', protocol: 'tcp', port: 80 }),
   );
   expect(open.map(({ name }) => name)).toEqual(['node1']);
   await ctx.change(({ store }) => store.change((state) => void (state.openNodes = ['node2'])));
   expect(await apply('open_on=tier=web')).toEqual([`${OUTSIDER} 22/tcp`]);
-  expect(await apply('open_on=')).toContain(`${GUEST} 80/tcp`);
+  expect(await apply('open_on=')).toContain(`${CLIENT} 80/tcp`);
   expect(await apply('open=')).toEqual([`${OUTSIDER} 22/tcp`]);
   // Members of one network connect to each other's mesh port by private address.
   await apply('network=mesh');
@@ -132,21 +140,21 @@ async function followsConfiguration({ ctx, typed }: Session, probe: () => Passes
 }
 
 async function expectFlows(
-  line: CommandLine,
+  cli: CommandLine,
   passes: (machines: readonly Machine[]) => Passes | Promise<Passes>,
   { isOpenInside = false } = {},
 ): Promise<void> {
-  const session = await formed(line);
-  const { machines } = session.ctx.cluster().state;
+  const fixture = await formed(cli);
+  const { machines } = fixture.ctx.cluster().state;
   const probe = (): Passes | Promise<Passes> => passes(Object.values(machines));
   checkFlows(machines, await probe(), isOpenInside);
-  await followsConfiguration(session, probe);
+  await followsConfiguration(fixture, probe);
 }
 
 describe('traffic allowed by cloud firewalls', () => {
   test('on EC2', async () => {
     const fake = await startEc2();
-    ends.push(() => fake.close());
+    cleanups.push(() => fake.close());
     await expectFlows(ec2Line(fake), () => ec2Passes(fake.url, 'eu-west-1'));
   }, 120_000);
 
@@ -154,7 +162,7 @@ describe('traffic allowed by cloud firewalls', () => {
     'on moto',
     async () => {
       const moto = await startMoto();
-      ends.push(() => moto.close());
+      cleanups.push(() => moto.close());
       await expectFlows(motoLine(moto), () => ec2Passes(moto.url, moto.region));
     },
     120_000,
@@ -165,7 +173,7 @@ describe('traffic allowed by cloud firewalls', () => {
     const inside = (range: string): string => range.replace(/\.0\/\d+$/, `.${(last += 1)}`);
     const addresses = (range: string) => ({ private: inside(range), public: `164.90.0.${last}` });
     const fake = await startDigitalOcean({ token: 'right', addresses });
-    ends.push(() => fake.close());
+    cleanups.push(() => fake.close());
     await expectFlows(digitalOceanLine(fake), (machines) =>
       digitalOceanPasses(fake, (id) => machines.find((machine) => machine.id === String(id))?.privateIpv4 ?? ''),
     );
@@ -173,21 +181,21 @@ describe('traffic allowed by cloud firewalls', () => {
 
   test('on Azure', async () => {
     const fake = await startAzure();
-    ends.push(() => fake.close());
+    cleanups.push(() => fake.close());
     // The fake assigns addresses from 10.0.0.0/8, regardless of the network's own range.
     await expectFlows(azureLine(fake), () => azurePasses(fake, '10.0.0.0/8'));
   }, 120_000);
 
   test('on Hetzner', async () => {
     const fake = await startHetzner(FAST_HETZNER);
-    ends.push(() => fake.close());
+    cleanups.push(() => fake.close());
     await expectFlows(hetznerLine(fake), () => hetznerPasses(fake), { isOpenInside: true });
     expect(fake.violations).toEqual([]);
   }, 120_000);
 
   test('on OpenStack', async () => {
     const fake = await startOpenStack();
-    ends.push(() => fake.close());
+    cleanups.push(() => fake.close());
     await expectFlows(openStackLine(fake), () => openStackPasses(fake.region('RegionOne')));
   }, 120_000);
 });

@@ -5,8 +5,8 @@ import { takeRestMs } from '../../drivers/hetzner/budget.ts';
 import { checkIntervalMs } from '../../src/operations/groups/check-interval.ts';
 import { SILENT } from '../../src/workspace/listener.ts';
 import { Workspace } from '../../src/workspace/workspace.ts';
-import { cloudStage } from '../cli/cloud-stage.ts';
-import { hetznerStage, range } from '../drivers/hetzner/stage.ts';
+import { cloudFixture } from '../cli/cloud-fixture.ts';
+import { hetznerStage, range } from '../drivers/hetzner/fixture.ts';
 import { never } from '../drivers/order.ts';
 import { FAST_HETZNER, startHetzner } from '../fakes/hetzner/service.ts';
 import { cloudWithAgents } from './cloud-with-agents.ts';
@@ -47,7 +47,7 @@ test('a controller that watches 1,000 machines uses at most a quarter of the rat
 test('the interval grows with the requests of a check, but not after a change', async () => {
   const fake = await startHetzner({ ...FAST_HETZNER, pageSizeMax: 1 });
   const env = { HCLOUD_TOKEN: 'right', HCLOUD_ENDPOINT: fake.apiUrl };
-  using on = cloudStage('driver: hetzner\nallow_from: [203.0.113.7]\n', env);
+  using on = cloudFixture('driver: hetzner\nallow_from: [203.0.113.7]\n', env);
   const ws = new Workspace({ cwd: on.folder, env: on.env, now: Date.now, signal: never }, SILENT, {}, 'keep');
   try {
     takeRestMs();

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { createLoadBalancers } from '../../drivers/digitalocean/load-balancers.ts';
 import { DigitalOceanOptions } from '../../drivers/digitalocean/options.ts';
 import { viewCluster } from '../../src/state/cluster.ts';
-import { cloudStage } from '../cli/cloud-stage.ts';
+import { cloudFixture } from '../cli/cloud-fixture.ts';
 import { never } from '../drivers/order.ts';
 import { scaledPace } from '../drivers/scaled-pace.ts';
 import { INSTANT_DIGITALOCEAN, startDigitalOcean } from '../fakes/digitalocean/service.ts';
@@ -38,7 +38,7 @@ async function addBalancer() {
 
 beforeAll(async () => {
   fake = await startDigitalOcean({ ...INSTANT_DIGITALOCEAN, clock: pace.now });
-  on = cloudStage('driver: digitalocean\nregion: nyc3\nallow_from: [203.0.113.7]\n', {
+  on = cloudFixture('driver: digitalocean\nregion: nyc3\nallow_from: [203.0.113.7]\n', {
     DIGITALOCEAN_ACCESS_TOKEN: 'dop_v1_fake',
     DIGITALOCEAN_API_URL: fake.apiUrl,
   });

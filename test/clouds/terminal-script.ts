@@ -8,18 +8,18 @@ import { BELT } from '../program.ts';
 
 const BIN = path.dirname(BELT);
 
-export interface Typed {
-  readonly line: string;
+export interface CommandResult {
+  readonly command: string;
   readonly exit: number;
   /** Stdout and stderr, interleaved. */
-  readonly says: string;
+  readonly output: string;
   readonly ms: number;
 }
 
 export interface Session {
-  readonly typed: readonly Typed[];
+  readonly results: readonly CommandResult[];
   /** The commands with a non-zero exit code. */
-  readonly errors: readonly Typed[];
+  readonly errors: readonly CommandResult[];
 }
 
 /**
@@ -38,41 +38,41 @@ export async function runScript(
   });
   shell.stdout.setEncoding('utf8');
   shell.stdin.write('exec 2>&1\n');
-  const typed: Typed[] = [];
+  const results: CommandResult[] = [];
   const lines = script.split('\n').map((line) => line.replace(/\s+#.*$/, '').trim());
-  for (const line of lines.filter((one) => one !== '' && !one.startsWith('#'))) {
+  for (const command of lines.filter((one) => one !== '' && !one.startsWith('#'))) {
     const startMs = performance.now();
-    const { exit, says } = await answer(shell, line);
-    typed.push({ line, exit, says, ms: performance.now() - startMs });
+    const { exit, output } = await runCommand(shell, command);
+    results.push({ command, exit, output, ms: performance.now() - startMs });
   }
   shell.stdin.end();
   await once(shell, 'close');
-  return { typed, errors: typed.filter(({ exit }) => exit !== 0) };
+  return { results, errors: results.filter(({ exit }) => exit !== 0) };
 }
 
 /** Runs a command and reads until the shell prints its exit code, after a marker that no output contains. */
-function answer(shell: ReturnType<typeof spawn>, line: string): Promise<{ exit: number; says: string }> {
+function runCommand(shell: ReturnType<typeof spawn>, line: string): Promise<{ exit: number; output: string }> {
   return new Promise((resolve, reject) => {
-    let says = '';
+    let output = '';
     const onOutput = (text: string): void => {
-      says += text;
+      output += text;
       // biome-ignore lint/suspicious/noControlCharactersInRegex: matches control characters on purpose
-      const [all, exit] = /\u0001(\d+)\n$/.exec(says) ?? [];
+      const [all, exit] = /\u0001(\d+)\n$/.exec(output) ?? [];
       if (all === undefined) return;
       shell.stdout?.off('data', onOutput);
-      shell.off('close', gone);
-      resolve({ exit: Number(exit), says: says.slice(0, -all.length) });
+      shell.off('close', onClose);
+      resolve({ exit: Number(exit), output: output.slice(0, -all.length) });
     };
-    const gone = (): void => reject(new Error(`the shell exited at: ${line}\n${says}`));
+    const onClose = (): void => reject(new Error(`the shell exited at: ${line}\n${output}`));
     shell.stdout?.on('data', onOutput);
-    shell.once('close', gone);
+    shell.once('close', onClose);
     // Redirect stdin, so that a command cannot consume the following lines.
     shell.stdin?.write(`${line}${/<\s*\S+$/.test(line) ? '' : ' </dev/null'}\nprintf '\\1%d\\n' $?\n`);
   });
 }
 
 /** Summarizes a session on one line. */
-export function figures(name: string, { typed, errors }: Session): string {
-  const seconds = typed.reduce((sum, { ms }) => sum + ms, 0) / 1_000;
-  return `first hour on ${name}: ${typed.length} commands, ${errors.length} errors, ${seconds.toFixed(0)} s`;
+export function summarize(name: string, { results, errors }: Session): string {
+  const seconds = results.reduce((sum, { ms }) => sum + ms, 0) / 1_000;
+  return `first hour on ${name}: ${results.length} commands, ${errors.length} errors, ${seconds.toFixed(0)} s`;
 }

@@ -10,7 +10,7 @@ import {
   refill,
   take,
 } from '../../src/concurrency/rate-limit.ts';
-import { HandPace } from '../clock.ts';
+import { InstantPace } from '../clock.ts';
 import { nextWaitMs, withRetry, type RetryPolicy } from '../../src/concurrency/retry.ts';
 
 const limit = { capacity: 5, perSecond: 2 };
@@ -69,7 +69,7 @@ describe('a bucket', () => {
 
 describe('RateLimiter', () => {
   test('lets 500 calls through at the rate the cloud allows, in order', async () => {
-    const pace = new HandPace();
+    const pace = new InstantPace();
     const limiter = new RateLimiter({ write: { capacity: 250, perSecond: 250 / 60 } }, pace);
     const order: number[] = [];
     await Promise.all(
@@ -81,7 +81,7 @@ describe('RateLimiter', () => {
   });
 
   test('ends the waiting when the signal fires, and serves those behind', async () => {
-    const limiter = new RateLimiter({ write: { capacity: 1, perSecond: 1 } }, new HandPace());
+    const limiter = new RateLimiter({ write: { capacity: 1, perSecond: 1 } }, new InstantPace());
     await limiter.acquire('write', 1, never);
     await expect(limiter.acquire('write', 1, AbortSignal.abort())).rejects.toMatchObject({ code: 'interrupted' });
     await limiter.acquire('write', 1, never);
@@ -91,7 +91,7 @@ describe('RateLimiter', () => {
     ['wants a year of quiet', (limiter) => limiter.throttled('write', 3.2e10)],
     ['says that less than nothing is left', (limiter) => limiter.learn('write', -1e15)],
   ])('a cloud that %s is waited for an hour at most', async (_says, says) => {
-    const pace = new HandPace();
+    const pace = new InstantPace();
     const limiter = new RateLimiter({ write: { capacity: 10, perSecond: 1 } }, pace);
     says(limiter);
     await limiter.acquire('write', 1, never);
@@ -99,7 +99,7 @@ describe('RateLimiter', () => {
   });
 
   test('does not limit what has no bucket', async () => {
-    await new RateLimiter({}, new HandPace()).acquire('anything', 1000, never);
+    await new RateLimiter({}, new InstantPace()).acquire('anything', 1000, never);
   });
 });
 
@@ -123,7 +123,7 @@ describe('retry', () => {
 
   test('comes through a storm and says each wait', async () => {
     const waits: number[] = [];
-    const pace = new HandPace();
+    const pace = new InstantPace();
     const result = await withRetry(async (attempt) => (attempt < 4 ? Promise.reject(throttled) : attempt), never, {
       pace,
       policy,

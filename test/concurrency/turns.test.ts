@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 
 import { createTurnLimiter, forEachInBatches } from '../../src/concurrency/turns.ts';
-import { HandClock } from '../clock.ts';
+import { ManualClock } from '../clock.ts';
 
 test('processes items in order, a few per turn', async () => {
-  const clock = new HandClock();
+  const clock = new ManualClock();
   const done: number[] = [];
   const ended = forEachInBatches(clock, [1, 2, 3, 4, 5], 2, (item) => void done.push(item));
   expect(done).toEqual([1, 2]);
@@ -16,7 +16,7 @@ test('processes items in order, a few per turn', async () => {
 });
 
 test('resolves at once for an empty list', async () => {
-  await forEachInBatches(new HandClock(), [], 2, () => expect.unreachable());
+  await forEachInBatches(new ManualClock(), [], 2, () => expect.unreachable());
 });
 
 test('runs tasks at once within the budget, and defers the rest to later event loop turns in order', () => {

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 
 import { Waiters } from '../../src/concurrency/waiters.ts';
-import { HandClock } from '../clock.ts';
+import { ManualClock } from '../clock.ts';
 
 test('each waiter resolves on wake or after its own timeout', async () => {
-  const clock = new HandClock();
+  const clock = new ManualClock();
   const waiters = new Waiters(clock);
   const done: string[] = [];
   const wait = (name: string, ms: number): void => void waiters.wait(ms).then(() => done.push(`${name} ${clock.time}`));

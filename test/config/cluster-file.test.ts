@@ -13,7 +13,7 @@ import {
 const blocks = await driverBlocks();
 const read = (content: string): Declaration => readClusterFile({ name: 'f', content }, blocks);
 /** Returns the file's errors, one per line. */
-function wrong(content: string): string[] {
+function errorsOf(content: string): string[] {
   try {
     read(content);
     return [];
@@ -60,7 +60,7 @@ test('converts quoted numbers and booleans, but keeps labels as strings', () => 
 `;
   // The column refers to the original file.
   const column = written.split('\n')[2]!.lastIndexOf('1 }') + 1;
-  expect(wrong(written)).toEqual([`f:3:${column}: groups.web.wrong: unknown key`]);
+  expect(errorsOf(written)).toEqual([`f:3:${column}: groups.web.wrong: unknown key`]);
   const { groups, limits } = read(`limits: { price: '0.5' }\n${written.replace(', wrong: 1', '')}`);
   expect(limits).toEqual({ price: 0.5 });
   expect(groups['web']).toMatchObject({ count: 3, spot: true, update: { surge: 2 }, labels: { count: '4' } });
@@ -68,10 +68,10 @@ test('converts quoted numbers and booleans, but keeps labels as strings', () => 
 
 test('refuses reserved group and label names that would be ignored', () => {
   const groups = 'groups:\n  managers: { role: manager, topology: 1/1, size: 1gb }\n';
-  const word = 'this name is reserved';
-  expect(wrong(`${groups}  prototype: { count: 1, size: 1gb }\n`)).toEqual([`f:3:14: groups.prototype: ${word}`]);
-  expect(wrong(`${groups}  web: { count: 1, size: 1gb, labels: { constructor: a } }\n`)).toEqual([
-    `f:3:54: groups.web.labels.constructor: ${word}`,
+  const reason = 'this name is reserved';
+  expect(errorsOf(`${groups}  prototype: { count: 1, size: 1gb }\n`)).toEqual([`f:3:14: groups.prototype: ${reason}`]);
+  expect(errorsOf(`${groups}  web: { count: 1, size: 1gb, labels: { constructor: a } }\n`)).toEqual([
+    `f:3:54: groups.web.labels.constructor: ${reason}`,
   ]);
 });
 
@@ -107,7 +107,7 @@ test('preserves a label or image that looks like a number', () => {
 
 test('an error in one group hides no errors in the same or another group', () => {
   expect(
-    wrong(`groups:
+    errorsOf(`groups:
   managers: { role: manger, size: 1gb, names: 'mg[0:9' }
   web: { size: 1gb, names: 'web[1:2]', count: 5, update: { parallel: 10x } }
   api: { count: -1, size: 1gb, names: 'web[2:4]' }
@@ -126,7 +126,7 @@ test('an error in one group hides no errors in the same or another group', () =>
 
 test('reports all errors at once, with line and column', () => {
   expect(
-    wrong(`cluster: Prod
+    errorsOf(`cluster: Prod
 regon: sgp1
 digitalocean:
   token: dop_v1_x
@@ -170,7 +170,7 @@ test.each([
     'groups: { m: { role: manager, topology: 3/9, size: 1gb } }',
     "f:1:41: groups.m.topology: Invalid topology '3/9': 3 managers cannot span 9 datacenters",
   ],
-])('%s', (content, message) => expect(wrong(content)).toEqual([message]));
+])('%s', (content, message) => expect(errorsOf(content)).toEqual([message]));
 
 test("writes declared keys into the cluster's configuration, and names what it changes", () => {
   const { config } = read(GOOD);

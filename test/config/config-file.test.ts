@@ -134,8 +134,8 @@ test.each<[string, string, unknown]>([
     'digitalocean:\n  token: ${DO_TOKEN}\n',
     '.belt.yaml:2: token: variables are not expanded in this file. Remove the key and set $BELT_DIGITALOCEAN_TOKEN instead.',
   ],
-])('%s', (_name, content, wanted) => {
-  expect(read(content)).toEqual(wanted);
+])('%s', (_name, content, expected) => {
+  expect(read(content)).toEqual(expected);
 });
 
 test('a token in the environment alone selects no cloud', () => {

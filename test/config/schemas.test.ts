@@ -10,12 +10,12 @@ import { readClusterFile } from '../../src/config/cluster-file.ts';
 
 const texts = await schemaTexts();
 const textOf = (name: string): string => Object.entries(texts).find(([file]) => file.endsWith(name))?.[1] ?? '';
-const checkOf = (name: string) =>
+const validatorFor = (name: string) =>
   new Ajv({ strict: false, validateFormats: false }).compile(JSON.parse(textOf(name)) as object);
-const checkConfig = checkOf('/belt.schema.json');
+const checkConfig = validatorFor('/belt.schema.json');
 
 test('belt and the schema accept every template, and the schema rejects a typo', async () => {
-  const check = checkOf('belt.cluster.schema.json');
+  const check = validatorFor('belt.cluster.schema.json');
   const files = globSync('templates/clusters/*.cluster.yml');
   expect(files.length).toBeGreaterThan(3);
   for (const name of files) {
@@ -49,6 +49,6 @@ test.each([
   ['concurrency: 5000', false],
   ['engine: podman', false],
   ['ec2: { disk: 40 }', false],
-])('.belt.yml with %j', (content, isRight) => {
-  expect(checkConfig(parse(content))).toBe(isRight);
+])('.belt.yml with %j', (content, isValid) => {
+  expect(checkConfig(parse(content))).toBe(isValid);
 });

@@ -44,7 +44,7 @@ async function harness(): Promise<DriverHarness> {
       else if (fault.kind === 'server-error') add(fault.call, fault.times, { kind: 'answer', status: 503, body: BUSY });
       else if (fault.kind === 'throttle')
         watch.add((call) => call.name === OPERATION[fault.call], fault.times, fault.retryAfterSeconds, BUSY);
-      else if (fault.kind === 'capacity') fake.settings.room = fake.servers().length + fault.machines;
+      else if (fault.kind === 'capacity') fake.settings.capacity = fake.servers().length + fault.machines;
       else if (fault.kind === 'quota') fake.settings.instances = fake.servers().length + fault.machines;
       else if (fault.kind === 'clock-skew') cloud.skewMs = fault.ms;
       else if (fault.kind === 'bad-credentials') {

@@ -67,9 +67,9 @@ test('creates a cluster, follows changes to its file, and repairs drift', {
 });
 
 test('init --from-cluster declares a manually built cluster, with spare names', { timeout: 120_000 }, async () => {
-  const hand = new CrashSite();
+  const manualSite = new CrashSite();
   try {
-    for (const line of [
+    for (const command of [
       'create 1gb mg0 --region a',
       'create 512mb web[1:2] --region a,b',
       'swarm form 1/1 mg0',
@@ -77,8 +77,8 @@ test('init --from-cluster declares a manually built cluster, with spare names', 
       'swarm label web[1:2] tier=web',
       'init --from-cluster',
     ])
-      await hand.done(line);
-    expect(readFileSync(path.join(hand.folder, 'belt.cluster.yml'), 'utf8')).toBe(`cluster: default
+      await manualSite.done(command);
+    expect(readFileSync(path.join(manualSite.folder, 'belt.cluster.yml'), 'utf8')).toBe(`cluster: default
 groups:
   managers:
     names: mg[0:9]
@@ -97,25 +97,26 @@ groups:
     labels:
       tier: web
 `);
-    for (const line of ['plan', 'apply', 'plan'])
-      expect(await hand.done(line)).toBe('Cluster default matches the cluster file\n');
-    await hand.done('group scale web=3 --yes');
-    expect(JSON.parse(await hand.done('swarm nodes --json'))).toHaveLength(4);
+    for (const command of ['plan', 'apply', 'plan'])
+      expect(await manualSite.done(command)).toBe('Cluster default matches the cluster file\n');
+    await manualSite.done('group scale web=3 --yes');
+    expect(JSON.parse(await manualSite.done('swarm nodes --json'))).toHaveLength(4);
   } finally {
-    await hand.belt(['cluster', 'rm', 'default', '--yes', '--force']);
-    hand.remove();
+    await manualSite.belt(['cluster', 'rm', 'default', '--yes', '--force']);
+    manualSite.remove();
   }
 });
 
 test('warns about managers of different sizes, since a group has one size', { timeout: 120_000 }, async () => {
-  const hand = new CrashSite();
+  const manualSite = new CrashSite();
   try {
-    for (const line of ['create 1gb mg0', 'create 512mb mg[1:2]', 'swarm form 3/1 mg[0:2]']) await hand.done(line);
-    expect((await hand.belt(['init', '--from-cluster'])).stderr).toContain('belt apply will recreate mg0');
-    expect(readFileSync(path.join(hand.folder, 'belt.cluster.yml'), 'utf8')).toContain('size: 512mb');
+    for (const command of ['create 1gb mg0', 'create 512mb mg[1:2]', 'swarm form 3/1 mg[0:2]'])
+      await manualSite.done(command);
+    expect((await manualSite.belt(['init', '--from-cluster'])).stderr).toContain('belt apply will recreate mg0');
+    expect(readFileSync(path.join(manualSite.folder, 'belt.cluster.yml'), 'utf8')).toContain('size: 512mb');
   } finally {
-    await hand.belt(['cluster', 'rm', 'default', '--yes', '--force']);
-    hand.remove();
+    await manualSite.belt(['cluster', 'rm', 'default', '--yes', '--force']);
+    manualSite.remove();
   }
 });
 
@@ -171,24 +172,27 @@ test('groups are paused, scaled, rolled back, resized manually and removed', { t
 test('belt keep renews its certificate at half its lifetime, and warns of an unavoidable expiry', async () => {
   const files = clusterFiles({ folder: path.join(site.folder, '.belt'), projectFile: null }, 'shop');
   const authority = loadAuthority(readFileSync(files.caCertificate, 'utf8'), readFileSync(files.caKey, 'utf8'));
-  const days = (count: number): number => Date.now() - count * 86_400_000;
+  const daysAgo = (count: number): number => Date.now() - count * 86_400_000;
   const facts = () => factsOf(readPem(readFileSync(files.operatorCertificate, 'utf8')));
-  issueOperator(files, authority, 'day', days(50));
+  issueOperator(files, authority, 'day', daysAgo(50));
   // The certificate is renewed even if managing the machines fails.
   declare('topology: 1/1, regions: [a]', 'count: 1, regions: [a], size: 1gb');
   const hooks = path.join(site.folder, '.belt', 'hooks');
   mkdirSync(hooks, { recursive: true });
   writeFileSync(path.join(hooks, 'pre-create'), '#!/bin/sh\nexit 1\n', { mode: 0o755 });
-  for (const line of ['apply --yes', 'keep --once'])
-    expect(await site.quick(line, { BELT_OPERATOR: 'night' })).toMatchObject({
+  for (const command of ['apply --yes', 'keep --once'])
+    expect(await site.quick(command, { BELT_OPERATOR: 'night' })).toMatchObject({
       code: 5,
       stderr: expect.stringContaining('pre-create') as string,
     });
-  expect(facts()).toMatchObject({ name: 'night', notBefore: expect.toSatisfy((at: number) => at > days(1)) as number });
+  expect(facts()).toMatchObject({
+    name: 'night',
+    notBefore: expect.toSatisfy((at: number) => at > daysAgo(1)) as number,
+  });
 
   rmSync(hooks, { recursive: true });
   expect(await site.quick('apply --yes')).toMatchObject({ code: 0 });
-  issueOperator(files, authority, 'night', days(80));
+  issueOperator(files, authority, 'night', daysAgo(80));
   rmSync(files.caKey);
   const hookLog = path.join(site.folder, 'hook.log');
   writeFileSync(path.join(site.folder, 'hook'), `#!/bin/sh\ncat >>${hookLog}\n`, { mode: 0o755 });

@@ -11,7 +11,7 @@ import { CrashSite, deaths } from './crash.ts';
 
 const COUNT = Number(process.env['BELT_CRASH_RECOVERY'] ?? 1);
 const SEED = Number(process.env['BELT_CRASH_SEED'] ?? 1);
-const WHOLE = ['mg0 manager', 'mg1 manager', 'mg2 manager', 'node1 worker ssd'];
+const ALL_NODES = ['mg0 manager', 'mg1 manager', 'mg2 manager', 'node1 worker ssd'];
 
 interface Node {
   readonly name: string;
@@ -25,34 +25,35 @@ describe('kill -9', () => {
   afterAll(() => site.end());
   const backups = path.join(site.folder, '.belt/default/backups');
   /** Backups that are already verified. */
-  const good = new Set<string>();
+  const verified = new Set<string>();
 
   /** Kills and reruns the command at each crash point. Destroys the `lost` machines before each round. */
-  async function killed(line: string, lost: string | null): Promise<void> {
-    const words = line.split(' ');
-    const lose = async (): Promise<void> => void (lost !== null && (await site.done(`rm --yes --force ${lost}`)));
-    await lose();
-    const moments = await site.countMoments(words);
+  async function killAndRerun(command: string, lost: string | null): Promise<void> {
+    const args = command.split(' ');
+    const destroyMachines = async (): Promise<void> =>
+      void (lost !== null && (await site.done(`rm --yes --force ${lost}`)));
+    await destroyMachines();
+    const crashPoints = await site.countMoments(args);
     let died = 0;
-    for (const death of deaths(SEED, moments, COUNT)) {
-      const where = `${line} ${JSON.stringify(death)} of ${moments}`;
-      const began = Date.now();
-      await lose();
-      if ((await site.die(words, death)).signal === 'SIGKILL') died += 1;
+    for (const crashPoint of deaths(SEED, crashPoints, COUNT)) {
+      const label = `${command} ${JSON.stringify(crashPoint)} of ${crashPoints}`;
+      const startedAt = Date.now();
+      await destroyMachines();
+      if ((await site.die(args, crashPoint)).signal === 'SIGKILL') died += 1;
       for (const file of existsSync(backups) ? readdirSync(backups) : []) {
-        if (!file.endsWith('.age') || good.has(file)) continue;
+        if (!file.endsWith('.age') || verified.has(file)) continue;
         await site.done(`swarm backup verify .belt/default/backups/${file}`);
-        good.add(file);
+        verified.add(file);
       }
-      const again = await site.belt(words);
-      expect([where, again.code, again.code === 0 ? '' : again.stderr]).toEqual([where, 0, '']);
+      const rerun = await site.belt(args);
+      expect([label, rerun.code, rerun.code === 0 ? '' : rerun.stderr]).toEqual([label, 0, '']);
       const nodes = async (): Promise<string[]> =>
         (JSON.parse(await site.done('swarm nodes --json')) as Node[]).map(({ name, role, status, labels }) =>
           [name, role, ...Object.values(labels), ...(status === 'ready' ? [] : [status])].join(' '),
         );
-      await expect.poll(nodes, { message: where, timeout: 30_000 }).toEqual(WHOLE);
-      expect([where, (await site.belt(['doctor'])).code]).toEqual([where, 0]);
-      if (COUNT > 1) console.log(`${where}: ${((Date.now() - began) / 1000).toFixed(1)} s`);
+      await expect.poll(nodes, { message: label, timeout: 30_000 }).toEqual(ALL_NODES);
+      expect([label, (await site.belt(['doctor'])).code]).toEqual([label, 0]);
+      if (COUNT > 1) console.log(`${label}: ${((Date.now() - startedAt) / 1000).toFixed(1)} s`);
     }
     // Otherwise nothing was tested.
     expect(died).toBeGreaterThan(COUNT / 2 - 1);
@@ -64,11 +65,11 @@ describe('kill -9', () => {
     await site.done('swarm form 3/3 mg[0:2]');
     await site.done('swarm join mg0 node1');
     await site.done('swarm label node1 disk=ssd');
-    await killed('swarm backup', null);
+    await killAndRerun('swarm backup', null);
   });
-  test(`during a rebuild at ${COUNT} points`, limits, () => killed('swarm rebuild --create --yes', 'mg[0:1]'));
+  test(`during a rebuild at ${COUNT} points`, limits, () => killAndRerun('swarm rebuild --create --yes', 'mg[0:1]'));
   test(`during a restore at ${COUNT} points`, limits, async () => {
     await site.done('swarm backup');
-    await killed('swarm restore latest --create --yes', 'mg[0:2]');
+    await killAndRerun('swarm restore latest --create --yes', 'mg[0:2]');
   });
 });

@@ -15,7 +15,7 @@ import { deaths } from './crash.ts';
 const COUNT = Number(process.env['BELT_CRASH_UPGRADES'] ?? 2);
 const SEED = Number(process.env['BELT_CRASH_SEED'] ?? 1);
 const DIE_AT = fileURLToPath(new URL('./die-at.ts', import.meta.url));
-const LINE = ['swarm', 'upgrade', '--reboot', '--healthy-for', '200ms', 'mg[0:2],node[1:2]'] as const;
+const COMMAND = ['swarm', 'upgrade', '--reboot', '--healthy-for', '200ms', 'mg[0:2],node[1:2]'] as const;
 
 let cluster: LocalCluster;
 beforeAll(async () => {
@@ -31,10 +31,10 @@ interface Node {
 }
 
 /** Runs the command in a process that either counts its crash points or dies at one. */
-async function watched(env: Readonly<Record<string, string>>): Promise<number> {
+async function runInstrumented(env: Readonly<Record<string, string>>): Promise<number> {
   const all = { NODE_OPTIONS: `--import ${DIE_AT}`, ...env };
   Object.assign(cluster.env, all);
-  const { code } = await cluster.belt(...LINE);
+  const { code } = await cluster.belt(...COMMAND);
   for (const name of Object.keys(all)) delete cluster.env[name];
   return code;
 }
@@ -45,30 +45,32 @@ async function leader(): Promise<string> {
 
 test(`resumes an upgrade killed at ${COUNT} points (seed ${SEED})`, { timeout: 60_000 + COUNT * 60_000 }, async () => {
   const count = path.join(cluster.folder, 'moments');
-  expect(await watched({ BELT_COUNT_TO: count })).toBe(0);
-  const moments = Number(readFileSync(count, 'utf8'));
+  expect(await runInstrumented({ BELT_COUNT_TO: count })).toBe(0);
+  const crashPoints = Number(readFileSync(count, 'utf8'));
   let killed = 0;
-  for (const [index, { at, how }] of deaths(SEED, moments, COUNT).entries()) {
-    const where = `crash point ${at}, ${how}`;
+  for (const [index, { at, how }] of deaths(SEED, crashPoints, COUNT).entries()) {
+    const label = `crash point ${at}, ${how}`;
     const pids = new Map(cluster.nodes.map((node) => [node.name, cluster.pid(node)]));
-    const lead = cluster.node(await leader());
-    if ((await watched({ BELT_DIE_AT: String(at), BELT_DIE_HOW: how })) !== 0) killed += 1;
+    const leaderNode = cluster.node(await leader());
+    if ((await runInstrumented({ BELT_DIE_AT: String(at), BELT_DIE_HOW: how })) !== 0) killed += 1;
     if (index % 2 === 1) {
-      await cluster.kill(lead);
-      await cluster.start(lead);
+      await cluster.kill(leaderNode);
+      await cluster.start(leaderNode);
     }
-    const again = await cluster.belt(...LINE);
-    expect([where, again.code, again.stderr]).toEqual([where, 0, expect.any(String)]);
+    const rerun = await cluster.belt(...COMMAND);
+    expect([label, rerun.code, rerun.stderr]).toEqual([label, 0, expect.any(String)]);
     const nodes = JSON.parse(await cluster.must('swarm', 'nodes', '--json')) as Node[];
-    expect([where, nodes.map(({ name, role, status, availability }) => [name, role, status, availability])]).toEqual([
-      where,
+    expect([label, nodes.map(({ name, role, status, availability }) => [name, role, status, availability])]).toEqual([
+      label,
       cluster.nodes.map(({ name }) => [name, name.startsWith('mg') ? 'manager' : 'worker', 'ready', 'active']),
     ]);
-    const same = cluster.nodes.filter((node) => cluster.pid(node) === pids.get(node.name)).map(({ name }) => name);
-    expect([where, same]).toEqual([where, []]);
+    const notRestarted = cluster.nodes
+      .filter((node) => cluster.pid(node) === pids.get(node.name))
+      .map(({ name }) => name);
+    expect([label, notRestarted]).toEqual([label, []]);
     await until(
       async () => /^Managers: 3 of 3 /m.test(await cluster.must('swarm', 'status')),
-      `${where}: all managers are reachable`,
+      `${label}: all managers are reachable`,
     );
   }
   expect(killed).toBeGreaterThan(COUNT / 2);

@@ -10,7 +10,7 @@ import { isArmType } from '../../drivers/ec2/types.ts';
 import { resolveResize, resolveSize } from '../../src/provision/sizes.ts';
 import { startEc2 } from '../fakes/ec2/service.ts';
 import { ARM_IMAGE } from '../fakes/ec2/state.ts';
-import { azureStage } from './azure-stage.ts';
+import { azureStage } from './azure-fixture.ts';
 import { CLUSTER, never, order } from './order.ts';
 import { virtualPace } from './virtual-pace.ts';
 

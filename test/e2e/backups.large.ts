@@ -54,16 +54,16 @@ describe.skipIf(skipReason !== null || !motoFound)('backups', { timeout: 15 * MI
     await moto?.close();
   }, 4 * MINUTES);
 
-  interface Last {
+  interface LastBackup {
     readonly at: string;
     readonly by: string;
   }
   const status = async () =>
     JSON.parse((await swarm.tried('swarm status --json')).stdout) as {
       leader: string;
-      backup: { last: Last | null; problem: string | null };
+      backup: { last: LastBackup | null; problem: string | null };
     };
-  const newer = (previous: Last | null): Promise<Last> =>
+  const waitForNewerBackup = (previous: LastBackup | null): Promise<LastBackup> =>
     swarm.timed('a newer backup', () =>
       until('a newer backup', 3 * MINUTES, async () => {
         const { last } = (await status()).backup;
@@ -72,13 +72,13 @@ describe.skipIf(skipReason !== null || !motoFound)('backups', { timeout: 15 * MI
     );
 
   test('managers write scheduled backups to an object store and their disks', async () => {
-    await swarm.make();
+    await swarm.create();
     moto = await startMoto('0.0.0.0');
     const gateway = (await swarm.on('mg0', "ip route | sed -n 's/^default via \\([^ ]*\\).*/\\1/p'")).trim();
     const endpoint = `http://${gateway}:${new URL(moto.url).port}`;
     expect((await fetch(`${moto.url}/backups`, { method: 'PUT' })).ok).toBe(true);
-    const line = `swarm backup --every 1h --keep 3 --to s3://backups/prod --to node:${mg} --endpoint ${endpoint} --store-key`;
-    const set = await swarm.timed('a schedule with its first backup', () => swarm.tried(line, 'AKIAFAKE\nx\n'));
+    const command = `swarm backup --every 1h --keep 3 --to s3://backups/prod --to node:${mg} --endpoint ${endpoint} --store-key`;
+    const set = await swarm.timed('a schedule with its first backup', () => swarm.tried(command, 'AKIAFAKE\nx\n'));
     console.log(set.stdout, set.stderr);
     expect(set.code).toBe(0);
   });
@@ -92,19 +92,19 @@ describe.skipIf(skipReason !== null || !motoFound)('backups', { timeout: 15 * MI
     console.log(await until('a problem', 2 * MINUTES, async () => (await status()).backup.problem));
     expect((await status()).backup.last).toEqual(last);
     await swarm.belt(`exec ${mg} -- '${AS_AGENT} umount /var/lib/belt/backups'`);
-    console.log(await newer(last));
+    console.log(await waitForNewerBackup(last));
   });
 
   test('a cold backup succeeds, and the manager rejoins', async () => {
     await swarm.timed('backup --cold', () => swarm.belt('swarm backup --cold --yes'));
-    await swarm.whole();
+    await swarm.waitForAllNodes();
   });
 
   test(`${COUNT} backups under load contain all acknowledged writes`, async () => {
     await swarm.on('mg0', WRITER);
-    const count = async (): Promise<{ asked: number; acked: number }> => {
+    const count = async (): Promise<{ attempted: number; acked: number }> => {
       const [attempted, acked] = (await swarm.on('mg0', 'cat /root/asked /root/acked')).trim().split('\n').map(Number);
-      return { asked: attempted ?? 0, acked: acked ?? 0 };
+      return { attempted: attempted ?? 0, acked: acked ?? 0 };
     };
     await until('the first writes', MINUTES, async () => (await count()).acked > 0);
     const key = path.join(swarm.folder, '.belt/backups/backup.key');
@@ -125,14 +125,16 @@ describe.skipIf(skipReason !== null || !motoFound)('backups', { timeout: 15 * MI
       const output = await swarm.tried(`exec node1 -- '${probe}'`);
       const [restored = '', secrets] = output.stdout.trim().split('\n');
       frozen.push(docker.facts.frozenMs);
-      console.log(`${at}: ${before.acked} <= ${restored} <= ${after.asked}, frozen ${docker.facts.frozenMs} ms`);
+      console.log(`${at}: ${before.acked} <= ${restored} <= ${after.attempted}, frozen ${docker.facts.frozenMs} ms`);
       expect([output.code, output.code === 0 ? secrets : output.stderr]).toEqual([0, '1']);
       expect(Number(restored)).toBeGreaterThanOrEqual(before.acked);
-      expect(Number(restored)).toBeLessThanOrEqual(after.asked);
+      expect(Number(restored)).toBeLessThanOrEqual(after.attempted);
       expect(agents.nodes.find(({ name }) => name === 'node1')?.labels['n']).toBe(String(at));
     }
     const sorted = frozen.toSorted((a, b) => a - b);
-    const part = (of: number): number => sorted[Math.ceil(of * sorted.length) - 1] ?? 0;
-    console.log(`${COUNT} backups: frozen for ${part(0.5)} ms (median), ${part(0.99)} (p99), ${part(1)} (max)`);
+    const percentile = (fraction: number): number => sorted[Math.ceil(fraction * sorted.length) - 1] ?? 0;
+    console.log(
+      `${COUNT} backups: frozen for ${percentile(0.5)} ms (median), ${percentile(0.99)} (p99), ${percentile(1)} (max)`,
+    );
   });
 });

@@ -11,7 +11,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import * as yaml from 'yaml';
 
 import { mergeCloudInit } from '../../src/provision/cloud-init.ts';
-import { createFirstContact } from '../../src/provision/injected-key.ts';
+import { createInjectedKey } from '../../src/provision/injected-key.ts';
 import { takeOwnKey } from '../../src/bootstrap/first-contact.ts';
 import type { HostKeyRecord } from '../../src/state/state.ts';
 import type { Machine } from '../../src/machines/machine.ts';
@@ -36,7 +36,7 @@ describe.skipIf(skipReason !== null)('a machine that cloud-init sets up', () => 
     return said.stdout;
   };
   const other = generateSshKeyPair('another operator');
-  const contact = createFirstContact([cluster.ssh.publicKey, other.publicKey]);
+  const contact = createInjectedKey([cluster.ssh.publicKey, other.publicKey]);
   const mine = '#cloud-config\nusers: [{ name: alice }]\nruncmd: [[touch, /srv/mine]]\n';
   let machine: Machine;
   let keys: readonly string[] = [contact.hostKey];

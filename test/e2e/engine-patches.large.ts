@@ -1,7 +1,7 @@
 /** Security updates on a real Debian machine: new package revisions of runc, containerd and the engine. */
 import { afterAll, describe, expect, test } from 'vitest';
 
-import { offerPatches } from './next-packages.ts';
+import { patchRepositoryScript } from './upgrade-packages.ts';
 import { asOneSession } from './one-session.ts';
 import { Session } from './session.ts';
 import { skipReason } from './stage.ts';
@@ -23,7 +23,7 @@ describe.skipIf(skipReason !== null)('patches of the same version', { timeout: 6
   });
 
   test('--os patches containerd, and leaves the engine’s package alone', async () => {
-    await session.on('mg0', offerPatches('containerd docker.io'));
+    await session.on('mg0', patchRepositoryScript('containerd docker.io'));
     const before = await pid('containerd');
     await session.belt('swarm upgrade --os --force mg0');
     expect(await version('containerd')).toContain('+patch1');
@@ -32,7 +32,7 @@ describe.skipIf(skipReason !== null)('patches of the same version', { timeout: 6
   });
 
   test('--engine patches runc, and restarts the daemon for a new revision', async () => {
-    await session.on('mg0', offerPatches('runc'));
+    await session.on('mg0', patchRepositoryScript('runc'));
     const before = await pid('docker');
     await session.belt(ENGINE);
     for (const name of ['runc', 'docker.io']) expect(await version(name)).toContain('+patch1');

@@ -10,7 +10,7 @@ import path from 'node:path';
 
 import { afterAll, describe, expect, test } from 'vitest';
 
-import { UNSTABLE } from './next-packages.ts';
+import { UNSTABLE } from './upgrade-packages.ts';
 import { asOneSession } from './one-session.ts';
 import { Session } from './session.ts';
 import { skipReason, until } from './stage.ts';
@@ -39,7 +39,7 @@ find /var/lib/docker /var/lib/containerd -mindepth 1 -delete; systemctl start co
 describe.skipIf(skipReason !== null).each(engines)(
   'Docker Engine %s',
   { timeout: 20 * MINUTES },
-  (version, image, before) => {
+  (version, image, setupCommand) => {
     asOneSession();
     const session = new Session(`engine${version.replace('.', '-')}`);
     const belt = session.belt.bind(session);
@@ -56,7 +56,7 @@ describe.skipIf(skipReason !== null).each(engines)(
       for (const name of names) {
         // Machines that boot concurrently can take longer than `belt exec` waits.
         await until('sshd', 3 * MINUTES, async () => (await session.tried(`exec ${name} -- true`)).code === 0);
-        if (before !== null) await session.on(name, before);
+        if (setupCommand !== null) await session.on(name, setupCommand);
       }
       if (binaries !== null) {
         await belt(`bootstrap ${names.join(' ')}`);
@@ -92,7 +92,7 @@ describe.skipIf(skipReason !== null).each(engines)(
     test('join, and a service', async () => {
       await belt('swarm join mg0 node1');
       await session.shown('mg0', 3, 4);
-      for (const line of ['swarm status', 'swarm nodes', 'doctor']) await belt(line);
+      for (const command of ['swarm status', 'swarm nodes', 'doctor']) await belt(command);
       await session.shell(
         'mkdir -p i/bin && cp "$(command -v busybox)" i/bin/busybox && ln -sf busybox i/bin/sleep && tar -C i -cf image.tar .',
       );

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
 
-import { figures, runScript } from '../clouds/terminal-script.ts';
+import { summarize, runScript } from '../clouds/terminal-script.ts';
 import { noMesh, skipReason } from './stage.ts';
 
 const PUBLISH = noMesh === null ? '-p 80:80' : '--publish mode=host,target=80,published=80 --endpoint-mode dnsrr';
@@ -36,9 +36,9 @@ describe.skipIf(skipReason !== null)('the first hour', () => {
 
   test('ends with a responding service and no errors', async () => {
     const session = await runScript(SCRIPT, folder, { DOCKER_HOST: process.env['DOCKER_HOST'] ?? '' });
-    console.log(figures('docker', session));
-    for (const { line, ms } of session.typed) console.log(`${(ms / 1_000).toFixed(0).padStart(4)} s  ${line}`);
-    expect(session.errors.map(({ line, exit, says }) => `${line}: exit ${exit}: ${says}`)).toEqual([]);
-    expect(session.typed.find(({ line }) => line.startsWith('curl'))?.says).toBe('hello\n');
+    console.log(summarize('docker', session));
+    for (const { command, ms } of session.results) console.log(`${(ms / 1_000).toFixed(0).padStart(4)} s  ${command}`);
+    expect(session.errors.map(({ command, exit, output }) => `${command}: exit ${exit}: ${output}`)).toEqual([]);
+    expect(session.results.find(({ command }) => command.startsWith('curl'))?.output).toBe('hello\n');
   }, 900_000);
 });

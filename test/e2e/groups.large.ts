@@ -8,11 +8,11 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
-import { offerNext } from './next-packages.ts';
+import { addUpgradeRepository } from './upgrade-packages.ts';
 import { asOneSession } from './one-session.ts';
 import { Session } from './session.ts';
 import { sh, skipReason, until } from './stage.ts';
-import { Client, SERVE, serveImages, whereRuns } from './web-load.ts';
+import { Client, SERVE, serveImages, taskNodes } from './web-load.ts';
 
 const MINUTES = 60_000;
 const [TOPOLOGY = '', COUNT = ''] = (process.env['BELT_E2E_GROUPS'] ?? '3/3+4').split('+');
@@ -60,11 +60,11 @@ groups:
   const machines = async (): Promise<Row[]> =>
     (JSON.parse((await session.tried('ls --json')).stdout) as Row[]).filter(({ status }) => status === 'active');
   const workers = async (): Promise<Row[]> => (await machines()).filter(({ name }) => name.startsWith('web'));
-  const whole = (): Promise<string[]> => session.shown('mg0', MANAGERS, NODES, 5 * MINUTES);
+  const waitForAllNodes = (): Promise<string[]> => session.shown('mg0', MANAGERS, NODES, 5 * MINUTES);
   const container = (name: string): string => `belt-${session.tag.clusterId.slice(0, 8)}-${name}`;
 
   /** Deletes machines without notice, as a cloud can. */
-  async function lose(...lost: readonly Row[]): Promise<void> {
+  async function deleteMachines(...lost: readonly Row[]): Promise<void> {
     const removed = await sh('docker', ['rm', '-f', '-v', ...lost.map(({ name }) => container(name))]);
     expect(removed).toMatchObject({ code: 0 });
   }
@@ -77,7 +77,7 @@ groups:
     await belt('apply --yes --timeout 30m');
     await belt('create 512mb eye --region a --image debian-12');
     await belt('swarm join mg0 eye');
-    await whole();
+    await waitForAllNodes();
     expect(await belt('plan')).toBe('Cluster shop matches the cluster file\n');
     serving = serveImages(session, () => isDone);
     await session.docker('mg0', 'network create -d overlay --attachable n');
@@ -89,11 +89,11 @@ groups:
     );
     await session.docker('mg0', `${create} --name everywhere --mode global web:1 sleep 100000`);
     await until('both services run', 3 * MINUTES, async () => {
-      const running = await Promise.all(['web', 'everywhere'].map((service) => whereRuns(session, service)));
+      const running = await Promise.all(['web', 'everywhere'].map((service) => taskNodes(session, service)));
       return running[0]?.length === 4 && running[1]?.length === WORKERS;
     });
     await client.start();
-    await until('the client gets a response', MINUTES, async () => (await client.asked()).includes('ok'));
+    await until('the client gets a response', MINUTES, async () => (await client.readResults()).includes('ok'));
     writeFileSync(file('hook'), '#!/bin/sh\ncat >>hook.log\necho >>hook.log\n', { mode: 0o755 });
     controller = session.begin('keep --every 5s --hook ./hook');
   }, 20 * MINUTES);
@@ -108,7 +108,7 @@ groups:
   }, 5 * MINUTES);
 
   /** Whether a replacement with the same name is ready, has the group's label and runs its task. */
-  async function isBack({ name, id }: Row): Promise<boolean> {
+  async function isReplaced({ name, id }: Row): Promise<boolean> {
     const nodes = JSON.parse((await session.tried('swarm nodes --json')).stdout) as {
       name: string;
       status: string;
@@ -117,17 +117,17 @@ groups:
     return (
       (await machines()).some((one) => one.name === name && one.id !== id) &&
       nodes.some((one) => one.name === name && one.status === 'ready' && one.labels['tier'] === 'web') &&
-      (await whereRuns(session, 'everywhere')).includes(name)
+      (await taskNodes(session, 'everywhere')).includes(name)
     );
   }
 
   /** Applies the changed cluster file, and returns the requests that failed meanwhile. */
   async function applyUnderLoad(changes: Parameters<typeof declare>[0]): Promise<readonly string[]> {
     declare(changes);
-    await client.lived();
+    await client.readStats();
     await belt('apply --yes --timeout 18m');
-    const { words, failed } = await client.lived();
-    console.log([words, ...failed.slice(0, 20)].join('\n  '));
+    const { summary, failed } = await client.readStats();
+    console.log([summary, ...failed.slice(0, 20)].join('\n  '));
     return failed;
   }
 
@@ -144,13 +144,13 @@ groups:
       code: 2,
       stderr: expect.stringMatching(/no image 'debian-11'/) as string,
     });
-    await whole();
+    await waitForAllNodes();
     declare({ image: 'debian-12' });
     expect(await belt('apply --yes')).toMatch(/shop matches the cluster file\n$/);
   });
 
   test('pauses healing until an operator resumes it if half of the workers fail at once', async () => {
-    await lose(...(await workers()).slice(0, WORKERS / 2));
+    await deleteMachines(...(await workers()).slice(0, WORKERS / 2));
     await until('the hook is notified', 3 * MINUTES, () =>
       Promise.resolve(
         existsSync(file('hook.log')) &&
@@ -159,16 +159,16 @@ groups:
     );
     expect(await workers()).toHaveLength(WORKERS / 2);
     await belt('group resume web');
-    await whole();
+    await waitForAllNodes();
     await until('all workers are replaced', 5 * MINUTES, async () => (await workers()).length === WORKERS);
-    await whole();
+    await waitForAllNodes();
   });
 
   test('replaces a lost worker and manager, and removes the dead manager before adding one', async () => {
     const manager = (await machines()).find(({ name }) => name === 'mg1');
     const [worker] = await workers();
     if (manager === undefined || worker === undefined) throw new Error('no mg1, or no worker');
-    await lose(manager, worker);
+    await deleteMachines(manager, worker);
     const seen: string[] = [];
     await until('mg1 is a manager again', 8 * MINUTES, async () => {
       const rows = await session.docker('mg0', "node ls --format '{{.Hostname}} {{.ManagerStatus}}'");
@@ -182,13 +182,13 @@ groups:
     });
     console.log(`managers in Docker's list, per poll: ${seen.filter((one, at) => one !== seen[at - 1]).join(', ')}`);
     expect(seen.filter((one) => Number.parseInt(one, 10) >= MANAGERS && one.endsWith('dead'))).toEqual([]);
-    await until(`${worker.name} is replaced, labeled and running tasks`, 8 * MINUTES, () => isBack(worker));
-    await whole();
+    await until(`${worker.name} is replaced, labeled and running tasks`, 8 * MINUTES, () => isReplaced(worker));
+    await waitForAllNodes();
   });
 
   test('upgrades engines in place without a failed request', async () => {
     const before = await machines();
-    await offerNext(
+    await addUpgradeRepository(
       session,
       before.map(({ name }) => name),
     );
@@ -202,7 +202,7 @@ groups:
     // Move all tasks of the service to one node by draining the others.
     const others = (await workers()).slice(1).map(({ name }) => name);
     for (const verb of ['drain', 'activate']) await belt(`swarm ${verb} ${others.join(' ')}`);
-    expect(new Set(await whereRuns(session, 'web')).size).toBe(1);
+    expect(new Set(await taskNodes(session, 'web')).size).toBe(1);
     expect(await applyUnderLoad({ image: 'debian-13' })).toEqual([]);
     expect((await workers()).every(({ image }) => image === 'debian-13')).toBe(true);
   });

@@ -16,13 +16,13 @@ import { BELT } from '../program.ts';
 
 /** A host configuration: the commands that apply and revert it, and belt's expected output. */
 interface HostVariant {
-  readonly on: string;
-  readonly off: string;
+  readonly setup: string;
+  readonly teardown: string;
   /** How the host is listed; default: root at port 22. */
-  readonly listed?: string;
-  readonly line?: string;
+  readonly hostOptions?: string;
+  readonly command?: string;
   /** The expected exit code and output patterns. */
-  readonly says: readonly [code: number, ...texts: readonly RegExp[]];
+  readonly expectedResult: readonly [code: number, ...texts: readonly RegExp[]];
 }
 
 /** A user with sudo that asks for a password. */
@@ -47,105 +47,107 @@ const deb = (name: string, file: string): string =>
 
 const HOST_VARIANTS: Readonly<Record<string, HostVariant>> = {
   'sudo with a password': {
-    on: OPS,
-    off: NO_OPS,
-    listed: 'user: ops',
-    says: [1, /sudo on mg0 requires a password/, /NOPASSWD/],
+    setup: OPS,
+    teardown: NO_OPS,
+    hostOptions: 'user: ops',
+    expectedResult: [1, /sudo on mg0 requires a password/, /NOPASSWD/],
   },
   'no sudo permission': {
-    on: `${OPS}; rm /etc/sudoers.d/ops`,
-    off: NO_OPS,
-    listed: 'user: ops',
-    says: [1, /sudo on mg0 requires a password|User ops is not allowed to use sudo on mg0/, /NOPASSWD/],
+    setup: `${OPS}; rm /etc/sudoers.d/ops`,
+    teardown: NO_OPS,
+    hostOptions: 'user: ops',
+    expectedResult: [1, /sudo on mg0 requires a password|User ops is not allowed to use sudo on mg0/, /NOPASSWD/],
   },
   'sudo that requires a terminal': {
-    on: `${OPS}; printf 'Defaults requiretty\\nops ALL=(ALL) NOPASSWD: ALL\\n' >/etc/sudoers.d/ops`,
-    off: NO_OPS,
-    listed: 'user: ops',
-    says: [1, /sudo on mg0 requires a terminal/, /!requiretty/],
+    setup: `${OPS}; printf 'Defaults requiretty\\nops ALL=(ALL) NOPASSWD: ALL\\n' >/etc/sudoers.d/ops`,
+    teardown: NO_OPS,
+    hostOptions: 'user: ops',
+    expectedResult: [1, /sudo on mg0 requires a terminal/, /!requiretty/],
   },
   'a nonstandard shell with sudo': {
-    on: `${OPS}; echo "ops ALL=(ALL) NOPASSWD: ALL" >/etc/sudoers.d/ops; printf '#!/bin/sh\\nexec /bin/sh "$@"\\n' >/bin/oddsh; chmod 755 /bin/oddsh; usermod -s /bin/oddsh ops`,
-    off: `${NO_OPS}; rm /bin/oddsh`,
-    listed: 'user: ops',
-    says: [0, /would install Node.js/],
+    setup: `${OPS}; echo "ops ALL=(ALL) NOPASSWD: ALL" >/etc/sudoers.d/ops; printf '#!/bin/sh\\nexec /bin/sh "$@"\\n' >/bin/oddsh; chmod 755 /bin/oddsh; usermod -s /bin/oddsh ops`,
+    teardown: `${NO_OPS}; rm /bin/oddsh`,
+    hostOptions: 'user: ops',
+    expectedResult: [0, /would install Node.js/],
   },
   'a forced command': {
-    on: 'cp /root/.ssh/authorized_keys /root/keys; sed -i \'$s|^|command="echo Backups only." |\' /root/.ssh/authorized_keys',
-    off: 'cp /root/keys /root/.ssh/authorized_keys',
-    says: [1, /cannot run commands on mg0.*"Backups only\."/],
+    setup:
+      'cp /root/.ssh/authorized_keys /root/keys; sed -i \'$s|^|command="echo Backups only." |\' /root/.ssh/authorized_keys',
+    teardown: 'cp /root/keys /root/.ssh/authorized_keys',
+    expectedResult: [1, /cannot run commands on mg0.*"Backups only\."/],
   },
   'a login profile that prints and reads': {
-    on: 'cp /root/.bashrc /root/rc 2>/dev/null; echo "echo Welcome; read answer" >/root/.bashrc',
-    off: 'mv /root/rc /root/.bashrc 2>/dev/null || rm /root/.bashrc',
-    says: [0, /would install Node.js/],
+    setup: 'cp /root/.bashrc /root/rc 2>/dev/null; echo "echo Welcome; read answer" >/root/.bashrc',
+    teardown: 'mv /root/rc /root/.bashrc 2>/dev/null || rm /root/.bashrc',
+    expectedResult: [0, /would install Node.js/],
   },
   'another port': {
-    on: 'mkdir -p /etc/ssh/sshd_config.d; printf "Port 22\\nPort 2222\\n" >/etc/ssh/sshd_config.d/port.conf; systemctl restart ssh',
-    off: 'rm /etc/ssh/sshd_config.d/port.conf; systemctl restart ssh',
-    listed: 'port: 2222',
-    says: [0, /would install Node.js/],
+    setup:
+      'mkdir -p /etc/ssh/sshd_config.d; printf "Port 22\\nPort 2222\\n" >/etc/ssh/sshd_config.d/port.conf; systemctl restart ssh',
+    teardown: 'rm /etc/ssh/sshd_config.d/port.conf; systemctl restart ssh',
+    hostOptions: 'port: 2222',
+    expectedResult: [0, /would install Node.js/],
   },
   'an unreachable name server': {
-    on: 'cp /etc/resolv.conf /root/resolv; printf "nameserver 127.0.0.99\\n" >/etc/resolv.conf',
-    off: 'cat /root/resolv >/etc/resolv.conf',
-    says: [1, /repository \S+ cannot be resolved/],
+    setup: 'cp /etc/resolv.conf /root/resolv; printf "nameserver 127.0.0.99\\n" >/etc/resolv.conf',
+    teardown: 'cat /root/resolv >/etc/resolv.conf',
+    expectedResult: [1, /repository \S+ cannot be resolved/],
   },
   'too little space in /opt': {
-    on: 'mkdir -p /opt; mount -t tmpfs -o size=30m tmpfs /opt',
-    off: 'umount /opt',
-    says: [1, /\/opt has 3\d MB free, but 208 MB are required/, /belt exec mg0 -- df -h \/opt/],
+    setup: 'mkdir -p /opt; mount -t tmpfs -o size=30m tmpfs /opt',
+    teardown: 'umount /opt',
+    expectedResult: [1, /\/opt has 3\d MB free, but 208 MB are required/, /belt exec mg0 -- df -h \/opt/],
   },
   'a wrong clock': {
-    on: `mkdir -p /usr/local/bin; printf '#!/bin/sh\\necho $(($(/bin/date +%%s) - 10800))\\n' >/usr/local/bin/date; chmod 755 /usr/local/bin/date`,
-    off: 'rm /usr/local/bin/date',
-    says: [1, /its clock is 3 h behind this computer's/, /belt exec mg0 -- timedatectl set-ntp true/],
+    setup: `mkdir -p /usr/local/bin; printf '#!/bin/sh\\necho $(($(/bin/date +%%s) - 10800))\\n' >/usr/local/bin/date; chmod 755 /usr/local/bin/date`,
+    teardown: 'rm /usr/local/bin/date',
+    expectedResult: [1, /its clock is 3 h behind this computer's/, /belt exec mg0 -- timedatectl set-ntp true/],
   },
   'docker masked': {
-    on: 'systemctl mask -q docker.service docker.socket',
-    off: 'systemctl unmask -q docker.service docker.socket',
-    says: [1, /is masked/, /belt exec mg0 -- systemctl unmask docker.service docker.socket/],
+    setup: 'systemctl mask -q docker.service docker.socket',
+    teardown: 'systemctl unmask -q docker.service docker.socket',
+    expectedResult: [1, /is masked/, /belt exec mg0 -- systemctl unmask docker.service docker.socket/],
   },
   'live-restore, which swarm mode excludes': {
-    on: `mkdir -p /etc/docker; echo '{"live-restore": true}' >/etc/docker/daemon.json`,
-    off: 'rm -r /etc/docker',
-    says: [
+    setup: `mkdir -p /etc/docker; echo '{"live-restore": true}' >/etc/docker/daemon.json`,
+    teardown: 'rm -r /etc/docker',
+    expectedResult: [
       1,
       /live-restore, which is incompatible with swarm mode/,
       /belt cluster update 'engine_config=\{"live-restore":false\}'/,
     ],
   },
   'a read-only /usr': {
-    on: 'mount --bind /usr /usr; mount -o remount,ro,bind /usr',
-    off: 'umount --lazy /usr',
-    says: [1, /\/usr is not writable/, /findmnt --target \/usr/],
+    setup: 'mount --bind /usr /usr; mount -o remount,ro,bind /usr',
+    teardown: 'umount --lazy /usr',
+    expectedResult: [1, /\/usr is not writable/, /findmnt --target \/usr/],
   },
   'an unresolvable host name with sudo': {
-    on: `${OPS}; echo "ops ALL=(ALL) NOPASSWD: ALL" >/etc/sudoers.d/ops; cp /etc/hosts /root/hosts; hostname Web_1; : >/etc/hosts; cp /etc/resolv.conf /root/resolv; echo "nameserver 127.0.0.99" >/etc/resolv.conf`,
-    off: `${NO_OPS}; cat /root/hosts >/etc/hosts; cat /root/resolv >/etc/resolv.conf; hostname h1`,
-    listed: 'user: ops',
-    line: 'bootstrap --dry-run mg0',
-    says: [1, /repository \S+ cannot be resolved/],
+    setup: `${OPS}; echo "ops ALL=(ALL) NOPASSWD: ALL" >/etc/sudoers.d/ops; cp /etc/hosts /root/hosts; hostname Web_1; : >/etc/hosts; cp /etc/resolv.conf /root/resolv; echo "nameserver 127.0.0.99" >/etc/resolv.conf`,
+    teardown: `${NO_OPS}; cat /root/hosts >/etc/hosts; cat /root/resolv >/etc/resolv.conf; hostname h1`,
+    hostOptions: 'user: ops',
+    command: 'bootstrap --dry-run mg0',
+    expectedResult: [1, /repository \S+ cannot be resolved/],
   },
   'a half removed Docker CE': {
-    on: deb('containerd.io', '/usr/bin/containerd'),
-    off: 'dpkg -P containerd.io',
-    says: [1, /would remove the installed containerd.io/, /belt cluster update engine=docker-ce/],
+    setup: deb('containerd.io', '/usr/bin/containerd'),
+    teardown: 'dpkg -P containerd.io',
+    expectedResult: [1, /would remove the installed containerd.io/, /belt cluster update engine=docker-ce/],
   },
   'Podman installed as docker': {
-    on: deb('podman-docker', '/usr/bin/docker'),
-    off: 'dpkg -P podman-docker',
-    says: [1, /Podman is installed in place of Docker/, /apt-get remove -y podman-docker/],
+    setup: deb('podman-docker', '/usr/bin/docker'),
+    teardown: 'dpkg -P podman-docker',
+    expectedResult: [1, /Podman is installed in place of Docker/, /apt-get remove -y podman-docker/],
   },
   'a rootless engine': {
-    on: `${OPS}; cp /bin/sleep /home/ops/dockerd; setsid runuser -u ops -- /home/ops/dockerd 1000 >/dev/null 2>&1 & sleep 0.5`,
-    off: `pkill -x dockerd; ${NO_OPS}`,
-    says: [1, /Docker Engine runs rootless \(user \d+\)/, /apt-get install -y docker.io/],
+    setup: `${OPS}; cp /bin/sleep /home/ops/dockerd; setsid runuser -u ops -- /home/ops/dockerd 1000 >/dev/null 2>&1 & sleep 0.5`,
+    teardown: `pkill -x dockerd; ${NO_OPS}`,
+    expectedResult: [1, /Docker Engine runs rootless \(user \d+\)/, /apt-get install -y docker.io/],
   },
   'an engine installed as a snap': {
-    on: SNAP,
-    off: NO_SNAP,
-    says: [0, /mg0: would (?!.*install Docker Engine)install Node.js/, /as a snap/],
+    setup: SNAP,
+    teardown: NO_SNAP,
+    expectedResult: [0, /mg0: would (?!.*install Docker Engine)install Node.js/, /as a snap/],
   },
 };
 
@@ -175,17 +177,17 @@ describe.skipIf(skipReason !== null)('realistic hosts', () => {
   let host: Machine;
   let owner: Awaited<ReturnType<typeof sshKey>>;
 
-  const belt = async (line: string): Promise<Said> => {
-    const began = performance.now();
-    const output = await sh('bash', ['-c', `"${BELT}" ${line}`], { cwd: folder, timeoutMs: 280_000, env });
-    const seconds = ((performance.now() - began) / 1000).toFixed(1);
-    console.log(`$ belt ${line}   exit ${output.code}, ${seconds} s\n${output.stdout}${output.stderr}`.trimEnd());
+  const belt = async (command: string): Promise<Said> => {
+    const startedAt = performance.now();
+    const output = await sh('bash', ['-c', `"${BELT}" ${command}`], { cwd: folder, timeoutMs: 280_000, env });
+    const seconds = ((performance.now() - startedAt) / 1000).toFixed(1);
+    console.log(`$ belt ${command}   exit ${output.code}, ${seconds} s\n${output.stdout}${output.stderr}`.trimEnd());
     return output;
   };
   /** Runs a command as root, without SSH. */
-  const on = async (command: string): Promise<string> =>
+  const runAsRoot = async (command: string): Promise<string> =>
     (await sh('docker', ['exec', host.id, 'sh', '-c', command])).stdout.trim();
-  const list = (more = 'user: root'): void =>
+  const writeHostConfig = (more = 'user: root'): void =>
     writeFileSync(
       path.join(folder, '.belt.yml'),
       `driver: generic\ngeneric:\n  timeout: 2\n  hosts:\n    - {name: mg0, address: ${host.publicIpv4}, ${more}}\n`,
@@ -195,10 +197,10 @@ describe.skipIf(skipReason !== null)('realistic hosts', () => {
     owner = await sshKey(folder);
     [host] = (await make(driver, order(tag, [['h1', 'x']], owner.publicKey))) as [Machine];
     await until('sshd', 60_000, async () => (await owner.ssh(host.publicIpv4 ?? '', 'true')).code === 0);
-    list();
+    writeHostConfig();
     await belt('cluster new site');
     const key = readFileSync(path.join(folder, '.belt/site/ssh_key.pub'), 'utf8').trim();
-    await on(`echo "${key}" >>/root/.ssh/authorized_keys`);
+    await runAsRoot(`echo "${key}" >>/root/.ssh/authorized_keys`);
     expect((await belt('create any mg0')).code).toBe(0);
   });
   afterAll(async () => {
@@ -207,25 +209,28 @@ describe.skipIf(skipReason !== null)('realistic hosts', () => {
     rmSync(folder, { recursive: true });
   });
 
-  test.each(Object.entries(HOST_VARIANTS))('%s', async (_face, { on: put, off, listed, line, says }) => {
-    await on(put);
-    try {
-      list(listed);
-      const { code, stdout, stderr } = await belt(line ?? 'bootstrap --dry-run mg0');
-      const [expected, ...texts] = says;
-      expect(code, stderr).toBe(expected);
-      for (const text of texts) expect(`${stdout}${stderr}`).toMatch(text);
-    } finally {
-      list();
-      await on(off);
-    }
-    expect(await on('ls /opt/belt /etc/belt /usr/sbin/dockerd 2>/dev/null; true')).toBe('');
-  });
+  test.each(Object.entries(HOST_VARIANTS))(
+    '%s',
+    async (_variant, { setup: setupCommand, teardown, hostOptions, command, expectedResult }) => {
+      await runAsRoot(setupCommand);
+      try {
+        writeHostConfig(hostOptions);
+        const { code, stdout, stderr } = await belt(command ?? 'bootstrap --dry-run mg0');
+        const [expected, ...texts] = expectedResult;
+        expect(code, stderr).toBe(expected);
+        for (const text of texts) expect(`${stdout}${stderr}`).toMatch(text);
+      } finally {
+        writeHostConfig();
+        await runAsRoot(teardown);
+      }
+      expect(await runAsRoot('ls /opt/belt /etc/belt /usr/sbin/dockerd 2>/dev/null; true')).toBe('');
+    },
+  );
 
   test('a host without systemd is refused in one sentence', async () => {
     const start = 'ssh-keygen -q -A; mkdir -p /run/sshd; exec /usr/sbin/sshd -D';
-    const { id, address } = await copyOf(host, ['--entrypoint', '/bin/sh'], ['-c', start]);
-    list(`user: root}\n    - {name: bare, address: ${address}`);
+    const { id, address } = await cloneHost(host, ['--entrypoint', '/bin/sh'], ['-c', start]);
+    writeHostConfig(`user: root}\n    - {name: bare, address: ${address}`);
     expect((await belt('create any bare')).code).toBe(0);
     expect((await belt('bootstrap bare')).stderr).toMatch(
       /Cannot bootstrap bare: the agent requires systemd, but this is Debian.* with sshd as PID 1/,
@@ -237,14 +242,14 @@ describe.skipIf(skipReason !== null)('realistic hosts', () => {
   test('gives a cloned host its own identity, and rejects one host at two addresses', async () => {
     const address = host.publicIpv4 ?? '';
     const other = address.replace(/\d+$/, '250');
-    await on(`ip address add ${other}/16 dev eth0`);
-    list(`user: root}\n    - {name: mg2, address: ${other}`);
+    await runAsRoot(`ip address add ${other}/16 dev eth0`);
+    writeHostConfig(`user: root}\n    - {name: mg2, address: ${other}`);
     const engine = (spec: string): void =>
       writeFileSync(path.join(folder, '.belt/site/config.yml'), `engine: ${spec}\n`);
     engine('none');
     expect((await belt('bootstrap mg0')).stdout).toMatch(/^mg0: done: /);
-    const copy = await copyOf(host);
-    list(`user: root}\n    - {name: mg1, address: ${copy.address}}\n    - {name: mg2, address: ${other}`);
+    const copy = await cloneHost(host);
+    writeHostConfig(`user: root}\n    - {name: mg1, address: ${copy.address}}\n    - {name: mg2, address: ${other}`);
     expect((await belt('create any mg1 mg2')).code).toBe(0);
     const twice = await belt('bootstrap mg2');
     expect([twice.code, twice.stderr]).toEqual([
@@ -259,8 +264,8 @@ describe.skipIf(skipReason !== null)('realistic hosts', () => {
       0,
       expect.stringMatching(/^mg1: done: remove the identity of mg0, /),
     ]);
-    const met = await sh('docker', ['exec', copy.id, 'cat', '/root/apt.log']);
-    expect(met.stdout).toMatch(/Could not get lock \S+lists\/lock. It is held by process \d+ \(perl\)/);
+    const aptLog = await sh('docker', ['exec', copy.id, 'cat', '/root/apt.log']);
+    expect(aptLog.stdout).toMatch(/Could not get lock \S+lists\/lock. It is held by process \d+ \(perl\)/);
     expect(created.stderr).toMatch(/the same \/etc\/machine-id as mg0/);
     expect((await belt('bootstrap mg1 --dry-run')).stdout).toBe('mg1: nothing to do\n');
     expect((await belt('--host mg1 docker version')).stdout).toMatch(/Client:[\s\S]*Server:/);
@@ -270,20 +275,20 @@ describe.skipIf(skipReason !== null)('realistic hosts', () => {
     const configure = (config: object): void =>
       writeFileSync(path.join(folder, '.belt/site/config.yml'), `engine_config: ${JSON.stringify(config)}\n`);
     const file = '/etc/docker/daemon.json';
-    const engineHas = async (format: string): Promise<string> =>
+    const engineInfo = async (format: string): Promise<string> =>
       (await belt(`--host mg1 docker info --format '{{${format}}}'`)).stdout.trim();
     await belt(`exec mg1 -- 'mkdir -p /etc/docker; echo "{\\"log-opts\\":{\\"max-size\\":\\"5m\\"}}" >${file}'`);
     configure({ 'registry-mirrors': ['http://10.9.9.9:5000'] });
     expect((await belt('bootstrap mg1')).code).toBe(0);
-    expect(await engineHas('.RegistryConfig.Mirrors')).toBe('[http://10.9.9.9:5000/]');
+    expect(await engineInfo('.RegistryConfig.Mirrors')).toBe('[http://10.9.9.9:5000/]');
     configure({ 'log-driver': 'local' });
     expect((await belt('bootstrap mg1')).stderr).toMatch(/log-driver in engine_config requires a restart/);
-    expect(await engineHas('.LoggingDriver')).toBe('json-file');
+    expect(await engineInfo('.LoggingDriver')).toBe('json-file');
     expect((await belt('bootstrap --restart-engine mg1')).code).toBe(0);
-    expect(await engineHas('.LoggingDriver')).toBe('local');
+    expect(await engineInfo('.LoggingDriver')).toBe('local');
     configure({ 'storage-driver': 'nonsense' });
     expect((await belt('bootstrap --restart-engine mg1')).stderr).toMatch(/rejected engine_config: .*nonsense/);
-    expect(await engineHas('.LoggingDriver')).toBe('local');
+    expect(await engineInfo('.LoggingDriver')).toBe('local');
     expect(JSON.parse((await belt(`exec mg1 -- cat ${file}`)).stdout)).toEqual({
       'log-opts': { 'max-size': '5m' },
       'registry-mirrors': ['http://10.9.9.9:5000'],
@@ -297,26 +302,31 @@ describe.skipIf(skipReason !== null)('realistic hosts', () => {
   });
 
   /** Clones the host's current disk into a container on the same network. */
-  async function copyOf(
+  async function cloneHost(
     { id }: Machine,
     options: readonly string[] = MACHINE_FLAGS,
     command: readonly string[] = [],
   ): Promise<{ id: string; address: string }> {
-    const done = async (...args: string[]): Promise<string> => {
+    const runDocker = async (...args: string[]): Promise<string> => {
       const output = await sh('docker', args);
       expect(output.code, output.stderr).toBe(0);
       return output.stdout.trim();
     };
-    const image = await done('commit', id);
+    const image = await runDocker('commit', id);
     images.push(image);
-    const network = await done(
+    const network = await runDocker(
       'inspect',
       '--format',
       '{{range $name, $_ := .NetworkSettings.Networks}}{{$name}}{{end}}',
       id,
     );
-    const created = await done('run', '-d', '--network', network, ...options, image, ...command);
-    const at = await done('inspect', '--format', '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}', created);
+    const created = await runDocker('run', '-d', '--network', network, ...options, image, ...command);
+    const at = await runDocker(
+      'inspect',
+      '--format',
+      '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}',
+      created,
+    );
     await until('sshd of the copy', 60_000, async () => (await owner.ssh(at, 'true')).code === 0);
     return { id: created, address: at };
   }

@@ -8,7 +8,7 @@ import { Lab } from '../lab/lab.ts';
 import { serve } from '../lab/namespaces.ts';
 import { probe } from '../lab/probe.ts';
 import { relaySocket, relayTo } from '../lab/relay.ts';
-import { perform, SCENARIOS } from '../lab/scenarios.ts';
+import { withScenario, SCENARIOS } from '../lab/scenarios.ts';
 import { skipReason, until } from './stage.ts';
 
 const CLOUDS = [
@@ -20,8 +20,8 @@ test.skipIf(skipReason !== null).for(CLOUDS)(
   'on $cloud, only the managers gain access, and a destroyed worker is replaced',
   { timeout: 1_500_000 },
   async ({ scenario, regions, endpoint }) =>
-    perform(scenario, await Lab.open(), async (stage) => {
-      const { lab, setting } = stage;
+    withScenario(scenario, await Lab.open(), async (stage) => {
+      const { lab, setup } = stage;
       writeFileSync(
         path.join(stage.folder, 'belt.cluster.yml'),
         `groups:
@@ -30,7 +30,7 @@ test.skipIf(skipReason !== null).for(CLOUDS)(
   far: { count: 1, size: 2gb, names: far1, regions: [${regions.at(-1)}] }
 `,
       );
-      const json = async (line) => JSON.parse((await stage.quietly(`${line} --json`)).stdout);
+      const json = async (line) => JSON.parse((await stage.beltQuietly(`${line} --json`)).stdout);
       const addressOf = async (name) => (await json(`ls ${name}`))[0].publicIpv4;
       const namespaceOf = async (name) => lab.namespaceOf(`${await addressOf(name)}:22`);
       const reaches = async (from, to) => {
@@ -42,7 +42,7 @@ test.skipIf(skipReason !== null).for(CLOUDS)(
       await stage.belt('apply --yes');
       expect(await reaches('mg0', 'far1')).toEqual(['silent']);
 
-      const port = Number(new URL(setting.env[endpoint] ?? '').port);
+      const port = Number(new URL(setup.env[endpoint] ?? '').port);
       const relay = relayTo(() => connect(port, '127.0.0.1')).listen(relaySocket(port));
       const stopRelay = await serve(await namespaceOf('mg0'), './relay.ts', '127.0.0.1', port);
       try {
@@ -50,14 +50,14 @@ test.skipIf(skipReason !== null).for(CLOUDS)(
         expect([await reaches('mg0', 'far1'), await reaches('mg0', 'near1')]).toEqual([['open'], ['open']]);
         expect(await reaches('near1', 'far1')).toEqual(['silent']);
 
-        setting.enforce?.((await stage.quietly('keep --policy')).stdout);
+        setup.enforce?.((await stage.beltQuietly('keep --policy')).stdout);
         const [{ id }] = await json('ls far1');
-        setting.destroy?.('far1');
+        setup.destroy?.('far1');
         await until('far1 is replaced', 600_000, async () => {
           const [[now], { workers }] = [await json('ls far1'), await json('swarm status')];
           return now.id !== id && workers.ready === 2 && workers.total === 2;
-        }).finally(() => stage.tried('exec mg0 -- sudo journalctl -u belt-controller -n 40 -o cat'));
-        expect((await stage.tried('ssh far1 true')).stderr).not.toMatch(/Pinned/);
+        }).finally(() => stage.tryBelt('exec mg0 -- sudo journalctl -u belt-controller -n 40 -o cat'));
+        expect((await stage.tryBelt('ssh far1 true')).stderr).not.toMatch(/Pinned/);
 
         await stage.belt('keep --uninstall');
         expect(await reaches('mg0', 'far1')).toEqual(['silent']);

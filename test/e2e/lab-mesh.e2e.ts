@@ -7,11 +7,11 @@ import { describe, test } from 'vitest';
 
 import { Lab } from '../lab/lab.ts';
 import { runScenario } from '../lab/run-scenario.ts';
-import { perform, SCENARIOS } from '../lab/scenarios.ts';
+import { withScenario, SCENARIOS } from '../lab/scenarios.ts';
 import { skipReason } from './stage.ts';
 
 describe.skipIf(skipReason !== null)('a mesh over three regions', { timeout: 900_000 }, () => {
-  test(SCENARIOS.nat.about, async () =>
-    perform(SCENARIOS.nat, await Lab.open(), (stage) => runScenario(stage, SCENARIOS.nat)),
+  test(SCENARIOS.nat.description, async () =>
+    withScenario(SCENARIOS.nat, await Lab.open(), (session) => runScenario(session, SCENARIOS.nat)),
   );
 });

@@ -16,12 +16,12 @@ import { BARE } from '../lab/bare.ts';
 import { Ec2Cloud } from '../lab/ec2.ts';
 import { deviations, type Expectation } from '../lab/flows.ts';
 import { Lab } from '../lab/lab.ts';
-import { HOST, named, type Namespace } from '../lab/namespaces.ts';
+import { HOST, namespacePath, type Namespace } from '../lab/namespaces.ts';
 import { OPERATOR, PublicAddresses } from '../lab/model.ts';
 import { clusterTag, make, order, skipReason, until } from './stage.ts';
 
 const KEY = `ssh-ed25519 ${Buffer.from('\0\0\0\x0bssh-ed25519\0\0\0 12345678901234567890123456789012').toString('base64')} t`;
-const HERE = 'eu-west-1';
+const HOME_REGION = 'eu-west-1';
 const OTHER_REGION = 'us-east-1';
 const MANAGERS = ['m0', 'm1'];
 
@@ -34,19 +34,19 @@ describe.skipIf(skipReason !== null)('packets in two regions of EC2', () => {
 
   beforeAll(async () => {
     lab = await Lab.open(BARE);
-    cloud = await Ec2Cloud.start(addresses, [HERE, OTHER_REGION]);
+    cloud = await Ec2Cloud.start(addresses, [HOME_REGION, OTHER_REGION]);
     lab.add(cloud);
     const options = v.parse(Ec2Options, {
       endpoint: cloud.fake.url,
       access_key_id: 'AKIAFAKE',
       secret_access_key: 'x',
-      regions: [HERE, OTHER_REGION],
+      regions: [HOME_REGION, OTHER_REGION],
       allow_from: [OPERATOR],
     });
     const wanted: [string, string][] = [
-      ['m0', HERE],
-      ['w0', HERE],
-      ['w1', HERE],
+      ['m0', HOME_REGION],
+      ['w0', HOME_REGION],
+      ['w1', HOME_REGION],
       ['m1', OTHER_REGION],
       ['w2', OTHER_REGION],
     ];
@@ -76,7 +76,7 @@ describe.skipIf(skipReason !== null)('packets in two regions of EC2', () => {
   const machineOf = (name: string): Machine => machines.find((one) => one.name === name) as Machine;
   const namespaceOf = (sender: string): Namespace => {
     if (sender === 'operator') return HOST;
-    return sender === 'outsider' ? named('internet') : lab.namespaceOf(instance(machineOf(sender)));
+    return sender === 'outsider' ? namespacePath('internet') : lab.namespaceOf(instance(machineOf(sender)));
   };
   const flow = (from: string, to: string, by: 'public' | 'private', port: string, passes: boolean): Expectation => {
     const { publicIpv4, privateIpv4 } = machineOf(to);
@@ -99,33 +99,35 @@ describe.skipIf(skipReason !== null)('packets in two regions of EC2', () => {
 
   /** Derived from EC2's documentation, not from belt's plan. */
   const expected = (): Expectation[] => {
-    const here = ['m0', 'w0', 'w1'];
-    const all = [...here, 'm1', 'w2'];
+    const local = ['m0', 'w0', 'w1'];
+    const all = [...local, 'm1', 'w2'];
     return [
       ...flows(['operator'], all, 'public', '22 2376 2378', true),
       ...flows(['operator'], all, 'public', '2375 2377 7946 7946/udp 4789/udp', false),
       ...flows(['outsider'], all, 'public', '22 2375 2376 2377 2378 7946 7946/udp 4789/udp', false),
-      ...flows(here, here, 'private', '2377 7946 7946/udp 4789/udp', true),
-      ...flows(here, ['m0'], 'private', '2378', true),
-      ...flows(here, ['w0', 'w1'], 'private', '2378 2376 22', false),
+      ...flows(local, local, 'private', '2377 7946 7946/udp 4789/udp', true),
+      ...flows(local, ['m0'], 'private', '2378', true),
+      ...flows(local, ['w0', 'w1'], 'private', '2378 2376 22', false),
       // A packet to a neighbor's public address leaves through the gateway and returns as external traffic.
-      ...flows(here, here, 'public', '2377 7946 4789/udp', false),
+      ...flows(local, local, 'public', '2377 7946 4789/udp', false),
       ...flows(['w2', 'm1'], ['m0'], 'public', '2378', true),
-      ...flows(['w2', 'm1'], here, 'public', '2377 7946 4789/udp', false),
+      ...flows(['w2', 'm1'], local, 'public', '2377 7946 4789/udp', false),
       // An address that exists only in the other region is unreachable.
       ...flows(['w2', 'm1'], ['w1'], 'private', '2377 7946', false),
     ];
   };
 
   test('required flows pass, and forbidden flows are silently dropped', async () => {
-    const began = performance.now();
+    const startedAt = performance.now();
     expect(expected().length).toBeGreaterThan(120);
     expect(await deviations(expected(), namespaceOf)).toEqual([]);
-    console.log(`${expected().length} flows in ${Math.round(performance.now() - began)} ms`);
+    console.log(`${expected().length} flows in ${Math.round(performance.now() - startedAt)} ms`);
   });
 
   test('detects a manually opened security group', async () => {
-    const [group] = [...cloud.fake.region(HERE).groups.values()].filter(({ name }) => !name.endsWith('managers'));
+    const [group] = [...cloud.fake.region(HOME_REGION).groups.values()].filter(
+      ({ name }) => !name.endsWith('managers'),
+    );
     group?.rules.push({ protocol: '-1', from: undefined, to: undefined, source: '0.0.0.0/0' });
     await lab.settled();
     const found = await deviations(expected(), namespaceOf);
@@ -134,7 +136,7 @@ describe.skipIf(skipReason !== null)('packets in two regions of EC2', () => {
   });
 
   test('detects that a replaced public address is no longer translated', async () => {
-    const [one] = [...cloud.fake.region(HERE).instances.values()];
+    const [one] = [...cloud.fake.region(HOME_REGION).instances.values()];
     const before = one?.publicIp ?? '';
     if (one !== undefined) one.publicIp = addresses.take();
     await lab.settled();
@@ -146,11 +148,11 @@ describe.skipIf(skipReason !== null)('packets in two regions of EC2', () => {
   test('a partitioned region keeps internal and operator traffic, and recovers', async () => {
     const across = flows(['w2'], ['m0'], 'public', '2378', true);
     const [network] = cloud.networks();
-    await lab.cut(network?.name ?? '');
+    await lab.partition(network?.name ?? '');
     expect(await deviations(across, namespaceOf)).toHaveLength(1);
     expect(await deviations(flows(['w0'], ['w1'], 'private', '7946', true), namespaceOf)).toEqual([]);
     expect(await deviations(flows(['operator'], ['w0'], 'public', '22', true), namespaceOf)).toEqual([]);
-    await lab.cut();
+    await lab.partition();
     expect(await deviations(flows(['w2'], ['w0'], 'public', '2378', false), namespaceOf)).toEqual([]);
   });
 });

@@ -44,7 +44,7 @@ describe.skipIf(skipReason !== null)('a swarm and its folder', { timeout: 15 * M
       );
       return code === 0 && stdout !== '' && stdout;
     });
-  let where: string[] = [];
+  let originalAddresses: string[] = [];
 
   test('are created with a service that has a secret', async () => {
     await before.belt('cluster new --driver docker lost');
@@ -60,7 +60,7 @@ describe.skipIf(skipReason !== null)('a swarm and its folder', { timeout: 15 * M
       '--host mg0 docker service create --detach --no-resolve-image --name web --constraint node.role==worker --endpoint-mode dnsrr --secret token idle sleep 100000',
     );
     expect(await secret(before)).toBe('open sesame\n');
-    where = await addresses(before);
+    originalAddresses = await addresses(before);
     await before.belt('swarm backup b.age');
     for (const [from, to] of [
       ['b.age', 'b.age'],
@@ -75,7 +75,7 @@ describe.skipIf(skipReason !== null)('a swarm and its folder', { timeout: 15 * M
     await after.shown('mg0', 3, 4);
     await loadImage(after);
     expect(await secret(after)).toBe('open sesame\n');
-    expect(await addresses(after)).toEqual(where);
-    console.log(where.join('\n'), await after.belt('swarm status'));
+    expect(await addresses(after)).toEqual(originalAddresses);
+    console.log(originalAddresses.join('\n'), await after.belt('swarm status'));
   });
 });

@@ -17,9 +17,9 @@ export function processesOf(clusterId: string, program: 'dockerd' | 'belt-agent'
   for (const entry of readdirSync('/proc')) {
     if (!/^\d+$/.test(entry)) continue;
     const [first = '', ...more] = read(`/proc/${entry}/cmdline`).split('\0');
-    const fits =
+    const matches =
       program === 'dockerd' ? first.endsWith('dockerd') : more.some((word) => word.endsWith('belt-agent.mjs'));
-    if (!fits) continue;
+    if (!matches) continue;
     const identity = read(`/proc/${entry}/root/etc/belt/agent.json`);
     if (identity.includes(clusterId)) found.set(/"machine":\s*"([^"]+)"/.exec(identity)?.[1] ?? '', Number(entry));
   }
@@ -42,11 +42,11 @@ export async function killWhileFrozen(
   for (;;) {
     const [frozen] = engines.find(([, pid]) => isFrozen(pid)) ?? [];
     if (frozen !== undefined) {
-      const began = performance.now();
+      const startedAt = performance.now();
       const victims = [frozen, leader].map((name) => agents.get(name));
       for (const pid of new Set(victims)) if (pid !== undefined) process.kill(pid, 'SIGKILL');
       await until('no engine is frozen', 20_000, async () => !engines.some(([, pid]) => isFrozen(pid)));
-      return { frozen, ms: Math.round(performance.now() - began) };
+      return { frozen, ms: Math.round(performance.now() - startedAt) };
     }
     if (Date.now() > end) throw new Error('no engine was frozen within 90 s');
     await new Promise((resolve) => setTimeout(resolve, 2));

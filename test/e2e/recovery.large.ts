@@ -7,7 +7,7 @@ import { copyFileSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
 
-import { letExpire } from './let-expire.ts';
+import { expireCertificates } from './expire-certificates.ts';
 import { asOneSession } from './one-session.ts';
 import { killWhileFrozen } from './processes.ts';
 import { skipReason, until } from './stage.ts';
@@ -20,7 +20,7 @@ describe.skipIf(skipReason !== null)(`recovery of a ${SIZE} swarm`, { timeout: 1
   const swarm = new WorkingSwarm('recovery', SIZE);
   const other = new WorkingSwarm('recovery', SIZE);
   /** The swarm whose folder manages the current machines, so that each test can run without the earlier ones. */
-  let now = swarm;
+  let current = swarm;
   const { workers, managerRange: mg, workerRange: nodes } = swarm;
   asOneSession();
   afterAll(async () => {
@@ -29,31 +29,33 @@ describe.skipIf(skipReason !== null)(`recovery of a ${SIZE} swarm`, { timeout: 1
   }, 4 * MINUTES);
 
   /** Restores all machines with one script, and checks their addresses, services and secrets. */
-  async function expectRestore(backup: string, key: string, where: readonly string[]): Promise<void> {
-    const seconds = await now.script('everything-lost', backup, key);
-    const began = Date.now();
-    await now.timed('all nodes in Docker’s list', () => now.whole());
-    await now.loadImage();
-    const [first = ['', '']] = await now.timed('services after the image import', () => now.running(workers));
-    const rto = (seconds + (Date.now() - began) / 1000).toFixed(1);
+  async function expectRestore(backup: string, key: string, originalAddresses: readonly string[]): Promise<void> {
+    const seconds = await current.script('everything-lost', backup, key);
+    const startedAt = Date.now();
+    await current.timed('all nodes in Docker’s list', () => current.waitForAllNodes());
+    await current.loadImage();
+    const [first = ['', '']] = await current.timed('services after the image import', () =>
+      current.waitForContainers(workers),
+    );
+    const rto = (seconds + (Date.now() - startedAt) / 1000).toFixed(1);
     console.log(`from the command to all services: ${rto} s excluding machine creation and engine installation`);
-    await now.readsSecret(first);
-    expect(await now.addresses()).toEqual(where);
-    expect(await now.docker('mg0', "node inspect --format '{{.Spec.Labels.disk}}' node1")).toBe('ssd\n');
+    await current.expectSecret(first);
+    expect(await current.addresses()).toEqual(originalAddresses);
+    expect(await current.docker('mg0', "node inspect --format '{{.Spec.Labels.disk}}' node1")).toBe('ssd\n');
   }
 
-  test('has services, a config and a secret', () => swarm.make());
+  test('has services, a config and a secret', () => swarm.create());
 
   const rounds = Array.from({ length: Number(process.env['BELT_RECOVERY_ROUNDS'] ?? 0) }, (_, at) => at + 1);
   test.each(rounds)('recovers from the loss of all machines, round %i', async () => {
-    const where = await now.addresses();
-    await now.belt('swarm backup');
-    await now.belt(`rm --yes --force ${mg} ${nodes}`);
-    await expectRestore('latest', '.belt/recovery/backup.key', where);
+    const originalAddresses = await current.addresses();
+    await current.belt('swarm backup');
+    await current.belt(`rm --yes --force ${mg} ${nodes}`);
+    await expectRestore('latest', '.belt/recovery/backup.key', originalAddresses);
   });
 
   test('recovers from the loss of all machines and the folder', async () => {
-    const where = await swarm.addresses();
+    const originalAddresses = await swarm.addresses();
     await swarm.belt('swarm backup b.age');
     for (const [from, to] of [
       ['b.age', 'b.age'],
@@ -61,69 +63,69 @@ describe.skipIf(skipReason !== null)(`recovery of a ${SIZE} swarm`, { timeout: 1
     ] as const)
       copyFileSync(path.join(swarm.folder, from), path.join(other.folder, to));
     await swarm.belt(`rm --yes --force ${mg} ${nodes}`);
-    now = other;
-    await expectRestore('b.age', 'my.key', where);
+    current = other;
+    await expectRestore('b.age', 'my.key', originalAddresses);
   });
 
   test('recovers from the loss of all managers: containers keep running, and new tasks read the secret', async () => {
-    const [before, where] = [await now.running(workers), await now.addresses()];
-    await now.belt('swarm backup');
-    await now.belt(`rm --yes --force ${mg}`);
-    await now.script('managers-lost');
-    await now.whole();
-    expect(await now.addresses()).toEqual(where);
-    expect(await now.containers()).toEqual(before);
-    await now.belt(`--host mg0 docker service scale --detach web=${workers + 2}`);
-    const fresh = (await now.running(workers + 2)).find(([id]) => !before.some(([old]) => old === id));
-    await now.readsSecret(fresh ?? ['', '']);
-    expect((await now.tried('swarm status')).stderr).not.toMatch(/engine|Docker|in the swarm/);
+    const [before, originalAddresses] = [await current.waitForContainers(workers), await current.addresses()];
+    await current.belt('swarm backup');
+    await current.belt(`rm --yes --force ${mg}`);
+    await current.script('managers-lost');
+    await current.waitForAllNodes();
+    expect(await current.addresses()).toEqual(originalAddresses);
+    expect(await current.containers()).toEqual(before);
+    await current.belt(`--host mg0 docker service scale --detach web=${workers + 2}`);
+    const fresh = (await current.waitForContainers(workers + 2)).find(([id]) => !before.some(([old]) => old === id));
+    await current.expectSecret(fresh ?? ['', '']);
+    expect((await current.tried('swarm status')).stderr).not.toMatch(/engine|Docker|in the swarm/);
   });
 
   test('unfreezes the engine and retries the backup if agents are killed during a backup', async () => {
-    await now.timed('a schedule with its first backup', () =>
-      now.belt(`swarm backup --every 1h --keep 3 --to node:${mg}`),
+    await current.timed('a schedule with its first backup', () =>
+      current.belt(`swarm backup --every 1h --keep 3 --to node:${mg}`),
     );
     interface Status {
       readonly leader: string;
       readonly backup: { readonly last: { readonly at: string } | null };
     }
-    const status = async () => JSON.parse((await now.tried('swarm status --json')).stdout) as Status;
+    const status = async () => JSON.parse((await current.tried('swarm status --json')).stdout) as Status;
     const { leader, backup } = await status();
-    const killing = killWhileFrozen(now.tag.clusterId, leader);
-    await now.belt('swarm token --rotate worker');
+    const killing = killWhileFrozen(current.tag.clusterId, leader);
+    await current.belt('swarm token --rotate worker');
     console.log(`the agents of the frozen engine and of the leader, ${leader}, are killed:`, await killing);
     const newer = async () => {
       const { last } = (await status()).backup;
       return last !== null && last.at > (backup.last?.at ?? '') && last;
     };
-    console.log(await now.timed('a newer backup', () => until('a newer backup', 2 * MINUTES, newer)));
+    console.log(await current.timed('a newer backup', () => until('a newer backup', 2 * MINUTES, newer)));
   });
 
   test('recovers after 100 days off with the three commands that status suggests', async () => {
-    const [where, count] = [await now.addresses(), (await now.containers()).length];
-    const range = `'mg[0:${now.managers - 1}],node[1:${workers}]'`;
-    const names = where.map((row) => row.split(' ')[0] ?? '');
-    await letExpire(now, range, names);
-    await now.belt(`start ${range}`);
-    const began = Date.now();
+    const [originalAddresses, count] = [await current.addresses(), (await current.containers()).length];
+    const range = `'mg[0:${current.managers - 1}],node[1:${workers}]'`;
+    const names = originalAddresses.map((row) => row.split(' ')[0] ?? '');
+    await expireCertificates(current, range, names);
+    await current.belt(`start ${range}`);
+    const startedAt = Date.now();
     /** Returns the command that status suggests. Ignores warnings that are not about certificates. */
-    const named = async (): Promise<string | false> => {
-      const { stderr } = await now.tried('swarm status');
+    const suggestedCommand = async (): Promise<string | false> => {
+      const { stderr } = await current.tried('swarm status');
       return /^next: belt (.*)$/m.exec(stderr)?.[1] ?? /expired.*: belt (.*--force)/.exec(stderr)?.[1] ?? false;
     };
-    const lines: string[] = [];
+    const commands: string[] = [];
     for (let at = 0; at < 3; at += 1) {
-      const line = await until('the next suggested command', 2 * MINUTES, named);
-      lines.push(line);
-      await now.belt(`${line}${line.startsWith('swarm') ? ' --yes' : ''}`);
+      const command = await until('the next suggested command', 2 * MINUTES, suggestedCommand);
+      commands.push(command);
+      await current.belt(`${command}${command.startsWith('swarm') ? ' --yes' : ''}`);
     }
-    const like = (line: RegExp): string => expect.stringMatching(line) as string;
-    const forced = like(/^swarm rebuild --from mg\d --force$/);
-    expect(lines).toEqual(['certs operator', like(/^certs renew 'mg\[0:2\],node/), forced]);
-    await now.whole();
-    const [first = ['', '']] = await now.running(count);
-    console.log(`recovered ${((Date.now() - began) / 1000).toFixed(1)} s after the machines`);
-    await now.readsSecret(first);
-    expect(await now.addresses()).toEqual(where);
+    const matching = (command: RegExp): string => expect.stringMatching(command) as string;
+    const forced = matching(/^swarm rebuild --from mg\d --force$/);
+    expect(commands).toEqual(['certs operator', matching(/^certs renew 'mg\[0:2\],node/), forced]);
+    await current.waitForAllNodes();
+    const [first = ['', '']] = await current.waitForContainers(count);
+    console.log(`recovered ${((Date.now() - startedAt) / 1000).toFixed(1)} s after the machines`);
+    await current.expectSecret(first);
+    expect(await current.addresses()).toEqual(originalAddresses);
   });
 });

@@ -7,12 +7,12 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { RELEASE, releasedAgent } from '../release/released-agent.ts';
 import { Session } from './session.ts';
 import { skipReason, until } from './stage.ts';
-import { Client, SERVE, serveImages, whereRuns } from './web-load.ts';
+import { Client, SERVE, serveImages, taskNodes } from './web-load.ts';
 
 const MINUTES = 60_000;
 const ALL = "'mg[0:2],node[1:3]'";
 
-interface Aged {
+interface VersionedNode {
   readonly name: string;
   readonly agentVersion: string;
   readonly labels: Readonly<Record<string, string>>;
@@ -23,7 +23,8 @@ describe.skipIf(skipReason !== null)(`a swarm of release ${RELEASE}`, { timeout:
   const client = new Client(session, { node: 'node3' });
   let isDone = false;
   let serving = Promise.resolve();
-  const nodes = async (): Promise<Aged[]> => JSON.parse((await session.tried('swarm nodes --json')).stdout) as Aged[];
+  const nodes = async (): Promise<VersionedNode[]> =>
+    JSON.parse((await session.tried('swarm nodes --json')).stdout) as VersionedNode[];
 
   beforeAll(async () => {
     session.env['BELT_TEST_AGENT'] = releasedAgent(session.folder);
@@ -38,9 +39,9 @@ describe.skipIf(skipReason !== null)(`a swarm of release ${RELEASE}`, { timeout:
     await session.docker('mg0', 'network create -d overlay --attachable n');
     const create = 'service create --detach --no-resolve-image --endpoint-mode dnsrr --network n --name web';
     await session.docker('mg0', `${create} --replicas 2 web:1 sh -c "${SERVE.replaceAll('$', '\\$')}"`);
-    await until('web runs', 2 * MINUTES, async () => (await whereRuns(session, 'web')).length === 2);
+    await until('web runs', 2 * MINUTES, async () => (await taskNodes(session, 'web')).length === 2);
     await client.start();
-    await until('the client gets a response', MINUTES, async () => (await client.asked()).includes('ok'));
+    await until('the client gets a response', MINUTES, async () => (await client.readResults()).includes('ok'));
   }, 15 * MINUTES);
   afterAll(async () => {
     isDone = true;
@@ -52,7 +53,7 @@ describe.skipIf(skipReason !== null)(`a swarm of release ${RELEASE}`, { timeout:
     expect(new Set((await nodes()).map(({ agentVersion }) => agentVersion))).toEqual(new Set([RELEASE]));
     const keep = await session.tried('swarm unlock-key --keep');
     expect(keep).toMatchObject({ code: 5, stderr: expect.stringContaining('the agent is too old') as string });
-    await client.lived();
+    await client.readStats();
     const written = { last: 0, refused: [] as number[] };
     const writing = (async () => {
       for (let count = 1; !isDone; count += 1) {
@@ -68,9 +69,9 @@ describe.skipIf(skipReason !== null)(`a swarm of release ${RELEASE}`, { timeout:
     await session.belt(`swarm upgrade --agent ${ALL}`);
     isDone = true;
     await writing;
-    const { words, failed } = await client.lived();
+    const { summary, failed } = await client.readStats();
     console.log(
-      `${words}; ${written.last} labels written, ${written.refused.length} refused; the agent of ${leader} was killed`,
+      `${summary}; ${written.last} labels written, ${written.refused.length} refused; the agent of ${leader} was killed`,
     );
     expect(failed).toEqual([]);
     // Writes during an election are refused and change nothing.

@@ -1,23 +1,23 @@
 /** Computes the duration of each step of a belt command from its `--progress json` output on stderr. */
 
 /** A suffix for a bash command that timestamps each line of stderr. */
-export const STAMPED = '2> >(while read -r line; do echo "$EPOCHREALTIME $line" >&2; done)';
+export const TIMESTAMP_STDERR = '2> >(while read -r line; do echo "$EPOCHREALTIME $line" >&2; done)';
 
 /** Routine progress events. */
 const PROGRESS_EVENTS: readonly string[] = ['step', 'begin', 'progress', 'end'];
 
 export interface StepTimes {
   /** One line per step, followed by the other output. */
-  readonly shown: readonly string[];
+  readonly summary: readonly string[];
   /** Seconds spent on anything but creating machines and installing engines. */
-  readonly rest: number;
+  readonly remainingSeconds: number;
 }
 
-/** `began` (ms since 1970) and `total` (seconds) refer to the whole command. `stderr` must be {@link STAMPED}. */
-export function stepTimes(stderr: string, began: number, total: number): StepTimes {
+/** `startedAt` (ms since 1970) and `total` (seconds) refer to the whole command. `stderr` must be {@link TIMESTAMP_STDERR}. */
+export function stepTimes(stderr: string, startedAt: number, total: number): StepTimes {
   const lines = [...stderr.matchAll(/^([\d.]+) (.*)$/gm)].map(([, at, text = '']) => {
     const event = text.startsWith('{') ? (JSON.parse(text) as { event: string; do?: string; on?: string[] }) : null;
-    return { at: Number(at) - began / 1000, text, event };
+    return { at: Number(at) - startedAt / 1000, text, event };
   });
   const steps = lines.filter(({ event }) => event?.event === 'step');
   const parts = steps.map(({ at, event }, index) => ({
@@ -28,7 +28,7 @@ export function stepTimes(stderr: string, began: number, total: number): StepTim
   const others = lines.flatMap(({ event, text }) => (PROGRESS_EVENTS.includes(event?.event ?? '') ? [] : [text]));
   const separate = parts.filter((part) => ['create', 'bootstrap'].includes(part.do));
   return {
-    shown: [...parts.map((part) => `${part.seconds.toFixed(1).padStart(7)} s  ${part.do} ${part.on}`), ...others],
-    rest: separate.reduce((left, { seconds }) => left - seconds, total),
+    summary: [...parts.map((part) => `${part.seconds.toFixed(1).padStart(7)} s  ${part.do} ${part.on}`), ...others],
+    remainingSeconds: separate.reduce((left, { seconds }) => left - seconds, total),
   };
 }

@@ -12,7 +12,7 @@ import { createDriver } from '../../drivers/docker/driver.ts';
 import { executeBootstrap } from '../../src/bootstrap/bootstrap-machines.ts';
 import type { Bootstrapped } from '../../src/bootstrap/bootstrap-machine.ts';
 import { authoritySigner } from '../../src/bootstrap/signer.ts';
-import { NO_RECORDED_IDENTITY } from '../../src/bootstrap/standing.ts';
+import { NO_RECORDED_IDENTITY } from '../../src/bootstrap/recorded-identity.ts';
 import { createAuthority, exportKey, signKey, type Authority } from '../../src/certs/authority.ts';
 import { newKey } from '../../src/certs/csr.ts';
 import { factsOf } from '../../src/certs/identity.ts';

@@ -16,7 +16,7 @@ const REQUEST_LOOP = `while true; do
   [ "$r" = hello ] && echo ok || echo "FAIL $ip $r"; busybox sleep 0.1; done`;
 
 /** The nodes on which tasks of the service run, by name. */
-export async function whereRuns(session: Session, service: string): Promise<string[]> {
+export async function taskNodes(session: Session, service: string): Promise<string[]> {
   const rows = await session.docker(
     'mg0',
     `service ps ${service} -f desired-state=running --format '{{.Node}} {{.CurrentState}}'`,
@@ -35,8 +35,8 @@ export async function serveImages(session: Session, isDone: () => boolean): Prom
   while (!isDone()) {
     const { stdout } = await sh('docker', ['ps', '--no-trunc', '--format', '{{.ID}}', '-f', name]);
     for (const id of stdout.split('\n').filter((one) => one !== '' && !served.has(one))) {
-      const said = await session.shell(`docker exec -i ${id} docker import - web:1 <web.tar`);
-      if (said.code === 0) served.add(id);
+      const result = await session.shell(`docker exec -i ${id} docker import - web:1 <web.tar`);
+      if (result.code === 0) served.add(id);
     }
     await new Promise((resolve) => setTimeout(resolve, 3_000));
   }
@@ -61,29 +61,29 @@ export class Client {
   }
 
   /** Returns one line per request since the last call: `ok` or the error. */
-  async asked(): Promise<string[]> {
-    return (await this.#lines()).map(({ said }) => said);
+  async readResults(): Promise<string[]> {
+    return (await this.#lines()).map(({ result }) => result);
   }
 
   /** Returns a summary and the failed requests since the last call. */
-  async lived(): Promise<{ readonly words: string; readonly failed: readonly string[] }> {
+  async readStats(): Promise<{ readonly summary: string; readonly failed: readonly string[] }> {
     const lines = await this.#lines();
-    const answers = lines.filter(({ said }) => said === 'ok').map(({ at }) => at);
-    const gaps = answers.slice(1).map((at, index) => at - (answers[index] ?? at));
-    const failed = lines.filter(({ said }) => said !== 'ok');
+    const responseTimes = lines.filter(({ result }) => result === 'ok').map(({ at }) => at);
+    const gaps = responseTimes.slice(1).map((at, index) => at - (responseTimes[index] ?? at));
+    const failed = lines.filter(({ result }) => result !== 'ok');
     return {
-      words: `${this.#service}: ${lines.length} requests, ${failed.length} failed, ${Math.max(0, ...gaps)} ms at most between responses`,
-      failed: failed.map(({ at, said }) => `${new Date(at).toISOString()} ${said}`),
+      summary: `${this.#service}: ${lines.length} requests, ${failed.length} failed, ${Math.max(0, ...gaps)} ms at most between responses`,
+      failed: failed.map(({ at, result }) => `${new Date(at).toISOString()} ${result}`),
     };
   }
 
-  async #lines(): Promise<{ at: number; said: string }[]> {
+  async #lines(): Promise<{ at: number; result: string }[]> {
     const text = await this.#session.docker(this.#node, `logs --timestamps ask-${this.#service}`);
     const lines = text.trim().split('\n').slice(this.#received);
     this.#received += lines.length;
     return lines.map((line) => {
-      const [time = '', ...said] = line.split(' ');
-      return { at: Date.parse(time), said: said.join(' ') };
+      const [time = '', ...parts] = line.split(' ');
+      return { at: Date.parse(time), result: parts.join(' ') };
     });
   }
 }

@@ -7,7 +7,7 @@ import { expect } from 'vitest';
 
 import { Session } from './session.ts';
 import { until } from './stage.ts';
-import { STAMPED, stepTimes } from './step-times.ts';
+import { TIMESTAMP_STDERR, stepTimes } from './step-times.ts';
 import { BELT } from '../program.ts';
 
 const MINUTES = 60_000;
@@ -37,7 +37,7 @@ export class WorkingSwarm extends Session {
     return `'node[1:${this.workers}]'`;
   }
 
-  async make(config = ''): Promise<void> {
+  async create(config = ''): Promise<void> {
     const { cluster, managerRange: mg, workerRange: nodes } = this;
     await this.belt(`cluster new --driver docker ${cluster}`);
     if (config !== '') await this.belt(`cluster update ${config}`);
@@ -46,7 +46,7 @@ export class WorkingSwarm extends Session {
     await this.belt(`swarm form ${this.topology} ${mg}`);
     await this.belt(`swarm join mg0 ${nodes}`);
     await this.belt('swarm label node1 disk=ssd');
-    await this.whole();
+    await this.waitForAllNodes();
     await this.loadImage();
     expect((await this.tried('--host mg0 docker secret create token -', 'open sesame\n')).code).toBe(0);
     expect((await this.tried('--host mg0 docker config create motd -', 'good morning\n')).code).toBe(0);
@@ -54,24 +54,24 @@ export class WorkingSwarm extends Session {
     await this.belt(
       `--host mg0 docker service create --detach --no-resolve-image --name web --replicas ${this.workers} --constraint node.role==worker --endpoint-mode dnsrr --network inner --secret token --config source=motd,target=/motd idle sleep 100000`,
     );
-    await this.running(this.workers);
+    await this.waitForContainers(this.workers);
   }
 
   /** Waits until Docker lists all nodes as ready. */
-  whole(): Promise<string[]> {
+  waitForAllNodes(): Promise<string[]> {
     return this.shown('mg0', this.managers, this.managers + this.workers);
   }
 
   async containers(): Promise<Container[]> {
-    const line = "docker ps --no-trunc --filter label=com.docker.swarm.service.name=web --format '{{.ID}}'";
-    const { stdout } = await this.tried(`--host ${this.workerRange} ${line}`);
+    const command = "docker ps --no-trunc --filter label=com.docker.swarm.service.name=web --format '{{.ID}}'";
+    const { stdout } = await this.tried(`--host ${this.workerRange} ${command}`);
     // The output has no name prefix if there is only one machine.
     return [...stdout.matchAll(/^(?:(\S+)\s+)?([0-9a-f]{64})$/gm)]
       .map(([, node = 'node1', id = '']) => [id, node] as const)
       .sort();
   }
 
-  running(count: number): Promise<Container[]> {
+  waitForContainers(count: number): Promise<Container[]> {
     return until(`${count} containers`, 3 * MINUTES, async () => {
       const found = await this.containers();
       return found.length === count && found;
@@ -96,7 +96,7 @@ export class WorkingSwarm extends Session {
   }
 
   /** Checks that a task can read its secret and config. */
-  async readsSecret([id, node]: Container): Promise<void> {
+  async expectSecret([id, node]: Container): Promise<void> {
     expect(await this.on(node, `docker exec ${id} cat /run/secrets/token /motd`)).toBe('open sesame\ngood morning\n');
   }
 
@@ -104,16 +104,16 @@ export class WorkingSwarm extends Session {
    * Runs a script from `examples/recovery/`, and prints its output and step times. Resolves with the seconds spent on
    * anything but creating machines and installing engines.
    */
-  async script(name: string, ...words: string[]): Promise<number> {
+  async script(name: string, ...args: string[]): Promise<number> {
     mkdirSync(path.join(this.folder, 'bin'), { recursive: true });
     const belt = `#!/bin/sh\nexec '${BELT}' "$@" --progress json\n`;
     writeFileSync(path.join(this.folder, 'bin/belt'), belt, { mode: 0o755 });
-    const began = Date.now();
-    const output = await this.shell(`PATH=$PWD/bin:$PATH sh ${example(name)} ${words.join(' ')} ${STAMPED}`);
-    const total = (Date.now() - began) / 1000;
-    const { shown, rest } = stepTimes(output.stderr, began, total);
-    console.log([`${name}: ${total.toFixed(1)} s`, ...shown, output.stdout].join('\n'));
+    const startedAt = Date.now();
+    const output = await this.shell(`PATH=$PWD/bin:$PATH sh ${example(name)} ${args.join(' ')} ${TIMESTAMP_STDERR}`);
+    const total = (Date.now() - startedAt) / 1000;
+    const { summary, remainingSeconds } = stepTimes(output.stderr, startedAt, total);
+    console.log([`${name}: ${total.toFixed(1)} s`, ...summary, output.stdout].join('\n'));
     expect(output.code).toBe(0);
-    return rest;
+    return remainingSeconds;
   }
 }

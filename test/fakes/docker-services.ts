@@ -11,10 +11,10 @@ export interface FakeNode {
   availability: 'active' | 'pause' | 'drain';
   up: boolean;
   /** Set on Swarm managers. */
-  manages?: true;
+  isManager?: true;
   labels: Record<string, string>;
   /** Capacity in tasks. */
-  room: number;
+  capacity: number;
 }
 
 interface FakeService {
@@ -54,11 +54,11 @@ export class DockerServices {
   /** Names of services whose tasks fail. */
   readonly broken = new Set<string>();
   /** The lowest number of running tasks of each service since it first converged. */
-  readonly fewest = new Map<string, number>();
+  readonly minRunning = new Map<string, number>();
   #count = 0;
 
-  node(id: string, labels: Record<string, string> = {}, room = 100): this {
-    this.nodes.set(id, { id, availability: 'active', up: true, labels, room });
+  node(id: string, labels: Record<string, string> = {}, capacity = 100): this {
+    this.nodes.set(id, { id, availability: 'active', up: true, labels, capacity });
     return this;
   }
 
@@ -70,7 +70,7 @@ export class DockerServices {
     this.startMs = 0;
     for (let round = 0; round < 3; round += 1) this.advance(0);
     this.startMs = startMs;
-    this.fewest.set(name, this.running(name));
+    this.minRunning.set(name, this.running(name));
     return this;
   }
 
@@ -129,8 +129,8 @@ export class DockerServices {
     for (const service of this.services.values()) {
       if (service.replicas === null) this.#global(service);
       else this.#replicated(service, service.replicas);
-      const before = this.fewest.get(service.name);
-      if (before !== undefined) this.fewest.set(service.name, Math.min(before, this.running(service.name)));
+      const before = this.minRunning.get(service.name);
+      if (before !== undefined) this.minRunning.set(service.name, Math.min(before, this.running(service.name)));
     }
     for (const task of this.tasks) if (task.state === 'pending' && task.node === '') this.#place(task);
   }
@@ -208,7 +208,7 @@ export class DockerServices {
       (node) =>
         node.up &&
         node.availability === 'active' &&
-        load(node).length < node.room &&
+        load(node).length < node.capacity &&
         (service.constraint === null || node.labels[service.constraint.key] === service.constraint.value) &&
         (service.hostPort === 0 || !load(node).some((other) => other.service === service.id)),
     );
@@ -221,14 +221,14 @@ export class DockerServices {
   }
 }
 
-function nodeJson({ id, availability, up, manages, labels }: FakeNode): object {
+function nodeJson({ id, availability, up, isManager, labels }: FakeNode): object {
   return {
     ID: id,
     Version: { Index: 1 },
-    Spec: { Role: manages === true ? 'manager' : 'worker', Availability: availability, Labels: labels },
+    Spec: { Role: isManager === true ? 'manager' : 'worker', Availability: availability, Labels: labels },
     Description: { Hostname: id, Platform: { OS: 'linux', Architecture: 'x86_64' }, Resources: {}, Engine: {} },
     Status: { State: up ? 'ready' : 'down', Addr: '10.0.0.1' },
-    ManagerStatus: manages === true ? { Reachability: 'reachable' } : null,
+    ManagerStatus: isManager === true ? { Reachability: 'reachable' } : null,
   };
 }
 

@@ -8,19 +8,19 @@ export interface UnavailableStore {
   close(): void;
 }
 
-export async function before(url: string): Promise<UnavailableStore> {
-  const server = createServer((incoming, answer) => {
+export async function startStoreProxy(url: string): Promise<UnavailableStore> {
+  const server = createServer((incoming, response) => {
     if (store.isDown) {
       incoming.resume();
-      return void answer.writeHead(503).end('<Error><Code>SlowDown</Code></Error>');
+      return void response.writeHead(503).end('<Error><Code>SlowDown</Code></Error>');
     }
     const { method, headers } = incoming;
-    const passed = request(`${url}${incoming.url}`, { method, headers }, (upstream) => {
-      answer.writeHead(upstream.statusCode ?? 502, upstream.headers);
-      upstream.pipe(answer);
+    const forwarded = request(`${url}${incoming.url}`, { method, headers }, (upstream) => {
+      response.writeHead(upstream.statusCode ?? 502, upstream.headers);
+      upstream.pipe(response);
     });
-    passed.on('error', () => answer.destroy());
-    incoming.pipe(passed);
+    forwarded.on('error', () => response.destroy());
+    incoming.pipe(forwarded);
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const store = {

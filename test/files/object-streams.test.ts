@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { ObjectStore } from '../../src/files/object-store.ts';
 import { getStream, putStream } from '../../src/files/object-streams.ts';
 import { motoFound, startMoto } from '../fakes/moto.ts';
-import { before } from '../fakes/unavailable-store.ts';
+import { startStoreProxy } from '../fakes/unavailable-store.ts';
 
 describe.skipIf(!motoFound)('large objects on moto', () => {
   const MB = 1024 * 1024;
@@ -15,7 +15,7 @@ describe.skipIf(!motoFound)('large objects on moto', () => {
 
   beforeAll(async () => {
     moto = await startMoto();
-    proxy = await before(moto.url);
+    proxy = await startStoreProxy(moto.url);
     await fetch(`${moto.url}/backups`, { method: 'PUT' });
     const place = { bucket: 'backups', endpoint: proxy.url, region: 'us-east-1' };
     store = new ObjectStore(place, { id: 'A', secret: 'b' }, new AbortController().signal);

@@ -23,7 +23,7 @@ import { readEpochs, writeEpochs } from '../../src/swarm-agent/recovery/epoch-fi
 import { ReportStore } from '../../src/swarm-agent/volumes/report-store.ts';
 import { agentCacheIn } from '../../src/swarm/client/agent-cache.ts';
 import { decodeBackup } from '../../src/swarm/recovery/backup-file.ts';
-import { readIdentities, recipientsOf, seal } from '../../src/swarm/recovery/backup-keys.ts';
+import { readIdentities, recipientsOf, encrypt } from '../../src/swarm/recovery/backup-keys.ts';
 import { CrashSite } from '../crash/crash.ts';
 import { releasedData } from './released.ts';
 import { Claims } from '../../drivers/generic/claims.ts';
@@ -104,7 +104,7 @@ test.each([
   const recipients = await recipientsOf(await readIdentities(readFileSync(key, 'utf8'), key));
   const site = new CrashSite();
   onTestFinished(() => site.remove());
-  writeFileSync(path.join(site.folder, 'export.age'), await seal(archive, recipients));
+  writeFileSync(path.join(site.folder, 'export.age'), await encrypt(archive, recipients));
   expect(await site.quick(`cluster import export.age --identity ${key}`)).toMatchObject({
     code,
     stderr: expect.stringContaining(message),
@@ -124,12 +124,12 @@ test('epoch.json and memory.json open without a version, and are written with on
 
 test('consents open without a version, and a new file has one', () => {
   expect(
-    new Consents({ HOME: folderWith('.config/belt/consents', `${claim.hash} cluster\n`) }).without([claim]),
+    new Consents({ HOME: folderWith('.config/belt/consents', `${claim.hash} cluster\n`) }).unrecorded([claim]),
   ).toEqual([]);
   const HOME = folderWith('other', '');
   new Consents({ HOME }).add([claim]);
   expect(readFileSync(path.join(HOME, '.config/belt/consents'), 'utf8')).toBe(`{"version":1}\n${claim.hash} cluster\n`);
-  expect(new Consents({ HOME }).without([claim])).toEqual([]);
+  expect(new Consents({ HOME }).unrecorded([claim])).toEqual([]);
 });
 
 test('revoked.json still has the schema that agents of 0.2.0 require', () => {

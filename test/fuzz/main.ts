@@ -11,7 +11,7 @@ import { readSelector } from '../../src/operations/machines/select-names.ts';
 import { countNames, expandRanges } from '../../src/range/expand.ts';
 import { HostConfig } from '../../src/ssh/config-text.ts';
 import { readArchive } from '../../src/swarm/recovery/backup-archive.ts';
-import { seal } from '../../src/swarm/recovery/backup-keys.ts';
+import { encrypt } from '../../src/swarm/recovery/backup-keys.ts';
 import { parseTopology } from '../../src/planning/topology/parse.ts';
 import { parseDuration } from '../../src/workspace/duration.ts';
 import { backupOf } from '../input/backup.ts';
@@ -58,7 +58,7 @@ const PARSERS = {
   'encrypted backups': [latin1(backup.sealed), (text) => open(Buffer.from(text, 'latin1'))],
   'backup archives': [
     latin1(backup.archive),
-    async (text) => open(await seal(Buffer.from(text, 'latin1'), backup.recipients)),
+    async (text) => open(await encrypt(Buffer.from(text, 'latin1'), backup.recipients)),
   ],
 };
 

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import path from 'node:path';
 
 import { packArchive } from '../../src/swarm/recovery/backup-archive.ts';
-import { ownIdentities, recipientsOf, seal } from '../../src/swarm/recovery/backup-keys.ts';
+import { ownIdentities, recipientsOf, encrypt } from '../../src/swarm/recovery/backup-keys.ts';
 
 export async function backupOf(folder, nowMs) {
   const read = (name) => readFileSync(path.join(folder, name), 'utf8');
@@ -15,5 +15,5 @@ export async function backupOf(folder, nowMs) {
   const archive = await packArchive({ agents, docker: null, machines: [], folder: own }, signer);
   const identities = await ownIdentities(path.join(folder, 'backup.key'));
   const recipients = await recipientsOf(identities);
-  return { archive, identities, recipients, sealed: await seal(archive, recipients) };
+  return { archive, identities, recipients, sealed: await encrypt(archive, recipients) };
 }

@@ -12,7 +12,7 @@ import { OpenStackOptions } from '../../drivers/openstack/options.ts';
 import { withSocket } from '../../drivers/docker/remembered-socket.ts';
 import { ALL_COMMANDS } from '../../src/cli/commands.ts';
 import { createMachines } from '../../src/library.ts';
-import { offersFor } from '../../src/cli/args/completion.ts';
+import { completionsFor } from '../../src/cli/args/completion.ts';
 import { completeListener, SILENT } from '../../src/workspace/listener.ts';
 import { Workspace } from '../../src/workspace/workspace.ts';
 import { INSTANT_EC2, startEc2 } from '../fakes/ec2/service.ts';
@@ -175,7 +175,7 @@ test.each([
     rangesOf: () => [],
     regionsOf: () => ['sgp1'],
   };
-  expect((await offersFor(typed, ALL_COMMANDS, known)).map(({ word }) => word).join(' ')).toBe(offered);
+  expect((await completionsFor(typed, ALL_COMMANDS, known)).map(({ word }) => word).join(' ')).toBe(offered);
 });
 
 test('a listener may be a class instance, or have undefined methods', async () => {

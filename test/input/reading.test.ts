@@ -5,7 +5,7 @@ import { parse } from 'yaml';
 
 import { LIMITS } from '../../src/input/limits.ts';
 import { mergeCloudInit } from '../../src/provision/cloud-init.ts';
-import { createFirstContact } from '../../src/provision/injected-key.ts';
+import { createInjectedKey } from '../../src/provision/injected-key.ts';
 import { memoryOfSize } from '../../src/provision/sizes.ts';
 import { configured, declared, HEAD, project, web } from './project.ts';
 
@@ -27,7 +27,7 @@ describe('YAML', () => {
     'ssh_authorized_keys: &keys [ssh-rsa BBBB]\nx: *keys',
     'base: &b {ssh_authorized_keys: &k [ssh-rsa BBBB]}\n<<: *b\nx: *k',
   ])('cloud-init keys arrive: %j', (text) => {
-    const merged = mergeCloudInit(createFirstContact(['ssh-ed25519 AAAA']).userData, `#cloud-config\n${text}\n`, 'f');
+    const merged = mergeCloudInit(createInjectedKey(['ssh-ed25519 AAAA']).userData, `#cloud-config\n${text}\n`, 'f');
     expect(parse(merged)).toMatchObject({
       ssh_authorized_keys: ['ssh-ed25519 AAAA', 'ssh-rsa BBBB'],
       x: ['ssh-rsa BBBB'],

@@ -3,12 +3,12 @@ import assert from 'node:assert/strict';
 import { lstatSync, mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 
-import { checkNotices, type Installed, megabytesIn, ROOT, type Site } from './site.ts';
+import { checkNotices, type InstallResult, megabytesIn, ROOT, type InstallContext } from './context.ts';
 
 const FLAGS = ['--prefer-offline', '--no-audit', '--no-fund'];
 
 /** Clones the repository into `place` and returns its URL and commit. */
-function repository({ run }: Site, place: string): { url: string; commit: string } {
+function repository({ run }: InstallContext, place: string): { url: string; commit: string } {
   const clone = path.join(place, 'repository');
   run(['git', '-c', 'safe.directory=*', 'clone', '--quiet', ROOT, clone]);
   run(['git', '-C', clone, 'checkout', '--quiet', '-B', 'install']);
@@ -22,22 +22,22 @@ function userEnv(): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(process.env).filter(([name]) => !added.test(name)));
 }
 
-function checkInstalled({ run }: Site, belt: string, root: string, commit: string): void {
+function checkInstalled({ run }: InstallContext, belt: string, root: string, commit: string): void {
   assert.ok(lstatSync(root).isDirectory(), `${root} is not a directory`);
   assert.equal(JSON.parse(run([belt, '--version', '--json'], userEnv(), false)).commit, commit);
   checkNotices(root);
 }
 
-export async function gitGlobal(site: Site): Promise<Installed> {
+export async function gitGlobal(site: InstallContext): Promise<InstallResult> {
   const place = path.join(site.folder, 'git-global');
   const { url, commit } = repository(site, place);
   const prefix = path.join(place, 'prefix');
   site.run(['npm', 'install', '--global', '--prefix', prefix, ...FLAGS, url], userEnv());
   checkInstalled(site, path.join(prefix, 'bin/belt'), path.join(prefix, 'lib/node_modules/swarmbelt'), commit);
-  return { megabytes: megabytesIn(prefix), says: 'global install from a git URL; belt reports its commit' };
+  return { megabytes: megabytesIn(prefix), summary: 'global install from a git URL; belt reports its commit' };
 }
 
-export async function gitDependency(site: Site): Promise<Installed> {
+export async function gitDependency(site: InstallContext): Promise<InstallResult> {
   const place = path.join(site.folder, 'git-dependency');
   const { url, commit } = repository(site, place);
   const project = path.join(place, 'project');
@@ -49,5 +49,5 @@ export async function gitDependency(site: Site): Promise<Installed> {
   const program = path.join(project, 'main.mjs');
   writeFileSync(program, "import * as belt from 'swarmbelt'; console.log(typeof belt.BeltError);");
   assert.equal(site.run(['node', program], userEnv(), false), 'function\n');
-  return { megabytes: megabytesIn(project), says: 'dependency from a git URL; the command and the library load' };
+  return { megabytes: megabytesIn(project), summary: 'dependency from a git URL; the command and the library load' };
 }

@@ -10,10 +10,10 @@ import path from 'node:path';
 
 import { gitDependency, gitGlobal } from './git-url.ts';
 import { npmPackage } from './npm-package.ts';
-import type { Installed, Site } from './site.ts';
+import type { InstallResult, InstallContext } from './context.ts';
 import { binary, deb, image } from './without-node.ts';
 
-const METHODS: Readonly<Record<string, (site: Site) => Promise<Installed>>> = {
+const METHODS: Readonly<Record<string, (site: InstallContext) => Promise<InstallResult>>> = {
   npm: npmPackage,
   git: gitGlobal,
   'git-dep': gitDependency,
@@ -32,11 +32,11 @@ const rows: string[] = [];
 try {
   for (const [name, install] of Object.entries(METHODS)) {
     if (requested.length > 0 && !requested.includes(name)) continue;
-    const began = performance.now();
+    const startedAt = performance.now();
     try {
-      const { megabytes, says } = await install({ folder, run });
-      const seconds = ((performance.now() - began) / 1000).toFixed(0);
-      rows.push(`${name.padEnd(7)} ${megabytes.toFixed(1).padStart(7)} MB  ${seconds.padStart(4)} s  ${says}`);
+      const { megabytes, summary } = await install({ folder, run });
+      const seconds = ((performance.now() - startedAt) / 1000).toFixed(0);
+      rows.push(`${name.padEnd(7)} ${megabytes.toFixed(1).padStart(7)} MB  ${seconds.padStart(4)} s  ${summary}`);
     } catch (error) {
       process.exitCode = 1;
       rows.push(`${name.padEnd(7)} FAILED: ${(error as Error).message}`);
@@ -47,15 +47,15 @@ try {
   rmSync(folder, { recursive: true, force: true });
 }
 
-/** Runs a program to completion and shows its output, or returns it if `isShown` is false. Throws on failure. */
-function run(words: readonly string[], env: NodeJS.ProcessEnv = process.env, isShown = true): string {
-  const [program = '', ...args] = words;
+/** Runs a program to completion and shows its output, or returns it if `showOutput` is false. Throws on failure. */
+function run(command: readonly string[], env: NodeJS.ProcessEnv = process.env, showOutput = true): string {
+  const [program = '', ...args] = command;
   const { status, error, stdout } = spawnSync(program, args, {
     env,
     encoding: 'utf8',
-    stdio: ['ignore', isShown ? 'inherit' : 'pipe', 'inherit'],
+    stdio: ['ignore', showOutput ? 'inherit' : 'pipe', 'inherit'],
     maxBuffer: 64 << 20,
   });
-  if (status !== 0) throw error ?? new Error(`${words.join(' ')} exited with ${status}`);
+  if (status !== 0) throw error ?? new Error(`${command.join(' ')} exited with ${status}`);
   return stdout ?? '';
 }

@@ -65,39 +65,38 @@ const blockOf = (network: Resource): string =>
   text(at(network.body, 'properties', 'addressSpace', 'addressPrefixes', 0));
 
 function hostOf(subscription: Subscription, machine: Resource): Host {
-  const of = (id: unknown): Resource | undefined => subscription.resources.get(text(id).toLowerCase());
-  const card = of(at(machine.body, 'properties', 'networkProfile', 'networkInterfaces', 0, 'id'));
-  const address = at(card?.body, 'properties', 'ipConfigurations', 0, 'properties');
+  const resourceById = (id: unknown): Resource | undefined => subscription.resources.get(text(id).toLowerCase());
+  const nic = resourceById(at(machine.body, 'properties', 'networkProfile', 'networkInterfaces', 0, 'id'));
+  const address = at(nic?.body, 'properties', 'ipConfigurations', 0, 'properties');
   const [network = '', subnetName = ''] = text(at(address, 'subnet', 'id'))
     .toLowerCase()
     .split('/subnets/');
-  const subnets = (at(of(network)?.body, 'properties', 'subnets') ?? []) as Body[];
+  const subnets = (at(resourceById(network)?.body, 'properties', 'subnets') ?? []) as Body[];
   const subnet = subnets.find(({ name }) => text(name).toLowerCase() === subnetName);
   const group =
-    at(subnet, 'properties', 'networkSecurityGroup', 'id') ??
-    at(card?.body, 'properties', 'networkSecurityGroup', 'id');
+    at(subnet, 'properties', 'networkSecurityGroup', 'id') ?? at(nic?.body, 'properties', 'networkSecurityGroup', 'id');
   const login = at(machine.body, 'properties', 'osProfile');
   const keys = (at(login, 'linuxConfiguration', 'ssh', 'publicKeys') ?? []) as { keyData: string }[];
   const privateIpv4 = text(at(address, 'privateIPAddress'));
-  const outer = of(at(address, 'publicIPAddress', 'id'));
-  const owner = of(network);
+  const publicIp = resourceById(at(address, 'publicIPAddress', 'id'));
+  const owner = resourceById(network);
   return {
     name: `azure-${machine.unique}`,
     hostname: text(at(login, 'computerName')),
     network,
     privateIpv4,
-    publicIpv4: outer === undefined ? null : text(at(outer.body, 'properties', 'ipAddress')),
+    publicIpv4: publicIp === undefined ? null : text(at(publicIp.body, 'properties', 'ipAddress')),
     publicOnInterface: false,
     isOn: machine.power === 'running',
-    letIn: entriesOf(
-      (at(of(group)?.body, 'properties', 'securityRules') ?? []) as SecurityRule[],
+    inboundRules: entriesOf(
+      (at(resourceById(group)?.body, 'properties', 'securityRules') ?? []) as SecurityRule[],
       privateIpv4,
       owner === undefined ? '0.0.0.0/32' : blockOf(owner),
       group !== undefined,
     ),
     boot: {
       user: text(at(login, 'adminUsername')),
-      logins: keys.map(({ keyData }) => keyData),
+      authorizedKeys: keys.map(({ keyData }) => keyData),
       hostKey: hostKeyOf(Buffer.from(text(at(login, 'customData')), 'base64').toString('utf8')),
     },
   };

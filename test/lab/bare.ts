@@ -1,13 +1,13 @@
 /** Machines that are only network namespaces, for packet tests that do not need systemd. */
-import type { Hosting } from './lab.ts';
-import { make, named, type Namespace, remove, take } from './namespaces.ts';
+import type { MachineBackend } from './lab.ts';
+import { createNamespace, namespacePath, type Namespace, remove, runSteps } from './namespaces.ts';
 
-export const BARE: Hosting = {
-  async make(machine: string): Promise<Namespace> {
-    await take(make(`host-${machine}`));
-    return named(`host-${machine}`);
+export const BARE: MachineBackend = {
+  async create(machine: string): Promise<Namespace> {
+    await runSteps(createNamespace(`host-${machine}`));
+    return namespacePath(`host-${machine}`);
   },
-  start: (machine) => BARE.make(machine, machine, { user: 'root', logins: [], hostKey: null }),
-  stop: (machine) => take([remove(`host-${machine}`)]),
-  remove: (machine) => take([remove(`host-${machine}`)]),
+  start: (machine) => BARE.create(machine, machine, { user: 'root', authorizedKeys: [], hostKey: null }),
+  stop: (machine) => runSteps([remove(`host-${machine}`)]),
+  remove: (machine) => runSteps([remove(`host-${machine}`)]),
 };

@@ -6,8 +6,8 @@ const FILE = '/run/belt-lab.pid';
 /** Returns the PID of the lab's owner, or null if no lab is running. Guards against PID reuse. */
 export function holder(): number | null {
   try {
-    const [pid = '', began = ''] = readFileSync(FILE, 'utf8').split(' ');
-    return beganAt(pid) === began ? Number(pid) : null;
+    const [pid = '', startedAt = ''] = readFileSync(FILE, 'utf8').split(' ');
+    return startTimeOf(pid) === startedAt ? Number(pid) : null;
   } catch {
     return null;
   }
@@ -18,7 +18,7 @@ export function claim(): void {
   const other = holder();
   if (other !== null && other !== process.pid)
     throw new Error(`A lab is already running (process ${other}): npm run test:lab -- down`);
-  writeFileSync(FILE, `${process.pid} ${beganAt('self')}`);
+  writeFileSync(FILE, `${process.pid} ${startTimeOf('self')}`);
 }
 
 export function release(): void {
@@ -26,7 +26,7 @@ export function release(): void {
 }
 
 /** Returns a process's start time in kernel ticks. */
-function beganAt(pid: string): string {
+function startTimeOf(pid: string): string {
   const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
   return stat.slice(stat.lastIndexOf(')')).split(' ')[20] ?? '';
 }

@@ -5,7 +5,7 @@ import { text } from 'node:stream/consumers';
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 
-import { type Namespace, named } from './namespaces.ts';
+import { type Namespace, namespacePath } from './namespaces.ts';
 
 /** `longestMs` is the longest gap between responses. */
 export interface RequestStats {
@@ -14,14 +14,14 @@ export interface RequestStats {
   readonly longestMs: number;
 }
 
-const PACE_MS = 100;
+const INTERVAL_MS = 100;
 /** Timeout per address, in ms. */
-const ANSWER_MS = 2_000;
+const TIMEOUT_MS = 2_000;
 
 /** Starts the client. The returned function stops it and returns the statistics. */
 export function requestContinuously(
   urls: readonly string[],
-  from: Namespace = named('internet'),
+  from: Namespace = namespacePath('internet'),
 ): () => Promise<RequestStats> {
   const args = [`--net=${from}`, '--', process.execPath, fileURLToPath(import.meta.url), ...urls];
   const child = spawn('nsenter', args, { stdio: ['pipe', 'pipe', 'inherit'] });
@@ -32,29 +32,29 @@ export function requestContinuously(
   };
 }
 
-const answers = (url: string): Promise<boolean> =>
+const responds = (url: string): Promise<boolean> =>
   new Promise((resolve) => {
-    get(url, { agent: false, signal: AbortSignal.timeout(ANSWER_MS) }, (response) => {
+    get(url, { agent: false, signal: AbortSignal.timeout(TIMEOUT_MS) }, (response) => {
       response.once('error', () => resolve(false)).once('end', () => resolve(response.statusCode === 200));
       response.resume();
     }).once('error', () => resolve(false));
   });
 
 if (import.meta.main) {
-  let [times, missed, longestMs, answered, isDone] = [0, 0, 0, performance.now(), false];
+  let [times, missed, longestMs, lastResponseAt, isDone] = [0, 0, 0, performance.now(), false];
   process.stdin.resume().once('end', () => (isDone = true));
   for (let urls = process.argv.slice(2); !isDone; times += 1) {
     let tries = 0;
-    while (tries < urls.length && !(await answers(urls[0] ?? ''))) {
+    while (tries < urls.length && !(await responds(urls[0] ?? ''))) {
       urls = [...urls.slice(1), ...urls.slice(0, 1)];
       tries += 1;
     }
     if (tries === urls.length) missed += 1;
     else {
-      longestMs = Math.max(longestMs, Math.round(performance.now() - answered));
-      answered = performance.now();
+      longestMs = Math.max(longestMs, Math.round(performance.now() - lastResponseAt));
+      lastResponseAt = performance.now();
     }
-    await pause(PACE_MS);
+    await pause(INTERVAL_MS);
   }
   console.log(JSON.stringify({ times, missed, longestMs }));
 }

@@ -15,11 +15,11 @@ export class DigitalOceanCloud implements Cloud {
 
   static async start(addresses: PublicAddresses, bootMs?: number): Promise<DigitalOceanCloud> {
     let next = 1;
-    const inside = (range: string): string => range.replace(/\d+\/\d+$/, String((next += 1)));
+    const nextPrivateAddress = (range: string): string => range.replace(/\d+\/\d+$/, String((next += 1)));
     const fake = await startDigitalOcean({
       token: 'right',
       ...(bootMs === undefined ? {} : { bootMs }),
-      addresses: (range) => ({ private: inside(range), public: addresses.take() }),
+      addresses: (range) => ({ private: nextPrivateAddress(range), public: addresses.take() }),
     });
     return new DigitalOceanCloud(fake);
   }
@@ -35,7 +35,7 @@ export class DigitalOceanCloud implements Cloud {
   }
 
   /** Stops, starts or deletes droplets as if from the cloud console. Their addresses do not change. */
-  turn(to: 'running' | 'stopped' | 'terminated', only?: string): void {
+  setState(to: 'running' | 'stopped' | 'terminated', only?: string): void {
     const { droplets } = this.fake.account;
     for (const droplet of droplets.values()) {
       if (only !== undefined && String(droplet.id) !== only) continue;
@@ -60,10 +60,10 @@ export class DigitalOceanCloud implements Cloud {
       publicIpv4: droplet.addresses.public,
       publicOnInterface: true,
       isOn: droplet.power === 'on',
-      letIn: entriesFor(account, droplet),
+      inboundRules: entriesFor(account, droplet),
       boot: {
         user: 'root',
-        logins: [...account.keys.values()]
+        authorizedKeys: [...account.keys.values()]
           .filter((key) => droplet.keys.includes(key.id) || droplet.keys.includes(key.fingerprint))
           .map((key) => key.public_key),
         hostKey: hostKeyOf(droplet.userData ?? ''),

@@ -3,7 +3,7 @@ import { startEc2, type Ec2Fake } from '../fakes/ec2/service.ts';
 import type { Instance, Region, Rule } from '../fakes/ec2/state.ts';
 import type { Cloud, Host } from './lab.ts';
 import type { FirstBoot } from './machines.ts';
-import { hostKeyOf, loginsOf } from './user-data.ts';
+import { hostKeyOf, authorizedKeysOf } from './user-data.ts';
 import type { Entry, Network, PublicAddresses } from './model.ts';
 
 /** A default VPC: the same CIDR block in every region, jumbo frames, and no egress without a public address. */
@@ -47,7 +47,7 @@ export class Ec2Cloud implements Cloud {
   }
 
   /** Stops, starts or terminates instances as if from the cloud console. A start assigns a new public address. */
-  turn(to: Instance['target'], only?: string): void {
+  setState(to: Instance['target'], only?: string): void {
     for (const region of this.#regions.map((name) => this.fake.region(name)))
       for (const instance of region.instances.values()) {
         if (instance.target === 'terminated' || (only !== undefined && instance.id !== only)) continue;
@@ -74,7 +74,7 @@ export function hostsOf(region: Region): Host[] {
     publicIpv4: instance.publicIp,
     publicOnInterface: false,
     isOn: instance.target === 'running',
-    letIn: instance.groups
+    inboundRules: instance.groups
       .flatMap((id) => region.groups.get(id)?.rules ?? [])
       .flatMap((rule) => entriesOf(rule, existing)),
     boot: firstBoot(region, instance),
@@ -99,5 +99,9 @@ export function entriesOf({ protocol, from, to, source }: Rule, members: readonl
 function firstBoot(region: Region, { key, userData }: Instance): FirstBoot {
   const text = Buffer.from(userData ?? '', 'base64').toString('utf8');
   const own = key === undefined ? [] : [region.keys.get(key)?.text ?? ''];
-  return { user: 'ubuntu', logins: [...own, ...loginsOf(text)].map((line) => line.trim()), hostKey: hostKeyOf(text) };
+  return {
+    user: 'ubuntu',
+    authorizedKeys: [...own, ...authorizedKeysOf(text)].map((line) => line.trim()),
+    hostKey: hostKeyOf(text),
+  };
 }

@@ -2,17 +2,27 @@
  * The lab's topology of network namespaces: this host (the operator) → the internet → a gateway for each private
  * network → a port for each host.
  */
-import { HOST, left, make, named, type Namespace, remove, run, type Step, take } from './namespaces.ts';
-import { cutRules, gatewayRules, internetRules, portRules, UP } from './rules.ts';
+import {
+  HOST,
+  leftoverNamespaces,
+  createNamespace,
+  namespacePath,
+  type Namespace,
+  remove,
+  run,
+  type Step,
+  runSteps,
+} from './namespaces.ts';
+import { partitionRules, gatewayRules, internetRules, portRules, UP } from './rules.ts';
 import { type Network, OPERATOR, PUBLIC_BLOCK, resolverOf, OUTSIDER, type Wiring } from './model.ts';
 
-const CABLE = 'belt-lab';
+const HOST_LINK = 'belt-lab';
 const INTERNET = 'internet';
 /**
  * A gateway's routing table for inbound packets. A packet to a neighbor's public address must pass through the internet
  * first, so that it returns with the public source address.
  */
-const FROM_OUTSIDE = 77;
+const INBOUND_TABLE = 77;
 /** The routing table for a gateway's own packets: ICMP "fragmentation needed" to the sender's public address. */
 const GATEWAY_TABLE = 78;
 
@@ -23,15 +33,15 @@ const ENDS = {
   port: ['169.254.77.5', '169.254.77.6'],
 } as const;
 
-interface Place {
+interface NetworkEntry {
   readonly network: Network;
   readonly number: number;
 }
 interface Port {
   readonly wiring: Wiring;
-  readonly place: Place;
+  readonly place: NetworkEntry;
   readonly number: number;
-  readonly isCut: boolean;
+  readonly isIsolated: boolean;
 }
 
 /**
@@ -69,29 +79,29 @@ function link(
 
 /** Forwarding and NAT rules on the real host, which let lab hosts reach DNS and package repositories. */
 const hostRules = (action: '-I' | '-D'): string[] => [
-  `iptables ${action} FORWARD -i ${CABLE} -j ACCEPT`,
-  `iptables ${action} FORWARD -o ${CABLE} -m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT`,
-  `iptables -t nat ${action} POSTROUTING -s ${PUBLIC_BLOCK} ! -o ${CABLE} -j MASQUERADE`,
+  `iptables ${action} FORWARD -i ${HOST_LINK} -j ACCEPT`,
+  `iptables ${action} FORWARD -o ${HOST_LINK} -m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT`,
+  `iptables -t nat ${action} POSTROUTING -s ${PUBLIC_BLOCK} ! -o ${HOST_LINK} -j MASQUERADE`,
 ];
 
 /** Routes a network's public addresses from the internet to its gateway. */
-const lead = (addresses: readonly string[], number: number): Step => ({
-  in: named(INTERNET),
+const routeToGateway = (addresses: readonly string[], number: number): Step => ({
+  in: namespacePath(INTERNET),
   ip: addresses.map((one) => `route replace ${one}/32 via ${ENDS.gateway[1]} dev n${number} onlink src ${OUTSIDER}`),
 });
 
 /** Networks and ports. A host can run only one fabric at a time. */
 export class Fabric {
-  readonly #networks = new Map<string, Place>();
+  readonly #networks = new Map<string, NetworkEntry>();
   readonly #ports = new Map<string, Port>();
   #number = 0;
 
   /** Creates the internet namespace. */
   async open(): Promise<void> {
-    const internet = named(INTERNET);
-    await take([
-      ...make(INTERNET),
-      ...link('internet', HOST, CABLE, internet, { source: OUTSIDER }),
+    const internet = namespacePath(INTERNET);
+    await runSteps([
+      ...createNamespace(INTERNET),
+      ...link('internet', HOST, HOST_LINK, internet, { source: OUTSIDER }),
       {
         in: internet,
         ip: [
@@ -103,8 +113,8 @@ export class Fabric {
       {
         in: HOST,
         ip: [
-          `addr add ${OPERATOR}/32 dev ${CABLE}`,
-          `route add ${PUBLIC_BLOCK} via ${ENDS.internet[1]} dev ${CABLE} onlink src ${OPERATOR}`,
+          `addr add ${OPERATOR}/32 dev ${HOST_LINK}`,
+          `route add ${PUBLIC_BLOCK} via ${ENDS.internet[1]} dev ${HOST_LINK} onlink src ${OPERATOR}`,
         ],
         settings: { 'ipv4/ip_forward': 1 },
       },
@@ -120,21 +130,21 @@ export class Fabric {
     const source = sharedAddress ?? proxy?.publicAddress ?? null;
     const resolver = resolverOf(this.#networks.size);
     this.#networks.set(network.name, { network, number });
-    await take([
-      ...make(name),
-      ...link('gateway', named(INTERNET), `n${number}`, named(name), { source }),
+    await runSteps([
+      ...createNamespace(name),
+      ...link('gateway', namespacePath(INTERNET), `n${number}`, namespacePath(name), { source }),
       {
-        in: named(name),
+        in: namespacePath(name),
         ip: [
           ...(proxy === null ? [] : [`addr add ${proxy.address}/32 dev lo`]),
           `route add blackhole ${block}`,
-          `rule add iif ${UP} lookup ${FROM_OUTSIDE}`,
+          `rule add iif ${UP} lookup ${INBOUND_TABLE}`,
           `rule add iif lo lookup ${GATEWAY_TABLE}`,
-          `route add blackhole default table ${FROM_OUTSIDE}`,
+          `route add blackhole default table ${INBOUND_TABLE}`,
         ],
         rules: gatewayRules(network, resolver),
       },
-      lead([resolver, ...(source === null ? [] : [source])], number),
+      routeToGateway([resolver, ...(source === null ? [] : [source])], number),
     ]);
   }
 
@@ -144,29 +154,29 @@ export class Fabric {
    */
   async plug(wiring: Wiring, host: Namespace): Promise<void> {
     await this.unplug(wiring.name);
-    const place = this.#place(wiring.network);
+    const place = this.#network(wiring.network);
     const number = (this.#number += 1);
     const { network } = place;
-    this.#ports.set(wiring.name, { wiring, place, number, isCut: false });
+    this.#ports.set(wiring.name, { wiring, place, number, isIsolated: false });
     const { privateIpv4, publicIpv4 } = wiring;
-    const port = named(`port-${number}`);
-    const gateway = named(`net-${place.number}`);
+    const port = namespacePath(`port-${number}`);
+    const gateway = namespacePath(`net-${place.number}`);
     const nextHop = `via ${ENDS.port[1]} dev p${number} onlink`;
     const outer = publicIpv4 === null ? [] : [publicIpv4];
-    await take([
-      ...make(`port-${number}`),
+    await runSteps([
+      ...createNamespace(`port-${number}`),
       ...link('port', gateway, `p${number}`, port, { mtu: network.mtu }),
       {
         in: gateway,
         ip: [
           `route replace ${privateIpv4}/32 ${nextHop}`,
-          ...[privateIpv4, ...outer].map((one) => `route replace ${one}/32 ${nextHop} table ${FROM_OUTSIDE}`),
+          ...[privateIpv4, ...outer].map((one) => `route replace ${one}/32 ${nextHop} table ${INBOUND_TABLE}`),
           ...outer.map((one) => `route replace ${one}/32 ${nextHop} table ${GATEWAY_TABLE}`),
         ],
       },
       { in: port, rules: portRules(wiring, network, false) },
       ...interfaces(port, host, wiring, network),
-      lead(outer, place.number),
+      routeToGateway(outer, place.number),
     ]);
   }
 
@@ -177,35 +187,44 @@ export class Fabric {
     this.#ports.delete(name);
     const { publicIpv4 } = port.wiring;
     const outer = publicIpv4 === null ? [] : [`route del ${publicIpv4}/32 dev n${port.place.number}`];
-    await take([remove(`port-${port.number}`), { in: named(INTERNET), ip: outer, mayFail: true }]);
+    await runSteps([remove(`port-${port.number}`), { in: namespacePath(INTERNET), ip: outer, mayFail: true }]);
   }
 
   /** Replaces a host's firewall rules. Established connections continue, as in real clouds. */
-  async letIn(name: string, letIn: Wiring['letIn'], isCut = this.#port(name).isCut): Promise<void> {
+  async setInboundRules(
+    name: string,
+    inboundRules: Wiring['inboundRules'],
+    isIsolated = this.#port(name).isIsolated,
+  ): Promise<void> {
     const port = this.#port(name);
-    const wiring = { ...port.wiring, letIn };
-    this.#ports.set(name, { ...port, wiring, isCut });
-    await take([{ in: named(`port-${port.number}`), rules: portRules(wiring, port.place.network, isCut) }]);
+    const wiring = { ...port.wiring, inboundRules };
+    this.#ports.set(name, { ...port, wiring, isIsolated });
+    await runSteps([
+      { in: namespacePath(`port-${port.number}`), rules: portRules(wiring, port.place.network, isIsolated) },
+    ]);
   }
 
   /** Isolates or reconnects a host. Even the operator cannot reach an isolated host. */
-  async cutHost(name: string, isCut: boolean): Promise<void> {
-    await this.letIn(name, this.#port(name).wiring.letIn, isCut);
+  async isolateHost(name: string, isIsolated: boolean): Promise<void> {
+    await this.setInboundRules(name, this.#port(name).wiring.inboundRules, isIsolated);
   }
 
   /** Partitions these networks from all others and reconnects the rest. The operator still reaches every host. */
-  async cut(networks: readonly string[]): Promise<void> {
-    const numbers = networks.map((name) => this.#place(name).number);
-    await take([{ in: named(INTERNET), rules: cutRules(numbers.map((number) => `n${number}`)) }]);
+  async partition(networks: readonly string[]): Promise<void> {
+    const numbers = networks.map((name) => this.#network(name).number);
+    await runSteps([{ in: namespacePath(INTERNET), rules: partitionRules(numbers.map((number) => `n${number}`)) }]);
   }
 
   /** Changes the operator's source address, like a laptop on another network. Former addresses stay assigned. */
   async moveOperator(address: string): Promise<void> {
-    await take([
-      { in: HOST, ip: [`addr add ${address}/32 dev ${CABLE}`], mayFail: true },
-      { in: HOST, ip: [`route replace ${PUBLIC_BLOCK} via ${ENDS.internet[1]} dev ${CABLE} onlink src ${address}`] },
+    await runSteps([
+      { in: HOST, ip: [`addr add ${address}/32 dev ${HOST_LINK}`], mayFail: true },
       {
-        in: named(INTERNET),
+        in: HOST,
+        ip: [`route replace ${PUBLIC_BLOCK} via ${ENDS.internet[1]} dev ${HOST_LINK} onlink src ${address}`],
+      },
+      {
+        in: namespacePath(INTERNET),
         ip: [`route replace ${address}/32 via ${ENDS.internet[0]} dev ${UP} onlink src ${OUTSIDER}`],
       },
     ]);
@@ -213,7 +232,7 @@ export class Fabric {
 
   /** The namespace of a network's gateway, where its proxy runs. */
   gateway(network: string): Namespace {
-    return named(`net-${this.#place(network).number}`);
+    return namespacePath(`net-${this.#network(network).number}`);
   }
 
   #port(name: string): Port {
@@ -222,7 +241,7 @@ export class Fabric {
     return port;
   }
 
-  #place(name: string): Place {
+  #network(name: string): NetworkEntry {
     const place = this.#networks.get(name);
     if (place === undefined) throw new Error(`the lab has no network ${name}`);
     return place;
@@ -270,7 +289,7 @@ function interfaces(port: Namespace, host: Namespace, wiring: Wiring, network: N
 
 /** Removes a lab's leftover namespaces, links, routes and rules from this host. Idempotent. */
 export async function clearFabric(): Promise<void> {
-  await take([remove(...left()), { in: HOST, ip: [`link del ${CABLE}`], mayFail: true }]);
+  await runSteps([remove(...leftoverNamespaces()), { in: HOST, ip: [`link del ${HOST_LINK}`], mayFail: true }]);
   await run(
     HOST,
     hostRules('-D')

@@ -1,6 +1,6 @@
 /** Compares expected packet flows with the actual results in the lab. */
 import type { Namespace } from './namespaces.ts';
-import { probe, type Reached, type Target } from './probe.ts';
+import { probe, type ProbeResult, type Target } from './probe.ts';
 
 export interface Expectation extends Target {
   /** Display names of the sender and the receiver. */
@@ -26,7 +26,7 @@ export async function deviations(
           where,
           late.map((at) => flows[at] as Expectation),
         );
-        for (const [nth, at] of late.entries()) reached[at] = again[nth] as Reached;
+        for (const [nth, at] of late.entries()) reached[at] = again[nth] as ProbeResult;
       }
       return flows.flatMap(({ to, address, protocol, port, passes }, at) => {
         const isReachable = reached[at] === 'refused' || reached[at] === 'open';

@@ -11,7 +11,7 @@ import type Docker from 'dockerode';
 
 import { ensureImage } from '../../drivers/docker/image.ts';
 import type { DockerOptions } from '../../drivers/docker/options.ts';
-import { UNSTABLE } from '../e2e/next-packages.ts';
+import { UNSTABLE } from '../e2e/upgrade-packages.ts';
 
 const BOOT = readFileSync(new URL('lab-boot', import.meta.url), 'utf8');
 const PACKAGES = 'iptables ca-certificates wireguard-tools wireguard-go nftables curl busybox-static rsync';

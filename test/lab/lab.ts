@@ -29,9 +29,9 @@ export interface Cloud {
 }
 
 /** The backend that runs machines: containers, or only network namespaces (`bare.ts`). */
-export interface Hosting {
+export interface MachineBackend {
   /** Creates and starts a machine without a network link. Returns its network namespace. */
-  make(machine: string, hostname: string, boot: FirstBoot): Promise<Namespace>;
+  create(machine: string, hostname: string, boot: FirstBoot): Promise<Namespace>;
   /** Starts a stopped machine. Returns its new namespace. */
   start(machine: string): Promise<Namespace>;
   stop(machine: string, isClean: boolean): Promise<void>;
@@ -39,11 +39,11 @@ export interface Hosting {
 }
 
 /** Polling interval for the clouds' state, in ms. */
-const PACE_MS = 100;
+const POLL_MS = 100;
 
 export class Lab {
   readonly fabric = new Fabric();
-  readonly #machines: Hosting;
+  readonly #machines: MachineBackend;
   readonly #clouds: Cloud[] = [];
   readonly #networks = new Set<string>();
   readonly #current = new Map<string, { host: Host; namespace: Namespace | null }>();
@@ -53,7 +53,7 @@ export class Lab {
   /** Errors that occurred during reconciliation. */
   readonly failures: Error[] = [];
 
-  private constructor(machines: Hosting) {
+  private constructor(machines: MachineBackend) {
     this.#machines = machines;
   }
 
@@ -61,13 +61,13 @@ export class Lab {
    * Opens an empty lab after removing the leftovers of an earlier one. Throws if another lab is running. `machines`
    * defaults to containers with Docker Engine; `plain` selects stock cloud images.
    */
-  static async open(machines?: Hosting | 'plain'): Promise<Lab> {
+  static async open(machines?: MachineBackend | 'plain'): Promise<Lab> {
     claim();
     await clearLab();
-    const hosting = machines === undefined || machines === 'plain' ? await containers(machines === 'plain') : machines;
-    const lab = new Lab(hosting);
+    const backend = machines === undefined || machines === 'plain' ? await containers(machines === 'plain') : machines;
+    const lab = new Lab(backend);
     await lab.fabric.open();
-    lab.#follow();
+    lab.#schedulePoll();
     return lab;
   }
 
@@ -80,16 +80,16 @@ export class Lab {
     this.#clouds.push(cloud);
   }
 
-  #follow(): void {
+  #schedulePoll(): void {
     this.#timer = setTimeout(() => {
       this.#polling = this.#poll().then(
-        () => this.#follow(),
+        () => this.#schedulePoll(),
         (error: unknown) => {
           this.#fail(error);
-          this.#follow();
+          this.#schedulePoll();
         },
       );
-    }, PACE_MS);
+    }, POLL_MS);
   }
 
   #fail(error: unknown): void {
@@ -134,14 +134,14 @@ export class Lab {
     }
     if (isNew || !before.host.isOn) {
       const namespace = isNew
-        ? await this.#machines.make(host.name, host.hostname, host.boot)
+        ? await this.#machines.create(host.name, host.hostname, host.boot)
         : await this.#machines.start(host.name);
       this.#current.set(host.name, { host, namespace });
       return this.fabric.plug(host, namespace);
     }
-    const { letIn: _, ...wiring } = host;
-    const { letIn: __, ...wired } = before.host;
-    if (isDeepStrictEqual(wiring, wired)) return this.fabric.letIn(host.name, host.letIn);
+    const { inboundRules: _, ...wiring } = host;
+    const { inboundRules: __, ...wired } = before.host;
+    if (isDeepStrictEqual(wiring, wired)) return this.fabric.setInboundRules(host.name, host.inboundRules);
     return this.fabric.plug(host, before.namespace ?? '');
   }
 
@@ -153,17 +153,17 @@ export class Lab {
   }
 
   /** Partitions networks from all others, but not from the operator. Without arguments, heals all partitions. */
-  async cut(...networks: readonly string[]): Promise<void> {
-    await this.fabric.cut(networks);
+  async partition(...networks: readonly string[]): Promise<void> {
+    await this.fabric.partition(networks);
   }
 
   /** Disconnects a machine in both directions, or reconnects it. */
-  async unplug(name: string, isOut = true): Promise<void> {
-    await this.fabric.cutHost(name, isOut);
+  async unplug(name: string, isUnplugged = true): Promise<void> {
+    await this.fabric.isolateHost(name, isUnplugged);
   }
 
   /** Powers a machine off while `action` runs, without changing its cloud's state. */
-  async loseFor(name: string, action: () => Promise<void>): Promise<void> {
+  async whilePoweredOff(name: string, action: () => Promise<void>): Promise<void> {
     const current = this.#current.get(name);
     if (current === undefined) throw new Error(`the lab has no machine ${name}`);
     await this.#machines.stop(name, false);

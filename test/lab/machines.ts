@@ -3,7 +3,7 @@ import type Docker from 'dockerode';
 
 import { hasStatus } from '../../drivers/docker/engine-errors.ts';
 import { containerSpec, type HostFacts, TYPES } from '../../drivers/docker/machine.ts';
-import type { Hosting } from './lab.ts';
+import type { MachineBackend } from './lab.ts';
 import { type Namespace, processNamespace } from './namespaces.ts';
 import { nameservers } from './rules.ts';
 
@@ -11,19 +11,19 @@ import { nameservers } from './rules.ts';
 export interface FirstBoot {
   readonly user: string;
   /** Public keys that may log in. */
-  readonly logins: readonly string[];
+  readonly authorizedKeys: readonly string[];
   /** The private host key from user data, or null if the machine generates one. */
   readonly hostKey: string | null;
 }
 
-const MARK = 'belt.lab';
+const LABEL = 'belt.lab';
 const name = (machine: string): string => `belt-lab-${machine}`;
 
 /** Seconds that a clean stop may take before the power is cut. */
 const STOP_SECONDS = 20;
 
 /** Machines with systemd, sshd and Docker Engine. */
-export class Machines implements Hosting {
+export class Machines implements MachineBackend {
   readonly #docker: Docker;
   readonly #image: string;
   readonly #facts: HostFacts;
@@ -35,7 +35,7 @@ export class Machines implements Hosting {
   }
 
   /** Creates and starts a machine without a network link. Returns its network namespace. */
-  async make(machine: string, hostname: string, { user, logins, hostKey }: FirstBoot): Promise<Namespace> {
+  async create(machine: string, hostname: string, { user, authorizedKeys, hostKey }: FirstBoot): Promise<Namespace> {
     const order = {
       cluster: 'lab',
       clusterId: 'lab',
@@ -59,8 +59,8 @@ export class Machines implements Hosting {
       name: name(machine),
       Hostname: hostname,
       Cmd: ['/usr/local/sbin/lab-boot'],
-      Env: ['container=docker', `LOGIN=${user}`, `LOGINS=${logins.join('\n')}`, `HOST_KEY=${hostKey ?? ''}`],
-      Labels: { [MARK]: machine },
+      Env: ['container=docker', `LOGIN=${user}`, `LOGINS=${authorizedKeys.join('\n')}`, `HOST_KEY=${hostKey ?? ''}`],
+      Labels: { [LABEL]: machine },
       // A cloud's DNS resolves its machines' host names, but the lab's DNS resolves only internet names.
       HostConfig: {
         ...spec.HostConfig,
@@ -107,6 +107,6 @@ async function removeContainer(docker: Docker, id: string): Promise<void> {
 
 /** Removes every machine that a lab has left in this engine. */
 export async function clearMachines(docker: Docker): Promise<void> {
-  const found = await docker.listContainers({ all: true, filters: { label: [MARK] } });
+  const found = await docker.listContainers({ all: true, filters: { label: [LABEL] } });
   await Promise.all(found.map(({ Id }) => removeContainer(docker, Id)));
 }

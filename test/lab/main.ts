@@ -9,8 +9,8 @@ import { skipReason } from '../e2e/stage.ts';
 import { holder, release } from './claim.ts';
 import { clearLab, Lab } from './lab.ts';
 import { runScenario } from './run-scenario.ts';
-import { perform, type Scenario, SCENARIOS } from './scenarios.ts';
-import type { Stage } from './stage.ts';
+import { withScenario, type Scenario, SCENARIOS } from './scenarios.ts';
+import type { LabSession } from './session.ts';
 
 const USAGE = 'usage: npm run test:lab -- SCENARIO [--keep] | up SCENARIO | down | ls';
 
@@ -24,29 +24,29 @@ function scenarioNamed(name: string | undefined): Scenario {
 }
 
 /** Prints instructions for manual use, and waits for a signal. */
-async function handOver(stage: Stage): Promise<void> {
-  const lines = Object.entries(stage.env).map(([key, value]) => `export ${key}='${value}'`);
-  writeFileSync(`${stage.folder}/env`, `${lines.join('\n')}\n`);
-  console.log(`The cloud is running. In another terminal:\n  cd ${stage.folder} && . ./env\nCtrl-C removes it.`);
+async function keepRunning(session: LabSession): Promise<void> {
+  const lines = Object.entries(session.env).map(([key, value]) => `export ${key}='${value}'`);
+  writeFileSync(`${session.folder}/env`, `${lines.join('\n')}\n`);
+  console.log(`The cloud is running. In another terminal:\n  cd ${session.folder} && . ./env\nCtrl-C removes it.`);
   await new Promise<void>((resolve) => {
     for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => resolve());
   });
 }
 
-async function run(scenario: Scenario, action: (stage: Stage) => Promise<void>): Promise<void> {
-  const began = performance.now();
-  await perform(scenario, await Lab.open(scenario.isPlain && 'plain'), action);
-  console.log(`done in ${((performance.now() - began) / 1000).toFixed(0)} s, nothing left behind`);
+async function run(scenario: Scenario, action: (session: LabSession) => Promise<void>): Promise<void> {
+  const startedAt = performance.now();
+  await withScenario(scenario, await Lab.open(scenario.isPlain && 'plain'), action);
+  console.log(`done in ${((performance.now() - startedAt) / 1000).toFixed(0)} s, nothing left behind`);
 }
 
 /** Runs the scenario. With `keep`, a failure leaves the cloud running for inspection. */
-async function runOrKeep(stage: Stage, scenario: Scenario, keep: boolean): Promise<void> {
+async function runOrKeep(session: LabSession, scenario: Scenario, keep: boolean): Promise<void> {
   try {
-    await (scenario.play ?? runScenario)(stage, scenario);
+    await (scenario.run ?? runScenario)(session, scenario);
   } catch (error) {
     if (!keep) throw error;
     console.error(error);
-    await handOver(stage);
+    await keepRunning(session);
   }
 }
 
@@ -62,13 +62,14 @@ async function down(): Promise<void> {
 
 const [verb, name] = process.argv.slice(2);
 if (verb === 'ls') {
-  for (const [scenarioName, { about }] of Object.entries(SCENARIOS)) console.log(`${scenarioName.padEnd(14)}${about}`);
+  for (const [scenarioName, { description }] of Object.entries(SCENARIOS))
+    console.log(`${scenarioName.padEnd(14)}${description}`);
 } else if (skipReason !== null) {
   console.error(`Cannot run the lab on this host: ${skipReason}`);
   process.exitCode = 1;
 } else if (verb === 'down') await down();
-else if (verb === 'up') await run(scenarioNamed(name), handOver);
+else if (verb === 'up') await run(scenarioNamed(name), keepRunning);
 else {
   const scenario = scenarioNamed(verb);
-  await run(scenario, (stage) => runOrKeep(stage, scenario, name === '--keep'));
+  await run(scenario, (session) => runOrKeep(session, scenario, name === '--keep'));
 }

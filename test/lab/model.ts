@@ -43,7 +43,7 @@ export interface Wiring {
   readonly publicIpv4: string | null;
   /** Whether the public address is on a host interface. Otherwise it uses 1:1 NAT. */
   readonly publicOnInterface: boolean;
-  readonly letIn: readonly Entry[];
+  readonly inboundRules: readonly Entry[];
 }
 
 /** All public addresses come from one block that is reserved for documentation. */
@@ -73,7 +73,7 @@ export class PublicAddresses {
     throw new Error('the lab has no public address left');
   }
 
-  giveBack(address: string): void {
+  release(address: string): void {
     this.#taken.delete(address);
   }
 }

@@ -13,7 +13,7 @@ export type Namespace = string;
 /** The namespace of the machine that the lab runs on. */
 export const HOST: Namespace = '/proc/self/ns/net';
 
-export const named = (name: string): Namespace => `${FOLDER}/${PREFIX}${name}`;
+export const namespacePath = (name: string): Namespace => `${FOLDER}/${PREFIX}${name}`;
 export const processNamespace = (pid: number): Namespace => `/proc/${pid}/ns/net`;
 
 /** Changes to one namespace, applied in the order of the fields. */
@@ -29,57 +29,61 @@ export interface Step {
   readonly mayFail?: true;
 }
 
-function linesOf({ in: where, ip = [], settings = {}, rules, mayFail }: Step): string[] {
-  const enter = where === HOST ? '' : `nsenter --net=${where} -- `;
-  const isFree = mayFail === true;
+function linesOf({ in: namespace, ip = [], settings = {}, rules, mayFail }: Step): string[] {
+  const enter = namespace === HOST ? '' : `nsenter --net=${namespace} -- `;
+  const ignoresErrors = mayFail === true;
   const values = Object.entries(settings).map(([key, value]) => `echo ${value} >/proc/sys/net/${key}`);
   return [
     ...(ip.length === 0
       ? []
-      : [`${enter}ip ${isFree ? '-force ' : ''}-batch - <<'END'${isFree ? ' 2>/dev/null || true' : ''}`, ...ip, 'END']),
+      : [
+          `${enter}ip ${ignoresErrors ? '-force ' : ''}-batch - <<'END'${ignoresErrors ? ' 2>/dev/null || true' : ''}`,
+          ...ip,
+          'END',
+        ]),
     ...(values.length === 0 ? [] : [`${enter}sh -e <<'END'`, ...values, 'END']),
     ...(rules === undefined ? [] : [`${enter}iptables-restore <<'END'`, rules.trimEnd(), 'END']),
   ];
 }
 
 /** Runs the steps as one script. Rejects with the stderr of the failed step. */
-export async function take(steps: readonly Step[]): Promise<void> {
+export async function runSteps(steps: readonly Step[]): Promise<void> {
   if (steps.length > 0) await run(HOST, steps.flatMap(linesOf).join('\n'));
 }
 
 /** Runs a shell script in a namespace. Returns its stdout, or rejects with its stderr. */
-export async function run(where: Namespace, script: string): Promise<string> {
+export async function run(namespace: Namespace, script: string): Promise<string> {
   const shell = ['/bin/sh', '-e'];
-  const [command = '', ...args] = where === HOST ? shell : ['nsenter', `--net=${where}`, '--', ...shell];
+  const [command = '', ...args] = namespace === HOST ? shell : ['nsenter', `--net=${namespace}`, '--', ...shell];
   const child = spawn(command, args, { stdio: 'pipe', env: { ...process.env, PATH } });
   let output = '';
-  let complained = '';
+  let stderr = '';
   child.stdout.setEncoding('utf8').on('data', (text: string) => (output += text));
-  child.stderr.setEncoding('utf8').on('data', (text: string) => (complained += text));
+  child.stderr.setEncoding('utf8').on('data', (text: string) => (stderr += text));
   child.stdin.on('error', () => undefined).end(script);
   const code = await new Promise<number | null>((resolve, reject) =>
     child.once('error', reject).once('close', resolve),
   );
   if (code === 0) return output;
-  throw new Error(`A lab script exited with ${code} in ${where}: ${complained.trim()}\n${script.slice(0, 2000)}`);
+  throw new Error(`A lab script exited with ${code} in ${namespace}: ${stderr.trim()}\n${script.slice(0, 2000)}`);
 }
 
 /** Starts a lab server in a namespace and waits until it listens. Returns a function that stops it. */
-export async function serve(where: Namespace, program: string, address: string, port: number): Promise<() => void> {
+export async function serve(namespace: Namespace, program: string, address: string, port: number): Promise<() => void> {
   const file = fileURLToPath(new URL(program, import.meta.url));
-  const args = [`--net=${where}`, '--', process.execPath, file, address, String(port)];
+  const args = [`--net=${namespace}`, '--', process.execPath, file, address, String(port)];
   const child = spawn('nsenter', args, { stdio: 'inherit', env: { ...process.env, PATH } });
   const probe = `for n in $(seq 600); do (: </dev/tcp/${address}/${port}) 2>/dev/null && exit 0; sleep 0.1; done; exit 1`;
-  await run(where, `bash -c '${probe}'`);
+  await run(namespace, `bash -c '${probe}'`);
   return () => void child.kill();
 }
 
 /** Creates a namespace with IPv4 forwarding and without IPv6. */
-export function make(name: string): Step[] {
+export function createNamespace(name: string): Step[] {
   return [
     { in: HOST, ip: [`netns add ${PREFIX}${name}`] },
     {
-      in: named(name),
+      in: namespacePath(name),
       ip: ['link set lo up'],
       settings: {
         'ipv4/ip_forward': 1,
@@ -100,7 +104,7 @@ export function remove(...names: readonly string[]): Step {
 }
 
 /** The names of all namespaces that a lab has left here. */
-export function left(): string[] {
+export function leftoverNamespaces(): string[] {
   try {
     return readdirSync(FOLDER).flatMap((name) => (name.startsWith(PREFIX) ? [name.slice(PREFIX.length)] : []));
   } catch (error) {

@@ -18,25 +18,25 @@ export interface Target {
 }
 
 /** `open` means accepted. Accepted UDP is indistinguishable from a drop, so probe UDP ports without a listener. */
-export type Reached = 'open' | 'refused' | 'silent' | 'no route';
+export type ProbeResult = 'open' | 'refused' | 'silent' | 'no route';
 
 /** Probe timeout in ms. A reply within the lab takes less than 1 ms. */
-const SILENCE_MS = 900;
+const TIMEOUT_MS = 900;
 
 /** Probes all targets concurrently from the namespace. */
-export async function probe(from: Namespace, targets: readonly Target[]): Promise<Reached[]> {
+export async function probe(from: Namespace, targets: readonly Target[]): Promise<ProbeResult[]> {
   const script = `exec '${process.execPath}' '${fileURLToPath(import.meta.url)}' <<'END'\n${JSON.stringify(targets)}\nEND\n`;
-  return JSON.parse(await run(from, script)) as Reached[];
+  return JSON.parse(await run(from, script)) as ProbeResult[];
 }
 
-function verdict(error: NodeJS.ErrnoException): Reached {
+function verdict(error: NodeJS.ErrnoException): ProbeResult {
   return error.code === 'ECONNREFUSED' ? 'refused' : 'no route';
 }
 
-function tryTcp({ address, port }: Target): Promise<Reached> {
+function tryTcp({ address, port }: Target): Promise<ProbeResult> {
   return new Promise((resolve) => {
-    const socket = connect({ host: address, port, timeout: SILENCE_MS });
-    const end = (reached: Reached): void => {
+    const socket = connect({ host: address, port, timeout: TIMEOUT_MS });
+    const end = (reached: ProbeResult): void => {
       socket.destroy();
       resolve(reached);
     };
@@ -47,18 +47,18 @@ function tryTcp({ address, port }: Target): Promise<Reached> {
   });
 }
 
-function tryUdp({ address, port, size = 1 }: Target): Promise<Reached> {
+function tryUdp({ address, port, size = 1 }: Target): Promise<ProbeResult> {
   return new Promise((resolve) => {
     const socket = createSocket('udp4');
     let timer: NodeJS.Timeout | undefined;
-    const end = (reached: Reached): void => {
+    const end = (reached: ProbeResult): void => {
       clearTimeout(timer);
       socket.close();
       resolve(reached);
     };
     socket.once('error', (error) => end(verdict(error)));
     socket.once('connect', () => {
-      timer = setTimeout(() => end('silent'), SILENCE_MS);
+      timer = setTimeout(() => end('silent'), TIMEOUT_MS);
       socket.send(Buffer.alloc(size), (error) => (error === null ? undefined : end(verdict(error))));
     });
     socket.connect(port, address);

@@ -7,21 +7,21 @@ const server = createServer((incoming, reply) => {
   const to = URL.canParse(incoming.url ?? '') ? new URL(incoming.url ?? '') : null;
   if (to === null) return void reply.writeHead(400).end();
   const { method, headers } = incoming;
-  const onward = request(to, { method, headers }, (answer) => {
-    reply.writeHead(answer.statusCode ?? 502, answer.headers);
-    answer.pipe(reply);
+  const upstream = request(to, { method, headers }, (response) => {
+    reply.writeHead(response.statusCode ?? 502, response.headers);
+    response.pipe(reply);
   });
-  onward.on('error', () => reply.writeHead(502).end());
-  incoming.pipe(onward);
+  upstream.on('error', () => reply.writeHead(502).end());
+  incoming.pipe(upstream);
 });
 server.on('connect', ({ url = '' }, client, head) => {
   const [host = '', to = '443'] = url.split(':');
-  const onward = connect(Number(to), host, () => {
+  const upstream = connect(Number(to), host, () => {
     client.write('HTTP/1.1 200 OK\r\n\r\n');
-    onward.write(head);
-    client.pipe(onward).pipe(client);
+    upstream.write(head);
+    client.pipe(upstream).pipe(client);
   });
-  onward.on('error', () => client.destroy());
-  client.on('error', () => onward.destroy());
+  upstream.on('error', () => client.destroy());
+  client.on('error', () => upstream.destroy());
 });
 server.listen(Number(port), address);

@@ -8,7 +8,7 @@ export const UP = 'up0';
 
 /** CIDR blocks that are not routable on the internet. */
 const PRIVATE_BLOCKS = ['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', '100.64.0.0/10', '169.254.0.0/16'];
-const KNOWN = '-m conntrack --ctstate ESTABLISHED,RELATED';
+const ESTABLISHED = '-m conntrack --ctstate ESTABLISHED,RELATED';
 
 const table = (name: string, lines: readonly string[]): string => `*${name}\n${lines.join('\n')}\nCOMMIT\n`;
 
@@ -21,20 +21,20 @@ function entryRule({ verdict, protocol, ports, from }: Entry): string {
 
 /**
  * Returns the rules of a host's port: a firewall with its own connection tracking, 1:1 NAT for the public address, and
- * a source address check. `isCut` drops all traffic.
+ * a source address check. `isIsolated` drops all traffic.
  */
-export function portRules(wiring: Wiring, { block }: Pick<Network, 'block'>, isCut: boolean): string {
-  const { privateIpv4, publicIpv4, publicOnInterface, letIn } = wiring;
+export function portRules(wiring: Wiring, { block }: Pick<Network, 'block'>, isIsolated: boolean): string {
+  const { privateIpv4, publicIpv4, publicOnInterface, inboundRules } = wiring;
   const own = [privateIpv4, ...(publicIpv4 !== null && publicOnInterface ? [publicIpv4] : [])];
   const filter = table('filter', [
     ':INPUT DROP [0:0]',
     ':FORWARD DROP [0:0]',
     ':OUTPUT ACCEPT [0:0]',
-    ...(isCut ? ['-A FORWARD -j DROP'] : []),
+    ...(isIsolated ? ['-A FORWARD -j DROP'] : []),
     ...own.map((address) => `-A FORWARD -o ${UP} -s ${address} -j ACCEPT`),
     `-A FORWARD -o ${UP} -j DROP`,
-    `-A FORWARD ${KNOWN} -j ACCEPT`,
-    ...letIn.map(entryRule),
+    `-A FORWARD ${ESTABLISHED} -j ACCEPT`,
+    ...inboundRules.map(entryRule),
   ]);
   if (publicIpv4 === null || publicOnInterface) return filter;
   // A host uses its private address within its network. Packets that leave through the gateway get the public address,
@@ -80,14 +80,14 @@ export function internetRules(): string {
     `-A FORWARD -o ${UP} -d ${OPERATOR} -j ACCEPT`,
     ...nameservers().map((server) => `-A FORWARD -o ${UP} -d ${server} -p udp --dport 53 -j ACCEPT`),
     ...PRIVATE_BLOCKS.map((block) => `-A FORWARD -d ${block} -j DROP`),
-    `-A FORWARD -o ${UP} ${KNOWN} -j ACCEPT`,
+    `-A FORWARD -o ${UP} ${ESTABLISHED} -j ACCEPT`,
     `-A FORWARD -o ${UP} -p tcp -m multiport --dports 80,443 -j ACCEPT`,
     `-A FORWARD -o ${UP} -j DROP`,
   ]);
 }
 
 /** Returns internet rules, in a separate table, that partition these gateways from all others. */
-export function cutRules(gateways: readonly string[]): string {
+export function partitionRules(gateways: readonly string[]): string {
   return table(
     'mangle',
     gateways.flatMap((name) => [

@@ -4,26 +4,26 @@ import { AzureCloud } from './azure.ts';
 import { DigitalOceanCloud } from './digitalocean.ts';
 import { Ec2Cloud, type Egress } from './ec2.ts';
 import { type Lab, prepareImage } from './lab.ts';
-import { named, serve } from './namespaces.ts';
+import { namespacePath, serve } from './namespaces.ts';
 import type { ScenarioStep } from './run-scenario.ts';
 import { Site } from './site.ts';
-import { BELT, type Setting, Stage } from './stage.ts';
+import { BELT, type CloudSetup, LabSession } from './session.ts';
 import { OPERATOR, PublicAddresses, OUTSIDER } from './model.ts';
-import { openProviders, playProviders } from './play-providers.ts';
+import { openProviders, playProviders } from './providers-scenario.ts';
 
 export interface Scenario {
-  readonly about: string;
+  readonly description: string;
   /** Adds the cloud to the lab. */
-  readonly open: (lab: Lab) => Promise<Setting>;
+  readonly open: (lab: Lab) => Promise<CloudSetup>;
   /** belt commands that create the topology's managers (`mg0`…) and the workers. */
   readonly create: readonly string[];
   readonly topology: string;
   /** Defaults to `node1` and `node2`. */
   readonly workers?: readonly string[];
   /** Runs in place of the common steps. */
-  readonly play?: (stage: Stage) => Promise<void>;
+  readonly run?: (session: LabSession) => Promise<void>;
   /** Additional steps. */
-  readonly then?: readonly ScenarioStep[];
+  readonly extraSteps?: readonly ScenarioStep[];
   /**
    * The single port between engines to block temporarily, or null for none. By default, a host firewall blocks the
    * gossip port and the cloud blocks the overlay port.
@@ -43,7 +43,7 @@ const PROXY = { address: '172.31.255.254', port: 3128, publicAddress: '198.51.10
 /** The address of a NAT gateway. */
 const SHARED = '198.51.100.8';
 /** Sets all of Docker's address options explicitly. */
-const CHOSEN = `advertise_address: private
+const ADDRESS_CONFIG = `advertise_address: private
 listen_address: eth0
 data_path_address: 172.31.0.0/16
 default_address_pool: ['10.210.0.0/16 26']
@@ -51,12 +51,12 @@ default_address_pool: ['10.210.0.0/16 26']
 const ALLOWED = `allow_from: [${OPERATOR}]\n`;
 const COMMON = `network: private\n${ALLOWED}`;
 
-const UNKNOWN = '-o StrictHostKeyChecking=no -o UserKnownHostsFile=known';
+const SKIP_HOST_KEY_CHECK = '-o StrictHostKeyChecking=no -o UserKnownHostsFile=known';
 /** Authorizes the cluster's SSH key on a host, using the owner's key. */
-const letIn = (host: string, more = ''): string =>
-  `ssh-copy-id -f -i .belt/default/ssh_key.pub -o IdentityFile=owner -o ConnectionAttempts=60 ${UNKNOWN}${more} root@${host}.lab.example`;
+const authorizeKey = (host: string, more = ''): string =>
+  `ssh-copy-id -f -i .belt/default/ssh_key.pub -o IdentityFile=owner -o ConnectionAttempts=60 ${SKIP_HOST_KEY_CHECK}${more} root@${host}.lab.example`;
 /** SSH options for the host behind the office router, which is not reachable by name. */
-const BEHIND = ` -o HostName=10.20.0.12 -o 'ProxyCommand=ssh -i owner ${UNKNOWN} -W %h:%p root@h1.lab.example'`;
+const VIA_JUMP_HOST = ` -o HostName=10.20.0.12 -o 'ProxyCommand=ssh -i owner ${SKIP_HOST_KEY_CHECK} -W %h:%p root@h1.lab.example'`;
 
 const BEHIND_NAT = [
   `create 2gb 'mg[0:2]' --region ${REGIONS.join(',')}`,
@@ -67,22 +67,22 @@ const BEHIND_NAT = [
 
 export const SCENARIOS = {
   ec2: {
-    about: 'one region of EC2: three zones, public addresses through NAT',
+    description: 'one region of EC2: three zones, public addresses through NAT',
     create: [`create 2gb ${FIVE} --region ${ZONES}`],
     topology: '3/3',
-    then: ['metrics', 'change the operator address', 'apply from scratch'],
+    extraSteps: ['metrics', 'change the operator address', 'apply from scratch'],
     open: (lab) => openEc2(lab, {}),
   },
   mesh: {
-    about: 'three regions of EC2 with overlapping private addresses, connected by a mesh',
+    description: 'three regions of EC2 with overlapping private addresses, connected by a mesh',
     create: [`create 2gb ${FIVE} --region ${REGIONS.join(',')}`],
     topology: '3/3',
-    then: ['attacks', 'restart all', 'restart all externally', 'replace a manager'],
+    extraSteps: ['attacks', 'restart all', 'restart all externally', 'replace a manager'],
     port: { number: 51_820, protocol: 'udp' },
     open: (lab) => openEc2(lab, {}, REGIONS, 'auto'),
   },
   lost: {
-    about:
+    description:
       'the same with 5/3 and ten workers; managers and then every machine are destroyed, and restored from a backup',
     create: [
       `create 2gb 'mg[0:4]' --region ${REGIONS.join(',')}`,
@@ -90,41 +90,41 @@ export const SCENARIOS = {
     ],
     topology: '5/3',
     workers: Array.from({ length: 10 }, (_, at) => `node${at + 1}`),
-    then: ['the managers lost', 'everything lost', 'everything lost', 'everything and the folder lost'],
+    extraSteps: ['the managers lost', 'everything lost', 'everything lost', 'everything and the folder lost'],
     port: null,
     open: (lab) => openEc2(lab, {}, REGIONS, 'auto'),
   },
   engines: {
-    about: 'the same with whichever engine BELT_LAB_ENGINE names: 20.10, 26.1 or 28.5',
+    description: 'the same with whichever engine BELT_LAB_ENGINE names: 20.10, 26.1 or 28.5',
     create: [`create 2gb ${FIVE} --region ${REGIONS.join(',')}`],
     topology: '3/3',
-    then: ['kill the leader', 'rebuilt'],
+    extraSteps: ['kill the leader', 'rebuilt'],
     port: null,
     open: (lab) => openEc2(lab, {}, REGIONS, 'auto'),
   },
   regions: {
-    about: 'three regions of DigitalOcean, connected by a mesh',
+    description: 'three regions of DigitalOcean, connected by a mesh',
     create: ["create 2gb 'mg[0:2]' 'node[1:2]' --region sgp1,nyc3,fra1"],
     topology: '3/3',
-    then: ['attacks', 'partition a region', 'kill the leader', 'replace a manager', 'rebuilt', 'restart all'],
+    extraSteps: ['attacks', 'partition a region', 'kill the leader', 'replace a manager', 'rebuilt', 'restart all'],
     port: { number: 51_820, protocol: 'udp' },
     open: (lab) => openDigitalOcean(lab, 'auto'),
   },
   mixed: {
-    about:
+    description:
       'a manager at DigitalOcean, two in regions of EC2, and two hosts of an office, one of them behind its router',
     create: [
       'create 2gb mg0 --driver digitalocean --region fra1',
       `create 2gb mg1 mg2 --region ${REGIONS.slice(0, 2).join(',')}`,
       '$ mkdir -m 700 ~/.ssh',
-      `$ ${letIn('h1')}`,
-      `$ ${letIn('h2', BEHIND)}`,
+      `$ ${authorizeKey('h1')}`,
+      `$ ${authorizeKey('h2', VIA_JUMP_HOST)}`,
       'create any node1 --driver generic',
       'cluster update ssh_proxy=node1',
       'create any node2 --driver generic',
     ],
     topology: '3/3',
-    then: [
+    extraSteps: [
       'packet sizes',
       'attacks',
       'partition a region',
@@ -149,68 +149,77 @@ export const SCENARIOS = {
         config: `${instances.config}member_addresses: ${site.sharedAddress}\ngeneric:\n  network: office\n  hosts: [${listed.join(', ')}]\n`,
         env: { ...droplets.env, ...instances.env },
         files: { hosts: site.names, owner: site.owner.privateKey },
-        turn: (to, only) => {
-          droplets.turn?.(to, only);
-          instances.turn?.(to, only);
-          if (only === undefined) site.turn(to === 'running');
+        setState: (to, only) => {
+          droplets.setState?.(to, only);
+          instances.setState?.(to, only);
+          if (only === undefined) site.setState(to === 'running');
         },
         close: () => droplets.close().finally(() => instances.close()),
       };
     },
   },
   providers: {
-    about: 'one cluster file over EC2, DigitalOcean and an existing host; DigitalOcean has an outage and recovers',
+    description:
+      'one cluster file over EC2, DigitalOcean and an existing host; DigitalOcean has an outage and recovers',
     create: [],
     topology: '3/3',
     open: openProviders,
-    play: playProviders,
+    run: playProviders,
   },
   nat: {
-    about: 'three regions of EC2, with a worker behind a NAT gateway',
+    description: 'three regions of EC2, with a worker behind a NAT gateway',
     create: BEHIND_NAT,
     topology: '3/3',
-    then: ['metrics', 'packet sizes', 'attacks', 'partition a region', 'kill the leader'],
+    extraSteps: ['metrics', 'packet sizes', 'attacks', 'partition a region', 'kill the leader'],
     port: { number: 51_820, protocol: 'udp' },
     open: (lab) => openEc2(lab, { sharedAddress: SHARED }, REGIONS, 'auto'),
   },
   volumes: {
-    about: 'the same; a volume moves from the worker behind NAT to a manager, to another manager, and to a worker',
+    description:
+      'the same; a volume moves from the worker behind NAT to a manager, to another manager, and to a worker',
     create: BEHIND_NAT,
     topology: '3/3',
-    then: ['a volume moved'],
+    extraSteps: ['a volume moved'],
     port: null,
     open: (lab) => openEc2(lab, { sharedAddress: SHARED }, REGIONS, 'auto'),
   },
   migrate: {
-    about: 'EC2 in one zone: a running swarm migrates to a mesh and back',
+    description: 'EC2 in one zone: a running swarm migrates to a mesh and back',
     create: [`create 2gb ${FIVE}`],
     topology: '3/1',
-    then: ['migrate to mesh', 'packet sizes', 'attacks', 'restart all', 'migrate to private'],
+    extraSteps: ['migrate to mesh', 'packet sizes', 'attacks', 'restart all', 'migrate to private'],
     open: (lab) => openEc2(lab, {}),
   },
   addresses: {
-    about: 'EC2 with configured Docker addresses; a stopped machine restarts with a new public address',
+    description: 'EC2 with configured Docker addresses; a stopped machine restarts with a new public address',
     create: [`create 2gb ${THREE}`],
     topology: '1/1',
-    then: ['configured addresses', 'conflicting route', 'ports by label', 'restart a node', 'restart a node over SSH'],
+    extraSteps: [
+      'configured addresses',
+      'conflicting route',
+      'ports by label',
+      'restart a node',
+      'restart a node over SSH',
+    ],
     async open(lab) {
-      const setting = await openEc2(lab, {});
-      return { ...setting, config: `${setting.config}${CHOSEN}` };
+      const setup = await openEc2(lab, {});
+      return { ...setup, config: `${setup.config}${ADDRESS_CONFIG}` };
     },
   },
   bastion: {
-    about: 'EC2 with private machines behind a bastion, and no egress',
+    description: 'EC2 with private machines behind a bastion, and no egress',
     create: [
       'create 1gb gate',
       'cluster update ec2.public_addresses=false ssh_proxy=gate',
       `create 2gb ${FIVE} --region ${ZONES}`,
     ],
     topology: '3/3',
-    then: ['plain docker'],
+    extraSteps: ['plain docker'],
     open: (lab) => openEc2(lab, {}),
   },
   proxy: {
-    about: 'EC2 without public addresses and engines: packages and images come through a web proxy, the only egress',
+    description:
+      'EC2 without public addresses and engines: packages and images come through a web proxy, the only egress',
     create: [
       'create 1gb gate',
       'cluster update ec2.public_addresses=false ssh_proxy=gate',
@@ -223,26 +232,26 @@ export const SCENARIOS = {
     async open(lab) {
       // The registry extracts the web server from this image.
       await prepareImage();
-      const setting = await openEc2(lab, { proxy: PROXY });
+      const setup = await openEc2(lab, { proxy: PROXY });
       await lab.settled();
       const [network = ''] = lab.networks;
-      const ends = [
+      const cleanups = [
         await serve(lab.fabric.gateway(network), 'proxy.ts', PROXY.address, PROXY.port),
-        await serve(named('internet'), 'registry.ts', OUTSIDER, 80),
+        await serve(namespacePath('internet'), 'registry.ts', OUTSIDER, 80),
       ];
-      const config = `${setting.config}engine_config:\n  insecure-registries: [${OUTSIDER}]\n`;
+      const config = `${setup.config}engine_config:\n  insecure-registries: [${OUTSIDER}]\n`;
       return {
-        ...setting,
+        ...setup,
         config,
         close: () =>
-          setting.close().finally(() => {
-            for (const end of ends) end();
+          setup.close().finally(() => {
+            for (const cleanup of cleanups) cleanup();
           }),
       };
     },
   },
   hosts: {
-    about: 'existing hosts with DNS names',
+    description: 'existing hosts with DNS names',
     create: [
       'cluster new site',
       '$ mkdir -m 700 ~/.ssh; for n in 1 2 3; do ssh-copy-id -f -i .belt/site/ssh_key.pub -o IdentityFile=owner -o ConnectionAttempts=60 -o StrictHostKeyChecking=no root@h$n.lab.example; done',
@@ -261,10 +270,10 @@ export const SCENARIOS = {
     },
   },
   azure: {
-    about: 'Azure: a virtual network for each region, public addresses through NAT',
+    description: 'Azure: a virtual network for each region, public addresses through NAT',
     create: [`create 2gb ${FIVE} --region ${AZURE_ZONES}`],
     topology: '3/3',
-    then: ['apply from scratch'],
+    extraSteps: ['apply from scratch'],
     async open(lab) {
       const cloud = await AzureCloud.start(new PublicAddresses());
       lab.add(cloud);
@@ -292,15 +301,15 @@ export const SCENARIOS = {
     },
   },
   digitalocean: {
-    about: 'DigitalOcean: a VPC for each region, public addresses on the machines',
+    description: 'DigitalOcean: a VPC for each region, public addresses on the machines',
     create: [`create 2gb ${FIVE}`],
     topology: '3/1',
-    then: ['apply from scratch'],
+    extraSteps: ['apply from scratch'],
     open: (lab) => openDigitalOcean(lab, 'private'),
   },
 } satisfies Readonly<Record<string, Scenario>>;
 
-async function openDigitalOcean(lab: Lab, network: string, addresses = new PublicAddresses()): Promise<Setting> {
+async function openDigitalOcean(lab: Lab, network: string, addresses = new PublicAddresses()): Promise<CloudSetup> {
   const cloud = await DigitalOceanCloud.start(addresses);
   lab.add(cloud);
   return {
@@ -312,7 +321,7 @@ async function openDigitalOcean(lab: Lab, network: string, addresses = new Publi
     },
     enforce: (policy) => void (cloud.fake.settings.scopes = JSON.parse(policy).token_scopes),
     closePort: (port) => cloud.closePort(port),
-    turn: (to, only) => cloud.turn(to, only),
+    setState: (to, only) => cloud.setState(to, only),
     close: () => cloud.fake.close(),
   };
 }
@@ -323,7 +332,7 @@ async function openEc2(
   regions: readonly string[] = ['eu-west-1'],
   network = 'private',
   addresses = new PublicAddresses(),
-): Promise<Setting> {
+): Promise<CloudSetup> {
   const cloud = await Ec2Cloud.start(addresses, regions, egress);
   lab.add(cloud);
   return {
@@ -331,24 +340,28 @@ async function openEc2(
     env: { AWS_ACCESS_KEY_ID: 'AKIAFAKE', AWS_SECRET_ACCESS_KEY: 'x', AWS_ENDPOINT_URL: cloud.fake.url },
     destroy: (name) => {
       for (const { id, tags } of regions.flatMap((region) => [...cloud.fake.region(region).instances.values()]))
-        if (tags.get('Name') === name) cloud.turn('terminated', id);
+        if (tags.get('Name') === name) cloud.setState('terminated', id);
     },
     enforce: (policy) => void (cloud.fake.settings.policy = JSON.parse(policy)),
     closePort: (port) => cloud.closePort(port),
-    turn: (to, only) => cloud.turn(to, only),
+    setState: (to, only) => cloud.setState(to, only),
     close: () => cloud.fake.close(),
   };
 }
 
 /** Starts a scenario, runs `action` in it, and always tears it down. */
-export async function perform(scenario: Scenario, lab: Lab, action: (stage: Stage) => Promise<void>): Promise<void> {
-  const setting = await scenario.open(lab);
-  const stage = new Stage(lab, setting);
+export async function withScenario(
+  scenario: Scenario,
+  lab: Lab,
+  action: (session: LabSession) => Promise<void>,
+): Promise<void> {
+  const setup = await scenario.open(lab);
+  const session = new LabSession(lab, setup);
   try {
-    await action(stage);
+    await action(session);
   } finally {
-    stage.close();
+    session.close();
     await lab.close();
-    await setting.close();
+    await setup.close();
   }
 }

@@ -44,8 +44,8 @@ export class Site implements Cloud {
         publicIpv4: at < count - hidden ? addresses.take() : null,
         publicOnInterface: true,
         isOn: true,
-        letIn: INBOUND_RULES,
-        boot: { user: 'root', logins: [this.owner.publicKey], hostKey: null },
+        inboundRules: INBOUND_RULES,
+        boot: { user: 'root', authorizedKeys: [this.owner.publicKey], hostKey: null },
       };
     });
   }
@@ -55,11 +55,15 @@ export class Site implements Cloud {
   }
 
   hosts(): readonly Host[] {
-    return this.#hosts.map((host) => ({ ...host, isOn: this.#isOn, letIn: [...host.letIn, ...this.added] }));
+    return this.#hosts.map((host) => ({
+      ...host,
+      isOn: this.#isOn,
+      inboundRules: [...host.inboundRules, ...this.added],
+    }));
   }
 
   /** Powers all hosts off or on, outside belt. */
-  turn(isOn: boolean): void {
+  setState(isOn: boolean): void {
     this.#isOn = isOn;
   }
 

@@ -47,7 +47,7 @@ test('a port applies NAT to a public address that is not on the machine, and den
     privateIpv4: '172.31.0.4',
     publicIpv4: '198.51.100.9',
     publicOnInterface: false,
-    letIn: [accept(22, '!172.31.0.0/16')],
+    inboundRules: [accept(22, '!172.31.0.0/16')],
   };
   const rules = portRules(wiring, { block: '172.31.0.0/16' }, false);
   expect(rules).toContain(':FORWARD DROP');

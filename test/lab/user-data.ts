@@ -14,6 +14,6 @@ export function hostKeyOf(userData: string): string | null {
 }
 
 /** Returns the authorized keys in addition to the cloud's key pair. */
-export function loginsOf(userData: string): readonly string[] {
+export function authorizedKeysOf(userData: string): readonly string[] {
   return configOf(userData).ssh_authorized_keys ?? [];
 }

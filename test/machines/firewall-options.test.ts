@@ -11,8 +11,8 @@ test.each([
   [['10.0.0.0/8', '198.51.100.1/0'], false],
   [['::/0'], false],
   [[], false],
-])('allow_from %j is valid: %j', (list, isTaken) => {
-  expect(v.safeParse(FIREWALL_KEYS.allow_from, list).success).toBe(isTaken);
+])('allow_from %j is valid: %j', (list, isValid) => {
+  expect(v.safeParse(FIREWALL_KEYS.allow_from, list).success).toBe(isValid);
 });
 
 test('open_from accepts 0.0.0.0/0', () => {
@@ -23,6 +23,6 @@ test.each([
   [4789, true],
   [7946, false],
   [80, false],
-])('data_path_port %j is valid: %j', (port, isTaken) => {
-  expect(v.safeParse(FIREWALL_KEYS.data_path_port, port).success).toBe(isTaken);
+])('data_path_port %j is valid: %j', (port, isValid) => {
+  expect(v.safeParse(FIREWALL_KEYS.data_path_port, port).success).toBe(isValid);
 });

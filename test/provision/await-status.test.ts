@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { BeltError } from '../../src/errors.ts';
 import { awaitStatus } from '../../src/provision/await-status.ts';
 import { ListedInPart } from '../../src/provision/driver.ts';
-import { HandPace } from '../clock.ts';
+import { InstantPace } from '../clock.ts';
 import { MemoryCloud, memoryDriver } from './memory-driver.ts';
 
 const tag = { cluster: 'default', clusterId: 'c' };
@@ -21,7 +21,7 @@ describe('waiting for machines', () => {
       wanted: 'active',
       timeoutMs: 600_000,
       signal,
-      pace: new HandPace(),
+      pace: new InstantPace(),
     });
     expect(outcomes.every((outcome) => outcome.ok)).toBe(true);
     expect(cloud.calls).toEqual(['list', 'list']);
@@ -39,7 +39,7 @@ describe('waiting for machines', () => {
       wanted: 'active',
       timeoutMs: 10_000,
       signal,
-      pace: new HandPace(),
+      pace: new InstantPace(),
     });
     expect(outcomes.map((outcome) => (outcome.ok ? 'ok' : outcome.error.code))).toEqual(['ok', 'driver', 'timeout']);
   });
@@ -48,7 +48,7 @@ describe('waiting for machines', () => {
     const cloud = new MemoryCloud();
     cloud.add({ name: 'good', clusterId: 'c' });
     const options = { tag, names: ['good', 'gone'], wanted: 'active', timeoutMs: 600_000, signal } as const;
-    const pace = new HandPace();
+    const pace = new InstantPace();
     const outcomes = await awaitStatus({ ...options, driver: memoryDriver(cloud), pace });
     expect(outcomes[1]).toMatchObject({
       ok: false,
@@ -60,7 +60,7 @@ describe('waiting for machines', () => {
       ...memoryDriver(cloud),
       list: async () => Promise.reject(new ListedInPart([...cloud.machines.values()], silent)),
     };
-    const waited = await awaitStatus({ ...options, driver, pace: new HandPace() });
+    const waited = await awaitStatus({ ...options, driver, pace: new InstantPace() });
     expect(waited[1]).toMatchObject({ ok: false, error: { code: 'timeout' } });
   });
 });

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import * as yaml from 'yaml';
 
-import { createFirstContact } from '../../src/provision/injected-key.ts';
+import { createInjectedKey } from '../../src/provision/injected-key.ts';
 import { mergeCloudInit } from '../../src/provision/cloud-init.ts';
 
-const { userData } = createFirstContact(['ssh-ed25519 AAAA belt']);
+const { userData } = createInjectedKey(['ssh-ed25519 AAAA belt']);
 const merged = (userConfig: string): Record<string, unknown> =>
   yaml.parse(mergeCloudInit(userData, `#cloud-config\n${userConfig}`, 'mine.yaml')) as Record<string, unknown>;
 
@@ -36,6 +36,6 @@ test.each([
   ['#cloud-config\na: *nothing', 'mine.yaml is not valid YAML'],
   ['#cloud-config\n- a', 'mine.yaml must be a YAML mapping'],
   ['#cloud-config\nssh_deletekeys: false', 'mine.yaml must not set ssh_deletekeys'],
-])('%j is refused', (userConfig, why) => {
-  expect(() => mergeCloudInit(userData, userConfig, 'mine.yaml')).toThrow(why);
+])('%j is refused', (userConfig, reason) => {
+  expect(() => mergeCloudInit(userData, userConfig, 'mine.yaml')).toThrow(reason);
 });

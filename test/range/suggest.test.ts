@@ -32,8 +32,8 @@ test.each([
   ['default/node1', 'node1'],
   ['node_1', 'node-1'],
   ['node1-', 'node1'],
-])('%s → %s', (typed, suggestion) => {
-  expect(suggestedRanges(typed)[0]).toBe(suggestion);
+])('%s → %s', (input, suggestion) => {
+  expect(suggestedRanges(input)[0]).toBe(suggestion);
 });
 
 test('suggests names without separators, and the first label of a host name', () => {
@@ -41,6 +41,6 @@ test('suggests names without separators, and the first label of a host name', ()
   expect(suggestedRanges('node1.example.com')).toEqual(['node1-example-com', 'node1examplecom', 'node1']);
 });
 
-test.each(['10.0.0.1', '***', '', '[', 'node[1:', 'node[a:c]', 'node[1:99999]', '@'])('%j yields no range', (typed) => {
-  expect(suggestedRanges(typed)).toEqual([]);
+test.each(['10.0.0.1', '***', '', '[', 'node[1:', 'node[a:c]', 'node[1:99999]', '@'])('%j yields no range', (input) => {
+  expect(suggestedRanges(input)).toEqual([]);
 });

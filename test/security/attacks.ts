@@ -9,7 +9,7 @@ export const seed = Number(process.env['BELT_SEED'] ?? (isLong ? Date.now() % 1_
 export const cases = (long: number, sample: number): number => (isLong ? long : sample);
 
 /** Mulberry32: uniform in [0, 1), the same for the same seed. */
-export function chanceOf(from: number): () => number {
+export function seededRandom(from: number): () => number {
   let state = from >>> 0;
   return () => {
     state = (state + 0x6d2b79f5) >>> 0;
@@ -20,10 +20,14 @@ export function chanceOf(from: number): () => number {
 }
 
 /** Runs `action` for 0 to `count` - 1 with limited concurrency. */
-export async function inLanes(count: number, width: number, action: (index: number) => Promise<void>): Promise<void> {
+export async function runConcurrently(
+  count: number,
+  concurrency: number,
+  action: (index: number) => Promise<void>,
+): Promise<void> {
   let next = 0;
-  const lane = async (): Promise<void> => {
+  const worker = async (): Promise<void> => {
     while (next < count) await action(next++);
   };
-  await Promise.all(Array.from({ length: width }, lane));
+  await Promise.all(Array.from({ length: concurrency }, worker));
 }

@@ -19,16 +19,18 @@ import { Harness, until, type TestMachine } from '../swarm-agent/node/harness.ts
 let harness: Harness;
 let engines: Map<string, FakeEngine>;
 let managers: TestMachine[];
-let liar: TestMachine;
+let attacker: TestMachine;
 let client: CallClient;
 
 beforeAll(async () => {
-  const world = new EngineWorld();
-  harness = new Harness({ engineOf: (name) => world.engines.get(name) ?? world.engine(name, '127.0.0.1') });
+  const engineSimulation = new EngineWorld();
+  harness = new Harness({
+    engineOf: (name) => engineSimulation.engines.get(name) ?? engineSimulation.engine(name, '127.0.0.1'),
+  });
   const created = await harness.cluster(3, 2);
-  ({ engines } = world);
+  ({ engines } = engineSimulation);
   ({ managers } = created);
-  liar = created.workers[0]!;
+  attacker = created.workers[0]!;
   await until(async () => {
     const nodes = await harness.nodes(managers[0]!);
     return nodes.every(({ dockerId, becoming }) => dockerId !== null && becoming === null);
@@ -51,7 +53,7 @@ const report = (change: Partial<EngineReport>): EngineReport => ({
 });
 
 beforeEach(async () => {
-  const { key, certificate } = liar.agent!.identity;
+  const { key, certificate } = attacker.agent!.identity;
   client?.close();
   client = await dial({
     address: managers[0]!.endpoint.address,
@@ -66,32 +68,32 @@ beforeEach(async () => {
 
 /** Returns the attacker's recorded role and Docker node ID, and the role of the certificate that it can obtain. */
 async function outcome(): Promise<unknown> {
-  const { role, dockerId } = await row(liar.name);
-  const csr = createCsr(createPrivateKey(liar.agent!.identity.key), idOf(liar));
+  const { role, dockerId } = await row(attacker.name);
+  const csr = createCsr(createPrivateKey(attacker.agent!.identity.key), idOf(attacker));
   const { certificate } = await client.call('member.renew', { csr }, { timeoutMs: 30_000 });
   return { role, dockerId, certificate: factsOf(readPem(certificate)).role };
 }
 const originalState = (): unknown => ({
   role: 'worker',
-  dockerId: engines.get(liar.name)!.dockerId,
+  dockerId: engines.get(attacker.name)!.dockerId,
   certificate: 'worker',
 });
 
 describe('a worker that claims another node’s engine', () => {
   const others = ['mg0', 'mg1', 'node1', 'nobody'];
   test.each(others)('is rejected with any proof for the engine of %s', async (name) => {
-    const mine = engines.get(liar.name)!;
+    const ownEngine = engines.get(attacker.name)!;
     const other = engines.get(name);
     const dockerId = other?.dockerId ?? 'd999';
     const { nonce = '' } = (await client.call('engine.report', report({ dockerId }))) as { nonce?: string };
-    const claim = { cluster: harness.clusterId, node: idOf(liar), dockerId, nonce };
+    const claim = { cluster: harness.clusterId, node: idOf(attacker), dockerId, nonce };
     const text = proofText(claim);
     const proofs: (EngineProof | null)[] = [
       null,
-      await mine.prove(text),
-      proofBy(swarmCa(), mine.swarm!.id, dockerId, text),
-      proofBy(mine.swarm!.ca, mine.swarm!.id, mine.dockerId!, text),
-      proofBy(mine.swarm!.ca, mine.swarm!.id, dockerId, proofText({ ...claim, nonce: '' })),
+      await ownEngine.prove(text),
+      proofBy(swarmCa(), ownEngine.swarm!.id, dockerId, text),
+      proofBy(ownEngine.swarm!.ca, ownEngine.swarm!.id, ownEngine.dockerId!, text),
+      proofBy(ownEngine.swarm!.ca, ownEngine.swarm!.id, dockerId, proofText({ ...claim, nonce: '' })),
       // A stolen proof, which the other engine signed for another node.
       (await other?.prove(proofText({ ...claim, node: 'f'.repeat(32) }))) ?? null,
       // A proof with the other engine's key, as from a cloned disk. The other node already holds the ID.
@@ -157,16 +159,16 @@ describe('engine identity proofs', () => {
     ],
     ['without a certificate', { ...proof, certificate: 'x' }, {}, 'it presented no certificate'],
     ['the CA itself', { ...proof, certificate: ca.pem }, {}, "its certificate is not signed by this swarm's CA"],
-  ])('%s', (_what, given, change, why) => {
-    expect(proofProblem(given, { ...claim, ...change }, swarm, now)).toBe(why);
+  ])('%s', (_what, given, change, reason) => {
+    expect(proofProblem(given, { ...claim, ...change }, swarm, now)).toBe(reason);
   });
 
   test('signs with a swarmkit key that has PEM headers, but not with an encrypted key', () => {
     const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
     for (const type of ['pkcs8', 'sec1'] as const) {
       const pem = privateKey.export({ type, format: 'pem' }) as string;
-      const headed = pem.replace('-----\n', '-----\nkek-version: 0\nraft-dek: EiDJbX7i5eC9r/7ct+tzTHhFA==\n\n');
-      expect(signWithEngineKey(headed, 'text')).not.toBeNull();
+      const withHeaders = pem.replace('-----\n', '-----\nkek-version: 0\nraft-dek: EiDJbX7i5eC9r/7ct+tzTHhFA==\n\n');
+      expect(signWithEngineKey(withHeaders, 'text')).not.toBeNull();
     }
     const encrypted = privateKey.export({
       type: 'pkcs8',

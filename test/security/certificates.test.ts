@@ -22,7 +22,7 @@ const pki = testPki();
 const server = pki.issue('manager', 'm1');
 let listener: AgentListener;
 /** Why callers were rejected, and in which turn of the event loop. */
-let reported: { readonly why: string; readonly turn: number }[];
+let reported: { readonly reason: string; readonly turn: number }[];
 let accepted: string[];
 let joiners: TLSSocket[];
 let turn = 0;
@@ -47,7 +47,7 @@ beforeEach(async () => {
         socket.on('data', (chunk: Buffer) => socket.write(chunk));
       },
       join: (socket) => void joiners.push(socket.on('error', () => undefined).resume()),
-      refused: (_address, { message }) => reported.push({ why: message, turn }),
+      refused: (_address, { message }) => reported.push({ reason: message, turn }),
     },
   });
 });
@@ -92,48 +92,50 @@ function chainOf(length: number): ClientCredentials {
   return { key, cert: Array.from({ length: length + 1 }, (_, at) => one(at)).join('') };
 }
 
-const TERMS = { ca: [...server.ca], ALPNProtocols: [ALPN.call], checkServerIdentity: () => undefined };
+const TLS_OPTIONS = { ca: [...server.ca], ALPNProtocols: [ALPN.call], checkServerIdentity: () => undefined };
 
 /** Sends the text and returns the echo, or null if the connection closes first. */
-function exchange(shown: ClientCredentials, words: string): Promise<string | null> {
+function exchange(credentials: ClientCredentials, payload: string): Promise<string | null> {
   return new Promise((resolve) => {
     let received = '';
-    const socket = connect({ host: HOST, port: listener.port, ...shown, ...TERMS }, () => socket.write(words));
+    const socket = connect({ host: HOST, port: listener.port, ...credentials, ...TLS_OPTIONS }, () =>
+      socket.write(payload),
+    );
     socket.on('data', (chunk: Buffer) => {
       received += chunk.toString();
-      if (received.length === words.length) socket.end(() => resolve(received));
+      if (received.length === payload.length) socket.end(() => resolve(received));
     });
     socket.on('error', () => resolve(null)).on('close', () => resolve(null));
   });
 }
 
 /** Pauses a handshake after the server's hello. The returned function sends the client's certificates. */
-async function held(shown: ClientCredentials): Promise<() => void> {
+async function pauseHandshake(credentials: ClientCredentials): Promise<() => void> {
   const socket = connectTcp(listener.port, HOST).on('error', () => undefined);
-  const kept: Buffer[] = [];
+  const buffered: Buffer[] = [];
   const transport = new Duplex({
     read: () => undefined,
     write: (chunk: Buffer, _encoding, done) => {
       if (socket.bytesRead === 0) socket.write(chunk);
-      else kept.push(chunk);
+      else buffered.push(chunk);
       done();
     },
   });
   socket.on('data', (chunk: Buffer) => transport.push(chunk));
-  await once(connect({ socket: transport, ...shown, ...TERMS }), 'secureConnect');
+  await once(connect({ socket: transport, ...credentials, ...TLS_OPTIONS }), 'secureConnect');
   await new Promise((resolve) => setImmediate(resolve));
-  return () => void socket.write(Buffer.concat(kept));
+  return () => void socket.write(Buffer.concat(buffered));
 }
 
 /** Pauses `count` handshakes, then sends all their certificates simultaneously. */
-async function together(count: number, shown: ClientCredentials): Promise<void> {
-  for (const send of await Promise.all(Array.from({ length: count }, () => held(shown)))) send();
+async function handshakeConcurrently(count: number, credentials: ClientCredentials): Promise<void> {
+  for (const send of await Promise.all(Array.from({ length: count }, () => pauseHandshake(credentials)))) send();
   await vi.waitFor(() => expect(reported).toHaveLength(count), 60_000);
 }
 
 test('rejects every oversized certificate chain before verifying it, and serves other callers', async () => {
-  await together(4, chainOf(20));
-  expect(reported.map(({ why }) => why)).toEqual(Array(4).fill('The TLS handshake is too large'));
+  await handshakeConcurrently(4, chainOf(20));
+  expect(reported.map(({ reason }) => reason)).toEqual(Array(4).fill('The TLS handshake is too large'));
   // The size limit does not apply after the handshake.
   const request = 'belt'.repeat(50_000);
   expect(await exchange(pki.issue('operator', 'ann'), request)).toBe(request);
@@ -141,14 +143,14 @@ test('rejects every oversized certificate chain before verifying it, and serves 
 });
 
 test('spreads simultaneous small but slow handshakes over turns of the event loop', async () => {
-  await together(12, chainOf(3));
-  expect(reported.filter(({ why }) => !why.includes('certificate was rejected'))).toEqual([]);
+  await handshakeConcurrently(12, chainOf(3));
+  expect(reported.filter(({ reason }) => !reason.includes('certificate was rejected'))).toEqual([]);
   const max = Math.max(...reported.map((one) => reported.filter((other) => other.turn === one.turn).length));
   expect(max).toBeLessThanOrEqual(3);
 });
 
 test('reads no more than a join request from a caller without a certificate', async () => {
-  const socket = connect({ host: HOST, port: listener.port, ...TERMS, ALPNProtocols: [ALPN.join] });
+  const socket = connect({ host: HOST, port: listener.port, ...TLS_OPTIONS, ALPNProtocols: [ALPN.join] });
   socket.on('error', () => undefined).write(Buffer.alloc(100_000));
   await vi.waitFor(() => expect(joiners[0]?.bytesRead).toBeGreaterThanOrEqual(FRAME_LIMITS.join), 60_000);
   // Another caller's handshake and response take several turns of the event loop.
@@ -159,11 +161,11 @@ test('reads no more than a join request from a caller without a certificate', as
 
 test('limits the data before the server’s hello, because 60 KB of names in a ClientHello used 3 MB', async () => {
   const hello = await new Promise<Buffer>((resolve) => {
-    connect({ socket: new Duplex({ read: () => undefined, write: resolve }), ...TERMS });
+    connect({ socket: new Duplex({ read: () => undefined, write: resolve }), ...TLS_OPTIONS });
   });
   const socket = connectTcp(listener.port, HOST).on('error', () => undefined);
   socket.resume().write(Buffer.concat([hello, Buffer.alloc(8_000)]));
   await new Promise((resolve) => socket.once('close', resolve));
-  expect(reported.map(({ why }) => why)).toEqual(['The TLS ClientHello is too large']);
+  expect(reported.map(({ reason }) => reason)).toEqual(['The TLS ClientHello is too large']);
   expect(socket.bytesRead).toBe(0);
 });

@@ -23,8 +23,8 @@ async function link(from: TestMachine, to: TestMachine): Promise<TLSSocket> {
   const [host = '', port = ''] = to.endpoint.address.split(':');
   const { key, certificate } = from.agent!.identity;
   const ca = [harness.ca.certificate];
-  const shown = { key, cert: certificate.pem, ca, checkServerIdentity: () => undefined };
-  const socket = connect({ host, port: Number(port), ...shown, ALPNProtocols: ['belt-raft/1'] });
+  const credentials = { key, cert: certificate.pem, ca, checkServerIdentity: () => undefined };
+  const socket = connect({ host, port: Number(port), ...credentials, ALPNProtocols: ['belt-raft/1'] });
   socket.on('error', () => undefined).resume();
   await once(socket, 'secureConnect');
   const hello = { group: `${harness.clusterId}/0`, from: certificate.name, to: to.agent!.identity.certificate.name };
@@ -36,7 +36,7 @@ test('a demoted manager cannot send Raft messages over its existing connections'
   const [first, second, demoted] = managers as [TestMachine, TestMachine, TestMachine];
   const id = demoted.agent!.identity.certificate.name;
   const links = [await link(demoted, first), await link(demoted, second)];
-  const alive = setInterval(() => {
+  const pingTimer = setInterval(() => {
     for (const socket of links) socket.write(encodeFrame(PING_FRAME, 'null'));
   }, 200);
   await harness.stop(demoted);
@@ -49,10 +49,10 @@ test('a demoted manager cannot send Raft messages over its existing connections'
   );
   const before = raft().map(({ term }) => term);
   const to = { from: id, to: '', term: 1_000_000 };
-  const lie = { type: 'append-reply', ...to, ok: false, index: 0, conflictTerm: 0, conflictIndex: 0 } as const;
-  clearInterval(alive);
+  const forged = { type: 'append-reply', ...to, ok: false, index: 0, conflictTerm: 0, conflictIndex: 0 } as const;
+  clearInterval(pingTimer);
   // A manager closes its end once it has refused the link or read all that was sent.
-  for (const socket of links) socket.resume().end(encodeMessages([lie]));
+  for (const socket of links) socket.resume().end(encodeMessages([forged]));
   await until(() => links.every(({ closed }) => closed), 'the managers have closed the links');
   expect(raft().map(({ term }) => term)).toEqual(before);
   for (const socket of links) socket.destroy();

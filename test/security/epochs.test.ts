@@ -19,7 +19,7 @@ import { encodeFrame } from '../../src/swarm-agent/protocol/frames.ts';
 import { HELLO_FRAME } from '../../src/swarm-agent/transport/raft-codec.ts';
 import { Harness, leaderOf, until, type TestMachine } from '../swarm-agent/node/harness.ts';
 
-const STRAY = 'd'.repeat(32);
+const UNKNOWN_ID = 'd'.repeat(32);
 let harness: Harness;
 let managers: TestMachine[];
 let worker: TestMachine;
@@ -35,24 +35,24 @@ interface ClientCredentials {
   readonly key: string;
   readonly cert: string;
 }
-const open = (shown: ClientCredentials, machine: TestMachine): Promise<CallClient> =>
+const open = (credentials: ClientCredentials, machine: TestMachine): Promise<CallClient> =>
   dial({
     address: machine.endpoint.address,
     machine: machine.name,
     protocol: 'belt/1',
-    identity: shown,
+    identity: credentials,
     roots: [harness.ca.certificate],
     verify: () => undefined,
     timeoutMs: 30_000,
   });
 /** Returns the call's error code, or `ok` on success. */
 async function outcome(
-  shown: ClientCredentials,
+  credentials: ClientCredentials,
   machine: TestMachine,
   name: CallName,
   params: unknown,
 ): Promise<string> {
-  const client = await open(shown, machine);
+  const client = await open(credentials, machine);
   return client
     .call(name, params as never, { timeoutMs: 30_000 })
     .then(
@@ -61,8 +61,8 @@ async function outcome(
     )
     .finally(() => client.close());
 }
-const stray = (): ClientCredentials => harness.credentials('manager', STRAY);
-const known = (machine: TestMachine): ClientCredentials => ({
+const unknownManager = (): ClientCredentials => harness.credentials('manager', UNKNOWN_ID);
+const credentialsOf = (machine: TestMachine): ClientCredentials => ({
   key: machine.agent!.identity.key,
   cert: machine.agent!.identity.certificate.pem,
 });
@@ -70,13 +70,13 @@ const newerEpochs = (): (number | null)[] => managers.map(({ agent }) => agent!.
 const NO_NEWER_EPOCHS = [null, null, null];
 
 /** Sends a Raft hello, and leaves the connection open for the agent to check. */
-function hello(shown: ClientCredentials, to: TestMachine, from: string, epoch: number): Promise<void> {
+function hello(credentials: ClientCredentials, to: TestMachine, from: string, epoch: number): Promise<void> {
   const [host = '', port = ''] = to.endpoint.address.split(':');
   return new Promise((resolve) => {
     const socket = connect({
       host,
       port: Number(port),
-      ...shown,
+      ...credentials,
       ca: [harness.ca.certificate],
       ALPNProtocols: ['belt-raft/1'],
       checkServerIdentity: () => undefined,
@@ -98,35 +98,44 @@ describe('an unknown manager with a certificate from the cluster’s CA', () => 
     const bare = harness.machines.get('bare') ?? (await harness.machine('bare'));
     const params = name === 'member.recall' ? { epoch: 1, managers: ['127.0.0.1:1'] } : {};
     for (const machine of [managers[0]!, worker, bare])
-      expect([machine.name, await outcome(stray(), machine, name, params)]).toEqual([machine.name, 'forbidden']);
+      expect([machine.name, await outcome(unknownManager(), machine, name, params)]).toEqual([
+        machine.name,
+        'forbidden',
+      ]);
   });
 
   test('cannot stop the group by entering it with a newer epoch', async () => {
     for (const epoch of [1, 77, UNSEEN_EPOCHS_MAX, Number.MAX_SAFE_INTEGER, 1e300])
       for (const machine of managers)
-        expect(await outcome(stray(), machine, 'member.enter', { address: '127.0.0.1:1', epoch })).not.toBe('ok');
+        expect(await outcome(unknownManager(), machine, 'member.enter', { address: '127.0.0.1:1', epoch })).not.toBe(
+          'ok',
+        );
     expect(newerEpochs()).toEqual(NO_NEWER_EPOCHS);
   });
 
   test('cannot stop the group with a recall that has no valid CA signature', async () => {
     const addresses = ['127.0.0.1:1'];
     const other = createAuthority(harness.clusterId, Date.now());
-    const words = [
+    const signatures = [
       undefined,
       '',
       signAsCa(other.key, 'recall', recallText(harness.clusterId, 9, addresses)),
       signAsCa(harness.ca.key, 'recall', recallText(harness.clusterId, 8, addresses)),
       signAsCa(harness.ca.key, 'revoked', recallText(harness.clusterId, 9, addresses)),
     ];
-    for (const word of words)
-      expect(await outcome(stray(), managers[1]!, 'member.recall', { epoch: 9, managers: addresses, word })).toBe(
-        'forbidden',
-      );
+    for (const signature of signatures)
+      expect(
+        await outcome(unknownManager(), managers[1]!, 'member.recall', {
+          epoch: 9,
+          managers: addresses,
+          word: signature,
+        }),
+      ).toBe('forbidden');
     expect(newerEpochs()).toEqual(NO_NEWER_EPOCHS);
   });
 
   test('cannot stop the group with a hello for another epoch, or take part in Raft', async () => {
-    for (const machine of managers) await hello(stray(), machine, STRAY, 77);
+    for (const machine of managers) await hello(unknownManager(), machine, UNKNOWN_ID, 77);
     expect(newerEpochs()).toEqual(NO_NEWER_EPOCHS);
     await until(
       async () =>
@@ -142,7 +151,10 @@ describe('an implausible epoch', () => {
       ['member.enter', { address: '127.0.0.1:1', epoch }],
       ['member.recall', { epoch, managers: ['127.0.0.1:1'] }],
     ] as const)
-      expect([name, await outcome(known(managers[1]!), managers[0]!, name, params)]).toEqual([name, 'bad_request']);
+      expect([name, await outcome(credentialsOf(managers[1]!), managers[0]!, name, params)]).toEqual([
+        name,
+        'bad_request',
+      ]);
     const operator = harness.credentials('operator', 'test');
     for (const name of ['node.reform', 'node.restore'] as const)
       expect(await outcome(operator, managers[0]!, name, { epoch, backup: '' })).toBe('bad_request');
@@ -151,11 +163,11 @@ describe('an implausible epoch', () => {
 
   test('is rejected even from a known manager, because an epoch rises by a bounded step', async () => {
     const epoch = UNSEEN_EPOCHS_MAX + 1;
-    const shown = known(managers[1]!);
+    const credentials = credentialsOf(managers[1]!);
     const from = managers[1]!.agent!.identity.certificate.name;
-    await outcome(shown, managers[0]!, 'member.enter', { address: managers[1]!.endpoint.address, epoch });
-    await outcome(shown, managers[0]!, 'member.recall', { epoch, managers: ['127.0.0.1:1'] });
-    await hello(shown, managers[2]!, from, epoch);
+    await outcome(credentials, managers[0]!, 'member.enter', { address: managers[1]!.endpoint.address, epoch });
+    await outcome(credentials, managers[0]!, 'member.recall', { epoch, managers: ['127.0.0.1:1'] });
+    await hello(credentials, managers[2]!, from, epoch);
     expect(newerEpochs()).toEqual(NO_NEWER_EPOCHS);
     const { identity } = worker.agent!;
     expect(identity.learn({ ...identity.node!.membership, epoch })).toBe(false);

@@ -28,9 +28,9 @@ import { keptAgent } from '../../src/bootstrap/runtime.ts';
 import { clearTemporaries, replaceFile, replaceFileSync, temporaryName } from '../../src/files/atomic-file.ts';
 import {
   type FolderFacts,
-  openToOthers,
+  writableByOthers,
   ownGroup,
-  thisUser,
+  currentUser,
   type User,
   ownershipProblem,
 } from '../../src/files/own-folder.ts';
@@ -82,8 +82,8 @@ describe('never writes to a file planted at a predictable name', () => {
     expect(new Set(Array.from({ length: 100 }, () => temporaryName('f'))).size).toBe(100));
 
   test('fails if the random name already exists', async () => {
-    const drawn = vi.spyOn(process.getBuiltinModule('node:crypto'), 'randomBytes');
-    drawn.mockImplementation(() => Buffer.alloc(12));
+    const randomSpy = vi.spyOn(process.getBuiltinModule('node:crypto'), 'randomBytes');
+    randomSpy.mockImplementation(() => Buffer.alloc(12));
     try {
       writeFileSync(at('victim'), 'precious');
       symlinkSync('victim', at(`f.${'0'.repeat(24)}.tmp`));
@@ -91,7 +91,7 @@ describe('never writes to a file planted at a predictable name', () => {
       expect(() => replaceFileSync(at('f'), 'secret')).toThrow('EEXIST');
       expect(readFileSync(at('victim'), 'utf8')).toBe('precious');
     } finally {
-      drawn.mockRestore();
+      randomSpy.mockRestore();
     }
   });
 
@@ -135,8 +135,8 @@ test('verifies a cached file by its checksum', async () => {
     writeFileSync(at('agent.mjs'), 'export {};');
     const { createHash } = await import('node:crypto');
     const sha256 = createHash('sha256').update('export {};').digest('hex');
-    const kept = await keptAgent(at('agent.mjs'), sha256);
-    writeFileSync(kept, 'import("untrusted")');
+    const cached = await keptAgent(at('agent.mjs'), sha256);
+    writeFileSync(cached, 'import("untrusted")');
     expect(readFileSync(await keptAgent(at('agent.mjs'), sha256), 'utf8')).toBe('export {};');
     chmodSync(at('cache'), 0o777);
     await expect(keptAgent(at('agent.mjs'), sha256)).rejects.toMatchObject({ code: 'refused' });
@@ -152,19 +152,19 @@ describe('drivers refuse a home folder that others can write to', () => {
     chmodSync(at('home'), 0o777);
   });
   const cluster = { cluster: 'c', clusterId: 'c'.repeat(32) };
-  const never = new AbortController().signal;
+  const neverAborted = new AbortController().signal;
 
   test('generic: a claim controls where the cluster’s key logs in', async () => {
     const { createDriver } = await import('../../drivers/generic/driver.ts');
     const { GenericOptions } = await import('../../drivers/generic/options.ts');
     const driver = createDriver(v.parse(GenericOptions, { home: at('home') }));
-    await expect(driver.list(cluster, never)).rejects.toMatchObject({ code: 'refused' });
+    await expect(driver.list(cluster, neverAborted)).rejects.toMatchObject({ code: 'refused' });
   });
 
   test('local: another user’s process could impersonate the host', async () => {
     const { createDriver } = await import('../../drivers/local/driver.ts');
     const driver = createDriver({ home: at('home'), ssh_port: 2222 });
-    await expect(driver.power(['x'], 'stop', never)).rejects.toMatchObject({ code: 'refused' });
+    await expect(driver.power(['x'], 'stop', neverAborted)).rejects.toMatchObject({ code: 'refused' });
     expect(existsSync(at('home', 'host.log'))).toBe(false);
   });
 });
@@ -186,10 +186,10 @@ describe('folder ownership', () => {
     ['root’s, for root', { uid: 0, gid: 0, mode: 0o700 }, root, true, null],
     ['owned by the sudo user', { uid: 1000, gid: 1000, mode: 0o700 }, root, true, null],
     ['another user’s, for root', { uid: 1001, gid: 1001, mode: 0o700 }, root, true, 'is owned by another user'],
-  ])('%s', (_, facts, user, isLast, why) => {
-    const problem = openToOthers('/f', facts, user, isLast);
-    if (why === null) expect(problem).toBeNull();
-    else expect(problem).toContain(why);
+  ])('%s', (_, facts, user, isLast, reason) => {
+    const problem = writableByOthers('/f', facts, user, isLast);
+    if (reason === null) expect(problem).toBeNull();
+    else expect(problem).toContain(reason);
   });
 
   const PASSWD = ['root:x:0:0::/:/bin/sh', 'ann:x:1000:1000::/:/bin/sh', 'bob:x:1001:100::/:/bin/sh'];
@@ -205,7 +205,7 @@ describe('folder ownership', () => {
   });
 
   test('checks every parent folder and the owner of every symlink', () => {
-    const user = thisUser({}) as User;
+    const user = currentUser({}) as User;
     mkdirSync(at('open', 'inner'), { recursive: true });
     mkdirSync(at('ours'));
     symlinkSync('open/inner', at('link'));
@@ -223,25 +223,25 @@ describe('folder ownership', () => {
 
 describe('belt', () => {
   test('does not write an operator key to a world-writable folder', async () => {
-    using on = stage();
-    expect(await on.belt('cluster', 'new', 'c')).toMatchObject({ exit: 0 });
-    const out = path.join(on.folder, 'usb');
+    using fixture = stage();
+    expect(await fixture.belt('cluster', 'new', 'c')).toMatchObject({ exit: 0 });
+    const out = path.join(fixture.folder, 'usb');
     mkdirSync(out);
     chmodSync(out, 0o777);
-    const refused = await on.belt('certs', 'operator', 'alice', '--out', out, '--cluster', 'c');
+    const refused = await fixture.belt('certs', 'operator', 'alice', '--out', out, '--cluster', 'c');
     expect([refused.exit, readdirSync(out)]).toEqual([5, []]);
     expect(refused.stderr).toContain(`next: chmod go-w ${out}`);
     chmodSync(out, 0o755);
     for (const name of ['operator.key', 'operator.crt', 'ca.crt'])
       writeFileSync(path.join(out, `${name}.${process.pid}.tmp`), '', { mode: 0o666 });
-    expect(await on.belt('certs', 'operator', 'alice', '--out', out, '--cluster', 'c')).toMatchObject({ exit: 0 });
+    expect(await fixture.belt('certs', 'operator', 'alice', '--out', out, '--cluster', 'c')).toMatchObject({ exit: 0 });
     expect(statSync(path.join(out, 'operator.key')).mode & 0o777).toBe(0o600);
   });
 
   test('does not create a cluster in a world-writable folder', async () => {
-    using on = stage();
-    chmodSync(on.folder, 0o777);
-    expect(await on.belt('cluster', 'new', randomUUID().slice(0, 8))).toMatchObject({ exit: 5 });
-    expect(existsSync(path.join(on.folder, '.belt', 'current'))).toBe(false);
+    using fixture = stage();
+    chmodSync(fixture.folder, 0o777);
+    expect(await fixture.belt('cluster', 'new', randomUUID().slice(0, 8))).toMatchObject({ exit: 5 });
+    expect(existsSync(path.join(fixture.folder, '.belt', 'current'))).toBe(false);
   });
 });

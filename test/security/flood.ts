@@ -50,13 +50,13 @@ for (;;) {
       verify: () => undefined,
       timeoutMs: 5_000,
     });
-    const lane = async (): Promise<void> => {
+    const renewLoop = async (): Promise<void> => {
       while (client.open) {
         await client.call('member.renew', { csr }, { timeoutMs: 10_000 }).catch(() => undefined);
         answered += 1;
       }
     };
-    await Promise.all(Array.from({ length: 64 }, lane));
+    await Promise.all(Array.from({ length: 64 }, renewLoop));
   } catch {
     await new Promise((resolve) => setTimeout(resolve, 100));
   }

@@ -18,14 +18,14 @@ import { ADMISSION, blockOf } from '../../src/swarm-agent/transport/admission.ts
 import { FrameMemory, readFrames } from '../../src/swarm-agent/transport/frame-reader.ts';
 import { PeerLinks } from '../../src/swarm-agent/transport/peer-links.ts';
 import { HELLO_FRAME, PING_FRAME } from '../../src/swarm-agent/transport/raft-codec.ts';
-import { HandClock } from '../clock.ts';
+import { ManualClock } from '../clock.ts';
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 /** A frame reader with manually fired timers. */
 function reader(memory: FrameMemory, limit: number = FRAME_LIMITS.call) {
   const [ours, theirs] = duplexPair();
-  const late: { ms: number; act: () => void }[] = [];
+  const timers: { ms: number; fire: () => void }[] = [];
   const failures: unknown[] = [];
   let frames = 0;
   readFrames(theirs, {
@@ -33,29 +33,29 @@ function reader(memory: FrameMemory, limit: number = FRAME_LIMITS.call) {
     memory,
     onFrame: () => void (frames += 1),
     onFailure: (error) => void failures.push(error),
-    after: (ms, act) => {
-      const timer = { ms, act };
-      late.push(timer);
-      return () => void late.splice(late.indexOf(timer), 1);
+    after: (ms, fire) => {
+      const timer = { ms, fire };
+      timers.push(timer);
+      return () => void timers.splice(timers.indexOf(timer), 1);
     },
   });
-  return { ours, theirs, late, failures, frames: () => frames };
+  return { ours, theirs, timers, failures, frames: () => frames };
 }
 
 test('a slowly sent frame times out from its first byte, and releases its memory', async () => {
   const memory = new FrameMemory(FRAME_LIMITS.call);
-  const { ours, late, failures, frames } = reader(memory);
+  const { ours, timers, failures, frames } = reader(memory);
   const bytes = encodeFrame(1, 'x'.repeat(1_000));
   ours.write(bytes);
   await turn();
-  expect([frames(), late.length, memory.taken]).toEqual([1, 0, 0]);
+  expect([frames(), timers.length, memory.taken]).toEqual([1, 0, 0]);
   for (let at = 0; at < 500; at += 10) {
     ours.write(bytes.subarray(at, at + 10));
     await turn();
   }
-  expect([late.length, memory.taken]).toEqual([1, 1_000]);
-  expect(late[0]!.ms).toBeLessThanOrEqual(80_000);
-  late[0]!.act();
+  expect([timers.length, memory.taken]).toEqual([1, 1_000]);
+  expect(timers[0]!.ms).toBeLessThanOrEqual(80_000);
+  timers[0]!.fire();
   expect(failures).toMatchObject([{ code: 'timeout' }]);
   expect(memory.taken).toBe(0);
 });
@@ -80,7 +80,7 @@ test.each([
   ['operator', 'waited for'],
 ] as const)('a long request of a %s is %s at its header', async (role, outcome) => {
   const [ours, theirs] = duplexPair();
-  const clock = new HandClock();
+  const clock = new ManualClock();
   serveCalls(theirs as unknown as TLSSocket, { role, name: 'x' }, '01', 3_600_000, {
     clock,
     handlerOf: (() => undefined) as unknown as HandlerOf,
@@ -103,7 +103,7 @@ test.each([
 
 test('anonymous callers that stall in a message do not block other callers', async () => {
   const options = {
-    clock: new HandClock(),
+    clock: new ManualClock(),
     handlerOf: (() => () => Promise.resolve({ answered: true })) as unknown as HandlerOf,
     recheck: (caller: CallerIdentity) => caller,
     charge: () => 0,
@@ -116,8 +116,8 @@ test('anonymous callers that stall in a message do not block other callers', asy
     return ours;
   };
   const header = encodeFrame(1, 'x'.repeat(FRAME_LIMITS.join)).subarray(0, 8);
-  const held = Array.from({ length: ADMISSION.strangers }, unauthenticated);
-  for (const ours of held) ours.write(header);
+  const stalled = Array.from({ length: ADMISSION.unauthenticated }, unauthenticated);
+  for (const ours of stalled) ours.write(header);
   await turn();
   const [worker, theirs] = duplexPair();
   serveCalls(theirs as unknown as TLSSocket, { role: 'worker', name: 'w1' }, '01', 3_600_000, options);
@@ -128,23 +128,23 @@ test('anonymous callers that stall in a message do not block other callers', asy
     await expect.poll(() => Buffer.concat(output).toString()).toContain('answered');
     ours.destroy();
   }
-  for (const ours of held) ours.destroy();
+  for (const ours of stalled) ours.destroy();
 });
 
-/** Opens one operator's connections to an agent whose responses have `bytes` bytes or come from `answers`. */
+/** Opens one operator's connections to an agent whose responses have `bytes` bytes or come from `respond`. */
 function callers(
   count: number,
   bytes: number,
-  answers: () => Promise<unknown> = () => Promise.resolve({ changed: 'x'.repeat(bytes) }),
+  respond: () => Promise<unknown> = () => Promise.resolve({ changed: 'x'.repeat(bytes) }),
 ) {
-  const clock = new HandClock();
+  const clock = new ManualClock();
   const memory = callMemories();
   return Array.from({ length: count }, () => {
     const [ours, theirs] = duplexPair();
     ours.on('error', () => undefined);
     serveCalls(theirs as unknown as TLSSocket, { role: 'operator', name: 'x' }, '01', 3_600_000, {
       clock,
-      handlerOf: (() => answers) as unknown as HandlerOf,
+      handlerOf: (() => respond) as unknown as HandlerOf,
       recheck: (caller) => caller,
       charge: () => 0,
       memory,

@@ -12,7 +12,7 @@ import { LocalCluster, type LocalNode } from '../faults/local-cluster.ts';
 import type { Flood } from './flood.ts';
 
 /** A manager's memory limits in MB: the peak under attack, and the growth that may remain afterwards. */
-const MEMORY_MB = { most: 200, left: 40 } as const;
+const MEMORY_MB = { peak: 200, retained: 40 } as const;
 /** The time that managers have to release the memory, in seconds. */
 const RECOVERY_S = 60;
 /** Concurrent writers, and the maximum seconds that they write before and after the attack. */
@@ -45,7 +45,7 @@ export async function underLoad(seconds: number, connections: number, print: (li
 
     const output = new Map<string, string>();
     for (const { endpoint } of cluster.managers)
-      floods.push(flood({ ...shownBy(cluster.workers[0]!), address: endpoint.address, connections }, output));
+      floods.push(flood({ ...credentialsOf(cluster.workers[0]!), address: endpoint.address, connections }, output));
     let peak = first;
     const watch = setInterval(() => (peak = memory().map((mb, i) => Math.max(mb, peak[i]!))), 250);
     const during = await write(client, cluster, seconds);
@@ -54,9 +54,9 @@ export async function underLoad(seconds: number, connections: number, print: (li
     for (const [address, line] of output) print(`  the attacker of ${address}: ${line}`);
     for (const child of floods.splice(0)) child.kill('SIGKILL');
 
-    const isBack = (): boolean => memory().every((mb, i) => mb <= first[i]! + MEMORY_MB.left);
+    const isMemoryReleased = (): boolean => memory().every((mb, i) => mb <= first[i]! + MEMORY_MB.retained);
     const ended = performance.now();
-    while (!isBack() && performance.now() - ended < RECOVERY_S * 1_000) await setTimeout(250);
+    while (!isMemoryReleased() && performance.now() - ended < RECOVERY_S * 1_000) await setTimeout(250);
     const idleSeconds = Math.round((performance.now() - ended) / 1_000);
     print(
       `${idleSeconds} s later: managers ${memory()
@@ -67,14 +67,14 @@ export async function underLoad(seconds: number, connections: number, print: (li
     report('after', after, memory());
     const elections = (await termOf(client, cluster.managers)) - term;
     print(`elections: ${elections}`);
-    return elections === 0 && during.failed === 0 && Math.max(...peak) < MEMORY_MB.most && isBack();
+    return elections === 0 && during.failed === 0 && Math.max(...peak) < MEMORY_MB.peak && isMemoryReleased();
   } finally {
     for (const child of floods) child.kill('SIGKILL');
     await cluster.close();
   }
 }
 
-function shownBy({ root }: LocalNode): Pick<Flood, 'key' | 'cert' | 'roots'> {
+function credentialsOf({ root }: LocalNode): Pick<Flood, 'key' | 'cert' | 'roots'> {
   const { key, cert, roots } = agentPaths(root);
   const read = (path: string): string => readFileSync(path, 'utf8');
   return { key: read(key), cert: read(cert), roots: splitPem(read(roots)) };
@@ -91,7 +91,7 @@ function flood(options: Flood, output: Map<string, string>): ChildProcess {
 /** Writes labels through the managers round-robin. */
 async function write(client: AgentClient, { managers }: LocalCluster, seconds: number): Promise<Phase> {
   const end = performance.now() + seconds * 1_000;
-  const took: number[] = [];
+  const latencies: number[] = [];
   let failed = 0;
   const writer = async (number: number): Promise<void> => {
     for (let i = 0; performance.now() < end; i += 1) {
@@ -99,7 +99,7 @@ async function write(client: AgentClient, { managers }: LocalCluster, seconds: n
       const start = performance.now();
       try {
         await client.cluster([endpoint], 'nodes.label', { node: 'mg0', set: { [`load${number}`]: String(start) } });
-        took.push(performance.now() - start);
+        latencies.push(performance.now() - start);
       } catch {
         failed += 1;
       }
@@ -107,9 +107,9 @@ async function write(client: AgentClient, { managers }: LocalCluster, seconds: n
   };
   await Promise.all(Array.from({ length: WRITERS }, (_, number) => writer(number)));
   return {
-    acknowledged: took.length,
+    acknowledged: latencies.length,
     failed,
-    p99Ms: took.sort((a, b) => a - b)[Math.floor(took.length * 0.99)] ?? NaN,
+    p99Ms: latencies.sort((a, b) => a - b)[Math.floor(latencies.length * 0.99)] ?? NaN,
   };
 }
 

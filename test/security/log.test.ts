@@ -13,7 +13,7 @@ import { LogBuffer } from '../../src/swarm-agent/node/log-buffer.ts';
 import { boundedFile } from '../../src/swarm-agent/node/log-file.ts';
 import { Refusals } from '../../src/swarm-agent/transport/refusals.ts';
 
-const why = (text: string): BeltError => new BeltError('certificate', text);
+const certificateError = (text: string): BeltError => new BeltError('certificate', text);
 
 /** A refusal log with a manually fired timer. */
 function refusals() {
@@ -23,28 +23,30 @@ function refusals() {
     minute = action;
     return () => undefined;
   };
-  const made = new Refusals({ now: () => 0, monotonic: () => 0, after }, (line) => void lines.push(line));
-  return { made, lines, minute: () => minute() };
+  const refusalLog = new Refusals({ now: () => 0, monotonic: () => 0, after }, (line) => void lines.push(line));
+  return { refusalLog, lines, minute: () => minute() };
 }
 
 test('logs a flood of refusals as one line plus one per minute', () => {
-  const { made, lines, minute } = refusals();
-  for (let i = 0; i < 100_000; i += 1) made.add('::ffff:203.0.113.7', why('no certificate'));
+  const { refusalLog, lines, minute } = refusals();
+  for (let i = 0; i < 100_000; i += 1) refusalLog.add('::ffff:203.0.113.7', certificateError('no certificate'));
   expect(lines).toEqual(['refused 203.0.113.7: no certificate']);
   minute();
   expect(lines[1]).toBe('refused 203.0.113.7: no certificate (repeated 99999 times in the last minute)');
-  made.add('203.0.113.7', why('no certificate'));
+  refusalLog.add('203.0.113.7', certificateError('no certificate'));
   expect(lines.length).toBe(3);
 });
 
 test('limits the lines even for many addresses and reasons', () => {
-  const { made, lines, minute } = refusals();
-  for (let i = 0; i < 50_000; i += 1) made.add(`2001:db8:${(i % 5_000).toString(16)}::1`, why(`reason ${i}`));
+  const { refusalLog, lines, minute } = refusals();
+  for (let i = 0; i < 50_000; i += 1)
+    refusalLog.add(`2001:db8:${(i % 5_000).toString(16)}::1`, certificateError(`reason ${i}`));
   minute();
   expect(lines.length).toBeLessThan(40);
   expect(lines.at(-1)).toMatch(/^refused \d+ other connections in the last minute$/);
   const one = refusals();
-  for (let i = 0; i < 1_000; i += 1) one.made.add(`2001:db8::${i.toString(16)}`, why('x'.repeat(1_000)));
+  for (let i = 0; i < 1_000; i += 1)
+    one.refusalLog.add(`2001:db8::${i.toString(16)}`, certificateError('x'.repeat(1_000)));
   expect(one.lines.length).toBe(1);
   expect(one.lines[0]!.length).toBeLessThan(300);
 });

@@ -16,8 +16,8 @@ const { values } = parseArgs({
   },
 });
 if (values.load) {
-  const held = await underLoad(Number(values.seconds), Number(values.connections), (line) => console.log(line));
-  process.exitCode = held ? 0 : 1;
+  const passed = await underLoad(Number(values.seconds), Number(values.connections), (line) => console.log(line));
+  process.exitCode = passed ? 0 : 1;
 } else {
   const tests = fileURLToPath(new URL('../../scripts/test.ts', import.meta.url));
   const env = { ...process.env, BELT_ATTACKS: 'long' };

@@ -12,7 +12,7 @@ import { encodeFrame } from '../../src/swarm-agent/protocol/frames.ts';
 import { requireHostPort } from '../../src/net/addresses.ts';
 import { HELLO_FRAME } from '../../src/swarm-agent/transport/raft-codec.ts';
 import { Harness, leaderOf, type TestMachine } from '../swarm-agent/node/harness.ts';
-import { cases, chanceOf, inLanes, seed } from './attacks.ts';
+import { cases, seededRandom, runConcurrently, seed } from './attacks.ts';
 
 let harness: Harness;
 let managers: TestMachine[];
@@ -27,18 +27,18 @@ beforeAll(async () => {
 afterAll(() => harness.close());
 
 type ClientCredentials = { readonly key: string; readonly cert: string } | null;
-const shownBy = ({ agent }: TestMachine): ClientCredentials => ({
+const credentialsOf = ({ agent }: TestMachine): ClientCredentials => ({
   key: agent!.identity.key,
   cert: agent!.identity.certificate.pem,
 });
 
 /** Sends bytes and waits until the other side answers or closes, 150 ms at most. */
-async function send(to: TestMachine, protocol: string, shown: ClientCredentials, bytes: Buffer): Promise<void> {
+async function send(to: TestMachine, protocol: string, credentials: ClientCredentials, bytes: Buffer): Promise<void> {
   const socket: TLSSocket = connect({
     ...requireHostPort(to.endpoint.address),
     ALPNProtocols: [protocol],
     rejectUnauthorized: false,
-    ...(shown ?? {}),
+    ...(credentials ?? {}),
   });
   socket.on('error', () => undefined);
   await once(socket, 'secureConnect');
@@ -49,7 +49,7 @@ async function send(to: TestMachine, protocol: string, shown: ClientCredentials,
 }
 
 const DEEP = '['.repeat(30_000);
-const WILD: readonly unknown[] = [
+const FUZZ_VALUES: readonly unknown[] = [
   null,
   true,
   -1,
@@ -82,19 +82,35 @@ function malformed(random: () => number): Buffer {
     () => header(10, pick([0, 2, 255]), 1),
     () => encodeFrame(Math.floor(random() * 256), Buffer.from([0xff, 0xfe, 0xc0, 0x80, Math.floor(random() * 256)])),
     () => encodeFrame(pick([1, 4]), pick(['', '{', 'null', '[]', DEEP, '{"__proto__":{"id":1}}', '"x"', '1e999'])),
-    () => json({ id: pick(WILD), call: 'node.facts' }),
-    () => json({ id: 1, call: pick(WILD) }),
-    () => json({ id: 1, call: 'node.facts', request: pick(WILD), ageMs: pick(WILD), timeoutMs: pick(WILD) }),
+    () => json({ id: pick(FUZZ_VALUES), call: 'node.facts' }),
+    () => json({ id: 1, call: pick(FUZZ_VALUES) }),
+    () =>
+      json({
+        id: 1,
+        call: 'node.facts',
+        request: pick(FUZZ_VALUES),
+        ageMs: pick(FUZZ_VALUES),
+        timeoutMs: pick(FUZZ_VALUES),
+      }),
     // Never an object, because any object is valid for a call without parameters.
     () =>
       json({
         id: 1,
         call: pick(Object.keys(CALLS) as CallName[]),
-        params: pick(WILD.filter((one) => typeof one !== 'object')),
+        params: pick(FUZZ_VALUES.filter((one) => typeof one !== 'object')),
       }),
-    () => json({ id: 1, call: 'nodes.label', params: { node: pick(WILD), set: pick(WILD), unset: pick(WILD) } }),
     () =>
-      json({ id: 1, call: 'member.session', params: { address: 'x:1', epoch: pick(WILD), revokedUpTo: pick(WILD) } }),
+      json({
+        id: 1,
+        call: 'nodes.label',
+        params: { node: pick(FUZZ_VALUES), set: pick(FUZZ_VALUES), unset: pick(FUZZ_VALUES) },
+      }),
+    () =>
+      json({
+        id: 1,
+        call: 'member.session',
+        params: { address: 'x:1', epoch: pick(FUZZ_VALUES), revokedUpTo: pick(FUZZ_VALUES) },
+      }),
   ])();
 }
 
@@ -111,12 +127,14 @@ async function records(): Promise<unknown[]> {
 }
 
 test.each(['operator', 'worker', 'nobody'] as const)('malformed frames from %s', async (who) => {
-  const shown = { operator: harness.credentials('operator', 'ann'), worker: shownBy(worker), nobody: null }[who];
+  const credentials = { operator: harness.credentials('operator', 'ann'), worker: credentialsOf(worker), nobody: null }[
+    who
+  ];
   const before = currentState();
   const rows = await records();
-  const random = chanceOf(seed);
-  await inLanes(cases(700, 60), 8, () =>
-    send(managers[0]!, who === 'nobody' ? 'belt-join/1' : 'belt/1', shown, malformed(random)),
+  const random = seededRandom(seed);
+  await runConcurrently(cases(700, 60), 8, () =>
+    send(managers[0]!, who === 'nobody' ? 'belt-join/1' : 'belt/1', credentials, malformed(random)),
   );
   expect(currentState(), `BELT_SEED=${seed}`).toEqual({ ...(before as object), bugs: [] });
   expect(await records(), `BELT_SEED=${seed}`).toEqual(rows);
@@ -126,16 +144,16 @@ test('malformed Raft frames with a valid manager certificate', async () => {
   const [to, as] = managers as [TestMachine, TestMachine];
   const [from, self] = [as, to].map(({ agent }) => agent!.identity.certificate.name);
   const before = currentState();
-  const random = chanceOf(seed + 1);
+  const random = seededRandom(seed + 1);
   const pick = <T>(list: readonly T[]): T => list[Math.floor(random() * list.length)]!;
   const hello = encodeFrame(HELLO_FRAME, JSON.stringify({ group: `${harness.clusterId}/0`, from, to: self }));
-  const wildHello = (): Buffer =>
+  const fuzzedHello = (): Buffer =>
     encodeFrame(
       HELLO_FRAME,
-      JSON.stringify(pick([null, [], 'x', { from, to: self, group: pick(WILD) }, { from: pick(WILD) }])),
+      JSON.stringify(pick([null, [], 'x', { from, to: self, group: pick(FUZZ_VALUES) }, { from: pick(FUZZ_VALUES) }])),
     );
   // Shorter than any message of its type, because a complete message from a real manager would take effect.
-  const torn = (): Buffer =>
+  const truncated = (): Buffer =>
     Buffer.concat([
       hello,
       encodeFrame(pick([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11]), Buffer.alloc(Math.floor(random() * 8), 7)),
@@ -146,8 +164,13 @@ test('malformed Raft frames with a valid manager certificate', async () => {
     payload.writeUInt32LE(2 ** 31, 21);
     return Buffer.concat([hello, encodeFrame(9, payload)]);
   };
-  await inLanes(cases(200, 40), 8, () =>
-    send(to, 'belt-raft/1', shownBy(as), pick([wildHello, torn, torn, snapshot, () => malformed(random)])()),
+  await runConcurrently(cases(200, 40), 8, () =>
+    send(
+      to,
+      'belt-raft/1',
+      credentialsOf(as),
+      pick([fuzzedHello, truncated, truncated, snapshot, () => malformed(random)])(),
+    ),
   );
   expect(currentState(), `BELT_SEED=${seed}`).toEqual({ ...(before as object), bugs: [] });
 });

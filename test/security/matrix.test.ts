@@ -12,7 +12,7 @@ import { isBeltError } from '../../src/errors.ts';
 import { CALLS, type Caller, type CallName } from '../../src/swarm-agent/protocol/calls.ts';
 import { dial, type CallClient } from '../../src/swarm-agent/rpc/client.ts';
 import { Harness, type TestMachine } from '../swarm-agent/node/harness.ts';
-import { inLanes, isLong } from './attacks.ts';
+import { runConcurrently, isLong } from './attacks.ts';
 
 const CALL_NAMES = Object.keys(CALLS) as CallName[];
 const HOUR = 3_600_000;
@@ -29,7 +29,7 @@ afterAll(() => harness.close());
 type ClientCredentials = { readonly key: string; readonly cert: string } | null;
 
 /** Returns an operator's certificate with the specified fields overridden. */
-function invalidCertificate(wrong: Partial<CertificateFields>, ca: Authority = harness.ca): ClientCredentials {
+function invalidCertificate(overrides: Partial<CertificateFields>, ca: Authority = harness.ca): ClientCredentials {
   const { pem, publicKey } = newKey();
   const { pem: cert } = signCertificate(
     {
@@ -43,14 +43,14 @@ function invalidCertificate(wrong: Partial<CertificateFields>, ca: Authority = h
       usages: ['clientAuth'],
       uris: [uri('operator')],
       hosts: [],
-      ...wrong,
+      ...overrides,
     },
     ca.key,
   );
   return { key: pem, cert };
 }
 const uri = (role: string, name = 'eve'): string => `belt://${harness.clusterId}/${role}/${name}`;
-const own = ({ agent }: TestMachine): ClientCredentials => ({
+const credentialsOf = ({ agent }: TestMachine): ClientCredentials => ({
   key: agent!.identity.key,
   cert: agent!.identity.certificate.pem,
 });
@@ -58,8 +58,8 @@ const own = ({ agent }: TestMachine): ClientCredentials => ({
 /** Each kind of caller's expected role (null for none) and credentials. */
 const KINDS: Readonly<Record<string, readonly [Caller | null, () => ClientCredentials]>> = {
   'an operator': ['operator', () => invalidCertificate({})],
-  'a manager': ['manager', () => own(agents[0]!)],
-  'a worker': ['worker', () => own(agents[1]!)],
+  'a manager': ['manager', () => credentialsOf(agents[0]!)],
+  'a worker': ['worker', () => credentialsOf(agents[1]!)],
   'a bare machine': [null, () => harness.credentials('machine', 'bare')],
   'no certificate': [null, () => null],
   'another cluster’s': [
@@ -83,7 +83,7 @@ const KINDS: Readonly<Record<string, readonly [Caller | null, () => ClientCreden
   expired: [null, () => invalidCertificate({ notBefore: Date.now() - 2 * HOUR, notAfter: Date.now() - HOUR })],
   'not yet valid': [null, () => invalidCertificate({ notBefore: Date.now() + HOUR, notAfter: Date.now() + 2 * HOUR })],
   'for servers only': [null, () => invalidCertificate({ usages: ['serverAuth'] })],
-  'signed by a leaf': [null, byLeaf],
+  'signed by a leaf': [null, signedByLeaf],
 };
 
 function selfSigned(): ClientCredentials {
@@ -91,25 +91,29 @@ function selfSigned(): ClientCredentials {
   return invalidCertificate({ issuer: { organization: harness.clusterId, unit: 'operator', commonName: 'eve' } }, ca);
 }
 
-function byLeaf(): ClientCredentials {
+function signedByLeaf(): ClientCredentials {
   const { key } = newKey();
   const subject = { organization: harness.clusterId, unit: 'operator', commonName: 'leaf' };
   return invalidCertificate({ issuer: subject, issuerKeyId: null }, { ...harness.ca, key, subject });
 }
 
-const open = (shown: ClientCredentials, protocol: 'belt/1' | 'belt-join/1', to: TestMachine): Promise<CallClient> =>
+const open = (
+  credentials: ClientCredentials,
+  protocol: 'belt/1' | 'belt-join/1',
+  to: TestMachine,
+): Promise<CallClient> =>
   dial({
     address: to.endpoint.address,
     machine: to.name,
     protocol,
-    identity: shown,
+    identity: credentials,
     roots: [harness.ca.certificate],
     verify: () => undefined,
     timeoutMs: 10_000,
   });
 
 /** Returns `open` if the call passed authorization. Its parameters are always invalid. */
-async function cell(client: CallClient, name: CallName): Promise<'open' | 'denied'> {
+async function tryCall(client: CallClient, name: CallName): Promise<'open' | 'denied'> {
   const code = await client.call(name, 'nothing that fits' as never, { timeoutMs: 10_000 }).then(
     () => 'ok',
     (error: unknown) => (isBeltError(error) ? error.code : String(error)),
@@ -120,19 +124,19 @@ async function cell(client: CallClient, name: CallName): Promise<'open' | 'denie
 }
 
 test.each(Object.keys(KINDS))('%s, on belt/1', async (kind) => {
-  const [role, show] = KINDS[kind]!;
+  const [role, createCredentials] = KINDS[kind]!;
   const expected = CALL_NAMES.filter(
     (name) => role !== null && (CALLS[name].roles as readonly Caller[]).includes(role),
   );
   for (const agent of agents) {
-    const shown = show();
+    const credentials = createCredentials();
     // Some callers are rejected during the handshake, which also denies every call.
-    const client = await open(shown, 'belt/1', agent).catch(() => null);
+    const client = await open(credentials, 'belt/1', agent).catch(() => null);
     if (client === null) {
       expect(role).toBeNull();
       continue;
     }
-    const cells = await Promise.all(CALL_NAMES.map(async (name) => [name, await cell(client, name)] as const));
+    const cells = await Promise.all(CALL_NAMES.map(async (name) => [name, await tryCall(client, name)] as const));
     expect(cells.filter(([, state]) => state === 'open').map(([name]) => name)).toEqual(expected);
     client.close();
   }
@@ -140,12 +144,12 @@ test.each(Object.keys(KINDS))('%s, on belt/1', async (kind) => {
 
 /** This protocol allows one call per connection and ignores the certificate. */
 test.each(isLong ? Object.keys(KINDS) : ['an operator'])('%s, on belt-join/1', async (kind) => {
-  const shown = KINDS[kind]![1]();
+  const credentials = KINDS[kind]![1]();
   for (const agent of agents) {
     const opened: CallName[] = [];
-    await inLanes(CALL_NAMES.length, 4, async (index) => {
-      const client = await open(shown, 'belt-join/1', agent).catch(() => null);
-      if (client !== null && (await cell(client, CALL_NAMES[index]!)) === 'open') opened.push(CALL_NAMES[index]!);
+    await runConcurrently(CALL_NAMES.length, 4, async (index) => {
+      const client = await open(credentials, 'belt-join/1', agent).catch(() => null);
+      if (client !== null && (await tryCall(client, CALL_NAMES[index]!)) === 'open') opened.push(CALL_NAMES[index]!);
       client?.close();
     });
     expect(opened.sort()).toEqual(['join', 'roots']);

@@ -19,7 +19,7 @@ import { fakeEc2Options } from '../fakes/ec2/driver-options.ts';
 import { startEc2 } from '../fakes/ec2/service.ts';
 
 const cluster = { cluster: 'c', clusterId: 'c0ffee00c0ffee00c0ffee00c0ffee00' };
-const never = new AbortController().signal;
+const neverAborted = new AbortController().signal;
 
 interface CloudFixture {
   readonly region: string;
@@ -108,8 +108,8 @@ describe.each([
       spot: false,
     };
     const { driver } = fixture.with(allowFrom);
-    for await (const one of driver.create(order, never)) expect(one).toMatchObject({ name });
-    await vi.waitUntil(async () => (await driver.list(cluster, never)).some((one) => one.name === name), 10_000);
+    for await (const one of driver.create(order, neverAborted)) expect(one).toMatchObject({ name });
+    await vi.waitUntil(async () => (await driver.list(cluster, neverAborted)).some((one) => one.name === name), 10_000);
   }
   const closed = ['22 203.0.113.7/32', '2376 203.0.113.7/32', '2378 203.0.113.7/32'];
 
@@ -132,11 +132,11 @@ describe.each([
       fixture = await start();
       await create('a', ['198.51.100.0/24']);
       for (const port of ports) fixture.add(port, '192.0.2.9/32');
-      const theirs = ports.map((port) => `${port} 192.0.2.9/32`);
+      const userRules = ports.map((port) => `${port} 192.0.2.9/32`);
       await create('b', ['198.51.100.0/24']);
       await create('c', ['203.0.113.7']);
-      expect(fixture.rules()).toEqual([...closed, ...theirs].sort());
-      const { parts } = await fixture.with(['203.0.113.7']).parts.find(cluster, never);
+      expect(fixture.rules()).toEqual([...closed, ...userRules].sort());
+      const { parts } = await fixture.with(['203.0.113.7']).parts.find(cluster, neverAborted);
       expect(parts.map(({ state }) => state)).toEqual(['altered']);
     },
   );
@@ -146,16 +146,16 @@ describe.each([
     await create('a', ['203.0.113.7', '198.51.100.0/24']);
     fixture.add('80', '0.0.0.0/0');
     const { parts } = fixture.with(['203.0.113.7']);
-    const found = (await parts.find(cluster, never)).parts;
+    const found = (await parts.find(cluster, neverAborted)).parts;
     expect(found.map(({ state, why }) => [state, why])).toEqual([
       ['incomplete', 'has 3 rules for sources not in allow_from'],
       ['altered', 'has rules added outside belt: tcp 80 0.0.0.0/0'],
     ]);
-    await parts.mend(cluster, found.slice(0, 1), never);
+    await parts.mend(cluster, found.slice(0, 1), neverAborted);
     expect(fixture.rules()).toEqual([...closed, '80 0.0.0.0/0'].sort());
-    expect((await parts.find(cluster, never)).parts.map(({ state }) => state)).toEqual(['altered']);
+    expect((await parts.find(cluster, neverAborted)).parts.map(({ state }) => state)).toEqual(['altered']);
     // An operator without `allow_from` must not lock out others.
-    const unknown = await fixture.with(undefined).parts.find(cluster, never);
+    const unknown = await fixture.with(undefined).parts.find(cluster, neverAborted);
     expect(unknown.parts.map(({ state }) => state)).toEqual(['altered']);
   });
 });

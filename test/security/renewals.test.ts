@@ -20,22 +20,22 @@ import { Harness, until, type TestMachine } from '../swarm-agent/node/harness.ts
 
 let harness: Harness;
 let mg0: TestMachine;
-let liar: TestMachine;
+let attacker: TestMachine;
 let bystander: TestMachine;
 beforeAll(async () => {
   harness = new Harness();
   const created = await harness.cluster(1, 2);
   [mg0] = created.managers as [TestMachine];
-  [liar, bystander] = created.workers as [TestMachine, TestMachine];
+  [attacker, bystander] = created.workers as [TestMachine, TestMachine];
 });
 afterAll(() => harness.close());
 
-function connect(shown: { key: string; cert: string } | null): Promise<CallClient> {
+function connect(credentials: { key: string; cert: string } | null): Promise<CallClient> {
   return dial({
     address: mg0.endpoint.address,
     machine: 'mg0',
-    protocol: shown === null ? 'belt-join/1' : 'belt/1',
-    identity: shown,
+    protocol: credentials === null ? 'belt-join/1' : 'belt/1',
+    identity: credentials,
     roots: [harness.ca.certificate],
     verify: () => undefined,
     timeoutMs: 30_000,
@@ -43,14 +43,14 @@ function connect(shown: { key: string; cert: string } | null): Promise<CallClien
 }
 
 test('repeated renewals return the last certificate, and are refused for new keys', async () => {
-  const { key, certificate } = liar.agent!.identity;
+  const { key, certificate } = attacker.agent!.identity;
   const id = certificate.name;
   const client = await connect({ key, cert: certificate.pem });
-  const given = new Set<string>();
+  const issued = new Set<string>();
   let refused = 0;
   const requestRenewal = async (csr: string): Promise<void> => {
     try {
-      given.add(factsOf(readPem((await client.call('member.renew', { csr })).certificate)).serial);
+      issued.add(factsOf(readPem((await client.call('member.renew', { csr })).certificate)).serial);
     } catch (error) {
       expect(error).toMatchObject({ code: 'refused', retryable: true });
       refused += 1;
@@ -58,12 +58,12 @@ test('repeated renewals return the last certificate, and are refused for new key
   };
   const own = newKey().key;
   for (let i = 0; i < 60; i += 1) await requestRenewal(createCsr(own, id));
-  expect(given.size).toBe(1);
+  expect(issued.size).toBe(1);
   await Promise.all(Array.from({ length: 60 }, () => requestRenewal(createCsr(newKey().key, id))));
-  expect([given.size, refused]).toEqual([1, 60]);
+  expect([issued.size, refused]).toEqual([1, 60]);
   client.close();
   const { tables } = mg0.agent!.manager!.group.state;
-  await until(() => tables.certificates.has([...given][0]!), 'it is recorded');
+  await until(() => tables.certificates.has([...issued][0]!), 'it is recorded');
   expect([...tables.certificates.values()].filter(({ name }) => name === id).length).toBe(2);
   expect(existsSync(mg0.files.paths.pending)).toBe(false);
 });
@@ -80,22 +80,22 @@ test('repeated joins return the last certificate', async () => {
     agentVersion: '0.0.0',
     engine: 'none',
   } as const;
-  const given = new Set<string>();
+  const issued = new Set<string>();
   for (let i = 0; i < 20; i += 1) {
     const client = await connect(null);
-    given.add((await client.call('join', request)).certificate);
+    issued.add((await client.call('join', request)).certificate);
     client.close();
   }
-  expect(given.size).toBe(2);
+  expect(issued.size).toBe(2);
 });
 
 test('a removal adds one revocation each for the node and its machine, and distributes only the delta', async () => {
   const { revocations } = mg0.agent!.manager!.group.state.tables;
-  const { id } = (await harness.nodes(mg0)).find(({ name }) => name === liar.name)!;
+  const { id } = (await harness.nodes(mg0)).find(({ name }) => name === attacker.name)!;
   // A certificate that a manager signed but never recorded.
   const unknown = harness.credentials('worker', id);
   const before = revocations.size;
-  await harness.client.cluster([mg0.endpoint], 'nodes.remove', { node: liar.name, force: true });
+  await harness.client.cluster([mg0.endpoint], 'nodes.remove', { node: attacker.name, force: true });
   expect(revocations.size - before).toBe(2);
   await until(() => new Map(bystander.files.revoked()).has(`node:${id}`), 'the other worker receives the revocation');
   expect(bystander.agent!.identity.node!.membership.revoked.entries).toEqual([]);
@@ -112,8 +112,8 @@ test('a removal adds one revocation each for the node and its machine, and distr
 
 test('rejects a machine certificate with a reason, and disconnects', async () => {
   const client = await connect(harness.credentials('machine', 'bare'));
-  const why = await new Promise<Error>((resolve) => client.onClose(resolve));
-  expect(why).toMatchObject({
+  const reason = await new Promise<Error>((resolve) => client.onClose(resolve));
+  expect(reason).toMatchObject({
     code: 'forbidden',
     message: expect.stringMatching(/role machine \(bare\) is not allowed to use belt\/1/),
   });
@@ -146,14 +146,14 @@ test('a node gets a valid certificate after each of many role changes', () => {
   for (let round = 0; round < 12; round += 1) {
     const role = round % 2 === 0 ? 'manager' : 'worker';
     const serial = `${round}`;
-    expect(renewals.judge({ ...node, role }, key, tables, 'root', round)).toBeNull();
+    expect(renewals.check({ ...node, role }, key, tables, 'root', round)).toBeNull();
     const signed = { certificate: serial, serial, key, role, root: 'root', at: round, notAfter: 1_000_000 } as const;
     renewals.add(node.id, signed, tables);
-    expect(renewals.judge({ ...node, role }, key, tables, 'root', round)).toBe(serial);
+    expect(renewals.check({ ...node, role }, key, tables, 'root', round)).toBe(serial);
   }
   // A revoked certificate is not returned again.
   tables.put(tables.revocations, '11', { who: '11', until: 1_000_000, revision: 1 });
-  expect(renewals.judge({ ...node, role: 'worker' }, key, tables, 'root', 12)).toBeNull();
+  expect(renewals.check({ ...node, role: 'worker' }, key, tables, 'root', 12)).toBeNull();
 });
 
 test.each([
@@ -167,16 +167,16 @@ test.each([
   const renewals = new Renewals();
   const tables = new Tables();
   tables.put(tables.nodes, name, node);
-  const given = (round: number): string | null => {
+  const renew = (round: number): string | null => {
     const at = 1 + round * 61_000;
     const key = Buffer.from(`key ${round}`);
-    const again = renewals.judge(node, key, tables, 'root', at);
+    const again = renewals.check(node, key, tables, 'root', at);
     const certificate = { ...first, serial: `${round}` };
     renewals.add(name, { ...certificate, certificate: '', key, role, root: 'root', at }, tables);
     if (isWritten || round === 0) tables.putCertificate({ ...certificate, name, role, issuedAt: at, revokedAt: null });
     return again;
   };
   const last = isWritten ? max : max + 1;
-  for (let round = 0; round < last; round += 1) expect(given(round)).toBeNull();
-  expect(() => given(last)).toThrow('Too many certificate renewals');
+  for (let round = 0; round < last; round += 1) expect(renew(round)).toBeNull();
+  expect(() => renew(last)).toThrow('Too many certificate renewals');
 });

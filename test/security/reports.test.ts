@@ -10,7 +10,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { readPem } from '../../src/certs/authority.ts';
 import { createCsr, newKey } from '../../src/certs/csr.ts';
 import { factsOf } from '../../src/certs/identity.ts';
-import { NOWHERE, placeIn, type CertifiedPlace } from '../../src/certs/place.ts';
+import { NO_LOCATION, locationIn, type CertifiedLocation } from '../../src/certs/location-extension.ts';
 import { CALLS, type CallName } from '../../src/swarm-agent/protocol/calls.ts';
 import { dial, type CallClient } from '../../src/swarm-agent/rpc/client.ts';
 import { systemClock } from '../../src/concurrency/clock.ts';
@@ -21,13 +21,13 @@ import { Harness, type TestMachine } from '../swarm-agent/node/harness.ts';
 
 let harness: Harness;
 let mg0: TestMachine;
-let liar: TestMachine;
+let attacker: TestMachine;
 let other: TestMachine;
 beforeAll(async () => {
   harness = new Harness();
   const created = await harness.cluster(1, 2);
   mg0 = created.managers[0]!;
-  [liar, other] = created.workers as [TestMachine, TestMachine];
+  [attacker, other] = created.workers as [TestMachine, TestMachine];
 });
 afterAll(() => harness.close());
 
@@ -41,18 +41,18 @@ const open = (identity: { key: string; cert: string } | null): Promise<CallClien
     verify: () => undefined,
     timeoutMs: 30_000,
   });
-const asLiar = (): Promise<CallClient> => {
-  const { key, certificate } = liar.agent!.identity;
+const connectAsAttacker = (): Promise<CallClient> => {
+  const { key, certificate } = attacker.agent!.identity;
   return open({ key, cert: certificate.pem });
 };
 const idOf = (machine: TestMachine): string => machine.agent!.identity.certificate.name;
 const rows = async () => (await harness.nodes(mg0)).map(({ status: _, silentMs: _silent, ...row }) => row);
 
 test('lists every call that a worker may make, so that each has a test', () => {
-  const may = (Object.keys(CALLS) as CallName[]).filter((name) =>
+  const allowed = (Object.keys(CALLS) as CallName[]).filter((name) =>
     (CALLS[name].roles as readonly string[]).includes('worker'),
   );
-  expect(may.sort()).toEqual([
+  expect(allowed.sort()).toEqual([
     'engine.report',
     'member.data',
     'member.membership',
@@ -68,11 +68,17 @@ test('lists every call that a worker may make, so that each has a test', () => {
 test('member.renew: the certificate always has the caller’s identity and recorded role', async () => {
   // Each node uses one key, because a node that changes keys every time is refused (renewals.test.ts).
   for (const [machine, key] of [
-    [liar, createPrivateKey(liar.agent!.identity.key)],
+    [attacker, createPrivateKey(attacker.agent!.identity.key)],
     [other, newKey().key],
   ] as const) {
     const client = await open({ key: machine.agent!.identity.key, cert: machine.agent!.identity.certificate.pem });
-    for (const label of [idOf(mg0), idOf(machine === liar ? other : liar), 'mg0', 'operator', 'belt://x/manager/y']) {
+    for (const label of [
+      idOf(mg0),
+      idOf(machine === attacker ? other : attacker),
+      'mg0',
+      'operator',
+      'belt://x/manager/y',
+    ]) {
       const { certificate, membership } = await client.call('member.renew', { csr: createCsr(key, label) });
       expect(factsOf(readPem(certificate))).toMatchObject({ role: 'worker', name: idOf(machine) });
       expect(membership.role).toBe('worker');
@@ -82,8 +88,8 @@ test('member.renew: the certificate always has the caller’s identity and recor
 });
 
 test('member.data: a report is stored under the name and time that the manager knows', async () => {
-  const [own, foreign] = [liar, other].map((machine) => machine.agent!.identity.config.machine);
-  const client = await asLiar();
+  const [own, foreign] = [attacker, other].map((machine) => machine.agent!.identity.config.machine);
+  const client = await connectAsAttacker();
   const before = Date.now();
   await client.call('member.data', { items: [], omitted: 7, name: foreign, at: 1 } as never);
   client.close();
@@ -95,7 +101,7 @@ test('member.data: a report is stored under the name and time that the manager k
 });
 
 test('member.metrics: a report is never served as that of another worker', async () => {
-  const client = await asLiar();
+  const client = await connectAsAttacker();
   const packed = gzipSync('forged 1\n').toString('base64');
   const name = other.agent!.identity.config.machine;
   const reading = harness.client.call(mg0.endpoint, 'node.worker-metrics', { name });
@@ -106,7 +112,7 @@ test('member.metrics: a report is never served as that of another worker', async
 });
 
 test('member.membership: ignores another node’s ID in the request', async () => {
-  const client = await asLiar();
+  const client = await connectAsAttacker();
   for (const params of [{}, { node: idOf(mg0) }, { id: idOf(mg0), role: 'manager' }])
     expect((await client.call('member.membership', params as never)).role).toBe('worker');
   client.close();
@@ -114,7 +120,7 @@ test('member.membership: ignores another node’s ID in the request', async () =
 
 test('member.session: a false address, version, engine or heartbeat changes no record or other session', async () => {
   const before = await rows();
-  const client = await asLiar();
+  const client = await connectAsAttacker();
   const others = { address: mg0.endpoint.address, agentVersion: '99', engine: 'docker' as const };
   const id = client.nextId;
   const greatest = Number.MAX_SAFE_INTEGER;
@@ -134,7 +140,7 @@ test('engine.report: refuses only the worker that floods reports', async () => {
       () => 'answered',
       (error: unknown) => (error as { code: string }).code,
     );
-  const client = await asLiar();
+  const client = await connectAsAttacker();
   const outcomes = await Promise.all(Array.from({ length: 120 }, () => outcome(client)));
   expect(outcomes.filter((one) => one === 'refused').length).toBeGreaterThan(20);
   const honest = await open({ key: other.agent!.identity.key, cert: other.agent!.identity.certificate.pem });
@@ -143,8 +149,8 @@ test('engine.report: refuses only the worker that floods reports', async () => {
 });
 
 test('join: takes the location only from the certificate, never from the request', async () => {
-  const place: CertifiedPlace = { ...NOWHERE, driver: 'local', datacenter: 'local:z', region: 'z', size: '1gb' };
-  const lies = {
+  const place: CertifiedLocation = { ...NO_LOCATION, driver: 'local', datacenter: 'local:z', region: 'z', size: '1gb' };
+  const falseClaims = {
     datacenter: 'local:a',
     region: 'a',
     size: '128gb',
@@ -158,7 +164,7 @@ test('join: takes the location only from the certificate, never from the request
     ['nowhere', undefined],
   ] as const) {
     const { key, cert } = harness.credentials('machine', name, given === undefined ? {} : { place: given });
-    expect(placeIn(readPem(cert))).toEqual(given ?? NOWHERE);
+    expect(locationIn(readPem(cert))).toEqual(given ?? NO_LOCATION);
     const client = await open(null);
     const request = {
       token: await harness.token('worker', mg0),
@@ -169,11 +175,11 @@ test('join: takes the location only from the certificate, never from the request
       address: '127.0.0.1:1',
       agentVersion: '0.0.0',
       engine: 'none' as const,
-      ...lies,
+      ...falseClaims,
     };
     const { id } = await client.call('join', request, { timeoutMs: 30_000 });
     const node = mg0.agent!.manager!.group.state.tables.nodes.get(id);
-    expect(node).toMatchObject(given ?? NOWHERE);
+    expect(node).toMatchObject(given ?? NO_LOCATION);
     client.close();
   }
 });
@@ -182,7 +188,7 @@ test('join: takes the location only from the certificate, never from the request
 const baseReport = { revokedUpTo: 0, takesChanges: false };
 
 test('a heartbeat cannot confirm an unsent version, or a rotation would proceed without the worker', () => {
-  const membership = { ...liar.agent!.identity.node!.membership, version: 7 };
+  const membership = { ...attacker.agent!.identity.node!.membership, version: 7 };
   const sessions = new Sessions({
     clock: systemClock,
     memberships: { now: () => ({ mesh: null, of: () => membership, digestOf: () => 'x' }) },
@@ -213,7 +219,7 @@ test('a heartbeat cannot confirm an unsent version, or a rotation would proceed 
 
 test('stops waiting for a worker that confirms nothing for a minute, but not for one that lags', () => {
   let now = 0;
-  const membership = { ...liar.agent!.identity.node!.membership, version: 7 };
+  const membership = { ...attacker.agent!.identity.node!.membership, version: 7 };
   let currentVersion = 'a';
   const sessions = new Sessions({
     clock: { ...systemClock, monotonic: () => now, after: (_ms, action) => (action(), () => undefined) },
@@ -256,9 +262,9 @@ test('a manager drops its cached data for removed nodes', () => {
 });
 
 test('member.spot: an eviction drains only the caller', async () => {
-  const client = await asLiar();
+  const client = await connectAsAttacker();
   await client.call('member.spot', { evicted: true, node: idOf(other), name: idOf(mg0) });
   client.close();
   const changed = (await rows()).filter(({ availability, labels }) => availability === 'drain' || labels['belt.spot']);
-  expect(changed).toMatchObject([{ id: idOf(liar), availability: 'drain', labels: { 'belt.spot': 'true' } }]);
+  expect(changed).toMatchObject([{ id: idOf(attacker), availability: 'drain', labels: { 'belt.spot': 'true' } }]);
 });

@@ -11,13 +11,13 @@ import { createAuthority, readPem, signCsr } from '../../src/certs/authority.ts'
 import { createCsr } from '../../src/certs/csr.ts';
 import { factsOf } from '../../src/certs/identity.ts';
 import { formatToken, newSecret, caDigest } from '../../src/certs/join-token.ts';
-import { machineWritten, verifiedJoiner } from '../../src/swarm-agent/control/joiner.ts';
+import { machineCertificateChanges, verifiedJoiner } from '../../src/swarm-agent/control/joiner.ts';
 import { revokedText, signAsCa } from '../../src/swarm-agent/identity/ca-signature.ts';
 import type { Revoked } from '../../src/swarm-agent/protocol/revoked.ts';
 import { dial } from '../../src/swarm-agent/rpc/client.ts';
 import { type Change, command, type NewNode } from '../../src/swarm-agent/store/commands.ts';
 import { ReplicatedState } from '../../src/swarm-agent/store/state.ts';
-import { startLyingAgent } from './lying-agent.ts';
+import { startMaliciousAgent } from './malicious-agent.ts';
 import { Harness, type TestMachine } from '../swarm-agent/node/harness.ts';
 
 let harness: Harness;
@@ -29,7 +29,7 @@ beforeAll(async () => {
 afterAll(() => harness.close());
 
 /** Sends a raw join request with these credentials, without an agent or operator. */
-async function rejoin(token: string, held: { name: string; key: string; cert: string }): Promise<string> {
+async function rejoin(token: string, credentials: { name: string; key: string; cert: string }): Promise<string> {
   const client = await dial({
     address: mg0.endpoint.address,
     machine: 'mg0',
@@ -41,10 +41,10 @@ async function rejoin(token: string, held: { name: string; key: string; cert: st
   });
   const request = {
     token,
-    csr: createCsr(createPrivateKey(held.key), held.name),
+    csr: createCsr(createPrivateKey(credentials.key), credentials.name),
     nonce: randomBytes(16).toString('hex'),
-    machine: held.cert,
-    name: held.name,
+    machine: credentials.cert,
+    name: credentials.name,
     address: '127.0.0.1:1',
     datacenter: 'local:a',
     agentVersion: '0.0.0',
@@ -59,7 +59,7 @@ async function rejoin(token: string, held: { name: string; key: string; cert: st
     .finally(() => client.close());
 }
 /** The credentials that a machine can keep even after it is instructed to delete them. */
-const held = ({ name, files }: TestMachine) => ({
+const credentialsOf = ({ name, files }: TestMachine) => ({
   name,
   key: readFileSync(files.paths.key, 'utf8'),
   cert: readFileSync(files.paths.machineCert, 'utf8'),
@@ -78,7 +78,7 @@ test.each([
   const machine = await harness.machine(name);
   await harness.join(machine, 'worker', mg0);
   const token = await harness.token('worker', mg0);
-  const kept = held(machine);
+  const kept = credentialsOf(machine);
   const { serial } = factsOf(readPem(kept.cert));
   await harness.client.cluster([mg0.endpoint], 'nodes.remove', { node: name, ...choice });
   expect(await rejoin(token, kept)).toMatch(/is revoked|was removed from the cluster/);
@@ -110,10 +110,10 @@ test('revokes an unrecorded certificate by its serial number', async () => {
 
 test('a revoked machine certificate cannot join', async () => {
   const machine = await harness.machine('lost', { start: false });
-  const certificate = held(machine).cert;
+  const certificate = credentialsOf(machine).cert;
   await harness.client.cluster([mg0.endpoint], 'certs.record', { certificate });
   await harness.client.cluster([mg0.endpoint], 'certs.revoke', { which: 'lost' });
-  expect(await rejoin(await harness.token('worker', mg0), held(machine))).toMatch(/is revoked$/);
+  expect(await rejoin(await harness.token('worker', mg0), credentialsOf(machine))).toMatch(/is revoked$/);
 });
 
 test('a machine that repeatedly replaces its own dead node does not grow the revocation list', () => {
@@ -153,7 +153,7 @@ test('a machine that repeatedly replaces its own dead node does not grow the rev
     write(index, [
       ...(dead === undefined ? [] : [{ type: 'node.remove', node: dead.id } as const]),
       { type: 'node.add', node: node as NewNode },
-      ...machineWritten(machine, id),
+      ...machineCertificateChanges(machine, id),
     ]);
   };
   joinAgain(2);
@@ -169,7 +169,7 @@ test('a machine refuses to join an unknown CA, even for a valid operator', async
   const id = 'e'.repeat(32);
   const { key, cert } = harness.credentials('manager', id, { ca: own });
   // A manager with the attacker's CA, which admits every caller as a worker.
-  const liar = await startLyingAgent(
+  const attacker = await startMaliciousAgent(
     { key, cert: cert + own.certificate, roots: [own.certificate] },
     {
       join: (params) => ({
@@ -199,15 +199,15 @@ test('a machine refuses to join an unknown CA, even for a valid operator', async
     const response = harness.client.call(
       bare.endpoint,
       'node.join',
-      { managers: [liar.address], token },
+      { managers: [attacker.address], token },
       { timeoutMs: 30_000 },
     );
     expect(await codeOf(response)).toBe('certificate');
-    expect(liar.heard.filter(({ call }) => call === 'join')).toEqual([]);
+    expect(attacker.received.filter(({ call }) => call === 'join')).toEqual([]);
     expect(readFileSync(bare.files.paths.roots, 'utf8')).toBe(harness.ca.certificate);
     expect(bare.agent!.identity.role).toBe('machine');
   } finally {
-    await liar.close();
+    await attacker.close();
   }
 });
 
@@ -234,8 +234,8 @@ describe('a bare machine, which gets no updates from managers', () => {
     expect(await codeOf(asBob())).toBe('certificate');
     // An older list does not undo a revocation.
     const older = revokedText(harness.clusterId, []);
-    const word = { text: older, word: signAsCa(harness.ca.key, 'revoked', older) };
-    expect(await harness.client.call(bare.endpoint, 'node.revoked', word)).toEqual({ changed: false });
+    const signedList = { text: older, word: signAsCa(harness.ca.key, 'revoked', older) };
+    expect(await harness.client.call(bare.endpoint, 'node.revoked', signedList)).toEqual({ changed: false });
     expect(await codeOf(asBob())).toBe('certificate');
   });
 

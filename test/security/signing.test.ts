@@ -8,7 +8,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 
 import type { Facts } from '../../src/bootstrap/facts.ts';
 import { authoritySigner } from '../../src/bootstrap/signer.ts';
-import { NO_RECORDED_IDENTITY, type RecordedIdentity } from '../../src/bootstrap/standing.ts';
+import { NO_RECORDED_IDENTITY, type RecordedIdentity } from '../../src/bootstrap/recorded-identity.ts';
 import { judgeCertificate } from '../../src/bootstrap/steps/certificate.ts';
 import type { DesiredState } from '../../src/bootstrap/desired-state.ts';
 import { createAuthority, signKey } from '../../src/certs/authority.ts';
@@ -135,47 +135,47 @@ describe('what bootstrap signs when it finds an expired certificate', () => {
 });
 
 describe('a machine whose owner plants credentials', () => {
-  let bench: Workbench;
+  let fixture: Workbench;
   beforeEach(() => {
-    bench = new Workbench();
+    fixture = new Workbench();
   });
-  afterEach(() => bench[Symbol.asyncDispose]());
+  afterEach(() => fixture[Symbol.asyncDispose]());
 
   /** Replaces the agent's key and certificate with the attacker's. */
   const install = (role: Role, name: string): X509Certificate => {
     const { pem, publicKey } = newKey();
     const { certificate } = signKey(
-      bench.authority,
+      fixture.authority,
       publicKey,
-      { cluster: bench.authority.cluster, role, name },
+      { cluster: fixture.authority.cluster, role, name },
       { nowMs: Date.now(), hosts: ['node3'] },
     );
-    writeFileSync(bench.at('node3', 'var/lib/belt/pki/agent.key'), pem);
-    writeFileSync(bench.at('node3', 'var/lib/belt/pki/agent.crt'), certificate);
+    writeFileSync(fixture.at('node3', 'var/lib/belt/pki/agent.key'), pem);
+    writeFileSync(fixture.at('node3', 'var/lib/belt/pki/agent.crt'), certificate);
     return new X509Certificate(certificate);
   };
-  const installed = (): X509Certificate => new X509Certificate(bench.read('node3', 'var/lib/belt/pki/agent.crt'));
+  const installed = (): X509Certificate => new X509Certificate(fixture.read('node3', 'var/lib/belt/pki/agent.crt'));
 
   test('gets no certificate for an operator’s key, and the error names the operator', async () => {
-    const machine = bench.machine('node3');
-    await bench.bootstrap([machine]);
+    const machine = fixture.machine('node3');
+    await fixture.bootstrap([machine]);
     const bobs = install('operator', 'bob');
-    const [outcome] = await bench.bootstrap([machine], { renew: true, only: ['certificate', 'start'] });
+    const [outcome] = await fixture.bootstrap([machine], { renew: true, only: ['certificate', 'start'] });
     expect(outcome).toMatchObject({ ok: false, error: { code: 'certificate' } });
     expect(String(outcome?.ok === false && outcome.error.message)).toContain('operator bob');
     expect(installed().serialNumber).toBe(bobs.serialNumber);
   });
 
   test('gets a certificate for a new key if the existing certificate is revoked', async () => {
-    const machine = bench.machine('node3');
-    const [first] = await bench.bootstrap([machine]);
+    const machine = fixture.machine('node3');
+    const [first] = await fixture.bootstrap([machine]);
     const before = installed();
-    bench.standing = {
+    fixture.standing = {
       ...NO_RECORDED_IDENTITY,
       pinnedKey: first?.ok === true ? (first.value.agentKey ?? undefined) : undefined,
       isRevoked: (serial) => serial === before.serialNumber.toLowerCase(),
     };
-    const [second] = await bench.bootstrap([machine]);
+    const [second] = await fixture.bootstrap([machine]);
     expect(second).toMatchObject({ ok: true });
     expect(keyDigest(installed())).not.toBe(keyDigest(before));
     expect(factsOf(installed())).toMatchObject({ role: 'machine', name: 'node3' });

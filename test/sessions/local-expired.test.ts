@@ -12,7 +12,7 @@ const site = new CrashSite();
 afterAll(() => site.end());
 
 /** Returns the command after `next:`, without `belt`. */
-async function named(): Promise<string | null> {
+async function suggestedCommand(): Promise<string | null> {
   const { code, stderr } = await site.quick('swarm status');
   return code === 0 ? null : (/^next: belt (.*)$/m.exec(stderr)?.[1]?.replaceAll("'", '') ?? stderr);
 }
@@ -23,8 +23,8 @@ const nodes = async (): Promise<string> => (await site.done('swarm nodes')).repl
 test('recovers with two commands, and keeps labels and nodes', { timeout: 240_000 }, async () => {
   const short = { BELT_TEST_CERTIFICATE_SECONDS: '30' };
   await site.done('create 512mb mg[0:2],node1');
-  for (const line of ['swarm form 3/1 mg[0:2]', 'swarm join mg0 node1', 'swarm label node1 disk=ssd'])
-    expect(await site.quick(line, short)).toMatchObject({ code: 0 });
+  for (const command of ['swarm form 3/1 mg[0:2]', 'swarm join mg0 node1', 'swarm label node1 disk=ssd'])
+    expect(await site.quick(command, short)).toMatchObject({ code: 0 });
   const before = await nodes();
   await site.done('stop --yes --force mg[0:2],node1');
   const files = clusterFiles({ folder: path.join(site.folder, '.belt'), projectFile: null }, 'default');
@@ -34,11 +34,15 @@ test('recovers with two commands, and keeps labels and nodes', { timeout: 240_00
   await expect.poll(() => Date.now() - stopped, { timeout: 60_000, interval: 1_000 }).toBeGreaterThan(31_000);
   await site.done('start mg[0:2],node1');
 
-  const lines: string[] = [];
-  for (let line = await named(); line !== null && lines.length < 3; line = await named()) {
-    lines.push(line);
-    expect(await site.quick(line)).toMatchObject({ code: 0 });
+  const commands: string[] = [];
+  for (
+    let command = await suggestedCommand();
+    command !== null && commands.length < 3;
+    command = await suggestedCommand()
+  ) {
+    commands.push(command);
+    expect(await site.quick(command)).toMatchObject({ code: 0 });
   }
-  expect(lines).toEqual(['certs operator', 'certs renew mg[0:2],node1']);
+  expect(commands).toEqual(['certs operator', 'certs renew mg[0:2],node1']);
   await expect.poll(nodes, { timeout: 30_000 }).toBe(before);
 });

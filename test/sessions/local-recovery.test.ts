@@ -27,21 +27,21 @@ afterAll(async () => {
 });
 
 /** Runs the script, expects it to succeed, and returns its output. */
-function script(at: CrashSite, file: string, ...words: string[]): string {
-  const { status, stdout, stderr } = spawnSync('sh', [file, ...words], {
-    cwd: at.folder,
-    env: { ...at.env, WITHOUT_MESH: 'yes' },
+function script(target: CrashSite, file: string, ...args: string[]): string {
+  const { status, stdout, stderr } = spawnSync('sh', [file, ...args], {
+    cwd: target.folder,
+    env: { ...target.env, WITHOUT_MESH: 'yes' },
     encoding: 'utf8',
   });
   expect([status, status === 0 ? '' : stderr]).toEqual([0, '']);
   return stdout;
 }
 
-const nodes = async (at: CrashSite): Promise<string[]> =>
-  (JSON.parse(await at.done('swarm nodes --json')) as { name: string; role: string; labels: object }[]).map(
+const nodes = async (target: CrashSite): Promise<string[]> =>
+  (JSON.parse(await target.done('swarm nodes --json')) as { name: string; role: string; labels: object }[]).map(
     ({ name, role, labels }) => [name, role, ...Object.values(labels)].join(' '),
   );
-const WHOLE = ['mg0 manager', 'mg1 manager', 'mg2 manager', 'node1 worker ssd', 'node2 worker', 'node3 worker'];
+const ALL_NODES = ['mg0 manager', 'mg1 manager', 'mg2 manager', 'node1 worker ssd', 'node2 worker', 'node3 worker'];
 
 test('managers are lost: all but one, then all', { timeout: 300_000 }, async () => {
   await site.done('create 512mb mg[0:2],node[1:3] --region a,b,c');
@@ -51,10 +51,10 @@ test('managers are lost: all but one, then all', { timeout: 300_000 }, async () 
   await site.done('swarm backup');
   await site.done('rm --yes --force mg[0:1]');
   script(site, example('managers-lost'));
-  expect(await nodes(site)).toEqual(WHOLE);
+  expect(await nodes(site)).toEqual(ALL_NODES);
   await site.done('rm --yes --force mg[0:2]');
   script(site, example('managers-lost'));
-  expect(await nodes(site)).toEqual(WHOLE);
+  expect(await nodes(site)).toEqual(ALL_NODES);
 });
 
 test('a datacenter is lost', { timeout: 300_000 }, async () => {

@@ -7,7 +7,7 @@ import { afterAll, describe, expect, test } from 'vitest';
 import { ObjectStore } from '../../src/files/object-store.ts';
 import { CrashSite } from '../crash/crash.ts';
 import { motoFound, startMoto } from '../fakes/moto.ts';
-import { before } from '../fakes/unavailable-store.ts';
+import { startStoreProxy } from '../fakes/unavailable-store.ts';
 import { MAIN } from '../program.ts';
 
 const KEY = { id: 'AKIAFAKE', secret: 'x' };
@@ -19,7 +19,7 @@ describe.skipIf(!motoFound)('a schedule', { timeout: 300_000 }, () => {
 
   test('outlives every manager', async () => {
     const moto = await startMoto();
-    const flakyStore = await before(moto.url);
+    const flakyStore = await startStoreProxy(moto.url);
     try {
       const store = new ObjectStore(
         { bucket: 'backups', endpoint: moto.url, region: 'us-east-1' },
@@ -29,14 +29,14 @@ describe.skipIf(!motoFound)('a schedule', { timeout: 300_000 }, () => {
       await store.put('', new Uint8Array());
       await site.done('create 512mb mg[0:3]');
       await site.done('swarm form 3/1 mg[0:2]');
-      const line = `swarm backup --every 1h --keep 2 --to s3://backups/prod --to node:mg[0:2] --endpoint ${flakyStore.url} --store-key`;
+      const command = `swarm backup --every 1h --keep 2 --to s3://backups/prod --to node:mg[0:2] --endpoint ${flakyStore.url} --store-key`;
       // The proxy that returns 503 runs in this process, so nothing here may block.
-      const setting = promisify(execFile)(process.execPath, [MAIN, ...line.split(' ')], {
+      const scheduling = promisify(execFile)(process.execPath, [MAIN, ...command.split(' ')], {
         cwd: site.folder,
         env: site.env,
       });
-      setting.child.stdin?.end(`${KEY.id}\n${KEY.secret}\n`);
-      expect((await setting).stderr).toContain('"s3:PutObject"');
+      scheduling.child.stdin?.end(`${KEY.id}\n${KEY.secret}\n`);
+      expect((await scheduling).stderr).toContain('"s3:PutObject"');
       const first = await store.list('prod/');
       expect(first).toHaveLength(1);
       expect(await site.done('swarm status')).toMatch(
@@ -62,8 +62,8 @@ describe.skipIf(!motoFound)('a schedule', { timeout: 300_000 }, () => {
       const [newest = ''] = (await store.list('prod/')).slice(-1);
       expect([code, stdout]).toEqual([0, expect.stringMatching(`^Restored s3://backups/${newest} .* on mg3`)]);
       // A rerun must resume a killed restore, although the restore revoked the manager that signed the backup.
-      const again = await site.belt(['swarm', 'restore', '--yes', 'latest', 'mg3'], OWN_KEY);
-      expect([again.code, again.stdout, again.stderr]).toEqual([
+      const rerun = await site.belt(['swarm', 'restore', '--yes', 'latest', 'mg3'], OWN_KEY);
+      expect([rerun.code, rerun.stdout, rerun.stderr]).toEqual([
         0,
         expect.stringContaining('This backup is already restored on mg3'),
         expect.any(String),

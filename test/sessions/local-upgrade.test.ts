@@ -41,7 +41,7 @@ const currentNodes = async (): Promise<unknown> =>
   (await nodes()).map(({ name, role, status, labels }) => [name, role, status, labels['at']]);
 
 /** Commands that do not affect the other tests, with their exit codes. */
-const VERBS: readonly (readonly [command: string, exit: number])[] = [
+const COMMANDS: readonly (readonly [command: string, exit: number])[] = [
   ['swarm drain --dry-run node1', 0],
   ['swarm drain --surge node1', 0],
   ['swarm activate node[1:2]', 0],
@@ -75,14 +75,14 @@ describe('upgrading a swarm’s machines', { timeout: 600_000 }, () => {
     for (const [name, , , at] of ORIGINAL_NODES) await site.done(`swarm label ${name} at=${at}`);
   }, 300_000);
 
-  test.each(VERBS)('belt %s supports 40 columns, a pipe and --json', async (line, exit) => {
-    const narrow = await site.quick(line, {}, 40);
+  test.each(COMMANDS)('belt %s supports 40 columns, a pipe and --json', async (command, exit) => {
+    const narrow = await site.quick(command, {}, 40);
     const shown = stripVTControlCharacters(`${narrow.stdout}${narrow.stderr}`).split('\n');
     expect([narrow.code, shown.filter(isLong)]).toEqual([exit, []]);
-    const piped = await site.quick(line);
+    const piped = await site.quick(command);
     const output = `${piped.stdout}${piped.stderr}`;
     expect([piped.code, output]).toEqual([exit, stripVTControlCharacters(output)]);
-    const { code, stdout, stderr } = await site.quick(`${line} --json`);
+    const { code, stdout, stderr } = await site.quick(`${command} --json`);
     expect([code, typeof JSON.parse(exit === 0 ? stdout : stderr)]).toEqual([exit, 'object']);
   });
 
@@ -94,20 +94,20 @@ describe('upgrading a swarm’s machines', { timeout: 600_000 }, () => {
   });
 
   test('a rerun starts a machine that a killed resize left stopped', async () => {
-    const line = 'swarm upgrade --size 2gb --healthy-for 200ms node1';
+    const command = 'swarm upgrade --size 2gb --healthy-for 200ms node1';
     const isMarked = (): boolean =>
       readFileSync(path.join(site.folder, '.belt', 'default', 'state.json'), 'utf8').includes('"resizing":["node1"]');
     for (let time = 1; !isMarked(); time += 1)
-      expect((await site.dieOn(line, 'state.json', time)).signal).not.toBe(null);
+      expect((await site.dieOn(command, 'state.json', time)).signal).not.toBe(null);
     // Simulate a cloud that stops machines to resize them. Use another folder, or the stop counts as the operator's.
     const cloud = new CrashSite(site);
     cpSync(path.join(site.folder, '.belt'), path.join(cloud.folder, '.belt'), { recursive: true });
     await cloud.done('stop node1');
     cloud.remove();
-    await site.done(line);
+    await site.done(command);
     expect((await machines()).find(({ name }) => name === 'node1')?.size).toBe('2gb');
     expect(await currentNodes()).toEqual(ORIGINAL_NODES);
-    expect(await site.done(line)).toBe('Nothing to do\n');
+    expect(await site.done(command)).toBe('Nothing to do\n');
   });
 
   test('resizes all machines one by one, and a rerun does nothing', async () => {
@@ -119,19 +119,19 @@ describe('upgrading a swarm’s machines', { timeout: 600_000 }, () => {
 
   test('recreates all machines from an image with the same names, across killed runs', async () => {
     const before = new Map((await machines()).map(({ name, id }) => [name, id]));
-    const line = ['swarm', 'upgrade', '--yes', '--image', 'next', '--healthy-for', '500ms', ALL];
+    const command = ['swarm', 'upgrade', '--yes', '--image', 'next', '--healthy-for', '500ms', ALL];
     const plan = JSON.parse(await site.done(`swarm upgrade --dry-run --json --image next ${ALL}`)) as {
       steps: { do: string; on: string[] }[];
     };
     expect(plan.steps.slice(0, 3).map((step) => step.do)).toEqual(['create', 'bootstrap', 'destroy']);
-    expect((await site.belt(line.filter((word) => word !== '--yes'))).code).toBe(5);
-    for (const at of [40, 60, 90]) await site.die(line, { at, how: 'after' });
-    const last = await site.belt(line);
+    expect((await site.belt(command.filter((word) => word !== '--yes'))).code).toBe(5);
+    for (const at of [40, 60, 90]) await site.die(command, { at, how: 'after' });
+    const last = await site.belt(command);
     expect(last, last.stderr).toMatchObject({ code: 0 });
     const after = await machines();
     expect(after.map(({ name, image }) => [name, image])).toEqual(ORIGINAL_NODES.map(([name]) => [name, 'next']));
     expect(after.filter(({ name, id }) => before.get(name) === id)).toEqual([]);
     expect(await currentNodes()).toEqual(ORIGINAL_NODES);
-    expect((await site.belt(line)).stdout).toBe('Nothing to do\n');
+    expect((await site.belt(command)).stdout).toBe('Nothing to do\n');
   });
 });

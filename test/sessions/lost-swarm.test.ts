@@ -14,8 +14,8 @@ test('reachable machines are not reported as missing, and a lost swarm can be re
   await site.done('swarm init a1');
   await site.done('swarm join a1 a2');
   // Simulate another cloud account, where only belt's records refer to the machines.
-  const elsewhere = { BELT_LOCAL_HOME: `${site.folder}/other` };
-  const found = await site.belt(['doctor', '--remove', '--yes', '--json'], elsewhere);
+  const otherAccount = { BELT_LOCAL_HOME: `${site.folder}/other` };
+  const found = await site.belt(['doctor', '--remove', '--yes', '--json'], otherAccount);
   expect((JSON.parse(found.stdout) as { finding: string }[]).map(({ finding }) => finding)).toEqual(
     Array.from({ length: 3 }, () => 'unlisted machine'),
   );
@@ -23,13 +23,13 @@ test('reachable machines are not reported as missing, and a lost swarm can be re
 
   await site.done('rm --yes --force a1');
   const hints = 'next: belt swarm restore latest --create --dry-run\n  or: ';
-  for (const [line, reset] of [
+  for (const [command, reset] of [
     ['swarm status', 'swarm init --reset a2'],
     ['swarm init a3', 'swarm init a3 --reset'],
     ['swarm form 1/1 a3', 'swarm form 1/1 a3 --reset'],
     ['swarm nodes', 'swarm init --reset a2'],
   ] as const)
-    expect(await site.belt(line.split(' '))).toMatchObject({
+    expect(await site.belt(command.split(' '))).toMatchObject({
       code: 5,
       stderr: expect.stringContaining(
         `The swarm has no managers left: a1 was removed\n${hints}belt ${reset}\n`,

@@ -23,12 +23,12 @@ test('refuses to change the port of an existing swarm', { timeout: 60_000 }, asy
   const pki = (name: string): Buffer =>
     readFileSync(path.join(machines, readdirSync(machines)[0] ?? '', 'root/var/lib/belt/pki', name));
   // The response of Docker Engine 28.2 to `GET /swarm`.
-  const engine = createServer({ key: pki('agent.key'), cert: pki('agent.crt') }, (_, answer) =>
-    answer.end('{"ID":"x","DataPathPort":5789}'),
+  const engine = createServer({ key: pki('agent.key'), cert: pki('agent.crt') }, (_, response) =>
+    response.end('{"ID":"x","DataPathPort":5789}'),
   ).listen(ENGINE_PORT, ip);
   try {
-    for (const line of ['cluster update data_path_port=6789', 'cluster update data_path_port=']) {
-      const refused = await site.quick(line);
+    for (const command of ['cluster update data_path_port=6789', 'cluster update data_path_port=']) {
+      const refused = await site.quick(command);
       expect([refused.code, refused.stderr]).toEqual([5, expect.stringContaining('was created with port 5789')]);
       expect(refused.stderr).toMatch(/\nnext: belt cluster update data_path_port=5789\n$/);
     }

@@ -12,17 +12,17 @@ const declared = new CrashSite();
 afterAll(() => Promise.all([site.end(), declared.end()]));
 
 /** Runs the command as a dry run and for real, checks that the steps match, and returns them. */
-async function stepsOf(line: string, on = site, preview = `${line} --dry-run`): Promise<string[]> {
-  const dry = await on.quick(`${preview} --json`);
-  expect(dry.code, `${line}: ${dry.stderr}`).toBe(0);
+async function stepsOf(command: string, target = site, preview = `${command} --dry-run`): Promise<string[]> {
+  const dry = await target.quick(`${preview} --json`);
+  expect(dry.code, `${command}: ${dry.stderr}`).toBe(0);
   const { steps } = JSON.parse(dry.stdout) as { steps: Step[] };
-  const { code, stderr } = await on.quick(`${line} --yes --progress json`);
+  const { code, stderr } = await target.quick(`${command} --yes --progress json`);
   const lines = stderr.split('\n').filter((one) => one.startsWith('{'));
   const done = lines
     .map((one) => JSON.parse(one) as { event: string } & Step)
     .flatMap(({ event, ...step }) => (event === 'step' ? [step] : []));
-  expect(done, `${line}: ${stderr}`).toEqual(steps);
-  expect(code, `${line}: ${stderr}`).toBe(0);
+  expect(done, `${command}: ${stderr}`).toEqual(steps);
+  expect(code, `${command}: ${stderr}`).toBe(0);
   return steps.map(({ do: action, on }) => `${action} ${on.toSorted().join(' ')}`);
 }
 

@@ -13,8 +13,8 @@ afterAll(async () => {
 });
 
 /** Returns a command's output on a pseudo-terminal from script(1). */
-async function typed(line: string): Promise<string> {
-  const child = spawn('script', ['-qec', `${process.execPath} ${MAIN} ${line}`, '/dev/null'], {
+async function runInTerminal(command: string): Promise<string> {
+  const child = spawn('script', ['-qec', `${process.execPath} ${MAIN} ${command}`, '/dev/null'], {
     cwd: site.folder,
     env: site.env,
     stdio: ['pipe', 'pipe', 'inherit'],
@@ -25,6 +25,7 @@ async function typed(line: string): Promise<string> {
 test('allocates a terminal only with -t', { timeout: 60_000 }, async () => {
   await site.done('create 512mb a1');
   await site.done('ssh a1 true');
-  expect(await typed('ssh a1 tty')).toBe('not a tty');
-  for (const line of ['ssh -t a1 tty', 'ssh a1 -t tty']) expect(await typed(line)).toMatch(/^\/dev\/pts\/\d+$/);
+  expect(await runInTerminal('ssh a1 tty')).toBe('not a tty');
+  for (const command of ['ssh -t a1 tty', 'ssh a1 -t tty'])
+    expect(await runInTerminal(command)).toMatch(/^\/dev\/pts\/\d+$/);
 });

@@ -9,7 +9,7 @@ import type { Duplex } from 'node:stream';
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
-import { publicHalf } from '../../src/ssh/agent-keys.ts';
+import { extractPublicKey } from '../../src/ssh/agent-keys.ts';
 import { Bastion, type Hop } from '../../src/ssh/bastion.ts';
 import { openBridge } from '../../src/ssh/bridge.ts';
 import { loadPrivateKey, connectSsh } from '../../src/ssh/client.ts';
@@ -49,9 +49,9 @@ describe('the user’s own configuration', () => {
     ['/usr/bin/ssh -q  me@near:22 -W [%h]:%p', ['me@near:22'], null],
     ['none', [], null],
     ['aws ssm start-session --target %h', [], 'aws ssm start-session --target %h'],
-  ])('converts ProxyCommand to a jump where possible: %s', (command, jumps, left) => {
+  ])('converts ProxyCommand to a jump where possible: %s', (command, jumps, remainingCommand) => {
     writeFileSync(path.join(home, '.ssh', 'config'), `Host gate\n  ProxyCommand ${command}\n`);
-    expect(loginOf('gate', home, {})).toMatchObject({ jumps, command: left });
+    expect(loginOf('gate', home, {})).toMatchObject({ jumps, command: remainingCommand });
   });
 
   test('matches known hosts by name, port and pattern', () => {
@@ -124,8 +124,8 @@ describe.skipIf(SSHD_MISSING !== false)('a bastion', () => {
 
   test('closes a channel with unread data, so that the SSH session can end', async () => {
     const server = createServer((socket) => {
-      const talk = setInterval(() => socket.write('last words'), 1);
-      socket.on('error', () => undefined).once('close', () => clearInterval(talk));
+      const writeTimer = setInterval(() => socket.write('last words'), 1);
+      socket.on('error', () => undefined).once('close', () => clearInterval(writeTimer));
     });
     server.listen(0, '127.0.0.1');
     await once(server, 'listening');
@@ -162,7 +162,7 @@ describe.skipIf(SSHD_MISSING !== false)('a bastion', () => {
       const locked = path.join(home, 'locked');
       writeFileSync(locked, key.privateKey, { mode: 0o600 });
       execFileSync('ssh-keygen', ['-q', '-p', '-N', 'a passphrase', '-f', locked]);
-      expect(publicHalf(readFileSync(locked, 'utf8'))).toBe(key.publicKey.split(' ').slice(0, 2).join(' '));
+      expect(extractPublicKey(readFileSync(locked, 'utf8'))).toBe(key.publicKey.split(' ').slice(0, 2).join(' '));
       for (const identitiesOnly of [true, false]) {
         const bastion = new Bastion([{ ...hop(jumpHost), agent: socket, identityFiles: [locked], identitiesOnly }]);
         (await bastion.forward(machine.host, machine.port)).destroy();

@@ -22,11 +22,11 @@ describe('key pairs', () => {
     const folder = mkdtempSync(join(tmpdir(), 'belt-key-'));
     const pair = generateSshKeyPair('belt cluster\nswarm2k');
     writeFileSync(join(folder, 'key'), pair.privateKey, { mode: 0o600 });
-    const shown = spawnSync('ssh-keygen', ['-y', '-f', join(folder, 'key')], { encoding: 'utf8' });
-    const print = spawnSync('ssh-keygen', ['-l', '-f', join(folder, 'key')], { encoding: 'utf8' });
+    const publicKeyOutput = spawnSync('ssh-keygen', ['-y', '-f', join(folder, 'key')], { encoding: 'utf8' });
+    const fingerprintOutput = spawnSync('ssh-keygen', ['-l', '-f', join(folder, 'key')], { encoding: 'utf8' });
     rmSync(folder, { recursive: true });
-    expect(shown.stdout.trim()).toBe(pair.publicKey);
+    expect(publicKeyOutput.stdout.trim()).toBe(pair.publicKey);
     expect(pair.publicKey).toMatch(/ belt cluster swarm2k$/);
-    expect(print.stdout).toContain(` ${parseHostKey(pair.publicKey).fingerprint} `);
+    expect(fingerprintOutput.stdout).toContain(` ${parseHostKey(pair.publicKey).fingerprint} `);
   });
 });

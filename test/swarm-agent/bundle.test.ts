@@ -11,7 +11,7 @@ import { createCsr } from '../../src/certs/csr.ts';
 import { agentBundle, type AgentBundle } from '../../src/swarm-agent/bundle.ts';
 import { readText, writeText } from '../../src/swarm-agent/identity/files.ts';
 import { Harness, until, type TestMachine } from './node/harness.ts';
-import { SHIPPED } from './shipped.ts';
+import { LAUNCH_SETTINGS } from './launch-settings.ts';
 
 let bundle: AgentBundle;
 let harness: Harness;
@@ -30,9 +30,9 @@ const rootOf = (machine: TestMachine): string => machine.files.paths.state.repla
 function run(machine: TestMachine, options: readonly string[] = []): ChildProcess {
   const child = spawn(
     process.execPath,
-    [...SHIPPED.options, ...options, bundle.path, 'run', '--root', rootOf(machine)],
+    [...LAUNCH_SETTINGS.options, ...options, bundle.path, 'run', '--root', rootOf(machine)],
     {
-      env: SHIPPED.variables,
+      env: LAUNCH_SETTINGS.variables,
       stdio: ['ignore', 'pipe', 'inherit'],
     },
   );
@@ -154,6 +154,6 @@ describe('the bundle', () => {
 
 test('machines without systemd start it as those with', () => {
   const script = readFileSync(new URL('../../templates/belt-agent.start', import.meta.url), 'utf8');
-  const variables = Object.entries(SHIPPED.variables).map((pair) => pair.join('='));
-  expect([...SHIPPED.options, ...variables].filter((word) => !script.includes(word))).toEqual([]);
+  const variables = Object.entries(LAUNCH_SETTINGS.variables).map((pair) => pair.join('='));
+  expect([...LAUNCH_SETTINGS.options, ...variables].filter((word) => !script.includes(word))).toEqual([]);
 });

@@ -71,7 +71,7 @@ describe('with apt', () => {
   test('--engine and --os both patch runc', async () => {
     expect(await debian({ runc: NEWER }).upgrade()).toMatch(/install --only-upgrade runc$/m);
     const { access, calls } = debian({ runc: NEWER });
-    expect(await systemState(access, machine, 'look')).toMatchObject({ old: 1 });
+    expect(await systemState(access, machine, 'look')).toMatchObject({ outdated: 1 });
     expect(calls()).not.toMatch(/install --only-upgrade runc$/m);
     await systemState(access, machine, 'update');
     expect(calls()).toMatch(/install --only-upgrade runc$/m);
@@ -126,7 +126,7 @@ describe('with dnf', () => {
 
   test('Amazon Linux is upgraded to its latest release', async () => {
     const { access, calls, upgrade } = hostWith({ dnf: amazon, rpm: rpm('docker') }, AMAZON);
-    expect(await systemState(access, machine, 'look')).toMatchObject({ old: 2 });
+    expect(await systemState(access, machine, 'look')).toMatchObject({ outdated: 2 });
     await systemState(access, machine, 'update');
     expect(calls()).toMatch(/^dnf .*--releasever=latest upgrade/m);
     expect(await upgrade()).toMatch(/--releasever=latest install docker-26\.1\.5-2\.amzn2023$/m);

@@ -7,7 +7,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } 
 import path from 'node:path';
 
 import { connect } from '../../drivers/docker/driver.ts';
-import { UNSTABLE } from '../e2e/next-packages.ts';
+import { UNSTABLE } from '../e2e/upgrade-packages.ts';
 import { OPTIONS } from '../e2e/stage.ts';
 import { labImage } from '../lab/image.ts';
 import { HOST, run } from '../lab/namespaces.ts';

@@ -58,7 +58,7 @@ ip tuntap add ${tap} mode tap; ip link set ${tap} master ${BRIDGE} up`,
       address: this.addressOf(at),
       key: Buffer.from(this.#key).toString('base64'),
     };
-    const line = [
+    const kernelArgs = [
       'root=/dev/vda rw console=ttyS0 TERM=dumb quiet net.ifnames=0 mitigations=off systemd.show_status=false',
       ...Object.entries(settings).map(([name, value]) => `belt.${name}=${value}`),
     ];
@@ -68,7 +68,7 @@ ip tuntap add ${tap} mode tap; ip link set ${tap} master ${BRIDGE} up`,
       'qemu-system-x86_64',
       [
         ...['-accel', 'tcg,tb-size=256', '-cpu', 'max', '-m', `${memoryMb}`, '-display', 'none', '-serial', 'stdio'],
-        ...['-kernel', disk.kernel, '-initrd', disk.initrd, '-append', line.join(' ')],
+        ...['-kernel', disk.kernel, '-initrd', disk.initrd, '-append', kernelArgs.join(' ')],
         ...['-drive', `file=${overlay},if=virtio,cache=unsafe`],
         ...[
           '-netdev',
@@ -87,9 +87,9 @@ ip tuntap add ${tap} mode tap; ip link set ${tap} master ${BRIDGE} up`,
     const child = this.#running.get(at);
     this.#running.delete(at);
     if (child === undefined || child.exitCode !== null || child.signalCode !== null) return;
-    const gone = once(child, 'exit');
+    const exited = once(child, 'exit');
     child.kill('SIGKILL');
-    await gone;
+    await exited;
   }
 
   async close(): Promise<void> {

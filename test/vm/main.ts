@@ -13,90 +13,90 @@ import path from 'node:path';
 import { commandLine } from '../clouds/command-line.ts';
 import { sh, until } from '../e2e/stage.ts';
 import { quoted } from '../lab/checks.ts';
-import { BELT } from '../lab/stage.ts';
+import { BELT } from '../lab/session.ts';
 import { ensureDisk } from './disk.ts';
 import { VirtualMachines } from './machines.ts';
 import { deployNfs } from './nfs.ts';
 
 const MINUTES = 60_000;
-const isAboutSpeed = process.argv.includes('speeds');
-const isAboutUbuntu = process.argv.includes('ubuntu');
-const isAboutNfs = process.argv.includes('nfs');
-const isPair = isAboutSpeed || isAboutUbuntu || isAboutNfs;
+const isSpeedTest = process.argv.includes('speeds');
+const isUbuntuTest = process.argv.includes('ubuntu');
+const isNfsTest = process.argv.includes('nfs');
+const isPair = isSpeedTest || isUbuntuTest || isNfsTest;
 const MANAGERS = isPair ? ['mg0'] : ['mg0', 'mg1', 'mg2'];
 const WORKERS = isPair ? ['node1'] : ['node1', 'node2'];
 const NODES = [...MANAGERS, ...WORKERS];
 /** An emulated machine cannot keep up with heartbeats every 50 ms and a 150 ms timeout. */
 const SLOW_RAFT = 'raft: [heartbeatMsMin=1000, heartbeatMsMax=2000, electionMsMin=8000, electionMsMax=16000]\n';
-const HOSTS = isAboutUbuntu ? 'root@10.77.0.11, ubuntu@10.77.0.12' : `'root@10.77.0.[11:${10 + NODES.length}]'`;
+const HOSTS = isUbuntuTest ? 'root@10.77.0.11, ubuntu@10.77.0.12' : `'root@10.77.0.[11:${10 + NODES.length}]'`;
 /** The usable memory of a cloud's 512 MB machine can be as low as this. */
 const SMALL_MB = 410;
 /** Additional reserved memory that simulates a cloud image's daemons (snapd, the cloud's own agent). */
 const DAEMONS_MB = 100;
-const CONFIG = `driver: generic\nnetwork: ${isAboutNfs ? 'private' : 'mesh'}\ngeneric:\n  timeout: 30\n  hosts: [${HOSTS}]\n${SLOW_RAFT}`;
+const CONFIG = `driver: generic\nnetwork: ${isNfsTest ? 'private' : 'mesh'}\ngeneric:\n  timeout: 30\n  hosts: [${HOSTS}]\n${SLOW_RAFT}`;
 const session = commandLine(CONFIG, { DOCKER_API_VERSION: '1.41', SHELL: '/bin/bash' });
-const began = Date.now();
-const log = (text: string): void => console.log(`[${((Date.now() - began) / 1000).toFixed(0)} s] ${text}`);
+const startedAt = Date.now();
+const log = (text: string): void => console.log(`[${((Date.now() - startedAt) / 1000).toFixed(0)} s] ${text}`);
 
 /** Runs a shell command in the operator's folder without checking its exit code. */
-const tried = (line: string) =>
-  sh('bash', ['-c', line], { cwd: session.folder, env: session.env, timeoutMs: 20 * MINUTES });
+const tryShell = (command: string) =>
+  sh('bash', ['-c', command], { cwd: session.folder, env: session.env, timeoutMs: 20 * MINUTES });
 
 /** An emulated machine may time out, in which case belt advises rerunning the command. */
 const TRIES = 12;
 
-async function belt(line: string): Promise<string> {
+async function belt(command: string): Promise<string> {
   for (let left = TRIES; ; left -= 1) {
-    const result = await tried(`'${BELT}' ${line}`);
-    log(`$ belt ${line}   exit ${result.code}\n${result.stdout}${result.code === 0 ? '' : result.stderr}`.trimEnd());
+    const result = await tryShell(`'${BELT}' ${command}`);
+    log(`$ belt ${command}   exit ${result.code}\n${result.stdout}${result.code === 0 ? '' : result.stderr}`.trimEnd());
     if (result.code === 0) return result.stdout;
-    if (left === 1) throw new Error(`belt ${line}: exit ${result.code}`);
+    if (left === 1) throw new Error(`belt ${command}: exit ${result.code}`);
     await new Promise((resolve) => setTimeout(resolve, 10_000));
   }
 }
 
 /** Returns a shell command's output for each machine that responds. */
-async function onAll(line: string, nodes: readonly string[] = NODES): Promise<Map<string, string>> {
-  const result = await tried(`'${BELT}' exec --json ${nodes.join(' ')} -- ${quoted(line)}`);
-  const answers = JSON.parse(result.stdout) as { name: string; stdout?: string; stderr?: string; error?: unknown }[];
-  for (const { name, error } of answers) if (error != null) log(`${name}: ${JSON.stringify(error)}`);
+async function onAll(command: string, nodes: readonly string[] = NODES): Promise<Map<string, string>> {
+  const result = await tryShell(`'${BELT}' exec --json ${nodes.join(' ')} -- ${quoted(command)}`);
+  const outputs = JSON.parse(result.stdout) as { name: string; stdout?: string; stderr?: string; error?: unknown }[];
+  for (const { name, error } of outputs) if (error != null) log(`${name}: ${JSON.stringify(error)}`);
   return new Map(
-    answers.flatMap(({ name, stdout, stderr = '' }) =>
+    outputs.flatMap(({ name, stdout, stderr = '' }) =>
       typeof stdout === 'string' ? [[name, (stdout + stderr).trim()] as const] : [],
     ),
   );
 }
 
 /** Waits until the command's output matches on every machine. */
-async function all(what: string, line: string, wanted: RegExp): Promise<void> {
+async function waitForAll(what: string, command: string, wanted: RegExp): Promise<void> {
   const result = await until(what, 10 * MINUTES, async () => {
-    const answers = await onAll(line);
-    const other = [...answers].filter(([, text]) => !wanted.test(text));
+    const outputs = await onAll(command);
+    const other = [...outputs].filter(([, text]) => !wanted.test(text));
     if (other.length > 0) throw new Error(JSON.stringify(other));
-    return answers.size === NODES.length && answers;
+    return outputs.size === NODES.length && outputs;
   });
   log(`${what}: ${[...new Set(result.values())].join(' | ')}`);
 }
 
 /** Checks the routing mesh: every machine serves the page on the published port. */
-function reached(vms: VirtualMachines): Promise<unknown> {
-  const here = NODES.map((_, at) => `http://${vms.addressOf(at)}/`);
+function waitForPublishedPort(vms: VirtualMachines): Promise<unknown> {
+  const urls = NODES.map((_, at) => `http://${vms.addressOf(at)}/`);
   return until('every node answers at port 80', 10 * MINUTES, async () => {
     const pages = await Promise.all(
-      here.map(async (url) => (await fetch(url, { signal: AbortSignal.timeout(20_000) })).text()),
+      urls.map(async (url) => (await fetch(url, { signal: AbortSignal.timeout(20_000) })).text()),
     );
     return (
-      pages.every((page) => page.startsWith('open sesame')) && (log(`port 80 of ${here.length} nodes answers`), true)
+      pages.every((page) => page.startsWith('open sesame')) && (log(`port 80 of ${urls.length} nodes answers`), true)
     );
   });
 }
 
 /** Measures ten pings and a 16 MB download from a node or one of its containers. */
-async function speed(kind: string, from: string, url: string, within = ''): Promise<void> {
-  const get = `s=$(date +%s%N); ${within} busybox wget -qO- http://${url}/big | wc -c`;
+async function speed(kind: string, from: string, url: string, prefix = ''): Promise<void> {
+  const get = `s=$(date +%s%N); ${prefix} busybox wget -qO- http://${url}/big | wc -c`;
   const each = `echo $(( 16000000000000 / ($(date +%s%N) - s) )) KB/s`;
-  const line = `${within} busybox ping -q -c 10 ${url.split(':')[0]} | tail -1; ${get}; ${each}`;
-  log(`${kind}: ${(await onAll(line, [from])).get(from)?.replaceAll('\n', '  ')}`);
+  const command = `${prefix} busybox ping -q -c 10 ${url.split(':')[0]} | tail -1; ${get}; ${each}`;
+  log(`${kind}: ${(await onAll(command, [from])).get(from)?.replaceAll('\n', '  ')}`);
 }
 
 /**
@@ -107,9 +107,11 @@ async function speeds(vms: VirtualMachines): Promise<void> {
   const big = 'head -c 16000000 /dev/zero >big';
   const nodeAddress = 'docker info --format {{.Swarm.NodeAddr}}';
   const serve = `cd /tmp && ${big} && busybox httpd -p 8081 && busybox httpd -p 2377; ${nodeAddress}`;
-  const inMesh = await until('node1 serves', 10 * MINUTES, async () => (await onAll(serve, ['node1'])).get('node1'));
+  const meshAddress = await until('node1 serves', 10 * MINUTES, async () =>
+    (await onAll(serve, ['node1'])).get('node1'),
+  );
   await speed('the bare network', 'mg0', `${vms.addressOf(1)}:8081`);
-  await speed('the mesh', 'mg0', `${inMesh.split('\n').at(-1)}:2377`);
+  await speed('the mesh', 'mg0', `${meshAddress.split('\n').at(-1)}:2377`);
 
   await belt('docker network create --driver overlay plain');
   const page = `'cd /www && ${big} && exec httpd -f -p 80 -h /www'`;
@@ -146,31 +148,35 @@ async function runScenario(vms: VirtualMachines): Promise<void> {
   await belt(`create any ${NODES.join(' ')}`);
   await belt(`swarm form ${MANAGERS.length}/1 ${MANAGERS.join(' ')}`);
   await belt(`swarm join mg0 ${WORKERS.join(' ')}`);
-  await all(
+  await waitForAll(
     'the kernel and its control groups',
     'uname -r; docker info --format {{.CgroupVersion}}',
     /cloud-amd64\n2$/,
   );
-  await all('kernel WireGuard', 'ip -d link show belt0 | grep -o wireguard; pgrep wireguard-go || true', /^wireguard$/);
+  await waitForAll(
+    'kernel WireGuard',
+    'ip -d link show belt0 | grep -o wireguard; pgrep wireguard-go || true',
+    /^wireguard$/,
+  );
   await onAll('until docker image inspect web >/dev/null 2>&1; do sleep 2; done');
   await belt('active mg0');
   await belt('docker network create --driver overlay --opt encrypted inside');
-  await tried(`printf 'open sesame' | '${BELT}' docker secret create word -`);
+  await tryShell(`printf 'open sesame' | '${BELT}' docker secret create word -`);
   const page = `'cat /run/secrets/word >/www/index.html; hostname >>/www/index.html; exec httpd -f -p 80 -h /www'`;
   const flags = `--detach --no-resolve-image --replicas ${WORKERS.length} --publish 80:80 --secret word --network inside`;
   await belt(`docker service create --name web ${flags} web sh -c ${page}`);
-  await reached(vms);
-  if (isAboutSpeed) return speeds(vms);
+  await waitForPublishedPort(vms);
+  if (isSpeedTest) return speeds(vms);
   await encrypted();
   await belt('swarm status');
 }
 
 /** Runs a command as root on node1 and checks its output. */
-async function expectOnWorker(line: string, wanted: RegExp): Promise<void> {
+async function expectOnWorker(command: string, wanted: RegExp): Promise<void> {
   const output = await until('node1 answers', 10 * MINUTES, async () =>
-    (await onAll(`sudo sh -c ${quoted(line)}`, ['node1'])).get('node1'),
+    (await onAll(`sudo sh -c ${quoted(command)}`, ['node1'])).get('node1'),
   );
-  log(`node1# ${line}\n${output}`);
+  log(`node1# ${command}\n${output}`);
   assert.match(output, wanted);
 }
 
@@ -181,7 +187,7 @@ async function smallUbuntu(vms: VirtualMachines): Promise<void> {
   await expectOnWorker(`head -c ${DAEMONS_MB}M /dev/zero >/dev/shm/daemons && free -m`, /^Mem:/m);
   await belt('swarm form 1/1 mg0');
   // One attempt only: a rerun would hide an installation that ran out of memory.
-  const bootstrap = await tried(`'${BELT}' bootstrap node1`);
+  const bootstrap = await tryShell(`'${BELT}' bootstrap node1`);
   log(`$ belt bootstrap node1   exit ${bootstrap.code}\n${bootstrap.stdout}${bootstrap.stderr}`);
   assert.equal(bootstrap.code, 0);
   await belt('swarm join mg0 node1');
@@ -192,7 +198,7 @@ async function smallUbuntu(vms: VirtualMachines): Promise<void> {
   await belt(`--host mg0 docker save web >web.tar && '${BELT}' --host node1 docker load <web.tar`);
   const flags = '--detach --no-resolve-image --publish 80:80 --constraint node.role==worker';
   await belt(`docker service create --name web ${flags} web sh -c ${page}`);
-  await reached(vms);
+  await waitForPublishedPort(vms);
   await belt('swarm nodes');
   await expectOnWorker('free -m; cat /proc/swaps; grep oom_kill /proc/vmstat', /^oom_kill 0$/m);
 }
@@ -206,17 +212,17 @@ const vms = new VirtualMachines(
 );
 try {
   await vms.open();
-  const small = isAboutUbuntu ? await ensureDisk('ubuntu-like') : null;
+  const small = isUbuntuTest ? await ensureDisk('ubuntu-like') : null;
   await Promise.all(NODES.map((_, at) => (small !== null && at > 0 ? vms.start(at, small, SMALL_MB) : vms.start(at))));
   await until('all have booted', 10 * MINUTES, async () => {
     const ports = NODES.map(
       (_, at) => `timeout 5 bash -c 'read -r line </dev/tcp/${vms.addressOf(at)}/22; echo $line' | grep -q SSH`,
     );
-    return (await tried(ports.join(' && '))).code === 0;
+    return (await tryShell(ports.join(' && '))).code === 0;
   });
   log('all have booted');
-  if (isAboutNfs) await deployNfs({ belt, session, addresses: NODES.map((_, at) => vms.addressOf(at)) });
-  else await (isAboutUbuntu ? smallUbuntu(vms) : runScenario(vms));
+  if (isNfsTest) await deployNfs({ belt, session, addresses: NODES.map((_, at) => vms.addressOf(at)) });
+  else await (isUbuntuTest ? smallUbuntu(vms) : runScenario(vms));
   log('done');
 } finally {
   if (!process.argv.includes('--keep')) {

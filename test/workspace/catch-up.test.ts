@@ -5,32 +5,32 @@ import { recordOthersIfPossible } from '../../src/workspace/record-others.ts';
 import type { Workspace } from '../../src/workspace/workspace.ts';
 
 /** A workspace with one machine, whose cloud hangs until the caller aborts. */
-function withUnreachableCloud(signal: AbortSignal): { readonly ws: Workspace; readonly told: string[] } {
-  const told: string[] = [];
+function withUnreachableCloud(signal: AbortSignal): { readonly ws: Workspace; readonly warnings: string[] } {
+  const warnings: string[] = [];
   const state = { machines: { a: { name: 'a', driver: 'slow' } }, orders: {}, removals: {}, hostKeys: {} };
-  const list = (_tag: unknown, until: AbortSignal): Promise<never> =>
-    new Promise((_resolve, reject) => until.addEventListener('abort', () => reject(until.reason as Error)));
+  const list = (_tag: unknown, listSignal: AbortSignal): Promise<never> =>
+    new Promise((_resolve, reject) => listSignal.addEventListener('abort', () => reject(listSignal.reason as Error)));
   const ws = {
     choice: {},
     signal,
     ports: { env: {} },
     cluster: () => ({ exists: true, state, tag: { clusterId: 'c' } }),
     drivers: () => Promise.resolve([{ name: 'slow', list }]),
-    tell: (code: string) => told.push(code),
+    tell: (code: string) => warnings.push(code),
   };
-  return { ws: ws as unknown as Workspace, told };
+  return { ws: ws as unknown as Workspace, warnings };
 }
 
 test('continues with the cached state and prints a warning', async () => {
-  const { ws, told } = withUnreachableCloud(new AbortController().signal);
+  const { ws, warnings } = withUnreachableCloud(new AbortController().signal);
   await recordOthersIfPossible(ws, 20);
-  expect(told).toEqual(['driver_silent']);
+  expect(warnings).toEqual(['driver_silent']);
 });
 
 test('stops when the user interrupts it', async () => {
-  const { ws, told } = withUnreachableCloud(AbortSignal.abort(new Error('Ctrl-C')));
+  const { ws, warnings } = withUnreachableCloud(AbortSignal.abort(new Error('Ctrl-C')));
   await expect(recordOthersIfPossible(ws, 60_000)).rejects.toThrow();
-  expect(told).toEqual([]);
+  expect(warnings).toEqual([]);
 });
 
 test('returns the cloud’s machines even if the state is read-only', async () => {

@@ -1,10 +1,10 @@
 import { factsOf, keyDigest, signedByOne } from '../../certs/identity.ts';
 import { readPem } from '../../certs/authority.ts';
-import { NOWHERE, placeIn } from '../../certs/place.ts';
+import { NO_LOCATION, locationIn } from '../../certs/location-extension.ts';
 import { assert, BeltError, cmd } from '../../errors.ts';
 import type { Facts } from '../facts.ts';
 import { renderShell } from '../../files/template.ts';
-import { entitlementOf, type SignedIdentity, rejoin } from '../standing.ts';
+import { entitlementOf, type SignedIdentity, rejoin } from '../recorded-identity.ts';
 import type { Deed, StepTools, BootstrapStep } from '../step.ts';
 import type { DesiredState } from '../desired-state.ts';
 import { isCallersOwn } from '../../certs/profiles.ts';
@@ -41,7 +41,7 @@ export function judgeCertificate(facts: Facts, wanted: DesiredState): Certificat
   if (!isOurs) throw notOurs(machine, held.role);
   const entitled = entitlementOf(machine, held, keyDigest(x509), standing);
   // A machine certificate of 0.1 has no datacenter or region, so the machine would join without them.
-  const isOutdated = held.role === 'machine' && placeIn(x509) === NOWHERE;
+  const isOutdated = held.role === 'machine' && locationIn(x509) === NO_LOCATION;
   const due = wanted.renew !== false || isDue(held, nowMs) || isOutdated;
   if ('refuse' in entitled) {
     // A node's own affair, as long as nothing is signed for it; no agent may run with an operator's key.

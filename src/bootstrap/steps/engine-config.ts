@@ -12,7 +12,7 @@ export const engineConfig: BootstrapStep = {
     const verdict = evaluateConfig(host, engine, asRoot, mayRestart);
     if (verdict.do === 'refuse') return 'configure Docker Engine';
     if (verdict.do !== 'write') return null;
-    const suffix = verdict.how === 'restart' ? ' and restart it' : '';
+    const suffix = verdict.method === 'restart' ? ' and restart it' : '';
     return `set ${verdict.keys.join(', ')} in Docker Engine${suffix}`;
   },
   act: ({ host }, { engine, asRoot, mayRestart }) => {
@@ -21,7 +21,7 @@ export const engineConfig: BootstrapStep = {
     assert(verdict.do === 'write', 'preflight rejects an unusable configuration');
     const bytes = Buffer.from(verdict.text);
     return {
-      script: renderShell('bootstrap/engine-config.sh', { length: bytes.length, how: verdict.how }),
+      script: renderShell('bootstrap/engine-config.sh', { length: bytes.length, how: verdict.method }),
       payload: [bytes],
     };
   },

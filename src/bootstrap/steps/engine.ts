@@ -1,5 +1,5 @@
 import { assert } from '../../errors.ts';
-import { evaluateEngine, needsExtraModules, type Recipe } from '../evaluate-engine.ts';
+import { evaluateEngine, needsExtraModules, type InstallRecipe } from '../evaluate-engine.ts';
 import { readTemplate, renderShell, type Variables } from '../../files/template.ts';
 import type { Deed, BootstrapStep } from '../step.ts';
 import type { EngineSpec } from '../desired-state.ts';
@@ -40,17 +40,17 @@ export const engine = {
   },
 } satisfies BootstrapStep;
 
-function describe({ by, packages, repository }: Recipe, only: 'client' | null): string {
+function describe({ installer: by, packages, repository }: InstallRecipe, only: 'client' | null): string {
   if (only === 'client') return 'install the Docker CLI';
   if (by === 'script') return 'install Docker Engine from engine_install_url';
   return `install Docker Engine (${packages[0]}${repository === null ? '' : " from Docker's repository"})`;
 }
 
-function installation(recipe: Recipe, { version, installUrl }: EngineSpec): Deed {
-  if (recipe.by === 'script')
+function installation(recipe: InstallRecipe, { version, installUrl }: EngineSpec): Deed {
+  if (recipe.installer === 'script')
     return { script: renderShell('bootstrap/engine-script.sh', { install_url: installUrl, version }), payload: [] };
   const words = { step: 'engine', packages: recipe.packages.join(' '), client: recipe.client ?? '', version };
-  return { script: packagesScript(recipe.by === 'apt', words, recipe.repository), payload: [] };
+  return { script: packagesScript(recipe.installer === 'apt', words, recipe.repository), payload: [] };
 }
 
 /** The shell words that have the system's package manager, apt or another, install what `words` name. */

@@ -16,7 +16,7 @@ export const mesh: BootstrapStep = {
   check: ({ host, service, files }, { cluster, engine }) => {
     if (cluster.mesh !== true || host === null || service !== 'systemd' || engine.kind === 'none') return null;
     const isInstalled =
-      files.get(PROGRAM) === sumOf('mesh/mesh.sh') && files.get(UNIT) === sumOf('mesh/belt-mesh.service');
+      files.get(PROGRAM) === checksumOf('mesh/mesh.sh') && files.get(UNIT) === checksumOf('mesh/belt-mesh.service');
     return isInstalled ? null : 'set up WireGuard for the mesh';
   },
   act: ({ host, hasMeshTools }) => {
@@ -24,11 +24,11 @@ export const mesh: BootstrapStep = {
     const files = [bytesOf('mesh/mesh.sh'), bytesOf('mesh/belt-mesh.service'), bytesOf('mesh/user-space.conf')];
     const [program, unit, userSpace] = files.map(({ length }) => length) as [number, number, number];
     const install = renderShell('bootstrap/mesh.sh', { program, unit, user_space: userSpace });
-    const words = { step: 'mesh', packages: PACKAGES, client: '', version: '' };
-    const begin = hasMeshTools ? 'begin mesh\n' : packagesScript(host.packager === 'apt-get', words, null);
+    const variables = { step: 'mesh', packages: PACKAGES, client: '', version: '' };
+    const begin = hasMeshTools ? 'begin mesh\n' : packagesScript(host.packager === 'apt-get', variables, null);
     return { script: `${begin}${install}`, payload: files };
   },
 };
 
 const bytesOf = (name: string): Buffer => Buffer.from(readTemplate(name));
-const sumOf = (name: string): string => createHash('sha256').update(bytesOf(name)).digest('hex');
+const checksumOf = (name: string): string => createHash('sha256').update(bytesOf(name)).digest('hex');

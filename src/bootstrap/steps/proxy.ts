@@ -21,8 +21,8 @@ export const proxy: BootstrapStep = {
     assert(engine.proxy !== undefined, 'the step runs only if a proxy is set');
     const { hostname, port } = new URL(engine.proxy);
     const unit = unitOf(engine);
-    const words = { proxy: engine.proxy, host: hostname, port: port || '80', direct: DIRECT, length: unit.length };
-    return { script: renderShell('bootstrap/proxy.sh', words), payload: [unit] };
+    const variables = { proxy: engine.proxy, host: hostname, port: port || '80', direct: DIRECT, length: unit.length };
+    return { script: renderShell('bootstrap/proxy.sh', variables), payload: [unit] };
   },
 };
 

@@ -29,13 +29,13 @@ export interface CommandSpec<P extends PositionalSpecs = PositionalSpecs, O exte
   /** yargs option definitions, each with a `describe`. `GLOBAL_OPTIONS` are added to them. */
   readonly options: O;
   /** Whether all required arguments are present, for a command whose requirements depend on its flags. */
-  readonly isWhole?: (given: Readonly<Record<string, unknown>>, words: readonly unknown[]) => boolean;
+  readonly hasRequiredArgs?: (given: Readonly<Record<string, unknown>>, args: readonly unknown[]) => boolean;
   /** Example commands for the help. */
   readonly examples?: readonly string[];
 }
 
 /** An entry of the command table (`src/cli/commands.ts`). */
-export interface CommandEntry<Own extends CommandSpec = CommandSpec> {
+export interface CommandEntry<Spec extends CommandSpec = CommandSpec> {
   /** One word, or two (`cluster new`). */
   readonly path: string;
   readonly synopsis: string;
@@ -44,7 +44,7 @@ export interface CommandEntry<Own extends CommandSpec = CommandSpec> {
    * The arguments that are passed on unparsed: all (`docker`), all after the first (`ssh`), or all after `--` (`exec`).
    */
   readonly rest?: 'all' | 'after-name' | 'after-dashes';
-  load(): Promise<{ readonly command: Own }>;
+  load(): Promise<{ readonly command: Spec }>;
 }
 
 /** Commands under one heading of the help. */

@@ -3,7 +3,7 @@ import { SHELLS } from './completion-scripts.ts';
 import { type CommandEntry, isListed, type OptionSpecs } from './command.ts';
 import { GLOBAL_OPTIONS, valuedFlags } from './global-options.ts';
 
-interface Offer {
+interface Completion {
   readonly word: string;
   /** A description, or empty. */
   readonly summary: string;
@@ -27,17 +27,24 @@ const CLUSTERS: ReadonlySet<string> = new Set(['cluster use', 'cluster rm', 'use
 const NEW_NAMES: ReadonlySet<string> = new Set(['cluster new', 'create', 'certs operator']);
 
 /** Completes the value of a flag, or returns null if `last` is not one. */
-function flagValues(before: readonly string[], last: string, specs: OptionSpecs, known: KnownNames): Offer[] | null {
+function flagValues(
+  before: readonly string[],
+  last: string,
+  specs: OptionSpecs,
+  known: KnownNames,
+): Completion[] | null {
   const [, inline = ''] = /^(--[a-z-]+=)/.exec(last) ?? [];
   const flag = nameOf(inline === '' ? (before.at(-1) ?? '') : inline.slice(0, -1), specs);
   if (flag === null || specs[flag]?.type === 'boolean') return null;
   const given = /^(host|region)$/.test(flag) ? last.slice(inline.length) : '';
   const prefix = inline + given.slice(0, given.lastIndexOf(',') + 1);
-  return valuesOf(flag, specs, known, clusterIn(before)).map((value) => offer(prefix + value));
+  return valuesOf(flag, specs, known, clusterIn(before)).map((value) => completion(prefix + value));
 }
 
-const flagsIn = (specs: OptionSpecs): Offer[] =>
-  Object.entries(specs).flatMap(([name, { describe = '', hidden }]) => (hidden ? [] : offer(`--${name}`, describe)));
+const flagsIn = (specs: OptionSpecs): Completion[] =>
+  Object.entries(specs).flatMap(([name, { describe = '', hidden }]) =>
+    hidden ? [] : completion(`--${name}`, describe),
+  );
 
 const SELECTOR_VALUES: Readonly<Record<string, readonly string[]>> = {
   role: ['manager', 'worker', 'machine'],
@@ -45,11 +52,11 @@ const SELECTOR_VALUES: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** Completes the value of a selector such as `@role=w`. */
-function selectorOffers(word: string, known: KnownNames, cluster: string | null): Offer[] {
+function selectorCompletions(word: string, known: KnownNames, cluster: string | null): Completion[] {
   const [, prefix = '', key = ''] = /^(.*@([a-z]+)=)[^@,=]*$/.exec(word) ?? [];
   const values = { ...SELECTOR_VALUES, region: known.regionsOf(cluster), driver: known.drivers };
-  const own = Object.entries(values).find(([name]) => name === key)?.[1] ?? [];
-  return own.map((value) => offer(prefix + value));
+  const keyValues = Object.entries(values).find(([name]) => name === key)?.[1] ?? [];
+  return keyValues.map((value) => completion(prefix + value));
 }
 
 /** bash splits words at `=`, `:` and `@`. This joins them again. */
@@ -63,24 +70,24 @@ function rejoined(typed: readonly string[]): string[] {
 }
 
 /** Completes the last of `typed`, the arguments up to the cursor. With no result, the shell completes file names. */
-export async function offersFor(
+export async function completionsFor(
   typed: readonly string[],
   entries: readonly CommandEntry[],
   known: KnownNames,
-): Promise<Offer[]> {
+): Promise<Completion[]> {
   const words = rejoined(typed);
   const [whole = '', piece = ''] = [words.at(-1), typed.at(-1)];
   // bash replaces only the text after the last `=` or `:`.
   const kept = whole === piece ? 0 : Math.max(whole.lastIndexOf('='), whole.lastIndexOf(':')) + 1;
-  const offers = await wholeWordOffers(words, entries, known);
-  return offers.map(({ word, summary }) => offer(word.slice(kept), summary));
+  const completions = await wholeWordCompletions(words, entries, known);
+  return completions.map(({ word, summary }) => completion(word.slice(kept), summary));
 }
 
-async function wholeWordOffers(
+async function wholeWordCompletions(
   words: readonly string[],
   entries: readonly CommandEntry[],
   known: KnownNames,
-): Promise<Offer[]> {
+): Promise<Completion[]> {
   const last = words.at(-1) ?? '';
   const before = words.slice(0, -1);
   const { entry, group } = commandOf(positionalArgs(before, valuedFlags()), entries);
@@ -88,24 +95,26 @@ async function wholeWordOffers(
   const hasFlags = words.some((word) => word.startsWith('-'));
   const options = entry === null || !hasFlags ? {} : (await entry.load()).command.options;
   const specs: OptionSpecs = { ...options, ...GLOBAL_OPTIONS };
-  const own = positionalArgs(before, valuedIn(specs)).slice(entry?.path.split(' ').length ?? 0);
-  if (entry !== null && isPassthrough(entry, before, own)) return [];
+  const commandArgs = positionalArgs(before, valuedIn(specs)).slice(entry?.path.split(' ').length ?? 0);
+  if (entry !== null && isPassthrough(entry, before, commandArgs)) return [];
 
-  if (last.includes('@')) return matching(selectorOffers(last, known, clusterIn(before)), last);
+  if (last.includes('@')) return matching(selectorCompletions(last, known, clusterIn(before)), last);
   const values = flagValues(before, last, specs, known);
   if (values !== null) return matching(values, last);
   if (last.startsWith('-')) return matching(flagsIn(specs), last);
-  const second = subcommandOffers(group, entries);
-  if (entry === null) return matching(group === '' ? commandOffers(entries) : second, last);
+  const second = subcommandCompletions(group, entries);
+  if (entry === null) return matching(group === '' ? commandCompletions(entries) : second, last);
   // Names also occur in lists: `mg0,node1`.
   const listed = last.slice(0, last.lastIndexOf(',') + 1);
-  const names = positionals(entry, own.length, known, clusterIn(before)).map((name) => offer(listed + name));
+  const names = positionals(entry, commandArgs.length, known, clusterIn(before)).map((name) =>
+    completion(listed + name),
+  );
   return matching([...second, ...names], last);
 }
 
-const offer = (word: string, summary = ''): Offer => ({ word, summary });
-const matching = (offers: readonly Offer[], prefix: string): Offer[] =>
-  offers.filter(({ word }) => word.startsWith(prefix));
+const completion = (word: string, summary = ''): Completion => ({ word, summary });
+const matching = (completions: readonly Completion[], prefix: string): Completion[] =>
+  completions.filter(({ word }) => word.startsWith(prefix));
 
 /** Arguments that are neither flags nor their values. */
 function positionalArgs(words: readonly string[], valued: readonly string[]): string[] {
@@ -132,9 +141,11 @@ function commandOf(
 }
 
 /** Whether the cursor is in the arguments of another program: docker, or a remote command. */
-function isPassthrough({ rest }: CommandEntry, before: readonly string[], own: readonly string[]): boolean {
+function isPassthrough({ rest }: CommandEntry, before: readonly string[], commandArgs: readonly string[]): boolean {
   return (
-    rest === 'all' || (rest === 'after-name' && own.length > 0) || (rest === 'after-dashes' && before.includes('--'))
+    rest === 'all' ||
+    (rest === 'after-name' && commandArgs.length > 0) ||
+    (rest === 'after-dashes' && before.includes('--'))
   );
 }
 
@@ -158,18 +169,18 @@ function valuesOf(flag: string, specs: OptionSpecs, known: KnownNames, cluster: 
   return (specs[flag]?.choices ?? []).map(String);
 }
 
-function commandOffers(entries: readonly CommandEntry[]): Offer[] {
+function commandCompletions(entries: readonly CommandEntry[]): Completion[] {
   const words = new Map<string, string>();
   for (const { path, summary } of entries) {
     const [first = '', second] = path.split(' ');
     if (!words.has(first)) words.set(first, second === undefined ? summary : `${first} commands`);
   }
-  return [...words].map(([word, summary]) => offer(word, summary));
+  return [...words].map(([word, summary]) => completion(word, summary));
 }
 
-function subcommandOffers(group: string, entries: readonly CommandEntry[]): Offer[] {
-  const own = entries.filter((entry) => isListed(entry) && entry.path.startsWith(`${group} `));
-  return own.map(({ path, summary }) => offer(path.slice(group.length + 1), summary));
+function subcommandCompletions(group: string, entries: readonly CommandEntry[]): Completion[] {
+  const subcommands = entries.filter((entry) => isListed(entry) && entry.path.startsWith(`${group} `));
+  return subcommands.map(({ path, summary }) => completion(path.slice(group.length + 1), summary));
 }
 
 /** Completes the positional argument at index `at`. A list in the synopsis takes all later arguments. */
@@ -179,19 +190,19 @@ function positionals(
   known: KnownNames,
   cluster: string | null,
 ): readonly string[] {
-  const places = synopsis.split(' ').map((word) => word.replace(/[[\]]/g, ''));
-  const list = places.findIndex((place) => place.endsWith('…'));
-  const place = (places[list < 0 ? at : Math.min(at, list)] ?? '').replace('…', '');
+  const positions = synopsis.split(' ').map((word) => word.replace(/[[\]]/g, ''));
+  const list = positions.findIndex((position) => position.endsWith('…'));
+  const position = (positions[list < 0 ? at : Math.min(at, list)] ?? '').replace('…', '');
   // In `FILE|latest`, only the lower-case choices are literal.
-  if (place.includes('|')) return place.split('|').filter((word) => /^[a-z]/.test(word));
-  if (place === 'SHELL') return SHELLS;
-  if (place === 'SIZE') return SIZES;
-  if (place === 'DRIVER') return known.drivers;
+  if (position.includes('|')) return position.split('|').filter((word) => /^[a-z]/.test(word));
+  if (position === 'SHELL') return SHELLS;
+  if (position === 'SIZE') return SIZES;
+  if (position === 'DRIVER') return known.drivers;
   if (CLUSTERS.has(path)) return known.clusters;
-  if (place === 'SOURCE' || place === 'TARGET') return known.machinesOf(cluster).map((name) => `${name}:`);
-  const isMachine = /^(RANGE|NAME|NODE|MANAGER|OLD|NEW)$/.test(place) && !NEW_NAMES.has(path);
+  if (position === 'SOURCE' || position === 'TARGET') return known.machinesOf(cluster).map((name) => `${name}:`);
+  const isMachine = /^(RANGE|NAME|NODE|MANAGER|OLD|NEW)$/.test(position) && !NEW_NAMES.has(path);
   if (!isMachine) return [];
-  return [...known.machinesOf(cluster), ...(place === 'RANGE' ? known.rangesOf(cluster) : [])];
+  return [...known.machinesOf(cluster), ...(position === 'RANGE' ? known.rangesOf(cluster) : [])];
 }
 
 const dashed = (name: string): string => `${name.length === 1 ? '-' : '--'}${name}`;

@@ -12,7 +12,13 @@ import { GLOBAL_OPTIONS, type GlobalFlags } from './global-options.ts';
 import { type Command, DESTRUCTIVE, type Hint } from '../../hint.ts';
 import { verbatim } from '../../workspace/hints/command-line.ts';
 import { DESTRUCTIVE_FLAGS } from './suggest-command.ts';
-import { type Correct, flagAsAssignment, refuseNegatedFlag, refuseOneDash, refuseTerminal } from './suggest-flags.ts';
+import {
+  type CorrectionHint,
+  flagAsAssignment,
+  refuseNegatedFlag,
+  refuseOneDash,
+  refuseTerminal,
+} from './suggest-flags.ts';
 import { matchArguments, reorderArguments } from './missing-arguments.ts';
 
 export interface ParsedLine {
@@ -61,7 +67,8 @@ export async function parseLine(
     return new BeltError('usage', message, { hint });
   };
   const afterwards = entry.rest === 'after-dashes' && rest.length > 0 ? ['--', ...rest] : rest;
-  const mended: Correct = (wrong, right) => verbatim(cmd`belt ${path} ${withFlag(own, wrong, right)} ${afterwards}`);
+  const mended: CorrectionHint = (wrong, right) =>
+    verbatim(cmd`belt ${path} ${withFlag(own, wrong, right)} ${afterwards}`);
   if (own.includes('--help') || own.includes('-h')) {
     return { help: true, flags: {} as GlobalFlags, args: { rest: [] } as never };
   }
@@ -139,7 +146,7 @@ async function readFlags(
   command: CommandSpec,
   own: readonly string[],
   usage: (message: string) => BeltError,
-  mended: Correct | null,
+  mended: CorrectionHint | null,
 ): Promise<Words> {
   refuseValues(own, { ...command.options, ...GLOBAL_OPTIONS }, usage);
   const parser = (await configured(command)).fail((message, error) => {
@@ -216,7 +223,7 @@ function checkOptions(
   command: CommandSpec,
   known: readonly string[],
   usage: (message: string) => BeltError,
-  mended: Correct | null,
+  mended: CorrectionHint | null,
   asWord: (flag: string, value: string) => Hint | null,
 ): void {
   const specs: OptionSpecs = { ...command.options, ...GLOBAL_OPTIONS };
@@ -250,7 +257,7 @@ function camel(name: string): string {
 }
 
 /** Whether words are missing besides, so that the line would be wrong with its flags put right. */
-function lacks({ positionals, isWhole }: CommandSpec, given: Words): boolean {
+function lacks({ positionals, hasRequiredArgs: isWhole }: CommandSpec, given: Words): boolean {
   const needed = Object.values(positionals).filter((kind) => kind === 'one' || kind === 'many').length;
   return given._.length < needed || isWhole?.(given, given._) === false;
 }

@@ -101,7 +101,7 @@ const ALIASES: Readonly<Record<string, string | null>> = {
 };
 
 /** Destructive docker subcommands and flags. */
-const ENDS = /^(rm|remove|prune|kill|stop|down|leave|rollback|update|scale|demote|--force|-f)$/;
+const DESTRUCTIVE_DOCKER_ARG = /^(rm|remove|prune|kill|stop|down|leave|rollback|update|scale|demote|--force|-f)$/;
 
 interface CommandMatch {
   readonly path: string;
@@ -118,13 +118,13 @@ export function unknownCommand(
   entries: readonly CommandEntry[],
 ): BeltError {
   const words = typed.join(' ');
-  const near = closestCommand(words, after, entries);
-  if (near === null)
+  const match = closestCommand(words, after, entries);
+  if (match === null)
     return new BeltError('usage', `Unknown command '${words}'`, { hint: cmd`belt ${typed.slice(0, -1)} --help` });
-  const [first = '', ...others] = near.after;
-  const isBare = near.path === 'exec' && others.length > 0 && !/^-/.test(first) && !others.includes('--');
-  const hint = verbatim(cmd`belt ${near.path.split(' ')} ${isBare ? [first, '--', ...others] : near.after}`);
-  return new BeltError('usage', `Unknown command '${words}'. Did you mean '${near.path}'?`, { hint });
+  const [first = '', ...others] = match.after;
+  const lacksSeparator = match.path === 'exec' && others.length > 0 && !/^-/.test(first) && !others.includes('--');
+  const hint = verbatim(cmd`belt ${match.path.split(' ')} ${lacksSeparator ? [first, '--', ...others] : match.after}`);
+  return new BeltError('usage', `Unknown command '${words}'. Did you mean '${match.path}'?`, { hint });
 }
 
 function closestCommand(
@@ -145,32 +145,41 @@ function closestCommand(
   if (alias?.startsWith('docker '))
     return {
       path: alias,
-      after: after.some((word) => ENDS.test(word)) || ENDS.test(typed.split(' ')[1] ?? '') ? ['--help'] : after,
+      after:
+        after.some((word) => DESTRUCTIVE_DOCKER_ARG.test(word)) ||
+        DESTRUCTIVE_DOCKER_ARG.test(typed.split(' ')[1] ?? '')
+          ? ['--help']
+          : after,
     };
   if (alias !== undefined) return { path: alias, after };
   const paths = entries.map(({ path }) => path);
-  if (!typed.includes(' ')) return nearFirst(typed, after, paths);
-  return ends(typed.split(' ')[1]) ? null : harmless(typed, after, paths);
+  if (!typed.includes(' ')) return correctFirstWord(typed, after, paths);
+  return isDestructiveVerb(typed.split(' ')[1]) ? null : closestSafeCommand(typed, after, paths);
 }
 
 /** Whether the verb is destructive elsewhere. Such a verb is not a typo of a harmless one. */
-function ends(verb = ''): boolean {
+function isDestructiveVerb(verb = ''): boolean {
   return DESTRUCTIVE.has(verb) || (Object.hasOwn(ALIASES, verb) && ALIASES[verb] === null);
 }
 
 /** Corrects the first word to the closest command or group, then the second word within that group. */
-function nearFirst(word: string, after: readonly string[], all: readonly string[]): CommandMatch | null {
-  const near = closest(word, [...new Set(all.map((path) => path.split(' ')[0] ?? ''))]);
-  if (near === null) return null;
-  const inGroup = all.filter((path) => path.startsWith(`${near} `));
+function correctFirstWord(word: string, after: readonly string[], all: readonly string[]): CommandMatch | null {
+  const match = closest(word, [...new Set(all.map((path) => path.split(' ')[0] ?? ''))]);
+  if (match === null) return null;
+  const inGroup = all.filter((path) => path.startsWith(`${match} `));
   const [second, ...rest] = after;
-  if (inGroup.length === 0 || (second === undefined && all.includes(near))) return harmless(near, after, all);
-  if (second === undefined || second.startsWith('-') || ends(second)) return { path: near, after: ['--help'] };
-  return harmless(`${near} ${second}`, rest, inGroup) ?? (all.includes(near) ? harmless(near, after, all) : null);
+  if (inGroup.length === 0 || (second === undefined && all.includes(match)))
+    return closestSafeCommand(match, after, all);
+  if (second === undefined || second.startsWith('-') || isDestructiveVerb(second))
+    return { path: match, after: ['--help'] };
+  return (
+    closestSafeCommand(`${match} ${second}`, rest, inGroup) ??
+    (all.includes(match) ? closestSafeCommand(match, after, all) : null)
+  );
 }
 
 /** The command closest to `typed`, or null if there is none or it is destructive. */
-function harmless(typed: string, after: readonly string[], known: readonly string[]): CommandMatch | null {
-  const near = known.includes(typed) ? typed : closest(typed, known);
-  return near === null || DESTRUCTIVE.has(near) ? null : { path: near, after };
+function closestSafeCommand(typed: string, after: readonly string[], known: readonly string[]): CommandMatch | null {
+  const match = known.includes(typed) ? typed : closest(typed, known);
+  return match === null || DESTRUCTIVE.has(match) ? null : { path: match, after };
 }

@@ -6,35 +6,35 @@ import type { Hint } from '../../hint.ts';
 import { verbatim } from '../../workspace/hints/command-line.ts';
 
 /** Builds a hint with the typed command, with one argument replaced. */
-export type Correct = (wrong: string, right: string) => Hint;
+export type CorrectionHint = (invalid: string, replacement: string) => Hint;
 
 /** Throws `usage` for Docker's `exec -it NAME bash`, and suggests `belt ssh`. */
-export function refuseTerminal(own: readonly string[], rest: readonly string[]): void {
-  const wrong = own.find((word) => /^-(it?|ti?)$/.test(word));
-  if (wrong === undefined) return;
-  const hint = verbatim(cmd`belt ssh -t ${own.filter((word) => word !== wrong)} ${rest}`);
-  throw new BeltError('usage', `Unknown flag '${wrong}'. Use belt ssh for an interactive terminal.`, { hint });
+export function refuseTerminal(args: readonly string[], rest: readonly string[]): void {
+  const invalid = args.find((word) => /^-(it?|ti?)$/.test(word));
+  if (invalid === undefined) return;
+  const hint = verbatim(cmd`belt ssh -t ${args.filter((word) => word !== invalid)} ${rest}`);
+  throw new BeltError('usage', `Unknown flag '${invalid}'. Use belt ssh for an interactive terminal.`, { hint });
 }
 
 /** Throws `usage` for `-json` and `-out`, which yargs would read as several flags. */
 export function refuseOneDash(
-  own: readonly string[],
+  args: readonly string[],
   specs: OptionSpecs,
   usage: (message: string) => BeltError,
-  correct: Correct | null,
+  correct: CorrectionHint | null,
 ): void {
   const letters = Object.values(specs).flatMap(({ alias = [] }) => alias);
-  for (const [at, word] of own.entries()) {
+  for (const [at, word] of args.entries()) {
     const name = /^-([a-z][a-z-]+)$/i.exec(word)?.[1]?.toLowerCase() ?? '';
     // `-512mb` is a size with a stray dash, unless it is the value of a flag.
-    const isSize = /^-\d+[a-z]/i.test(word) && !own[at - 1]?.startsWith('-');
+    const isSize = /^-\d+[a-z]/i.test(word) && !args[at - 1]?.startsWith('-');
     if (!isSize && !Object.hasOwn(specs, name)) {
       if ([...name].every((letter) => letters.includes(letter))) continue;
       throw usage(`Unknown flag '${word}'`);
     }
-    const right = isSize ? word.slice(1) : `--${name}`;
-    const message = `Unknown flag '${word}'. Did you mean '${right}'?`;
-    throw correct === null ? usage(message) : new BeltError('usage', message, { hint: correct(word, right) });
+    const replacement = isSize ? word.slice(1) : `--${name}`;
+    const message = `Unknown flag '${word}'. Did you mean '${replacement}'?`;
+    throw correct === null ? usage(message) : new BeltError('usage', message, { hint: correct(word, replacement) });
   }
 }
 
@@ -43,23 +43,24 @@ export function refuseOneDash(
  * closest to `--nowait` is its opposite.
  */
 export function refuseNegatedFlag(
-  own: readonly string[],
+  args: readonly string[],
   specs: OptionSpecs,
   usage: (message: string) => BeltError,
-  correct: Correct | null,
+  correct: CorrectionHint | null,
 ): void {
   const switches = Object.keys(specs).filter((name) => specs[name]?.type === 'boolean');
-  const plain = (name: string): string => name.toLowerCase().replaceAll(/[-_]/g, '');
-  for (const word of own) {
+  const normalize = (name: string): string => name.toLowerCase().replaceAll(/[-_]/g, '');
+  for (const word of args) {
     const [, dash, name = ''] = /^--no(-?)([\w-]+)/i.exec(word) ?? [];
     if (dash === undefined || switches.includes(dash === '' ? word.slice(2) : name)) continue;
-    const near = switches.find((one) => plain(one) === plain(name)) ?? (dash === '' ? null : closest(name, switches));
+    const suggestion =
+      switches.find((one) => normalize(one) === normalize(name)) ?? (dash === '' ? null : closest(name, switches));
     // `--nodes` is not a negation.
-    if (near === null && dash === '') continue;
-    const message = `Unknown flag '${word}'${near === null ? '' : `. Did you mean '--no-${near}'?`}`;
-    throw near === null || correct === null
+    if (suggestion === null && dash === '') continue;
+    const message = `Unknown flag '${word}'${suggestion === null ? '' : `. Did you mean '--no-${suggestion}'?`}`;
+    throw suggestion === null || correct === null
       ? usage(message)
-      : new BeltError('usage', message, { hint: correct(word, `--no-${near}`) });
+      : new BeltError('usage', message, { hint: correct(word, `--no-${suggestion}`) });
   }
 }
 
@@ -67,18 +68,22 @@ export function refuseNegatedFlag(
 export function flagAsAssignment(
   { path }: CommandEntry,
   { positionals, options }: CommandSpec,
-  own: readonly string[],
+  args: readonly string[],
   flag: string,
   value: string,
 ): Hint | null {
-  const carrier = ['define', 'filter'].find((name) => Object.hasOwn(options, name));
-  const lead = Object.hasOwn(positionals, 'assignments') ? [] : carrier === undefined ? null : [`--${carrier}`];
-  if (lead === null || value === '' || !flag.startsWith('--')) return null;
-  const key = flag.slice(2).replaceAll('-', carrier === 'filter' ? '-' : '_');
-  const word = [...lead, `${key}=${/token|secret|password/.test(key) ? '-' : value}`];
-  const words = own.flatMap((one, at) => {
+  const assignmentFlag = ['define', 'filter'].find((name) => Object.hasOwn(options, name));
+  const prefix = Object.hasOwn(positionals, 'assignments')
+    ? []
+    : assignmentFlag === undefined
+      ? null
+      : [`--${assignmentFlag}`];
+  if (prefix === null || value === '' || !flag.startsWith('--')) return null;
+  const key = flag.slice(2).replaceAll('-', assignmentFlag === 'filter' ? '-' : '_');
+  const word = [...prefix, `${key}=${/token|secret|password/.test(key) ? '-' : value}`];
+  const words = args.flatMap((one, at) => {
     if (one === flag || one === `${flag}=${value}`) return word;
-    return own[at - 1] === flag && one === value ? [] : one;
+    return args[at - 1] === flag && one === value ? [] : one;
   });
   return verbatim(cmd`belt ${path.split(' ')} ${words}`);
 }

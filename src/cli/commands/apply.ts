@@ -44,8 +44,8 @@ async function applyAndShow(ctx: Context, args: ApplyArgs, edit?: Edit, resumes:
     ui.line(`Cluster ${plan.cluster} matches the cluster file`);
     showServices(ui, services);
   });
-  for (const line of new Set(plan.configuration.flatMap(({ next }) => next ?? [])))
-    ctx.ui.note(`To update existing machines, run: ${line}`);
+  for (const followUp of new Set(plan.configuration.flatMap(({ next }) => next ?? [])))
+    ctx.ui.note(`To update existing machines, run: ${followUp}`);
 }
 
 export const command = defineCommand({

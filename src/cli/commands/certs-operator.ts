@@ -1,5 +1,5 @@
 /** `belt certs operator [NAME]`: a certificate for another operator, a fresh one for oneself, or the end of one. */
-import { issueCertificate, readOther, revokeOperator } from '../../operations/certs/operators.ts';
+import { issueCertificate, readOtherOperator, revokeOperator } from '../../operations/certs/operators.ts';
 import { minuteOf } from '../output/document.ts';
 import { defineCommand } from '../command.ts';
 import { DRY_RUN, flag, oneOf, text } from '../options.ts';
@@ -18,7 +18,7 @@ export const revocation = defineCommand({
   options: DRY_RUN,
   examples: ['belt certs revoke alice'],
   run(ctx, { name }) {
-    readOther(ctx, { named: name, out: undefined, revoke: true, role: 'operator' });
+    readOtherOperator(ctx, { named: name, out: undefined, revoke: true, role: 'operator' });
     return revokeNamed(ctx, name);
   },
 });
@@ -40,7 +40,7 @@ export const command = defineCommand({
     'belt certs operator bob --role reader',
   ],
   async run(ctx, { name: named, out, revoke, role }) {
-    const other = readOther(ctx, { named, out, revoke, role });
+    const other = readOtherOperator(ctx, { named, out, revoke, role });
     if (revoke && named !== undefined) return revokeNamed(ctx, named);
     propose(ctx, stepOn('update', [named ?? ctx.clusterName], `issue a certificate with the role ${role}`));
     const issued = await issueCertificate(ctx, other);

@@ -11,7 +11,7 @@ export const command = defineCommand({
   examples: ["belt certs renew 'node[1:10]'"],
   async run(ctx, args) {
     reportOutcomes(ctx, await renewMachines(ctx, ctx.names(args.ranges)), {
-      act: 'renewed',
+      pastTense: 'renewed',
       line: ({ certificateExpires: until }) => `renewed until ${until == null ? '?' : minuteOf(until)}`,
       fields: (renewed) => ({ notAfter: renewed?.certificateExpires ?? null }),
     });

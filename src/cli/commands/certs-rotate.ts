@@ -8,7 +8,7 @@ import { defineCommand } from '../command.ts';
 import { DRY_RUN, textOr } from '../options.ts';
 import { showPreview } from '../views/steps.ts';
 import { tryUpdatingController } from '../../operations/controller/install-controller.ts';
-import { resealSchedule } from '../../operations/recovery/schedule-backups.ts';
+import { reencryptSchedule } from '../../operations/recovery/schedule-backups.ts';
 import { warnOfEndingTokens } from '../../operations/tokens/manage-tokens.ts';
 
 export const command = defineCommand({
@@ -19,7 +19,11 @@ export const command = defineCommand({
     await warnOfEndingTokens(ctx);
     if (args['dry-run']) return showPreview(ctx, await previewRotation(ctx));
     const status = await rotateAuthority(ctx, timeoutMs);
-    for (const problem of [await resealSchedule(ctx), await tryRenewingExporter(ctx), await tryUpdatingController(ctx)])
+    for (const problem of [
+      await reencryptSchedule(ctx),
+      await tryRenewingExporter(ctx),
+      await tryUpdatingController(ctx),
+    ])
       if (problem !== null) ctx.ui.warn(problem, 'agent_problem');
     const left = rotationLeft(status, (name) => ctx.cluster().state.machines[name]?.driver);
     ctx.ui.report(status, (ui) => {

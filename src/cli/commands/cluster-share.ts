@@ -19,28 +19,28 @@ export const exportFile = defineCommand({
     name: text('Name of the operator to issue a certificate for (default: the file name)'),
     'with-keys': flag('Include the CA, SSH, backup and cloud keys, which cannot be revoked'),
   },
-  isWhole: ({ script }, words) => script === true || words.length > 0,
+  hasRequiredArgs: ({ script }, args) => script === true || args.length > 0,
   examples: [
     'belt cluster export alice.age --to age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p',
     'belt cluster export - --name bob --to age1… --with-keys > bob.age',
   ],
-  async run(ctx, { file: named, script, to = [], name, 'with-keys': withKeys }) {
-    if (script) return ctx.ui.raw('stdout', await exportScript(ctx, named));
-    const { file, wish } = await readExport(ctx, { file: named, to, name, withKeys });
-    const { sealed, ...said } = await exportCluster(ctx, wish);
-    if (file === null) ctx.ui.raw('stdout', sealed);
+  async run(ctx, { file: fileArg, script, to = [], name, 'with-keys': withKeys }) {
+    if (script) return ctx.ui.raw('stdout', await exportScript(ctx, fileArg));
+    const { file, request } = await readExport(ctx, { file: fileArg, to, name, withKeys });
+    const { encrypted, ...summary } = await exportCluster(ctx, request);
+    if (file === null) ctx.ui.raw('stdout', encrypted);
     else {
-      await writeBackup(ctx, file, sealed);
-      ctx.ui.report({ cluster: ctx.clusterName, file, ...said }, (ui) => {
-        const until = minuteOf(said.notAfter);
+      await writeBackup(ctx, file, encrypted);
+      ctx.ui.report({ cluster: ctx.clusterName, file, ...summary }, (ui) => {
+        const until = minuteOf(summary.notAfter);
         ui.text(
-          `Exported ${counted(said.machines, 'machine')} to ${file} for operator ${said.operator}, valid until ${until}`,
+          `Exported ${counted(summary.machines, 'machine')} to ${file} for operator ${summary.operator}, valid until ${until}`,
         );
       });
     }
-    if (said.leftOut.length > 0)
-      ctx.ui.note(`Not included: ${said.leftOut.join(', ')}. Use --with-keys to include secrets.`);
-    ctx.ui.note(`To revoke this access, run: belt certs revoke ${said.operator}`);
+    if (summary.leftOut.length > 0)
+      ctx.ui.note(`Not included: ${summary.leftOut.join(', ')}. Use --with-keys to include secrets.`);
+    ctx.ui.note(`To revoke this access, run: belt certs revoke ${summary.operator}`);
   },
 });
 

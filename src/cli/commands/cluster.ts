@@ -54,7 +54,7 @@ export const update = defineCommand({
       for (const [key, value] of assignments.map((text) => text.split('=', 2)))
         ui.line(`${ctx.clusterName}: ${key} ${value === '' ? 'removed' : 'set'}`);
     });
-    for (const line of next) ctx.ui.note(`To update existing machines, run: ${line}`);
+    for (const command of next) ctx.ui.note(`To update existing machines, run: ${command}`);
   },
 });
 
@@ -63,8 +63,8 @@ export const use = defineCommand({
   positionals: { name: 'one' },
   examples: ['belt cluster use prod'],
   async run(ctx, { name: cluster }) {
-    const isNews = useCluster(ctx, cluster);
-    ctx.ui.report({ cluster }, (ui) => ui.line(`${isNews ? 'Switched to' : 'Already using'} cluster ${cluster}`));
+    const changed = useCluster(ctx, cluster);
+    ctx.ui.report({ cluster }, (ui) => ui.line(`${changed ? 'Switched to' : 'Already using'} cluster ${cluster}`));
   },
 });
 

@@ -5,7 +5,7 @@
 import { BeltError, cmd } from '../../errors.ts';
 import type { CommandEntry } from '../args/command.ts';
 import { type Command, defineCommand } from '../command.ts';
-import { offersFor } from '../args/completion.ts';
+import { completionsFor } from '../args/completion.ts';
 import { type CompletionPorts, knownNames } from '../../operations/cluster/completion-names.ts';
 import { COMPLETION_SCRIPTS, SHELLS, type Shell } from '../args/completion-scripts.ts';
 
@@ -15,7 +15,7 @@ export const answer = async (
   entries: readonly CommandEntry[],
   here: CompletionPorts,
 ): Promise<string> =>
-  (await offersFor(typed, entries, knownNames(here))).map(({ word, summary }) => `${word}\t${summary}\n`).join('');
+  (await completionsFor(typed, entries, knownNames(here))).map(({ word, summary }) => `${word}\t${summary}\n`).join('');
 
 /** The command over the list of all of them, itself among them. */
 export const completionOf = (entries: readonly CommandEntry[]): Command =>

@@ -9,7 +9,7 @@ import { localFileHint } from '../../operations/docker/local-files.ts';
 import { combinedExit, exitCodeOf } from '../../ssh/exit-code.ts';
 import { defineCommand } from '../command.ts';
 import type { Context } from '../command-context.ts';
-import { byMachine, exitOf, ownStreams, warnAboutUnreachable } from '../run-on-machines.ts';
+import { byMachine, exitOf, processStreams, warnAboutUnreachable } from '../run-on-machines.ts';
 
 export const command = defineCommand({
   examples: [
@@ -29,7 +29,7 @@ export const command = defineCommand({
       return combinedExit(outcomes.map((outcome) => (outcome.ok ? exitCodeOf(outcome.value) : null)));
     }
     return exitOf(ctx, async () => {
-      const status = await dockerOnOne(ctx, words, first, ownStreams(), byMachine(ctx, names));
+      const status = await dockerOnOne(ctx, words, first, processStreams(), byMachine(ctx, names));
       const missed = exitCodeOf(status) === 0 ? null : localFileHint(words, first.name, ctx.ports.cwd);
       if (missed !== null) ctx.ui.note(missed);
       return status;

@@ -9,7 +9,7 @@ export const command = defineCommand({
   options: { concurrency: numberOr(50, 'Number of machines to run on at once') },
   examples: ["belt exec 'node[1:4]' -- uptime", "belt exec 'node[1:4]' -- 'df -h / | tail -1'"],
   async run(ctx, args) {
-    const { line, atOnce } = readExec(ctx, args);
+    const { remoteCommand: line, concurrency: atOnce } = readExec(ctx, args);
     return runAndPrint(ctx, ctx.names(args.ranges), () => line, atOnce);
   },
 });

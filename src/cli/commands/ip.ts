@@ -1,5 +1,5 @@
 /** `belt ip RANGE`: addresses, one a line, in the order of the names. */
-import { addressesLeft, machineAddresses } from '../../operations/machines/machine-addresses.ts';
+import { missingAddressError, machineAddresses } from '../../operations/machines/machine-addresses.ts';
 import { defineCommand } from '../command.ts';
 import { flag } from '../options.ts';
 
@@ -13,7 +13,7 @@ export const command = defineCommand({
       rows.map(({ address: _, ...row }) => row),
       (ui) => rows.forEach(({ address }) => ui.line(address ?? '-')),
     );
-    const error = addressesLeft(rows, args.private);
+    const error = missingAddressError(rows, args.private);
     if (error !== null) throw error;
   },
 });

@@ -1,5 +1,5 @@
 /** `belt logs RANGE` prints the logs of agents, engines or other systemd units, by machine. */
-import { agentLogs, isReader, type LogRequest, logLines } from '../../operations/remote/machine-logs.ts';
+import { agentLogs, isReader, type LogRequest, logCommandBuilder } from '../../operations/remote/machine-logs.ts';
 import { cmd } from '../../hint.ts';
 import { type Command, defineCommand } from '../command.ts';
 import { refuseJsonWith } from '../until-interrupted.ts';
@@ -30,5 +30,5 @@ export async function showLogs(
   const names = ctx.names(args.ranges);
   // A read-only operator has no SSH key, so the logs come from the agents.
   if (isReader(ctx)) return agentLogs(ctx, names, args, byMachine(ctx, names, true));
-  return runAndPrint(ctx, names, logLines(ctx, names, args), CONCURRENCY, true);
+  return runAndPrint(ctx, names, logCommandBuilder(ctx, names, args), CONCURRENCY, true);
 }

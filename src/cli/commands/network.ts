@@ -3,12 +3,12 @@ import { EXIT } from '../../errors.ts';
 import { applyNetwork } from '../../operations/network/apply-network.ts';
 import { migrateNetwork } from '../../operations/network/migrate-network.ts';
 import { rotateKeys } from '../../operations/network/rotate-keys.ts';
-import { tryPaths } from '../../operations/network/check-flows.ts';
+import { checkFlows } from '../../operations/network/check-flows.ts';
 import { requireCluster } from '../../workspace/require-cluster.ts';
 import { planCluster } from '../../workspace/network/network-plan.ts';
 import { defineCommand } from '../command.ts';
-import { changeChoice, DATA_FORCE, DRY_RUN, flag, ROLLING } from '../options.ts';
-import { closedPaths } from '../../operations/network/blocked-flows.ts';
+import { readChangeOptions, DATA_FORCE, DRY_RUN, flag, ROLLING } from '../options.ts';
+import { blockedFlows } from '../../operations/network/blocked-flows.ts';
 import { showPreview, showChanged } from '../views/steps.ts';
 import { showCheck } from '../views/network-check.ts';
 import { networkDocument } from '../../planning/network/document.ts';
@@ -21,9 +21,9 @@ export const command = defineCommand({
   async run(ctx, { check }) {
     const cluster = requireCluster(ctx);
     if (check) {
-      const report = await tryPaths(ctx);
+      const report = await checkFlows(ctx);
       showCheck(ctx.ui, report);
-      return closedPaths(report).length + report.silent.length === 0 ? EXIT.done : EXIT.partly;
+      return blockedFlows(report).length + report.silent.length === 0 ? EXIT.done : EXIT.partly;
     }
     const { plan, firewalls } = await planCluster(ctx, cluster.state);
     return ctx.ui.report(networkDocument(plan), (ui) => {
@@ -62,7 +62,7 @@ export const migrate = defineCommand({
   positionals: { to: 'one' },
   options: { ...ROLLING, ...DATA_FORCE },
   examples: ['belt network migrate mesh --dry-run', 'belt network migrate private'],
-  run: async (ctx, args) => showChanged(ctx, await migrateNetwork(ctx, args, changeChoice(args))),
+  run: async (ctx, args) => showChanged(ctx, await migrateNetwork(ctx, args, readChangeOptions(args))),
 });
 
 export const rotate = defineCommand({

@@ -8,7 +8,7 @@ import { reportDone } from '../views/outcomes.ts';
 const FORCE = { ...QUORUM_LOSS, force: flag('Same as --allow-quorum-loss') } as const;
 
 /** Defines a power command with no options of its own. */
-const plain = (action: 'start' | 'kill', pastTense: string) =>
+const powerCommand = (action: 'start' | 'kill', pastTense: string) =>
   defineCommand({
     positionals: { ranges: 'many' },
     options: { ...DRY_RUN, ...FORCE },
@@ -18,9 +18,9 @@ const plain = (action: 'start' | 'kill', pastTense: string) =>
     },
   });
 
-export const start = plain('start', 'started');
+export const start = powerCommand('start', 'started');
 /** Forces machines off, like a power failure. */
-export const kill = plain('kill', 'killed');
+export const kill = powerCommand('kill', 'killed');
 
 /** Shuts machines down cleanly. */
 export const stop = defineCommand({

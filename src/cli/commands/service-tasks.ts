@@ -5,14 +5,14 @@ import { runTask } from '../../operations/services/run-task.ts';
 import { defineCommand } from '../command.ts';
 import { DATA_LOSS, DRY_RUN } from '../options.ts';
 import { ATTACH, HEALTH_WAIT, healthWait } from '../requests/service-options.ts';
-import { ownStreams } from '../run-on-machines.ts';
+import { processStreams } from '../run-on-machines.ts';
 
 export const run = defineCommand({
   positionals: { target: 'one' },
   options: { ...ATTACH, ...DRY_RUN, ...DATA_LOSS },
   examples: ['belt service run web -- ./manage.py clearsessions', 'belt service run -it web -- sh'],
   run: (ctx, { target, rest: command, interactive, tty, user }) =>
-    runTask(ctx, { target, command, interactive, tty, user }, ownStreams()),
+    runTask(ctx, { target, command, interactive, tty, user }, processStreams()),
 });
 
 export const forward = defineCommand({

@@ -6,10 +6,10 @@ import { withEngines } from '../../operations/services/require-engines.ts';
 import { type LogLine, readServiceLogs } from '../../operations/services/service-logs.ts';
 import { shortImage } from '../../planning/stacks/diff.ts';
 import { parseDuration } from '../../workspace/duration.ts';
-import { typedNumber } from '../../workspace/parse-number.ts';
+import { integerFlag } from '../../workspace/parse-number.ts';
 import { defineCommand } from '../command.ts';
 import { flag, numberOr, text } from '../options.ts';
-import { ownStreams } from '../run-on-machines.ts';
+import { processStreams } from '../run-on-machines.ts';
 import { refuseJsonWith } from '../until-interrupted.ts';
 import { LIST, showList } from '../views/list.ts';
 import { isJob, modeOf, STACK_LABEL } from '../../planning/docker/objects.ts';
@@ -102,7 +102,7 @@ export const logs = defineCommand({
     const request = {
       target,
       follow,
-      lines: typedNumber(lines, 'lines', 100_000, 100),
+      lines: integerFlag(lines, 'lines', 100_000, 100),
       sinceMs: since === undefined ? null : parseDuration(since, 'since'),
     };
     const collected: LogLine[] = [];
@@ -129,6 +129,6 @@ export const exec = defineCommand({
   run(ctx, { target, rest: command, interactive, tty, user }) {
     if (command.length === 0)
       throw new BeltError('usage', 'Missing COMMAND after --', { hint: cmd`belt service exec -it ${target} -- sh` });
-    return execInService(ctx, { target, command, interactive, tty, user }, ownStreams());
+    return execInService(ctx, { target, command, interactive, tty, user }, processStreams());
   },
 });

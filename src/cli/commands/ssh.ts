@@ -2,7 +2,7 @@
 import { shellOn } from '../../operations/remote/open-shell.ts';
 import { defineCommand } from '../command.ts';
 import { flag } from '../options.ts';
-import { exitOf, ownStreams } from '../run-on-machines.ts';
+import { exitOf, processStreams } from '../run-on-machines.ts';
 
 export const command = defineCommand({
   positionals: { name: 'one' },
@@ -12,7 +12,7 @@ export const command = defineCommand({
     // As ssh(1), which reads it behind the host too.
     const isBehind = rest[0] === '-t';
     const words = isBehind ? rest.slice(1) : rest;
-    const shell = await shellOn(ctx, name, words, ownStreams(), { tty: tty || isBehind });
+    const shell = await shellOn(ctx, name, words, processStreams(), { tty: tty || isBehind });
     return exitOf(ctx, shell.run);
   },
 });

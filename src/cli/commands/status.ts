@@ -18,9 +18,9 @@ export const command = defineCommand({
     const wanted = wait === undefined ? null : parseWait(wait);
     const timeoutMs = parseDuration(timeout, 'timeout');
     const asked = ranges.length === 0 ? null : ctx.names(ranges);
-    const { machines, arrived } =
+    const { machines, isMet: arrived } =
       wanted === null
-        ? { machines: await fetchMachines(ctx, asked), arrived: true }
+        ? { machines: await fetchMachines(ctx, asked), isMet: true }
         : await awaitMachines(ctx, asked, wanted, timeoutMs);
     const rows = STATUSES.map((status) => {
       const names = machines.filter((machine) => machine.status === status).map(({ name }) => name);

@@ -54,7 +54,14 @@ export const command = defineCommand({
       ),
     );
     const file = named === '-' ? null : newBackupFile(ctx, named); // `-` is stdout, as everywhere.
-    const { sealed, backup, quorum, failure, volumeFailure, warnings } = await backUpSwarm(ctx, {
+    const {
+      encrypted: sealed,
+      backup,
+      quorum,
+      failure,
+      volumeFailure,
+      warnings,
+    } = await backUpSwarm(ctx, {
       recipients,
       cold: schedule.cold,
       images,

@@ -1,5 +1,10 @@
 /** `belt swarm drain|activate RANGE` moves tasks to other nodes, or lets nodes receive tasks again. */
-import { activate as activateNodes, drain, type Moved, planToDrain } from '../../operations/tasks/drain.ts';
+import {
+  activate as activateNodes,
+  drain,
+  type AvailabilityChange,
+  planToDrain,
+} from '../../operations/tasks/drain.ts';
 import { parseDuration } from '../../workspace/duration.ts';
 import { defineCommand } from '../command.ts';
 import type { Context } from '../command-context.ts';
@@ -21,7 +26,7 @@ export const command = defineCommand({
       const { steps, warnings } = await planToDrain(ctx, names, args.surge, args['move-volumes']);
       return showSteps(ctx, steps, warnings);
     }
-    showMoved(
+    showAvailability(
       ctx,
       await drain(ctx, names, { timeoutMs, surge: args.surge, moveVolumes: args['move-volumes'] }),
       'drained',
@@ -33,11 +38,11 @@ export const activate = defineCommand({
   positionals: { ranges: 'many' },
   options: DRY_RUN,
   examples: ["belt swarm activate 'node[1:3]'"],
-  run: async (ctx, { ranges }) => showMoved(ctx, await activateNodes(ctx, ctx.names(ranges)), 'active'),
+  run: async (ctx, { ranges }) => showAvailability(ctx, await activateNodes(ctx, ctx.names(ranges)), 'active'),
 });
 
-function showMoved(ctx: Context, moved: readonly Moved[], is: string): void {
-  ctx.ui.report(moved, (ui) => {
-    for (const { name, changed } of moved) ui.line(`${name}: ${is}${changed ? '' : ' already'}`);
+function showAvailability(ctx: Context, changes: readonly AvailabilityChange[], state: string): void {
+  ctx.ui.report(changes, (ui) => {
+    for (const { name, changed } of changes) ui.line(`${name}: ${state}${changed ? '' : ' already'}`);
   });
 }

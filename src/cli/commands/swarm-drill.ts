@@ -14,17 +14,17 @@ export const command = defineCommand({
   },
   examples: ['belt swarm drill', 'belt swarm drill --lose managers --json', 'belt swarm drill swarm2k.age'],
   async run(ctx, { file = 'latest', identity, force, lose = 'all' }) {
-    const drilled = await drillSwarm(ctx, { backup: file, identity, lose, force });
-    const { backup, takenAt, rpoSeconds, rtoSeconds, restored, nodes, holds, differs } = drilled;
-    ctx.ui.report(drilled, (ui) => {
+    const result = await drillSwarm(ctx, { backup: file, identity, lose, force });
+    const { backup, takenAt, rpoSeconds, rtoSeconds, restored, nodes, holds, differs } = result;
+    ctx.ui.report(result, (ui) => {
       ui.text(
         `Restored ${restored} of ${counted(nodes, 'node')} from ${backup} (taken ${takenAt}) in a temporary local cluster.`,
       );
       ui.text(`Changes of the last ${rpoSeconds} s would be lost (RPO).`);
       ui.text(`This simulation took ${rtoSeconds} s. A real recovery also creates machines and takes minutes.`);
-      const parts = Object.entries(holds ?? {}).map(([what, count]) => counted(count, what.slice(0, -1)));
+      const parts = Object.entries(holds ?? {}).map(([kind, count]) => counted(count, kind.slice(0, -1)));
       if (parts.length > 0) ui.text(`Docker's Swarm state is readable (${parts.join(', ')}). No service was started.`);
-      for (const warning of drilled.warnings) ui.text(warning);
+      for (const warning of result.warnings) ui.text(warning);
       for (const one of differs) ui.line(one);
     });
     if (differs.length > 0)

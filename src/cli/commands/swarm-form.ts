@@ -1,6 +1,6 @@
 /** `belt swarm init NAME`, `belt swarm form M/D RANGE`: one manager, or those of a topology by their datacenters. */
 import { formSwarm, previewForm } from '../../operations/nodes/form-swarm.ts';
-import { beginSwarm } from '../../operations/nodes/init-swarm.ts';
+import { initializeSwarm } from '../../operations/nodes/init-swarm.ts';
 import { SAYS } from '../../swarm/nodes/form.ts';
 import { parseTopology } from '../../planning/topology/parse.ts';
 import { defineCommand } from '../command.ts';
@@ -26,7 +26,7 @@ export const init = defineCommand({
   options: { ...DRY_RUN, ...RESET },
   examples: ['belt swarm init mg0'],
   async run(ctx, { name, reset, anew }) {
-    const { already } = await beginSwarm(ctx, name, reset || anew);
+    const { already } = await initializeSwarm(ctx, name, reset || anew);
     ctx.ui.report({ name, already }, (ui) => ui.line(`${name}: ${SAYS[already ? 'already' : 'made']}`));
   },
 });

@@ -16,7 +16,7 @@ export const command = defineCommand({
       ...unset.map((key) => `removed ${key}`),
     ].join(', ');
     reportOutcomes(ctx, outcomes, {
-      act: 'labeled',
+      pastTense: 'labeled',
       line: ({ changed }) => `${said}${changed ? '' : ' (unchanged)'}`,
       fields: (done) => ({ changed: done?.changed ?? null, set, unset }),
     });

@@ -20,7 +20,7 @@ export const command = defineCommand({
     const names = ctx.names(args.ranges, { refuseFiles: { force: args.force } });
     if (args['dry-run']) return showPreview(ctx, await previewLeave(ctx, names, args));
     reportOutcomes(ctx, await leaveSwarm(ctx, names, args), {
-      act: 'removed from the swarm',
+      pastTense: 'removed from the swarm',
       line: ({ note }) => note,
       fields: (left) => ({ changed: left?.changed ?? null, note: left?.note ?? null }),
     });

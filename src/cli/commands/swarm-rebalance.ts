@@ -12,25 +12,25 @@ export const command = defineCommand({
   async run(ctx, args) {
     const dryRun = args['dry-run'];
     const timeoutMs = parseDuration(args.timeout, 'timeout');
-    const spread = await rebalance(ctx, args.services, { dryRun, timeoutMs });
+    const results = await rebalance(ctx, args.services, { dryRun, timeoutMs });
     if (!dryRun)
       propose(
         ctx,
         stepOn(
           'update',
-          spread.map(({ service }) => service),
+          results.map(({ service }) => service),
           'spread the tasks',
         ),
       );
-    ctx.ui.report(spread, (ui) => {
-      if (spread.length === 0) ui.line('All services are balanced');
-      for (const { service, most, fewest, why } of spread) {
-        const was = `${fewest} to ${most} tasks per node`;
+    ctx.ui.report(results, (ui) => {
+      if (results.length === 0) ui.line('All services are balanced');
+      for (const { service, most, fewest, why } of results) {
+        const distribution = `${fewest} to ${most} tasks per node`;
         ui.text(
-          `${service}: ${was}, ${why === null ? `${dryRun ? 'would be ' : ''}rebalanced` : `skipped because it ${why}`}`,
+          `${service}: ${distribution}, ${why === null ? `${dryRun ? 'would be ' : ''}rebalanced` : `skipped because it ${why}`}`,
         );
       }
-      const changed = spread.filter(({ why }) => why === null).map(({ service }) => service);
+      const changed = results.filter(({ why }) => why === null).map(({ service }) => service);
       if (changed.length > 0)
         ui.note(
           `docker service rollback ${dryRun ? 'would no longer be able to' : 'can no longer'} undo the last update of ${changed.join(', ')}`,

@@ -2,7 +2,7 @@
 import { removeNodes, replaceNode } from '../../operations/nodes/remove-nodes.ts';
 import { readName } from '../../workspace/ranges.ts';
 import { defineCommand } from '../command.ts';
-import { changeChoice, DATA_FORCE, DRAINING, DRY_RUN, flag, KEEP_AGENT, MOVE_VOLUMES, text } from '../options.ts';
+import { readChangeOptions, DATA_FORCE, DRAINING, DRY_RUN, flag, KEEP_AGENT, MOVE_VOLUMES, text } from '../options.ts';
 import { showChanged } from '../views/steps.ts';
 
 export const command = defineCommand({
@@ -21,7 +21,7 @@ export const command = defineCommand({
     const { promote: successors, destroy, force, keep } = args;
     const names = ctx.names(args.ranges, { refuseFiles: { force: !destroy } });
     const promote = successors === undefined ? null : successors === 'auto' ? successors : ctx.names([successors]);
-    return showChanged(ctx, await removeNodes(ctx, { names, promote, destroy, force, keep }, changeChoice(args)));
+    return showChanged(ctx, await removeNodes(ctx, { names, promote, destroy, force, keep }, readChangeOptions(args)));
   },
 });
 
@@ -31,8 +31,8 @@ export const replace = defineCommand({
   options: { ...DRY_RUN, ...DRAINING, ...MOVE_VOLUMES, ...DATA_FORCE },
   examples: ['belt swarm replace mg1 mg3', 'belt swarm replace mg1 mg1'],
   async run(ctx, args) {
-    const one = (text: string): string => readName(ctx, text, 'only one node can be replaced at a time');
-    const request = { old: one(args.old), next: args.new === undefined ? null : one(args.new) };
-    return showChanged(ctx, await replaceNode(ctx, request, changeChoice(args)));
+    const singleName = (text: string): string => readName(ctx, text, 'only one node can be replaced at a time');
+    const request = { old: singleName(args.old), next: args.new === undefined ? null : singleName(args.new) };
+    return showChanged(ctx, await replaceNode(ctx, request, readChangeOptions(args)));
   },
 });

@@ -25,7 +25,7 @@ async function change(ctx: Context, to: RoleChange, args: RoleArgs): Promise<num
   if (args['dry-run']) return showPreview(ctx, await previewRoles(ctx, to, ctx.names(ranges), force));
   const role = to === 'promote' ? 'manager' : 'worker';
   reportOutcomes(ctx, await changeNodeRoles(ctx, to, ctx.names(ranges), force), {
-    act: `${to}d`,
+    pastTense: `${to}d`,
     line: (changed) => `${changed ? 'is now' : 'was already'} a ${role}`,
     fields: (changed) => ({ changed }),
   });
@@ -55,10 +55,10 @@ export const availability = defineCommand({
   options: { ...DRY_RUN, ...DATA_LOSS },
   examples: ["belt swarm availability drain 'mg[0:4]'"],
   async run(ctx, args) {
-    const wanted = readAvailability(args.availability);
-    reportOutcomes(ctx, await changeAvailability(ctx, wanted, ctx.names(args.ranges)), {
-      act: `set to ${wanted}`,
-      line: (changed) => (changed ? wanted : `already ${wanted}`),
+    const requested = readAvailability(args.availability);
+    reportOutcomes(ctx, await changeAvailability(ctx, requested, ctx.names(args.ranges)), {
+      pastTense: `set to ${requested}`,
+      line: (changed) => (changed ? requested : `already ${requested}`),
       fields: (changed) => ({ changed }),
     });
   },

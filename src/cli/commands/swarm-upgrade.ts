@@ -5,7 +5,7 @@ import { upgradeNodes } from '../../operations/upgrade/upgrade-nodes.ts';
 import { checkServices } from '../../operations/services/check-services.ts';
 import { defineCommand } from '../command.ts';
 import { showChanged } from '../views/steps.ts';
-import { DATA_LOSS, changeChoice, flag, ROLLING, text, textOr, QUORUM_LOSS } from '../options.ts';
+import { DATA_LOSS, readChangeOptions, flag, ROLLING, text, textOr, QUORUM_LOSS } from '../options.ts';
 
 export const command = defineCommand({
   positionals: { ranges: 'many' },
@@ -32,7 +32,7 @@ export const command = defineCommand({
     if (args['move-volumes'] && args.image === undefined)
       throw new BeltError('usage', '--move-volumes requires --image');
     const request = readUpgrade(ctx, args);
-    const changed = await upgradeNodes(ctx, request, changeChoice(args));
+    const changed = await upgradeNodes(ctx, request, readChangeOptions(args));
     return showChanged(ctx, changed, changed.done ? await checkServices(ctx) : null);
   },
 });

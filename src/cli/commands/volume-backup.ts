@@ -9,7 +9,7 @@ import { withOwnRecipient, validateRecipients } from '../../swarm/recovery/backu
 import { EVERY_MS } from '../../swarm-agent/protocol/backup-calls.ts';
 import { parseDuration } from '../../workspace/duration.ts';
 import { requireCluster } from '../../workspace/require-cluster.ts';
-import { typedNumber } from '../../workspace/parse-number.ts';
+import { integerFlag } from '../../workspace/parse-number.ts';
 import { readName } from '../../workspace/ranges.ts';
 import { defineCommand } from '../command.ts';
 import type { Context } from '../command-context.ts';
@@ -37,10 +37,10 @@ export const backup = defineCommand({
     'belt volume backup --every 6h --keep 10 --to s3://backups/shop',
   ],
   async run(ctx, { volumes, every, recipient = [], ...args }) {
-    const keep = args.keep === undefined ? null : typedNumber(args.keep, 'keep', KEEP.max, KEEP.scheduled);
+    const keep = args.keep === undefined ? null : integerFlag(args.keep, 'keep', KEEP.max, KEEP.scheduled);
     const to = args.to === undefined ? null : resolveLocation(ctx, args.to);
     const everyMs = every === undefined || every === 'off' ? null : parseDuration(every, 'every');
-    if (everyMs !== null && everyMs < EVERY_MS.least)
+    if (everyMs !== null && everyMs < EVERY_MS.min)
       throw new BeltError('usage', `--every ${every} is too short: the minimum is 1m`);
     await validateRecipients(recipient);
     const { backupKey } = requireCluster(ctx).files;

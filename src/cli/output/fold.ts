@@ -23,19 +23,19 @@ function foldLine(line: string, columns: number, indent = indentOf(line, columns
 }
 
 function indentOf(line: string, columns: number): number {
-  const lead = /^ */.exec(line)?.[0].length ?? 0;
+  const leadingSpaces = /^ */.exec(line)?.[0].length ?? 0;
   const gap = line.slice(0, columns).lastIndexOf('  ');
   const column = gap + 2;
-  return gap >= 0 && column > lead && column <= columns * 0.6 ? column : lead + 4;
+  return gap >= 0 && column > leadingSpaces && column <= columns * 0.6 ? column : leadingSpaces + 4;
 }
 
 /** Matches a suggested command within a sentence, unless it directly follows the `belt:` prefix. */
-const LINE = /(?<=(?<!^belt): |; | or )belt [a-z][^;,]*/g;
+const SUGGESTED_COMMAND = /(?<=(?<!^belt): |; | or )belt [a-z][^;,]*/g;
 
 /** Wraps text between words at `columns`. Suggested commands stay on one line so that they can be copied. */
 export function foldText(text: string, columns: number | null): string {
   return fold(
-    text.replace(LINE, (line) => line.replaceAll(' ', '\u00a0')),
+    text.replace(SUGGESTED_COMMAND, (line) => line.replaceAll(' ', '\u00a0')),
     columns,
   ).replaceAll('\u00a0', ' ');
 }

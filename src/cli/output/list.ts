@@ -2,7 +2,7 @@
 import { BeltError } from '../../errors.ts';
 import { cellsOf, type Columns } from './table.ts';
 
-export interface ListChoice {
+export interface ListOptions {
   /** `KEY=VALUE` or `KEY!=VALUE`, with `*` as a wildcard. Exact values of one key are alternatives. */
   readonly filter?: readonly string[] | undefined;
   /** The sort key. A trailing `-` reverses the order. */
@@ -21,22 +21,22 @@ interface Entry<Row> {
 export function arrange<Row>(
   entries: readonly Entry<Row>[],
   columns: Columns<Row>,
-  { filter = [], sort, columns: requested }: ListChoice,
+  { filter = [], sort, columns: requested }: ListOptions,
 ): { readonly entries: readonly Entry<Row>[]; readonly columns: Columns<Row> } {
   const read = readerOf(entries, columns);
   const hasLabels = entries.some(({ document }) => 'labels' in document);
   const conditions = filter.flatMap((text) => text.split(',')).map((text) => conditionOf(text, read, hasLabels));
-  const wanted = [...Map.groupBy(conditions, ({ exactKey }, index) => exactKey ?? index).values()];
-  const kept = entries.filter((entry) => wanted.every((anyOf) => anyOf.some(({ holds }) => holds(entry))));
-  const [, key = '', down = ''] = /^(.+?)(-?)$/.exec(sort ?? '') ?? [];
+  const conditionGroups = [...Map.groupBy(conditions, ({ exactKey }, index) => exactKey ?? index).values()];
+  const kept = entries.filter((entry) => conditionGroups.every((anyOf) => anyOf.some(({ test }) => test(entry))));
+  const [, key = '', descending = ''] = /^(.+?)(-?)$/.exec(sort ?? '') ?? [];
   const sorted = key === '' ? kept : sortedBy(kept, read(key));
   const shown = requested === undefined ? columns : columnsOf(requested.split(','), entries, columns, read);
-  return { entries: down === '' ? sorted : sorted.toReversed(), columns: shown };
+  return { entries: descending === '' ? sorted : sorted.toReversed(), columns: shown };
 }
 
 type Read<Row> = (key: string) => (entry: Entry<Row>) => string;
 
-const plain = (text: string): string => text.toLowerCase().replaceAll(/[ _-]/g, '');
+const normalize = (text: string): string => text.toLowerCase().replaceAll(/[ _-]/g, '');
 
 /** Returns a function that reads a key from a row. Keys ignore case, spaces, dashes and underscores. */
 function readerOf<Row>(entries: readonly Entry<Row>[], columns: Columns<Row>): Read<Row> {
@@ -44,14 +44,16 @@ function readerOf<Row>(entries: readonly Entry<Row>[], columns: Columns<Row>): R
   const fields = [...new Set(entries.flatMap(({ document }) => Object.keys(document)))];
   return (key) => {
     const [first = '', ...inner] = key.split('.');
-    const field = fields.find((name) => plain(name) === plain(first));
-    const heading = headings.findIndex((name) => plain(name) === plain(key));
+    const field = fields.find((name) => normalize(name) === normalize(first));
+    const heading = headings.findIndex((name) => normalize(name) === normalize(key));
     if (field === undefined && heading < 0 && entries.length > 0) {
       // `ip` is a part of publicIpv4, and `regoin` has the letters of region.
-      const letters = (text: string): string => [...plain(text)].sort().join('');
-      const near = fields.find((name) => plain(name).includes(plain(key)) || letters(name) === letters(key));
+      const letters = (text: string): string => [...normalize(text)].sort().join('');
+      const suggestion = fields.find(
+        (name) => normalize(name).includes(normalize(key)) || letters(name) === letters(key),
+      );
       throw new BeltError('usage', `Unknown column '${key}'. Available columns: ${fields.join(', ')}`, {
-        slip: near === undefined ? undefined : { typed: key, meant: near },
+        slip: suggestion === undefined ? undefined : { typed: key, meant: suggestion },
       });
     }
     return ({ row, document }) => {
@@ -79,7 +81,7 @@ function textOf(value: unknown): string {
 interface Condition<Row> {
   /** The key of a `KEY=VALUE` filter without wildcards, otherwise null. */
   readonly exactKey: string | null;
-  readonly holds: (entry: Entry<Row>) => boolean;
+  readonly test: (entry: Entry<Row>) => boolean;
 }
 
 function conditionOf<Row>(text: string, read: Read<Row>, hasLabels: boolean): Condition<Row> {
@@ -88,22 +90,22 @@ function conditionOf<Row>(text: string, read: Read<Row>, hasLabels: boolean): Co
   if (hasLabels && /^(node\.)?labels?$/i.test(key))
     return {
       ...labelCondition(value, negation === ''),
-      exactKey: plain(key) === 'labels' && negation === '' && !value.includes('*') ? 'labels' : null,
+      exactKey: normalize(key) === 'labels' && negation === '' && !value.includes('*') ? 'labels' : null,
     };
   const pattern = patternOf(value);
   const readValue = read(key);
   // Only the first part of a key ignores case: `labels.a` and `labels.A` are different labels.
-  const exactKey = negation === '' && !value.includes('*') ? key.replace(/^[^.]+/, plain) : null;
-  return { exactKey, holds: (entry) => pattern.test(readValue(entry)) === (negation === '') };
+  const exactKey = negation === '' && !value.includes('*') ? key.replace(/^[^.]+/, normalize) : null;
+  return { exactKey, test: (entry) => pattern.test(readValue(entry)) === (negation === '') };
 }
 
 /** Docker's `label=NAME` and `label=NAME=VALUE`. Several `label` filters must all match; `labels` are alternatives. */
-function labelCondition<Row>(wanted: string, isPresent: boolean): Condition<Row> {
-  const pattern = patternOf(wanted);
+function labelCondition<Row>(expected: string, isPresent: boolean): Condition<Row> {
+  const pattern = patternOf(expected);
   const matches = (labels: object): boolean =>
     pattern.test(textOf(labels)) ||
     Object.entries(labels).some(([name, value]) => pattern.test(name) || pattern.test(`${name}=${textOf(value)}`));
-  return { exactKey: null, holds: ({ document }) => matches(fieldOf(document, 'labels') ?? {}) === isPresent };
+  return { exactKey: null, test: ({ document }) => matches(fieldOf(document, 'labels') ?? {}) === isPresent };
 }
 
 const patternOf = (value: string): RegExp => new RegExp(`^${value.split('*').map(literal).join('.*')}$`);
@@ -127,7 +129,7 @@ function columnsOf<Row>(
 ): Columns<Row> {
   const byRow = new Map(entries.map((entry) => [entry.row, entry]));
   const chosen = keys.map((key) => {
-    const known = Object.entries(columns).find(([heading]) => plain(heading) === plain(key));
+    const known = Object.entries(columns).find(([heading]) => normalize(heading) === normalize(key));
     if (known !== undefined) return known;
     const readValue = read(key);
     const cell = (row: Row): string => {

@@ -1,9 +1,9 @@
 /** `--progress json` reports progress as JSON lines, for programs that run belt. */
 import type { Report } from '../../machines/progress.ts';
-import { abortedProgress, endOf, type TaskProgress } from './task-end.ts';
+import { abortedProgress, finalProgress, type TaskProgress } from './task-end.ts';
 
 /** One event for the start, progress or end of a task. */
-export interface TaskLine {
+export interface TaskEvent {
   readonly event: 'begin' | 'progress' | 'end';
   /** The task's stable name, such as `create`. */
   readonly code: string;
@@ -19,27 +19,27 @@ export interface TaskLine {
 }
 
 /** The minimum interval between a task's progress events, in ms. */
-const LINE_EVERY_MS = 500;
+const EVENT_INTERVAL_MS = 500;
 
 /** Runs `action` and writes a start event, throttled progress events and an end event. Rejects if `action` does. */
 export async function runWithEvents<T>(
-  { code, title, total, write }: Pick<TaskLine, 'code' | 'title' | 'total'> & { write: (line: TaskLine) => void },
+  { code, title, total, write }: Pick<TaskEvent, 'code' | 'title' | 'total'> & { write: (line: TaskEvent) => void },
   action: (report: Report) => Promise<T>,
 ): Promise<T> {
   let progress: TaskProgress = { done: 0, failed: 0, total, note: '' };
   const startMs = performance.now();
   let lastMs = startMs;
-  const emit = (event: TaskLine['event']): void =>
+  const emit = (event: TaskEvent['event']): void =>
     write({ event, code, title, ...progress, ms: Math.round(performance.now() - startMs) });
   emit('begin');
   try {
     const result = await action((change) => {
       Object.assign(progress, change);
-      if (performance.now() - lastMs < LINE_EVERY_MS) return;
+      if (performance.now() - lastMs < EVENT_INTERVAL_MS) return;
       lastMs = performance.now();
       emit('progress');
     });
-    progress = endOf(progress, result);
+    progress = finalProgress(progress, result);
     return result;
   } catch (error) {
     progress = abortedProgress(progress, error);

@@ -4,7 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { monotonicMs } from '../../concurrency/clock.ts';
 import type { Progress, Report } from '../../machines/progress.ts';
 import { printableLine } from './printable.ts';
-import { abortedProgress, endOf, type TaskProgress } from './task-end.ts';
+import { abortedProgress, finalProgress, type TaskProgress } from './task-end.ts';
 
 export interface ProgressOptions {
   readonly title: string;
@@ -57,7 +57,7 @@ export async function runWithProgress<T>(options: ProgressOptions, act: (report:
   const text = (): string => progressText(options.title, standing, monotonicMs() - startMs);
   const running = act(report).then(
     (result) => {
-      standing = endOf(standing, result);
+      standing = finalProgress(standing, result);
       return result;
     },
     (error: unknown) => {

@@ -9,7 +9,7 @@ export interface TaskProgress {
 }
 
 /** Counts the outcomes in `result`. If it has none, everything except the reported failures counts as done. */
-export function endOf(progress: Readonly<TaskProgress>, result: unknown): TaskProgress {
+export function finalProgress(progress: Readonly<TaskProgress>, result: unknown): TaskProgress {
   const outcomes = outcomesIn(result);
   if (outcomes.length > 0) {
     const done = outcomes.filter(({ ok }) => ok).length;

@@ -23,9 +23,9 @@ interface ExportArgs {
 /** `file` is null for stdout. Throws `usage` if a key or a name is missing. */
 export async function readExport(
   ws: WorkspaceView,
-  { file: named, to, name, withKeys }: ExportArgs,
-): Promise<{ readonly file: string | null; readonly wish: ExportRequest }> {
-  if (named === undefined) throw new BeltError('usage', 'Missing argument FILE');
+  { file: fileArg, to, name, withKeys }: ExportArgs,
+): Promise<{ readonly file: string | null; readonly request: ExportRequest }> {
+  if (fileArg === undefined) throw new BeltError('usage', 'Missing argument FILE');
   if (to.length === 0)
     throw new BeltError('usage', '--to is required, because exports are always encrypted', {
       hint: {
@@ -33,21 +33,21 @@ export async function readExport(
         text: 'The recipient can print their public key with this command.',
       },
     });
-  const file = named === '-' ? null : newBackupFile(ws, named);
+  const file = fileArg === '-' ? null : newBackupFile(ws, fileArg);
   // A file in a directory is named after the time, not after an operator.
-  const isNamed = file === path.resolve(ws.ports.cwd, named);
+  const isNamed = file === path.resolve(ws.ports.cwd, fileArg);
   const operator = name ?? (isNamed ? path.basename(file).replace(/\.[a-z]+$/, '') : undefined);
   if (operator === undefined)
     throw new BeltError('usage', '--name is required to name the operator of the certificate', {
-      hint: verbatim(cmd`belt ${ws.choice.typed ?? ['cluster', 'export', named]} --name alice`),
+      hint: verbatim(cmd`belt ${ws.choice.typed ?? ['cluster', 'export', fileArg]} --name alice`),
     });
-  return { file, wish: { operator, recipients: await validateRecipients(to), withKeys } };
+  return { file, request: { operator, recipients: await validateRecipients(to), withKeys } };
 }
 
 /** The {@link recoveryScript} for the latest backup. Throws `usage` if there is none. */
-export async function exportScript(ws: WorkspaceView, named: string | undefined): Promise<string> {
-  if (named !== undefined)
-    throw new BeltError('usage', `--script prints to stdout. Redirect it with > ${quoted(named)}`, {
+export async function exportScript(ws: WorkspaceView, fileArg: string | undefined): Promise<string> {
+  if (fileArg !== undefined)
+    throw new BeltError('usage', `--script prints to stdout. Redirect it with > ${quoted(fileArg)}`, {
       hint: cmd`belt backup script`,
     });
   if (await hasDestination(ws)) {

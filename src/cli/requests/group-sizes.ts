@@ -7,11 +7,11 @@ import { parseTopology } from '../../planning/topology/parse.ts';
 import { verbatim } from '../../workspace/hints/command-line.ts';
 
 /** Returns the sizes by group name. Throws `usage` and `topology`. */
-export function readSizes(words: readonly string[]): Record<string, string> {
-  const sizes = words.map((text) => {
+export function readSizes(args: readonly string[]): Record<string, string> {
+  const sizes = args.map((text) => {
     const [, name, size] = /^([a-z][a-z0-9-]*)=(\d+(?:[/+]\d+)*)$/.exec(text) ?? [];
     if (name === undefined || size === undefined)
-      throw new BeltError('usage', `Invalid argument '${text}': expected GROUP=NUMBER`, { hint: suggestion(words) });
+      throw new BeltError('usage', `Invalid argument '${text}': expected GROUP=NUMBER`, { hint: suggestion(args) });
     // An invalid number is reported here, so that the error does not blame the cluster file.
     if (/\D/.test(size)) parseTopology(size);
     else {
@@ -24,7 +24,7 @@ export function readSizes(words: readonly string[]): Record<string, string> {
 }
 
 /** `web 5` and `web:5` → `web=5`. */
-function suggestion(words: readonly string[]): HintInput {
-  const [, name, size] = /^([a-z][a-z0-9-]*) ?[ :=] ?(\d+(?:[/+]\d+)*)$/.exec(words.join(' ')) ?? [];
+function suggestion(args: readonly string[]): HintInput {
+  const [, name, size] = /^([a-z][a-z0-9-]*) ?[ :=] ?(\d+(?:[/+]\d+)*)$/.exec(args.join(' ')) ?? [];
   return name === undefined ? cmd`belt group ls` : verbatim(cmd`belt group scale ${name}=${size ?? ''}`);
 }

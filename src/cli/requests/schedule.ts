@@ -3,11 +3,11 @@ import { BeltError } from '../../errors.ts';
 import type { StoreKey } from '../../files/object-store.ts';
 import { EVERY_MS } from '../../swarm-agent/protocol/backup-calls.ts';
 import { parseDuration } from '../../workspace/duration.ts';
-import { typedNumber } from '../../workspace/parse-number.ts';
+import { integerFlag } from '../../workspace/parse-number.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { ScheduleRequest } from '../../operations/recovery/schedule-backups.ts';
 
-export interface TypedSchedule {
+export interface ScheduleArgs {
   readonly every: string;
   readonly keep: number;
   readonly to?: readonly string[] | undefined;
@@ -21,10 +21,10 @@ export interface TypedSchedule {
 const KEY_BYTES_MAX = 4096;
 
 /** Throws `usage` if `--to` is missing, or stdin has no key. */
-export async function readSchedule(ws: WorkspaceView, args: TypedSchedule): Promise<ScheduleRequest> {
+export async function readSchedule(ws: WorkspaceView, args: ScheduleArgs): Promise<ScheduleRequest> {
   const everyMs = parseDuration(args.every, 'every');
-  if (everyMs < EVERY_MS.least) throw new BeltError('usage', `--every ${args.every} is too short: the minimum is 1m`);
-  const keep = typedNumber(args.keep, 'keep', 1000, 10);
+  if (everyMs < EVERY_MS.min) throw new BeltError('usage', `--every ${args.every} is too short: the minimum is 1m`);
+  const keep = integerFlag(args.keep, 'keep', 1000, 10);
   if (args.cold) throw new BeltError('usage', '--cold cannot be used with --every');
   if (args.to === undefined)
     throw new BeltError('usage', '--every requires --to', {

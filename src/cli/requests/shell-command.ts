@@ -4,7 +4,7 @@ import { expandRanges } from '../../range/expand.ts';
 import { suggestedRanges } from '../../range/suggest.ts';
 import { loginCommand } from '../../quote.ts';
 import { verbatim } from '../../workspace/hints/command-line.ts';
-import { typedNumber } from '../../workspace/parse-number.ts';
+import { integerFlag } from '../../workspace/parse-number.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 
 interface ExecArgs {
@@ -15,22 +15,22 @@ interface ExecArgs {
 
 /** Throws `usage` for a missing command or an invalid concurrency. */
 export function readExec(ws: WorkspaceView, { ranges, rest, concurrency }: ExecArgs) {
-  const line = shellLine(ws, ranges, rest);
-  return { line, atOnce: typedNumber(concurrency, 'concurrency', 1000, 50) };
+  const remoteCommand = shellCommand(ws, ranges, rest);
+  return { remoteCommand, concurrency: integerFlag(concurrency, 'concurrency', 1000, 50) };
 }
 
 /**
  * A single argument is a command line for the remote shell. Several arguments are quoted separately. Throws `usage` if
  * there is none.
  */
-function shellLine(ws: WorkspaceView, ranges: readonly string[], words: readonly string[]): string {
-  const [first, ...others] = words;
+function shellCommand(ws: WorkspaceView, ranges: readonly string[], args: readonly string[]): string {
+  const [first, ...others] = args;
   if (first === undefined) throw new BeltError('usage', 'Missing COMMAND after --', { hint: withDashes(ws, ranges) });
-  return others.length === 0 ? first : loginCommand(words);
+  return others.length === 0 ? first : loginCommand(args);
 }
 
 /** Suggests the command with `--` before the first argument that is not a machine. */
-function withDashes(ws: WorkspaceView, words: readonly string[]): HintInput {
+function withDashes(ws: WorkspaceView, args: readonly string[]): HintInput {
   const { machines } = ws.cluster().state;
   const isRange = (word: string): boolean => {
     try {
@@ -39,11 +39,11 @@ function withDashes(ws: WorkspaceView, words: readonly string[]): HintInput {
       return false;
     }
   };
-  const [first = '', ...more] = words;
+  const [first = '', ...more] = args;
   const suggestion = isRange(first) ? undefined : suggestedRanges(first).find(isRange);
   if (suggestion !== undefined) return withDashes(ws, [suggestion, ...more]);
-  const at = words.findIndex((word) => !isRange(word));
+  const at = args.findIndex((word) => !isRange(word));
   if (at === 0) return cmd`belt exec <range> -- uptime`;
-  const [ranges, command] = at < 0 ? [words, ['uptime']] : [words.slice(0, at), words.slice(at)];
+  const [ranges, command] = at < 0 ? [args, ['uptime']] : [args.slice(0, at), args.slice(at)];
   return verbatim(cmd`belt exec ${ranges} -- ${command}`);
 }

@@ -1,5 +1,5 @@
 /** Prints the plan of a cluster file, for `plan` and `apply`. */
-import { leastTime } from '../../operations/machines/create-cost.ts';
+import { formatMinDuration } from '../../operations/machines/create-cost.ts';
 import { type GroupsPlan, hasChanges } from '../../operations/groups/plan-groups.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { Context } from '../command-context.ts';
@@ -7,8 +7,8 @@ import { formatAmounts } from '../../planning/groups/prices.ts';
 
 function changeLine({ key, was, becomes, next }: GroupsPlan['configuration'][number]): string {
   const shown = (value: unknown): string => (value === undefined ? 'not set' : JSON.stringify(value));
-  const old = next === null ? '' : `. To update existing machines afterwards, run: ${next}`;
-  return `Configuration: ${key} ${shown(was)} → ${shown(becomes)}${old}`;
+  const followUp = next === null ? '' : `. To update existing machines afterwards, run: ${next}`;
+  return `Configuration: ${key} ${shown(was)} → ${shown(becomes)}${followUp}`;
 }
 
 function balancerLine({ name, region, change, why, opens, pricePerHour }: GroupsPlan['loadBalancers'][number]): string {
@@ -71,7 +71,7 @@ export function showGroupsPlan(ctx: Context, plan: GroupsPlan): void {
     const parts = [
       `${machines.before} → ${machines.after} machines`,
       ...priceParts(plan),
-      leastTime(leastMs === null ? null : { leastMs, calls: 0 }),
+      formatMinDuration(leastMs === null ? null : { leastMs, calls: 0 }),
     ];
     ui.text(parts.filter((part) => part !== null).join(', '));
   });

@@ -1,5 +1,5 @@
 /** The options and output formats that all lists share. */
-import { arrange, type ListChoice } from '../output/list.ts';
+import { arrange, type ListOptions } from '../output/list.ts';
 import type { Columns } from '../output/table.ts';
 import type { Command } from '../command.ts';
 import type { Context } from '../command-context.ts';
@@ -16,7 +16,7 @@ export const LIST = {
 } as const;
 
 /** The parsed {@link LIST} options. */
-export interface ListFlags extends ListChoice {
+export interface ListFlags extends ListOptions {
   readonly quiet?: boolean | undefined;
   readonly output?: string | undefined;
   readonly watch?: boolean | undefined;

@@ -21,11 +21,11 @@ export function showNetwork(ui: Ui, plan: NetworkPlan, hasRules: (driver: string
       'DOCKER USES': ({ node }) => (isMesh ? 'the mesh' : addressText(node)),
     });
   }
-  const ruled = plan.networks.filter(({ driver }) => hasRules(driver));
-  if (ruled.length > 0) {
+  const firewalled = plan.networks.filter(({ driver }) => hasRules(driver));
+  if (firewalled.length > 0) {
     ui.line('');
     ui.table(
-      ruled.flatMap(({ network, region, rules }) => rules.map((rule) => ({ of: network ?? region, ...rule }))),
+      firewalled.flatMap(({ network, region, rules }) => rules.map((rule) => ({ of: network ?? region, ...rule }))),
       {
         NETWORK: ({ of }) => of,
         TARGET: ({ to }) => to,
@@ -35,8 +35,8 @@ export function showNetwork(ui: Ui, plan: NetworkPlan, hasRules: (driver: string
       },
     );
   }
-  for (const { network, region, room } of ruled)
-    if (room !== null && plan.networks.length > 1)
-      ui.text(`${network ?? region}: the firewall rule limit allows ${room} more nodes in other networks`);
+  for (const { network, region, remainingCapacity } of firewalled)
+    if (remainingCapacity !== null && plan.networks.length > 1)
+      ui.text(`${network ?? region}: the firewall rule limit allows ${remainingCapacity} more nodes in other networks`);
   for (const { message, next } of plan.refusals) ui.warn(`${message}\n  next: ${next}`);
 }

@@ -11,7 +11,7 @@ export function outcomeDocument(outcome: Outcome<unknown>) {
 
 export interface OutcomeFormat<T> {
   /** A past participle for the error message, such as `joined`. */
-  readonly act: string;
+  readonly pastTense: string;
   /** The text after a machine's name. */
   readonly line: (value: T, outcome: Done<T>) => string;
   /** Additional JSON fields. For a failed machine, `value` is null. */
@@ -21,32 +21,32 @@ export interface OutcomeFormat<T> {
 type Done<T> = Outcome<T> & { readonly ok: true };
 
 /** Prints the outcomes. Throws a combined error if any failed. */
-export function reportOutcomes<T>(ctx: Context, outcomes: readonly Outcome<T>[], words: OutcomeFormat<T>): void {
+export function reportOutcomes<T>(ctx: Context, outcomes: readonly Outcome<T>[], format: OutcomeFormat<T>): void {
   const documents = outcomes.map((outcome) => ({
     ...outcomeDocument(outcome),
-    ...words.fields?.(outcome.ok ? outcome.value : null, outcome.ok ? outcome : {}),
+    ...format.fields?.(outcome.ok ? outcome.value : null, outcome.ok ? outcome : {}),
   }));
   ctx.ui.report(documents, (ui) => {
-    for (const outcome of outcomes) if (outcome.ok) ui.text(`${outcome.name}: ${words.line(outcome.value, outcome)}`);
+    for (const outcome of outcomes) if (outcome.ok) ui.text(`${outcome.name}: ${format.line(outcome.value, outcome)}`);
   });
-  const error = outcomeError(outcomes, words.act);
+  const error = outcomeError(outcomes, format.pastTense);
   if (error !== null) throw error;
 }
 
 /** As {@link reportOutcomes}, for operations without a result. */
 export function reportDone(ctx: Context, outcomes: readonly Outcome[], pastTense: string): void {
   reportOutcomes(ctx, outcomes, {
-    act: pastTense,
+    pastTense,
     line: (_value, { note }) => note ?? pastTense,
     fields: (_value, { note = null }) => ({ note }),
   });
 }
 
 /** As {@link reportOutcomes}, with Docker's wording for nodes that joined. */
-export function reportJoined(ctx: Context, outcomes: readonly Outcome<Joined>[], act: string): void {
+export function reportJoined(ctx: Context, outcomes: readonly Outcome<Joined>[], pastTense: string): void {
   for (const outcome of outcomes) if (outcome.ok) for (const warning of outcome.value.warnings) ctx.ui.warn(warning);
   reportOutcomes(ctx, outcomes, {
-    act,
+    pastTense,
     line: ({ says }) => says,
     fields: (joined) => ({ role: joined?.role ?? null, already: joined?.already ?? null }),
   });

@@ -1,5 +1,5 @@
 /** What a `create` would do and cost, as `--dry-run` shows it. */
-import { leastTime, unknownPrice } from '../../operations/machines/create-cost.ts';
+import { formatMinDuration, unknownPrice } from '../../operations/machines/create-cost.ts';
 import type { CreatePreview } from '../../operations/machines/create-preview.ts';
 import { compressNames } from '../../range/compress.ts';
 import { counted } from '../output/document.ts';
@@ -32,7 +32,7 @@ export function showPlan(ctx: Context, { create, existing, estimate, pricePerHou
     const parts = [
       counted(machines.length, 'machine'),
       calls === null ? null : `about ${calls} API calls`,
-      leastTime(estimate),
+      formatMinDuration(estimate),
       create.length > 0 && isPriced ? price : null,
     ];
     ui.text(`${parts.filter((part) => part !== null).join(', ')}. Nothing was created (--dry-run).`);

@@ -1,6 +1,6 @@
 /** Prints the steps of a plan, before or after it runs. */
 import { EXIT } from '../../errors.ts';
-import type { Changed } from '../../operations/nodes/change-nodes.ts';
+import type { ChangeResult } from '../../operations/nodes/change-nodes.ts';
 import type { Preview } from '../../operations/preview.ts';
 import type { Step } from '../../planning/steps/step.ts';
 import { quorumText, stepResults } from '../../planning/steps/summary.ts';
@@ -25,11 +25,11 @@ export function showPreview(ctx: Context, { steps, network, warnings, refused }:
 }
 
 /** `drain`, or `join (manager)`. */
-const actText = ({ do: action, as }: Step): string => (as === undefined ? action : `${action} (${as})`);
+const actionText = ({ do: action, as }: Step): string => (as === undefined ? action : `${action} (${as})`);
 
 export const STEP_COLUMNS: Columns<Step> = {
   '#': { figure: (_step, at) => at + 1 },
-  DO: actText,
+  DO: actionText,
   ON: ({ on }) => compressNames(on),
   MANAGERS: ({ before }) => quorumText(before),
   WHY: ({ why }) => why,
@@ -46,12 +46,12 @@ export function showSteps(ctx: Context, steps: readonly Step[], warnings: readon
 }
 
 /** Prints the plan of a dry run, or one line per completed step. The JSON form is `{ steps, warnings, done }`. */
-export function showChanged(ctx: Context, changed: Changed, services?: ServiceHealth | null): number {
+export function showChanged(ctx: Context, changed: ChangeResult, services?: ServiceHealth | null): number {
   const { steps, done } = changed;
   if (!done) return showPreview(ctx, changed);
   ctx.ui.report({ ...changed, services }, (ui) => {
     if (steps.length === 0) ui.line('Nothing to do');
-    for (const { on, is } of stepResults(steps)) ui.line(`${compressNames(on)}: ${is}`);
+    for (const { on, result } of stepResults(steps)) ui.line(`${compressNames(on)}: ${result}`);
     showServices(ui, services ?? null);
   });
   return EXIT.done;

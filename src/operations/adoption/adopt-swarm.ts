@@ -18,7 +18,7 @@ import { bootstrapAll } from '../../swarm/client/operations.ts';
 import type { SwarmAccess } from '../../swarm/client/access.ts';
 import { initSwarm } from '../../swarm/nodes/form.ts';
 import { joinReady } from '../../swarm/nodes/join.ts';
-import { checkHooks, hookedSteps, withHooks, joining } from '../../workspace/hooks.ts';
+import { checkHooks, hookedSteps, withHooks, joinHookTargets } from '../../workspace/hooks.ts';
 import type { TaskCode } from '../../workspace/listener.ts';
 import { runPlan } from '../../workspace/run-plan.ts';
 import { agentCache, withSwarm, withSwarmAccess } from '../../workspace/swarm-session.ts';
@@ -217,7 +217,7 @@ export async function adoptSwarm(ws: Workspace, plan: AdoptionPlan): Promise<Ado
       await withSwarm(reloaded(leased), leased.cluster(), (swarm) => swarm.recordOwn());
   };
   const joiners = steps.flatMap((step) => (step.do === 'bootstrap' ? step.on : []));
-  await withHooks(ws, joining(ws, joiners), () => withLease(reloaded(ws), run, { allowWithoutQuorum: true }));
+  await withHooks(ws, joinHookTargets(ws, joiners), () => withLease(reloaded(ws), run, { allowWithoutQuorum: true }));
   const file = await writeAdoptedFile(reloaded(ws));
   if (file === null && steps.length > 0)
     ws.tell(

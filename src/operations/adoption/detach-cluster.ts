@@ -217,7 +217,7 @@ async function uninstall(ws: Workspace, choice: DetachChoice): Promise<string[]>
       withSwarm(ws, cluster, async (swarm) => {
         const [waiting] = await settleHolds(swarm, {
           rows: (await swarm.cluster('cluster.nodes', {})).nodes,
-          work: await readWorkload(swarm),
+          workload: await readWorkload(swarm),
         });
         if (waiting !== undefined) throw new BeltError('refused', waiting, { hint: cmd`belt swarm status` });
       }),

@@ -90,7 +90,7 @@ export function machineShell(ws: WorkspaceView, machine: Machine, signal = ws.si
       privateKey: readSshKey(files),
       keyFile: files.sshKey,
       hostKey: pinned === undefined ? 'first-sight' : { pinned },
-      via: way?.leadsTo(machine) ? way.bastion.forward : undefined,
+      via: way?.appliesTo(machine) ? way.bastion.forward : undefined,
       signal,
     });
     return await connection.exec(command, { ...SCRIPT, signal });

@@ -62,13 +62,13 @@ export class Autoscaler {
 
   /** Requires the lease. `cluster` and `groups` must have just been observed. */
   async scale(ws: Workspace, cluster: ClusterWorkload, groups: ObservedGroups | null): Promise<Scaled> {
-    if (cluster.work === null) return UNSCALED;
+    if (cluster.workload === null) return UNSCALED;
     const hasGroups = groups?.ctx.desired.groups.some(({ autoscale }) => autoscale) === true;
-    const services = new Set(cluster.work.services.filter(asksToScale).map(({ id }) => id));
+    const services = new Set(cluster.workload.services.filter(asksToScale).map(({ id }) => id));
     const isIdle = !hasGroups && services.size === 0;
     if (isIdle && this.#isIdle) return UNSCALED;
     this.#isIdle = false;
-    const used = new Set(cluster.work.tasks.flatMap(({ service, node }) => (services.has(service) ? node : [])));
+    const used = new Set(cluster.workload.tasks.flatMap(({ service, node }) => (services.has(service) ? node : [])));
     const nodes = cluster.rows.filter(
       ({ status, dockerId }) => status === 'ready' && (hasGroups || used.has(dockerId)),
     );

@@ -16,7 +16,7 @@ export interface ObservedGroups {
 /** Without `groups`, the decision covers only services. */
 export function scalingInput(
   groups: ObservedGroups | null,
-  { rows, work }: ClusterWorkload,
+  { rows, workload }: ClusterWorkload,
   usage: readonly NodeUsage[],
   stored: ScalingState,
   now: number,
@@ -29,7 +29,7 @@ export function scalingInput(
     desired,
     world,
     history,
-    snapshot: snapshotOf(work ?? { nodes: [], services: [], tasks: [] }, names, usage),
+    snapshot: snapshotOf(workload ?? { nodes: [], services: [], tasks: [] }, names, usage),
     state: groups === null ? stored : settleSizes(stored, desired, world, history),
     now,
     everyMs: 0,

@@ -51,11 +51,14 @@ async function pendingTasks(swarm: Swarm, stack: string): Promise<{ ID: string; 
 /** Only creates and joins machines. Returns why it does not, or null. */
 async function grow(ws: Workspace, stack: string, deadline: number): Promise<string | null> {
   const ctx = await openAppliedContext(ws);
-  const { world, view } = await observe(ctx);
+  const { observed, view } = await observe(ctx);
   const decision = await withSwarm(ws, ws.cluster(), async (swarm) => {
     const services = (await pendingTasks(swarm, stack)).map(({ ServiceID }) => ServiceID);
     const [stored, now] = [await readScaling(swarm), ctx.groupState.now(ws.ports)];
-    const room = decideRoom(scalingInput({ ctx, world }, view ?? { rows: [], work: null }, [], stored, now), services);
+    const room = decideRoom(
+      scalingInput({ ctx, world: observed }, view ?? { rows: [], workload: null }, [], stored, now),
+      services,
+    );
     if ('refused' in room) return room;
     await announceResizes(ws, swarm, room.resizes);
     await scalingRecord.update(swarm, () => room.state);

@@ -23,7 +23,7 @@ export async function moveTasks(swarm: Swarm, { service, extra, from }: Move, si
   try {
     await awaitWorkload(swarm, wait, check, {
       report: () => undefined,
-      late: () => new BeltError('timeout', `Timed out waiting for the new tasks of ${name}`),
+      timeoutError: () => new BeltError('timeout', `Timed out waiting for the new tasks of ${name}`),
     });
   } finally {
     await endSurge(swarm, surge);

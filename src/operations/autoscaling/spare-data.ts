@@ -5,7 +5,7 @@ import type { Service } from '../../planning/tasks/workload.ts';
 import { whyNotDestroy } from '../../planning/volumes/rules.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { observeStack } from '../../swarm/stacks/read-stack.ts';
-import { strayContainers } from '../../swarm/tasks/stray-containers.ts';
+import { standaloneContainers } from '../../swarm/tasks/standalone-containers.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { findAnonymous } from '../stacks/anonymous-data.ts';
 import { type ClusterWorkload, inspectHosts } from '../volumes/inspect.ts';
@@ -28,8 +28,8 @@ export async function decideSparingData(
       .filter((name) => !inspected.has(name) && input.snapshot.hosts.has(name));
     if (nodes.length > 0) {
       for (const host of await inspectHosts(ws, swarm, cluster, nodes))
-        if (host.data.source !== 'live' || whyNotDestroy(host, cluster.work) !== null) kept.add(host.name);
-      for (const { node } of await strayContainers(swarm, nodes, ws.signal)) kept.add(node);
+        if (host.data.source !== 'live' || whyNotDestroy(host, cluster.workload) !== null) kept.add(host.name);
+      for (const { node } of await standaloneContainers(swarm, nodes, ws.signal)) kept.add(node);
       for (const name of nodes) inspected.add(name);
     }
     for (const { service } of [...decision.replicas, ...decision.moves]) {

@@ -11,7 +11,7 @@ import { NO_HISTORY } from '../../planning/groups/observed-state.ts';
 import { setUpMachines } from '../groups/set-up-machines.ts';
 import { BackupSchedule } from '../../swarm-agent/protocol/backup-calls.ts';
 import { StoredImage } from '../../swarm-agent/protocol/images.ts';
-import { damagedBackup, MEMBER } from '../../swarm-agent/protocol/sealed-archive.ts';
+import { damagedBackup, MEMBER } from '../../swarm-agent/protocol/encrypted-archive.ts';
 import { VolumeBackups } from '../../swarm-agent/protocol/volume-backups.ts';
 import { readBackupState, StoredSchedule } from '../../swarm/backups/record.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
@@ -112,14 +112,17 @@ export const hasSetup = (group: GroupEntry | undefined): boolean => group !== un
 /** Gives recreated machines the packages, files and setup script of their groups. */
 export async function repeatGroupSetup(ws: Workspace): Promise<void> {
   const ctx = await openAppliedContext(ws);
-  const { world } = await observe(ctx);
+  const { observed } = await observe(ctx);
   const owners = ownersOf(ctx.desired.groups);
-  const names = [...world.members.values()].flatMap(({ name, node, setup }) =>
+  const names = [...observed.members.values()].flatMap(({ name, node, setup }) =>
     node !== null && setup === undefined && hasSetup(ctx.declared.groups[owners.get(name)?.name ?? '']) ? name : [],
   );
-  const results: { wrong: Record<string, string>; troubles: Record<string, string> } = { wrong: {}, troubles: {} };
-  if (names.length > 0) await setUpMachines(ctx, world, names, results);
+  const results: { rejectedSpecs: Record<string, string>; joinFailures: Record<string, string> } = {
+    rejectedSpecs: {},
+    joinFailures: {},
+  };
+  if (names.length > 0) await setUpMachines(ctx, observed, names, results);
   await withSwarm(ws, ws.cluster(), (swarm) => ctx.groupState.write(swarm));
-  const [why] = Object.values({ ...results.wrong, ...results.troubles });
+  const [why] = Object.values({ ...results.rejectedSpecs, ...results.joinFailures });
   if (why !== undefined) throw new BeltError('failed', why);
 }

@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import * as v from 'valibot';
-import { decrypt, seal, type Identities, ownIdentities, readIdentities } from '../../swarm/recovery/backup-keys.ts';
+import { decrypt, encrypt, type Identities, ownIdentities, readIdentities } from '../../swarm/recovery/backup-keys.ts';
 import { BeltError, failureIn } from '../../errors.ts';
 import { replaceFileSync } from '../../files/atomic-file.ts';
 import { type FileStore, readWhole } from '../../files/file-store.ts';
@@ -151,6 +151,6 @@ export async function shareKey({ store, identities }: OpenDestination, recipient
   for (const recipient of recipients)
     await store.put(
       `keys/${sha256Of(recipient).slice(0, 16)}.age`,
-      await seal(Buffer.from(`${identities.keys.join('\n')}\n`), [recipient]),
+      await encrypt(Buffer.from(`${identities.keys.join('\n')}\n`), [recipient]),
     );
 }

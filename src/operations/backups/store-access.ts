@@ -14,7 +14,7 @@ import { cmd } from '../../hint.ts';
 import { type BackupEntry, STORE_SETTINGS } from '../../planning/backups/specification.ts';
 import { clusterFiles, type ClusterFiles } from '../../state/cluster.ts';
 import type { BackupPlace } from '../../swarm-agent/protocol/backup-calls.ts';
-import { needYes } from '../../workspace/consent.ts';
+import { requireApproval } from '../../workspace/consent.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 
 export interface StoreAccess {
@@ -54,7 +54,7 @@ export async function storeAccess(ws: WorkspaceView, url: string, choice: StoreC
   const known =
     choice.shared ?? placesOf(files).find(({ to }) => isStoreUrl(to) && parseStoreUrl(to).bucket === bucket);
   const chosen = choice.endpoint === undefined ? own.endpoint : choice.endpoint;
-  if (chosen === undefined && known?.endpoint != null) await needYes(ws, [claimOf(files, known.endpoint)]);
+  if (chosen === undefined && known?.endpoint != null) await requireApproval(ws, [claimOf(files, known.endpoint)]);
   const endpoint = chosen === undefined ? (known?.endpoint ?? null) : chosen;
   const region = choice.region ?? own.region ?? known?.region ?? (ws.ports.env['AWS_REGION'] || 'us-east-1');
   const [issue] = v.safeParse(v.object(STORE_SETTINGS), { endpoint: endpoint ?? undefined, region }).issues ?? [];

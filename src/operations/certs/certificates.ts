@@ -26,8 +26,12 @@ export async function listCertificates(ws: WorkspaceView): Promise<Certificate[]
   const cluster = ws.cluster();
   const all = await withSwarm(ws, cluster, async (swarm): Promise<Certificate[]> => {
     const nodes = (await swarm.formed()) ? (await swarm.cluster('certs.list', {})).certificates : [];
-    const inForce = nodes.filter(({ revokedAt }) => revokedAt === null);
-    return [...own(cluster.files), ...machines(swarm, new Set(inForce.map(({ name }) => name))), ...nodes];
+    const unrevoked = nodes.filter(({ revokedAt }) => revokedAt === null);
+    return [
+      ...localCertificates(cluster.files),
+      ...machineCertificates(swarm, new Set(unrevoked.map(({ name }) => name))),
+      ...nodes,
+    ];
   });
   return all
     .filter(({ serial }, at) => serial === null || all.findIndex((one) => one.serial === serial) === at)
@@ -47,7 +51,7 @@ export function certificateStatus({ notAfter, revokedAt, caDropped }: Certificat
 }
 
 /** Reads the locally stored root certificates and the operator's certificate. */
-function own(files: ClusterFiles): Certificate[] {
+function localCertificates(files: ClusterFiles): Certificate[] {
   const roots = splitPem(readFileSync(files.caCertificate, 'utf8')).map((pem): Certificate => {
     const x509 = readPem(pem);
     return {
@@ -67,7 +71,7 @@ function own(files: ClusterFiles): Certificate[] {
 }
 
 /** Lists the certificates that bootstrap issued to machines that are not nodes. */
-function machines(swarm: Swarm, nodes: ReadonlySet<string | null>): Certificate[] {
+function machineCertificates(swarm: Swarm, nodes: ReadonlySet<string | null>): Certificate[] {
   return swarm.cache.bootstrapped
     .filter((name) => !nodes.has(name))
     .flatMap((name) => {

@@ -21,7 +21,7 @@ import { encodeState } from '../../state/state-file.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
 
 /** Another operator, whose certificate, key and root certificate are written to a directory. */
-export interface Other {
+export interface OtherOperator {
   readonly name: string;
   readonly folder: string;
   readonly role: 'operator' | 'reader';
@@ -32,11 +32,14 @@ interface OperatorRequest {
   readonly named: string | undefined;
   readonly out: string | undefined;
   readonly revoke: boolean;
-  readonly role: Other['role'];
+  readonly role: OtherOperator['role'];
 }
 
 /** Returns null for the current operator. Throws `usage` for conflicting arguments. */
-export function readOther(ws: WorkspaceView, { named, out, revoke, role }: OperatorRequest): Other | null {
+export function readOtherOperator(
+  ws: WorkspaceView,
+  { named, out, revoke, role }: OperatorRequest,
+): OtherOperator | null {
   if (out !== undefined && (revoke || named === undefined))
     throw new BeltError(
       'usage',
@@ -66,7 +69,11 @@ export interface IssuedOperator {
  * Issues a certificate for `other`, or for the current operator under the name `as`. Earlier certificates stay valid,
  * because they may be in use.
  */
-export async function issueCertificate(ws: Workspace, other: Other | null, as?: string): Promise<IssuedOperator> {
+export async function issueCertificate(
+  ws: Workspace,
+  other: OtherOperator | null,
+  as?: string,
+): Promise<IssuedOperator> {
   if (other !== null) {
     const { folder } = other;
     const created = mkdirSync(folder, { recursive: true, mode: 0o700 });
@@ -85,21 +92,24 @@ export async function issueCertificate(ws: Workspace, other: Other | null, as?: 
     return { name: own, folder: files.folder, certificate: readFileSync(files.operatorCertificate, 'utf8') };
   });
   // Connect with the new certificate to record it, because the previous one may be revoked.
-  return { name, folder, ...(await recorded(ws, name, certificate)) };
+  return { name, folder, ...(await recordIssued(ws, name, certificate)) };
 }
 
 /** The files that an operator needs, keyed by their names in a cluster folder. */
-export interface Handover extends Omit<IssuedOperator, 'folder'> {
+export interface OperatorBundle extends Omit<IssuedOperator, 'folder'> {
   readonly files: Readonly<Record<string, string>>;
 }
 
 /** Issues a certificate for another operator, and bundles it with the local cluster state. */
-export async function issueForOperator(ws: Workspace, other: Pick<Other, 'name' | 'role'>): Promise<Handover> {
-  const created = await withSwarmAccess(ws, (access) => Promise.resolve(give(ws, access, other)));
-  return { ...created, ...(await recorded(ws, created.name, created.files['operator.crt'])) };
+export async function issueForOperator(
+  ws: Workspace,
+  other: Pick<OtherOperator, 'name' | 'role'>,
+): Promise<OperatorBundle> {
+  const created = await withSwarmAccess(ws, (access) => Promise.resolve(buildOperatorFiles(ws, access, other)));
+  return { ...created, ...(await recordIssued(ws, created.name, created.files['operator.crt'])) };
 }
 
-async function recorded(
+async function recordIssued(
   ws: WorkspaceView,
   name: string,
   certificate: string,
@@ -142,7 +152,7 @@ export async function revokeOperator(ws: WorkspaceView, which: string): Promise<
 /** The name prefix that distinguishes readers from operators in the certificate list, also with 0.2 agents. */
 const READER = 'reader.';
 
-function checkName(name: string, role: Other['role']): void {
+function checkName(name: string, role: OtherOperator['role']): void {
   if (role === 'operator' && name.startsWith(READER))
     throw new BeltError('usage', `The name '${name}' is reserved for readers`, {
       hint: cmd`belt certs operator alice --role reader`,
@@ -159,8 +169,12 @@ function withoutUserData(state: Readonly<ClusterState>): ClusterState {
   return { ...state, orders: Object.fromEntries(orders) };
 }
 
-function give(ws: WorkspaceView, access: SwarmAccess, { name: called, role }: Pick<Other, 'name' | 'role'>) {
-  const name = role === 'reader' && !called.startsWith(READER) ? `${READER}${called}` : called;
+function buildOperatorFiles(
+  ws: WorkspaceView,
+  access: SwarmAccess,
+  { name: requestedName, role }: Pick<OtherOperator, 'name' | 'role'>,
+) {
+  const name = role === 'reader' && !requestedName.startsWith(READER) ? `${READER}${requestedName}` : requestedName;
   checkName(name, role);
   const { pem, publicKey } = newKey();
   const issued = signKey(
@@ -199,11 +213,11 @@ async function record(
     if (!(await swarm.formed())) return null;
     await swarm.cluster('certs.record', { certificate });
     const now = new Date(ws.ports.now()).toISOString();
-    const good = (await listOperators(swarm)).filter(
+    const valid = (await listOperators(swarm)).filter(
       ({ name, notAfter, revokedAt, caDropped }) =>
         name === fresh.name && revokedAt === null && !caDropped && notAfter > now,
     );
-    return good.flatMap(({ serial, notAfter }) => (serial === fresh.serial ? [] : [{ serial, notAfter }]));
+    return valid.flatMap(({ serial, notAfter }) => (serial === fresh.serial ? [] : [{ serial, notAfter }]));
   } catch (error) {
     if (!isBeltError(error)) throw error;
     ws.tell(

@@ -1,6 +1,6 @@
 /** Finds the command that applies a configuration change to existing machines. New ones get it automatically. Pure. */
 import { compressNames } from '../../range/compress.ts';
-import { beltLine } from '../../workspace/hints/command-line.ts';
+import { beltCommand } from '../../workspace/hints/command-line.ts';
 
 /** Keys that affect firewall rules. */
 const RULES: ReadonlySet<string> = new Set([
@@ -29,7 +29,7 @@ export function followUpCommand(key: string, machines: number, nodes: readonly s
   if (key.split('.')[0] === 'notify') return nodes.length === 0 ? null : 'belt notify enable';
   // In a driver's block, `network` is the machines' network, not the connection mode between engines.
   const word = key.endsWith('.network') ? key : (key.split('.').at(-1) ?? '');
-  const bootstrap = nodes.length === 0 ? null : beltLine(['bootstrap', compressNames(nodes)]);
+  const bootstrap = nodes.length === 0 ? null : beltCommand(['bootstrap', compressNames(nodes)]);
   // The rules allow private addresses within a shared network, and agents only use them once they know that network.
   if (['peered_networks', 'generic.network', 'nfs'].includes(word) && bootstrap !== null)
     return `belt network apply && ${bootstrap}`;

@@ -19,7 +19,7 @@ import { hookClaims } from '../../workspace/hooks.ts';
 import { newCluster } from '../../workspace/new-cluster.ts';
 import { resolveMe } from '../../workspace/network/own-address.ts';
 import { agentCache } from '../../workspace/swarm-session.ts';
-import { beltLine } from '../../workspace/hints/command-line.ts';
+import { beltCommand } from '../../workspace/hints/command-line.ts';
 import { requireSwarmPort } from '../../workspace/network/data-path-port.ts';
 import { SILENT } from '../../workspace/listener.ts';
 import { Workspace, type WorkspaceView } from '../../workspace/workspace.ts';
@@ -37,7 +37,7 @@ export async function createCluster(
   const files = clusterFiles(home, name);
   const blocks = await ws.blocks();
   // Validate first, so that no cluster is created with an invalid configuration.
-  const before = readOrNone(files.config);
+  const before = readOrEmpty(files.config);
   const config = editConfig(before, words, blocks, '', path.relative(ws.ports.cwd, files.config));
   validateDriverKeys(words, blocks, '');
   const isChanged = config !== before && words.length > 0;
@@ -85,13 +85,13 @@ export async function configureCluster(ws: Workspace, assignments: readonly stri
   // Only the keys, because a value can be a secret.
   endDryRun(ws, stepOn('update', [ws.clusterName], `set ${words.map((word) => word.split('=')[0]).join(', ')}`));
   const already = await ws.establish(async ({ files }) => {
-    const before = readOrNone(files.config);
+    const before = readOrEmpty(files.config);
     const after = editConfig(before, words, blocks, driver, path.relative(ws.ports.cwd, files.config));
     if (after !== before) replaceFileSync(files.config, after);
     return after === before;
   });
   await consentToTyped(ws, typed);
-  if (choice !== null) ws.tell('driver_chosen', choice.says);
+  if (choice !== null) ws.tell('driver_chosen', choice.notice);
   await warnAboutOverrides(ws, given);
   return { already, next: already ? [] : followUpCommands(ws, words) };
 }
@@ -124,8 +124,8 @@ async function warnAboutOverrides(ws: Workspace, words: readonly string[]): Prom
 
 /** Throws `usage` with a corrected command for `region sgp1`, `region = sgp1` and `region: sgp1`. */
 function rejectMalformedAssignment(assignments: readonly string[]): void {
-  const isWritten = assignments.every((word) => /^[^=]+=/.test(word));
-  const malformed = isWritten ? null : /^([a-z][\w.]*?)(?: ?[:=] ?| )([\w.:,/-]+)$/.exec(assignments.join(' '));
+  const isWellFormed = assignments.every((word) => /^[^=]+=/.test(word));
+  const malformed = isWellFormed ? null : /^([a-z][\w.]*?)(?: ?[:=] ?| )([\w.:,/-]+)$/.exec(assignments.join(' '));
   const [, key = '', value = ''] = malformed ?? [];
   if (malformed !== null && !isSecretKey(key))
     throw new BeltError('usage', `Invalid argument '${key}': expected KEY=VALUE`, {
@@ -138,16 +138,16 @@ function driverAfter(
   ws: WorkspaceView,
   { top, driver, driverSource }: Settings,
   set: readonly string[],
-): { readonly words: readonly string[]; readonly says: string } | null {
+): { readonly words: readonly string[]; readonly notice: string } | null {
   const other = set.find((name) => name !== driver);
   if (top.driver !== undefined || other === undefined) return null;
   const machines = clusterExists(ws.home, ws.clusterName) ? Object.values(ws.cluster().state.machines) : [];
   if (driverSource === 'default' && !machines.some((machine) => machine.driver === driver))
-    return set.length === 1 ? { words: [], says: `New machines will use the ${other} driver` } : null;
-  const line = beltLine(['cluster', 'update', `driver=${other}`]);
+    return set.length === 1 ? { words: [], notice: `New machines will use the ${other} driver` } : null;
+  const command = beltCommand(['cluster', 'update', `driver=${other}`]);
   return {
     words: [`driver=${driver}`],
-    says: `New machines still use the ${driver} driver. To switch to ${other}, run: ${line}`,
+    notice: `New machines still use the ${driver} driver. To switch to ${other}, run: ${command}`,
   };
 }
 
@@ -188,20 +188,20 @@ export async function configurationOf(
     await trustAll(ws, settings, [...programs, ...placeClaims(ws.cluster().files)]);
   }
   const { driver, driverSource, top } = settings;
-  const own = Object.entries(await ws.driverOptions(driver, settings)).map(([key, value]) => {
+  const driverRows = Object.entries(await ws.driverOptions(driver, settings)).map(([key, value]) => {
     const source = inForce(settings, driver, key)?.source ?? 'default';
     return { key: `${driver}.${key}`, value, source };
   });
   const common = Object.entries(top).flatMap(([key, sourced]) =>
     key === 'driver' || sourced === undefined ? [] : [{ key, value: sourced.value as unknown, source: sourced.source }],
   );
-  const rows = [...common, ...own.filter(({ value }) => value !== undefined)];
+  const rows = [...common, ...driverRows.filter(({ value }) => value !== undefined)];
   return [
     { key: 'driver', value: driver, source: driverSource },
     ...rows.map((row) => ({ ...row, value: withoutSecrets(row.key, row.value, '(set)') })),
   ];
 }
 
-function readOrNone(file: string): string {
+function readOrEmpty(file: string): string {
   return existsSync(file) ? readUserText(file) : '';
 }

@@ -5,7 +5,7 @@ import { BeltError, cmd, failureIn, isBeltError } from '../../errors.ts';
 import { listSome } from '../../planning/volumes/messages.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { readList } from '../../swarm/stacks/read-stack.ts';
-import { forgettingDrivers } from '../../workspace/machines.ts';
+import { nonDestroyingDrivers } from '../../workspace/machines.ts';
 import { agentCache, engineSpec, withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { Machine } from '../../machines/machine.ts';
@@ -31,7 +31,7 @@ export async function guardForeignSwarm(
   const managers = agentCache(cluster.files).managers.flatMap(({ name }) => cluster.state.machines[name] ?? []);
   if (!managers.every(({ name }) => names.includes(name))) return;
   const { isForeign } = readAdoption(cluster.files);
-  if (!isForeign && (await forgettingDrivers(ws, managers)).size === 0) return;
+  if (!isForeign && (await nonDestroyingDrivers(ws, managers)).size === 0) return;
   if ((await engineSpec(ws)).kind !== 'docker') return;
   const lost = await withSwarm(ws, cluster, (swarm) => foreignContents(swarm, cluster.state.cluster.createdAt)).catch(
     failureIn,

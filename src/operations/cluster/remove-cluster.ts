@@ -17,11 +17,11 @@ import type { Snapshot } from '../../provision/snapshots.ts';
 import { compressNames } from '../../range/compress.ts';
 import { listSome } from '../../planning/volumes/messages.ts';
 import { withHooks } from '../../workspace/hooks.ts';
-import { currentFleet, forgettingDrivers } from '../../workspace/machines.ts';
+import { currentFleet, nonDestroyingDrivers } from '../../workspace/machines.ts';
 import { refuseProtected } from '../../workspace/protection.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { ClusterView, Workspace, WorkspaceView } from '../../workspace/workspace.ts';
-import { leaveHostsAsBefore } from '../nodes/clear-hosts.ts';
+import { clearExistingHosts } from '../nodes/uninstall-hosts.ts';
 import { removeContext } from '../docker/docker-context.ts';
 import { removeUnusedParts } from '../doctor/doctor.ts';
 import { describeBackups, keepBackups } from './keep-backups.ts';
@@ -33,7 +33,7 @@ import { whyNotDestroy } from '../../planning/volumes/rules.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
 import { type DissolveChoice, guardForeignSwarm } from './foreign-swarm.ts';
 
-export interface RemoveClusterChoice extends DissolveChoice {
+export interface RemoveClusterOptions extends DissolveChoice {
   /** Continue even if a cloud is unreachable, or may still be creating machines. */
   readonly force: boolean;
   /** What happens to snapshots. If unspecified, existing snapshots block the removal. */
@@ -43,11 +43,11 @@ export interface RemoveClusterChoice extends DissolveChoice {
 }
 
 /** The resources found before the confirmation prompt. */
-interface Found {
+interface ClusterResources {
   readonly cluster: ClusterView;
   readonly machines: readonly Machine[];
   readonly drivers: ReadonlySet<string>;
-  readonly kept: readonly Snapshot[];
+  readonly existingSnapshots: readonly Snapshot[];
   readonly balancers: readonly FoundBalancer[];
 }
 
@@ -55,27 +55,27 @@ interface Found {
  * Removes the cluster after confirmation, and returns its machines' names (null if it does not exist). Throws `refused`
  * if something would be orphaned, `protected` if declined, and `partly` if something remains.
  */
-export function removeCluster(ws: Workspace, choice: RemoveClusterChoice): Promise<string[] | null> {
-  return withLease(ws, (leased) => remove(leased, choice), { allowWithoutQuorum: true });
+export function removeCluster(ws: Workspace, options: RemoveClusterOptions): Promise<string[] | null> {
+  return withLease(ws, (leased) => remove(leased, options), { allowWithoutQuorum: true });
 }
 
-async function remove(ws: Workspace, choice: RemoveClusterChoice): Promise<string[] | null> {
+async function remove(ws: Workspace, options: RemoveClusterOptions): Promise<string[] | null> {
   const name = ws.clusterName;
   clusterFolder(ws.home, name);
   if (!listClusters(ws.home).includes(name)) return reportMissingCluster(ws, name);
   viewCluster(ws.home, name);
   await refuseProtected(ws, 'it is');
-  const found = await findResources(ws, choice);
+  const found = await findResources(ws, options);
   const { machines } = found;
   const count = machines.length === 1 ? 'its machine' : `its ${machines.length} machines`;
   // No quorum check is needed, because no node remains and the prompt says that everything is removed.
   const names = machines.map((machine) => machine.name);
-  await guardForeignSwarm(ws, names, choice);
-  const { backups = 'keep' } = choice;
+  await guardForeignSwarm(ws, names, options);
+  const { backups = 'keep' } = options;
   const effects = `${await describeLostData(ws, machines)}${describeBackups(ws, found.cluster, backups)}`;
   const message = `${effects}Remove cluster ${name} with ${count}, ${describeBalancers(found.balancers)}its CA and keys?`;
   if (ws.choice.dryRun && effects !== '') ws.tell('work_ends', effects.trim());
-  const hosts = await forgettingDrivers(ws, machines);
+  const hosts = await nonDestroyingDrivers(ws, machines);
   const named = (isHost: boolean): string[] =>
     machines.filter(({ driver }) => hosts.has(driver) === isHost).map((one) => one.name);
   endDryRun(ws, [
@@ -85,10 +85,10 @@ async function remove(ws: Workspace, choice: RemoveClusterChoice): Promise<strin
   ]);
   await ws.ask({ code: 'destroy', message, default: false });
   await withHooks(ws, { rm: names }, async () => {
-    await leaveHostsAsBefore(ws, names);
+    await clearExistingHosts(ws, names);
     const { store, close } = openCluster(ws.home, name, ws.command, ws.ports.now());
     try {
-      await destroyAll(ws, store, found, choice);
+      await destroyAll(ws, store, found, options);
       removeContext(ws, { cluster: name, clusterId: store.state.cluster.id });
       if (backups === 'keep') keepBackups(ws, found.cluster);
       forgetCluster(ws, name);
@@ -107,23 +107,23 @@ function describeBalancers({ length }: readonly FoundBalancer[]): string {
 async function unlessForced(
   ws: WorkspaceView,
   force: boolean,
-  what: string,
+  description: string,
   action: () => Promise<unknown>,
 ): Promise<void> {
   try {
     await action();
   } catch (error) {
     if (!force) throw error;
-    ws.tell('left_behind', `Failed to ${what}: ${failureIn(error).message}`);
+    ws.tell('left_behind', `Failed to ${description}: ${failureIn(error).message}`);
   }
 }
 
 /** The data that the removal destroys, as sentences to start the question with. It never blocks the removal. */
 async function describeLostData(ws: WorkspaceView, machines: readonly Machine[]): Promise<string> {
-  const kept = await forgettingDrivers(ws, machines);
-  const names = machines.filter(({ driver }) => !kept.has(driver)).map(({ name }) => name);
+  const hostDrivers = await nonDestroyingDrivers(ws, machines);
+  const names = machines.filter(({ driver }) => !hostDrivers.has(driver)).map(({ name }) => name);
   const risks = await inspectMachines(ws, names).then(
-    ({ hosts, work }) => hosts.flatMap((host) => whyNotDestroy(host, work) ?? []),
+    ({ hosts, workload }) => hosts.flatMap((host) => whyNotDestroy(host, workload) ?? []),
     (error: unknown) => {
       if (!isBeltError(error) || error.code === 'interrupted') throw error;
       return [`its machines could not be checked for data (${error.message})`];
@@ -153,13 +153,13 @@ export function reportMissingCluster(ws: WorkspaceView, name: string): null {
     throw new BeltError('forbidden', `Cluster ${name} is not in this directory, and a deploy token cannot remove it`, {
       hint: cmd`belt cluster ls`,
     });
-  const near = closest(name, listClusters(ws.home));
-  const other = near === null ? '' : `. Did you mean '${near}'?`;
+  const suggestion = closest(name, listClusters(ws.home));
+  const other = suggestion === null ? '' : `. Did you mean '${suggestion}'?`;
   ws.tell('no_cluster', `Cluster '${name}' not found in ${ws.home.folder}${other}`);
   return null;
 }
 
-async function findResources(ws: WorkspaceView, { force, snapshots }: RemoveClusterChoice): Promise<Found> {
+async function findResources(ws: WorkspaceView, { force, snapshots }: RemoveClusterOptions): Promise<ClusterResources> {
   const cluster = ws.cluster();
   const fleet = await currentFleet(ws, cluster);
   if (fleet.down.length > 0 && !force)
@@ -176,30 +176,31 @@ async function findResources(ws: WorkspaceView, { force, snapshots }: RemoveClus
     ...machines.map(({ driver }) => driver),
     (await ws.settings()).driver,
   ]);
-  const kept = await snapshotsOn(ws, cluster, drivers);
-  if (kept.length > 0 && snapshots === undefined && !force) throw snapshotsLeft(cluster.name, kept);
+  const existingSnapshots = await snapshotsOn(ws, cluster, drivers);
+  if (existingSnapshots.length > 0 && snapshots === undefined && !force)
+    throw remainingSnapshotsError(cluster.name, existingSnapshots);
   const balancers: FoundBalancer[] = [];
   for (const driver of drivers)
     await unlessForced(ws, force, `list the load balancers on ${driver}`, async () =>
       balancers.push(...(await findBalancers(ws, cluster, driver))),
     );
-  return { cluster, machines, drivers, kept, balancers };
+  return { cluster, machines, drivers, existingSnapshots, balancers };
 }
 
 async function destroyAll(
   ws: WorkspaceView,
   store: StateStore,
-  { cluster, machines, drivers, kept, balancers }: Found,
-  { force, snapshots }: RemoveClusterChoice,
+  { cluster, machines, drivers, existingSnapshots, balancers }: ClusterResources,
+  { force, snapshots }: RemoveClusterOptions,
 ): Promise<void> {
   // The confirmation does not cover machines created since the prompt, and orphaned ones would be billed forever.
   const fleet = await currentFleet(ws, ws.cluster(store));
   if (!force) refuseUnlisted(ws, store.state, fleet);
-  const since = reachable(fleet).filter(({ id }) => !machines.some((one) => one.id === id));
-  if (since.length > 0)
+  const added = reachable(fleet).filter(({ id }) => !machines.some((one) => one.id === id));
+  if (added.length > 0)
     throw new BeltError(
       'refused',
-      `Cluster ${cluster.name} gained new machines after the confirmation: ${compressNames(since.map(({ name }) => name))}. Nothing was removed.`,
+      `Cluster ${cluster.name} gained new machines after the confirmation: ${compressNames(added.map(({ name }) => name))}. Nothing was removed.`,
       { hint: { rerun: true, text: 'Rerun the command to confirm all of them.' } },
     );
   // Before the machines, because a balancer keeps their network and firewall in use.
@@ -214,7 +215,7 @@ async function destroyAll(
   );
   for (const one of outcomes)
     if (one.ok && (one.note ?? 'already gone') !== 'already gone') ws.tell('left_behind', `${one.name}: ${one.note}`);
-  const error = outcomeError(outcomes, 'removed') ?? (await partsError(ws, cluster, drivers));
+  const error = outcomeError(outcomes, 'removed') ?? (await removeUnusedResources(ws, cluster, drivers));
   if (error !== null && !(force && outcomes.every(({ ok }) => ok))) throw error;
   if (error !== null) ws.tell('left_behind', `Some resources were not removed: ${error.message}`);
   const lost = fleet.machines.filter((machine) => isDown(fleet.down, machine));
@@ -225,14 +226,14 @@ async function destroyAll(
       `These machines were not removed because their cloud is unreachable. Remove them manually: ${names}`,
     );
   }
-  await settleSnapshots(ws, cluster, kept, snapshots === 'remove');
+  await settleSnapshots(ws, cluster, existingSnapshots, snapshots === 'remove');
 }
 
 /** Builds the error for remaining snapshots, which belt cannot list or remove once the cluster is gone. */
-function snapshotsLeft(cluster: string, kept: readonly Snapshot[]): BeltError {
+function remainingSnapshotsError(cluster: string, existingSnapshots: readonly Snapshot[]): BeltError {
   return new BeltError(
     'refused',
-    `Cluster ${cluster} has ${kept.length === 1 ? 'a snapshot' : `${kept.length} snapshots`} that belt cannot list once the cluster is removed: ${snapshotRanges(kept)}. Nothing was removed.`,
+    `Cluster ${cluster} has ${existingSnapshots.length === 1 ? 'a snapshot' : `${existingSnapshots.length} snapshots`} that belt cannot list once the cluster is removed: ${snapshotRanges(existingSnapshots)}. Nothing was removed.`,
     {
       hint: {
         commands: [cmd`belt --cluster ${cluster} snapshot ls`],
@@ -246,18 +247,18 @@ function snapshotsLeft(cluster: string, kept: readonly Snapshot[]): BeltError {
 async function settleSnapshots(
   ws: WorkspaceView,
   cluster: ClusterView,
-  kept: readonly Snapshot[],
+  existingSnapshots: readonly Snapshot[],
   remove: boolean,
 ): Promise<void> {
-  if (kept.length === 0) return;
+  if (existingSnapshots.length === 0) return;
   if (!remove) {
-    const ids = kept.map((one) => `${machineKey(one)} (${one.name})`).join(', ');
+    const ids = existingSnapshots.map((one) => `${machineKey(one)} (${one.name})`).join(', ');
     return ws.tell(
       'snapshots_stay',
-      `Kept ${kept.length === 1 ? '1 snapshot' : `${kept.length} snapshots`}, which the cloud continues to bill: ${ids}`,
+      `Kept ${existingSnapshots.length === 1 ? '1 snapshot' : `${existingSnapshots.length} snapshots`}, which the cloud continues to bill: ${ids}`,
     );
   }
-  for (const [driver, group] of Map.groupBy(kept, (one) => one.driver)) {
+  for (const [driver, group] of Map.groupBy(existingSnapshots, (one) => one.driver)) {
     const snapshots = await ws.beside(driver, 'snapshots');
     const error = outcomeError((await snapshots?.remove(cluster.tag, group, ws.signal)) ?? [], 'removed');
     if (error !== null) throw error;
@@ -270,12 +271,16 @@ function refuseUnlisted(
   { orders }: Readonly<ClusterState>,
   { machines, doubles }: MachineFleet,
 ): void {
-  const open = Object.values(orders).filter(({ driver }) => ws.listLags(driver));
-  const unseen = unseenMachines(open, new Set([...machines, ...doubles].map(({ name }) => name)), ws.ports.now());
-  if (unseen.length === 0) return;
+  const pendingOrders = Object.values(orders).filter(({ driver }) => ws.listLags(driver));
+  const unlisted = unseenMachines(
+    pendingOrders,
+    new Set([...machines, ...doubles].map(({ name }) => name)),
+    ws.ports.now(),
+  );
+  if (unlisted.length === 0) return;
   throw new BeltError(
     'refused',
-    `A create that started less than ${LIST_LAG_MS / 60_000} minutes ago did not finish, so ${compressNames(unseen)} may still appear. Nothing was removed.`,
+    `A create that started less than ${LIST_LAG_MS / 60_000} minutes ago did not finish, so ${compressNames(unlisted)} may still appear. Nothing was removed.`,
     {
       hint: {
         commands: [cmd`belt doctor`],
@@ -286,7 +291,7 @@ function refuseUnlisted(
 }
 
 /** Removes networks, keys and other resources while they can still be found. Returns the failure, or null. */
-async function partsError(
+async function removeUnusedResources(
   ws: WorkspaceView,
   cluster: ClusterView,
   drivers: Iterable<string>,

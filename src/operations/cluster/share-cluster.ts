@@ -18,7 +18,7 @@ import {
   ownIdentities,
   readIdentities,
   recipientsOf,
-  seal,
+  encrypt,
   decrypt,
 } from '../../swarm/recovery/backup-keys.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
@@ -46,7 +46,7 @@ export interface ExportRequest {
 
 export interface Exported {
   /** The encrypted archive. */
-  readonly sealed: Uint8Array;
+  readonly encrypted: Uint8Array;
   readonly operator: string;
   readonly serial: string;
   /** The certificate's expiry time in ISO 8601 format. */
@@ -61,13 +61,13 @@ export async function exportCluster(ws: Workspace, request: ExportRequest): Prom
   const { files, state } = ws.cluster();
   const { text, leftOut } = await configText(await ws.settings(), request.withKeys);
   const {
-    files: own,
+    files: operatorFiles,
     name,
     serial,
     notAfter,
   } = await issueForOperator(ws, { name: request.operator, role: 'operator' });
   const keys = request.withKeys ? [files.caKey, files.sshKey, files.sshPublicKey, files.backupKey] : [];
-  const members = new Map([...Object.entries(own), ['config.yml', text] as const]);
+  const members = new Map([...Object.entries(operatorFiles), ['config.yml', text] as const]);
   for (const file of keys.filter(existsSync)) members.set(path.basename(file), readFileSync(file, 'utf8'));
   const { packTar } = await import('modern-tar');
   const mtime = new Date(ws.ports.now());
@@ -84,7 +84,7 @@ export async function exportCluster(ws: Workspace, request: ExportRequest): Prom
     })),
   );
   const machines = Object.keys(state.machines).length;
-  return { sealed: await seal(archive, request.recipients), operator: name, serial, notAfter, machines, leftOut };
+  return { encrypted: await encrypt(archive, request.recipients), operator: name, serial, notAfter, machines, leftOut };
 }
 
 /** Merges the project and cluster configuration, because the recipient's `.belt.yml` may be missing or different. */
@@ -102,11 +102,11 @@ export async function configText(
         return kept === undefined ? [] : [[key, kept]];
       }),
     );
-  const own = Object.entries(blocks).map(([name, keys]) => [name, fileSettings(keys, `${name}.`)] as const);
+  const driverBlocks = Object.entries(blocks).map(([name, keys]) => [name, fileSettings(keys, `${name}.`)] as const);
   const config = {
     ...fileSettings(top, ''),
     driver,
-    ...Object.fromEntries(own.filter(([, keys]) => Object.keys(keys).length > 0)),
+    ...Object.fromEntries(driverBlocks.filter(([, keys]) => Object.keys(keys).length > 0)),
   };
   const { stringify } = await import('yaml');
   return { text: stringify(config), leftOut };
@@ -122,23 +122,27 @@ export interface Imported {
  * Imports or updates a cluster and selects it. `identity` is the key file (`-` for stdin, default: the user's own).
  * Throws `usage` if a different cluster has the same name.
  */
-export async function importCluster(ws: Workspace, named: string, identity?: string): Promise<Imported> {
-  const file = path.resolve(ws.ports.cwd, named);
-  const members = await open(file, await identitiesFor(ws, identity));
-  const state = decodeState(members.get('state.json') ?? '', named);
+export async function importCluster(ws: Workspace, fileArg: string, identity?: string): Promise<Imported> {
+  const file = path.resolve(ws.ports.cwd, fileArg);
+  const members = await readArchive(file, await identitiesFor(ws, identity));
+  const state = decodeState(members.get('state.json') ?? '', fileArg);
   const { name } = state.cluster;
   const folder = clusterFolder(ws.home, name);
   const key = identity === undefined || identity === '-' ? identity : path.resolve(ws.ports.cwd, identity);
   const args = [file, ...(key === undefined ? [] : ['--identity', key])];
-  const taken = new BeltError('usage', `Cluster '${name}' already exists in this directory. Nothing was changed.`, {
-    // A subdirectory without its own .belt would belong to this project.
-    hint: cmd`mkdir -p another/.belt && cd another && belt cluster import ${args}`,
-  });
+  const nameTakenError = new BeltError(
+    'usage',
+    `Cluster '${name}' already exists in this directory. Nothing was changed.`,
+    {
+      // A subdirectory without its own .belt would belong to this project.
+      hint: cmd`mkdir -p another/.belt && cd another && belt cluster import ${args}`,
+    },
+  );
   const imported = { cluster: name, folder, machines: Object.keys(state.machines).length };
   if (existsSync(folder)) {
     const { isUpdateOf, updateImported } = await import('./update-imported.ts');
     const isSame = clusterExists(ws.home, name) && viewCluster(ws.home, name).cluster.id === state.cluster.id;
-    if (!isSame || !isUpdateOf(clusterFiles(ws.home, name), members)) throw taken;
+    if (!isSame || !isUpdateOf(clusterFiles(ws.home, name), members)) throw nameTakenError;
     await updateImported(ws, state, members);
     writeCurrent(ws.home, { ...readCurrent(ws.home), cluster: name });
     return imported;
@@ -153,7 +157,7 @@ export async function importCluster(ws: Workspace, named: string, identity?: str
     renameSync(staging, folder);
   } catch (error) {
     rmSync(staging, { recursive: true, force: true });
-    throw existsSync(folder) ? taken : error;
+    throw existsSync(folder) ? nameTakenError : error;
   }
   return imported;
 }
@@ -176,14 +180,14 @@ async function identityFile({ ports: { env } }: WorkspaceView): Promise<string> 
   return path.join(folder, 'identity');
 }
 
-async function identitiesFor(ws: WorkspaceView, named: string | undefined): Promise<Identities> {
-  if (named === undefined) return ownIdentities(await identityFile(ws));
-  if (named === '-') return readIdentities((await ws.ports.readStdin?.(10_000)) ?? 'stdin', 'stdin');
-  return readIdentities(readKeyFile(path.resolve(ws.ports.cwd, named)), named);
+async function identitiesFor(ws: WorkspaceView, fileArg: string | undefined): Promise<Identities> {
+  if (fileArg === undefined) return ownIdentities(await identityFile(ws));
+  if (fileArg === '-') return readIdentities((await ws.ports.readStdin?.(10_000)) ?? 'stdin', 'stdin');
+  return readIdentities(readKeyFile(path.resolve(ws.ports.cwd, fileArg)), fileArg);
 }
 
 /** Returns an export's files. Throws `usage` (not an export), `config` (wrong key), `state_damaged`, `state_newer`. */
-async function open(file: string, identities: Identities): Promise<ReadonlyMap<string, string>> {
+async function readArchive(file: string, identities: Identities): Promise<ReadonlyMap<string, string>> {
   const encrypted = readNamed(file);
   if (!isEncrypted(encrypted) || encrypted.length > FILE_MAX)
     throw new BeltError('usage', `${file} is not a cluster export`, {

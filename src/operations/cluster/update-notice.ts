@@ -9,15 +9,15 @@ import { requireOwnFolder } from '../../files/own-folder.ts';
 /** The interval between checks, in ms. */
 const CHECK_INTERVAL_MS = 86_400_000;
 
-/** Whether release `found` is newer than `own`. False unless both versions consist of three numbers. */
-export function isLater(found: string, own: string): boolean {
-  const [a, b] = [found, own].map((text) => /^(\d{1,5})\.(\d{1,5})\.(\d{1,5})$/.exec(text)?.slice(1).map(Number));
-  const at = a?.findIndex((part, place) => part !== b?.[place]) ?? -1;
+/** Whether release `latest` is newer than `current`. False unless both versions consist of three numbers. */
+export function isNewer(latest: string, current: string): boolean {
+  const [a, b] = [latest, current].map((text) => /^(\d{1,5})\.(\d{1,5})\.(\d{1,5})$/.exec(text)?.slice(1).map(Number));
+  const at = a?.findIndex((part, index) => part !== b?.[index]) ?? -1;
   return a !== undefined && b !== undefined && at >= 0 && (a[at] ?? 0) > (b[at] ?? 0);
 }
 
-/** The notice of a release newer than `own`, or null (always for scripts). Checks daily, with npm's own settings. */
-export function updateNotice(own: string, env: NodeJS.ProcessEnv, now: number): string | null {
+/** The notice of a release newer than `current`, or null (always for scripts). Checks daily, with npm's own settings. */
+export function updateNotice(current: string, env: NodeJS.ProcessEnv, now: number): string | null {
   if (env['CI'] || env['BELT_UPDATE_NOTICE'] === 'no') return null;
   const folder = cacheFolder();
   const file = path.join(folder, 'latest-release');
@@ -25,10 +25,10 @@ export function updateNotice(own: string, env: NodeJS.ProcessEnv, now: number): 
     mkdirSync(folder, { recursive: true, mode: 0o700 });
     requireOwnFolder(folder);
     const checkedAt = statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0;
-    const found = checkedAt === 0 ? '' : readFileSync(file, 'utf8').trim();
+    const latest = checkedAt === 0 ? '' : readFileSync(file, 'utf8').trim();
     if (now - checkedAt > CHECK_INTERVAL_MS) checkForUpdate(folder, file);
-    return isLater(found, own)
-      ? `belt ${found} is available (you have ${own}). Set BELT_UPDATE_NOTICE=no to disable this notice.`
+    return isNewer(latest, current)
+      ? `belt ${latest} is available (you have ${current}). Set BELT_UPDATE_NOTICE=no to disable this notice.`
       : null;
   } catch {
     // An unusable cache should not cause a warning after a successful command.

@@ -13,7 +13,7 @@ import { noSshKey } from '../../state/cluster.ts';
 import { encodeState } from '../../state/state-file.ts';
 import type { SwarmAccess } from '../../swarm/client/access.ts';
 import type { ControllerSecrets } from '../../swarm/controller/secrets.ts';
-import { needYes } from '../../workspace/consent.ts';
+import { requireApproval } from '../../workspace/consent.ts';
 import { hookClaims } from '../../workspace/hooks.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { DRIVERS_FILE, OWN_FOLDER } from './manager-workspace.ts';
@@ -126,7 +126,7 @@ export async function collectSecrets(ws: Workspace, request: SecretsRequest): Pr
     });
   for (const given of request.env) all.variable(...parseVariable(given, env));
   const claims = heals ? hookClaims(ws.home) : [];
-  await needYes(ws, claims);
+  await requireApproval(ws, claims);
   for (const { key } of claims) all.file(path.join(ws.home.folder, 'hooks', key), `project/.belt/hooks/${key}`, 'hook');
   const isUrl = request.hook !== null && /^https?:\/\//.test(request.hook);
   if (isUrl) all.listed.push('The URL of --hook');

@@ -39,6 +39,6 @@ export const DUTIES: readonly Duty[] = [
   {
     name: 'the update of cluster backups',
     event: 'backup',
-    run: async (ws) => (await import('../recovery/schedule-backups.ts')).resealSchedule(ws),
+    run: async (ws) => (await import('../recovery/schedule-backups.ts')).reencryptSchedule(ws),
   },
 ];

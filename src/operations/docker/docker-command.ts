@@ -17,14 +17,14 @@ import {
 } from '../../swarm/nodes/docker-line.ts';
 import { RemoteAccess } from '../../workspace/access/remote-access.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { followDocker, missingToken } from './docker-swarm.ts';
+import { syncAgentsWithDocker, missingToken } from './docker-swarm.ts';
 import { composeFiles, isFile, withComposeFile } from './local-files.ts';
-import { type OnOutput, shareStdin, streamLine } from '../remote/run-on-machines.ts';
+import { type OnOutput, shareStdin, streamCommand } from '../remote/run-on-machines.ts';
 import { routeStack, runLocalDocker } from './stack-file.ts';
 import { dockerOverApi, dockerOverApiOnMany, hasSshKey } from './over-api.ts';
 
 const CONCURRENCY = 50;
-const isDone = ({ code }: ExitStatus): boolean => code === 0;
+const isSuccess = ({ code }: ExitStatus): boolean => code === 0;
 
 /** Runs docker on one machine, attached to the operator's terminal and streams. Throws if it cannot be started. */
 export async function dockerOnOne(
@@ -34,36 +34,36 @@ export async function dockerOnOne(
   streams: TerminalStreams,
   onOutput: OnOutput,
 ): Promise<ExitStatus> {
-  const words = withoutDoubledFlags(requested);
-  if (!hasSshKey(ws)) return dockerOverApi(ws, words, machine.name);
-  const swarm = readSwarmLine(words);
-  const route = await routeStack(ws, words, machine.name);
-  if (route.where === 'here') return runLocalDocker(ws, words, machine, route);
-  warnAboutRemoteVariables(ws, words);
+  const args = withoutDoubledFlags(requested);
+  if (!hasSshKey(ws)) return dockerOverApi(ws, args, machine.name);
+  const swarm = readSwarmLine(args);
+  const route = await routeStack(ws, args, machine.name);
+  if (route.where === 'here') return runLocalDocker(ws, args, machine, route);
+  warnAboutRemoteVariables(ws, args);
   const access = new RemoteAccess(ws, ws.cluster());
   const token = await missingToken(ws, access, swarm);
   await using connection = await access.connect(machine, ws.signal);
   const run = async (): Promise<ExitStatus> => {
     if (token !== null) {
-      const line = remoteCommandFor(ws, words, swarm, machine, true);
+      const command = remoteCommandFor(ws, args, swarm, machine, true);
       const input = `${LEAD_IN}${token}\n`;
-      return (await streamLine(connection, machine.name, line, onOutput, ws.signal, { input })).status;
+      return (await streamCommand(connection, machine.name, command, onOutput, ws.signal, { input })).status;
     }
     const { words: sent, stdin } =
       route.stdin === null
-        ? withComposeFile(words, ws.ports.cwd)
-        : { words, stdin: Readable.from([Buffer.from(route.stdin)]) };
-    const line = remoteCommandFor(ws, sent, swarm, machine, false);
+        ? withComposeFile(args, ws.ports.cwd)
+        : { words: args, stdin: Readable.from([Buffer.from(route.stdin)]) };
+    const command = remoteCommandFor(ws, sent, swarm, machine, false);
     stdin?.unshift(LEAD_IN);
     return runOnTerminal(
       connection,
-      stdin === null ? line : plainShell(pastLeadIn(line)),
+      stdin === null ? command : plainShell(pastLeadIn(command)),
       { ...streams, stdin: stdin ?? streams.stdin },
       { pty: 'auto', term: ws.ports.env['TERM'], signal: ws.signal },
     );
   };
   const status = await run();
-  if (isDone(status)) await followDocker(ws, swarm?.verb, [machine]);
+  if (isSuccess(status)) await syncAgentsWithDocker(ws, swarm?.verb, [machine]);
   return status;
 }
 
@@ -74,14 +74,14 @@ export async function dockerOnMany(
   machines: readonly MachineRecord[],
   onOutput: OnOutput,
 ): Promise<Outcome<ExitStatus>[]> {
-  const words = withoutDoubledFlags(requested);
-  if (composeFiles(words).some((file) => file === '-' || isFile(file, ws.ports.cwd)))
+  const args = withoutDoubledFlags(requested);
+  if (composeFiles(args).some((file) => file === '-' || isFile(file, ws.ports.cwd)))
     throw new BeltError('usage', 'A stack is deployed through one manager, not through several machines', {
-      hint: cmd`belt docker ${words}`,
+      hint: cmd`belt docker ${args}`,
     });
-  if (!hasSshKey(ws)) return dockerOverApiOnMany(ws, words, machines, onOutput);
-  warnAboutRemoteVariables(ws, words);
-  const swarm = readSwarmLine(words);
+  if (!hasSshKey(ws)) return dockerOverApiOnMany(ws, args, machines, onOutput);
+  warnAboutRemoteVariables(ws, args);
+  const swarm = readSwarmLine(args);
   const access = new RemoteAccess(ws, ws.cluster());
   const token = await missingToken(ws, access, swarm);
   await using stdin = token === null ? shareStdin(ws) : null;
@@ -90,14 +90,14 @@ export async function dockerOnMany(
     machines,
     async (machine, signal) => {
       await using connection = await access.connect(machine, signal);
-      const line = remoteCommandFor(ws, words, swarm, machine, token !== null);
-      return (await streamLine(connection, machine.name, line, onOutput, signal, { input })).status;
+      const command = remoteCommandFor(ws, args, swarm, machine, token !== null);
+      return (await streamCommand(connection, machine.name, command, onOutput, signal, { input })).status;
     },
     { limit: CONCURRENCY, signal: ws.signal, nameOf: ({ name }) => name },
   );
   ws.signal.throwIfAborted();
-  const done = new Set(outcomes.flatMap((outcome) => (outcome.ok && isDone(outcome.value) ? outcome.name : [])));
-  await followDocker(
+  const done = new Set(outcomes.flatMap((outcome) => (outcome.ok && isSuccess(outcome.value) ? outcome.name : [])));
+  await syncAgentsWithDocker(
     ws,
     swarm?.verb,
     machines.filter(({ name }) => done.has(name)),
@@ -106,10 +106,10 @@ export async function dockerOnMany(
 }
 
 /** `-e NAME` without a value is read from the environment of the docker client, which runs on the machine. */
-function warnAboutRemoteVariables(ws: Workspace, words: readonly string[]): void {
-  const named = words.flatMap((word, at) => {
+function warnAboutRemoteVariables(ws: Workspace, args: readonly string[]): void {
+  const named = args.flatMap((word, at) => {
     const flag = /^(?:-e|--env|--env-add|--build-arg)(?:=(.*))?$/.exec(word);
-    return flag === null ? [] : [flag[1] ?? words[at + 1] ?? ''];
+    return flag === null ? [] : [flag[1] ?? args[at + 1] ?? ''];
   });
   for (const name of named.filter((one) => /^\w+$/.test(one) && ws.ports.env[one] !== undefined))
     ws.tell(
@@ -121,19 +121,19 @@ function warnAboutRemoteVariables(ws: Workspace, words: readonly string[]): void
 /** Builds the remote shell command. If `isTokenSent`, the command reads the join token from stdin. */
 function remoteCommandFor(
   ws: Workspace,
-  words: readonly string[],
+  args: readonly string[],
   swarm: SwarmLine | null,
   machine: MachineRecord,
   isTokenSent: boolean,
 ): string {
   const sudo = machine.sshUser !== 'root';
-  if (swarm === null) return remoteDocker(words, { sudo });
+  if (swarm === null) return remoteDocker(args, { sudo });
   const advertise = missingAdvertise(swarm, machine);
   if (advertise !== null)
     ws.tell(
       'line_completed',
       `belt: ${machine.name} has several addresses, so --advertise-addr ${advertise} was added`,
     );
-  const whole = advertise === null ? words : withAdvertise(words, swarm, advertise);
-  return remoteDocker(whole, { sudo, ...(isTokenSent ? { tokenAt: swarm.at } : {}) });
+  const completed = advertise === null ? args : withAdvertise(args, swarm, advertise);
+  return remoteDocker(completed, { sudo, ...(isTokenSent ? { tokenAt: swarm.at } : {}) });
 }

@@ -1,4 +1,4 @@
-/** Writes a Docker context without needing docker. `keepContext` updates it when the leader or certificates change. */
+/** Writes a Docker context without needing docker. `refreshContext` updates it when the leader or certificates change. */
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, realpathSync, rmSync } from 'node:fs';
 import { homedir } from 'node:os';
@@ -24,14 +24,14 @@ export interface DockerContext {
   readonly hasEngine: boolean;
 }
 
-interface Place {
+interface ContextPaths {
   readonly name: string;
   readonly meta: string;
   readonly tls: string;
 }
 
 /** Returns the paths where docker stores a cluster's context. */
-function placeOf(ws: WorkspaceView, cluster: string): Place {
+function contextPaths(ws: WorkspaceView, cluster: string): ContextPaths {
   const { DOCKER_CONFIG: config, HOME: home } = ws.ports.env;
   const folder = path.join(config || path.join(home || homedir(), '.docker'), 'contexts');
   const name = `belt-${cluster}`;
@@ -40,7 +40,7 @@ function placeOf(ws: WorkspaceView, cluster: string): Place {
 }
 
 /** Whether the existing context belongs to this cluster. Clusters in different directories may share a name. */
-function belongsTo({ meta }: Place, clusterId: string): boolean {
+function belongsTo({ meta }: ContextPaths, clusterId: string): boolean {
   try {
     const { Metadata } = JSON.parse(readFileSync(path.join(meta, 'meta.json'), 'utf8')) as {
       readonly Metadata: { readonly ClusterId?: unknown };
@@ -60,13 +60,13 @@ export async function writeContext(ws: WorkspaceView): Promise<DockerContext> {
       hint: cmd`belt swarm form <topology> <range>`,
     });
   const machine = cluster.state.machines[chosen.manager];
-  if (machine !== undefined && (await bastionRoute(ws))?.leadsTo(machine) === true)
+  if (machine !== undefined && (await bastionRoute(ws))?.appliesTo(machine) === true)
     throw new BeltError('config', 'A Docker context cannot connect through ssh_proxy', {
       hint: cmd`belt docker node ls`,
     });
-  const place = placeOf(ws, cluster.name);
-  const { name, meta, tls } = place;
-  if (existsSync(meta) && !belongsTo(place, cluster.tag.clusterId))
+  const paths = contextPaths(ws, cluster.name);
+  const { name, meta, tls } = paths;
+  if (existsSync(meta) && !belongsTo(paths, cluster.tag.clusterId))
     ws.tell(
       'context_taken',
       `Replaced context ${name}, which pointed to a cluster ${cluster.name} in another directory`,
@@ -117,15 +117,15 @@ function managerOf({ files, state }: ClusterView): Pick<DockerContext, 'manager'
 
 /** Removes the cluster's context. Returns false if there was none. */
 export function removeContext(ws: WorkspaceView, { cluster, clusterId }: ClusterTag): boolean {
-  const place = placeOf(ws, cluster);
-  if (!belongsTo(place, clusterId)) return false;
-  deselect(ws, place);
-  for (const folder of [place.meta, place.tls]) rmSync(folder, { recursive: true, force: true });
+  const paths = contextPaths(ws, cluster);
+  if (!belongsTo(paths, clusterId)) return false;
+  deselect(ws, paths);
+  for (const folder of [paths.meta, paths.tls]) rmSync(folder, { recursive: true, force: true });
   return true;
 }
 
 /** Switches Docker to its default context, because every docker command fails while a removed one is current. */
-function deselect(ws: WorkspaceView, { name, meta }: Place): void {
+function deselect(ws: WorkspaceView, { name, meta }: ContextPaths): void {
   const file = path.resolve(meta, '../../../config.json');
   if (!existsSync(file)) return;
   try {
@@ -137,11 +137,11 @@ function deselect(ws: WorkspaceView, { name, meta }: Place): void {
 }
 
 /** Updates an existing context, or removes it with the last machine. A failure does not fail the command. */
-export async function keepContext(ws: WorkspaceView): Promise<void> {
-  const place = placeOf(ws, ws.clusterName);
-  if (!existsSync(place.meta)) return;
+export async function refreshContext(ws: WorkspaceView): Promise<void> {
+  const paths = contextPaths(ws, ws.clusterName);
+  if (!existsSync(paths.meta)) return;
   const { state, tag } = ws.cluster();
-  if (!belongsTo(place, tag.clusterId)) return;
+  if (!belongsTo(paths, tag.clusterId)) return;
   if (Object.keys(state.machines).length === 0) return void removeContext(ws, tag);
   try {
     await writeContext(ws);

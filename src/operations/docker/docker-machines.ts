@@ -20,7 +20,7 @@ export function hasActive(ws: WorkspaceView): boolean {
 export async function dockerMachines(
   ws: Workspace,
   host: string | undefined,
-  words: readonly string[] = [],
+  args: readonly string[] = [],
 ): Promise<readonly MachineRecord[]> {
   const cluster = ws.cluster();
   const all = Object.values(cluster.state.machines);
@@ -29,7 +29,7 @@ export async function dockerMachines(
   const areAllLocal = !isChosen && all.length > 0 && all.every(({ driver }) => driver === 'local');
   const active = async (): Promise<string> =>
     ws.ports.env['BELT_HOST'] ||
-    (await liveManager(ws, words)) ||
+    (await liveManager(ws, args)) ||
     activeMachine(ws, { commands: [cmd`belt active <name>`, cmd`belt --host ${{ placeholder: 'range' }} docker ps`] });
   const names = async (): Promise<string[]> => (host === undefined ? [await active()] : readRanges(ws, [host]));
   const machines = areAllLocal ? all : await requireMachines(ws, cluster, await names());
@@ -45,11 +45,11 @@ const SWARM_COMMAND = /^(config|node|secret|service|stack|swarm (ca|join-token|u
  * A manager that answers, if no machine is active, or if the active one is down and the command is about the swarm.
  * Null if the active machine should be used. Throws `no_quorum` if none is active and no manager answers.
  */
-async function liveManager(ws: Workspace, words: readonly string[]): Promise<string | null> {
+async function liveManager(ws: Workspace, args: readonly string[]): Promise<string | null> {
   const cluster = ws.cluster();
   const active = readCurrent(ws.home).active[ws.clusterName];
   if (!cluster.exists || agentCache(cluster.files).managers.length === 0) return null;
-  if (active !== undefined && !SWARM_COMMAND.test(words.join(' '))) return null;
+  if (active !== undefined && !SWARM_COMMAND.test(args.join(' '))) return null;
   return withSwarm(ws, cluster, async (swarm) => {
     const exists = active !== undefined && swarm.machine(active) !== undefined;
     if (exists && (await swarm.healths([active]))[0]?.health != null) return null;
@@ -58,7 +58,7 @@ async function liveManager(ws: Workspace, words: readonly string[]): Promise<str
     if (manager === undefined && active === undefined) throw quorumError(survey, swarm);
     if (manager === undefined || manager === active) return null;
     if (active !== undefined) ws.tell('manager_chosen', `${active} is unreachable. Using manager ${manager}.`);
-    else if (!SWARM_COMMAND.test(words.join(' '))) ws.tell('manager_chosen', `Using manager ${manager}`);
+    else if (!SWARM_COMMAND.test(args.join(' '))) ws.tell('manager_chosen', `Using manager ${manager}`);
     return manager;
   });
 }

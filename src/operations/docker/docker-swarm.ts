@@ -51,10 +51,10 @@ export async function requireEngines(ws: Workspace, machines: readonly MachineRe
 export async function missingToken(
   ws: Workspace,
   access: RemoteAccess,
-  line: SwarmLine | null,
+  command: SwarmLine | null,
 ): Promise<string | null> {
-  if (line?.verb !== 'join' || line.flags.has('--token') || line.manager === null) return null;
-  const host = hostOf(line.manager);
+  if (command?.verb !== 'join' || command.flags.has('--token') || command.manager === null) return null;
+  const host = hostOf(command.manager);
   const manager = Object.values(ws.cluster().state.machines).find(({ name, publicIpv4, privateIpv4 }) =>
     [name, publicIpv4, privateIpv4].includes(host),
   );
@@ -63,8 +63,8 @@ export async function missingToken(
       hint: cmd`belt docker swarm join-token worker`,
     });
   await using connection = await access.connect(manager, ws.signal);
-  const question = remoteDocker(['swarm', 'join-token', '-q', 'worker'], { sudo: manager.sshUser !== 'root' });
-  const result = await connection.exec(question, { signal: ws.signal });
+  const tokenCommand = remoteDocker(['swarm', 'join-token', '-q', 'worker'], { sudo: manager.sshUser !== 'root' });
+  const result = await connection.exec(tokenCommand, { signal: ws.signal });
   if (result.code !== 0)
     throw new BeltError('engine', `Failed to get a join token from ${manager.name}: ${result.stderr.trim()}`, {
       machine: manager.name,
@@ -76,17 +76,17 @@ export async function missingToken(
 }
 
 /** Updates the agents after a manual swarm init or join. They adopt the roles that Docker assigned. */
-export async function followDocker(
+export async function syncAgentsWithDocker(
   ws: Workspace,
   verb: SwarmLine['verb'] | undefined,
   machines: readonly MachineRecord[],
 ): Promise<void> {
   const [first] = machines;
   if (first === undefined || (verb !== 'init' && verb !== 'join')) return;
-  await withLease(ws, (leased) => follow(leased, verb, first, machines), { allowWithoutQuorum: true });
+  await withLease(ws, (leased) => syncAgents(leased, verb, first, machines), { allowWithoutQuorum: true });
 }
 
-async function follow(
+async function syncAgents(
   ws: Workspace,
   verb: 'init' | 'join',
   first: MachineRecord,

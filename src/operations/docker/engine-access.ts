@@ -44,7 +44,7 @@ export async function reachEngine(
     );
   if (!serve) await warnOfClient(ws, name);
   const route = await bastionRoute(ws);
-  if (route?.leadsTo(machine) === true) {
+  if (route?.appliesTo(machine) === true) {
     const socket = engineSocket(ws, cluster, name);
     if (serve) {
       await serveEngine(ws, cluster, route, machine, socket);

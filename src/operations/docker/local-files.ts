@@ -34,10 +34,10 @@ export interface DockerInput {
 
 /** Rewrites `stack deploy` to read its one local Compose file from stdin. Throws `usage` if that is unreadable. */
 export function withComposeFile(words: readonly string[], cwd: string): DockerInput {
-  const as = { words, stdin: null };
+  const unchanged = { words, stdin: null };
   const [flag] = composeFlags(words);
   const [file = '', ...more] = composeFiles(words);
-  if (flag === undefined || more.length > 0 || !isFile(file, cwd)) return as;
+  if (flag === undefined || more.length > 0 || !isFile(file, cwd)) return unchanged;
   const { at } = flag;
   const rest = words.slice(at + flag.length);
   return { words: [...words.slice(0, at), '-c', '-', ...rest], stdin: Readable.from([readWhole(file, cwd)]) };
@@ -61,17 +61,17 @@ const FILE_FLAG = /^--(env|label)-file\b/;
 
 /** Returns the first argument or flag value that is a local file. */
 export function findLocalFile(words: readonly string[], cwd: string): string | null {
-  const ours = IN_CONTAINER.test(words.join(' '))
+  const candidates = IN_CONTAINER.test(words.join(' '))
     ? words.filter((word, at) => FILE_FLAG.test(word) || FILE_FLAG.test(words[at - 1] ?? ''))
     : words;
-  return ours.map((word) => word.replace(/^--?[a-z-]+=/, '')).find((word) => isFile(word, cwd)) ?? null;
+  return candidates.map((word) => word.replace(/^--?[a-z-]+=/, '')).find((word) => isFile(word, cwd)) ?? null;
 }
 
 /** Returns a hint for a failed command that named a local file, which docker looked for on the machine. */
 export function localFileHint(words: readonly string[], machine: string, cwd: string): string | null {
   const file = findLocalFile(words, cwd);
-  const line = ['docker', ...words].map(quoted).join(' ');
-  const workaround = `eval $(belt env ${machine}) && ${line}`;
+  const command = ['docker', ...words].map(quoted).join(' ');
+  const workaround = `eval $(belt env ${machine}) && ${command}`;
   return file === null
     ? null
     : `belt: docker ran on ${machine}, but ${file} is on this computer. To use the local file, run: ${workaround}`;

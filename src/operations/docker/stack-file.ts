@@ -98,7 +98,7 @@ export async function runLocalDocker(
   const refuse = (why: string, hint: string): BeltError =>
     new BeltError('refused', `The Compose file must be read on this computer because ${reason}, but ${why}.`, { hint });
   const address = operatorAddress(machine);
-  if (address === null || (await bastionRoute(ws))?.leadsTo(machine) === true)
+  if (address === null || (await bastionRoute(ws))?.appliesTo(machine) === true)
     throw refuse(
       `the local docker client cannot reach ${machine.name}`,
       'Use a Compose file without variables or file references.',

@@ -11,7 +11,7 @@ import { describeUnfinished, readUnfinished } from '../../swarm/records/unfinish
 import { listHolds } from '../../swarm/volumes/holds.ts';
 import { describeService, type ServiceHealth, type UnhealthyService } from '../../planning/tasks/service-health.ts';
 import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
-import { beltLine } from '../../workspace/hints/command-line.ts';
+import { beltCommand } from '../../workspace/hints/command-line.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { localBackups } from '../recovery/backup-age.ts';
 import { readBackup } from '../recovery/backup-files.ts';
@@ -88,7 +88,7 @@ function serviceAdvice(health: ServiceHealth | null): Advice[] {
       'unhealthy service',
       service.name,
       describeService(service),
-      beltLine(['docker', 'service', 'ps', '--no-trunc', service.name]),
+      beltCommand(['docker', 'service', 'ps', '--no-trunc', service.name]),
     ),
   }));
 }
@@ -99,7 +99,7 @@ async function holdAdvice(swarm: Swarm): Promise<Advice[]> {
   return holds.map(({ service, nodes }) => {
     const range = compressNames(nodes);
     const message = `${service} is held on ${range}, which has its data and was drained, stopped or restarted`;
-    return advice('held service', service, message, beltLine(['swarm', 'activate', range]));
+    return advice('held service', service, message, beltCommand(['swarm', 'activate', range]));
   });
 }
 

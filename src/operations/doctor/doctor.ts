@@ -49,7 +49,7 @@ export async function examine(ctx: WorkspaceView, cluster: ClusterView): Promise
     merged.missing.filter(({ driver }) => elsewhere.has(driver) === is),
   );
   const fleet = { ...merged, missing };
-  const { discords, nodes } = await examineNodes(ctx, cluster, fleet);
+  const { mismatches: discords, nodes } = await examineNodes(ctx, cluster, fleet);
   const unheard = parts.down.filter(
     (one) =>
       !fleet.down.some(({ driver, region }) => driver === one.driver && (region === null || region === one.region)),
@@ -69,7 +69,11 @@ export async function examine(ctx: WorkspaceView, cluster: ClusterView): Promise
       ...parts.findings.filter(isJudged),
       ...(await balancerFindings(ctx, cluster, [...drivers.keys()], [...fleet.down, ...parts.down])),
       ...discords.map(
-        ({ mend, ...one }): Finding => ({ about: 'node', mend, document: { driver: '', region: null, ...one } }),
+        ({ repair: mend, ...one }): Finding => ({
+          about: 'node',
+          repair: mend,
+          document: { driver: '', region: null, ...one },
+        }),
       ),
     ],
   };

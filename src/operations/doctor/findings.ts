@@ -26,7 +26,7 @@ export interface FindingDocument {
 }
 
 export type Finding = { readonly document: FindingDocument } & (
-  | { readonly about: 'cloud' | 'node'; readonly mend?: NodeMismatch['mend'] }
+  | { readonly about: 'cloud' | 'node'; readonly repair?: NodeMismatch['repair'] }
   /** A `member` is an unknown machine that may be a node created from another directory, so it is never destroyed. */
   | { readonly about: 'stranger' | 'member' | 'double' | 'record'; readonly machine: Machine }
   | { readonly about: 'part'; readonly part: CloudPart }
@@ -37,10 +37,10 @@ type Nodes = NodesExamined['nodes'];
 
 /** Finds duplicate, unrecorded and missing machines. */
 export function machineFindings(fleet: MachineFleet, nodes: Nodes): Finding[] {
-  const doubled = new Set(fleet.doubles.map(({ id }) => id));
+  const duplicateIds = new Set(fleet.doubles.map(({ id }) => id));
   return [
     ...fleet.strangers
-      .filter(({ id }) => !doubled.has(id))
+      .filter(({ id }) => !duplicateIds.has(id))
       .map(
         (machine): Finding => ({
           about: nodes?.has(machine.name) === false ? 'stranger' : 'member',
@@ -49,7 +49,7 @@ export function machineFindings(fleet: MachineFleet, nodes: Nodes): Finding[] {
         }),
       ),
     // Duplicates follow the unknown machines, so that the node wins if two are adopted under one name.
-    ...fleet.doubles.map((machine) => doubleFinding(machine, fleet, nodes)),
+    ...fleet.doubles.map((machine) => duplicateFinding(machine, fleet, nodes)),
     ...fleet.missing.map(
       (machine): Finding => ({
         about: 'record',
@@ -66,15 +66,15 @@ const document = (
   next: string,
 ): FindingDocument => ({ finding, name, driver, id, region, next });
 
-function doubleFinding(machine: Machine, { machines, doubles }: MachineFleet, nodes: Nodes): Finding {
-  const called = [...machines, ...doubles].filter(({ name }) => name === machine.name);
+function duplicateFinding(machine: Machine, { machines, doubles }: MachineFleet, nodes: Nodes): Finding {
+  const sameName = [...machines, ...doubles].filter(({ name }) => name === machine.name);
   // A node whose address has changed may run on any of these machines.
-  const isSettled = nodes?.has(machine.name) === false || called.some((one) => isNode(one, nodes));
-  const isSpare = isSettled && !isNode(machine, nodes);
-  const next = isSpare
+  const isSettled = nodes?.has(machine.name) === false || sameName.some((one) => isNode(one, nodes));
+  const isRedundant = isSettled && !isNode(machine, nodes);
+  const next = isRedundant
     ? 'belt doctor --remove'
     : `belt doctor --adopt ${machine.id}${adoptionReason(isSettled, nodes)}`;
-  return { about: isSpare ? 'double' : 'member', machine, document: document(machine, 'doubled name', next) };
+  return { about: isRedundant ? 'double' : 'member', machine, document: document(machine, 'doubled name', next) };
 }
 
 /** Whether the node with this name runs on this machine, rather than on a duplicate. */

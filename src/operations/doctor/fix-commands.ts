@@ -9,13 +9,13 @@ export const subjectOf = ({ name, region }: FindingDocument): string => name ?? 
 /** Returns each fix command once, with the names that it applies to. */
 export function fixCommandsOf(findings: readonly FindingDocument[]): [command: string, of: string][] {
   // Commands that differ only in the machine name are merged into one with a range.
-  const general = ({ next, name }: FindingDocument): string =>
+  const commandTemplate = ({ next, name }: FindingDocument): string =>
     next.endsWith(` ${name}`) ? `${next.slice(0, -String(name).length)}RANGE` : next;
-  return [...Map.groupBy(findings, general)].map(([command, of]) => {
-    const names = of.map(subjectOf);
+  return [...Map.groupBy(findings, commandTemplate)].map(([command, group]) => {
+    const names = group.map(subjectOf);
     const all = names.every((name) => nameProblem(name) === null)
       ? compressNames(names)
-      : of.map((one) => subjectOf(one) || (one.id ?? '-')).join(', ');
+      : group.map((one) => subjectOf(one) || (one.id ?? '-')).join(', ');
     return [command.replace('RANGE', () => quoted(all)), all];
   });
 }

@@ -2,7 +2,7 @@
 import { counted } from '../../range/counted.ts';
 import type { MachineType } from '../../machines/machine.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
-import { forgettingDrivers } from '../../workspace/machines.ts';
+import { nonDestroyingDrivers } from '../../workspace/machines.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
@@ -32,35 +32,36 @@ export async function fixFindings(
       [finding.document.name ?? finding.document.id ?? ws.clusterName],
       `${finding.document.finding}: ${remedy(finding, remove) ?? 'remove the node'}`,
     );
-  const nodes = findings.filter((finding) => fixesNodes && finding.about === 'node' && finding.mend !== undefined);
+  const nodes = findings.filter((finding) => fixesNodes && finding.about === 'node' && finding.repair !== undefined);
   propose(ws, [...fixable, ...nodes].flatMap(stepOf));
   if (remove && fixable.some((finding) => remedy(finding, true) !== 'forget'))
-    await ws.ask({ code: 'destroy', message: await question(ws, fixable), default: false });
-  if (fixable.length > 0) await withLease(ws, (leased) => mend(leased, fixable, remove), { allowWithoutQuorum: true });
+    await ws.ask({ code: 'destroy', message: await confirmationPrompt(ws, fixable), default: false });
+  if (fixable.length > 0)
+    await withLease(ws, (leased) => repair(leased, fixable, remove), { allowWithoutQuorum: true });
   const left = findings.filter(
     (finding) => remedy(finding, remove) === null && finding.about !== 'cloud' && finding.about !== 'node',
   ).length;
   return { done: fixable.length, left };
 }
 
-async function question(ws: WorkspaceView, fixable: readonly Finding[]): Promise<string> {
+async function confirmationPrompt(ws: WorkspaceView, fixable: readonly Finding[]): Promise<string> {
   const machines = fixable.flatMap((finding) =>
     remedy(finding, true) === 'destroy' && 'machine' in finding ? [finding.machine] : [],
   );
-  const kept = await forgettingDrivers(ws, machines);
-  const hosts = machines.filter(({ driver }) => kept.has(driver)).length;
-  const ours = machines.length - hosts;
-  const parts = fixable.filter((finding) => finding.about === 'part' || finding.about === 'balancer').length;
-  const what = [
-    ...(ours > 0 ? [`destroy ${counted(ours, 'unknown machine')}`] : []),
+  const hostDrivers = await nonDestroyingDrivers(ws, machines);
+  const hosts = machines.filter(({ driver }) => hostDrivers.has(driver)).length;
+  const destroyed = machines.length - hosts;
+  const resources = fixable.filter((finding) => finding.about === 'part' || finding.about === 'balancer').length;
+  const summary = [
+    ...(destroyed > 0 ? [`destroy ${counted(destroyed, 'unknown machine')}`] : []),
     ...(hosts > 0 ? [`forget ${counted(hosts, 'unknown host')}`] : []),
-    ...(parts > 0 ? [`remove ${counted(parts, 'unused cloud resource')}`] : []),
+    ...(resources > 0 ? [`remove ${counted(resources, 'unused cloud resource')}`] : []),
   ].join(' and ');
-  return `${what.charAt(0).toUpperCase()}${what.slice(1)}?`;
+  return `${summary.charAt(0).toUpperCase()}${summary.slice(1)}?`;
 }
 
 /** Fixes the findings that still hold under the lock. An unknown machine may have been another command's new one. */
-async function mend(ws: Workspace, found: readonly Finding[], remove: boolean): Promise<void> {
+async function repair(ws: Workspace, found: readonly Finding[], remove: boolean): Promise<void> {
   await ws.change(async ({ store }) => {
     const cluster = ws.cluster(store);
     const findings = await withMemory(ws, stillSo(found, (await examine(ws, cluster)).findings), remove);
@@ -75,14 +76,14 @@ async function mend(ws: Workspace, found: readonly Finding[], remove: boolean): 
 
 /** Fills in the memory of adopted machines from their type, because some clouds omit it from listings. */
 async function withMemory(ws: WorkspaceView, findings: readonly Finding[], remove: boolean): Promise<Finding[]> {
-  const isBare = (finding: Finding): boolean =>
+  const lacksMemory = (finding: Finding): boolean =>
     'machine' in finding && finding.machine.memoryMb === null && remedy(finding, remove) === 'record';
-  const names = new Set(findings.flatMap((one) => ('machine' in one && isBare(one) ? [one.machine.driver] : [])));
+  const names = new Set(findings.flatMap((one) => ('machine' in one && lacksMemory(one) ? [one.machine.driver] : [])));
   const drivers = await ws.drivers(names);
   const types = new Map<string, readonly MachineType[]>();
   for (const driver of drivers) types.set(driver.name, await driver.types(ws.signal));
   return findings.map((finding) => {
-    if (!('machine' in finding) || !isBare(finding)) return finding;
+    if (!('machine' in finding) || !lacksMemory(finding)) return finding;
     const { machine } = finding;
     const type = types.get(machine.driver)?.find(({ name }) => name === machine.size);
     return { ...finding, machine: { ...machine, memoryMb: type?.memoryMb ?? null } };
@@ -100,8 +101,8 @@ export async function fixNodes(ws: Workspace, names: readonly string[]): Promise
   const due = findings
     .filter(isRequested)
     .flatMap((finding) =>
-      finding.about === 'node' && finding.mend !== undefined
-        ? [{ mend: finding.mend, id: finding.document.id ?? finding.document.name ?? '' }]
+      finding.about === 'node' && finding.repair !== undefined
+        ? [{ mend: finding.repair, id: finding.document.id ?? finding.document.name ?? '' }]
         : [],
     );
   if (due.length === 0) return 0;

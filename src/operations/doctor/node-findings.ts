@@ -13,10 +13,10 @@ import type { ClusterView, WorkspaceView } from '../../workspace/workspace.ts';
 import { warnOfEngines } from '../upgrade/engine-warnings.ts';
 
 /** The number of machines queried concurrently, and the timeout for each in ms. */
-const PROBE_LIMITS = { atOnce: 50, ms: 1_500 } as const;
+const PROBE_LIMITS = { concurrency: 50, ms: 1_500 } as const;
 
 export interface NodesExamined {
-  readonly discords: readonly NodeMismatch[];
+  readonly mismatches: readonly NodeMismatch[];
   /** The address of each node by name, or null if unknown. */
   readonly nodes: ReadonlyMap<string, string> | null;
 }
@@ -30,7 +30,7 @@ export async function examineNodes(
   cluster: ClusterView,
   { machines: listed, strangers }: Pick<MachineFleet, 'machines' | 'strangers'>,
 ): Promise<NodesExamined> {
-  const none = { discords: [], nodes: new Map<string, string>() };
+  const none = { mismatches: [], nodes: new Map<string, string>() };
   const cache = agentCache(cluster.files);
   const isNew = cache.managers.length === 0;
   if (isNew && strangers.length === 0) return none;
@@ -41,31 +41,31 @@ export async function examineNodes(
   const discovered = isNew ? strangers.map(({ name }) => name) : undefined;
   const inspect = async (swarm: Swarm): Promise<NodesExamined> => {
     if (isNew && !(await swarm.formed())) return none;
-    const { rows, work } = await readFleet(swarm);
-    await warnOfEngines(ws, { rows, work });
+    const { rows, workload } = await readFleet(swarm);
+    await warnOfEngines(ws, { rows, workload });
     const listed = new Set(rows.map(({ name }) => name));
     const others = cache.bootstrapped.filter((name) => machines.has(name) && !listed.has(name));
-    const answers = await runAll(
+    const responses = await runAll(
       others,
       (name) => swarm.former(name, 'node.health', {}, { timeoutMs: PROBE_LIMITS.ms }),
       {
-        limit: PROBE_LIMITS.atOnce,
+        limit: PROBE_LIMITS.concurrency,
         signal: ws.signal,
         nameOf: (name) => name,
       },
     );
     // A node that was removed while powered off still reports its former role.
-    const lost = answers.flatMap((one) => (one.ok && one.value.role !== 'machine' ? [one.name] : []));
+    const lost = responses.flatMap((one) => (one.ok && one.value.role !== 'machine' ? [one.name] : []));
     const unreachable = await diagnoseUnreachable(swarm, rows, running, ws.signal);
-    const discords = compareLists({ machines, nodes: rows, docker: work?.nodes ?? null, lost, silent: unreachable });
-    return { discords, nodes: new Map(rows.map(({ name, address }) => [name, hostOf(address)])) };
+    const mismatches = compareLists({ machines, nodes: rows, docker: workload?.nodes ?? null, lost, unreachable });
+    return { mismatches, nodes: new Map(rows.map(({ name, address }) => [name, hostOf(address)])) };
   };
   try {
     return await withSwarm(ws, seen, inspect, discovered);
   } catch (error) {
     ws.tell('swarm_unknown', `Failed to check the swarm's nodes: ${failureIn(error).message}`);
     const unreachable = { finding: 'silent swarm', name: cluster.name, id: null, next: 'belt swarm status' } as const;
-    return { discords: [unreachable], nodes: null };
+    return { mismatches: [unreachable], nodes: null };
   }
 }
 
@@ -77,17 +77,17 @@ async function diagnoseUnreachable(
   signal: AbortSignal,
 ): Promise<Map<string, string>> {
   const down = rows.flatMap(({ name, status }) => (status === 'down' && running.has(name) ? [name] : []));
-  const answers = await runAll(down, (name) => swarm.node(name, 'node.health', {}, { timeoutMs: PROBE_LIMITS.ms }), {
-    limit: PROBE_LIMITS.atOnce,
+  const responses = await runAll(down, (name) => swarm.node(name, 'node.health', {}, { timeoutMs: PROBE_LIMITS.ms }), {
+    limit: PROBE_LIMITS.concurrency,
     signal,
     nameOf: (name) => name,
   });
   return new Map(
-    answers.map((one): [string, string] => {
-      const line = `belt logs ${one.name}`;
+    responses.map((one): [string, string] => {
+      const command = `belt logs ${one.name}`;
       if (!one.ok && one.error.code === 'certificate') return [one.name, `${one.error.message}: ${one.error.next}`];
       const [problem] = one.ok ? one.value.problems : [];
-      return [one.name, problem === undefined ? line : `${quoteMachine(one.name, problem)}: ${line}`];
+      return [one.name, problem === undefined ? command : `${quoteMachine(one.name, problem)}: ${command}`];
     }),
   );
 }

@@ -4,7 +4,7 @@ import { compressNames } from '../../range/compress.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { keysRecord } from '../../swarm/records/keys.ts';
 import { diskExists, keyIdsOf } from '../../workspace/former-managers.ts';
-import { beltLine } from '../../workspace/hints/command-line.ts';
+import { beltCommand } from '../../workspace/hints/command-line.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { engineHealths, isAlmostFull } from '../images/disk-pressure.ts';
 import { areNoticesEnabled } from '../notify/manage-notices.ts';
@@ -32,7 +32,7 @@ async function nodeFindings(ws: WorkspaceView, swarm: Swarm): Promise<UpkeepFind
   if (unbounded !== '')
     ws.tell(
       'unbounded_logs',
-      `Container logs have no size limit on ${unbounded}. Add log-opts: { max-size: 20m, max-file: 5 } to engine_config, then run: ${beltLine(['bootstrap', '--restart-engine', unbounded])}`,
+      `Container logs have no size limit on ${unbounded}. Add log-opts: { max-size: 20m, max-file: 5 } to engine_config, then run: ${beltCommand(['bootstrap', '--restart-engine', unbounded])}`,
     );
   const name = compressNames(healths.flatMap((one) => (isAlmostFull(one.storage) ? one.name : [])));
   const message = `The disk of ${name} is almost full`;

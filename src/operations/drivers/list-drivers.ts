@@ -55,7 +55,7 @@ async function pluginRow(ws: WorkspaceView, name: string): Promise<DriverRow> {
   if (Object.hasOwn(DRIVERS, name)) return { ...row, error: 'Ignored, because a built-in driver has this name' };
   if (isReservedKey(name)) return { ...row, error: 'Ignored, because a configuration key has this name' };
   try {
-    if (ws.consents.without(pluginClaim(name, ws.home, ws.ports.env)).length > 0)
+    if (ws.consents.unrecorded(pluginClaim(name, ws.home, ws.ports.env)).length > 0)
       return { ...row, error: 'Not trusted, because it is inside the project. Run belt cluster config --trust.' };
     return { ...row, abilities: await abilitiesOf(ws, name) };
   } catch (error) {

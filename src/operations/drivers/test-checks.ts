@@ -10,8 +10,8 @@ import { bootstrapMachines } from '../machines/bootstrap-machines.ts';
 import { createMachines } from '../machines/create-machines.ts';
 import type { ResolvedRequest } from '../machines/create-request.ts';
 import { powerMachines } from '../machines/power-machines.ts';
-import { closedPaths } from '../network/blocked-flows.ts';
-import { tryPaths } from '../network/check-flows.ts';
+import { blockedFlows } from '../network/blocked-flows.ts';
+import { checkFlows } from '../network/check-flows.ts';
 import { formSwarm } from '../nodes/form-swarm.ts';
 import { joinSwarm } from '../nodes/join-swarm.ts';
 import { pollUntil } from '../../concurrency/poll.ts';
@@ -84,13 +84,13 @@ const swarm: Check = async (ws, { names }) => {
 };
 
 const network: Check = async (ws) => {
-  const report = await tryPaths(ws);
-  const blocked = closedPaths(report).map(({ trial: { from, to, port }, verdict }) => {
+  const report = await checkFlows(ws);
+  const blocked = blockedFlows(report).map(({ probe: { from, to, port }, verdict }) => {
     return `${from} to ${to} on port ${port} (${verdict.closedBy})`;
   });
   if (report.silent.length > 0) throw new BeltError('unreachable', 'An agent did not answer the connectivity check');
   if (blocked.length > 0) throw new BeltError('failed', `Blocked connections: ${blocked.join(', ')}`);
-  return `no blocked connections (${report.tried.length} tested)`;
+  return `no blocked connections (${report.results.length} tested)`;
 };
 
 const power: Check = async (ws, { names }) => {

@@ -11,7 +11,7 @@ import type { Peer } from '../../swarm/client/agent-client.ts';
 import { IdleConnections } from '../../swarm/client/idle-connections.ts';
 import { quoteCommand } from '../../quote.ts';
 import { SETUP_KEYS } from '../../planning/groups/setup-specification.ts';
-import { needYes } from '../../workspace/consent.ts';
+import { requireApproval } from '../../workspace/consent.ts';
 import { hasHooks } from '../../workspace/hooks.ts';
 import { newCluster } from '../../workspace/new-cluster.ts';
 import { refuseProtected } from '../../workspace/protection.ts';
@@ -31,7 +31,7 @@ import { shareConfig } from '../controller/share-config.ts';
 import { declareBalancers, removeUndeclared } from '../load-balancers/reconcile.ts';
 import { applyDeclaredSchedule } from '../backups/schedule.ts';
 import { storeAccess } from '../backups/store-access.ts';
-import { resealSchedule } from '../recovery/schedule-backups.ts';
+import { reencryptSchedule } from '../recovery/schedule-backups.ts';
 import { applyNotifySettings } from '../notify/notify-settings.ts';
 import { warnWithoutAutoscaler } from '../autoscaling/group-sizes.ts';
 import { awaitDockerManagers } from '../../workspace/await-managers.ts';
@@ -78,7 +78,7 @@ export async function applyGroups(
     '--trust',
     ...(request.file ? ['--file', request.file] : []),
   ]);
-  await needYes(ctx.ws, ctx.claims ?? [], trust);
+  await requireApproval(ctx.ws, ctx.claims ?? [], trust);
   const changesSchedule = plan.configuration.some(({ key }) => key === 'backup');
   // Missing credentials are reported before any machine is created.
   if (changesSchedule && ctx.backup !== undefined) await storeAccess(ctx.ws, ctx.backup.to, ctx.backup);
@@ -88,17 +88,17 @@ export async function applyGroups(
   if (isChanged) await writeConfig(ctx);
   const storeDeclaration = (): void => {
     resumeGroups();
-    const { current: page } = groupState;
+    const { current: stored } = groupState;
     groupState.update({
       ...declared,
       isWhole: true,
-      earlier: earlierOf(page, declared.groups),
-      former: everDeclared(page),
+      earlier: earlierOf(stored, declared.groups),
+      former: everDeclared(stored),
     });
   };
   await reconcile(ctx, request, storeDeclaration);
   if (changesSchedule) await applyDeclaredSchedule(ctx.ws, ctx.backup);
-  const outdated = isChanged ? await resealSchedule(ctx.ws) : null;
+  const outdated = isChanged ? await reencryptSchedule(ctx.ws) : null;
   if (outdated !== null) ws.tell('old_backup', outdated);
   await applyNotifySettings(ctx.ws);
   await warnWithoutAutoscaler(ctx);
@@ -144,8 +144,8 @@ async function reconcile(context: GroupContext, request: ApplyOptions, storeDecl
 /** Throws `protected` if the plan is declined, or would destroy machines of a protected cluster. */
 async function confirmPlan(ws: Workspace, { cluster, machines, loadBalancers }: GroupsPlan): Promise<void> {
   // Replaced machines do not count.
-  const fewer = machines.before - machines.after;
-  if (fewer > 0) await refuseProtected(ws, fewer === 1 ? 'a machine is' : `${fewer} machines are`);
+  const removedCount = machines.before - machines.after;
+  if (removedCount > 0) await refuseProtected(ws, removedCount === 1 ? 'a machine is' : `${removedCount} machines are`);
   if (loadBalancers.some(({ change }) => change === 'remove')) await refuseProtected(ws, 'a load balancer is');
   await ws.ask({ code: 'apply', message: `Apply these changes to cluster ${cluster}?`, default: false });
 }
@@ -160,13 +160,13 @@ function writeEdited({ path, before, content }: NonNullable<GroupContext['edited
 }
 
 /** The previous machine specification of each group, for a rollback. */
-function earlierOf(page: StoredGroups, groups: StoredGroups['groups']): StoredGroups['groups'] {
+function earlierOf(stored: StoredGroups, groups: StoredGroups['groups']): StoredGroups['groups'] {
   const machineSettingsOf = (entry: GroupEntry | undefined): string =>
     JSON.stringify([...MACHINE_SETTINGS, ...SETUP_KEYS].map((key) => entry?.[key] ?? null));
-  const changed = Object.entries(page.groups).filter(
+  const changed = Object.entries(stored.groups).filter(
     ([name, entry]) => groups[name] !== undefined && machineSettingsOf(entry) !== machineSettingsOf(groups[name]),
   );
-  return { ...page.earlier, ...Object.fromEntries(changed) };
+  return { ...stored.earlier, ...Object.fromEntries(changed) };
 }
 
 /** Creates the cluster if necessary, and writes the file's keys into its configuration. */

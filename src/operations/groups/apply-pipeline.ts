@@ -110,8 +110,8 @@ export class ApplyPipeline implements AsyncDisposable {
     // The pipeline's own connection may predate the swarm.
     await withSwarmAccess(ws, (access) => recordBootstrapped(access, outcomes));
     if (!hasSwarm) throwBootstrapFailures(outcomes.filter(({ name }) => this.#managers.has(name)));
-    const troubles = Object.fromEntries(outcomes.flatMap((one) => (one.ok ? [] : [[one.name, one.error.message]])));
-    const results = { refused: {}, taken: [], unmade: [], troubles };
+    const joinFailures = Object.fromEntries(outcomes.flatMap((one) => (one.ok ? [] : [[one.name, one.error.message]])));
+    const results = { refused: {}, hadCapacity: [], notCreated: [], joinFailures };
     groupState.update({ history: recordRoundEnd(groupState.current.history, results, now) });
   }
 

@@ -9,7 +9,7 @@ import type { ConfigValue } from '../../config/config-file.ts';
 import { configError } from '../../config/config-problem.ts';
 import { IMPLIED } from '../../config/settings.ts';
 import { ensureCaughtUp } from '../../workspace/catch-up.ts';
-import { Mistakes } from '../../workspace/hints/problems.ts';
+import { ProblemCollector } from '../../workspace/hints/problems.ts';
 import { hasSwarm, withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { GroupState, everDeclared } from './group-state.ts';
@@ -125,16 +125,16 @@ async function buildContext(
   const owned = new Set(Object.entries(entries).flatMap(([name, entry]) => namesOf(name, entry)));
   const offers = new Map<string, Offer[]>();
   const groups: Group[] = [];
-  const mistakes = new Mistakes();
+  const errors = new ProblemCollector();
   // Use the stored defaults: a controller's own configuration may be outdated, and would undo the last apply.
-  const isWhole = file === null && groupState.current.isWhole;
-  const whole: Record<string, GroupEntry> = {};
+  const hasDefaults = file === null && groupState.current.isWhole;
+  const resolved: Record<string, GroupEntry> = {};
   for (const [name, written] of Object.entries(entries)) {
     const entry =
-      isWhole && written.regions !== undefined
+      hasDefaults && written.regions !== undefined
         ? written
         : await withDefaults(ws, written, entries, groupState.current.groups[name]);
-    whole[name] = entry;
+    resolved[name] = entry;
     const drivers = groupDrivers(entry, settings.driver);
     const supplies: Supply[] = [];
     for (const driver of drivers) {
@@ -142,7 +142,7 @@ async function buildContext(
         file === null
           ? { withdrawn: sizesOn(entry, driver), outage: true }
           : toleranceOf(groupState.current, name, { written, entry }, driver);
-      const supply = await mistakes.later(() =>
+      const supply = await errors.collectAsync(() =>
         readSupply(ws, [name, entry], driver, { withdrawn, outage: outage && spansProviders(ws) }).catch(
           (error: unknown) => throwWithPosition(error, ws, name, file),
         ),
@@ -159,12 +159,12 @@ async function buildContext(
       unlabels: Object.keys(before[name]?.labels ?? {}).filter((label) => !Object.hasOwn(entry.labels, label)),
       outdated: namesOf(name, before[name] ?? entry).filter((one) => !owned.has(one)),
     };
-    const group = mistakes.of(() => toGroup(name, { ...entry, regions: [...assembled.regions] }, assembled));
+    const group = errors.collect(() => toGroup(name, { ...entry, regions: [...assembled.regions] }, assembled));
     if (group === undefined) continue;
-    if (file !== null) mistakes.of(() => refuseUnusable(file, group, supplies));
+    if (file !== null) errors.collect(() => refuseUnusable(file, group, supplies));
     groups.push(group);
   }
-  mistakes.throwAll();
+  errors.throwAll();
   warnOfWithdrawn(ws, groups);
   const removed = Object.entries(before).filter(([name]) => !Object.hasOwn(entries, name));
   const owners = ownersOf(groups);
@@ -180,7 +180,7 @@ async function buildContext(
     offers,
     groupState,
     engineVersion: installsPackages ? String(settings.top.engine_version?.value ?? '') || null : null,
-    declared: { groups: whole, limits },
+    declared: { groups: resolved, limits },
   };
 }
 

@@ -31,14 +31,16 @@ export async function checkController(ws: Workspace): Promise<readonly Alert[]> 
   const { files } = ws.cluster();
   const now = ws.ports.now();
   const { name, notBefore, notAfter } = ownCertificate(files);
-  const wanted = ws.ports.env['BELT_OPERATOR'] || name;
+  const desiredName = ws.ports.env['BELT_OPERATOR'] || name;
   // Without the CA key, the certificate has to be issued elsewhere.
-  const isDue = existsSync(files.caKey) && (wanted !== name || now > (notBefore + notAfter) / 2);
-  const failure = isDue ? await renew(ws, wanted) : null;
-  const running = [failure, await tryRenewingExporter(ws), ...expiryWarnings(files, now)].filter((why) => why !== null);
+  const isDue = existsSync(files.caKey) && (desiredName !== name || now > (notBefore + notAfter) / 2);
+  const failure = isDue ? await renew(ws, desiredName) : null;
+  const certificateProblems = [failure, await tryRenewingExporter(ws), ...expiryWarnings(files, now)].filter(
+    (why) => why !== null,
+  );
   const backup = staleBackup(await lastBackup(ws), now);
   return [
-    ...running.map((why): Alert => ({ event: 'certificate', why })),
+    ...certificateProblems.map((why): Alert => ({ event: 'certificate', why })),
     ...(backup === null ? [] : [{ event: 'backup', why: backup } as const]),
   ];
 }
@@ -79,8 +81,8 @@ async function lastBackup(ws: Workspace): Promise<number | null> {
  */
 function backupTimes(journal: readonly JournalEntry[], scheduled: string | undefined): number[] {
   const last = journal.find(({ action, state }) => action === 'swarm backup' && state === 'done');
-  const atBest = scheduled === undefined ? journal[JOURNAL_MAX - 1] : undefined;
-  return [(last ?? atBest)?.intendedAt, scheduled].flatMap((at) => (at === undefined ? [] : [Date.parse(at)]));
+  const oldestEntry = scheduled === undefined ? journal[JOURNAL_MAX - 1] : undefined;
+  return [(last ?? oldestEntry)?.intendedAt, scheduled].flatMap((at) => (at === undefined ? [] : [Date.parse(at)]));
 }
 
 /** A warning if the last backup is missing or stale. Pure. */

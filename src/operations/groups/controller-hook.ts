@@ -18,11 +18,11 @@ interface HookEvent {
 /** The timeout of a call, ms. */
 const HOOK_MS = 30_000;
 /** The most undelivered events that are kept. The oldest are dropped. */
-const OPEN_MAX = 20;
+const PENDING_MAX = 20;
 
 export class ControllerHook {
   readonly #hook: string | null;
-  #open: readonly HookEvent[] = [];
+  #pending: readonly HookEvent[] = [];
 
   constructor(hook: string | null) {
     this.#hook = hook;
@@ -36,11 +36,11 @@ export class ControllerHook {
 
   /** Resends the undelivered events, until one fails again. */
   async retry(): Promise<void> {
-    const open = this.#open;
-    this.#open = [];
-    for (const [at, undelivered] of open.entries())
+    const pending = this.#pending;
+    this.#pending = [];
+    for (const [at, undelivered] of pending.entries())
       if ((await this.#call(undelivered)) !== null) {
-        this.#open = [...open.slice(at + 1), ...this.#open];
+        this.#pending = [...pending.slice(at + 1), ...this.#pending];
         return;
       }
   }
@@ -52,7 +52,7 @@ export class ControllerHook {
       await callHook(this.#hook, event);
       return null;
     } catch (error) {
-      this.#open = [...this.#open, event].slice(-OPEN_MAX);
+      this.#pending = [...this.#pending, event].slice(-PENDING_MAX);
       return error as Error;
     }
   }

@@ -14,11 +14,11 @@ import { folderId } from '../../workspace/with-lease.ts';
 import type { StoredGroups } from './group-state.ts';
 import { runRound, type RoundOptions } from './run-round.ts';
 import { journalPauses, withCost } from './decisions.ts';
-import { destroyDuplicates, checkDuplicates, unsettled } from './duplicates.ts';
+import { destroyDuplicates, checkDuplicates, withDuplicatesPending } from './duplicates.ts';
 import { nextPollMs, sleepUntilDue } from './pending.ts';
 import { observe } from './observe.ts';
 import type { GroupContext } from './context.ts';
-import { sparingData } from './protect-data.ts';
+import { withDataProtection } from './protect-data.ts';
 import { followGroups } from './round-balancers.ts';
 import { WaitProgress } from './wait-progress.ts';
 import { withSizes } from '../autoscaling/group-sizes.ts';
@@ -86,10 +86,10 @@ export async function reconcileOnce(
   onChange?: () => Promise<void>,
 ): Promise<readonly Wait[] | null> {
   const observation = await observe(declared);
-  const { world: seen, listed, surplus } = observation;
+  const { observed: seen, listed, surplus } = observation;
   const ctx = await withSizes(declared, seen, await options.autoscale?.(observation));
   const { ws, desired, groupState } = ctx;
-  const settled = unsettled(seen, surplus);
+  const settled = withDuplicatesPending(seen, surplus);
   const world = (await options.pipeline?.advance(settled, rules, desired)) ?? settled;
   const duplicates = checkDuplicates(surplus, groupState.current.surplus, rules.now);
   groupState.update({
@@ -121,10 +121,10 @@ export async function reconcileOnce(
   if (round.steps.length === 0)
     return [...round.waits, ...duplicates.waits, ...balancerWaits, ...(await catchUpFirewalls(ws, world))];
   for (const { do: act, on, why } of round.steps) ws.tell('group_step', `${act} ${compressNames(on)}: ${why}`);
-  const results = { wrong: {}, refused: {}, taken: [], unmade: [], troubles: {} };
+  const results = { rejectedSpecs: {}, refused: {}, hadCapacity: [], notCreated: [], joinFailures: {} };
   const end = (): Promise<void> => {
     groupState.update({ history: recordRoundEnd(groupState.current.history, results, groupState.now(ws.ports)) });
-    return write(results.wrong);
+    return write(results.rejectedSpecs);
   };
   await runRound(ctx, world, round, options, results).then(end, async (error: unknown) => {
     // Keep the results of the earlier steps, but report the step's own error.
@@ -141,7 +141,7 @@ async function decide(
   world: ObservedState,
   rules: RoundPolicy,
 ): Promise<Round> {
-  const decision = await sparingData(ws, world, { ...desired, history: groupState.current.history }, (seen) =>
+  const decision = await withDataProtection(ws, world, { ...desired, history: groupState.current.history }, (seen) =>
     nextRound(desired, seen, groupState.current.history, rules),
   );
   return {
@@ -164,9 +164,9 @@ function adopt({ desired, groupState }: GroupContext, { members }: ObservedState
   for (const group of desired.groups)
     for (const name of group.names) {
       const seen = members.get(name);
-      if (seen?.fittingMark === null) continue;
+      if (seen?.inferredMark === null) continue;
       if (seen?.mark === null && (seen.node !== null || group.role === 'none') && outdatedReason(group, seen) === null)
-        marks.set(name, seen.fittingMark ?? group.mark);
+        marks.set(name, seen.inferredMark ?? group.mark);
     }
   const byMark = Map.groupBy(marks.keys(), (name) => marks.get(name) ?? '');
   return Object.fromEntries([...byMark].map(([mark, names]) => [mark, compressNames(names)]));

@@ -34,16 +34,16 @@ const unchanged: Edit = (content) => content;
  */
 export async function readDeclared(
   ws: Workspace,
-  named: string | undefined,
+  fileArg: string | undefined,
   edit: Edit = unchanged,
 ): Promise<Declared> {
-  const found = named === undefined ? findUpward(ws.ports.cwd) : path.resolve(ws.ports.cwd, named);
+  const found = fileArg === undefined ? findUpward(ws.ports.cwd) : path.resolve(ws.ports.cwd, fileArg);
   const read = found === null ? null : readConfig(found, ws.ports.cwd);
   if (found === null) for (const warning of misnamedFiles(ws.ports.cwd, ws.home)) ws.tell('file_ignored', warning);
   if (found === null || read === null)
     throw new BeltError(
       'failed',
-      named === undefined ? `No ${CLUSTER_FILE} found in this or any parent directory` : `${named} not found`,
+      fileArg === undefined ? `No ${CLUSTER_FILE} found in this or any parent directory` : `${fileArg} not found`,
       { hint: cmd`belt init` },
     );
   needOwnHome({ folder: ws.home.folder, projectFile: found });
@@ -52,7 +52,7 @@ export async function readDeclared(
   const file = { ...read, content: edit(read.content) };
   const declaration = readClusterFile(file, await ws.blocks());
   const { cluster } = declaration;
-  const requested = askedCluster(ws);
+  const requested = selectedCluster(ws);
   if (cluster !== null && requested !== null && requested.name !== cluster)
     throw new BeltError(
       'usage',
@@ -85,7 +85,7 @@ export async function withGroupDrivers(ws: Workspace, groups: Declaration['group
 }
 
 /** The cluster that a flag or the environment selects, with a hint on how to deselect it. Null if neither does. */
-function askedCluster({ choice, ports }: Workspace) {
+function selectedCluster({ choice, ports }: Workspace) {
   if (choice.cluster !== undefined)
     return { name: choice.cluster, by: '--cluster', without: 'Remove --cluster from the command.' } as const;
   const name = ports.env['BELT_CLUSTER'];
@@ -97,7 +97,7 @@ function askedCluster({ choice, ports }: Workspace) {
  * which may never have been applied.
  */
 export function onDeclared(ws: Workspace, withKeys = false): Workspace {
-  const file = askedCluster(ws) === null ? findUpward(ws.ports.cwd) : null;
+  const file = selectedCluster(ws) === null ? findUpward(ws.ports.cwd) : null;
   const read = file === null ? null : readConfig(file, ws.ports.cwd);
   if (read === null) return ws;
   needOwnHome({ folder: ws.home.folder, projectFile: file });

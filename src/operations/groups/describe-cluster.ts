@@ -46,13 +46,13 @@ async function hostSettings(ws: Workspace): Promise<ConfigValue[]> {
  */
 export async function describeCluster(ws: Workspace, { nodesOnly = false } = {}): Promise<string> {
   const cluster = ws.cluster();
-  const { nodes, page, balancers, backup } = await withSwarm(ws, cluster, async (swarm) => ({
+  const { nodes, stored, balancers, backup } = await withSwarm(ws, cluster, async (swarm) => ({
     nodes: (await swarm.cluster('cluster.nodes', {})).nodes.map((node) => (nodesOnly ? { ...node, labels: {} } : node)),
-    page: (await GroupState.read(swarm)).current,
+    stored: (await GroupState.read(swarm)).current,
     balancers: (await readStored(swarm)).declared,
     backup: (await readBackupState(swarm)).schedule?.declared ?? undefined,
   }));
-  const { groups, limits } = page;
+  const { groups, limits } = stored;
   const loadBalancers = Object.fromEntries(Object.entries(balancers).map(([name, { entry }]) => [name, entry]));
   const declared = { cluster: cluster.name, groups, limits, loadBalancers, backup, config: await hostSettings(ws) };
   if (!nodesOnly && Object.keys(groups).length > 0) return withoutDefaults(declared);
@@ -72,7 +72,7 @@ export async function describeCluster(ws: Workspace, { nodesOnly = false } = {})
   const found: Record<string, unknown> = {
     managers: describe(
       [...Map.groupBy(managers, ({ name }) => driverOf(name, machines)).values()].flatMap((rows) =>
-        inOneSize(ws, rows, machines),
+        sortByCommonSize(ws, rows, machines),
       ),
       machines,
       all,
@@ -80,9 +80,9 @@ export async function describeCluster(ws: Workspace, { nodesOnly = false } = {})
   };
   for (const rows of kinds.values()) {
     const name = /^[a-z][a-z0-9-]{0,34}$/.exec(stem(rows[0]?.name ?? ''))?.[0] ?? 'workers';
-    let free = name;
-    for (let more = 2; Object.hasOwn(found, free); more += 1) free = `${name}-${more}`;
-    found[free] = describe(rows, machines, all);
+    let uniqueName = name;
+    for (let suffix = 2; Object.hasOwn(found, uniqueName); suffix += 1) uniqueName = `${name}-${suffix}`;
+    found[uniqueName] = describe(rows, machines, all);
   }
   return withoutDefaults({ ...declared, groups: v.parse(Groups, found), limits: {}, loadBalancers: {} });
 }
@@ -117,7 +117,11 @@ const stem = (name: string): string => name.replace(/[-\d]+$/, '') || 'workers';
  * Sorts the managers with the most common size first, because that becomes the group's size. Warns about the others,
  * which `apply` will recreate.
  */
-function inOneSize(ws: WorkspaceView, managers: readonly NodeRow[], machines: readonly Machine[]): readonly NodeRow[] {
+function sortByCommonSize(
+  ws: WorkspaceView,
+  managers: readonly NodeRow[],
+  machines: readonly Machine[],
+): readonly NodeRow[] {
   const sizes = Map.groupBy(managers, ({ name }) => sizeOf(name, machines));
   const [[size, largest] = ['', []], ...others] = [...sizes].toSorted(([, a], [, b]) => b.length - a.length);
   const outliers = others.flatMap(([, rows]) => rows);

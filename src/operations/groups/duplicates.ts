@@ -26,12 +26,12 @@ export function findDuplicates(
   const isNode = ({ name, publicIpv4, privateIpv4 }: Machine): boolean =>
     [publicIpv4, privateIpv4].includes(hosts.get(name) ?? '');
   const rank = (one: Machine): string => `${isNode(one) ? 0 : 1} ${one.createdAt ?? '~'} ${one.id}`;
-  const called = Map.groupBy(
+  const byName = Map.groupBy(
     [...machines, ...doubles].filter(({ name }) => names.has(name)),
     ({ name }) => name,
   );
   // A node whose address has changed may run on any of the machines.
-  const settled = [...called].filter(([name, all]) => !hosts.has(name) || all.some(isNode));
+  const settled = [...byName].filter(([name, all]) => !hosts.has(name) || all.some(isNode));
   return settled.flatMap(([, all]) => all.toSorted((a, b) => (rank(a) < rank(b) ? -1 : 1)).slice(1));
 }
 
@@ -51,12 +51,12 @@ export function checkDuplicates(
 ): DuplicateCheck {
   const since = Object.fromEntries(surplus.map((one) => [machineKey(one), before[machineKey(one)] ?? now]));
   const isDue = (one: Machine): boolean => now - (since[machineKey(one)] ?? now) >= CONFIRM_MS;
-  const open = surplus.filter((one) => !isDue(one)).map(({ name }) => name);
-  const why = `${compressNames(open)}: several machines have this name, and only one will be kept`;
+  const pending = surplus.filter((one) => !isDue(one)).map(({ name }) => name);
+  const why = `${compressNames(pending)}: several machines have this name, and only one will be kept`;
   return {
     since,
     due: surplus.filter(isDue),
-    waits: open.length === 0 ? [] : [{ group: null, why, forMs: CONFIRM_MS, next: null }],
+    waits: pending.length === 0 ? [] : [{ group: null, why, forMs: CONFIRM_MS, next: null }],
   };
 }
 
@@ -67,11 +67,11 @@ export function duplicateReason(surplus: readonly Machine[]): string {
 }
 
 /** Marks a duplicated name that is not a node as starting, so that it joins only when one machine is left. Pure. */
-export function unsettled(observed: ObservedState, surplus: readonly Machine[]): ObservedState {
+export function withDuplicatesPending(observed: ObservedState, surplus: readonly Machine[]): ObservedState {
   const members = new Map(observed.members);
   for (const { name } of surplus) {
-    const seen = members.get(name);
-    if (seen?.node === null) members.set(name, { ...seen, machine: 'coming' });
+    const member = members.get(name);
+    if (member?.node === null) members.set(name, { ...member, machine: 'coming' });
   }
   return { ...observed, members };
 }

@@ -82,7 +82,7 @@ const record = new ClusterRecord<StoredGroups>('groups', StoredGroups, {
 });
 
 export class GroupState {
-  #page = EMPTY;
+  #stored = EMPTY;
   #version: RecordVersion = { revision: 0 };
   /** The leader's time minus this process's monotonic time, in ms. Null until a leader has reported its time. */
   #clockOffset: number | null = null;
@@ -91,33 +91,33 @@ export class GroupState {
   static async read(swarm: RecordClient): Promise<GroupState> {
     const { value, now, ...version } = (await record.read(swarm)) ?? managersTooOld('groups');
     const state = new GroupState();
-    [state.#page, state.#version] = [value, version];
+    [state.#stored, state.#version] = [value, version];
     state.#clockOffset = now === undefined ? null : now - performance.now();
     return state;
   }
 
   /**
    * Returns the time for all timestamps in this state, in ms since 1970. It is the leader's time, because operators'
-   * clocks can differ from each other and from the one that dates node joins. `own` is used until there is a leader.
+   * clocks can differ from each other and from the one that dates node joins. `localClock` is used until there is a leader.
    */
-  now(own: { readonly now: () => number }): number {
-    return this.#clockOffset === null ? own.now() : Math.round(this.#clockOffset + performance.now());
+  now(localClock: { readonly now: () => number }): number {
+    return this.#clockOffset === null ? localClock.now() : Math.round(this.#clockOffset + performance.now());
   }
 
   get current(): StoredGroups {
-    return this.#page;
+    return this.#stored;
   }
 
   /** Resumes, in memory, the groups that a restore has paused. */
   resumeRestored(): void {
-    const { history } = this.#page;
+    const { history } = this.#stored;
     const paused = Object.fromEntries(Object.entries(history.paused).filter(([, { why }]) => why !== RESTORED_PAUSE));
     this.update({ history: { ...history, paused } });
   }
 
   /** Changes the state in memory. The next {@link write} stores it. */
   update(changes: Partial<StoredGroups>): void {
-    this.#page = { ...this.#page, ...changes };
+    this.#stored = { ...this.#stored, ...changes };
   }
 
   /**
@@ -129,18 +129,18 @@ export class GroupState {
     this.#clockOffset = latest.#clockOffset;
     if (latest.#version.revision === this.#version.revision) return;
     const declaredIn = ({ groups, limits }: StoredGroups): unknown => [groups, limits];
-    if (!isDeepStrictEqual(declaredIn(latest.current), declaredIn(this.#page))) throw conflict();
-    [this.#page, this.#version] = [latest.#page, latest.#version];
+    if (!isDeepStrictEqual(declaredIn(latest.current), declaredIn(this.#stored))) throw conflict();
+    [this.#stored, this.#version] = [latest.#stored, latest.#version];
   }
 
   /** Stores the state if it has changed. Rejects with `locked` if another operator has written since the last read. */
   async write(swarm: RecordClient): Promise<void> {
-    const { history } = this.#page;
+    const { history } = this.#stored;
     const ranged = { ...history, troubles: byRanges(history.troubles), engines: byRanges(history.engines) };
     try {
       this.#version = await record.write(
         swarm,
-        { ...formatOf(this.#page), ...this.#page, history: ranged },
+        { ...formatOf(this.#stored), ...this.#stored, history: ranged },
         this.#version,
       );
     } catch (error) {
@@ -171,13 +171,13 @@ function byNames<T>(record: Readonly<Record<string, T>>): Record<string, T> {
 
 /** Returns every group declared since the cluster last converged, with all labels and names it has had since. */
 export function everDeclared({ former, groups }: StoredGroups): StoredGroups['groups'] {
-  const whole = Object.entries(groups).map(([name, entry]) => {
+  const merged = Object.entries(groups).map(([name, entry]) => {
     const before = former[name] ?? entry;
     const ranges = [before, entry].flatMap((one) => (one.names ?? defaultNames(name, one)).split(' '));
     const names = [...new Set(ranges)].join(' ');
     return [name, { ...withoutSetup(entry), labels: { ...before.labels, ...entry.labels }, names }] as const;
   });
-  return { ...former, ...Object.fromEntries(whole) };
+  return { ...former, ...Object.fromEntries(merged) };
 }
 
 const conflict = (cause?: BeltError): BeltError =>

@@ -11,7 +11,7 @@ import { compressNames } from '../../range/compress.ts';
 import { expandRanges } from '../../range/expand.ts';
 import { journalDecision, journalOf } from '../../swarm/records/journal.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
-import { typedNumber } from '../../workspace/parse-number.ts';
+import { integerFlag } from '../../workspace/parse-number.ts';
 import { withLeasedSwarm } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import type { JournalEntry } from '../nodes/journal.ts';
@@ -45,11 +45,11 @@ export interface GroupRow {
 
 export async function listGroups(ws: Workspace): Promise<GroupRow[]> {
   const ctx = await openAppliedContext(onDeclared(ws));
-  const { world } = await observe(ctx);
+  const { observed } = await observe(ctx);
   const controller = await withSwarm(ctx.ws, ctx.ws.cluster(), readControllerStatus);
   const { problems } = await withSwarm(ctx.ws, ctx.ws.cluster(), readScaling);
-  return (await withSizes(ctx, world)).desired.groups.map((group) => {
-    const members = group.names.flatMap((name) => world.members.get(name) ?? []);
+  return (await withSizes(ctx, observed)).desired.groups.map((group) => {
+    const members = group.names.flatMap((name) => observed.members.get(name) ?? []);
     return {
       group: group.name,
       role: group.role,
@@ -61,10 +61,10 @@ export async function listGroups(ws: Workspace): Promise<GroupRow[]> {
           problem: problems[`group/${group.name}`] ?? null,
         },
       }),
-      ready: members.filter((seen) =>
-        isPlain(group, seen) ? plainHealth(group, seen).state === 'well' : seen.node?.status === 'ready',
+      ready: members.filter((member) =>
+        isPlain(group, member) ? plainHealth(group, member).state === 'healthy' : member.node?.status === 'ready',
       ).length,
-      old: members.filter((seen) => outdatedReason(group, seen) !== null).length,
+      old: members.filter((member) => outdatedReason(group, member) !== null).length,
       names: members.map(({ name }) => name),
       paused: ctx.groupState.current.history.paused[group.name]?.why ?? null,
       controller,
@@ -79,28 +79,28 @@ export interface ShownGroup extends GroupRow {
 }
 
 /** Throws `usage` for an unknown group. */
-export async function showGroup(here: Workspace, name: string): Promise<ShownGroup> {
-  const ws = onDeclared(here);
+export async function showGroup(workspace: Workspace, name: string): Promise<ShownGroup> {
+  const ws = onDeclared(workspace);
   const row = (await listGroups(ws)).find(({ group }) => group === name);
   const groupState = await withSwarm(ws, ws.cluster(), (swarm) => GroupState.read(swarm));
   const { groups, history } = groupState.current;
   const specification = groups[name];
-  if (row === undefined || specification === undefined) throw noGroup([name]);
+  if (row === undefined || specification === undefined) throw groupNotFound([name]);
   const { windowMs } = toGroup(name, specification, { regions: [], mark: '', pricePerHour: null, unlabels: [] }).heal;
   const replaced = (history.heals[name] ?? []).filter((at) => groupState.now(ws.ports) - at < windowMs).length;
   return { ...row, replaced, specification };
 }
 
 /** The edit of the cluster file that reverts the group's last update. Throws `failed` if there was none. */
-export async function rollBackGroup(here: Workspace, name: string): Promise<Edit> {
-  const ws = onDeclared(here);
+export async function rollBackGroup(workspace: Workspace, name: string): Promise<Edit> {
+  const ws = onDeclared(workspace);
   const { groups, earlier } = await withSwarm(
     ws,
     ws.cluster(),
     async (swarm) => (await GroupState.read(swarm)).current,
   );
   const applied = groups[name];
-  if (applied === undefined) throw noGroup([name]);
+  if (applied === undefined) throw groupNotFound([name]);
   const before = earlier[name];
   if (before === undefined)
     throw new BeltError('failed', `Group ${name} has no previous version to roll back to`, {
@@ -121,17 +121,17 @@ export function pauseGroups(ws: Workspace, names: readonly string[], why: string
 
 /** Resumes the groups, with a new healing budget. */
 export function resumeGroups(ws: Workspace, names: readonly string[]): Promise<void> {
-  return updateGroups(ws, names, { action: 'resume', why: 'requested by an operator' }, (page, now) =>
-    resumed(page, names, now),
+  return updateGroups(ws, names, { action: 'resume', why: 'requested by an operator' }, (stored, now) =>
+    resumed(stored, names, now),
   );
 }
 
 /** The history after the groups are resumed. Pure. */
-export function resumed(page: StoredGroups, names: readonly string[], now: number): Pick<StoredGroups, 'history'> {
-  const groups = everDeclared(page);
+export function resumed(stored: StoredGroups, names: readonly string[], now: number): Pick<StoredGroups, 'history'> {
+  const groups = everDeclared(stored);
   const resumeOne = (before: StoredGroups['history'], name: string) =>
     resume(before, name, machineNames(name, groups[name]), now);
-  return { history: names.reduce(resumeOne, page.history) };
+  return { history: names.reduce(resumeOne, stored.history) };
 }
 
 /** Stops managing the groups, and keeps their machines. */
@@ -159,13 +159,13 @@ async function updateGroups(
   ws: Workspace,
   names: readonly string[],
   { action, why }: { readonly action: string; readonly why: string },
-  change: (page: StoredGroups, now: number) => Partial<StoredGroups>,
+  change: (stored: StoredGroups, now: number) => Partial<StoredGroups>,
 ): Promise<void> {
   await withLeasedSwarm(onDeclared(ws), async (_leased, swarm) => {
     const groupState = await GroupState.read(swarm);
     const groups = everDeclared(groupState.current);
     const unknown = names.filter((name) => !Object.hasOwn(groups, name));
-    if (unknown.length > 0) throw noGroup(unknown);
+    if (unknown.length > 0) throw groupNotFound(unknown);
     endDryRun(ws, stepOn('update', names, `${action === 'free' ? 'unmanage' : action} the group (${why})`));
     groupState.update(change(groupState.current, groupState.now(ws.ports)));
     await groupState.write(swarm);
@@ -174,22 +174,22 @@ async function updateGroups(
 }
 
 /** The journal entries about the group's machines, oldest first. */
-export function groupHistory(here: Workspace, name: string, lines: number): Promise<JournalEntry[]> {
-  const limit = typedNumber(lines, 'lines', 1000, 50);
-  const ws = onDeclared(here);
+export function groupHistory(workspace: Workspace, name: string, lines: number): Promise<JournalEntry[]> {
+  const limit = integerFlag(lines, 'lines', 1000, 50);
+  const ws = onDeclared(workspace);
   return withSwarm(ws, ws.cluster(), async (swarm) => {
     const entry = (await GroupState.read(swarm)).current.groups[name];
-    if (entry === undefined) throw noGroup([name]);
+    if (entry === undefined) throw groupNotFound([name]);
     const names = new Set(machineNames(name, entry));
-    const own = (await journalOf(swarm)).flatMap((one) => {
+    const entries = (await journalOf(swarm)).flatMap((one) => {
       const subjects = namesIn(one.subject).filter((subject) => names.has(subject));
       return subjects.length === 0 ? [] : [{ ...one, subject: compressNames(subjects) }];
     });
-    return own.slice(0, limit).toReversed();
+    return entries.slice(0, limit).toReversed();
   });
 }
 
-function noGroup(names: readonly string[]): BeltError {
+function groupNotFound(names: readonly string[]): BeltError {
   return new BeltError('usage', `Group ${names.join(', ')} not found`, { hint: cmd`belt group ls` });
 }
 

@@ -33,7 +33,7 @@ import { fittingOffer, type Offer, resizedFrom } from './offers.ts';
 import { recordOutages } from './provider-state.ts';
 
 export interface Observation {
-  readonly world: ObservedState;
+  readonly observed: ObservedState;
   /** The names that the clouds list. */
   readonly listed: ReadonlySet<string>;
   /** Duplicate machines in groups that are not paused. */
@@ -48,7 +48,11 @@ type ObserveContext = Pick<GroupContext, 'ws' | 'offers' | 'desired' | 'groupSta
 export async function observe(ctx: ObserveContext): Promise<Observation> {
   const { ws, offers, desired, groupState, engineVersion } = ctx;
   if (!clusterExists(ws.home, ws.clusterName))
-    return { world: { voters: [], reachable: [], leader: null, members: new Map() }, listed: new Set(), surplus: [] };
+    return {
+      observed: { voters: [], reachable: [], leader: null, members: new Map() },
+      listed: new Set(),
+      surplus: [],
+    };
   const fleet = await currentFleet(ws, ws.cluster());
   // The steps that follow connect to machines by their records.
   if (ws.choice.leased === true && outdatedRecords(fleet.machines, ws.cluster().state).length > 0)
@@ -60,31 +64,34 @@ export async function observe(ctx: ObserveContext): Promise<Observation> {
   }
   const view = (await hasSwarm(ws)) ? await withSwarm(ws, ws.cluster(), (swarm) => readFleet(swarm)) : null;
   const { adopted, history } = groupState.current;
-  const marks = marksOf(adopted);
+  const marks = specHashesOf(adopted);
   const owners = ownersOf(desired.groups);
   const offersFor = (name: string): readonly Offer[] => offers.get(owners.get(name)?.name ?? '') ?? [];
   const now = groupState.now(ws.ports);
-  const nodes = new Map(view?.rows.map((row) => [row.name, seenNode(row, view, { history, now, engineVersion })]));
+  const nodes = new Map(view?.rows.map((row) => [row.name, observeNode(row, view, { history, now, engineVersion })]));
   const members = new Map<string, ObservedMember>();
   for (const machine of fleet.machines) {
     const { name, tags } = machine;
     const ageMs = machine.createdAt === null ? null : now - Date.parse(machine.createdAt);
-    const own = offersFor(name).filter(({ driver }) => ws.choice.drivers === undefined || driver === machine.driver);
-    const fitting = fittingOffer(machine, own);
+    const driverOffers = offersFor(name).filter(
+      ({ driver }) => ws.choice.drivers === undefined || driver === machine.driver,
+    );
+    const fitting = fittingOffer(machine, driverOffers);
     members.set(name, {
       name,
       place: placeOf(ws, machine.datacenter, owners.get(name)),
       machine: stateOf(ws, machine, fleet, now),
       ageMs,
       createdAt: ageMs === null ? undefined : now - ageMs,
-      mark: tags[SPEC_TAG] ?? marks.get(name) ?? (own.length === 0 || fitting !== undefined ? null : machine.size),
-      fittingMark: fitting?.asked === null ? null : fitting?.mark,
-      resizedFrom: resizedFrom(machine, tags[SPEC_TAG], own),
+      mark:
+        tags[SPEC_TAG] ?? marks.get(name) ?? (driverOffers.length === 0 || fitting !== undefined ? null : machine.size),
+      inferredMark: fitting?.asked === null ? null : fitting?.mark,
+      resizedFrom: resizedFrom(machine, tags[SPEC_TAG], driverOffers),
       node: nodes.get(name) ?? null,
     });
   }
-  const isAbsent = (seen?: ObservedMember): boolean =>
-    seen === undefined || (seen.machine === 'gone' && seen.node === null);
+  const isAbsent = (observedMember?: ObservedMember): boolean =>
+    observedMember === undefined || (observedMember.machine === 'gone' && observedMember.node === null);
   const lost = new Map(
     [...members.values()]
       .filter(isAbsent)
@@ -94,13 +101,14 @@ export async function observe(ctx: ObserveContext): Promise<Observation> {
     ...unlisted(ws, fleet, view?.rows ?? [], { marks, nodes, owners }),
     ...pendingOrders(history, now, folderId(ws)),
   ];
-  for (const seen of others) if (isAbsent(members.get(seen.name))) members.set(seen.name, seen);
+  for (const observedMember of others)
+    if (isAbsent(members.get(observedMember.name))) members.set(observedMember.name, observedMember);
   addSetups(members, owners, history, offersFor);
   const outages = spansProviders(ws) ? await markOutages(ctx, fleet, members, view !== null) : undefined;
   // Neither a machine nor a node has these names any more.
-  for (const seen of members.values()) if (isAbsent(seen)) members.delete(seen.name);
+  for (const observedMember of members.values()) if (isAbsent(observedMember)) members.delete(observedMember.name);
   const managers = view?.fleet.managers ?? [];
-  const world = {
+  const observed = {
     voters: managers.map(({ name }) => name),
     reachable: managers.filter(({ alive }) => alive).map(({ name }) => name),
     leader: view?.fleet.leader ?? null,
@@ -110,8 +118,15 @@ export async function observe(ctx: ObserveContext): Promise<Observation> {
   };
   const missing = new Set(fleet.missing.map(({ name }) => name));
   const listed = new Set(fleet.machines.map(({ name }) => name).filter((name) => !missing.has(name)));
-  const kept = new Set(desired.groups.flatMap(({ name, names }) => (Object.hasOwn(history.paused, name) ? [] : names)));
-  return { world, view, listed, surplus: findDuplicates(fleet, view?.rows ?? []).filter(({ name }) => kept.has(name)) };
+  const unpaused = new Set(
+    desired.groups.flatMap(({ name, names }) => (Object.hasOwn(history.paused, name) ? [] : names)),
+  );
+  return {
+    observed,
+    view,
+    listed,
+    surplus: findDuplicates(fleet, view?.rows ?? []).filter(({ name }) => unpaused.has(name)),
+  };
 }
 
 /** Marks the members of providers that are down or have just returned, and returns the current outages. */
@@ -133,9 +148,9 @@ async function markOutages(
   }));
   const outages = [...reported, ...unreported];
   const ends = isFormed ? await recordOutages(ws, desired.groups, outages, now) : trackOutages({}, outages, now);
-  for (const seen of members.values()) {
-    const marked = withOutage(seen, owners.get(seen.name), ends, now);
-    if (seen.name !== lost || marked.outage === 'ongoing') members.set(seen.name, marked);
+  for (const observedMember of members.values()) {
+    const marked = withOutage(observedMember, owners.get(observedMember.name), ends, now);
+    if (observedMember.name !== lost || marked.outage === 'ongoing') members.set(observedMember.name, marked);
   }
   // A provider may have accepted an order just before it failed.
   for (const { driver, machines: ordered } of Object.values(ws.cluster().state.orders))
@@ -167,10 +182,13 @@ function addSetups(
     const setup = setupOf(member.name, member.createdAt ?? null);
     const isCurrent = group !== undefined && offersFor(member.name).some(({ mark }) => mark === member.mark);
     // The hash includes the setup, so a current machine cannot have been set up in another way.
-    const seen = isCurrent
+    const observedMember = isCurrent
       ? { ...member, mark: group.mark, setup: setup === undefined || setup === SETUP_FAILED ? setup : group.mark }
       : { ...member, setup };
-    members.set(seen.name, isPlain(group, seen) ? { ...seen, dataRisk: plainDataRisk(seen) } : seen);
+    members.set(
+      observedMember.name,
+      isPlain(group, observedMember) ? { ...observedMember, dataRisk: plainDataRisk(observedMember) } : observedMember,
+    );
   }
 }
 
@@ -201,15 +219,15 @@ function unlisted(
 }
 
 /** The specification hash of each adopted machine, by name. */
-function marksOf(adopted: Readonly<Record<string, string>>): Map<string, string> {
+function specHashesOf(adopted: Readonly<Record<string, string>>): Map<string, string> {
   const marks = Object.entries(adopted);
   return new Map(marks.flatMap(([mark, range]) => expandRanges([range]).map((name) => [name, mark])));
 }
 
 /** A datacenter in the form of the group's regions. The region `generic` holds the hosts of all other regions too. */
 function placeOf(ws: Workspace, datacenter: string, group: Group | undefined): string {
-  const spelled = (text: string): string => (ws.choice.drivers === undefined ? withoutDriver(text) : text);
-  const [place, anywhere] = [spelled(datacenter), spelled(`${HOSTS_DRIVER}:${HOSTS_DRIVER}`)];
+  const normalize = (text: string): string => (ws.choice.drivers === undefined ? withoutDriver(text) : text);
+  const [place, anywhere] = [normalize(datacenter), normalize(`${HOSTS_DRIVER}:${HOSTS_DRIVER}`)];
   const isAnywhere = driverIn(datacenter) === HOSTS_DRIVER && group?.regions.includes(anywhere) === true;
   return isAnywhere && regionOf(group, { place }) === -1 ? anywhere : place;
 }
@@ -223,9 +241,9 @@ function stateOf(ws: Workspace, machine: Machine, fleet: MachineFleet, now: numb
   return isStillToCome(recorded, now) && ws.listLags(machine.driver) ? 'coming' : 'gone';
 }
 
-function seenNode(
+function observeNode(
   row: NodeRow,
-  { work }: FleetView,
+  { workload }: FleetView,
   {
     history,
     now,
@@ -233,14 +251,14 @@ function seenNode(
   }: { readonly history: History; readonly now: number } & Pick<GroupContext, 'engineVersion'>,
 ): ObservedNode {
   const { name, dockerId, status, silentMs = null, joinedAt, labels, availability } = row;
-  const engine = dockerId === null ? undefined : work?.nodes.find(({ id }) => id === dockerId);
+  const engine = dockerId === null ? undefined : workload?.nodes.find(({ id }) => id === dockerId);
   const isDown = dockerId !== null && engine?.ready !== true;
   return {
     status,
     silentMs,
     memberMs: now - Date.parse(joinedAt),
     engine: dockerId === null ? 'none' : isDown ? 'down' : 'ready',
-    engineTo:
+    targetEngine:
       engineVersion !== null && isOlderThan(engine?.engineVersion ?? '', engineVersion) ? engineVersion : undefined,
     engineDownMs: isDown ? engineDownMs(history, name, engine?.changedAt ?? null, now) : 0,
     labels,

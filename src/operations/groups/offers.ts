@@ -180,7 +180,7 @@ export function fittingOffer({ size, memoryMb }: Machine, offers: readonly Offer
   const isFit = ({ asked }: Offer): boolean => {
     if (asked === null || asked.withdrawn !== undefined || asked.size.type === ANY_SIZE) return true;
     const mostMb = asked.size.memoryMb ?? 0;
-    return memoryMb !== null && memoryMb >= (asked.leastMb ?? mostMb) && memoryMb <= mostMb;
+    return memoryMb !== null && memoryMb >= (asked.minMemoryMb ?? mostMb) && memoryMb <= mostMb;
   };
   return offers.find(({ asked }) => asked?.size.type === size) ?? offers.find(isFit);
 }
@@ -194,11 +194,11 @@ export function resizedFrom(
   const own = offers.find((offer) => offer.mark === mark)?.asked;
   if (own == null || offers.some(({ asked }) => asked?.size.type === size || asked?.size.type === ANY_SIZE))
     return undefined;
-  const { size: asked, leastMb = null, withdrawn, followsStock } = own;
+  const { size: asked, minMemoryMb = null, withdrawn, followsStock } = own;
   // If the machine's type was withdrawn, an amount of memory now resolves to a larger type or to none.
   const isEnough =
-    leastMb !== null &&
-    (memoryMb === null || (memoryMb >= leastMb && (followsStock || memoryMb <= (asked.memoryMb ?? 0))));
+    minMemoryMb !== null &&
+    (memoryMb === null || (memoryMb >= minMemoryMb && (followsStock || memoryMb <= (asked.memoryMb ?? 0))));
   if (isEnough || withdrawn !== undefined) return undefined;
   // The cheapest sufficient type may have changed to another with about the same memory.
   const ratio = (memoryMb ?? 1) / (asked.memoryMb ?? memoryMb ?? 1);

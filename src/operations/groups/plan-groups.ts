@@ -14,7 +14,7 @@ import type { Workspace } from '../../workspace/workspace.ts';
 import { duplicateReason } from './duplicates.ts';
 import { type Observation, observe } from './observe.ts';
 import { openContext, type GroupContext } from './context.ts';
-import { sparingData } from './protect-data.ts';
+import { withDataProtection } from './protect-data.ts';
 import { checkHooks, hookedSteps } from '../../workspace/hooks.ts';
 import { checkUserData } from '../machines/user-data.ts';
 import { type BalancersPlan, planLoadBalancers } from '../load-balancers/reconcile.ts';
@@ -56,18 +56,18 @@ export async function planGroups(ws: Workspace, file?: string, force = false): P
 /** Plans from a state that was just observed. */
 export async function planObserved(
   ctx: GroupContext,
-  { world, surplus }: Pick<Observation, 'world' | 'surplus'>,
+  { observed, surplus }: Pick<Observation, 'observed' | 'surplus'>,
   force: boolean,
 ): Promise<GroupsPlan> {
-  const { ws, desired, groupState } = await withSizes(ctx, world);
+  const { ws, desired, groupState } = await withSizes(ctx, observed);
   const rules = { now: groupState.now(ws.ports), attended: true, force, allowDataLoss: ws.choice.allowDataLoss };
   const { history } = groupState.current;
-  const planned = await sparingData(ws, world, { ...desired, history }, (seen) =>
-    forecast(desired, seen, history, rules),
+  const planned = await withDataProtection(ws, observed, { ...desired, history }, (state) =>
+    forecast(desired, state, history, rules),
   );
   const { steps, waits, observed: after } = planned;
   const duplicates = surplus.map(({ name }) => name);
-  const later = [...after.members.keys()];
+  const finalNames = [...after.members.keys()];
   const created = steps.filter((step) => step.do === 'create').flatMap(({ on }) => on);
   const leastMs = await checkOrders(
     ctx,
@@ -78,16 +78,16 @@ export async function planObserved(
   const dropped = new StepList(after.voters, after.reachable);
   dropped.add('destroy', [...new Set(duplicates)], duplicateReason(surplus));
   const { changes } = declaredConfig(configContent(ctx), ctx.config);
-  const stay = later.filter((name) => (world.members.get(name)?.node ?? null) !== null);
+  const remainingNodes = finalNames.filter((name) => (observed.members.get(name)?.node ?? null) !== null);
   const balancers = await planLoadBalancers(
     ws,
     ctx.loadBalancers,
-    world.outages?.map(({ scope }) => scope),
+    observed.outages?.map(({ scope }) => scope),
   );
   const owners = ownersOf(desired.groups);
   const isOwned = ({ name }: { readonly name: string }): boolean => owners.has(name);
   const machines = {
-    before: [...world.members.values(), ...surplus.map(({ name, datacenter: place }) => ({ name, place }))].filter(
+    before: [...observed.members.values(), ...surplus.map(({ name, datacenter: place }) => ({ name, place }))].filter(
       isOwned,
     ),
     after: [...after.members.values()].filter(isOwned),
@@ -97,11 +97,14 @@ export async function planObserved(
     steps: [...steps, ...dropped.steps],
     waits,
     configuration: [
-      ...changes.map((change) => ({ ...change, next: followUpCommand(change.key, world.members.size, stay) })),
+      ...changes.map((change) => ({
+        ...change,
+        next: followUpCommand(change.key, observed.members.size, remainingNodes),
+      })),
       ...(await declaredScheduleChange(ws, ctx.backup)).map((change) => ({ ...change, next: null })),
     ],
     loadBalancers: balancers.changes,
-    others: [...world.members.keys()].filter((name) => !owners.has(name)),
+    others: [...observed.members.keys()].filter((name) => !owners.has(name)),
     machines: { before: machines.before.length, after: machines.after.length },
     ...planPrices(desired, machines, balancers.price),
     providers: providerLosses(desired.groups),
@@ -122,13 +125,15 @@ async function warnAboutRisks({ ws, declared, groupState }: GroupContext): Promi
   const added = declaredDrivers(declared.groups, driver).filter(
     (one) => !declaredDrivers(applied, driver).includes(one),
   );
-  const [was, is] = [applied, declared.groups].map((groups) => Object.values(groups).some(requiresFormat2));
+  const [usedFormat2, usesFormat2] = [applied, declared.groups].map((groups) =>
+    Object.values(groups).some(requiresFormat2),
+  );
   if (added.length > 0)
     ws.tell(
       'controller_problem',
       `The controller requires access to ${added.join(', ')}. Run belt controller install after belt apply.`,
     );
-  else if (is && !was)
+  else if (usesFormat2 && !usedFormat2)
     ws.tell(
       'controller',
       'A controller of an earlier release cannot read these groups. belt controller install updates it.',

@@ -2,7 +2,7 @@
 import type { History, ObservedMember, ObservedState } from '../../planning/groups/observed-state.ts';
 import type { Step } from '../../planning/steps/step.ts';
 import { expandRanges } from '../../range/expand.ts';
-import { strayContainers, strayWarnings } from '../../swarm/tasks/stray-containers.ts';
+import { standaloneContainers, standaloneWarnings } from '../../swarm/tasks/standalone-containers.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { DataHost } from '../../planning/volumes/at-risk.ts';
 import { type Impact, judgeImpacts } from '../../planning/volumes/guard.ts';
@@ -24,7 +24,7 @@ interface Decision {
 export type AssessRisks = (names: readonly string[], impact: Impact) => Promise<ReadonlyMap<string, string>>;
 
 /** The result of `decide` once it knows which machines hold data. Warns about standalone containers that will stop. */
-export async function sparingData<D extends Decision>(
+export async function withDataProtection<D extends Decision>(
   ws: Workspace,
   observed: ObservedState,
   { history, groups }: { readonly history: History; readonly groups: readonly Group[] },
@@ -32,34 +32,36 @@ export async function sparingData<D extends Decision>(
 ): Promise<D> {
   let workload: ClusterWorkload | undefined;
   const movable = new Map<string, Evacuee[]>();
-  const answering = new Set<string>();
+  const reachable = new Set<string>();
   const assess = async (swarm: Swarm, names: readonly string[], impact: Impact): Promise<Map<string, string>> => {
     workload ??= await readClusterWorkload(swarm);
     const hosts = await inspectHosts(ws, swarm, { ...workload, former: expandRanges(history.retained) }, names);
-    for (const { name, data } of hosts) if (data.source === 'live') answering.add(name);
-    const moving = impact === 'destroyed' && workload.work !== null ? movingAmong(names, observed, groups) : [];
+    for (const { name, data } of hosts) if (data.source === 'live') reachable.add(name);
+    const moving = impact === 'destroyed' && workload.workload !== null ? movingAmong(names, observed, groups) : [];
     const moves = await movableVolumes(swarm, moving, ws.signal);
-    for (const [name, own] of Map.groupBy(moves, ({ from }) => from)) movable.set(name, own);
-    const relevant = hosts.filter((host) => !isSpent(observed, history, host)).map((host) => withoutMoved(host, moves));
-    const { objections } = judgeImpacts(new Map(names.map((name) => [name, impact])), relevant, workload.work);
+    for (const [name, nodeMoves] of Map.groupBy(moves, ({ from }) => from)) movable.set(name, nodeMoves);
+    const relevant = hosts
+      .filter((host) => !isDisposable(observed, history, host))
+      .map((host) => withoutMoved(host, moves));
+    const { objections } = judgeImpacts(new Map(names.map((name) => [name, impact])), relevant, workload.workload);
     return new Map(objections.map(({ node, text }) => [node, text]));
   };
   const assessRisks: AssessRisks = async (names, impact) =>
     mayHoldData(ws.cluster(), names) ? withSwarm(ws, ws.cluster(), (swarm) => assess(swarm, names, impact)) : new Map();
   const decideFor = (seen: ObservedState): Promise<D> =>
-    spare(seen, expandRanges(history.retained), decide, assessRisks);
+    decideWithRisks(seen, expandRanges(history.retained), decide, assessRisks);
   let decision = await decideFor(observed);
   const upgraded = namesIn(decision, 'upgrade').filter((name) => observed.members.has(name));
   if (upgraded.length > 0) decision = await decideFor({ ...observed, roll: await readRoll(ws, upgraded) });
-  const stopping = namesIn(decision, 'destroy').filter((name) => answering.has(name));
+  const stopping = namesIn(decision, 'destroy').filter((name) => reachable.has(name));
   for (const { volumes, from } of stopping.flatMap((name) => movable.get(name) ?? []))
     ws.tell(
       'work_moves',
       `Volume ${volumes.join(', ')} moves off ${from} before the machine is deleted. Its services stop briefly.`,
     );
   if (stopping.length === 0) return decision;
-  const strays = await withSwarm(ws, ws.cluster(), (swarm) => strayContainers(swarm, stopping, ws.signal));
-  for (const warning of strayWarnings(strays)) ws.tell('containers_end', warning);
+  const strays = await withSwarm(ws, ws.cluster(), (swarm) => standaloneContainers(swarm, stopping, ws.signal));
+  for (const warning of standaloneWarnings(strays)) ws.tell('containers_end', warning);
   return decision;
 }
 
@@ -84,14 +86,14 @@ function readRoll(ws: Workspace, names: readonly string[]): Promise<ObservedStat
   return withSwarm(ws, ws.cluster(), async (swarm) => {
     const workload = await readClusterWorkload(swarm);
     const hosts = await inspectHosts(ws, swarm, workload, names);
-    const idsOn = (host: DataHost): string[] => statefulTasks(host, workload.work).map(({ service }) => service.id);
+    const idsOn = (host: DataHost): string[] => statefulTasks(host, workload.workload).map(({ service }) => service.id);
     const { standIns } = pendingRevertsIn(await journalOf(swarm), workload.rows, ws.ports.now());
     return { stateful: new Map(hosts.map((host) => [host.name, idsOn(host)])), standIns };
   });
 }
 
 /** Whether an unreachable machine outside the swarm never ran a task, or an earlier round cleared it for removal. */
-export function isSpent({ members }: ObservedState, history: History, { name, data }: DataHost): boolean {
+export function isDisposable({ members }: ObservedState, history: History, { name, data }: DataHost): boolean {
   const seen = members.get(name);
   if (data.source === 'live' || seen?.node !== null) return false;
   if (history.removals.some(({ names }) => expandRanges([names]).includes(name))) return true;
@@ -110,7 +112,7 @@ const SINGLE_ROUNDS = 3;
  * Decides, assesses the machines that the decision would destroy or demote, and decides again until nothing new is
  * found. `retained` machines are assessed first, because their data decides whether they count as members.
  */
-export async function spare<D extends Decision>(
+export async function decideWithRisks<D extends Decision>(
   observed: ObservedState,
   retained: readonly string[],
   decide: (observed: ObservedState) => D,
@@ -119,10 +121,10 @@ export async function spare<D extends Decision>(
   const members = new Map(observed.members);
   const assessed = { destroyed: new Set<string>(), demoted: new Set<string>() };
   const mark = async (names: readonly string[], impact: keyof typeof assessed): Promise<boolean> => {
-    const open = names.filter((name) => members.has(name) && !assessed[impact].has(name));
-    if (open.length === 0) return false;
-    const risks = await assess(open, impact);
-    for (const name of open) assessed[impact].add(name);
+    const unassessed = names.filter((name) => members.has(name) && !assessed[impact].has(name));
+    if (unassessed.length === 0) return false;
+    const risks = await assess(unassessed, impact);
+    for (const name of unassessed) assessed[impact].add(name);
     for (const [name, risk] of risks) {
       const seen = members.get(name);
       if (seen !== undefined) members.set(name, withRisk(seen, impact, risk));

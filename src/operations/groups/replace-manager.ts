@@ -8,13 +8,13 @@ import { withSwarm } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { DRAIN_MS } from '../../swarm/tasks/drain.ts';
-import type { Changed, ChangeOptions } from '../nodes/change-nodes.ts';
+import type { ChangeResult, ChangeOptions } from '../nodes/change-nodes.ts';
 import { converge } from './converge.ts';
 import { formatWait, pendingError } from './pending.ts';
 import { readGroupsIfAny } from './undeclared.ts';
 import { observe } from './observe.ts';
 import { openAppliedContext } from './context.ts';
-import { sparingData } from './protect-data.ts';
+import { withDataProtection } from './protect-data.ts';
 
 const ACTION = 'swarm replace';
 /** Marks the journal entries of this operation among those of other replacements. */
@@ -27,7 +27,7 @@ export async function replaceDeclaredManager(
   ws: Workspace,
   name: string,
   options: ChangeOptions,
-): Promise<Changed | null> {
+): Promise<ChangeResult | null> {
   const state = await withSwarm(ws, ws.cluster(), (swarm) => stateOf(swarm, name, ws.ports.now()));
   if (state === 'other') return null;
   if (state === 'done') return { steps: [], warnings: [], done: !options.dryRun };
@@ -48,11 +48,11 @@ async function stateOf(swarm: Swarm, name: string, now: number): Promise<'due' |
   return last.state === 'done' ? 'done' : 'due';
 }
 
-async function recreate(ws: Workspace, name: string, options: ChangeOptions): Promise<Changed> {
+async function recreate(ws: Workspace, name: string, options: ChangeOptions): Promise<ChangeResult> {
   const { dryRun, force = false, timeoutMs = DRAIN_MS } = options;
   const ctx = { ...(await openAppliedContext(ws)), lost: name };
   const { desired, groupState } = ctx;
-  const { world } = await observe(ctx);
+  const { observed } = await observe(ctx);
   const rules = {
     now: groupState.now(ws.ports),
     attended: true,
@@ -61,7 +61,7 @@ async function recreate(ws: Workspace, name: string, options: ChangeOptions): Pr
     replaces: name,
   };
   const { history } = groupState.current;
-  const { steps, waits } = await sparingData(ws, world, { ...desired, history }, (seen) =>
+  const { steps, waits } = await withDataProtection(ws, observed, { ...desired, history }, (seen) =>
     forecast(desired, seen, history, rules),
   );
   const warnings = waits.map(formatWait);

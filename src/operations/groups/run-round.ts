@@ -17,11 +17,11 @@ import { awaitMachinesUp } from '../../workspace/booting-machines.ts';
 import { withHooks } from '../../workspace/hooks.ts';
 import type { StateStore } from '../../state/store.ts';
 import { machinesNamed } from '../../workspace/machines.ts';
-import { followLabels, moveLabelled } from '../../workspace/network/network-plan.ts';
+import { syncServicePorts, syncServicePortsWithLock } from '../../workspace/network/network-plan.ts';
 import { runPlan } from '../../workspace/run-plan.ts';
 import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { changeNodes, type Prepared, type NodeChangeContext } from '../nodes/change-nodes.ts';
+import { changeNodes, type PreparedChange, type NodeChangeContext } from '../nodes/change-nodes.ts';
 import { activate } from '../tasks/drain.ts';
 import { formSwarm } from '../nodes/form-swarm.ts';
 import { joinSwarm } from '../nodes/join-swarm.ts';
@@ -66,11 +66,11 @@ export interface RoundOptions {
 
 /** The results of a round, collected while it runs. */
 interface RoundResults extends Results {
-  readonly wrong: Record<string, string>;
+  readonly rejectedSpecs: Record<string, string>;
   readonly refused: Record<string, string>;
-  readonly taken: string[];
-  readonly unmade: string[];
-  readonly troubles: Record<string, string>;
+  readonly hadCapacity: string[];
+  readonly notCreated: string[];
+  readonly joinFailures: Record<string, string>;
 }
 
 /**
@@ -92,25 +92,26 @@ export async function runRound(
   if (NODE_STEPS.some(has)) {
     const failure = await replacementFailure(ctx, observed, steps, options);
     if (failure === null) return change(ctx, observed, steps, options);
-    results.wrong[failure.group] = failure.why;
+    results.rejectedSpecs[failure.group] = failure.why;
     return;
   }
   const { voters: managers, reachable, leader } = observed;
-  const hasJoined = (name: string): boolean => results.troubles[name] === undefined;
+  const hasJoined = (name: string): boolean => results.joinFailures[name] === undefined;
   const isManager = (name: string): boolean =>
     ctx.desired.groups.some(({ role, names }) => role === 'manager' && names.includes(name));
   const actions: Actions = {
-    create: async (step, miss) => {
+    create: async (step, reportFailure) => {
       // The managers are ordered first. Without them, further machines would only be billed.
-      if (managers.length === 0 && results.unmade.some(isManager)) return void results.unmade.push(...step.on);
+      if (managers.length === 0 && results.notCreated.some(isManager)) return void results.notCreated.push(...step.on);
       await create(ctx, observed, round, step, results);
-      if (results.unmade.length > 0) miss(Object.values({ ...results.wrong, ...results.refused }).join('; '));
+      if (results.notCreated.length > 0)
+        reportFailure(Object.values({ ...results.rejectedSpecs, ...results.refused }).join('; '));
     },
     join: (step) => join(ws, leader ?? reachable[0] ?? '', step, results),
-    setup: async ({ on }, miss) => {
+    setup: async ({ on }, reportFailure) => {
       await (await import('./set-up-machines.ts')).setUpMachines(ctx, observed, on, results);
-      miss(
-        Object.values({ ...results.wrong, ...results.troubles })
+      reportFailure(
+        Object.values({ ...results.rejectedSpecs, ...results.joinFailures })
           .slice(0, 1)
           .join(),
       );
@@ -146,17 +147,17 @@ async function create(
   await forgetRecords(ws, on);
   const refused = await orderMachines(ws, offers.get(group.name) ?? [], on, places);
   const isUpdate = group.names.some((name) => {
-    const seen = members.get(name);
-    return seen !== undefined && outdatedReason(group, seen) !== null;
+    const member = members.get(name);
+    return member !== undefined && outdatedReason(group, member) !== null;
   });
   for (const { name, error } of refused) {
     // A permanent cloud error pauses the update, and the old machines stay.
-    if (isUpdate && error.code === 'driver' && !error.retryable) results.wrong[group.name] = error.message;
+    if (isUpdate && error.code === 'driver' && !error.retryable) results.rejectedSpecs[group.name] = error.message;
     else results.refused[`${group.name} ${places[name]}`] = messageWithHint(error.message, error.hint);
-    results.unmade.push(name);
+    results.notCreated.push(name);
   }
   for (const name of on)
-    if (!refused.some((one) => one.name === name)) results.taken.push(`${group.name} ${places[name]}`);
+    if (!refused.some((one) => one.name === name)) results.hadCapacity.push(`${group.name} ${places[name]}`);
 }
 
 /** Upgrades engines as `belt swarm upgrade --engine` does. A node that is unhealthy afterwards pauses its group. */
@@ -170,17 +171,17 @@ async function upgradeEngines(
   const group = desired.groups.find((one) => one.names.includes(names[0] ?? ''));
   if (group === undefined) throw new Error('assertion failed: a round upgrades one group');
   const { parallel, healthyForMs } = group.update;
-  const nothing = { agent: false, os: false, reboot: false, size: null, image: null };
+  const noUpgrades = { agent: false, os: false, reboot: false, size: null, image: null };
   const changeOptions = { force, drain: true, parallel: String(parallel), healthyForMs };
-  const upgrade = { ...nothing, ...changeOptions, names, engine: engineVersion };
+  const upgrade = { ...noUpgrades, ...changeOptions, names, engine: engineVersion };
   const key = `${group.name} ${engineKey(engineVersion)}`;
   try {
     const { steps: done } = await upgradeNodes(ws, upgrade, { dryRun: false, timeoutMs: drainMs }, steps);
-    if (done.length > 0) results.taken.push(key);
+    if (done.length > 0) results.hadCapacity.push(key);
     else results.refused[key] = `that version is already installed on ${compressNames(names)}`;
   } catch (error) {
     if (!isBeltError(error) || ['interrupted', 'locked', 'no_quorum'].includes(error.code)) throw error;
-    if (['engine', 'timeout'].includes(error.code)) results.wrong[group.name] = error.message;
+    if (['engine', 'timeout'].includes(error.code)) results.rejectedSpecs[group.name] = error.message;
     // The upgrade is retried later, and healing continues meanwhile.
     else results.refused[key] = error.message;
   }
@@ -193,8 +194,8 @@ async function forgetRecords(ws: Workspace, names: readonly string[]): Promise<v
   agentCache(files).forget(names);
   if (!names.some((name) => state.machines[name] !== undefined)) return;
   await ws.change(({ store }) =>
-    store.change((now) => {
-      for (const name of names) forget(now, name);
+    store.change((draft) => {
+      for (const name of names) forget(draft, name);
     }),
   );
 }
@@ -202,7 +203,7 @@ async function forgetRecords(ws: Workspace, names: readonly string[]): Promise<v
 async function join(ws: Workspace, by: string, { on, why }: Step, results: RoundResults): Promise<void> {
   const outcomes = await joinSwarm(ws, { by, names: on, role: 'worker', why });
   ws.signal.throwIfAborted();
-  for (const outcome of outcomes) if (!outcome.ok) results.troubles[outcome.name] = outcome.error.message;
+  for (const outcome of outcomes) if (!outcome.ok) results.joinFailures[outcome.name] = outcome.error.message;
 }
 
 function throwFirst(outcomes: readonly Outcome<unknown>[], operation: string): void {
@@ -223,7 +224,7 @@ async function label(
   };
   const options = { limit: NODE_CONCURRENCY, signal: ws.signal, nameOf: (name: string) => name };
   throwFirst(await runAll(names, set, options), 'labeled');
-  await (store === undefined ? moveLabelled(ws) : followLabels(ws, store));
+  await (store === undefined ? syncServicePortsWithLock(ws) : syncServicePorts(ws, store));
 }
 
 /** A machine that no longer exists is only removed from the state. */
@@ -250,7 +251,7 @@ async function change(
 ): Promise<void> {
   const { ws } = ctx;
   const subject = [...new Set(steps.flatMap(({ on }) => on))];
-  const prepare = async ({ access: { swarm }, open: { store } }: NodeChangeContext): Promise<Prepared> => {
+  const prepare = async ({ access: { swarm }, open: { store } }: NodeChangeContext): Promise<PreparedChange> => {
     const actions: Actions = {
       label: ({ on }) => label(ctx, swarm, on, store),
       destroy: ({ on }) => destroy(ws, store, on).then(() => swarm.cache.forget(on)),
@@ -266,5 +267,5 @@ async function change(
     .map(({ name }) => name);
   const moveVolumes =
     nodes.length === 0 ? undefined : { nodes, preferred, isRequired: !force && !ws.choice.allowDataLoss };
-  await changeNodes(ws, prepare, { dryRun: false, timeoutMs: drainMs, force, judged: true, moveVolumes });
+  await changeNodes(ws, prepare, { dryRun: false, timeoutMs: drainMs, force, isDataChecked: true, moveVolumes });
 }

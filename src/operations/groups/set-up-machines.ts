@@ -12,7 +12,7 @@ import { SETUP_FAILED, setupsOf } from '../../planning/groups/setup-state.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { SwarmAccess } from '../../swarm/client/access.ts';
 import { requireMachines } from '../../workspace/machines.ts';
-import { movePaths } from '../../workspace/network/network-plan.ts';
+import { updateFirewalls } from '../../workspace/network/network-plan.ts';
 import { withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { bootstrapMachines } from '../machines/bootstrap-machines.ts';
 import type { GroupContext } from './context.ts';
@@ -21,15 +21,15 @@ const TIMEOUT = '15m';
 
 interface SetupResults {
   /** The groups to pause, with the reason. */
-  readonly wrong: Record<string, string>;
+  readonly rejectedSpecs: Record<string, string>;
   /** Machines that could not be bootstrapped, with the reason. */
-  readonly troubles: Record<string, string>;
+  readonly joinFailures: Record<string, string>;
 }
 
 /** Bootstraps future nodes, so that a script always finds Docker Engine installed. Returns the failures. */
 async function bootstrapFirst({ ws }: GroupContext, joining: readonly string[]): Promise<Outcome<unknown>[]> {
   // The firewall has to admit a controller before it can log in.
-  await movePaths(ws, { joining });
+  await updateFirewalls(ws, { joining });
   // Also those in the agent cache, which goes by name and may describe an earlier machine.
   const choice = { dryRun: false, anew: false, restartEngine: false, acceptNewHostKey: false };
   return joining.length === 0 ? [] : (await bootstrapMachines(ws, joining, choice)).filter(({ ok }) => !ok);
@@ -107,9 +107,9 @@ export async function setUpMachines(
   const joining = names.filter((name) => owners.get(name)?.role !== 'none' && world.members.get(name)?.node === null);
   for (const outcome of await bootstrapFirst(ctx, joining)) {
     if (!outcome.ok && world.voters.length === 0) throw outcome.error;
-    if (!outcome.ok) results.troubles[outcome.name] = outcome.error.message;
+    if (!outcome.ok) results.joinFailures[outcome.name] = outcome.error.message;
   }
-  const ready = names.filter((name) => results.troubles[name] === undefined);
+  const ready = names.filter((name) => results.joinFailures[name] === undefined);
   const machines = await requireMachines(ws, ws.cluster(), ready);
   const targets = machines.map((machine) => [machine, owners.get(machine.name) as Group] as const);
   const outcomes = await setUpAll(ctx, targets);
@@ -128,6 +128,6 @@ export async function setUpMachines(
   for (const [group, those] of Map.groupBy(failures, (failure) => failure.group.name)) {
     const why = reportFailures(ctx, those);
     if (world.voters.length === 0) throw those[0]?.error;
-    results.wrong[group] = why;
+    results.rejectedSpecs[group] = why;
   }
 }

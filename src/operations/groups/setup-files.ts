@@ -8,7 +8,7 @@ import { claimsOf } from '../../config/claims.ts';
 import { type ConfigProblem, configError } from '../../config/config-problem.ts';
 import { claimHash, type FileClaim } from '../../config/consent.ts';
 import { isBeltError } from '../../errors.ts';
-import { thisUser, ownershipProblem } from '../../files/own-folder.ts';
+import { currentUser, ownershipProblem } from '../../files/own-folder.ts';
 import { type SetupEntry, setupIdentity, setupOf } from '../../planning/groups/setup-specification.ts';
 import type { GroupEntry } from '../../planning/groups/specification.ts';
 import { counted } from '../../range/counted.ts';
@@ -33,7 +33,7 @@ function readSource(folder: string, source: string): { readonly text: string } |
       return { problem: "must be inside the cluster file's directory, and outside .belt" };
     const facts = statSync(file);
     if (!facts.isFile() || facts.size > FILE_MAX) return { problem: 'must be a file of at most 256 KiB' };
-    const user = thisUser();
+    const user = currentUser();
     const why = user === null ? null : ownershipProblem(file, user);
     if (why !== null) return { problem: `can be modified by other users: ${why}` };
     const bytes = readFileSync(file);

@@ -11,8 +11,8 @@ export const readGroupsIfAny = (swarm: Pick<Swarm, 'cluster'>): Promise<GroupSta
 /** Throws `refused` if one of the names belongs to a group. */
 export async function requireUndeclared(swarm: Pick<Swarm, 'cluster'>, names: readonly string[]): Promise<void> {
   for (const [group, entry] of Object.entries((await readGroupsIfAny(swarm))?.current.groups ?? {})) {
-    const own = namesOf(group, entry);
-    const name = names.find((one) => own.includes(one));
+    const groupNames = namesOf(group, entry);
+    const name = names.find((one) => groupNames.includes(one));
     if (name !== undefined)
       throw new BeltError('refused', `${name} belongs to group ${group}, so the cluster file sets its size and image`, {
         machine: name,

@@ -15,17 +15,17 @@ export async function awaitAgents(ws: WorkspaceView, names: readonly string[]): 
   if (nodes.length === 0) return;
   const unreachable = await ws.during('look', 'waiting for agents', nodes.length, (report) =>
     withSwarm(ws, cluster, async (swarm) => {
-      let left = nodes;
+      let pending = nodes;
       const poll = async () => {
-        const answers = await swarm.healths(left);
-        left = answers.flatMap(({ machine, health, wrong }) =>
+        const responses = await swarm.healths(pending);
+        pending = responses.flatMap(({ machine, health, wrong }) =>
           health === null && wrong === undefined ? [machine] : [],
         );
-        report({ done: nodes.length - left.length, failed: 0 });
-        return left.length === 0 ? left : null;
+        report({ done: nodes.length - pending.length, failed: 0 });
+        return pending.length === 0 ? pending : null;
       };
       await lookFor(poll, BOOT, ws.signal);
-      return left;
+      return pending;
     }),
   );
   if (unreachable.length === 0) return;

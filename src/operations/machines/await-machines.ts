@@ -14,7 +14,7 @@ import type { WorkspaceView } from '../../workspace/workspace.ts';
 export const STATUSES = ['new', 'active', 'off', 'error', 'unknown'] as const satisfies readonly MachineStatus[];
 
 /** The condition to wait for: at least `count` machines have the status, and none is still new. */
-export interface Wanted {
+export interface WaitCondition {
   readonly status: MachineStatus;
   readonly count: number;
 }
@@ -27,7 +27,7 @@ function suggestWait(text: string): string | undefined {
 }
 
 /** Parses a condition such as `active=3`. Throws `usage`. */
-export function parseWait(text: string): Wanted {
+export function parseWait(text: string): WaitCondition {
   const [, status, count] = /^([a-z]+)=(\d+)$/.exec(text) ?? [];
   const known = STATUSES.find((one) => one === status);
   if (known === undefined || known === 'new')
@@ -46,44 +46,44 @@ export async function fetchMachines(ws: WorkspaceView, names: readonly string[] 
   return machines.filter((machine) => names === null || names.includes(machine.name));
 }
 
-export interface Awaited {
+export interface WaitResult {
   readonly machines: readonly Machine[];
   /** Whether the condition was met. False after a timeout. */
-  readonly arrived: boolean;
+  readonly isMet: boolean;
 }
 
 /** Polls until the condition is met. Throws `unknown_cluster`, and permanent errors such as a missing token. */
 export async function awaitMachines(
   ws: WorkspaceView,
   names: readonly string[] | null,
-  wanted: Wanted,
+  condition: WaitCondition,
   timeoutMs: number,
-): Promise<Awaited> {
+): Promise<WaitResult> {
   // Without a cluster the machines will never appear. The operator is probably in the wrong directory.
   requireCluster(ws);
   const deadline = performance.now() + timeoutMs;
-  const late = new BeltError('timeout', `Timed out waiting for ${wanted.status}=${wanted.count}`);
+  const timeoutError = new BeltError('timeout', `Timed out waiting for ${condition.status}=${condition.count}`);
   let machines: readonly Machine[] = [];
-  const arrive = async (report: Report): Promise<true> => {
+  const pollUntilMet = async (report: Report): Promise<true> => {
     for (let poll = 0; ; poll += 1) {
       ws.signal.throwIfAborted();
       const { machines: all, down } = await currentFleet(ws, ws.cluster());
       const fatal = down.find(({ region, error }) => region === null && !error.retryable);
       if (fatal !== undefined) throw fatal.error;
       machines = all.filter((machine) => names === null || names.includes(machine.name));
-      const done = machines.filter((machine) => machine.status === wanted.status).length;
-      if (done >= wanted.count && !machines.some(({ status }) => status === 'new')) return true;
+      const done = machines.filter((machine) => machine.status === condition.status).length;
+      if (done >= condition.count && !machines.some(({ status }) => status === 'new')) return true;
       report({ done });
       const pause = pollDelayMs(poll, machines.length);
-      if (performance.now() + pause > deadline) throw late;
+      if (performance.now() + pause > deadline) throw timeoutError;
       await realPace.sleep(pause, ws.signal);
     }
   };
-  const arrived = await ws
-    .during('wait_status', `waiting for ${wanted.status}=${wanted.count}`, wanted.count, arrive)
+  const isMet = await ws
+    .during('wait_status', `waiting for ${condition.status}=${condition.count}`, condition.count, pollUntilMet)
     .catch((error: unknown) => {
-      if (error !== late) throw error;
+      if (error !== timeoutError) throw error;
       return false;
     });
-  return { machines, arrived };
+  return { machines, isMet };
 }

@@ -1,7 +1,7 @@
 /** Installs the agent and certificates on machines, and renews certificates. */
 import path from 'node:path';
 
-import { takeRuntime } from '../../bootstrap/runtime-program.ts';
+import { importRuntime } from '../../bootstrap/runtime-program.ts';
 import type { Outcome } from '../../errors.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
 import { bootstrapAll } from '../../swarm/client/operations.ts';
@@ -14,7 +14,7 @@ import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
 
-interface BootstrapChoice {
+interface BootstrapMachinesOptions {
   readonly dryRun: boolean;
   /** Whether to erase an existing identity that belongs to another machine or cluster. */
   readonly anew: boolean;
@@ -40,32 +40,32 @@ export function bootstrapDocument(outcome: Bootstrapped[number], dryRun: boolean
 export async function bootstrapMachines(
   ws: Workspace,
   names: readonly string[],
-  choice: BootstrapChoice,
+  options: BootstrapMachinesOptions,
 ): Promise<Bootstrapped> {
-  if (choice.dryRun) checkHooks(ws, { bootstrap: names });
-  if (choice.dryRun) return bootstrap(ws, names, choice);
-  const action = () => withLease(ws, (leased) => bootstrap(leased, names, choice), { allowWithoutQuorum: true });
+  if (options.dryRun) checkHooks(ws, { bootstrap: names });
+  if (options.dryRun) return bootstrap(ws, names, options);
+  const action = () => withLease(ws, (leased) => bootstrap(leased, names, options), { allowWithoutQuorum: true });
   return withHooks(ws, { bootstrap: names }, action, (outcomes) => outcomeError(outcomes, 'bootstrapped'));
 }
 
 async function bootstrap(
   ws: Workspace,
   names: readonly string[],
-  { acceptNewHostKey, runtime, ...choice }: BootstrapChoice,
+  { acceptNewHostKey, runtime, ...options }: BootstrapMachinesOptions,
 ): Promise<Bootstrapped> {
-  if (runtime !== undefined) await takeRuntime(path.resolve(ws.ports.cwd, runtime));
+  if (runtime !== undefined) await importRuntime(path.resolve(ws.ports.cwd, runtime));
   // With a mesh, the agent blocks all other engine ports.
   await requireConfiguredPort(ws);
   return withSwarmAccess(
     ws,
     async (access, { store }) => {
       const machines = await requireMachines(ws, ws.cluster(store), names);
-      if (acceptNewHostKey && !choice.dryRun)
+      if (acceptNewHostKey && !options.dryRun)
         await store.change((state) => {
           for (const { name } of machines) delete state.hostKeys[name];
         });
-      return ws.during('bootstrap', choice.dryRun ? 'looking' : 'bootstrap', machines.length, (report) =>
-        bootstrapAll(access, machines, choice, report),
+      return ws.during('bootstrap', options.dryRun ? 'looking' : 'bootstrap', machines.length, (report) =>
+        bootstrapAll(access, machines, options, report),
       );
     },
     names,

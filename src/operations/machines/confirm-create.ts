@@ -15,7 +15,7 @@ export async function confirmCreate(ws: Workspace, request: ResolvedRequest): Pr
   const names = create.flatMap((row) => row.names);
   if (names.length === 0) return;
   const isBilled = pricePerHour !== null || unknownPrice(request.driver.name) !== '';
-  const bounds = [
+  const exceededLimits = [
     ...(maxMachines !== undefined && names.length > Number(maxMachines.value)
       ? [`ask_above_machines is ${maxMachines.value}`]
       : []),
@@ -23,9 +23,9 @@ export async function confirmCreate(ws: Workspace, request: ResolvedRequest): Pr
       ? [`ask_above_price is ${maxPrice.value}`]
       : []),
   ];
-  if (bounds.length === 0) return;
+  if (exceededLimits.length === 0) return;
   const price = pricePerHour === null ? 'an unknown price' : `${pricePerHour.toFixed(3)} per hour`;
-  const what = names.length === 1 ? `machine ${names[0]}` : `${names.length} machines ${compressNames(names)}`;
-  const message = `Create ${what}${isBilled ? ` for ${price}` : ''}? (${bounds.join(', ')})`;
+  const subject = names.length === 1 ? `machine ${names[0]}` : `${names.length} machines ${compressNames(names)}`;
+  const message = `Create ${subject}${isBilled ? ` for ${price}` : ''}? (${exceededLimits.join(', ')})`;
   await ws.ask({ code: 'create', message, default: false });
 }

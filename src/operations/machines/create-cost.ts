@@ -19,7 +19,7 @@ export async function estimateOf(
 }
 
 /** Formats an estimate, such as `at least 2m5s because of the cloud's rate limits`. Null if it is negligible. */
-export function leastTime(estimate: Estimate | null): string | null {
+export function formatMinDuration(estimate: Estimate | null): string | null {
   if (estimate === null || estimate.leastMs < MIN_SHOWN_MS) return null;
   const seconds = Math.ceil(estimate.leastMs / 1000);
   return `at least ${seconds < 60 ? '' : `${Math.floor(seconds / 60)}m`}${seconds % 60}s because of the cloud's rate limits`;

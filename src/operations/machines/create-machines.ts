@@ -20,11 +20,11 @@ import { withLease } from '../../workspace/with-lease.ts';
 import type { LockedCluster, Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import type { ResolvedRequest } from './create-request.ts';
 import { warnAboutQuotas, warnAboutScale } from './create-quota.ts';
-import { estimateOf, leastTime } from './create-cost.ts';
+import { estimateOf, formatMinDuration } from './create-cost.ts';
 import { checkUserData, cloudInitFile } from './user-data.ts';
 import { isolatedListers } from '../../workspace/provider-outage.ts';
 
-export interface CreateChoice {
+export interface CreateOptions {
   /** Whether to wait until the machines are active, up to the request's timeout. */
   readonly wait: boolean;
   /** Whether to remove the machines that this run created if any machine cannot be created. */
@@ -59,10 +59,10 @@ export async function planMachines(ws: Workspace, request: ResolvedRequest): Pro
 export async function createMachines(
   ws: Workspace,
   request: ResolvedRequest,
-  choice: CreateChoice,
+  choice: CreateOptions,
 ): Promise<CreateResult> {
   await checkUserData(ws, request);
-  const make = () =>
+  const createWithLease = () =>
     withLease(
       ws,
       (leased) => {
@@ -75,7 +75,7 @@ export async function createMachines(
       },
       { allowWithoutQuorum: true },
     );
-  return withHooks(ws, { create: request.names }, make, ({ failure }) => failure);
+  return withHooks(ws, { create: request.names }, createWithLease, ({ failure }) => failure);
 }
 
 /** As {@link createMachines}, for an operation that has the cluster locked. */
@@ -83,7 +83,7 @@ export async function createMachinesLocked(
   ws: WorkspaceView,
   open: LockedCluster,
   request: ResolvedRequest,
-  choice: CreateChoice,
+  choice: CreateOptions,
 ): Promise<CreateResult> {
   const { names, driver } = request;
   const deps = await depsOf(ws, request, open);
@@ -102,13 +102,13 @@ export async function createMachinesLocked(
   const failure = outcomeError(created, 'created');
   if (failure !== null && choice.rollback) await rollBack(ws, deps, created, failure);
   const fresh = created.flatMap((outcome) => (outcome.ok ? [outcome.value] : []));
-  const early = plan.existing.filter((machine) => machine.driver === driver.name && machine.status === 'new');
+  const booting = plan.existing.filter((machine) => machine.driver === driver.name && machine.status === 'new');
   const waited =
-    choice.wait && !ws.signal.aborted ? await waitActive(ws, deps, [...fresh, ...early], request.timeoutMs) : [];
+    choice.wait && !ws.signal.aborted ? await waitActive(ws, deps, [...fresh, ...booting], request.timeoutMs) : [];
   const { machines } = deps.store.state;
   return {
     machines: names.flatMap((name) => machines[name] ?? []),
-    failure: failure === null ? lateness(waited) : asPart(failure, created.length < names.length),
+    failure: failure === null ? startupError(waited) : asPartialFailure(failure, created.length < names.length),
     refused: created.filter((outcome) => !outcome.ok),
   };
 }
@@ -176,9 +176,9 @@ async function executePlan(
   deps: CreateDeps,
 ): Promise<Outcome<Machine>[]> {
   const machines = plan.orders.flatMap((order) => order.machines);
-  const least = leastTime(await estimateOf(driver.name, options, machines));
+  const minDuration = formatMinDuration(await estimateOf(driver.name, options, machines));
   return ws.during('create', `creating machines on ${driver.name}`, machines.length, (report) => {
-    report({ note: least ?? '' });
+    report({ note: minDuration ?? '' });
     return executeCreate(plan, deps, (done, failed) => report({ done, failed }));
   });
 }
@@ -214,7 +214,7 @@ async function waitActive(
 }
 
 /** Returns a timeout error if machines are only late, or a partial or complete failure if any failed. */
-function lateness(waited: readonly Outcome<Machine>[]): BeltError | null {
+function startupError(waited: readonly Outcome<Machine>[]): BeltError | null {
   const error = outcomeError(waited, 'active in time');
   const isLate = waited.every((outcome) => outcome.ok || outcome.error.code === 'timeout');
   return error !== null && isLate
@@ -225,7 +225,7 @@ function lateness(waited: readonly Outcome<Machine>[]): BeltError | null {
 }
 
 /** Downgrades a failure to a partial one if some of the requested machines already existed. */
-function asPart(failure: BeltError, hadOthers: boolean): BeltError {
+function asPartialFailure(failure: BeltError, hadOthers: boolean): BeltError {
   return hadOthers && failure.code === 'failed'
     ? new BeltError('partly', failure.message, { hint: failure.hint })
     : failure;
@@ -241,12 +241,12 @@ async function rollBack(
   const removed = await ws.during('roll_back', 'rolling back', fresh.length, () =>
     destroyMachines(deps.store, fresh, ws),
   );
-  const left = removed.filter((outcome) => !outcome.ok).length;
-  const ending =
-    left === 0
+  const remaining = removed.filter((outcome) => !outcome.ok).length;
+  const summary =
+    remaining === 0
       ? `Rolled back: removed the ${fresh.length} machines that this command created.`
-      : `Rollback failed: ${left} of the ${fresh.length} machines that this command created were not removed.`;
-  throw new BeltError(left === 0 ? 'failed' : 'partly', `${failure.message}\n${ending}`, {
-    hint: left === 0 ? failure.hint : cmd`belt doctor`,
+      : `Rollback failed: ${remaining} of the ${fresh.length} machines that this command created were not removed.`;
+  throw new BeltError(remaining === 0 ? 'failed' : 'partly', `${failure.message}\n${summary}`, {
+    hint: remaining === 0 ? failure.hint : cmd`belt doctor`,
   });
 }

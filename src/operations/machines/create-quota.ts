@@ -3,7 +3,7 @@ import { within } from '../../concurrency/clock.ts';
 import { isBeltError } from '../../errors.ts';
 import type { CreatePlan } from '../../provision/create-plan.ts';
 import type { Machine } from '../../machines/machine.ts';
-import { beyond } from '../../provision/quota.ts';
+import { exceededQuotas } from '../../provision/quota.ts';
 import { smallestManager } from '../../swarm/nodes/scale.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { ResolvedRequest } from './create-request.ts';
@@ -38,7 +38,8 @@ export async function warnAboutQuotas(
   try {
     const regions = [...new Set(machines.map(({ region }) => region))];
     const found = await fetchQuotas(regions, within(QUOTA_TIMEOUT_MS, ws.signal), spot);
-    for (const warning of beyond(found, machines, vcpus)) ws.tell('account_limit', `${driver.name}: ${warning}`);
+    for (const warning of exceededQuotas(found, machines, vcpus))
+      ws.tell('account_limit', `${driver.name}: ${warning}`);
   } catch (error) {
     ws.signal.throwIfAborted();
     if (!isBeltError(error)) throw error;

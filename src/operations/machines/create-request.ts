@@ -6,13 +6,13 @@ import { type Settings, topInForce } from '../../config/settings.ts';
 import type { CreateAsk } from '../../provision/create-plan.ts';
 import type { MachineType, OrderedMachine } from '../../machines/machine.ts';
 import type { Driver, Problem } from '../../provision/driver.ts';
-import { regionsOffering, unknownRegion, unsearched } from '../../provision/places.ts';
+import { regionsOffering, unknownRegion, unsearchedRegionProblems } from '../../provision/searched-regions.ts';
 import { memoryOfSize, type ResolvedSize, resolveSize, stockWarning, whyWithdrawn } from '../../provision/sizes.ts';
 import { parseTopology } from '../../planning/topology/parse.ts';
 import { dealOut } from '../../planning/topology/placement.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { parseDuration } from '../../workspace/duration.ts';
-import { Mistakes } from '../../workspace/hints/problems.ts';
+import { ProblemCollector } from '../../workspace/hints/problems.ts';
 import { readRanges } from '../../workspace/ranges.ts';
 import { imageOf } from './snapshots.ts';
 import { corrected, verbatim } from '../../workspace/hints/command-line.ts';
@@ -42,7 +42,7 @@ export interface ResolvedRequest {
   readonly isArm?: boolean | undefined;
   readonly ask: CreateAsk;
   /** The requested amount of memory, MB. Null when the size is a type name. */
-  readonly leastMb?: number | null;
+  readonly minMemoryMb?: number | null;
   /** Whether the type that a memory size resolves to depends on the cloud's stock. */
   readonly followsStock?: boolean;
   /** Why the size or the image is unavailable. `ask` must not be ordered then. */
@@ -68,36 +68,37 @@ export async function resolveCreateRequests(
   const allowWithdrawn = applied.length > 0;
   // Check this first, because it changes the meaning of the other arguments.
   refuseSplitRegions(ctx.choice.typed ?? []);
-  const mistakes = new Mistakes();
-  const names = mistakes.of(() => readRanges(ctx, args.ranges)) ?? [];
-  const timeoutMs = mistakes.of(() => parseDuration(args.timeout, 'timeout')) ?? 0;
-  const topology = mistakes.of(() => (args.topology === undefined ? null : parseTopology(args.topology))) ?? null;
+  const errors = new ProblemCollector();
+  const names = errors.collect(() => readRanges(ctx, args.ranges)) ?? [];
+  const timeoutMs = errors.collect(() => parseDuration(args.timeout, 'timeout')) ?? 0;
+  const topology = errors.collect(() => (args.topology === undefined ? null : parseTopology(args.topology))) ?? null;
   for (const size of sizes) {
-    mistakes.of(() => memoryOfSize(size));
-    mistakes.of(() => requireSize(size, args.ranges, ctx.choice.typed));
+    errors.collect(() => memoryOfSize(size));
+    errors.collect(() => requireSize(size, args.ranges, ctx.choice.typed));
   }
   for (const { name, range } of likelyRanges(names))
     ctx.tell('likely_range', `${name} is the name of a single machine. To create several, use '${range}'.`);
-  const settings = await mistakes.later(() => ctx.settings());
-  if (args.driver === undefined) mistakes.of(() => settings && requireChosenDriver(ctx, settings, names));
-  const driver = settings === undefined ? undefined : await mistakes.later(() => ctx.driver(args.driver));
-  const options = settings && driver ? await mistakes.later(() => ctx.driverOptions(driver.name, settings)) : undefined;
+  const settings = await errors.collectAsync(() => ctx.settings());
+  if (args.driver === undefined) errors.collect(() => settings && requireChosenDriver(ctx, settings, names));
+  const driver = settings === undefined ? undefined : await errors.collectAsync(() => ctx.driver(args.driver));
+  const options =
+    settings && driver ? await errors.collectAsync(() => ctx.driverOptions(driver.name, settings)) : undefined;
   if (settings === undefined || driver === undefined || options === undefined) {
-    mistakes.throwAll();
+    errors.throwAll();
     throw new Error('assertion failed: a failed validation throws');
   }
   const machines =
-    mistakes.of(() => {
+    errors.collect(() => {
       const given =
         args.region ?? String(topInForce(settings, driver.name, 'region') ?? options['region'] ?? driver.name);
       const places = readRegions(ctx, driver.name, given);
-      return dealOut(names.length, places, topology).map((assigned, at) => place(names[at] ?? '', assigned));
+      return dealOut(names.length, places, topology).map((assigned, at) => toOrderedMachine(names[at] ?? '', assigned));
     }) ?? [];
   if (args.spot && DRIVERS[driver.name]?.hasSpot !== true)
     ctx.tell('no_spot', `Ignoring --spot, because ${driver.name} does not offer spot instances`);
-  mistakes.add(driver.name, unsearched(driver.name, options, machines));
-  mistakes.add(driver.name, await offlineProblems(driver));
-  mistakes.throwAll();
+  errors.add(driver.name, unsearchedRegionProblems(driver.name, options, machines));
+  errors.add(driver.name, await offlineProblems(driver));
+  errors.throwAll();
   const { name } = driver;
   const regions = [...new Set(machines.map(({ region }) => region))];
   const image = args.image ?? topInForce(settings, name, 'image') ?? null;
@@ -106,11 +107,11 @@ export async function resolveCreateRequests(
     const problems = await cloudProblems(ctx, driver, image, regions);
     const tolerated = problems.filter(({ key }) => allowWithdrawn && key === 'image');
     withdrawn.push(...tolerated.map(({ message }) => message));
-    mistakes.add(
+    errors.add(
       name,
       problems.filter((problem) => !tolerated.includes(problem)),
     );
-    mistakes.throwAll();
+    errors.throwAll();
     return (await driver.types(ctx.signal)).map((type) =>
       args.spot && type.isOnDemandOnly ? { ...type, isClosed: true } : type,
     );
@@ -145,7 +146,7 @@ export async function resolveCreateRequests(
       size,
       vcpus: type?.vcpus ?? null,
       isArm: type && type.isArm === true,
-      leastMb: memoryOfSize(wanted),
+      minMemoryMb: memoryOfSize(wanted),
       withdrawn: withdrawn.concat(noSize ?? []).join('; ') || undefined,
     };
   });
@@ -167,14 +168,14 @@ function requireChosenDriver(ctx: WorkspaceView, { driver, top }: Settings, name
   // A declared cluster may not exist yet.
   if (top.driver !== undefined || !clusterExists(ctx.home, ctx.clusterName)) return;
   const { machines } = ctx.cluster().state;
-  const [own = driver, ...others] = new Set(Object.values(machines).map((machine) => machine.driver));
+  const [existingDriver = driver, ...others] = new Set(Object.values(machines).map((machine) => machine.driver));
   const hasNewNames = names.some((name) => machines[name] === undefined);
-  if (!hasNewNames || [own, ...others].includes(driver)) return;
+  if (!hasNewNames || [existingDriver, ...others].includes(driver)) return;
   throw new BeltError(
     'usage',
-    `No driver is configured, and the existing machines use ${[own, ...others].join(', ')}`,
+    `No driver is configured, and the existing machines use ${[existingDriver, ...others].join(', ')}`,
     {
-      hint: cmd`belt -d ${own} ${ctx.choice.typed ?? ['create', '--help']}`,
+      hint: cmd`belt -d ${existingDriver} ${ctx.choice.typed ?? ['create', '--help']}`,
     },
   );
 }
@@ -191,11 +192,13 @@ async function offlineProblems(driver: Driver): Promise<readonly Problem[]> {
 /** Splits a list such as `sgp1,nyc3/a`, and prefixes a bare zone with its region. Throws `usage`. */
 function readRegions(ctx: WorkspaceView, driver: string, text: string): string[] {
   const parts = text.split(',').map((part) => part.trim());
-  const wrong = parts.find((part) => !/^[A-Za-z0-9][A-Za-z0-9_.-]*(\/[A-Za-z0-9-]+)?$/.test(part));
-  const right = parts.filter((part) => part !== wrong && part !== '').join();
-  if (wrong !== undefined)
-    throw new BeltError('usage', `Invalid region '${wrong}'. Use a list such as --region sgp1,nyc3.`, {
-      hint: verbatim((right === '' ? null : corrected(ctx.choice.typed ?? [], text, right)) ?? cmd`belt create --help`),
+  const invalid = parts.find((part) => !/^[A-Za-z0-9][A-Za-z0-9_.-]*(\/[A-Za-z0-9-]+)?$/.test(part));
+  const suggestion = parts.filter((part) => part !== invalid && part !== '').join();
+  if (invalid !== undefined)
+    throw new BeltError('usage', `Invalid region '${invalid}'. Use a list such as --region sgp1,nyc3.`, {
+      hint: verbatim(
+        (suggestion === '' ? null : corrected(ctx.choice.typed ?? [], text, suggestion)) ?? cmd`belt create --help`,
+      ),
     });
   const regionOf = DRIVERS[driver]?.regionOfZone;
   return parts.map((part) => {
@@ -204,7 +207,7 @@ function readRegions(ctx: WorkspaceView, driver: string, text: string): string[]
   });
 }
 
-function place(name: string, assigned: string): OrderedMachine {
+function toOrderedMachine(name: string, assigned: string): OrderedMachine {
   const [region = '', zone] = assigned.split('/');
   return { name, region, zone: zone ?? null };
 }
@@ -221,22 +224,22 @@ async function refuseUnknownRegions(
   machines: readonly OrderedMachine[],
 ): Promise<void> {
   const requested = [...new Set(machines.map(({ region }) => region))];
-  const home = String(options['region'] ?? '');
+  const defaultRegion = String(options['region'] ?? '');
   // The driver has just validated the configured region.
-  const unverified = requested.filter((region) => region !== home);
+  const unverified = requested.filter((region) => region !== defaultRegion);
   const known =
     regionsOffering(types) ??
     (unverified.length === 0 ? null : await (await ctx.beside(driver, 'regions'))?.(ctx.signal)) ??
     null;
-  const wrong = known === null || known.length === 0 ? null : unknownRegion(requested, known);
-  if (known === null || wrong === null) return;
-  const right = wrong.near ?? (known.includes(home) ? home : (known[0] ?? ''));
+  const invalid = known === null || known.length === 0 ? null : unknownRegion(requested, known);
+  if (known === null || invalid === null) return;
+  const suggestion = invalid.suggestion ?? (known.includes(defaultRegion) ? defaultRegion : (known[0] ?? ''));
   throw new UnknownRegion(
     'config',
-    `Unknown region ${wrong.region} on ${driver}.${wrong.near === null ? '' : ` Did you mean ${wrong.near}?`} Available regions: ${known.join(', ')}`,
+    `Unknown region ${invalid.region} on ${driver}.${invalid.suggestion === null ? '' : ` Did you mean ${invalid.suggestion}?`} Available regions: ${known.join(', ')}`,
     {
       hint: verbatim(
-        corrected(ctx.choice.typed ?? [], wrong.region, right) ?? cmd`belt cluster update region=${right}`,
+        corrected(ctx.choice.typed ?? [], invalid.region, suggestion) ?? cmd`belt cluster update region=${suggestion}`,
       ),
     },
   );

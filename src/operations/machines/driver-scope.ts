@@ -12,7 +12,7 @@ export async function misconfiguredDrivers(
   missing: readonly Machine[],
 ): Promise<ReadonlySet<string>> {
   if (missing.length === 0 || !existsSync(cluster.files.operatorCertificate)) return new Set();
-  const answers = await withSwarm(ctx, cluster, (swarm) => swarm.healths(missing.map(({ name }) => name)));
-  const alive = new Set(answers.flatMap(({ machine, health }) => (health === null ? [] : [machine])));
+  const responses = await withSwarm(ctx, cluster, (swarm) => swarm.healths(missing.map(({ name }) => name)));
+  const alive = new Set(responses.flatMap(({ machine, health }) => (health === null ? [] : [machine])));
   return new Set(missing.flatMap(({ name, driver }) => (alive.has(name) ? [driver] : [])));
 }

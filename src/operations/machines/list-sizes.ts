@@ -26,26 +26,26 @@ export async function listSizes(
   const options = await ws.driverOptions(driver.name, settings);
   // Where types and prices differ by region, the list shows what a create in the configured regions would get.
   const isRegional = regions.length === 0 && types.some(({ regionPrices }) => regionPrices !== undefined);
-  const within = isRegional
+  const searchRegions = isRegional
     ? String(topInForce(settings, driver.name, 'region') ?? options['region']).split(',')
     : regions;
   const resolve = (requested: string): SizeRow => {
-    const resolved = resolveSize(types, requested, within);
+    const resolved = resolveSize(types, requested, searchRegions);
     if (resolved.memoryMb === null)
       throw new BeltError('config', `Unknown size '${requested}' on ${driver.name}`, {
         hint: { commands: [cmd`belt sizes`], text: 'Specify an amount of memory such as 512mb or 8gb.' },
       });
-    const stock = stockWarning(types, requested, within);
+    const stock = stockWarning(types, requested, searchRegions);
     if (stock !== null) ws.tell('sold_out', stock);
     // Hosts that exist already may have any memory.
     return { size: requested, driver: driver.name, ...resolved, memoryMb: resolved.memoryMb || null };
   };
-  const usual = size === undefined ? COMMON.flatMap((one) => orNone(() => resolve(one))) : [resolve(size)];
-  const rows = usual.length > 0 ? usual : types.map(({ name }) => resolve(name));
-  const places = regions.length > 0 ? regions : [String(options['region'] ?? '')];
-  const priceOf = await pricesOf(ws, driver.name, spot, rows, places);
+  const commonRows = size === undefined ? COMMON.flatMap((one) => orNone(() => resolve(one))) : [resolve(size)];
+  const rows = commonRows.length > 0 ? commonRows : types.map(({ name }) => resolve(name));
+  const priceRegions = regions.length > 0 ? regions : [String(options['region'] ?? '')];
+  const priceOf = await pricesOf(ws, driver.name, spot, rows, priceRegions);
   return rows.map((row) => {
-    const prices = places.map((place) => priceOf(row, place));
+    const prices = priceRegions.map((region) => priceOf(row, region));
     return { ...row, pricePerHour: prices.includes(null) ? null : Math.max(...prices.map(Number)) };
   });
 }

@@ -6,7 +6,7 @@ import { recordOthersIfPossible } from '../../workspace/record-others.ts';
 import { requireMachines } from '../../workspace/machines.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 
-export interface Addressed extends Pick<Machine, 'name' | 'publicIpv4' | 'privateIpv4'> {
+export interface MachineAddress extends Pick<Machine, 'name' | 'publicIpv4' | 'privateIpv4'> {
   /** The requested address, or null if the cloud has not assigned one yet. */
   readonly address: string | null;
 }
@@ -16,24 +16,29 @@ export async function machineAddresses(
   ws: Workspace,
   names: readonly string[],
   isPrivate: boolean,
-): Promise<Addressed[]> {
+): Promise<MachineAddress[]> {
   const fleet = await recordOthersIfPossible(ws);
   const addressOf = (machine: Parameters<typeof operatorAddress>[0]): string | null =>
     isPrivate ? machine.privateIpv4 : operatorAddress(machine);
   const known = await requireMachines(ws, ws.cluster(), names);
   const fresh = new Map(fleet?.machines.map((one) => [one.name, one]));
   return known.map((machine) => {
-    const now = { ...machine, ...fresh.get(machine.name) };
-    return { name: now.name, publicIpv4: now.publicIpv4, privateIpv4: now.privateIpv4, address: addressOf(now) };
+    const current = { ...machine, ...fresh.get(machine.name) };
+    return {
+      name: current.name,
+      publicIpv4: current.publicIpv4,
+      privateIpv4: current.privateIpv4,
+      address: addressOf(current),
+    };
   });
 }
 
 /** Returns the error for machines without the requested address, or null if all have one. */
-export function addressesLeft(rows: readonly Addressed[], isPrivate: boolean): BeltError | null {
+export function missingAddressError(rows: readonly MachineAddress[], isPrivate: boolean): BeltError | null {
   const [first, ...more] = rows.filter(({ address }) => address === null);
   if (first === undefined) return null;
   const subject = `${first.name}${more.length > 0 ? ` and ${more.length} more` : ''}`;
-  const what = isPrivate ? 'no private address yet' : 'no address yet';
+  const problem = isPrivate ? 'no private address yet' : 'no address yet';
   const code = more.length + 1 < rows.length ? 'partly' : 'failed';
-  return new BeltError(code, `${subject}: ${what}`, { hint: cmd`belt status --wait active=<count>` });
+  return new BeltError(code, `${subject}: ${problem}`, { hint: cmd`belt status --wait active=<count>` });
 }

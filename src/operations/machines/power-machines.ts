@@ -7,13 +7,13 @@ import type { PowerAction } from '../../provision/driver.ts';
 import { resolveResize } from '../../provision/sizes.ts';
 import { REBOOT } from '../../swarm/client/machine-script.ts';
 import { ensureCaughtUp } from '../../workspace/catch-up.ts';
-import { forgettingDrivers, requireMachines } from '../../workspace/machines.ts';
+import { nonDestroyingDrivers, requireMachines } from '../../workspace/machines.ts';
 import { type GuardedAction, guardQuorum } from '../../workspace/quorum-guard.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { LockedCluster, Workspace, WorkspaceView } from '../../workspace/workspace.ts';
-import { followAddresses } from '../network/apply-network.ts';
+import { syncAddresses } from '../network/apply-network.ts';
 import { awaitAgents } from './await-agents.ts';
-import { changeSizes, refreshRecords, settleResize } from './resize-machines.ts';
+import { changeSizes, refreshRecords, clearPendingRestart } from './resize-machines.ts';
 import { drainOrWarn, type EvacuationOptions, warnAboutMovedData, warnAboutStoppedTasks } from '../tasks/evacuate.ts';
 import { runOnMachines } from '../remote/run-on-machines.ts';
 import { inspectMachines, mayHoldData } from '../volumes/inspect.ts';
@@ -96,32 +96,32 @@ async function switchPower(
     );
     await refreshRecords(ws, open, machines);
     // An explicit power action overrides a pending restart from an interrupted resize.
-    await store.change((state) => settleResize(state, names));
+    await store.change((state) => clearPendingRestart(state, names));
     return done;
   };
   const done = await withLease(ws, (leased) => leased.change(operation), { allowWithoutQuorum: true });
-  const on = done.flatMap(({ name, ok }) => (ok ? [name] : []));
-  if (action === 'start' && !(await followAddresses(ws, before))) await awaitAgents(ws, on);
-  if (action === 'stop') await awaitDown(ws, on);
-  if (action === 'start') await releaseHoldsOn(ws, on);
-  if (action === 'start' && mayHoldData(cluster, on))
+  const succeeded = done.flatMap(({ name, ok }) => (ok ? [name] : []));
+  if (action === 'start' && !(await syncAddresses(ws, before))) await awaitAgents(ws, succeeded);
+  if (action === 'stop') await awaitDown(ws, succeeded);
+  if (action === 'start') await releaseHoldsOn(ws, succeeded);
+  if (action === 'start' && mayHoldData(cluster, succeeded))
     await withLease(ws, followData, { allowWithoutQuorum: true }).catch(failureIn);
   return names.flatMap((name) => [...hosts, ...done].find((outcome) => outcome.name === name) ?? []);
 }
 
 /** Reboots the hosts that belt did not create over SSH, and returns an outcome for each. */
 async function restartHosts(ws: Workspace, machines: readonly Machine[]): Promise<Outcome[]> {
-  const kept = await forgettingDrivers(ws, machines);
-  const names = machines.filter(({ driver }) => kept.has(driver)).map(({ name }) => name);
+  const hostDrivers = await nonDestroyingDrivers(ws, machines);
+  const names = machines.filter(({ driver }) => hostDrivers.has(driver)).map(({ name }) => name);
   if (names.length === 0) return [];
   const results = await runOnMachines(ws, names, (machine) => asRoot(machine, REBOOT), {
-    atOnce: REBOOT_CONCURRENCY,
+    concurrency: REBOOT_CONCURRENCY,
     onOutput: null,
   });
   return results.map((outcome): Outcome => {
     if (!outcome.ok || outcome.value.status.code === 0) return outcome.ok ? { ...outcome, value: undefined } : outcome;
-    const why = outcome.value.stderr.trim().split('\n').at(-1) || 'no reason given';
-    const error = new BeltError('remote_command', `Failed to reboot: ${why}`, { machine: outcome.name });
+    const reason = outcome.value.stderr.trim().split('\n').at(-1) || 'no reason given';
+    const error = new BeltError('remote_command', `Failed to reboot: ${reason}`, { machine: outcome.name });
     return { name: outcome.name, ok: false, error };
   });
 }
@@ -153,7 +153,7 @@ export async function resizeMachines(
   propose(ws, stepOn('resize', names, `change the size to ${[...types.values()].join(', ')}`));
   return withHolds(ws, await inspectMachines(ws, names), 'resize', async () => {
     const outcomes = await withLease(ws, (leased) => leased.change(operation), { allowWithoutQuorum: true });
-    await followAddresses(ws, before);
+    await syncAddresses(ws, before);
     return outcomes;
   });
 }

@@ -19,7 +19,7 @@ import {
 import { runPlan } from '../../workspace/run-plan.ts';
 import { ensureCaughtUp } from '../../workspace/catch-up.ts';
 import { withHooks } from '../../workspace/hooks.ts';
-import { currentFleet, forgettingDrivers, machinesNamed, selectMachines } from '../../workspace/machines.ts';
+import { currentFleet, nonDestroyingDrivers, machinesNamed, selectMachines } from '../../workspace/machines.ts';
 import { refuseProtected } from '../../workspace/protection.ts';
 import { guardQuorum } from '../../workspace/quorum-guard.ts';
 import { agentCache, withSwarm, withSwarmAccess } from '../../workspace/swarm-session.ts';
@@ -27,7 +27,7 @@ import { noCluster } from '../../workspace/no-cluster.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import { mistypedFor } from '../../workspace/unknown-machines.ts';
 import type { ClusterView, Workspace, WorkspaceView } from '../../workspace/workspace.ts';
-import { clearHosts } from '../nodes/clear-hosts.ts';
+import { clearHosts } from '../nodes/uninstall-hosts.ts';
 import { drain } from '../tasks/drain.ts';
 import { forgetNodes, rememberedNodes } from '../nodes/forget-nodes.ts';
 import { stepsAround, type EvacuationOptions, warnAboutStoppedTasks } from '../tasks/evacuate.ts';
@@ -41,20 +41,20 @@ import { guardForeignSwarm } from '../cluster/foreign-swarm.ts';
 export async function previewRemove(
   ws: WorkspaceView,
   names: readonly string[],
-  choice: EvacuationOptions,
+  options: EvacuationOptions,
 ): Promise<Preview> {
   const { machines } = await selectMachines(ws, ws.cluster(), names);
-  if (machines.length > 0 && !choice.keep) await guardForeignSwarm(ws, names, choice);
+  if (machines.length > 0 && !options.keep) await guardForeignSwarm(ws, names, options);
   const { objections } = await assessRemoval(ws, machines);
-  const refusal = choice.force || ws.choice.allowDataLoss ? null : dataRefusal({ objections });
+  const refusal = options.force || ws.choice.allowDataLoss ? null : dataRefusal({ objections });
   const warnings = refusal === null ? objections.map(({ text }) => text) : [refusedWarning(refusal)];
   const present = machines.map(({ name }) => name);
   // Scripts read the plan of such a removal, so the refusal is a warning and keeps exit code 0.
-  await guardQuorum(ws, ws.cluster(), present, 'rm', choice.force).catch((error: unknown) => {
+  await guardQuorum(ws, ws.cluster(), present, 'rm', options.force).catch((error: unknown) => {
     if (!isBeltError(error, 'refused')) throw error;
     warnings.push(refusedWarning(error));
   });
-  return { steps: await planFor(ws, machines, choice), warnings, refused: refusal !== null };
+  return { steps: await planFor(ws, machines, options), warnings, refused: refusal !== null };
 }
 
 /** The data guard's verdict on removing machines. A host that is only forgotten keeps its data, but not its tasks. */
@@ -63,7 +63,7 @@ async function assessRemoval(ws: WorkspaceView, machines: readonly MachineRecord
   const destroyed = new Set(await destroyable(ws, machines));
   const inspection = await inspectMachines(ws, names);
   const impacts = new Map(names.map((name): [string, Impact] => [name, destroyed.has(name) ? 'destroyed' : 'emptied']));
-  return { ...inspection, ...judgeImpacts(impacts, inspection.hosts, inspection.work) };
+  return { ...inspection, ...judgeImpacts(impacts, inspection.hosts, inspection.workload) };
 }
 
 /** Throws `refused` if removing the machines puts data at risk, unless `force`. */
@@ -81,26 +81,26 @@ async function guardData(
 async function planFor(
   ws: WorkspaceView,
   machines: readonly MachineRecord[],
-  choice: EvacuationOptions,
+  options: EvacuationOptions,
 ): Promise<Step[]> {
   const cluster = ws.cluster();
   const names = machines.map(({ name }) => name);
   const destroyed = await destroyable(ws, machines);
   const gone = new Set(destroyed);
   const kept = names.filter((name) => !gone.has(name));
-  const { nodes, seen } = await nodesAmong(ws, cluster, names);
-  return removeSteps({ destroyed, kept, nodes }, seen, await stepsAround(ws, names, choice));
+  const { nodes, survey } = await nodesAmong(ws, cluster, names);
+  return removeSteps({ destroyed, kept, nodes }, survey, await stepsAround(ws, names, options));
 }
 
 /** The nodes among `names`, and the managers. Uses the cache only without quorum, as others may have added nodes. */
 async function nodesAmong(ws: WorkspaceView, cluster: ClusterView, names: readonly string[]) {
   if (names.length === 0 || !cluster.exists || agentCache(cluster.files).managers.length === 0)
-    return { nodes: [], seen: { voters: [], reachable: [], leader: null } };
+    return { nodes: [], survey: { voters: [], reachable: [], leader: null } };
   return withSwarm(ws, cluster, async (swarm) => {
-    const seen = await swarm.census();
-    if (seen.leader === null) return { nodes: rememberedNodes(cluster, names), seen };
+    const survey = await swarm.census();
+    if (survey.leader === null) return { nodes: rememberedNodes(cluster, names), survey };
     const { nodes } = await swarm.cluster('cluster.nodes', {});
-    return { nodes: nodes.map(({ name }) => name).filter((name) => names.includes(name)), seen };
+    return { nodes: nodes.map(({ name }) => name).filter((name) => names.includes(name)), survey };
   });
 }
 
@@ -108,32 +108,32 @@ async function nodesAmong(ws: WorkspaceView, cluster: ClusterView, names: readon
 export async function removeMachines(
   ws: Workspace,
   names: readonly string[],
-  choice: EvacuationOptions,
+  options: EvacuationOptions,
 ): Promise<Outcome[]> {
   await ensureCaughtUp(ws);
-  const present = await confirmRemove(ws, names, choice);
+  const present = await confirmRemove(ws, names, options);
   const exists = present.length > 0 && clusterExists(ws.home, ws.clusterName);
-  const action = () => withLease(ws, (leased) => remove(leased, present, choice), { allowWithoutQuorum: true });
+  const action = () => withLease(ws, (leased) => remove(leased, present, options), { allowWithoutQuorum: true });
   const gone = exists ? await withHooks(ws, { rm: present }, action, (all) => outcomeError(all, 'removed')) : [];
   const outcomes = new Map(gone.map((one) => [one.name, one]));
-  const left = await nodesLeft(
+  const orphaned = await orphanedNodes(
     ws,
     names.filter((name) => !outcomes.has(name)),
   );
-  if (left.length > 0) await withLease(ws, (leased) => forgetNodes(leased, left), { allowWithoutQuorum: true });
-  if (left.length > 0) forgetLocally(ws, left);
+  if (orphaned.length > 0) await withLease(ws, (leased) => forgetNodes(leased, orphaned), { allowWithoutQuorum: true });
+  if (orphaned.length > 0) forgetLocally(ws, orphaned);
   return names.map((name) => outcomes.get(name) ?? done(name, 'already gone'));
 }
 
 /** Nodes whose machines an interrupted run destroyed. Empty while a cloud is unreachable, as they may still exist. */
-async function nodesLeft(ws: WorkspaceView, absent: readonly string[]): Promise<string[]> {
+async function orphanedNodes(ws: WorkspaceView, absent: readonly string[]): Promise<string[]> {
   const cluster = ws.cluster();
   const nodes = cluster.exists ? rememberedNodes(cluster, absent) : [];
   return nodes.length === 0 || (await currentFleet(ws, cluster)).down.length > 0 ? [] : nodes;
 }
 
 /** Confirms the removal of the existing machines. Returns only names, to avoid holding thousands of records. */
-async function confirmRemove(ws: Workspace, names: readonly string[], choice: EvacuationOptions): Promise<string[]> {
+async function confirmRemove(ws: Workspace, names: readonly string[], options: EvacuationOptions): Promise<string[]> {
   const cluster = ws.cluster();
   if (!cluster.exists) ws.tell('no_cluster', noCluster(cluster).message);
   const { machines } = await selectMachines(ws, cluster, names);
@@ -141,20 +141,20 @@ async function confirmRemove(ws: Workspace, names: readonly string[], choice: Ev
   warnAboutTypos(ws, cluster, names, present);
   if (present.length === 0) return [];
   await refuseProtected(ws, `${compressNames(present)} ${present.length === 1 ? 'is' : 'are'}`);
-  if (!choice.keep) await guardForeignSwarm(ws, present, choice);
-  await guardQuorum(ws, cluster, present, 'rm', choice.force);
+  if (!options.keep) await guardForeignSwarm(ws, present, options);
+  await guardQuorum(ws, cluster, present, 'rm', options.force);
   const destroyed = await destroyable(ws, machines);
   const message = `${describeRemoval(machines, destroyed)} of cluster ${cluster.name}?`;
-  const verdict = await guardData(ws, machines, choice.force);
+  const verdict = await guardData(ws, machines, options.force);
   for (const { text } of verdict.objections) ws.tell('work_ends', text);
-  if (!choice.drain) await warnAboutStoppedTasks(ws, verdict, { containers: true });
+  if (!options.drain) await warnAboutStoppedTasks(ws, verdict, { containers: true });
   await ws.ask({ code: 'destroy', message, default: false });
   return present;
 }
 
 /** Returns the names of the machines that are destroyed rather than only forgotten. */
 async function destroyable(ws: WorkspaceView, machines: readonly MachineRecord[]): Promise<string[]> {
-  const kept = await forgettingDrivers(ws, machines);
+  const kept = await nonDestroyingDrivers(ws, machines);
   return machines.filter(({ driver }) => !kept.has(driver)).map(({ name }) => name);
 }
 
@@ -171,32 +171,32 @@ function warnAboutTypos(
   if (absent.includes('all') && known.length > 0)
     throw new BeltError('unknown_machine', `'all' is not a machine of cluster ${cluster.name}. Nothing was changed.`);
   for (const name of absent) {
-    const near = known.includes(name) ? null : mistypedFor(name, known);
-    if (near !== null) ws.tell('machines_unfound', `Machine ${name} not found. Did you mean ${near}?`);
+    const suggestion = known.includes(name) ? null : mistypedFor(name, known);
+    if (suggestion !== null) ws.tell('machines_unfound', `Machine ${name} not found. Did you mean ${suggestion}?`);
   }
 }
 
 /** Describes the removal for the prompt. Machines that a driver did not create are only forgotten, not destroyed. */
 function describeRemoval(machines: readonly MachineRecord[], destroyed: readonly string[]): string {
-  const some = (group: readonly MachineRecord[]): string =>
+  const describeGroup = (group: readonly MachineRecord[]): string =>
     `${group.length === 1 ? 'machine' : `${group.length} machines`} ${compressNames(group.map(({ name }) => name))}`;
   const gone = new Set(destroyed);
   const hosts = machines.filter(({ name }) => !gone.has(name));
-  const ours = machines.filter(({ name }) => gone.has(name));
-  const words = [
-    ...(ours.length > 0 ? [`destroy ${some(ours)}`] : []),
-    ...(hosts.length > 0 ? [`forget ${some(hosts)} (left running)`] : []),
+  const provisioned = machines.filter(({ name }) => gone.has(name));
+  const summary = [
+    ...(provisioned.length > 0 ? [`destroy ${describeGroup(provisioned)}`] : []),
+    ...(hosts.length > 0 ? [`forget ${describeGroup(hosts)} (left running)`] : []),
   ].join(' and ');
-  return words.charAt(0).toUpperCase() + words.slice(1);
+  return summary.charAt(0).toUpperCase() + summary.slice(1);
 }
 
-async function remove(ws: Workspace, names: readonly string[], choice: EvacuationOptions): Promise<Outcome[]> {
+async function remove(ws: Workspace, names: readonly string[], options: EvacuationOptions): Promise<Outcome[]> {
   const outcomes = new Map<string, Outcome>();
   const hadEngines = mayHoldData(ws.cluster(), names);
   const removeBatch = async (on: readonly string[]): Promise<void> => {
     // Recheck quorum for all machines before the first removal. Other operators may have removed managers since the
     // prompt.
-    const guarded = outcomes.size === 0 && !choice.force ? names : [];
+    const guarded = outcomes.size === 0 && !options.force ? names : [];
     for (const one of await destroy(ws, on, guarded)) outcomes.set(one.name, one);
   };
   const { machines } = await selectMachines(ws, ws.cluster(), names);
@@ -205,7 +205,7 @@ async function remove(ws: Workspace, names: readonly string[], choice: Evacuatio
     clear: ({ on }) => withSwarmAccess(ws, (access, open) => clearHosts(ws, access, open, on)),
     destroy: async ({ on }) => {
       // Data may have been written during the prompt, or by a task that the drain stopped.
-      const leaving = new Set(choice.force ? [] : on);
+      const leaving = new Set(options.force ? [] : on);
       await guardData(
         ws,
         machines.filter(({ name }) => leaving.has(name)),
@@ -224,7 +224,7 @@ async function remove(ws: Workspace, names: readonly string[], choice: Evacuatio
       );
     },
   };
-  await runPlan(ws, { steps: await planFor(ws, machines, choice), actions, managers: null });
+  await runPlan(ws, { steps: await planFor(ws, machines, options), actions, managers: null });
   forgetLocally(
     ws,
     [...outcomes.values()].flatMap(({ ok, name }) => (ok ? [name] : [])),

@@ -35,16 +35,16 @@ export async function startLeftStopped(
   machines: readonly Machine[],
 ): Promise<Outcome[]> {
   const { store } = open;
-  const left = machines.filter(({ name }) => store.state.resizing.includes(name));
+  const pending = machines.filter(({ name }) => store.state.resizing.includes(name));
   await refreshRecords(ws, open, machines);
-  const off = left.filter(({ name }) => store.state.machines[name]?.status === 'off');
+  const off = pending.filter(({ name }) => store.state.machines[name]?.status === 'off');
   const started = await onMachines(off, ws, (driver, ids) => driver.power(ids, 'start', ws.signal));
   if (off.length > 0) await refreshRecords(ws, open, off);
   const stillStopped = started.filter(({ ok }) => !ok);
   const isStillStopped = (name: string): boolean => stillStopped.some((one) => one.name === name);
-  await store.change((now) =>
-    settleResize(
-      now,
+  await store.change((draft) =>
+    clearPendingRestart(
+      draft,
       machines.flatMap(({ name }) => (isStillStopped(name) ? [] : [name])),
     ),
   );
@@ -52,7 +52,7 @@ export async function startLeftStopped(
 }
 
 /** Clears the pending restart of these machines. */
-export function settleResize(state: ClusterState, names: readonly string[]): void {
+export function clearPendingRestart(state: ClusterState, names: readonly string[]): void {
   state.resizing = state.resizing.filter((name) => !names.includes(name));
 }
 

@@ -21,10 +21,10 @@ export async function refuseSameNameCluster(ws: WorkspaceView, driver: Driver): 
   if (state !== null && (await listed(driver, { cluster: name, clusterId: state.cluster.id }, ws.signal)).length > 0)
     return;
   const names = compressNames(existing.map((machine) => machine.name));
-  const what = `${driver.name} already has a cluster ${name} that was created from another directory: ${names}. Nothing was created.`;
+  const message = `${driver.name} already has a cluster ${name} that was created from another directory: ${names}. Nothing was created.`;
   throw new BeltError(
     'refused',
-    `${what}\nTo manage that cluster, copy .belt/${name} from that directory to this one. Otherwise use another name.`,
+    `${message}\nTo manage that cluster, copy .belt/${name} from that directory to this one. Otherwise use another name.`,
     { hint: cmd`belt cluster new ${name.slice(0, 30)}-2` },
   );
 }

@@ -42,21 +42,21 @@ export function readSelector(text: string): readonly Term[] | null {
   });
 }
 
-const own = <T extends object>(table: T, key: string): key is Extract<keyof T, string> => Object.hasOwn(table, key);
+const hasKey = <T extends object>(table: T, key: string): key is Extract<keyof T, string> => Object.hasOwn(table, key);
 
 /** Returns a machine's value for a key. Returns null for labels, which have several values. */
 function readValue(key: string, machine: MachineRecord, node: NodeRow | undefined): string | null {
-  if (own(RECORDED, key)) return RECORDED[key](machine);
-  return own(MANAGER_KEYS, key) ? MANAGER_KEYS[key](node) : null;
+  if (hasKey(RECORDED, key)) return RECORDED[key](machine);
+  return hasKey(MANAGER_KEYS, key) ? MANAGER_KEYS[key](node) : null;
 }
 
 /** Whether the machine matches all terms. Pure. */
 export function isSelected(terms: readonly Term[], machine: MachineRecord, node: NodeRow | undefined): boolean {
   return terms.every(({ key, value }) => {
     if (key !== 'label') return readValue(key, machine, node) === value;
-    const [, label = '', wanted] = /^([^=]+)(?:=(.*))?$/.exec(value) ?? [];
+    const [, label = '', expected] = /^([^=]+)(?:=(.*))?$/.exec(value) ?? [];
     const labels = node?.labels ?? {};
-    return Object.hasOwn(labels, label) && (wanted === undefined || labels[label] === wanted);
+    return Object.hasOwn(labels, label) && (expected === undefined || labels[label] === expected);
   });
 }
 
@@ -91,12 +91,12 @@ export async function withSelected<Args extends object>(ws: Workspace, args: Arg
 
 async function namesOf(ws: Workspace, part: string, terms: readonly Term[]): Promise<string[]> {
   const cluster = ws.cluster();
-  const needsManagers = terms.some(({ key }) => !own(RECORDED, key));
+  const needsManagers = terms.some(({ key }) => !hasKey(RECORDED, key));
   const { nodes, stale } = needsManagers ? await withSwarm(ws, cluster, listNodes) : { nodes: [], stale: null };
   if (stale !== null) throw stale.error;
   const byName = new Map(nodes.map((node) => [node.name, node]));
   const machines = Object.values(cluster.state.machines);
-  const matching = (some: readonly Term[]) => machines.filter((one) => isSelected(some, one, byName.get(one.name)));
+  const matching = (subset: readonly Term[]) => machines.filter((one) => isSelected(subset, one, byName.get(one.name)));
   const selected = matching(terms);
   if (selected.length > 0) return selected.map(({ name }) => name);
   const key = terms.find((term) => matching([term]).length === 0)?.key ?? 'label';

@@ -28,7 +28,7 @@ export function requireSize(
   const [name = 'node'] = ranges;
   const isCount = Number(size) <= COUNT_MAX && ranges.length === 1 && /^[a-z]+$/.test(name);
   const sized = `${size}${Number(size) <= COUNT_MAX ? 'gb' : 'mb'}`;
-  const right = new Map(
+  const replacements = new Map(
     isCount
       ? [
           [size, '512mb'],
@@ -37,7 +37,7 @@ export function requireSize(
       : [[size, sized]],
   );
   throw new BeltError('usage', `The size ${size} requires a unit, such as ${size}mb or ${size}gb`, {
-    hint: verbatim(['belt', ...typed.map((word) => right.get(word) ?? word)]),
+    hint: verbatim(['belt', ...typed.map((word) => replacements.get(word) ?? word)]),
   });
 }
 
@@ -78,8 +78,9 @@ export function refuseSplitRegions(typed: readonly string[], offered: readonly s
 /** Finds names such as `node1-5` or `node1-node5`, and suggests a range for each. */
 export function likelyRanges(names: readonly string[]): { readonly name: string; readonly range: string }[] {
   return names.flatMap((name) => {
-    const [, prefix, from, again = '', to] = /^([a-z]+)(\d+)-([a-z]*)(\d+)$/.exec(name) ?? [];
-    const isRange = prefix !== undefined && (again === '' || again === prefix) && Number(from) < Number(to);
+    const [, prefix, from, secondPrefix = '', to] = /^([a-z]+)(\d+)-([a-z]*)(\d+)$/.exec(name) ?? [];
+    const isRange =
+      prefix !== undefined && (secondPrefix === '' || secondPrefix === prefix) && Number(from) < Number(to);
     return isRange ? [{ name, range: `${prefix}[${from}:${to}]` }] : [];
   });
 }

@@ -13,9 +13,9 @@ import { propose, stepOn } from '../../workspace/propose.ts';
 export async function snapshotMachines(
   ws: WorkspaceView,
   names: readonly string[],
-  called: string | undefined,
+  requestedLabel: string | undefined,
 ): Promise<Outcome[]> {
-  const label = checkLabel(called ?? new Date(ws.ports.now()).toISOString().slice(0, 10));
+  const label = checkLabel(requestedLabel ?? new Date(ws.ports.now()).toISOString().slice(0, 10));
   const cluster = ws.cluster();
   const machines = await requireMachines(ws, cluster, names);
   const groups: { group: Machine[]; snapshots: Snapshots }[] = [];
@@ -59,8 +59,8 @@ export async function removeSnapshots(ws: WorkspaceView, texts: readonly string[
         'remove the snapshots',
       ),
     );
-    const what = found.length === 1 ? `snapshot ${found[0]?.name}` : `${found.length} snapshots`;
-    await ws.ask({ code: 'destroy', message: `Remove ${what} of cluster ${cluster.name}?`, default: false });
+    const subject = found.length === 1 ? `snapshot ${found[0]?.name}` : `${found.length} snapshots`;
+    await ws.ask({ code: 'destroy', message: `Remove ${subject} of cluster ${cluster.name}?`, default: false });
     await ws.during('remove', 'removing snapshots', found.length, async () => {
       for (const [driver, group] of Map.groupBy(found, (snapshot) => snapshot.driver)) {
         const snapshots = await ws.beside(driver, 'snapshots');

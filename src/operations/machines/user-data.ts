@@ -7,7 +7,7 @@ import { BeltError, cmd } from '../../errors.ts';
 import { readUserText } from '../../files/user-text.ts';
 import { clusterFiles, clusterPublicKey } from '../../state/cluster.ts';
 import type { CreateDeps } from '../../provision/create.ts';
-import { createFirstContact } from '../../provision/injected-key.ts';
+import { createInjectedKey } from '../../provision/injected-key.ts';
 import { generateSshKeyPair } from '../../ssh/key-pair.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { ResolvedRequest } from './create-request.ts';
@@ -40,7 +40,7 @@ export async function checkUserData(ws: WorkspaceView, request: Request): Promis
   const own = existsSync(files.sshPublicKey)
     ? clusterPublicKey(files)
     : generateSshKeyPair(`belt-${ws.clusterName}`).publicKey;
-  const { userData } = createFirstContact([own, ...keys]);
+  const { userData } = createInjectedKey([own, ...keys]);
   const bytes = Buffer.byteLength(merge?.(userData) ?? userData);
   const max = DRIVERS[driver.name]?.userDataMax ?? Number.POSITIVE_INFINITY;
   if (bytes <= max) return merge;

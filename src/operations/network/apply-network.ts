@@ -11,9 +11,15 @@ import { record } from '../../provision/create.ts';
 import type { RuleChange } from '../../provision/firewall.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { SwarmAccess } from '../../swarm/client/access.ts';
-import { pushEndpoints, recordNodePlaces } from '../../swarm/network/update-endpoints.ts';
+import { pushEndpoints, recordNodeAddresses } from '../../swarm/network/update-endpoints.ts';
 import { currentFleet } from '../../workspace/machines.ts';
-import { applyRules, moveLabelled, openPaths, planCluster, refusePlan } from '../../workspace/network/network-plan.ts';
+import {
+  applyRules,
+  syncServicePortsWithLock,
+  openPaths,
+  planCluster,
+  refusePlan,
+} from '../../workspace/network/network-plan.ts';
 import { networkSettings } from '../../workspace/network/network-settings.ts';
 import { agentCache, withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { requireSwarmPort } from '../../workspace/network/data-path-port.ts';
@@ -43,8 +49,8 @@ export async function applyNetwork(ws: Workspace, bootMs?: number): Promise<Appl
       for (const machine of known) record(state, machine);
     });
     const planned = await planCluster(ws, store.state);
-    const full = planned.plan.refusals.filter(({ code }) => code === 'rule_limit');
-    refusePlan({ ...planned.plan, refusals: full });
+    const overLimit = planned.plan.refusals.filter(({ code }) => code === 'rule_limit');
+    refusePlan({ ...planned.plan, refusals: overLimit });
     return applyRules(ws, store, planned);
   });
   const hasSwarm = agentCache(cluster.files).managers.length > 0;
@@ -52,7 +58,7 @@ export async function applyNetwork(ws: Workspace, bootMs?: number): Promise<Appl
   const outcomes = await notifyAgents(ws, bootMs);
   await shareConfigIfPossible(ws);
   // Managers that were unreachable until the rules changed may report different labels.
-  return { rules: [...rules, ...(await moveLabelled(ws))], ...outcomes };
+  return { rules: [...rules, ...(await syncServicePortsWithLock(ws))], ...outcomes };
 }
 
 /** Sends the managers' addresses to the agents. Throws if no agent received them. */
@@ -74,7 +80,7 @@ function notifyAgents(ws: Workspace, bootMs?: number): Promise<Pick<AppliedNetwo
       });
     if (failure !== null) ws.tell('agent_problem', failure.message);
     const untold = outcomes.filter(({ ok }) => !ok).map(({ name }) => name);
-    const moved = await recordNodePlaces(access, machines);
+    const moved = await recordNodeAddresses(access, machines);
     // An agent reads its own private address and network from a file that only a bootstrap writes.
     const hosts = compressNames(moved.filter((name) => store.state.machines[name]?.driver === 'generic'));
     if (hosts !== '')
@@ -106,8 +112,8 @@ async function withoutRemovedNodes(swarm: SwarmAccess['swarm'], outcomes: readon
 /** How long machines that were just started may take to accept connections, ms. */
 const BOOT_MS = 90_000;
 
-/** Like {@link followAddresses}, for an operation that holds the cluster lock. Throws the agents' errors. */
-export async function followWithin(
+/** Like {@link syncAddresses}, for an operation that holds the cluster lock. Throws the agents' errors. */
+export async function syncAddressesLocked(
   ws: WorkspaceView,
   access: SwarmAccess,
   store: StateStore,
@@ -121,19 +127,19 @@ export async function followWithin(
   const running = runningNodes(access, store);
   const failure = outcomeError(await pushEndpoints(access, running, () => undefined, BOOT_MS), 'updated');
   if (failure !== null) throw failure;
-  await recordNodePlaces(access, running);
+  await recordNodeAddresses(access, running);
 }
 
 /**
  * After a start, propagates changed public addresses to rules, agents and the cluster, and returns whether any changed.
  * A failure is only a warning, because the machines are running.
  */
-export async function followAddresses(ws: Workspace, before: ReadonlyMap<string, string | null>): Promise<boolean> {
+export async function syncAddresses(ws: Workspace, before: ReadonlyMap<string, string | null>): Promise<boolean> {
   const { state, files } = ws.cluster();
   const nodes = new Set(agentCache(files).bootstrapped);
   const moved = [...before].filter(([name, address]) => {
-    const now = state.machines[name]?.publicIpv4 ?? null;
-    return nodes.has(name) && now !== null && now !== address;
+    const current = state.machines[name]?.publicIpv4 ?? null;
+    return nodes.has(name) && current !== null && current !== address;
   });
   if (moved.length === 0) return false;
   try {

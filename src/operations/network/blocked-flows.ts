@@ -1,5 +1,5 @@
 /** Groups blocked network flows by their cause. Pure. */
-import { openingLine } from '../../net/host-firewall.ts';
+import { openPortsCommand } from '../../net/host-firewall.ts';
 import type { Verdict } from '../../planning/network/probes.ts';
 import type { CheckReport, ProbeResult } from '../../swarm/network/network-check.ts';
 
@@ -15,22 +15,22 @@ const UNBLOCK_ADVICE: Readonly<Record<NonNullable<Verdict['closedBy']>, string>>
 };
 
 /** One sentence of advice for each cause that blocks some of these flows. */
-export function blockedFlowAdvice(closed: readonly ProbeResult[]): string[] {
-  return [...Map.groupBy(closed, ({ verdict }) => verdict.closedBy)].flatMap(([closedBy, group]) => {
+export function blockedFlowAdvice(blocked: readonly ProbeResult[]): string[] {
+  return [...Map.groupBy(blocked, ({ verdict }) => verdict.closedBy)].flatMap(([closedBy, group]) => {
     if (closedBy === null) return [];
     if (closedBy !== 'host firewall') return [`${closedBy}: ${UNBLOCK_ADVICE[closedBy]}`];
-    const ports = [...new Set(group.map(({ trial }) => `${trial.port}/${trial.kind === 'udp' ? 'udp' : 'tcp'}`))];
-    const lines = ([null, 'ufw', 'firewalld'] as const).map((firewall) => openingLine(firewall, ports));
-    return [`${closedBy}: ${UNBLOCK_ADVICE[closedBy]} with one of: ${lines.join('; or: ')}`];
+    const ports = [...new Set(group.map(({ probe }) => `${probe.port}/${probe.kind === 'udp' ? 'udp' : 'tcp'}`))];
+    const commands = ([null, 'ufw', 'firewalld'] as const).map((firewall) => openPortsCommand(firewall, ports));
+    return [`${closedBy}: ${UNBLOCK_ADVICE[closedBy]} with one of: ${commands.join('; or: ')}`];
   });
 }
 
-export const closedPaths = ({ tried }: CheckReport): ProbeResult[] =>
-  tried.filter(({ verdict }) => verdict.closedBy !== null);
+export const blockedFlows = ({ results }: CheckReport): ProbeResult[] =>
+  results.filter(({ verdict }) => verdict.closedBy !== null);
 
 /** Groups the flows that have the same destination port and the same cause. */
-export function closedTogether(closed: readonly ProbeResult[]): ProbeResult[][] {
-  const keyOf = ({ trial: { to, port, kind }, verdict: { closedBy, largest } }: ProbeResult): string =>
+export function groupBlockedFlows(blocked: readonly ProbeResult[]): ProbeResult[][] {
+  const keyOf = ({ probe: { to, port, kind }, verdict: { closedBy, largest } }: ProbeResult): string =>
     JSON.stringify([to, port, kind === 'udp', closedBy, largest]);
-  return [...Map.groupBy(closed, keyOf).values()];
+  return [...Map.groupBy(blocked, keyOf).values()];
 }

@@ -1,6 +1,6 @@
 /** Probes every planned network flow from the cluster's machines. */
 import { isBeltError } from '../../errors.ts';
-import { planProbes, withoutEchoes } from '../../planning/network/probes.ts';
+import { planProbes, withoutSecondaryFailures } from '../../planning/network/probes.ts';
 import { checkNetwork, type CheckReport } from '../../swarm/network/network-check.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { planCluster } from '../../workspace/network/network-plan.ts';
@@ -9,19 +9,19 @@ import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 
 /** `senders` is the number of machines that have a flow to probe. */
-export async function tryPaths(ws: WorkspaceView): Promise<CheckReport & { readonly senders: number }> {
+export async function checkFlows(ws: WorkspaceView): Promise<CheckReport & { readonly senders: number }> {
   const cluster = ws.cluster();
   const { places, plan } = await planCluster(ws, cluster.state);
   const { rules, peerings } = networkSettings(await ws.settings());
   return withSwarm(ws, cluster, async (swarm) => {
     const nodeAddresses = plan.kind === 'mesh' ? await meshAddresses(swarm) : undefined;
-    const trials = planProbes(places, peerings, rules.dataPathPort, plan.mtu.path, plan.kind, nodeAddresses);
-    const senders = new Set(trials.map(({ from }) => from)).size;
+    const probes = planProbes(places, peerings, rules.dataPathPort, plan.mtu.path, plan.kind, nodeAddresses);
+    const senders = new Set(probes.map(({ from }) => from)).size;
     const report = await ws.during('check', 'checking connectivity', senders, (onProgress) =>
-      checkNetwork(swarm, trials, ws.signal, (done, failed) => onProgress({ done, failed })),
+      checkNetwork(swarm, probes, ws.signal, (done, failed) => onProgress({ done, failed })),
     );
     ws.signal.throwIfAborted();
-    return { ...report, tried: withoutEchoes(report.tried), senders };
+    return { ...report, results: withoutSecondaryFailures(report.results), senders };
   });
 }
 

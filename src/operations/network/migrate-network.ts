@@ -24,13 +24,13 @@ import { openPaths, planPaths } from '../../workspace/network/network-plan.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import {
   changeNodes,
-  type Changed,
+  type ChangeResult,
   type ChangeOptions,
-  type Prepared,
+  type PreparedChange,
   type NodeChangeContext,
 } from '../nodes/change-nodes.ts';
-import { restoreAvailability, healthBaseline, idleBefore } from '../upgrade/upgrade-actions.ts';
-import { AGENT_STEPS } from '../upgrade/upgrade-due.ts';
+import { restoreAvailability, healthBaseline, previouslyDrained } from '../upgrade/upgrade-actions.ts';
+import { AGENT_STEPS } from '../upgrade/pending-changes.ts';
 import { parseParallel, awaitRecovery } from '../upgrade/upgrade-nodes.ts';
 
 /** The bootstrap steps that a machine needs for the migration. */
@@ -55,7 +55,7 @@ export async function migrateNetwork(
   ws: Workspace,
   { to, parallel }: MigrationRequest,
   options: ChangeOptions,
-): Promise<Changed> {
+): Promise<ChangeResult> {
   if (to !== 'mesh' && to !== 'private')
     throw new BeltError('usage', `Invalid network '${to}': expected mesh or private`, {
       hint: cmd`belt network migrate mesh --dry-run`,
@@ -78,7 +78,7 @@ async function prepare(
   to: NetworkKind,
   { parallel, force }: { readonly parallel: string; readonly force: boolean },
   context: NodeChangeContext,
-): Promise<Prepared> {
+): Promise<PreparedChange> {
   const { fleet, rows, open } = context;
   // Agents that are unaware of the mesh would not keep Docker's ports open alongside it.
   const access: SwarmAccess = { ...context.access, cluster: { ...context.access.cluster, mesh: true } };
@@ -95,20 +95,20 @@ async function prepare(
   const action = `network migrate ${to}`;
   const { unverified, failing } = healthBaseline(context, names, ws.ports.now());
   const idle = [
-    ...idleBefore(context, names, context.work === null ? [] : due),
+    ...previouslyDrained(context, names, context.workload === null ? [] : due),
     ...unverified.filter((name) => !due.includes(name)),
   ];
   const steps = planMigration(fleet, {
     to,
     names,
     due,
-    bare: to === 'mesh' ? await findUnprepared(access, await machinesOf(ws, open.store, names)) : [],
+    needsBootstrap: to === 'mesh' ? await findUnprepared(access, await machinesOf(ws, open.store, names)) : [],
     idle: [...new Set(idle)],
     stateful: await context.guard.statefulServices(due),
     force,
-    standIns: context.loans.standIns,
+    standIns: context.pendingReverts.standIns,
     parallel: parseParallel(parallel, fleet.workers.length),
-    drains: context.work !== null,
+    drains: context.workload !== null,
     isSettled,
   });
   const actions = actionsOf(ws, context, target, failing);
@@ -147,7 +147,7 @@ async function pendingNodes({ access, to, subnet }: MigrationTarget, names: read
   const checkNode = async (name: string): Promise<boolean> => {
     const poll = async () => (await swarm.node(name, 'node.network', {})).engine;
     const engine = await lookFor(poll, { forMs: ADVERTISE_TIMEOUT_MS, everyMs: POLL_MS }, signal);
-    return engine !== null && isIn(subnet, engine) === (to === 'mesh');
+    return engine !== null && isInSubnet(subnet, engine) === (to === 'mesh');
   };
   const results = await runAll(names, checkNode, { limit, signal, nameOf: (name) => name });
   return results.flatMap((outcome) => {
@@ -156,20 +156,20 @@ async function pendingNodes({ access, to, subnet }: MigrationTarget, names: read
   });
 }
 
-function isIn(subnet: string | null, address: string): boolean {
+function isInSubnet(subnet: string | null, address: string): boolean {
   const one = parseCidr(address);
   return subnet !== null && one !== null && contains(requireCidr(subnet), one);
 }
 
 /** Waits until these engines are on the target network. */
-async function awaitMoved(target: MigrationTarget, names: readonly string[], forMs: number): Promise<void> {
-  let left = names;
+async function awaitMoved(target: MigrationTarget, names: readonly string[], timeoutMs: number): Promise<void> {
+  let pending = names;
   const poll = async () => {
-    left = await pendingNodes(target, names);
-    return left.length === 0 ? left : null;
+    pending = await pendingNodes(target, names);
+    return pending.length === 0 ? pending : null;
   };
-  if ((await lookFor(poll, { forMs, everyMs: POLL_MS }, target.access.signal)) === null)
-    throw new BeltError('timeout', `Timed out waiting for Docker Engine on ${left.join(', ')} to rejoin the swarm`, {
+  if ((await lookFor(poll, { forMs: timeoutMs, everyMs: POLL_MS }, target.access.signal)) === null)
+    throw new BeltError('timeout', `Timed out waiting for Docker Engine on ${pending.join(', ')} to rejoin the swarm`, {
       hint: cmd`belt swarm status`,
     });
 }

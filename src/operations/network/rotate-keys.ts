@@ -9,9 +9,9 @@ import type { CallParams } from '../../swarm-agent/protocol/calls.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import {
   changeNodes,
-  type Changed,
+  type ChangeResult,
   type ChangeOptions,
-  type Prepared,
+  type PreparedChange,
   type NodeChangeContext,
 } from '../nodes/change-nodes.ts';
 
@@ -19,11 +19,18 @@ import {
 const KEY_MS = 30_000;
 
 /** `names` is null for all nodes. Throws `refused` if the cluster has no mesh. */
-export function rotateKeys(ws: Workspace, names: readonly string[] | null, options: ChangeOptions): Promise<Changed> {
+export function rotateKeys(
+  ws: Workspace,
+  names: readonly string[] | null,
+  options: ChangeOptions,
+): Promise<ChangeResult> {
   return changeNodes(ws, (context) => prepare(names, context), options);
 }
 
-async function prepare(names: readonly string[] | null, { access, fleet, rows }: NodeChangeContext): Promise<Prepared> {
+async function prepare(
+  names: readonly string[] | null,
+  { access, fleet, rows }: NodeChangeContext,
+): Promise<PreparedChange> {
   const { network } = await access.swarm.cluster('cluster.status', {});
   if (network.kind !== 'mesh')
     throw new BeltError('refused', 'No keys to rotate: this cluster uses private addresses, not a mesh', {
@@ -43,28 +50,28 @@ async function prepare(names: readonly string[] | null, { access, fleet, rows }:
     steps: planRotation(fleet, on),
     warnings: [],
     question: null,
-    actions: { rotate: renewal(access, on, phase) },
+    actions: { rotate: rotationAction(access, on, phase) },
   };
 }
 
 type Phase = CallParams<'mesh.phase'>['phase'];
 
 /** Rotates the keys of each step's nodes. An error names the nodes of `all` that are still pending. */
-function renewal(
+function rotationAction(
   { swarm, signal, limit }: NodeChangeContext['access'],
   all: readonly string[],
   phase: Phase,
 ): (step: Step) => Promise<void> {
-  const left = new Set(all);
+  const pending = new Set(all);
   return async (step) => {
     const renew = (name: string) => swarm.node(name, 'node.rekey', {}, { timeoutMs: KEY_MS });
     const done = await runAll(step.on, renew, { limit, signal, nameOf: (name) => name });
-    for (const { ok, name } of done) if (ok) left.delete(name);
+    for (const { ok, name } of done) if (ok) pending.delete(name);
     const failure = outcomeError(done, 'given a new key');
     if (failure !== null)
       throw new BeltError(failure.code, failure.message, {
         hint: {
-          commands: [cmd`belt network rotate ${compressNames([...left])}`],
+          commands: [cmd`belt network rotate ${compressNames([...pending])}`],
           text: 'Rotate the remaining nodes once they are reachable. All others have new keys.',
         },
       });

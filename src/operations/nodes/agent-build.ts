@@ -1,5 +1,5 @@
 /** Compares the build that an agent reports with the build of this belt. */
-import { isLater } from '../cluster/update-notice.ts';
+import { isNewer } from '../cluster/update-notice.ts';
 
 export interface AgentBuild {
   readonly agentVersion: string;
@@ -15,6 +15,6 @@ export function compareAgentBuild(reported: string, own: string): AgentBuild {
   const [ownVersion = ''] = own.split('+');
   const build = { agentVersion, agentCommit };
   if (reported === own) return { ...build, agentStatus: 'current' };
-  if (isLater(ownVersion, agentVersion)) return { ...build, agentStatus: 'outdated' };
-  return { ...build, agentStatus: isLater(agentVersion, ownVersion) ? 'newer' : 'different' };
+  if (isNewer(ownVersion, agentVersion)) return { ...build, agentStatus: 'outdated' };
+  return { ...build, agentStatus: isNewer(agentVersion, ownVersion) ? 'newer' : 'different' };
 }

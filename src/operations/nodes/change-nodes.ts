@@ -11,12 +11,12 @@ import { joinMachines } from '../../swarm/nodes/join.ts';
 import { journalOf, type JournaledOperation, withJournalEntry } from '../../swarm/records/journal.ts';
 import { executeLeave } from '../../swarm/nodes/leave.ts';
 import {
-  leftIdle,
+  leftDrained,
   revertRecords,
   type PendingReverts,
   pendingRevertsIn,
   ownAvailability,
-  succeededIn,
+  supersededManagers,
 } from '../../swarm/records/pending-reverts.ts';
 import type { NodeRow } from '../../swarm/client/nodes.ts';
 import type { Report } from '../../machines/progress.ts';
@@ -30,15 +30,15 @@ import { withoutPinConstraints } from '../../planning/volumes/evacuate.ts';
 import { dataRefusal, refusedWarning } from '../../planning/volumes/guard.ts';
 import { checkPlan, runPlan } from '../../workspace/run-plan.ts';
 import { type HookTargets, withHooks } from '../../workspace/hooks.ts';
-import { clearHosts } from './clear-hosts.ts';
+import { clearHosts } from './uninstall-hosts.ts';
 import { BalancerMaintenance } from '../load-balancers/maintenance.ts';
 import { type EvacuationChoice, planEvacuation } from '../volumes/evacuation.ts';
 import { PlanGuard } from '../volumes/plan-guard.ts';
 import { machinesNamed, requireMachines } from '../../workspace/machines.ts';
-import { followLabels, openPaths } from '../../workspace/network/network-plan.ts';
+import { syncServicePorts, openPaths } from '../../workspace/network/network-plan.ts';
 import { readOnly } from '../../workspace/read-only.ts';
 import { withSwarmAccess } from '../../workspace/swarm-session.ts';
-import { beltLine } from '../../workspace/hints/command-line.ts';
+import { beltCommand } from '../../workspace/hints/command-line.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { LockedCluster, Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { withOwnPins } from '../../swarm/volumes/read-data.ts';
@@ -46,21 +46,21 @@ import { withOwnPins } from '../../swarm/volumes/read-data.ts';
 export type InheritedSettings = Pick<NodeRow, 'labels' | 'availability'>;
 
 /** A planned change that has not started. */
-export interface Prepared extends JournaledOperation {
+export interface PreparedChange extends JournaledOperation {
   readonly steps: readonly Step[];
   /** The nodes that the steps were planned for, if they were read again. */
   readonly fleet?: Fleet;
   readonly warnings: readonly string[];
   /** The confirmation prompt, or null for none. */
   readonly question: string | null;
-  readonly heritage?: InheritedSettings | undefined;
+  readonly inheritedSettings?: InheritedSettings | undefined;
   /** Actions that only this change uses. */
   readonly actions?: Actions;
   /** Called after the last step. */
   readonly atEnd?: () => Promise<void>;
 }
 
-export interface Changed {
+export interface ChangeResult {
   readonly steps: readonly Step[];
   readonly warnings: readonly string[];
   /** False for a dry run. */
@@ -78,7 +78,7 @@ export interface ChangeOptions {
   readonly force?: boolean;
   readonly allowQuorumLoss?: boolean;
   /** The caller has already applied the data guard to the steps, and printed its warnings. */
-  readonly judged?: boolean;
+  readonly isDataChecked?: boolean;
   /** Move the volumes of the nodes that are removed or recreated to other nodes. */
   readonly moveVolumes?: EvacuationChoice | undefined;
 }
@@ -87,7 +87,7 @@ export interface NodeChangeContext extends FleetView {
   readonly access: SwarmAccess;
   readonly open: LockedCluster;
   /** Node settings that interrupted runs have not reverted yet. */
-  readonly loans: PendingReverts;
+  readonly pendingReverts: PendingReverts;
   /** Managers that an interrupted run has already replaced. */
   readonly succeeded: readonly string[];
   /** The cluster's journal, newest first. */
@@ -102,50 +102,62 @@ export interface NodeChangeContext extends FleetView {
 /** Plans with `prepare`, then runs unless it is a dry run. Rejects with the first failed step's error, or `locked`. */
 export function changeNodes(
   ws: Workspace,
-  prepare: (context: NodeChangeContext) => Promise<Prepared>,
+  prepare: (context: NodeChangeContext) => Promise<PreparedChange>,
   options: ChangeOptions,
-): Promise<Changed> {
+): Promise<ChangeResult> {
   return options.dryRun
-    ? changeNow(readOnly(ws), prepare, options)
-    : withLease(ws, (leased) => changeNow(leased, prepare, options));
+    ? planAndRun(readOnly(ws), prepare, options)
+    : withLease(ws, (leased) => planAndRun(leased, prepare, options));
 }
 
-function changeNow(
+function planAndRun(
   ws: Workspace,
-  prepare: (context: NodeChangeContext) => Promise<Prepared>,
+  prepare: (context: NodeChangeContext) => Promise<PreparedChange>,
   {
     dryRun,
     timeoutMs = DRAIN_MS,
     surge = false,
     force = false,
-    judged = false,
+    isDataChecked = false,
     moveVolumes,
     allowQuorumLoss = false,
   }: ChangeOptions,
-): Promise<Changed> {
+): Promise<ChangeResult> {
   return withSwarmAccess(ws, async (access, open) => {
     const { swarm, signal } = access;
     let report: Report = () => undefined;
     const progress = (note: string): void => report({ note });
     const journal = await journalOf(swarm);
     const view = await readFleet(swarm);
-    const loans = pendingRevertsIn(journal, view.rows, ws.ports.now());
-    const succeeded = succeededIn(journal, view.fleet.managers, ws.ports.now());
+    const pendingReverts = pendingRevertsIn(journal, view.rows, ws.ports.now());
+    const succeeded = supersededManagers(journal, view.fleet.managers, ws.ports.now());
     const acceptsLoss = force || ws.choice.allowDataLoss === true;
     const guardOptions = { force: acceptsLoss, timeoutMs, signal, report: progress };
     const guard = new PlanGuard(ws, swarm, () => ws.cluster(open.store), view, guardOptions);
     const fleet = { ...view.fleet, mayEvict: acceptsLoss };
-    const work = moveVolumes && view.work ? withoutPinConstraints(view.work) : view.work;
-    const context = { ...view, work, fleet, access, open, loans, succeeded, journal, guard, timeoutMs, progress };
+    const workload = moveVolumes && view.workload ? withoutPinConstraints(view.workload) : view.workload;
+    const context = {
+      ...view,
+      workload,
+      fleet,
+      access,
+      open,
+      pendingReverts,
+      succeeded,
+      journal,
+      guard,
+      timeoutMs,
+      progress,
+    };
     const prepared = await prepare(context);
     const { steps, question } = prepared;
     // Before hooks run and the journal entry begins, so that a plan that is out of date leaves no trace.
     const plan = { steps, managers: managersIn(prepared.fleet ?? fleet), force: force || allowQuorumLoss };
     checkPlan(plan);
-    const evacuation = moveVolumes && view.work ? await planEvacuation(ws, access, steps, moveVolumes) : null;
-    const verdict = await guard.judge(judged ? [] : steps, evacuation);
+    const evacuation = moveVolumes && view.workload ? await planEvacuation(ws, access, steps, moveVolumes) : null;
+    const verdict = await guard.judge(isDataChecked ? [] : steps, evacuation);
     const refusal = dataRefusal(verdict);
-    const warnings = [...verdict.warnings, ...prepared.warnings, ...stillIdle(context, prepared)];
+    const warnings = [...verdict.warnings, ...prepared.warnings, ...leftDrainedWarnings(context, prepared)];
     if (dryRun && refusal !== null)
       return { steps, warnings: [...warnings, refusedWarning(refusal)], done: false, refused: true };
     if (dryRun) return { steps, warnings, done: false };
@@ -158,8 +170,8 @@ function changeNow(
     }
     await revertAbandonedSurges(swarm, prepared.subject, ws.ports.now());
     if (question !== null) await ws.ask({ code: 'destroy', message: question, default: false });
-    const action = async (own: Report): Promise<void> => {
-      report = own;
+    const action = async (taskReport: Report): Promise<void> => {
+      report = taskReport;
       const stepReport: Report = ({ note }) => (note === undefined ? undefined : progress(note));
       const drain = createDrainJob(swarm, { timeoutMs, surge, signal }, stepReport);
       const actions = { ...nodeActions(ws, access, open, prepared, stepReport), ...drain.actions, ...prepared.actions };
@@ -170,7 +182,7 @@ function changeNow(
           await runPlan(ws, {
             ...plan,
             actions: balancers.protect(guard.protect(steps, actions)),
-            journal: { swarm, recordOf: revertRecords(steps, ownAvailability(loans, view.rows)) },
+            journal: { swarm, recordOf: revertRecords(steps, ownAvailability(pendingReverts, view.rows)) },
             onStep: (step, done) => report({ done, note: `${step.do} ${step.on.slice(0, 3).join(' ')}` }),
           });
           await guard.release(prepared.subject);
@@ -199,18 +211,21 @@ const TITLES: Readonly<Record<string, string>> = {
 };
 
 /** Empty for a library call. */
-const typedCommand = ({ choice: { typed = [] } }: WorkspaceView): string => (typed.length === 0 ? '' : beltLine(typed));
+const typedCommand = ({ choice: { typed = [] } }: WorkspaceView): string =>
+  typed.length === 0 ? '' : beltCommand(typed);
 
 /** Warns about nodes that an interrupted run left drained and that this run does not touch. */
-function stillIdle({ loans, rows }: NodeChangeContext, { steps }: Prepared): string[] {
+function leftDrainedWarnings({ pendingReverts, rows }: NodeChangeContext, { steps }: PreparedChange): string[] {
   const touched = new Set(
     steps.flatMap(({ do: action, on }) =>
       action === 'activate' || action === 'leave' || action === 'forget' ? on : [],
     ),
   );
-  const range = compressNames(leftIdle(loans, rows).filter((name) => !touched.has(name)));
+  const range = compressNames(leftDrained(pendingReverts, rows).filter((name) => !touched.has(name)));
   if (range === '') return [];
-  return [`An interrupted command left ${range} drained. Rerun it, or run ${beltLine(['swarm', 'activate', range])}.`];
+  return [
+    `An interrupted command left ${range} drained. Rerun it, or run ${beltCommand(['swarm', 'activate', range])}.`,
+  ];
 }
 
 /** The hook events that these steps cause. */
@@ -222,12 +237,12 @@ function hookTargetsOf(steps: readonly Step[]): HookTargets {
 }
 
 /** Plans the drain of the reachable nodes among `names`. Swarm has already rescheduled the tasks of a dead node. */
-export function planReachableDrain({ fleet, rows, work }: FleetView, names: readonly string[]): DrainPlan {
+export function planReachableDrain({ fleet, rows, workload }: FleetView, names: readonly string[]): DrainPlan {
   const alive = new Set([...fleet.managers, ...fleet.workers].filter((one) => one.alive).map(({ name }) => name));
   return planDrain(
     names.filter((name) => alive.has(name)),
     rows,
-    work,
+    workload,
   );
 }
 
@@ -235,7 +250,7 @@ function nodeActions(
   ws: WorkspaceView,
   access: SwarmAccess,
   open: LockedCluster,
-  { heritage }: Prepared,
+  { inheritedSettings }: PreparedChange,
   report: Report,
 ): Actions {
   const { swarm, signal } = access;
@@ -270,12 +285,12 @@ function nodeActions(
       throwFailure(await joinMachines(access, { machines: await machinesOf(on), role: 'worker', managers }, report));
     },
     label: async ({ on }) => {
-      if (heritage === undefined) return;
+      if (inheritedSettings === undefined) return;
       for (const node of on) {
-        await swarm.cluster('nodes.label', { node, set: await withOwnPins(access, node, heritage.labels) });
-        await swarm.cluster('nodes.availability', { node, availability: heritage.availability });
+        await swarm.cluster('nodes.label', { node, set: await withOwnPins(access, node, inheritedSettings.labels) });
+        await swarm.cluster('nodes.availability', { node, availability: inheritedSettings.availability });
       }
-      await followLabels(ws, store);
+      await syncServicePorts(ws, store);
     },
     destroy: async ({ on }) => {
       await clearHosts(ws, access, open, on);

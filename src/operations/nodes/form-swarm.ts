@@ -17,15 +17,15 @@ import { outcomeError } from '../../machines/outcome-error.ts';
 import { describePlacement } from '../../planning/topology/explain.ts';
 import { formatTopology, type Topology } from '../../planning/topology/parse.ts';
 import { fittingTopology } from '../../planning/topology/placement.ts';
-import { joining, withHooks } from '../../workspace/hooks.ts';
+import { joinHookTargets, withHooks } from '../../workspace/hooks.ts';
 import { requireMachines } from '../../workspace/machines.ts';
 import { applyRules, type ClusterPlan, planPaths } from '../../workspace/network/network-plan.ts';
 import { runPlan } from '../../workspace/run-plan.ts';
 import { withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { LockedCluster, Workspace, WorkspaceView } from '../../workspace/workspace.ts';
-import { confirmReset, giveUp, planReset } from './reset-swarm.ts';
-import { keepManagersIdle, warnAboutSmallManagers } from '../tasks/drain-managers.ts';
+import { confirmReset, discardLostSwarm, planReset } from './reset-swarm.ts';
+import { drainManagersAction, warnAboutSmallManagers } from '../tasks/drain-managers.ts';
 import { warnAfterJoin } from '../upgrade/engine-warnings.ts';
 import type { Preview } from '../preview.ts';
 import { guardFirstManagers } from '../adoption/notice-swarm.ts';
@@ -59,7 +59,7 @@ export function previewForm(ws: Workspace, request: FormRequest): Promise<Previe
  */
 export function formSwarm(ws: Workspace, request: FormRequest, round?: readonly Step[]): Promise<Outcome<Joined>[]> {
   const operation = () => withLease(ws, (leased) => form(leased, request, round), { allowWithoutQuorum: true });
-  return withHooks(ws, joining(ws, request.names), operation, (outcomes) =>
+  return withHooks(ws, joinHookTargets(ws, request.names), operation, (outcomes) =>
     outcomeError(outcomes, 'added as managers'),
   );
 }
@@ -74,9 +74,9 @@ function form(ws: Workspace, request: FormRequest, round?: readonly Step[]): Pro
       });
     if (leaving !== null) await confirmReset(ws);
     // If no machine is left in the old swarm, no step discards it, but its managers are still cached.
-    if (leaving?.length === 0) await giveUp(ws, swarm, leaving);
+    if (leaving?.length === 0) await discardLostSwarm(ws, swarm, leaving);
     if (!plan.begun && hasEngines(access, plan.managers))
-      for (const text of kindTexts(network, plan.managers)) ws.tell('network_kind', text);
+      for (const text of networkAdvice(network, plan.managers)) ws.tell('network_kind', text);
     const formed = await ws.during('form', 'forming the swarm', plan.managers.length, async (report) => {
       const { bootstrap, init, join, end } = formWork(access, plan, report);
       const open = async (): Promise<void> => void (await applyRules(ws, store, network));
@@ -91,8 +91,8 @@ function form(ws: Workspace, request: FormRequest, round?: readonly Step[]): Pro
         await Promise.allSettled([opening, starting]);
         await Promise.all([opening, starting]);
       };
-      const leave: Action = ({ on }) => giveUp(ws, swarm, on);
-      const drain = keepManagersIdle(ws, swarm);
+      const leave: Action = ({ on }) => discardLostSwarm(ws, swarm, on);
+      const drain = drainManagersAction(ws, swarm);
       const actions = { leave, open, bootstrap, init: round === undefined ? init : prepareAndInit, join, drain };
       const journal = { swarm, except: ['leave', 'open', 'bootstrap', 'init'] } as const;
       await runPlan(ws, { steps: round ?? steps, actions, managers: null, journal });
@@ -109,7 +109,7 @@ function form(ws: Workspace, request: FormRequest, round?: readonly Step[]): Pro
 }
 
 /** The survey of machines that have never been in a swarm. */
-const NONE: Survey = { voters: [], reachable: [], left: [], leader: null, epoch: 0, wrong: [], agreed: false };
+const EMPTY_SURVEY: Survey = { voters: [], reachable: [], left: [], leader: null, epoch: 0, wrong: [], agreed: false };
 
 async function planFor(
   ws: WorkspaceView,
@@ -119,7 +119,7 @@ async function planFor(
 ): Promise<Planned> {
   const leaving = await planReset(ws, access.swarm, request.anew ?? false);
   const machines = await requireMachines(ws, ws.cluster(store), request.names);
-  const survey = leaving === null ? await access.swarm.survey() : NONE;
+  const survey = leaving === null ? await access.swarm.survey() : EMPTY_SURVEY;
   // A manager that was off when its swarm was dissolved still considers itself a member. Continuing would result in two
   // swarms.
   if (survey.voters.length > 0 && !hasQuorum(survey)) throw quorumError(survey, access.swarm);
@@ -169,7 +169,7 @@ function planOf(topology: Topology, machines: readonly Machine[], survey: Survey
 }
 
 /** Returns advice for the kind of network that the engines will use. */
-function kindTexts({ plan: { kind, mtu }, why }: ClusterPlan, managers: readonly Machine[]): string[] {
+function networkAdvice({ plan: { kind, mtu }, why }: ClusterPlan, managers: readonly Machine[]): string[] {
   const option = `Create your overlay networks with --opt com.docker.network.driver.mtu=${mtu.overlay}, or large packets will be fragmented`;
   if (kind === 'mesh') return [`Engines will connect over a WireGuard mesh: ${why}`, option];
   if (needsOverlayMtu({ kind, mtu })) return [option];

@@ -3,13 +3,13 @@ import { BeltError, cmd } from '../../errors.ts';
 import { initSwarm as init } from '../../swarm/nodes/form.ts';
 import { needBootstrapped } from '../../swarm/client/operations.ts';
 import { hasEngines } from '../../swarm/nodes/scale.ts';
-import { joining, withHooks } from '../../workspace/hooks.ts';
+import { joinHookTargets, withHooks } from '../../workspace/hooks.ts';
 import { requireMachines } from '../../workspace/machines.ts';
 import { openPaths } from '../../workspace/network/network-plan.ts';
 import { withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { confirmReset, giveUp, planReset } from './reset-swarm.ts';
+import { confirmReset, discardLostSwarm, planReset } from './reset-swarm.ts';
 import { warnAfterJoin } from '../upgrade/engine-warnings.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
 import { guardFirstManagers } from '../adoption/notice-swarm.ts';
@@ -19,7 +19,7 @@ import { requireDockerManagers } from '../../swarm/nodes/docker-managers.ts';
  * Makes `name` the first manager. `discardLost` discards a lost swarm. Throws `refused` (other managers), `usage`
  * (range).
  */
-export async function beginSwarm(
+export async function initializeSwarm(
   ws: Workspace,
   name: string,
   discardLost: boolean,
@@ -33,7 +33,7 @@ export async function beginSwarm(
   propose(ws, stepOn('init', [name], 'create the swarm, unless it exists'));
   const action = () =>
     withLease(ws, (leased) => initFirstManager(leased, name, discardLost), { allowWithoutQuorum: true });
-  return withHooks(ws, joining(ws, [name]), action);
+  return withHooks(ws, joinHookTargets(ws, [name]), action);
 }
 
 async function initFirstManager(
@@ -45,10 +45,10 @@ async function initFirstManager(
     ws,
     async (access, { store }) => {
       const [machine] = await requireMachines(ws, ws.cluster(store), [name]);
-      const left = await planReset(ws, access.swarm, discardLost);
-      if (left !== null) {
+      const machinesToReset = await planReset(ws, access.swarm, discardLost);
+      if (machinesToReset !== null) {
         await confirmReset(ws);
-        await giveUp(ws, access.swarm, left);
+        await discardLostSwarm(ws, access.swarm, machinesToReset);
       }
       const { voters } = await access.swarm.survey();
       if (machine === undefined || (voters.length > 0 && !voters.some((one) => one.name === name)))

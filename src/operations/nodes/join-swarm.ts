@@ -16,7 +16,7 @@ import { managersOf } from '../../planning/swarm/steps.ts';
 import { joinSteps } from '../../planning/swarm/join-steps.ts';
 import type { Survey } from '../../planning/swarm/survey.ts';
 import { runPlan } from '../../workspace/run-plan.ts';
-import { joining, withHooks } from '../../workspace/hooks.ts';
+import { joinHookTargets, withHooks } from '../../workspace/hooks.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { requireMachines } from '../../workspace/machines.ts';
 import { applyRules, type ClusterPlan, planPaths } from '../../workspace/network/network-plan.ts';
@@ -24,7 +24,7 @@ import { withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { corrected } from '../../workspace/hints/command-line.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { LockedCluster, Workspace, WorkspaceView } from '../../workspace/workspace.ts';
-import { keepManagersIdle, warnAboutSmallManagers } from '../tasks/drain-managers.ts';
+import { drainManagersAction, warnAboutSmallManagers } from '../tasks/drain-managers.ts';
 import { warnAfterJoin } from '../upgrade/engine-warnings.ts';
 import type { Preview } from '../preview.ts';
 import { guardJoiners } from '../adoption/foreign-joiners.ts';
@@ -76,7 +76,7 @@ export function previewJoin(ws: Workspace, request: JoinSwarmRequest): Promise<P
 /** Joins the machines and returns their outcomes in order. Throws like {@link previewJoin}. */
 export function joinSwarm(ws: Workspace, request: JoinSwarmRequest): Promise<Outcome<Joined>[]> {
   const action = () => withLease(ws, (leased) => join(leased, request));
-  return withHooks(ws, joining(ws, request.names), action, (outcomes) => outcomeError(outcomes, 'joined'));
+  return withHooks(ws, joinHookTargets(ws, request.names), action, (outcomes) => outcomeError(outcomes, 'joined'));
 }
 
 function join(ws: Workspace, request: JoinSwarmRequest): Promise<Outcome<Joined>[]> {
@@ -88,7 +88,7 @@ function join(ws: Workspace, request: JoinSwarmRequest): Promise<Outcome<Joined>
     await ws.during('join', 'joining nodes', machines.length, (report) => {
       const actions = {
         open: async () => void (await applyRules(ws, store, network)),
-        drain: keepManagersIdle(ws, swarm),
+        drain: drainManagersAction(ws, swarm),
         ...joinActions(access, planned, request.role, joined, report),
       };
       return runPlan(ws, { steps, actions, managers: managersOf(survey), journal: { swarm, except: ['open'] } });
@@ -112,7 +112,7 @@ function joinActions(
 ): Actions {
   const { swarm } = access;
   const failed = new Map<string, BeltError>();
-  const called = (names: readonly string[]) => {
+  const machinesNamed = (names: readonly string[]) => {
     const wanted = new Set(names);
     return machines.filter(({ name }) => wanted.has(name));
   };
@@ -123,13 +123,13 @@ function joinActions(
       if (nodes.some(({ name }) => name === of)) await swarm.cluster('nodes.remove', { node: of, force: true });
       await swarm.cluster('nodes.inherit', { name: machines[0]?.name ?? '', of });
     },
-    bootstrap: async ({ on }, miss) => {
-      for (const [name, error] of await bootstrapJoiners(access, called(on), report)) failed.set(name, error);
-      miss([...failed].map(([name, { message }]) => `${name}: ${message}`).join('; '));
+    bootstrap: async ({ on }, reportFailure) => {
+      for (const [name, error] of await bootstrapJoiners(access, machinesNamed(on), report)) failed.set(name, error);
+      reportFailure([...failed].map(([name, { message }]) => `${name}: ${message}`).join('; '));
     },
-    join: async ({ on }, miss) => {
-      joined.push(...(await joinReady(access, { machines: called(on), role, managers }, failed, report)));
-      miss(outcomeError(joined, 'joined')?.message ?? '');
+    join: async ({ on }, reportFailure) => {
+      joined.push(...(await joinReady(access, { machines: machinesNamed(on), role, managers }, failed, report)));
+      reportFailure(outcomeError(joined, 'joined')?.message ?? '');
     },
   };
 }
@@ -151,7 +151,7 @@ async function planFor(
   const survey = await swarm.census();
   requireManager(ws, survey, by.name, names);
   if (hasEngines(access, machines)) await guardJoiners(ws, swarm, machines);
-  if (heirOf !== undefined) await requireInheritedSettings(swarm, names, heirOf);
+  if (heirOf !== undefined) await requireAddressTakeover(swarm, names, heirOf);
   const { workers } = await swarm.cluster('cluster.status', {});
   const newWorkers = role === 'manager' || !hasEngines(access, machines) ? 0 : machines.length;
   const before = survey.voters.length + workers.total;
@@ -209,7 +209,7 @@ function requireManager(ws: WorkspaceView, { voters }: Survey, by: string, names
 }
 
 /** Throws if the named machine cannot take over the address of node `of`. */
-async function requireInheritedSettings(swarm: Swarm, names: readonly string[], of: string): Promise<void> {
+async function requireAddressTakeover(swarm: Swarm, names: readonly string[], of: string): Promise<void> {
   const [name, ...others] = names;
   if (name === undefined || others.length > 0)
     throw new BeltError('usage', `--as requires exactly one machine, which takes over the address of ${of}`, {

@@ -6,12 +6,12 @@ import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
 
 /** Returns a role's join token, or a new one with `rotate`. Throws `usage` for an invalid role. */
-export async function joinToken(ws: WorkspaceView, of: string, rotate: boolean) {
-  const role = (['worker', 'manager'] as const).find((one) => one === of);
+export async function joinToken(ws: WorkspaceView, roleName: string, rotate: boolean) {
+  const role = (['worker', 'manager'] as const).find((one) => one === roleName);
   if (role === undefined)
-    throw new BeltError('usage', `Invalid role '${of}'. Use worker or manager.`, {
+    throw new BeltError('usage', `Invalid role '${roleName}'. Use worker or manager.`, {
       hint: cmd`belt swarm token worker`,
-      slip: { typed: of, meant: closest(of, ['worker', 'manager']) ?? 'worker' },
+      slip: { typed: roleName, meant: closest(roleName, ['worker', 'manager']) ?? 'worker' },
     });
   if (rotate) propose(ws, stepOn('rotate', [ws.clusterName], `replace the ${role} join token`));
   const call = rotate ? 'token.rotate' : 'token.show';

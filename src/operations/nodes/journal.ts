@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { isBeltError } from '../../errors.ts';
 import type { JournalEntry } from '../../swarm-agent/protocol/journal-calls.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
-import { typedNumber } from '../../workspace/parse-number.ts';
+import { integerFlag } from '../../workspace/parse-number.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 
 export type { JournalEntry };
@@ -22,12 +22,12 @@ export function readJournal(
   show: (entries: readonly JournalEntry[]) => void,
   onChange: ((entry: JournalEntry) => void) | null,
 ): Promise<void> {
-  const wanted = typedNumber(lines, 'lines', ENTRIES_MAX, 50);
+  const count = integerFlag(lines, 'lines', ENTRIES_MAX, 50);
   return withSwarm(ws, ws.cluster(), async (swarm) => {
     const last = async (limit: number): Promise<JournalEntry[]> =>
       (await swarm.cluster('cluster.journal', { limit })).entries.toReversed();
-    const entries = await last(Math.max(RECENT, wanted));
-    show(entries.slice(-wanted));
+    const entries = await last(Math.max(RECENT, count));
+    show(entries.slice(-count));
     const reported = new Map(entries.map(({ id, state }) => [id, state]));
     while (onChange !== null) {
       await sleep(POLL_MS, undefined, { signal: ws.signal });

@@ -3,7 +3,7 @@ import { runAll } from '../../concurrency/run-all.ts';
 import { BeltError, type Outcome, cmd } from '../../errors.ts';
 import { withJournalEntry } from '../../swarm/records/journal.ts';
 import { parseLabels, requireNodes } from '../../swarm/nodes/roles.ts';
-import { moveLabelled } from '../../workspace/network/network-plan.ts';
+import { syncServicePortsWithLock } from '../../workspace/network/network-plan.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { isPinLabel } from '../../planning/volumes/pin-label.ts';
@@ -23,18 +23,18 @@ interface Labels {
  * Suggests `node1 disk=ssd` for `node1 disk ssd` or `node1 disk:ssd`, and `node1 disk=` for `node1 disk`. Otherwise
  * appends an example label.
  */
-function withLabel(words: readonly string[]): string[] {
-  const [, range = '', key, value = ''] = /^(.+?) ([a-z][\w.-]*)(?:[ :]([\w.-]+))?$/i.exec(words.join(' ')) ?? [];
+function withLabel(args: readonly string[]): string[] {
+  const [, range = '', key, value = ''] = /^(.+?) ([a-z][\w.-]*)(?:[ :]([\w.-]+))?$/i.exec(args.join(' ')) ?? [];
   const isMachine = key === undefined || /\d$/.test(key);
-  return isMachine ? [...words, 'disk=ssd'] : [...range.split(' '), `${key}=${value}`];
+  return isMachine ? [...args, 'disk=ssd'] : [...range.split(' '), `${key}=${value}`];
 }
 
 /** Separates ranges from labels, which may be in any order. Throws `usage` if either is missing. */
-export function readLabels(words: readonly string[]): Labels & { readonly ranges: readonly string[] } {
+export function readLabels(args: readonly string[]): Labels & { readonly ranges: readonly string[] } {
   // No range has an equals sign or ends in a dash.
   const isLabel = (word: string): boolean => /=|-$/.test(word);
-  const labels = words.filter(isLabel);
-  const ranges = words.filter((word) => !isLabel(word));
+  const labels = args.filter(isLabel);
+  const ranges = args.filter((word) => !isLabel(word));
   if (ranges.length === 0)
     throw new BeltError('usage', 'Missing argument RANGE', { hint: cmd`belt swarm label <range> ${labels}` });
   if (labels.length === 0)
@@ -51,7 +51,7 @@ export async function labelNodes(
   { set, unset }: Labels,
 ): Promise<Outcome<{ readonly changed: boolean }>[]> {
   const [pins, [only]] = [Object.keys(set).filter(isPinLabel), names];
-  const isChoice = pins.length > 0 && only !== undefined && names.length === 1 && mayHoldData(ws.cluster(), names);
+  const selectsCopy = pins.length > 0 && only !== undefined && names.length === 1 && mayHoldData(ws.cluster(), names);
   const outcomes = await withSwarm(ws, ws.cluster(), async (swarm) => {
     await requireNodes(swarm, names);
     await checkPins(ws, names, pins);
@@ -68,7 +68,7 @@ export async function labelNodes(
       }),
     );
   });
-  if (isChoice && outcomes.every(({ ok }) => ok)) await withLease(ws, (leased) => chooseCopies(leased, only, pins));
-  await moveLabelled(ws);
+  if (selectsCopy && outcomes.every(({ ok }) => ok)) await withLease(ws, (leased) => chooseCopies(leased, only, pins));
+  await syncServicePortsWithLock(ws);
   return outcomes;
 }

@@ -23,11 +23,11 @@ export function transferLeadership(ws: Workspace, name: string): Promise<Leaders
         hint: `Specify one of ${voters.map((one) => one.name).join(', ')}.`,
       });
     endDryRun(ws, stepOn('lead', [name], 'transfer the leadership'));
-    const give = () => swarm.cluster('nodes.lead', { node: name });
-    const { changed } = await withJournalEntry(swarm, { action: 'lead', subject: [name], keeps: {} }, give);
+    const transfer = () => swarm.cluster('nodes.lead', { node: name });
+    const { changed } = await withJournalEntry(swarm, { action: 'lead', subject: [name], keeps: {} }, transfer);
     swarm.forgetSurvey();
-    const { rows, work } = await readFleet(swarm);
-    const leader = work?.nodes.find((node) => node.leads)?.id;
+    const { rows, workload } = await readFleet(swarm);
+    const leader = workload?.nodes.find((node) => node.leads)?.id;
     return {
       name,
       changed,

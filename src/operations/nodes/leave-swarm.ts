@@ -13,7 +13,7 @@ import { readOnly } from '../../workspace/read-only.ts';
 import { withSwarm, withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { clearHosts } from './clear-hosts.ts';
+import { clearHosts } from './uninstall-hosts.ts';
 import { drain } from '../tasks/drain.ts';
 import { stepsAround, type EvacuationOptions, warnAboutMovedData, warnAboutStoppedTasks } from '../tasks/evacuate.ts';
 import type { Preview } from '../preview.ts';
@@ -23,11 +23,11 @@ import { holdServices } from '../volumes/restart-holds.ts';
 import { guardForeignSwarm } from '../cluster/foreign-swarm.ts';
 
 /** Throws `unknown_machine` if a name is neither a machine nor a node. */
-export function previewLeave(ws: Workspace, names: readonly string[], choice: EvacuationOptions): Promise<Preview> {
+export function previewLeave(ws: Workspace, names: readonly string[], options: EvacuationOptions): Promise<Preview> {
   return withSwarmAccess(readOnly(ws), async ({ swarm }, { store }) => {
     await requireKnown(swarm, Object.keys(store.state.machines), names);
-    await guardForeignSwarm(ws, names, choice);
-    return { steps: leaveSteps(names, await swarm.census(), await stepsAround(ws, names, choice)) };
+    await guardForeignSwarm(ws, names, options);
+    return { steps: leaveSteps(names, await swarm.census(), await stepsAround(ws, names, options)) };
   });
 }
 
@@ -35,16 +35,16 @@ export function previewLeave(ws: Workspace, names: readonly string[], choice: Ev
 export async function leaveSwarm(
   ws: Workspace,
   names: readonly string[],
-  choice: EvacuationOptions,
+  options: EvacuationOptions,
 ): Promise<Outcome<Left>[]> {
   const cluster = ws.cluster();
   await withSwarm(ws, cluster, async (swarm) => {
     await requireKnown(swarm, Object.keys(cluster.state.machines), names);
-    await guardLoss(swarm, 'leave', names, choice.force);
+    await guardLoss(swarm, 'leave', names, options.force);
   });
-  await guardForeignSwarm(ws, names, choice);
+  await guardForeignSwarm(ws, names, options);
   const message = `Remove ${compressNames(names)} from the swarm?`;
-  if (!choice.drain) {
+  if (!options.drain) {
     const inspection = await inspectMachines(ws, names);
     // Standalone containers keep running on a machine that leaves the swarm.
     await warnAboutStoppedTasks(ws, inspection, { containers: false });
@@ -52,12 +52,12 @@ export async function leaveSwarm(
   }
   await ws.ask({ code: 'leave', message, default: false });
   await holdServices(ws, await inspectMachines(ws, names), true);
-  const action = () => withLease(ws, (leased) => leave(leased, names, choice), { allowWithoutQuorum: true });
+  const action = () => withLease(ws, (leased) => leave(leased, names, options), { allowWithoutQuorum: true });
   return withHooks(ws, { leave: names }, action, (outcomes) => outcomeError(outcomes, 'removed from the swarm'));
 }
 
-function leave(ws: Workspace, names: readonly string[], choice: EvacuationOptions): Promise<Outcome<Left>[]> {
-  const { force } = choice;
+function leave(ws: Workspace, names: readonly string[], options: EvacuationOptions): Promise<Outcome<Left>[]> {
+  const { force } = options;
   return withSwarmAccess(ws, async (access, open) => {
     const { swarm } = access;
     // Check again, because other operators may have removed managers during the prompt.
@@ -76,7 +76,7 @@ function leave(ws: Workspace, names: readonly string[], choice: EvacuationOption
         return clearHosts(ws, access, open, hosts);
       },
     };
-    const steps = leaveSteps(names, await swarm.census(), await stepsAround(ws, names, choice));
+    const steps = leaveSteps(names, await swarm.census(), await stepsAround(ws, names, options));
     await runPlan(ws, { steps, actions, managers: null });
     return job.end();
   });

@@ -9,7 +9,7 @@ import { managersOf } from '../../planning/swarm/steps.ts';
 import { withJournalEntry } from '../../swarm/records/journal.ts';
 import { changeRoles, guardLoss, requireNodes, type RoleChange } from '../../swarm/nodes/roles.ts';
 import { dataRefusal, judgeImpacts, refusedWarning } from '../../planning/volumes/guard.ts';
-import { movePaths } from '../../workspace/network/network-plan.ts';
+import { updateFirewalls } from '../../workspace/network/network-plan.ts';
 import { runPlan } from '../../workspace/run-plan.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import { withLeasedSwarm } from '../../workspace/with-lease.ts';
@@ -29,11 +29,11 @@ type Availability = 'active' | 'pause' | 'drain';
 /** Parses an availability argument. Throws `usage`. */
 export function readAvailability(text: string): Availability {
   const known = ['active', 'pause', 'drain'] as const;
-  const wanted = known.find((value) => value === text);
-  if (wanted !== undefined) return wanted;
-  const meant = closest(text, known);
+  const parsed = known.find((value) => value === text);
+  if (parsed !== undefined) return parsed;
+  const suggestion = closest(text, known);
   throw new BeltError('usage', `Invalid availability '${text}'. Use one of ${known.join(', ')}.`, {
-    slip: meant === null ? undefined : { typed: text, meant },
+    slip: suggestion === null ? undefined : { typed: text, meant: suggestion },
   });
 }
 
@@ -49,7 +49,7 @@ export function changeNodeRoles(
     const { refusal, warnings } = await assessRoleChange(ws, operation, names, force);
     if (refusal !== null) throw refusal;
     for (const warning of warnings) ws.tell('work_moves', warning);
-    if (operation === 'promote') await movePaths(ws, { managers: names });
+    if (operation === 'promote') await updateFirewalls(ws, { managers: names });
     if (operation === 'demote') await guardLoss(swarm, 'demote', names, force);
     const title = operation === 'promote' ? 'promoting' : 'demoting';
     const survey = await swarm.census();
@@ -72,7 +72,7 @@ export function changeNodeRoles(
     });
     const changed = outcomes.toSorted((a, b) => names.indexOf(a.name) - names.indexOf(b.name));
     if (operation === 'demote')
-      await movePaths(ws, { leaving: changed.filter(({ ok }) => ok).map(({ name }) => name) });
+      await updateFirewalls(ws, { leaving: changed.filter(({ ok }) => ok).map(({ name }) => name) });
     return changed;
   });
 }
@@ -118,9 +118,9 @@ async function assessRoleChange(
   names: readonly string[],
   force: boolean,
 ): Promise<{ readonly refusal: BeltError | null; readonly warnings: readonly string[] }> {
-  const { hosts, work } = await inspectMachines(ws, names);
+  const { hosts, workload } = await inspectMachines(ws, names);
   const impact = operation === 'promote' ? 'promoted' : 'demoted';
-  const { objections, warnings } = judgeImpacts(new Map(names.map((name) => [name, impact])), hosts, work);
+  const { objections, warnings } = judgeImpacts(new Map(names.map((name) => [name, impact])), hosts, workload);
   return {
     refusal: force || ws.choice.allowDataLoss ? null : dataRefusal({ objections }),
     warnings: [...objections.map(({ text }) => text), ...warnings],
@@ -144,9 +144,9 @@ export function changeAvailability(
     if (availability === 'drain') await balancers.withdraw(names);
     const set = async (node: string): Promise<boolean> =>
       (await swarm.cluster('nodes.availability', { node, availability })).changed;
-    const all = { limit: NODE_CONCURRENCY, signal: leased.signal, nameOf: (name: string) => name };
+    const runOptions = { limit: NODE_CONCURRENCY, signal: leased.signal, nameOf: (name: string) => name };
     const outcomes = await withJournalEntry(swarm, { action, subject: names, keeps: {} }, () =>
-      runAll(names, set, all),
+      runAll(names, set, runOptions),
     );
     if (availability === 'active') await releaseHoldsOn(leased, names);
     await balancers.release(names);

@@ -14,16 +14,16 @@ import { needBootstrapped } from '../../swarm/client/operations.ts';
 import { awaitMachinesUp } from '../../workspace/booting-machines.ts';
 import { currentFleet, requireMachines } from '../../workspace/machines.ts';
 import { refuseProtected } from '../../workspace/protection.ts';
-import { beltLine } from '../../workspace/hints/command-line.ts';
+import { beltCommand } from '../../workspace/hints/command-line.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
-import { leaveHostsAsBefore } from './clear-hosts.ts';
+import { clearExistingHosts } from './uninstall-hosts.ts';
 import {
   changeNodes,
-  type Changed,
+  type ChangeResult,
   type ChangeOptions,
   planReachableDrain,
   type InheritedSettings,
-  type Prepared,
+  type PreparedChange,
   type NodeChangeContext,
 } from './change-nodes.ts';
 import { awaitDockerManagers } from '../../workspace/await-managers.ts';
@@ -44,16 +44,16 @@ export async function removeNodes(
   ws: Workspace,
   request: NodeRemovalRequest,
   options: ChangeOptions,
-): Promise<Changed> {
+): Promise<ChangeResult> {
   const changed = await changeNodes(ws, (context) => prepareRemoval(ws, request, context), {
     ...options,
     force: request.force === true,
   });
-  if (changed.done && request.keep !== true) await leaveHostsAsBefore(ws, request.names);
+  if (changed.done && request.keep !== true) await clearExistingHosts(ws, request.names);
   return awaitPromoted(ws, changed);
 }
 
-async function awaitPromoted(ws: Workspace, changed: Changed): Promise<Changed> {
+async function awaitPromoted(ws: Workspace, changed: ChangeResult): Promise<ChangeResult> {
   const promoted = changed.steps.flatMap((step) => (step.do === 'promote' ? step.on : []));
   if (changed.done) await awaitDockerManagers(ws, promoted);
   return changed;
@@ -63,7 +63,7 @@ async function prepareRemoval(
   ws: WorkspaceView,
   { names, promote, destroy }: NodeRemovalRequest,
   context: NodeChangeContext,
-): Promise<Prepared> {
+): Promise<PreparedChange> {
   const { fleet, access, open } = context;
   const members = [...fleet.managers, ...fleet.workers].map(({ name }) => name);
   const nodes = names.filter((name) => members.includes(name));
@@ -71,13 +71,14 @@ async function prepareRemoval(
   const unknown = names.filter((name) => !nodes.includes(name) && !machines.includes(name));
   if (destroy) await refuseProtected(ws, `${compressNames(machines)} ${machines.length === 1 ? 'is' : 'are'}`);
   const action = 'swarm remove';
-  const line = { action, subject: names };
-  const kept = await interruptedRun(access.swarm, line, ws.ports.now());
-  if (unknown.length > 0 && kept === null && !(await isDone(access.swarm, line, ws.ports.now()))) throw noSuch(unknown);
+  const operation = { action, subject: names };
+  const savedState = await interruptedRun(access.swarm, operation, ws.ports.now());
+  if (unknown.length > 0 && savedState === null && !(await isDone(access.swarm, operation, ws.ports.now())))
+    throw notFoundError(unknown);
   // Skip this check on a rerun, because the interrupted run may have promoted these workers already.
-  if (kept === null && typeof promote === 'object') requireWorkers(fleet, promote ?? []);
+  if (savedState === null && typeof promote === 'object') requireWorkers(fleet, promote ?? []);
   const isSettled = context.succeeded.some((name) => names.includes(name));
-  const managers = Number(kept?.['managers'] ?? fleet.managers.length - Number(isSettled));
+  const managers = Number(savedState?.['managers'] ?? fleet.managers.length - Number(isSettled));
   const drain = planReachableDrain(context, nodes);
   const steps = planRemoval(fleet, {
     names: nodes,
@@ -91,12 +92,16 @@ async function prepareRemoval(
     subject: names,
     keeps: { managers },
     steps,
-    warnings: [...drain.warnings, ...otherCount(context, steps, managers), ...surplusManagerWarnings(context, steps)],
+    warnings: [
+      ...drain.warnings,
+      ...managerCountWarnings(context, steps, managers),
+      ...surplusManagerWarnings(context, steps),
+    ],
     question: `Remove ${compressNames(names)} from the swarm${destroyClause}?`,
   };
 }
 
-function noSuch(names: readonly string[]): BeltError {
+function notFoundError(names: readonly string[]): BeltError {
   return new BeltError('unknown_machine', `No machine or node named ${compressNames(names)}. Nothing was changed.`, {
     hint: cmd`belt swarm nodes`,
   });
@@ -110,19 +115,21 @@ function managersAfter({ fleet }: NodeChangeContext, steps: readonly Step[]): nu
 }
 
 /** Warns if the steps leave a different number of managers than `before`. */
-function otherCount(context: NodeChangeContext, steps: readonly Step[], before: number): string[] {
-  const left = managersAfter(context, steps);
-  if ([0, before, context.fleet.managers.length].includes(left)) return [];
-  const even = left % 2 === 0 ? `, with the same fault tolerance as ${left - 1}` : '';
-  return [`${left} ${left === 1 ? 'manager' : 'managers'} will remain${even}. Use --promote auto to keep ${before}.`];
+function managerCountWarnings(context: NodeChangeContext, steps: readonly Step[], before: number): string[] {
+  const remaining = managersAfter(context, steps);
+  if ([0, before, context.fleet.managers.length].includes(remaining)) return [];
+  const even = remaining % 2 === 0 ? `, with the same fault tolerance as ${remaining - 1}` : '';
+  return [
+    `${remaining} ${remaining === 1 ? 'manager' : 'managers'} will remain${even}. Use --promote auto to keep ${before}.`,
+  ];
 }
 
 /** Warns about managers that already have a replacement, unless the steps reduce the number of managers. */
 function surplusManagerWarnings(context: NodeChangeContext, steps: readonly Step[]): string[] {
   const range = compressNames(context.succeeded);
   if (range === '' || managersAfter(context, steps) < context.fleet.managers.length) return [];
-  const line = beltLine(['swarm', 'remove', range]);
-  return [`An interrupted command has already promoted a replacement for ${range}. To finish, run ${line}.`];
+  const command = beltCommand(['swarm', 'remove', range]);
+  return [`An interrupted command has already promoted a replacement for ${range}. To finish, run ${command}.`];
 }
 
 export interface NodeReplacementRequest {
@@ -136,7 +143,7 @@ export async function replaceNode(
   ws: Workspace,
   request: NodeReplacementRequest,
   options: ChangeOptions,
-): Promise<Changed> {
+): Promise<ChangeResult> {
   if (request.next !== null) await awaitMachinesUp(ws, [request.next]);
   const recreated =
     request.next === null
@@ -152,26 +159,28 @@ async function prepareReplacement(
   ws: WorkspaceView,
   request: NodeReplacementRequest,
   context: NodeChangeContext,
-): Promise<Prepared> {
+): Promise<PreparedChange> {
   const { fleet, access, open } = context;
   const members = [...fleet.managers, ...fleet.workers];
   const old = members.find(({ name }) => name === request.old) ?? null;
   const action = 'swarm replace';
   const subject = request.next === null ? [request.old] : [...new Set([request.old, request.next])];
-  const kept = await interruptedRun(access.swarm, { action, subject }, ws.ports.now());
-  if (old === null && kept === null) {
+  const savedState = await interruptedRun(access.swarm, { action, subject }, ws.ports.now());
+  if (old === null && savedState === null) {
     const exists = request.next === null || members.some((one) => one.name === request.next);
     if (!exists || !(await isDone(access.swarm, { action, subject }, ws.ports.now())))
       requireAmong([request.old], members);
     return { action, subject, keeps: {}, steps: [], warnings: [], question: null };
   }
-  if (kept === null && request.next !== null && request.next !== request.old) requireWorkers(fleet, [request.next]);
-  const manages = kept === null ? fleet.managers.some(({ name }) => name === request.old) : kept['manages'] === true;
+  if (savedState === null && request.next !== null && request.next !== request.old)
+    requireWorkers(fleet, [request.next]);
+  const manages =
+    savedState === null ? fleet.managers.some(({ name }) => name === request.old) : savedState['manages'] === true;
   if (old !== null && request.next === null && !manages)
     throw new BeltError('usage', `${request.old} is a worker. Specify the machine that replaces it.`, {
       hint: cmd`belt ls`,
     });
-  const name = request.next ?? String(kept?.['next'] ?? (old === null ? '' : successorOf(fleet, old).name));
+  const name = request.next ?? String(savedState?.['next'] ?? (old === null ? '' : successorOf(fleet, old).name));
   const known = members.find((one) => one.name === name);
   const [machine] = known === undefined ? await requireMachines(ws, ws.cluster(open.store), [name]) : [];
   const next = known ?? { name, datacenter: machine?.datacenter ?? '', alive: true };
@@ -188,16 +197,17 @@ async function prepareReplacement(
     joins: known === undefined,
     drain: ({ list }) => void addDrain(list, drain),
   });
-  const settings = inheritedSettingsOf(context, request, kept);
+  const settings = inheritedSettingsOf(context, request, savedState);
   // A volume's pin stays with the disk that holds the volume.
-  const heritage = settings && name !== request.old ? { ...settings, labels: withoutPins(settings.labels) } : settings;
+  const inheritedSettings =
+    settings && name !== request.old ? { ...settings, labels: withoutPins(settings.labels) } : settings;
   return {
     action,
     subject,
-    keeps: { manages, next: name, managers: kept?.['managers'] ?? fleet.managers.length, ...heritage },
+    keeps: { manages, next: name, managers: savedState?.['managers'] ?? fleet.managers.length, ...inheritedSettings },
     steps,
     warnings: [...drain.warnings, ...surplusManagerWarnings(context, steps)],
-    heritage,
+    inheritedSettings,
     ...(name === request.old ? { actions: { bootstrap: ({ on }) => resetAndBootstrap(ws, context, on) } } : {}),
     question:
       name === request.old
@@ -207,7 +217,7 @@ async function prepareReplacement(
 }
 
 /** The SSH connection timeout for the check before a machine's swarm state is discarded, in ms. */
-const REACH_MS = 15_000;
+const CONNECT_TIMEOUT_MS = 15_000;
 
 /** Throws if the machine is unreachable over SSH, because it could not rejoin after removal. */
 async function requireReachable(
@@ -222,7 +232,8 @@ async function requireReachable(
       machine: name,
       hint: { commands: [cmd`belt swarm ${verb} ${name}`], verbatim: true },
     });
-  if (machine !== undefined) await (await access.connections.connect(machine, access.signal, REACH_MS)).close();
+  if (machine !== undefined)
+    await (await access.connections.connect(machine, access.signal, CONNECT_TIMEOUT_MS)).close();
 }
 
 /** Sets aside a removed node's Swarm state and bootstraps it, so that its engine starts despite any corruption. */
@@ -243,14 +254,14 @@ const InheritedSettingsSchema = v.object({
 
 /** Returns the old node's settings from before an interrupted run drained it or rejoined it without labels. */
 function inheritedSettingsOf(
-  { rows, loans }: NodeChangeContext,
+  { rows, pendingReverts }: NodeChangeContext,
   { old, next }: NodeReplacementRequest,
-  kept: unknown,
+  savedState: unknown,
 ): InheritedSettings | undefined {
-  const read = v.safeParse(InheritedSettingsSchema, kept);
+  const read = v.safeParse(InheritedSettingsSchema, savedState);
   const before = read.success ? read.output : undefined;
   const row = rows.find(({ name }) => name === old);
   if (row === undefined) return before;
   if (next === old && before !== undefined) return { ...before, labels: { ...before.labels, ...row.labels } };
-  return { labels: row.labels, availability: loans.availability.get(old)?.was ?? row.availability };
+  return { labels: row.labels, availability: pendingReverts.availability.get(old)?.was ?? row.availability };
 }

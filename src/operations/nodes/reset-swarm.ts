@@ -1,7 +1,7 @@
 /** Handles a swarm whose last manager was removed. Reports its remains, or discards them to form a new swarm. */
 import { cmd } from '../../errors.ts';
 import { compressNames } from '../../range/compress.ts';
-import { wipeLostSwarm, lostSwarmMachines, lostFor } from '../../swarm/nodes/reset.ts';
+import { wipeLostSwarm, lostSwarmMachines, isSwarmLost } from '../../swarm/nodes/reset.ts';
 import { lostSwarm } from '../../planning/swarm/survey.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
@@ -13,7 +13,7 @@ export async function planReset(
   isRequested: boolean,
 ): Promise<readonly string[] | null> {
   if (isRequested) return lostSwarmMachines(swarm);
-  if (await lostFor(swarm))
+  if (await isSwarmLost(swarm))
     throw lostSwarm(await swarm.census(), typed === undefined ? undefined : cmd`belt ${typed} --reset`);
   return null;
 }
@@ -24,7 +24,7 @@ export function confirmReset(ws: WorkspaceView): Promise<void> {
 }
 
 /** Discards the swarm state on the machines, and warns about unreachable ones. */
-export async function giveUp(ws: WorkspaceView, swarm: Swarm, machines: readonly string[]): Promise<void> {
+export async function discardLostSwarm(ws: WorkspaceView, swarm: Swarm, machines: readonly string[]): Promise<void> {
   const unreachable = await wipeLostSwarm(swarm, machines);
   if (unreachable.length > 0)
     ws.tell(

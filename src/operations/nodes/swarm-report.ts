@@ -56,7 +56,7 @@ export async function reportSwarm(ws: WorkspaceView, withEngines = true): Promis
       swarm.followManagers();
       const known = await swarm.cluster('cluster.status', {}).catch(async (error: unknown) => {
         const answers = await swarm.healths(Object.keys(cluster.state.machines));
-        throw outOfDate(ws, answers) ?? withoutStopped(answers, error);
+        throw expiredCertificatesError(ws, answers) ?? withStoppedManagerProblems(answers, error);
       });
       const [answers, bugs, services, unfinished, volumeBackups, backups, controller, isUncertain] = await Promise.all([
         swarm.healths(known.managers.map(({ name }) => name)),
@@ -105,20 +105,20 @@ export async function reportSwarm(ws: WorkspaceView, withEngines = true): Promis
  * Returns an error with one command that renews all expired certificates, or null if none has expired. Nodes that were
  * off for that long no longer trust each other.
  */
-function outOfDate(ws: WorkspaceView, answers: readonly Answer[]): BeltError | null {
+function expiredCertificatesError(ws: WorkspaceView, answers: readonly Answer[]): BeltError | null {
   const now = new Date(ws.ports.now()).toISOString();
-  const old = answers.flatMap(({ machine, health }) =>
+  const expired = answers.flatMap(({ machine, health }) =>
     health !== null && health.certificateExpires < now ? [machine] : [],
   );
-  if (old.length === 0) return null;
-  const range = compressNames(old);
+  if (expired.length === 0) return null;
+  const range = compressNames(expired);
   return new BeltError('certificate', `The certificates of ${range} expired while the machines were off`, {
     hint: cmd`belt certs renew ${range}`,
   });
 }
 
 /** If quorum is lost because reachable managers have stopped Raft, adds their reported problems to the error. */
-function withoutStopped(answers: readonly Answer[], error: unknown): unknown {
+function withStoppedManagerProblems(answers: readonly Answer[], error: unknown): unknown {
   const stopped = answers.filter(({ health }) => health?.raft?.state === 'stopped');
   if (!isBeltError(error, 'no_quorum') || stopped.length === 0) return error;
   return new BeltError('no_quorum', [error.message, ...problemsOf(stopped)].join('; '), {
@@ -148,13 +148,13 @@ export function problemsOf(answers: readonly Answer[]): string[] {
 /** The polling interval of {@link watchSwarm}, in ms. */
 const POLL_MS = 1_000;
 
-/** Reports each change since `seen`, including quorum loss, until aborted. */
+/** Reports each change since `initial`, including quorum loss, until aborted. */
 export async function watchSwarm(
   ws: WorkspaceView,
-  seen: SwarmReport,
+  initial: SwarmReport,
   onChange: (now: string) => void,
 ): Promise<never> {
-  for (let last = summarizeSwarm(seen); ; ) {
+  for (let last = summarizeSwarm(initial); ; ) {
     await sleep(POLL_MS, undefined, { signal: ws.signal });
     const now = await reportSwarm(ws, false).then(summarizeSwarm, (error: unknown) => failureIn(error).message);
     if (now !== last) onChange(now);
@@ -166,9 +166,9 @@ export async function watchSwarm(
 function summarizeSwarm({ status, services }: SwarmReport): string {
   const { leader, managers, workers, quorum, reachable } = status;
   const voters = managers.filter(({ voter }) => voter).length;
-  const away = managers.filter((one) => one.status === 'unreachable').map(({ name }) => name);
+  const unreachable = managers.filter((one) => one.status === 'unreachable').map(({ name }) => name);
   const names = services?.unhealthy.map(({ name }) => name) ?? [];
   const unhealthy = names.length === 0 ? '' : `; unhealthy services: ${names.join(', ')}`;
-  const lost = away.length === 0 ? '' : ` (unreachable: ${away.join(', ')})`;
+  const lost = unreachable.length === 0 ? '' : ` (unreachable: ${unreachable.join(', ')})`;
   return `leader ${leader ?? 'none'}; ${reachable} of ${voters} managers reachable${lost}, ${quorum} needed; ${workers.ready} of ${workers.total} workers ready${unhealthy}`;
 }

@@ -3,7 +3,7 @@ import type { Observation } from '../../planning/problems/notices.ts';
 import { type Problem, problemIn } from '../../planning/problems/problem.ts';
 import { describeService } from '../../planning/tasks/service-health.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
-import { beltLine } from '../../workspace/hints/command-line.ts';
+import { beltCommand } from '../../workspace/hints/command-line.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { GroupState } from '../groups/group-state.ts';
 import { reportSwarm, type SwarmReport } from '../nodes/swarm-report.ts';
@@ -28,7 +28,7 @@ export async function observeProblems(ws: WorkspaceView, swarm: Swarm): Promise<
       ...Object.entries(paused).map(([name, { why }]) => ({
         id: `group/${name}`,
         message: `Healing and updates of group ${name} are paused: ${why}`,
-        command: beltLine(['group', 'show', name]),
+        command: beltCommand(['group', 'show', name]),
       })),
       ...Object.entries((await readScaling(swarm)).problems).map(([id, message]) => ({
         id: `autoscale/${id}`,
@@ -58,7 +58,7 @@ function serviceProblems({ services, data }: SwarmReport): Problem[] {
       message: `Service ${describeService(service)}`,
       command:
         data.find((one) => one.services.includes(service.name))?.next ??
-        beltLine(['docker', 'service', 'ps', '--no-trunc', service.name]),
+        beltCommand(['docker', 'service', 'ps', '--no-trunc', service.name]),
     })),
   ];
 }

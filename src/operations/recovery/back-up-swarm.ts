@@ -11,7 +11,7 @@ import { hasQuorum, noSwarm, quorumError } from '../../planning/swarm/survey.ts'
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { readData, readReportedData } from '../../swarm/volumes/read-data.ts';
 import { type Backup, unpackBackup } from '../../swarm-agent/protocol/backup.ts';
-import { seal } from '../../swarm-agent/protocol/sealed-archive.ts';
+import { encrypt } from '../../swarm-agent/protocol/encrypted-archive.ts';
 import { itemsOf } from '../../planning/volumes/at-risk.ts';
 import type { IncludedVolumes } from '../../planning/volumes/backups.ts';
 import { type Excluded, excludedFrom } from '../../planning/volumes/excluded.ts';
@@ -28,7 +28,7 @@ import { copyDocker, type CopyOptions } from './copy-docker.ts';
 
 export interface BackupResult {
   /** The encrypted archive. */
-  readonly sealed: Uint8Array;
+  readonly encrypted: Uint8Array;
   readonly backup: FullBackup;
   /** The managers had a quorum, so no acknowledged change is missing. */
   readonly quorum: boolean;
@@ -63,9 +63,9 @@ export function backUpSwarm(
   if (cluster.exists && !existsSync(files.caKey)) return Promise.reject(missingCaKey(files));
   return withSwarm(ws, ws.cluster(), async (swarm) => {
     await sourceManager(swarm);
-    const all = await withOwnRecipient(files.backupKey, recipients);
+    const allRecipients = await withOwnRecipient(files.backupKey, recipients);
     // Volumes take longest, so they come first, and the cluster's state is as recent as possible.
-    const { volumes, volumeFailure } = await includeVolumes(ws, withVolumes, all);
+    const { volumes, volumeFailure } = await includeVolumes(ws, withVolumes, allRecipients);
     const {
       backup: core,
       quorum,
@@ -88,14 +88,14 @@ export function backUpSwarm(
       images,
       volumes,
     };
-    const sealed = await seal(await packArchive(backup, signerIn(files)), all);
+    const encrypted = await encrypt(await packArchive(backup, signerIn(files)), allRecipients);
     return {
-      sealed,
+      encrypted,
       backup,
       quorum,
       failure,
       volumeFailure,
-      warnings: all.length > 1 ? warnings : [...warnings, singleKeyWarning(files)],
+      warnings: allRecipients.length > 1 ? warnings : [...warnings, singleKeyWarning(files)],
     };
   });
 }
@@ -114,7 +114,7 @@ export async function captureSwarm(
   ws: Workspace,
   swarm: Swarm,
   options: Pick<CopyOptions, 'cold' | 'action'>,
-): Promise<Omit<BackupResult, 'sealed' | 'volumeFailure'>> {
+): Promise<Omit<BackupResult, 'encrypted' | 'volumeFailure'>> {
   void swarm.forgetSurvey();
   const [from, survey] = [await sourceManager(swarm), await swarm.survey()];
   const agents = await unpackBackup((await swarm.node(from, 'node.backup', {}, { timeoutMs: 30_000 })).backup);
@@ -185,9 +185,9 @@ async function listExcluded(
           workload,
           ws.signal,
         );
-  const hosts = [...data].map(([name, own]) => ({
+  const hosts = [...data].map(([name, hostData]) => ({
     name,
-    items: itemsOf({ name, dockerId: null, data: own }, workload).filter(
+    items: itemsOf({ name, dockerId: null, data: hostData }, workload).filter(
       (item) => !included?.volumes.some(({ volume, node }) => node === name && volume === item.name),
     ),
   }));

@@ -28,7 +28,7 @@ export function contentsLine({ agents, docker, images, volumes }: FullBackup): s
   const nodes = `${counted(agents.nodes.length, 'node')} with labels and certificates${stored}`;
   if (docker === null) return `${nodes}; no services, networks, configs or secrets`;
   const { machine, frozenMs, holds } = docker.facts;
-  const parts = Object.entries(holds ?? {}).map(([what, count]) => counted(count, what.slice(0, -1)));
+  const parts = Object.entries(holds ?? {}).map(([kind, count]) => counted(count, kind.slice(0, -1)));
   return `${nodes}; ${parts.join(', ')}, copied from ${machine} in ${frozenMs} ms`;
 }
 

@@ -10,7 +10,7 @@ import { clusterExists, clusterFiles } from '../../state/cluster.ts';
 import { isFolder } from '../../state/find-home.ts';
 import { readArchive, type FullBackup } from '../../swarm/recovery/backup-archive.ts';
 import { type Identities, readIdentities } from '../../swarm/recovery/backup-keys.ts';
-import { checkFolder } from '../../swarm-agent/protocol/sealed-archive.ts';
+import { checkFolder } from '../../swarm-agent/protocol/encrypted-archive.ts';
 import { readRoots } from '../../workspace/cluster-credentials.ts';
 import { agentCache } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
@@ -21,24 +21,24 @@ import { readBackupBytes } from './backup-input.ts';
 import { splitPem } from '../../certs/identity.ts';
 
 /** The path for a new backup: the named file, or else one in the cluster's folder. Throws `usage`. */
-export function newBackupFile(ws: WorkspaceView, named: string | undefined): string {
-  if (named !== undefined && /^(ls|list|rm|restore|status|create)$/.test(named))
+export function newBackupFile(ws: WorkspaceView, fileArg: string | undefined): string {
+  if (fileArg !== undefined && /^(ls|list|rm|restore|status|create)$/.test(fileArg))
     throw new BeltError(
       'usage',
-      `'${named}' is not a subcommand of belt swarm backup, and is not accepted as a file name`,
-      { hint: { commands: [cmd`ls ${ownFolder(ws)}`], verbatim: true } },
+      `'${fileArg}' is not a subcommand of belt swarm backup, and is not accepted as a file name`,
+      { hint: { commands: [cmd`ls ${backupsFolder(ws)}`], verbatim: true } },
     );
-  if (named !== undefined && /^(s3:\/\/|node:)/.test(named))
-    throw new BeltError('usage', `Only scheduled backups can be written to ${named}`, {
-      hint: { commands: [cmd`belt swarm backup --every 6h --to ${named}`], verbatim: true },
+  if (fileArg !== undefined && /^(s3:\/\/|node:)/.test(fileArg))
+    throw new BeltError('usage', `Only scheduled backups can be written to ${fileArg}`, {
+      hint: { commands: [cmd`belt swarm backup --every 6h --to ${fileArg}`], verbatim: true },
     });
   const stamp = `${new Date(ws.ports.now()).toISOString().replaceAll(/[:.]/g, '-')}.age`;
-  const given = named === undefined ? ownFolder(ws) : path.resolve(ws.ports.cwd, named);
-  const file = named === undefined || isFolder(given) ? path.join(given, stamp) : given;
+  const given = fileArg === undefined ? backupsFolder(ws) : path.resolve(ws.ports.cwd, fileArg);
+  const file = fileArg === undefined || isFolder(given) ? path.join(given, stamp) : given;
   if (existsSync(file)) throw new BeltError('usage', `${file} already exists`, { hint: 'Specify another file.' });
   // Check this before the backup is taken.
   const folder = path.dirname(file);
-  if (named !== undefined && !existsSync(folder))
+  if (fileArg !== undefined && !existsSync(folder))
     throw new BeltError('usage', `Directory ${folder} not found`, {
       hint: { commands: [cmd`mkdir -p ${folder}`], verbatim: true },
     });
@@ -47,7 +47,7 @@ export function newBackupFile(ws: WorkspaceView, named: string | undefined): str
 
 /** Writes a backup to a file of {@link newBackupFile}. */
 export async function writeBackup(ws: WorkspaceView, file: string, encrypted: Uint8Array): Promise<void> {
-  if (path.dirname(file) === ownFolder(ws)) mkdirSync(ownFolder(ws), { recursive: true, mode: 0o700 });
+  if (path.dirname(file) === backupsFolder(ws)) mkdirSync(backupsFolder(ws), { recursive: true, mode: 0o700 });
   await replaceFile(file, encrypted);
 }
 
@@ -67,16 +67,16 @@ export interface OpenBackup {
 }
 
 /** Opens the named backup, or the cluster's newest for `latest`. Throws `usage`, and as {@link readArchive} does. */
-export async function readBackup(ws: WorkspaceView, named: string, options: OpenOptions): Promise<OpenBackup> {
-  const isHere = clusterExists(ws.home, ws.clusterName);
-  if (!isHere && (options.identity === undefined || named === 'latest'))
+export async function readBackup(ws: WorkspaceView, fileArg: string, options: OpenOptions): Promise<OpenBackup> {
+  const hasLocalCluster = clusterExists(ws.home, ws.clusterName);
+  if (!hasLocalCluster && (options.identity === undefined || fileArg === 'latest'))
     throw new BeltError('usage', 'No cluster found here. Recreating it requires a backup file and its key.', {
       hint: {
         commands: [cmd`belt swarm restore --help`],
         text: 'Run belt swarm restore FILE --identity KEY_FILE --create.',
       },
     });
-  const newest = await find(ws, named);
+  const newest = await find(ws, fileArg);
   if (newest.older === undefined) return openFound(ws, newest, options);
   const damage: string[] = [];
   for (const found of [newest, ...newest.older.slice(0, OLDER_MAX)]) {
@@ -98,11 +98,11 @@ export async function readBackup(ws: WorkspaceView, named: string, options: Open
 const OLDER_MAX = 10;
 
 function localPath(ws: WorkspaceView, { file, scheduled }: FoundBackup): string {
-  return scheduled ? ownFolder(ws) : path.resolve(ws.ports.cwd, file);
+  return scheduled ? backupsFolder(ws) : path.resolve(ws.ports.cwd, file);
 }
 
 async function openFound(ws: WorkspaceView, found: FoundBackup, { identity, force }: OpenOptions): Promise<OpenBackup> {
-  const isHere = clusterExists(ws.home, ws.clusterName);
+  const hasLocalCluster = clusterExists(ws.home, ws.clusterName);
   const files = clusterFiles(ws.home, ws.clusterName);
   const { file: shown, scheduled, read: readBytes } = found;
   const bytes = await readBytes();
@@ -111,7 +111,7 @@ async function openFound(ws: WorkspaceView, found: FoundBackup, { identity, forc
   // An interrupted restore of this backup has already revoked its signer, along with all former managers.
   const isStarted = digest === cache.restored;
   const revoked = new Set(isStarted ? [] : [...cache.revoked, ...cache.revokedSigners]);
-  const roots = force ? null : isHere ? readRoots(files) : 'own';
+  const roots = force ? null : hasLocalCluster ? readRoots(files) : 'own';
   const identities = async (): Promise<Identities> => identitiesFor(ws, identity);
   const trust = { identities, roots, revoked, shutOut: isStarted ? {} : cache.shutOut, scheduled } as const;
   return { file: shown, backup: await readArchive(bytes, shown, trust), digest };
@@ -132,8 +132,8 @@ export function identitiesFor(ws: WorkspaceView, identity: string | undefined): 
 }
 
 /** Like {@link readBackup}, but also verifies Docker's Swarm state. */
-export async function verifyBackup(ws: WorkspaceView, named: string, options: OpenOptions): Promise<OpenBackup> {
-  const open = await readBackup(ws, named, options);
+export async function verifyBackup(ws: WorkspaceView, fileArg: string, options: OpenOptions): Promise<OpenBackup> {
+  const open = await readBackup(ws, fileArg, options);
   if (open.backup.docker !== null) await checkFolder(open.backup.docker.folder, open.file);
   const { folder, agents } = open.backup;
   if (
@@ -147,13 +147,13 @@ export async function verifyBackup(ws: WorkspaceView, named: string, options: Op
   return open;
 }
 
-const ownFolder = (ws: WorkspaceView): string => path.join(ws.cluster().files.folder, 'backups');
+const backupsFolder = (ws: WorkspaceView): string => path.join(ws.cluster().files.folder, 'backups');
 
-async function find(ws: WorkspaceView, named: string): Promise<FoundBackup> {
-  if (named === 'latest') return latestBackup(ws);
-  if (named === '-') return { file: 'stdin', scheduled: false, read: async () => readStdin() };
-  if (named.startsWith('s3://')) return storedBackup(ws, named);
-  const file = path.resolve(ws.ports.cwd, named);
+async function find(ws: WorkspaceView, fileArg: string): Promise<FoundBackup> {
+  if (fileArg === 'latest') return latestBackup(ws);
+  if (fileArg === '-') return { file: 'stdin', scheduled: false, read: async () => readStdin() };
+  if (fileArg.startsWith('s3://')) return storedBackup(ws, fileArg);
+  const file = path.resolve(ws.ports.cwd, fileArg);
   if (isFolder(file)) return newestIn(ws, file);
   return { file: path.relative(ws.ports.cwd, file) || file, scheduled: false, read: async () => readNamed(file) };
 }

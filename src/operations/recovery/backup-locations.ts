@@ -35,19 +35,22 @@ const nameIn = (file: string): string => NAME.exec(file)?.[1] ?? '';
 export async function latestBackup(ws: WorkspaceView): Promise<FoundBackup> {
   const { files } = ws.cluster();
   const found = inFolder(ws, path.join(files.folder, 'backups'));
-  for (const place of placesOf(files)) {
+  for (const location of placesOf(files)) {
     try {
-      const store = isStoreUrl(place.to) ? await filesAt(ws, place.to) : null;
+      const store = isStoreUrl(location.to) ? await filesAt(ws, location.to) : null;
       found.push(
-        ...(store === null ? await onNodes(ws, place) : await inStore(store.within(ws.cluster().tag.clusterId))),
+        ...(store === null ? await onNodes(ws, location) : await inStore(store.within(ws.cluster().tag.clusterId))),
       );
     } catch (error) {
       if (isBeltError(error, 'interrupted')) throw error;
-      ws.tell('old_backup', `Failed to list ${place.to}, which may have a newer backup: ${asBeltError(error).message}`);
+      ws.tell(
+        'old_backup',
+        `Failed to list ${location.to}, which may have a newer backup: ${asBeltError(error).message}`,
+      );
     }
   }
   const newest = newestOf(found);
-  if (newest === undefined) throw noBackup(path.join(files.folder, 'backups'));
+  if (newest === undefined) throw noBackupError(path.join(files.folder, 'backups'));
   return newest;
 }
 
@@ -87,14 +90,14 @@ export async function storedBackup(ws: WorkspaceView, url: string): Promise<Foun
       hint: `Specify one of ${folders.map((folder) => quoted(folder)).join(', ')}.`,
     });
   const name = names.toSorted().at(-1);
-  if (name === undefined) throw noBackup(url);
+  if (name === undefined) throw noBackupError(url);
   return storedFile(store, name);
 }
 
 /** The newest backup in a local directory. Throws `usage` if there is none. */
 export function newestIn(ws: WorkspaceView, folder: string): FoundBackup {
   const newest = newestOf(inFolder(ws, folder).filter(({ name }) => name !== ''));
-  if (newest === undefined) throw noBackup(folder);
+  if (newest === undefined) throw noBackupError(folder);
   return newest;
 }
 
@@ -103,13 +106,13 @@ function newestOf(found: readonly Candidate[]): FoundBackup | undefined {
   return newest && { ...newest, older: older.filter(({ name }) => name !== '') };
 }
 
-const noBackup = (place: string): BeltError =>
-  new BeltError('usage', `No backup found in ${place}`, {
+const noBackupError = (location: string): BeltError =>
+  new BeltError('usage', `No backup found in ${location}`, {
     hint: 'Specify a backup file. For the backups of belt backup, use belt backup restore.',
   });
 
 /** How long a manager may take to answer, ms. */
-const ANSWER_MS = 20_000;
+const RESPONSE_TIMEOUT_MS = 20_000;
 
 async function onNodes(ws: WorkspaceView, { nodes }: StoreLocation): Promise<Candidate[]> {
   const cluster = ws.cluster();
@@ -118,12 +121,12 @@ async function onNodes(ws: WorkspaceView, { nodes }: StoreLocation): Promise<Can
   let lastError: unknown = existing.length === 0 ? new BeltError('unreachable', 'its machines no longer exist') : null;
   await withSwarm(ws, cluster, async (swarm) => {
     for (const machine of existing) {
-      const options = { timeoutMs: ANSWER_MS };
-      const answer = await swarm.node(machine, 'node.backups', {}, options).catch((error: unknown) => {
+      const options = { timeoutMs: RESPONSE_TIMEOUT_MS };
+      const response = await swarm.node(machine, 'node.backups', {}, options).catch((error: unknown) => {
         lastError = error;
         return { backups: [] };
       });
-      for (const { name, bytes } of answer.backups)
+      for (const { name, bytes } of response.backups)
         lists.push({
           name,
           file: `${machine}:${name}.age`,
@@ -149,11 +152,11 @@ export async function readParts(
     throw new BeltError('failed', `${name}.age on ${machine} is too large (${bytes} bytes)`);
   const parts: Buffer[] = [];
   for (let offset = 0; offset < bytes; offset += PART_BYTES) {
-    const { part } = await swarm.node(machine, 'node.backups', { name, offset }, { timeoutMs: ANSWER_MS });
+    const { part } = await swarm.node(machine, 'node.backups', { name, offset }, { timeoutMs: RESPONSE_TIMEOUT_MS });
     const read = Buffer.from(part, 'base64');
-    const wanted = Math.min(PART_BYTES, bytes - offset);
-    if (read.length !== wanted)
-      throw new BeltError('failed', `${machine} sent ${read.length} bytes of ${name}.age instead of ${wanted}`, {
+    const expected = Math.min(PART_BYTES, bytes - offset);
+    if (read.length !== expected)
+      throw new BeltError('failed', `${machine} sent ${read.length} bytes of ${name}.age instead of ${expected}`, {
         machine,
         hint: 'Specify another backup file.',
       });

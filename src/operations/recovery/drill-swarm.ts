@@ -64,7 +64,7 @@ const WORKERS_MAX = 3;
 /** Short, because the path of a socket inside the folder has a length limit. */
 const PREFIX = 'belt-drill-';
 /** How long the copy's machines may take to stop, ms, also after Ctrl-C. */
-const END_MS = 30_000;
+const CLEANUP_TIMEOUT_MS = 30_000;
 
 /** Throws as a restore or rebuild does. The real cluster is not changed. */
 export async function drillSwarm(
@@ -76,7 +76,7 @@ export async function drillSwarm(
 
 /** Runs `action` in an isolated, temporary project, and then removes that with its machines. */
 export async function withSandbox<T>(ws: Workspace, action: (sandbox: Workspace) => Promise<T>): Promise<T> {
-  await clearKilled(ws);
+  await removeStaleSandboxes(ws);
   const folder = mkdtempSync(path.join(tmpdir(), PREFIX));
   takeLock(lockIn(folder), ws.command, ws.ports.now());
   try {
@@ -95,14 +95,14 @@ export function drillState(
 ): Promise<DrillResult> {
   const { agents, docker } = backup;
   const copy = localCopy(backup);
-  const own = { ...folder, config: 'driver: local\n', hostKeys: {} };
+  const sandboxFolder = { ...folder, config: 'driver: local\n', hostKeys: {} };
   return withSandbox(ws, async (sandbox) => {
-    let began = performance.now();
-    await clusterFromBackup(sandbox, { file, backup: { ...copy, folder: own } }, undefined);
+    let startedAt = performance.now();
+    await clusterFromBackup(sandbox, { file, backup: { ...copy, folder: sandboxFolder } }, undefined);
     await restoreBackup(sandbox, copy, ORIGINAL_LAYOUT);
-    const gone = lostWith(lose, copy);
-    if (lose !== 'all') began = await loseAndRecover(sandbox, lose, gone);
-    const rtoSeconds = Math.round((performance.now() - began) / 1000);
+    const gone = nodesLostIn(lose, copy);
+    if (lose !== 'all') startedAt = await loseAndRecover(sandbox, lose, gone);
+    const rtoSeconds = Math.round((performance.now() - startedAt) / 1000);
     const { nodes } = await withSwarm(sandbox, sandbox.cluster(), (swarm) => swarm.cluster('cluster.nodes', {}));
     const age = Math.round((ws.ports.now() - Date.parse(agents.takenAt)) / 1000);
     // The workers of a lost datacenter are not recreated, because their tasks have moved by then.
@@ -128,13 +128,16 @@ const lockIn = (folder: string): string => path.join(folder, 'lock');
 
 /** Stops the copy's machines, and deletes its folder and keys. */
 async function removeCopy({ ports, listener, command }: Workspace, folder: string): Promise<void> {
-  const sandbox = sandboxIn({ ports: { ...ports, signal: AbortSignal.timeout(END_MS) }, listener, command }, folder);
+  const sandbox = sandboxIn(
+    { ports: { ...ports, signal: AbortSignal.timeout(CLEANUP_TIMEOUT_MS) }, listener, command },
+    folder,
+  );
   await removeCluster(sandbox, { force: true, snapshots: 'keep', backups: 'remove' }).catch(() => null);
   rmSync(folder, { recursive: true, force: true });
 }
 
 /** Cleans up after drills that were killed. */
-async function clearKilled(ws: Workspace): Promise<void> {
+async function removeStaleSandboxes(ws: Workspace): Promise<void> {
   for (const name of readdirSync(tmpdir()).filter((one) => one.startsWith(PREFIX))) {
     const folder = path.join(tmpdir(), name);
     // A folder without a lock is new or empty.
@@ -153,7 +156,7 @@ async function clearKilled(ws: Workspace): Promise<void> {
 const ORIGINAL_LAYOUT = { managers: [], create: true } as const;
 
 /** The nodes whose machines are destroyed once the copy is running. */
-function lostWith(lose: DrillLoss, { agents: { nodes } }: FullBackup): string[] {
+function nodesLostIn(lose: DrillLoss, { agents: { nodes } }: FullBackup): string[] {
   const managers = nodes.filter(({ role }) => role === 'manager');
   if (lose !== 'datacenter') return lose === 'all' ? [] : managers.map(({ name }) => name);
   const [[worst] = []] = [...Map.groupBy(managers, ({ datacenter }) => datacenter)].toSorted(
@@ -175,8 +178,8 @@ async function loseAndRecover(sandbox: Workspace, lose: DrillLoss, gone: readonl
   const lostAt = performance.now();
   if (lose === 'managers') await restoreBackup(sandbox, backup, ORIGINAL_LAYOUT);
   else {
-    const left = rebuildFailure(await rebuildSwarm(sandbox, { ...ORIGINAL_LAYOUT, force: false }));
-    if (left !== null) throw left;
+    const rebuildError = rebuildFailure(await rebuildSwarm(sandbox, { ...ORIGINAL_LAYOUT, force: false }));
+    if (rebuildError !== null) throw rebuildError;
   }
   return lostAt;
 }
@@ -203,13 +206,18 @@ function sandboxIn(
   writeFileSync(path.join(folder, '.belt.yml'), '');
   const { BELT_CLUSTER: _cluster, BELT_DRIVER: _driver, ...env } = ports.env;
   const at = (name: string): string => path.join(folder, name);
-  const own = {
+  const sandboxEnv = {
     ...{ HOME: folder, XDG_STATE_HOME: at('s'), XDG_CONFIG_HOME: at('c') },
     ...{ BELT_LOCAL_HOME: at('m'), DOCKER_CONFIG: at('d') },
   };
   const quietListener = { ...listener, tell: () => undefined, ask: () => Promise.resolve(true) };
   const during: typeof listener.during = (task, action) => listener.during(task, action);
-  return new Workspace({ ...ports, cwd: folder, env: { ...env, ...own } }, { ...quietListener, during }, {}, command);
+  return new Workspace(
+    { ...ports, cwd: folder, env: { ...env, ...sandboxEnv } },
+    { ...quietListener, during },
+    {},
+    command,
+  );
 }
 
 function differences(expected: FullBackup['agents']['nodes'], nodes: readonly NodeRow[]): string[] {

@@ -54,8 +54,8 @@ export async function prepareRestore(
     const names = places.map(({ name }) => name);
     const backup = inheritAddresses(saved, names);
     const { agents, docker } = backup;
-    const making = recreation !== null;
-    const [first = '', ...others] = orderManagers({ docker, managers: inMesh(backup, places), making });
+    const isCreating = recreation !== null;
+    const [first = '', ...others] = orderManagers({ docker, managers: inMesh(backup, places), isCreating });
     const { machines, cluster } = store.state;
     const { answers, survey } = await ws.during('look', 'checking the machines', null, async () => {
       const early = await probing;
@@ -84,7 +84,7 @@ function inMesh({ agents: { mesh } }: FullBackup, managers: readonly Place[]): r
 const placeOf = (machine: Machine): Place => ({ name: machine.name, address: ownAddress(machine) });
 
 /** The backup's managers, with the addresses that they have or will get. */
-function placesOf({ agents }: FullBackup, { batches, there, skipped }: Recreation): Place[] {
+function placesOf({ agents }: FullBackup, { batches, existing, skipped }: Recreation): Place[] {
   const coming = batches.flatMap(({ machines }) => machines);
   const all = formerManagers(agents.nodes);
   const available = all.filter(({ name }) => !skipped.includes(name));
@@ -97,7 +97,7 @@ function placesOf({ agents }: FullBackup, { batches, there, skipped }: Recreatio
       },
     );
   return available.map(({ name }) => {
-    const machine = there.find((one) => one.name === name);
+    const machine = existing.find((one) => one.name === name);
     if (machine !== undefined) return placeOf(machine);
     return { name, address: coming.find((one) => one.name === name)?.privateIpv4 ?? null };
   });
@@ -106,7 +106,7 @@ function placesOf({ agents }: FullBackup, { batches, there, skipped }: Recreatio
 /** Workers that will be recreated, or that an interrupted run has recreated: newer than the backup, and not nodes. */
 function bareWorkers({ agents }: FullBackup, recreation: Recreation, { workers }: RestorePlan): string[] {
   const nodes = new Set(workers.map(({ name }) => name));
-  const young = recreation.there.filter(({ createdAt }) => Date.parse(createdAt ?? '') > Date.parse(agents.takenAt));
+  const young = recreation.existing.filter(({ createdAt }) => Date.parse(createdAt ?? '') > Date.parse(agents.takenAt));
   const names = new Set([...namesIn(recreation), ...young.map(({ name }) => name)]);
   return agents.nodes.flatMap(({ name, role }) =>
     role === 'worker' && names.has(name) && !nodes.has(name) ? [name] : [],

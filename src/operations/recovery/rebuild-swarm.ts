@@ -37,9 +37,9 @@ import {
 import { localBackups } from './backup-age.ts';
 
 /** How often, and how many times, to poll managers that have a quorum before they count as leaderless. */
-const POLL = { everyMs: 500, most: 6 } as const;
+const POLL = { everyMs: 500, maxAttempts: 6 } as const;
 /** How long a machine may take to answer, ms. */
-const ANSWER_MS = 2_000;
+const RESPONSE_TIMEOUT_MS = 2_000;
 
 export interface RebuildRequest {
   /** The manager to recover from. Default: the one with the newest state. */
@@ -106,7 +106,7 @@ async function rebuild(ws: Workspace, request: RebuildRequest): Promise<Rebuilt>
 /** The confirmation prompt, or an empty string if nothing can be lost. */
 function questionFor({ reform, survivor, survivors }: RebuildPlan, recreationText: string | null): string {
   const extra = recreationText === null ? [] : [recreationText];
-  if (!reform) return extra.map(capital).join('');
+  if (!reform) return extra.map(capitalize).join('');
   const lost = survivor.raft.members
     .map(({ name }) => name)
     .filter((name) => !survivors.some((one) => one.machine === name));
@@ -114,7 +114,7 @@ function questionFor({ reform, survivor, survivors }: RebuildPlan, recreationTex
   return [`Rebuild the swarm from ${survivor.machine} without ${without}`, ...extra].join(', and ');
 }
 
-const capital = (text: string): string => text.slice(0, 1).toUpperCase() + text.slice(1);
+const capitalize = (text: string): string => text.slice(0, 1).toUpperCase() + text.slice(1);
 
 /** The warnings of a rebuild, including those about managers that are still missing. */
 export function rebuildWarnings(rebuilt: Pick<Rebuilt, 'reformed' | 'missing' | 'absent' | 'warnings'>): string[] {
@@ -142,41 +142,41 @@ async function prepareRebuild(
 ): Promise<PlannedRebuild> {
   const machines = await requireMachines(ws, ws.cluster({ state }), managers);
   const names = Object.keys(state.machines).filter((name) => recreation?.gone.includes(name) !== true);
-  const { plan, survey, there } = await ws.during('look', 'checking the managers', null, async () => {
+  const { plan, survey, present } = await ws.during('look', 'checking the managers', null, async () => {
     // Read before any agent is asked, so that an answer cannot influence who is trusted.
     const { managers: remembered, epoch } = swarm.cache;
-    const answers = nameMembers(await swarm.healths(names, ANSWER_MS), remembered);
-    let seen = await swarm.census();
-    for (let polls = 0; isElecting(seen) && !force && polls < POLL.most; polls += 1) {
+    const answers = nameMembers(await swarm.healths(names, RESPONSE_TIMEOUT_MS), remembered);
+    let latestSurvey = await swarm.census();
+    for (let polls = 0; isElecting(latestSurvey) && !force && polls < POLL.maxAttempts; polls += 1) {
       await sleep(POLL.everyMs, undefined, { signal: ws.signal });
       swarm.forgetSurvey();
-      seen = await swarm.census();
+      latestSurvey = await swarm.census();
     }
     const isUntouched = swarm.cache.bootstrapped.length === 0 && Object.keys(state.hostKeys).length === 0;
-    if (seen.voters.length === 0 && isUntouched) throw noSwarm();
+    if (latestSurvey.voters.length === 0 && isUntouched) throw noSwarm();
     const known = new Set(remembered.map(({ id }) => id));
     const options = { from: from ?? null, force, replacements: managers, backup: newestBackup(ws) };
     // A machine that was recreated under the same name, or has left, is no longer that manager.
-    const bare = new Set(answers.flatMap(({ machine, health }) => (health?.role === 'machine' ? [machine] : [])));
-    const bootstrapped = new Set(names.filter((name) => !bare.has(name)));
+    const nonMembers = new Set(answers.flatMap(({ machine, health }) => (health?.role === 'machine' ? [machine] : [])));
+    const bootstrapped = new Set(names.filter((name) => !nonMembers.has(name)));
     return {
-      plan: planRebuild({ answers, survey: seen, machines: bootstrapped, known, epoch, ...options }),
-      survey: seen,
-      there: bootstrapped,
+      plan: planRebuild({ answers, survey: latestSurvey, machines: bootstrapped, known, epoch, ...options }),
+      survey: latestSurvey,
+      present: bootstrapped,
     };
   });
   const recorded = await recordedManagers(swarm, plan.survivor.machine);
   // Managers whose machines were destroyed would count as pending forever. A recreated machine without an agent is as
   // unreachable as a stopped manager, so the node id tells them apart.
   const gone = recorded
-    .filter(({ id, name }) => !there.has(name) || swarm.cache.isDestroyed(id))
+    .filter(({ id, name }) => !present.has(name) || swarm.cache.isDestroyed(id))
     .map(({ name }) => name);
   const absent = plan.absent.filter((name) => !gone.includes(name));
-  const whole = { ...plan, absent, gone: [...new Set([...plan.gone, ...gone])] };
-  const made = namesIn(recreation);
+  const fullPlan = { ...plan, absent, gone: [...new Set([...plan.gone, ...gone])] };
+  const recreated = namesIn(recreation);
   const chosen = (await chooseSuccessors(swarm, plan, machines, recorded)).map(({ name }) => name);
-  const heirs = [...chosen, ...replaced.filter((name) => !made.includes(name))];
-  return { plan: whole, steps: rebuildSteps(whole, { heirs, made }, survey) };
+  const successors = [...chosen, ...replaced.filter((name) => !recreated.includes(name))];
+  return { plan: fullPlan, steps: rebuildSteps(fullPlan, { heirs: successors, made: recreated }, survey) };
 }
 
 function reportSurvivors(ws: WorkspaceView, { survivors }: RebuildPlan): void {
@@ -195,15 +195,15 @@ async function chooseSuccessors(
   managers: readonly LostManager[],
 ): Promise<readonly Machine[]> {
   if (spares.length < 2) return spares;
-  const there = new Set(survivors.map(({ machine }) => machine));
-  const { lost: kept } = await readLostManagers(swarm);
-  const recorded = managers.map(placed);
-  const isSurvivor = ({ name }: { readonly name: string }): boolean => there.has(name);
-  const lost = [...recorded.filter((one) => !isSurvivor(one)), ...kept.map(placed)];
-  return selectSuccessors({ spares, managing: recorded.filter(isSurvivor), lost });
+  const survivorNames = new Set(survivors.map(({ machine }) => machine));
+  const { lost: storedLost } = await readLostManagers(swarm);
+  const recorded = managers.map(toPlacement);
+  const isSurvivor = ({ name }: { readonly name: string }): boolean => survivorNames.has(name);
+  const lost = [...recorded.filter((one) => !isSurvivor(one)), ...storedLost.map(toPlacement)];
+  return selectSuccessors({ spares, survivors: recorded.filter(isSurvivor), lost });
 }
 
-const placed = ({ name, datacenter }: LostManager) => ({ name, datacenter: datacenter ?? '' });
+const toPlacement = ({ name, datacenter }: LostManager) => ({ name, datacenter: datacenter ?? '' });
 
 /** The lost managers that are recreated, and join after the rebuild. */
 interface Replacements {
@@ -226,8 +226,8 @@ async function planReplacements(ws: Workspace, request: RebuildRequest): Promise
     });
   const { lost, gone, recorded } = await withSwarmAccess(ws, async (access, { store }) => {
     const { plan } = await prepareRebuild(ws, access, store, request, NO_REPLACEMENTS);
-    const { lost: kept } = await readLostManagers(access.swarm);
-    return { lost: kept, gone: plan.gone, recorded: await recordedManagers(access.swarm, plan.survivor.machine) };
+    const { lost: storedLost } = await readLostManagers(access.swarm);
+    return { lost: storedLost, gone: plan.gone, recorded: await recordedManagers(access.swarm, plan.survivor.machine) };
   });
   const names = new Set(recorded.map(({ name }) => name));
   const nodes = [...recorded, ...lost.filter(({ name }) => !names.has(name))];

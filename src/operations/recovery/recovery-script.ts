@@ -5,9 +5,9 @@ import { compressNames } from '../../range/compress.ts';
 import { formatTopology } from '../../planning/topology/parse.ts';
 import { fittingTopology } from '../../planning/topology/placement.ts';
 import { quoted } from '../../hint.ts';
-import { beltLine } from '../../workspace/hints/command-line.ts';
+import { beltCommand } from '../../workspace/hints/command-line.ts';
 
-export interface ScriptFacts {
+export interface RecoveryScriptInput {
   readonly backup: FullBackup;
   /** The directory or `s3://` prefix that will hold the newest backup. */
   readonly place: string;
@@ -22,21 +22,21 @@ export interface ScriptFacts {
 const commentText = (text: string): string => text.replaceAll(/[\u0000-\u001f\u007f]+/g, ' ');
 
 /** An `sh` script of belt commands that restores the cluster from its newest backup. It contains no secrets. */
-export function recoveryScript({ backup, place, key, storeFlags }: ScriptFacts): string {
+export function recoveryScript({ backup, place, key, storeFlags }: RecoveryScriptInput): string {
   const { clusterName, takenAt } = backup.agents;
   const { compare } = new Intl.Collator('en', { numeric: true });
   const nodes = backup.agents.nodes.toSorted((a, b) => compare(a.role + a.name, b.role + b.name));
   const cluster = commentText(clusterName);
   const drivers = [...new Set(nodes.flatMap(({ driver }) => driver ?? []))];
   const store = place.startsWith('s3://') ? ' (set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY)' : '';
-  const open = '"$backup" --identity "$key"';
-  const from = ['latest --from', open, ...(storeFlags ?? []).map((word) => quoted(word))].join(' ');
+  const backupArgs = '"$backup" --identity "$key"';
+  const from = ['latest --from', backupArgs, ...(storeFlags ?? []).map((word) => quoted(word))].join(' ');
   const [check, restore] =
     storeFlags === undefined
       ? [
-          `belt swarm backup verify ${open}`,
+          `belt swarm backup verify ${backupArgs}`,
           `# Then managers, workers, labels, services, networks, configs, secrets and the volumes that have a backup are restored.
-belt swarm restore ${open} --create --yes
+belt swarm restore ${backupArgs} --create --yes
 
 # Check the result. Scheduled backups stay off until you rerun belt swarm backup --every.`,
         ]
@@ -73,7 +73,7 @@ belt swarm nodes
 
 # If no backup is usable, these commands create the same nodes without their services:
 ${createCommands(clusterName, nodes)
-  .map((line) => `#   ${commentText(line)}`)
+  .map((command) => `#   ${commentText(command)}`)
   .join('\n')}
 `;
 }
@@ -112,5 +112,5 @@ function createCommands(cluster: string, nodes: readonly BackupNode[]): string[]
       const pairs = Object.entries(labels).map(([label, value]) => `${label}=${value}`);
       return pairs.length === 0 ? [] : [['swarm', 'label', name, ...pairs]];
     }),
-  ].map(beltLine);
+  ].map(beltCommand);
 }

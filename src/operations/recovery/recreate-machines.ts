@@ -7,7 +7,7 @@ import { isStillToCome } from '../../provision/create-plan.ts';
 import { resolveSize } from '../../provision/sizes.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { StepSight } from '../../swarm/recovery/rebuild.ts';
-import { type Batch, type Former, planRecreate } from '../../planning/recovery/recreate-plan.ts';
+import { type Batch, type FormerMachines, planRecreate } from '../../planning/recovery/recreate-plan.ts';
 import { awaitMachinesUp } from '../../workspace/booting-machines.ts';
 import { hasHooks, withHooks } from '../../workspace/hooks.ts';
 import { currentFleet } from '../../workspace/machines.ts';
@@ -33,7 +33,7 @@ export interface RecreateOptions {
 export interface Recreation {
   readonly batches: readonly Batch[];
   /** Machines that exist now. */
-  readonly there: readonly Machine[];
+  readonly existing: readonly Machine[];
   /** Names in the local state that no cloud lists any more. */
   readonly gone: readonly string[];
   /** Nodes that the recovery leaves out, because their provider is unavailable. */
@@ -41,16 +41,20 @@ export interface Recreation {
 }
 
 /** The nodes on unavailable providers. Warns if there are any. */
-function skippedNodes(ws: Workspace, { agents: { nodes } }: Former, down: readonly Down[]): string[] {
+function skippedNodes(ws: Workspace, { agents: { nodes } }: FormerMachines, down: readonly Down[]): string[] {
   const skipped = nodes.filter(({ driver, region }) => isDown(down, { driver: driver ?? '', region: region ?? '' }));
   if (skipped.length === 0) return [];
-  const [where, names] = [down.map(nameOfDown).join(', '), skipped.map(({ name }) => name)];
-  ws.tell('driver_silent', `Not recreating ${compressNames(names)}, because ${where} is unavailable`);
+  const [providers, names] = [down.map(nameOfDown).join(', '), skipped.map(({ name }) => name)];
+  ws.tell('driver_silent', `Not recreating ${compressNames(names)}, because ${providers} is unavailable`);
   return names;
 }
 
 /** Asks the clouds which machines are left. Throws `refused` for nodes that cannot be recreated. */
-export async function planRecreation(ws: Workspace, backup: Former, options: RecreateOptions): Promise<Recreation> {
+export async function planRecreation(
+  ws: Workspace,
+  backup: FormerMachines,
+  options: RecreateOptions,
+): Promise<Recreation> {
   // An interrupted run may have left machines booting, and the next batch depends on their addresses.
   await awaitMachinesUp(ws, Object.keys(ws.cluster().state.machines));
   const drivers = [...new Set(backup.agents.nodes.flatMap(({ driver }) => driver ?? []))];
@@ -67,13 +71,13 @@ export async function planRecreation(ws: Workspace, backup: Former, options: Rec
   );
   const batches = planRecreate({
     backup,
-    there: new Set([...existing.map(({ name }) => name), ...skipped]),
+    existing: new Set([...existing.map(({ name }) => name), ...skipped]),
     taken: new Set(existing.flatMap(({ privateIpv4 }) => privateIpv4 ?? [])),
     managers: typeof options.create === 'string' ? options.create : null,
     workers: options.workers ?? null,
     givesAddress: (driver) => addressDrivers.has(driver),
   });
-  return { batches, there: existing, gone, skipped };
+  return { batches, existing, gone, skipped };
 }
 
 /** Opens the firewalls. One unavailable provider of several only causes a warning, because it may be the disaster. */
@@ -122,8 +126,13 @@ export function startRecovery(
     const ordered: Machine[] = [];
     for (const batch of recreation?.batches ?? []) {
       const request = await createRequestFor(ws, batch);
-      const make = () => createMachinesLocked(ws, open, request, { wait, rollback: false });
-      const { machines: created, failure } = await withHooks(ws, { create: request.names }, make, (one) => one.failure);
+      const createBatch = () => createMachinesLocked(ws, open, request, { wait, rollback: false });
+      const { machines: created, failure } = await withHooks(
+        ws,
+        { create: request.names },
+        createBatch,
+        (one) => one.failure,
+      );
       if (failure !== null)
         throw new BeltError(failure.code, `Failed to recreate ${compressNames(request.names)}: ${failure.message}`, {
           cause: failure,
@@ -161,12 +170,12 @@ export function startRecovery(
 
 /** The create request for a batch. Throws driver errors, such as `driver_capacity` for an unknown size. */
 export async function createRequestFor(ws: WorkspaceView, batch: Batch): Promise<ResolvedRequest> {
-  const { driver: name, size: wanted, image, spot, machines } = batch;
+  const { driver: name, size: sizeName, image, spot, machines } = batch;
   const settings = await ws.settings();
   const driver = await ws.driver(name);
   const options = await ws.driverOptions(name, settings);
   const types = await driver.types(ws.signal);
-  const size = resolveSize(types, wanted, [...new Set(machines.map(({ region }) => region))]);
+  const size = resolveSize(types, sizeName, [...new Set(machines.map(({ region }) => region))]);
   const vcpus = types.find((type) => type.name === size.type)?.vcpus ?? null;
   // The image of a machine without a record is unknown, so use the configured one.
   const chosen = image ?? (await imageOf(ws, name, topInForce(settings, name, 'image') ?? null, machines));

@@ -114,7 +114,7 @@ async function openBackup(ws: Workspace, request: RestoreRequest): Promise<OpenB
 }
 
 /** What `belt backup restore` adds. It also restores the balancers, and reports what is missing. */
-export interface RestoreParts {
+export interface RestoreExtensions {
   /** Sentences for the prompt. */
   readonly notes: readonly string[];
   /** Runs after the confirmation, before the first change. */
@@ -134,19 +134,22 @@ export async function restoreBackup(
   target: RestoreTarget,
   digest?: string,
   volumes?: VolumeRestore,
-  parts?: RestoreParts,
+  extensions?: RestoreExtensions,
 ): Promise<Restored> {
   // The request for the lease waits for the lost managers too.
   const probing = probeEarly(ws);
   const restore = async (leased: Workspace): Promise<Restored> => {
     const plan = await prepareRestore(leased, backup, target, probing);
     const plannedAt = monotonicMs();
-    await confirm(leased, plan, [...volumeLines(volumes), ...(parts?.notes ?? excludedLines(backup, volumes?.copies))]);
+    await confirm(leased, plan, [
+      ...volumeLines(volumes),
+      ...(extensions?.notes ?? excludedLines(backup, volumes?.copies)),
+    ]);
     const [waitedMs, cluster] = [monotonicMs() - plannedAt, leased.cluster()];
     // Planning again refuses a manager that has returned, and accepts those of an interrupted restore.
     if (await withSwarm(leased, cluster, (swarm) => findsManagerAfter(waitedMs, swarm, cluster.state.machines)))
       await prepareRestore(leased, backup, target);
-    await parts?.begin();
+    await extensions?.begin();
     const cache = agentCache(leased.cluster().files);
     if (digest !== undefined) cache.beginRestore(digest);
     // Otherwise the new machines would count as bootstrapped, and fail their first join.
@@ -158,14 +161,14 @@ export async function restoreBackup(
           for (const name of gone) forget(state, name);
         }),
       );
-    const restored = await execute(leased, plan, volumes, parts);
+    const restored = await execute(leased, plan, volumes, extensions);
     const lockedOut = await checkSshAccess(
       leased,
       restored.manager,
       plan.workers.map(({ name }) => name),
     );
-    if (parts !== undefined) {
-      if (lockedOut !== null) parts.onLockedOut(lockedOut);
+    if (extensions !== undefined) {
+      if (lockedOut !== null) extensions.onLockedOut(lockedOut);
       return restored;
     }
     // This kind of backup never has the SSH key, so the restore does not promise access.
@@ -209,7 +212,7 @@ function execute(
   ws: Workspace,
   plan: PlannedRestore,
   volumes?: VolumeRestore,
-  parts?: RestoreParts,
+  extensions?: RestoreExtensions,
 ): Promise<Restored> {
   const { steps, backup, recreation, bare } = plan;
   return withSwarmAccess(ws, (access, open) =>
@@ -218,7 +221,7 @@ function execute(
       await using recovery = startRecovery(ws, { access, open, report, managers }, recreation);
       const { context } = recovery;
       const job = new RestoreWork(plan, backup, bare);
-      const own = job.actions(context);
+      const jobActions = job.actions(context);
       await using early = new EarlyTransfers((name, stop) =>
         volumeAccess({ ...access, signal: AbortSignal.any([access.signal, stop]) }).open(name),
       );
@@ -228,15 +231,15 @@ function execute(
           const joining = on.filter((name) => bare.includes(name));
           await openRecoveryPaths(ws, open.store, { managers: on.filter((name) => !joining.includes(name)), joining });
         },
-        ...own,
-        restore: async (step, miss) => {
+        ...jobActions,
+        restore: async (step, reportFailure) => {
           if (backup.docker !== null) {
-            early.sendLayers(plan.target.name, parts?.layers ?? layersOf(backup.images));
-            if (parts?.defersData !== true)
+            early.sendLayers(plan.target.name, extensions?.layers ?? layersOf(backup.images));
+            if (extensions?.defersData !== true)
               early.sendVolumes(volumes?.requiredOn([...managers, ...bare]) ?? [], progress);
             await volumes?.markEmpty(volumeAccess(access), plan.target.name);
           }
-          await own.restore?.(step, miss);
+          await jobActions.restore?.(step, reportFailure);
           await volumes?.stopServices(volumeAccess(access), Object.keys(open.store.state.machines), early);
         },
       };
@@ -245,7 +248,7 @@ function execute(
       const unstarted = await recovery.run(steps, actions, [plan.target.name, ...holders]);
       const prepareServices = async (): Promise<string[]> => {
         await early.layers;
-        await parts?.images(access.swarm);
+        await extensions?.images(access.swarm);
         const warnings = await restoreImages(ws, access.swarm, backup.images);
         await job.restoreSettings(context);
         return warnings;
@@ -253,7 +256,7 @@ function execute(
       const prepared = prepareServices();
       const ready = prepared.then(async (warnings) => ({ ...(await job.end(context)), warnings }));
       ready.catch(() => undefined);
-      if (parts?.defersData !== true)
+      if (extensions?.defersData !== true)
         await volumes?.restore(ws, volumeAccess(access), progress, { prepared, ready, early });
       const restored = await ready;
       await early.discardRest();

@@ -11,7 +11,7 @@ import { ownIdentities, recipientsOf } from '../../swarm/recovery/backup-keys.ts
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { BackupPlace, BackupSchedule } from '../../swarm-agent/protocol/backup-calls.ts';
 import type { BackupStatus } from '../../swarm-agent/protocol/backup-status.ts';
-import { seal } from '../../swarm-agent/protocol/sealed-archive.ts';
+import { encrypt } from '../../swarm-agent/protocol/encrypted-archive.ts';
 import { readRanges } from '../../workspace/ranges.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { ClusterView, Workspace, WorkspaceView } from '../../workspace/workspace.ts';
@@ -44,11 +44,11 @@ export interface Scheduled {
 }
 
 /** The timeout and polling interval for the first backup, ms. */
-const FIRST = { forMs: 180_000, everyMs: 1_000 } as const;
+const FIRST_BACKUP_POLL = { forMs: 180_000, everyMs: 1_000 } as const;
 
 /** Throws `usage`, `refused` if the managers are too old, and `failed` or `timeout` if the first backup fails. */
 export async function scheduleBackups(ws: Workspace, request: ScheduleRequest): Promise<Scheduled> {
-  const places = request.to.map((to) => placeOf(ws, to, request));
+  const places = request.to.map((to) => parseDestination(ws, to, request));
   const cluster = ws.cluster();
   const policy = policyFor(places, cluster.tag.clusterId);
   return withSwarm(ws, cluster, async (swarm) => {
@@ -57,8 +57,8 @@ export async function scheduleBackups(ws: Workspace, request: ScheduleRequest): 
       ws,
       stepOn('update', [ws.clusterName], `schedule backups to ${request.to.join(', ')}, keeping ${request.keep}`),
     );
-    const own = await recipientsOf(await ownIdentities(cluster.files.backupKey));
-    const recipients = [...new Set([...own, ...request.recipients])];
+    const clusterRecipients = await recipientsOf(await ownIdentities(cluster.files.backupKey));
+    const recipients = [...new Set([...clusterRecipients, ...request.recipients])];
     const { everyMs, keep, key } = request;
     await storeSwarmSchedule(ws, swarm, { everyMs, keep, places, recipients }, key);
     const status = await ws.during('backup', 'waiting for the first backup', null, () => firstBackup(ws, swarm));
@@ -111,8 +111,8 @@ export async function readSwarmSchedule(swarm: Swarm): Promise<SwarmSchedule | n
 }
 
 /** Gives the schedule the current CA, configuration, machines and volume destinations. Returns why it failed, or null. */
-export async function resealSchedule(ws: Workspace): Promise<string | null> {
-  const reseal = async (swarm: Swarm): Promise<void> => {
+export async function reencryptSchedule(ws: Workspace): Promise<string | null> {
+  const reencrypt = async (swarm: Swarm): Promise<void> => {
     // Without quorum it is unknown whether there is a schedule, and other checks report the outage.
     const status = await swarm.cluster('cluster.status', {}).catch((error: unknown) => failureIn(error) && null);
     if (status?.backup == null) return;
@@ -129,7 +129,7 @@ export async function resealSchedule(ws: Workspace): Promise<string | null> {
     await ENCRYPTED_INPUTS.update(swarm, () => digests);
   };
   if (!existsSync(ws.cluster().files.caKey)) return null;
-  return withSwarm(ws, ws.cluster(), reseal).then(
+  return withSwarm(ws, ws.cluster(), reencrypt).then(
     () => null,
     (error: unknown) =>
       `Scheduled cluster backups may have an outdated CA or configuration: ${failureIn(error).message}. Rerun belt swarm backup --every.`,
@@ -137,12 +137,12 @@ export async function resealSchedule(ws: Workspace): Promise<string | null> {
 }
 
 /** Removes the schedule, and keeps the existing backups. */
-export function endSchedule(ws: Workspace): Promise<void> {
+export function disableSchedule(ws: Workspace): Promise<void> {
   propose(ws, stepOn('update', [ws.clusterName], 'disable scheduled backups'));
   return withSwarm(ws, ws.cluster(), (swarm) => setSchedule(swarm, null, null));
 }
 
-function placeOf(ws: WorkspaceView, to: string, { endpoint, region }: ScheduleRequest): BackupPlace {
+function parseDestination(ws: WorkspaceView, to: string, { endpoint, region }: ScheduleRequest): BackupPlace {
   if (to.startsWith('s3://')) {
     parseStoreUrl(to);
     return { to, nodes: [], endpoint, region };
@@ -157,9 +157,9 @@ function placeOf(ws: WorkspaceView, to: string, { endpoint, region }: ScheduleRe
 async function requireManagers(swarm: Swarm, places: readonly BackupPlace[]): Promise<void> {
   const { nodes } = await swarm.cluster('cluster.nodes', {});
   const managers = new Set(nodes.flatMap(({ name, role }) => (role === 'manager' ? [name] : [])));
-  const wrong = places.flatMap((place) => place.nodes).find((name) => !managers.has(name));
-  if (wrong !== undefined)
-    throw new BeltError('usage', `${wrong} is not a manager. Only managers can store backups.`, {
+  const nonManager = places.flatMap((place) => place.nodes).find((name) => !managers.has(name));
+  if (nonManager !== undefined)
+    throw new BeltError('usage', `${nonManager} is not a manager. Only managers can store backups.`, {
       hint: cmd`belt swarm nodes`,
     });
 }
@@ -188,7 +188,7 @@ async function firstBackup(ws: Workspace, swarm: Swarm): Promise<BackupStatus> {
       hint: { commands: [cmd`belt swarm status`], text: 'The managers retry automatically.' },
     });
   };
-  const backup = await lookFor(poll, FIRST, ws.signal);
+  const backup = await lookFor(poll, FIRST_BACKUP_POLL, ws.signal);
   if (backup !== null) return backup;
   throw new BeltError('timeout', 'The schedule is set, but belt timed out waiting for the first backup', {
     hint: cmd`belt swarm status`,
@@ -211,8 +211,8 @@ async function operatorData(
       Object.entries(folder.hostKeys).filter(([name]) => kept.some((machine) => machine.name === name)),
     );
     const text = encodeContents({ docker: null, machines: kept, folder: { ...folder, hostKeys } });
-    const left = Buffer.from(await seal(gzipSync(text), recipients)).toString('base64');
-    if (left.length <= OPERATOR_DATA_MAX) return left;
+    const encrypted = Buffer.from(await encrypt(gzipSync(text), recipients)).toString('base64');
+    if (encrypted.length <= OPERATOR_DATA_MAX) return encrypted;
   }
   throw new BeltError('config', 'The configuration is too large for a scheduled backup', {
     hint: cmd`belt cluster config`,

@@ -62,6 +62,6 @@ export async function ansibleInventory(ws: Workspace): Promise<AnsibleInventory>
 
 /** Returns a script that prints the inventory, to be stored next to playbooks. */
 export function inventoryScript(ws: WorkspaceView): string {
-  const line = `exec belt --cluster ${quoteWord(ws.clusterName)} inventory "$@"`;
-  return `#!/bin/sh\ncd ${quoteWord(ws.ports.cwd)} && ${line}\n`;
+  const command = `exec belt --cluster ${quoteWord(ws.clusterName)} inventory "$@"`;
+  return `#!/bin/sh\ncd ${quoteWord(ws.ports.cwd)} && ${command}\n`;
 }

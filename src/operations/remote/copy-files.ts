@@ -7,7 +7,7 @@ import { pipeline } from 'node:stream/promises';
 import { runAll } from '../../concurrency/run-all.ts';
 import { BeltError, type Outcome, cmd } from '../../errors.ts';
 import { isFolder } from '../../state/find-home.ts';
-import { writing } from '../../files/atomic-file.ts';
+import { withErrorPath } from '../../files/atomic-file.ts';
 import { LEAD_IN, loginCommand, pastLeadIn, plainShell, quoteWord } from '../../quote.ts';
 import type { SshConnection } from '../../ssh/client.ts';
 import { requireMachines } from '../../workspace/machines.ts';
@@ -93,7 +93,7 @@ function localMode(file: string, shown: string): number {
 function uploadCommand(remote: string, size: number, mode: number): string {
   const target = quoteWord(remote);
   const temporary = quoteWord(temporaryPath(remote));
-  const refuse = (why: string): string => `{ echo '${why}' >&2; exit 1; }`;
+  const refuse = (reason: string): string => `{ echo '${reason}' >&2; exit 1; }`;
   return [
     'umask 077',
     ...(remote.startsWith('./') ? [`mkdir -p -- ${quoteWord(path.posix.dirname(remote))}`] : []),
@@ -121,8 +121,8 @@ async function upload(
   // Stop at the original size if the file grows. The range cannot be empty, so request one byte of an empty file.
   const stdin = createReadStream(local, { end: Math.max(size, 1) - 1 });
   stdin.unshift(LEAD_IN);
-  const line = plainShell(pastLeadIn(uploadCommand(remote, size, mode)));
-  const { code, stderr } = await connection.exec(line, { stdin, signal });
+  const command = plainShell(pastLeadIn(uploadCommand(remote, size, mode)));
+  const { code, stderr } = await connection.exec(command, { stdin, signal });
   if (code !== 0)
     throw new BeltError('remote_command', `${remote}: ${stderr.trim() || `exit ${code}`}`, {
       machine: connection.machine,
@@ -134,40 +134,40 @@ async function download(connection: SshConnection, remote: string, local: string
   const mode = await remoteMode(connection, remote, signal);
   const temporary = temporaryPath(local);
   // The login profile may print at startup or exit, and that output must not end up in the file.
-  const mark = randomBytes(12).toString('hex');
-  const stream = await connection.stream(`echo ${mark}; exec ${loginCommand(['cat', '--', remote])}`, { signal });
+  const marker = randomBytes(12).toString('hex');
+  const stream = await connection.stream(`echo ${marker}; exec ${loginCommand(['cat', '--', remote])}`, { signal });
   stream.stdin.end();
-  let complaint = '';
-  stream.stderr.on('data', (chunk: Buffer) => (complaint = (complaint + chunk.toString()).slice(0, 1000)));
+  let errorOutput = '';
+  stream.stderr.on('data', (chunk: Buffer) => (errorOutput = (errorOutput + chunk.toString()).slice(0, 1000)));
   try {
     const file = createWriteStream(temporary, { flags: 'wx', mode });
     // On a full disk or a missing directory, close the stream, or the remote command would block forever.
     file.once('error', () => stream.close());
-    await pipeline(stream.stdout, (bytes) => after(Buffer.from(`${mark}\n`), bytes), file);
+    await pipeline(stream.stdout, (bytes) => skipToMarker(Buffer.from(`${marker}\n`), bytes), file);
     const { code } = await stream.exit;
     if (code !== 0)
-      throw new BeltError('remote_command', `${remote}: ${complaint.trim() || `exit ${code}`}`, {
+      throw new BeltError('remote_command', `${remote}: ${errorOutput.trim() || `exit ${code}`}`, {
         machine: connection.machine,
       });
     renameSync(temporary, local);
   } catch (error) {
-    throw writing(local, error);
+    throw withErrorPath(local, error);
   } finally {
     rmSync(temporary, { force: true });
   }
 }
 
-async function* after(mark: Buffer, bytes: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+async function* skipToMarker(marker: Buffer, bytes: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
   let before: Buffer = Buffer.alloc(0);
   let isPast = false;
   for await (const chunk of bytes) {
     if (isPast) yield chunk;
     else {
       before = Buffer.concat([before, chunk]);
-      const at = before.indexOf(mark);
+      const at = before.indexOf(marker);
       isPast = at >= 0;
-      if (isPast) yield before.subarray(at + mark.length);
-      else before = before.subarray(-mark.length);
+      if (isPast) yield before.subarray(at + marker.length);
+      else before = before.subarray(-marker.length);
     }
   }
 }

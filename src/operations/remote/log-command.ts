@@ -16,7 +16,7 @@ const unitOf = (unit: string): string => UNITS[unit] ?? unit;
 const logFile = (unit: string): string => `"$BELT_ROOT/var/log/belt-${unit === 'agent' ? unit : 'controller'}.log"`;
 
 /** The command that prints a log from journald, or the agent's file on `local`. It prints a hint if there is none. */
-export function logLine(
+export function logCommand(
   query: LogQuery,
   { isFolder, sudo }: { readonly isFolder: boolean; readonly sudo: boolean },
 ): string {
@@ -27,17 +27,17 @@ export function logLine(
       ? ['has no agent yet', `belt bootstrap ${machine}`]
       : [`has no unit ${unit}`, `belt logs ${machine}`];
   const printError = `printf 'belt: %s\\nnext: %s\\n' ${quoteWord(`${machine} ${missing}`)} ${quoteWord(next)} >&2`;
-  return `${found} || { ${printError}; exit 1; }; ${isFolder ? fileLine(query) : journalLine(query, sudo)}`;
+  return `${found} || { ${printError}; exit 1; }; ${isFolder ? fileCommand(query) : journalCommand(query, sudo)}`;
 }
 
-function journalLine({ unit, lines, follow, sinceSeconds }: LogQuery, sudo: boolean): string {
-  const part = sinceSeconds === null ? `-n ${lines}` : `--since '${sinceSeconds} seconds ago'`;
-  const line = `journalctl --no-pager -o short-iso -u ${quoteWord(unitOf(unit))} ${part}${follow ? ' -f' : ''}`;
-  return `exec ${sudo ? 'sudo -n ' : ''}${line}`;
+function journalCommand({ unit, lines, follow, sinceSeconds }: LogQuery, sudo: boolean): string {
+  const rangeFlags = sinceSeconds === null ? `-n ${lines}` : `--since '${sinceSeconds} seconds ago'`;
+  const command = `journalctl --no-pager -o short-iso -u ${quoteWord(unitOf(unit))} ${rangeFlags}${follow ? ' -f' : ''}`;
+  return `exec ${sudo ? 'sudo -n ' : ''}${command}`;
 }
 
 /** Builds the command for a log file, whose lines start with a sortable timestamp. */
-function fileLine({ unit, lines, follow, sinceSeconds }: LogQuery): string {
+function fileCommand({ unit, lines, follow, sinceSeconds }: LogQuery): string {
   const tail = `tail -n ${sinceSeconds === null ? lines : '+1'}${follow ? ' -f' : ''} ${logFile(unit)}`;
   if (sinceSeconds === null) return `exec ${tail}`;
   const from = `$(date -u -d '${sinceSeconds} seconds ago' +%Y-%m-%dT%H:%M:%S)`;

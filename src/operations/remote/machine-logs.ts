@@ -9,10 +9,10 @@ import { outcomeError } from '../../machines/outcome-error.ts';
 import { plainShell } from '../../quote.ts';
 import { parseDuration } from '../../workspace/duration.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
-import { typedNumber } from '../../workspace/parse-number.ts';
+import { integerFlag } from '../../workspace/parse-number.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { OnOutput } from './run-on-machines.ts';
-import { logLine } from './log-command.ts';
+import { logCommand } from './log-command.ts';
 
 const LINES_MAX = 100_000;
 const AGENT_CONCURRENCY = 50;
@@ -28,12 +28,12 @@ export interface LogRequest {
 }
 
 /** Builds the shell command that reads each machine's log. Throws `usage`, or `failed` if a machine lacks the unit. */
-export function logLines(
+export function logCommandBuilder(
   ws: WorkspaceView,
   names: readonly string[],
   { unit, lines, follow, since }: LogRequest,
 ): (machine: MachineRecord) => string {
-  typedNumber(lines, 'lines', LINES_MAX, 50);
+  integerFlag(lines, 'lines', LINES_MAX, 50);
   if (!/^[A-Za-z0-9][A-Za-z0-9@:._-]{0,100}$/.test(unit))
     throw new BeltError('usage', `Invalid unit '${unit}'`, {
       hint: 'Use agent, engine or a systemd unit such as ssh.',
@@ -43,7 +43,7 @@ export function logLines(
     requireUnits(Object.values(ws.cluster().state.machines), names, unit);
   return (machine) =>
     plainShell(
-      logLine(
+      logCommand(
         { machine: machine.name, unit, lines, follow, sinceSeconds },
         { isFolder: machine.driver === 'local', sudo: becomesRoot(machine) },
       ),

@@ -14,24 +14,24 @@ export interface RemoteShell {
   run(): Promise<ExitStatus>;
 }
 
-/** Runs `words` remotely, or opens a login shell. `tty` adds a terminal. Throws `usage`, `unknown_machine`. */
+/** Runs `args` remotely, or opens a login shell. `tty` adds a terminal. Throws `usage`, `unknown_machine`. */
 export async function shellOn(
   ws: Workspace,
   name: string,
-  words: readonly string[],
+  args: readonly string[],
   streams: TerminalStreams,
   { tty = false } = {},
 ): Promise<RemoteShell> {
-  const hint = verbatim(cmd`belt exec ${name} -- ${words.length === 0 ? ['uptime'] : words}`);
+  const hint = verbatim(cmd`belt exec ${name} -- ${args.length === 0 ? ['uptime'] : args}`);
   const machine = await requireMachine(ws, name, 'ssh connects to only one', { hint });
   const cluster = ws.cluster();
-  if (words[0]?.startsWith('-') === true) {
+  if (args[0]?.startsWith('-') === true) {
     const file = path.join(cluster.files.folder, 'ssh_config');
     throw new BeltError(
       'usage',
-      `belt ssh does not accept the ssh option ${words[0]}. Use ssh with belt's SSH configuration.`,
+      `belt ssh does not accept the ssh option ${args[0]}. Use ssh with belt's SSH configuration.`,
       {
-        hint: cmd`belt ssh-config > /dev/null && ssh -F ${file} ${name} ${words}`,
+        hint: cmd`belt ssh-config > /dev/null && ssh -F ${file} ${name} ${args}`,
       },
     );
   }
@@ -40,13 +40,13 @@ export async function shellOn(
     run: async () => {
       await using connection = await access.connect(machine, ws.signal);
       await access.pinNewKeys();
-      const line = words.length === 0 ? null : words.join(' ');
+      const command = args.length === 0 ? null : args.join(' ');
       // The host's prompt may show a different name than belt uses, or none.
-      if (line === null)
+      if (command === null)
         ws.tell('shell_opens', `${name}: ${machine.publicIpv4 ?? machine.privateIpv4}, ${machine.datacenter}`);
       // Like ssh(1), allocate no terminal if stdin is a file or a pipe, because the session would never end.
-      const pty = (tty || line === null) && streams.stdin.isTTY === true;
-      return await runOnTerminal(connection, line, streams, { pty, term: ws.ports.env['TERM'], signal: ws.signal });
+      const pty = (tty || command === null) && streams.stdin.isTTY === true;
+      return await runOnTerminal(connection, command, streams, { pty, term: ws.ports.env['TERM'], signal: ws.signal });
     },
   };
 }

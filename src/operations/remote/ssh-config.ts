@@ -21,7 +21,7 @@ export const hostAlias = (cluster: string, machine: string): string => `${machin
 const quoted = (text: string): string => `"${text.replaceAll('%', '%%').replaceAll(/\\(?=[\\"'])|"/g, '\\$&')}"`;
 
 /** Writes the file to the folder, or to the user's cache if the folder is not writable. Returns its path. */
-function keep(folder: string, clusterId: string, name: string, text: string): string {
+function writeOrCache(folder: string, clusterId: string, name: string, text: string): string {
   const file = path.join(folder, name);
   try {
     if (!existsSync(file) || readFileSync(file, 'utf8') !== text) replaceFileSync(file, text);
@@ -30,7 +30,7 @@ function keep(folder: string, clusterId: string, name: string, text: string): st
     const cache = path.join(cacheFolder(), 'ssh', clusterId);
     if (!isUnwritable(error) || folder === cache) throw error;
     mkdirSync(cache, { recursive: true, mode: 0o700 });
-    return keep(cache, clusterId, name, text);
+    return writeOrCache(cache, clusterId, name, text);
   }
 }
 
@@ -64,7 +64,7 @@ function hostLines({ machine, address, cluster, keyFile, knownHosts, isPinned, j
   ];
 }
 
-function knownLines({ name: cluster, state }: ClusterView): string {
+function knownHostsText({ name: cluster, state }: ClusterView): string {
   const lines = Object.entries(state.hostKeys).flatMap(([name, { keys }]) =>
     keys.map((key) => `${hostAlias(cluster, name)} ${key}\n`),
   );
@@ -99,8 +99,10 @@ export async function sshConfig(ws: Workspace, names: readonly string[] | null):
   requireCluster(ws);
   const jump = state.machines[proxy] === undefined ? proxy : hostAlias(cluster.name, proxy);
   const put = (name: string, content: string): string =>
-    machines.length === 0 ? path.join(files.folder, name) : keep(files.folder, cluster.tag.clusterId, name, content);
-  const knownHosts = put('known_hosts', knownLines(cluster));
+    machines.length === 0
+      ? path.join(files.folder, name)
+      : writeOrCache(files.folder, cluster.tag.clusterId, name, content);
+  const knownHosts = put('known_hosts', knownHostsText(cluster));
   const blocks = machines.map((machine) =>
     hostLines({
       machine,
@@ -109,7 +111,7 @@ export async function sshConfig(ws: Workspace, names: readonly string[] | null):
       keyFile: files.sshKey,
       knownHosts,
       isPinned: state.hostKeys[machine.name] !== undefined,
-      jump: route?.leadsTo(machine) === true ? jump : null,
+      jump: route?.appliesTo(machine) === true ? jump : null,
     }).join('\n'),
   );
   const text = `${blocks.join('\n\n')}\n`;

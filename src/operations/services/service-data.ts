@@ -1,7 +1,7 @@
 /** The data rules for commands that start a task of a deployed service. */
 import { BeltError, cmd } from '../../errors.ts';
 import type { LiveService } from '../../planning/stacks/live.ts';
-import { meets } from '../../planning/tasks/place.ts';
+import { satisfiesConstraint } from '../../planning/tasks/place.ts';
 import { isPin } from '../../planning/volumes/pin-label.ts';
 import { describeStopped, stoppedIn } from '../../planning/volumes/stopped.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
@@ -16,7 +16,9 @@ export async function unpinnedData(swarm: Swarm, live: LiveService): Promise<str
     });
   const { mounts, constraints, disposable } = toService(live);
   if (mounts.length === 0 || disposable) return [];
-  const nodes = (await readDockerNodes(swarm)).filter((node) => constraints.every((one) => meets(node, one)));
+  const nodes = (await readDockerNodes(swarm)).filter((node) =>
+    constraints.every((one) => satisfiesConstraint(node, one)),
+  );
   if (nodes.length === 0 && constraints.some(isPin))
     throw new BeltError('refused', `No node has the data of service ${live.Spec.Name}`, { hint: cmd`belt volume ls` });
   return nodes.length === 1 ? [] : mounts.map(({ source }) => source);

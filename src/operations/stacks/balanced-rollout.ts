@@ -17,7 +17,7 @@ import {
   withOwnUpdateConfig,
 } from '../../planning/stacks/rollout.ts';
 import { type StackObservation, taskTemplateOf } from '../../planning/stacks/verdict.ts';
-import { meets } from '../../planning/tasks/place.ts';
+import { satisfiesConstraint } from '../../planning/tasks/place.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { updateService } from '../../swarm/services/service-update.ts';
 import { diagnose } from '../../swarm/stacks/diagnose.ts';
@@ -91,7 +91,7 @@ export async function planRollouts(
       : `belt cannot reach it (${found.message})`;
     const isAlone = Array.isArray(found) && found.some((one) => own.includes(one.name) && serving(one).length === 1);
     const isEvicted = hosts.some((node) =>
-      wanted.TaskTemplate.Placement?.Constraints?.some((one) => !meets(node, one)),
+      wanted.TaskTemplate.Placement?.Constraints?.some((one) => !satisfiesConstraint(node, one)),
     );
     const why =
       obstacle ?? (isAlone ? 'it has only one healthy member' : isEvicted ? 'the service leaves some members' : null);

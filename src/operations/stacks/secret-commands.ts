@@ -9,11 +9,11 @@ import { addAbortSignal } from 'node:stream';
 import { within } from '../../concurrency/clock.ts';
 import { claimHash, type FileClaim } from '../../config/consent.ts';
 import { BeltError, cmd } from '../../errors.ts';
-import { thisUser, ownershipProblem } from '../../files/own-folder.ts';
+import { currentUser, ownershipProblem } from '../../files/own-folder.ts';
 import { formatCommand } from '../../hint.ts';
 import { unescaped } from '../../planning/stacks/compose.ts';
 import { CONTENT_BYTES_MAX } from '../../planning/stacks/convert.ts';
-import { needYes } from '../../workspace/consent.ts';
+import { requireApproval } from '../../workspace/consent.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { LoadedProject } from './read-compose.ts';
 
@@ -44,7 +44,7 @@ function programsIn([program = '', ...args]: readonly string[], folder: string):
   return [...new Set([program, ...scripts])].flatMap((word) => {
     const file = path.resolve(folder, word);
     if (!file.startsWith(folder + path.sep) || !isProgram(file)) return [];
-    const user = thisUser();
+    const user = currentUser();
     const why = user === null ? null : ownershipProblem(file, user);
     if (why !== null)
       throw new BeltError('refused', `Refusing to run a program that other users can modify: ${why}`, {
@@ -92,7 +92,7 @@ export async function runSecretCommands(ws: WorkspaceView, loaded: LoadedProject
   const flags = Object.entries({ 'compose-file': files, 'env-file': envFiles, profile: profiles }).flatMap(
     ([flag, values]) => values.map((value) => `--${flag}=${value}`),
   );
-  await needYes(
+  await requireApproval(
     ws,
     commands.map(({ claim }) => claim),
     formatCommand(['belt', 'stack', 'config', '--trust', ...flags, ...(name ? [name] : [])]),

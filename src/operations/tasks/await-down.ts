@@ -13,10 +13,10 @@ export async function awaitDown(ws: WorkspaceView, names: readonly string[]): Pr
   await withSwarm(ws, ws.cluster(), async (swarm) => {
     if ((await swarm.survey()).leader === null) return;
     const isNoticed = async (): Promise<true | null> => {
-      const { rows, work } = await readClusterWorkload(swarm);
+      const { rows, workload } = await readClusterWorkload(swarm);
       const stopped = new Set(rows.filter(({ name }) => names.includes(name)).map(({ dockerId }) => dockerId));
-      const ready = new Set(work?.nodes.filter((node) => node.ready && stopped.has(node.id)).map(({ id }) => id));
-      return work?.tasks.some(({ node, state }) => state === 'running' && ready.has(node ?? '')) ? null : true;
+      const ready = new Set(workload?.nodes.filter((node) => node.ready && stopped.has(node.id)).map(({ id }) => id));
+      return workload?.tasks.some(({ node, state }) => state === 'running' && ready.has(node ?? '')) ? null : true;
     };
     await ws.during('look', 'Waiting for Docker to mark the nodes as down', null, () =>
       lookFor(isNoticed, WAIT, ws.signal),

@@ -8,10 +8,10 @@ import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { inspectMachines } from '../volumes/inspect.ts';
 
 /** Returns the action that drains the managers of a step, and reports those that ran tasks. */
-export function keepManagersIdle(ws: WorkspaceView, swarm: Swarm): Action {
+export function drainManagersAction(ws: WorkspaceView, swarm: Swarm): Action {
   return async ({ on }) => {
-    const { hosts, work } = await inspectMachines(ws, on);
-    const stateful = hosts.filter((host) => statefulTasks(host, work).length > 0).map(({ name }) => name);
+    const { hosts, workload } = await inspectMachines(ws, on);
+    const stateful = hosts.filter((host) => statefulTasks(host, workload).length > 0).map(({ name }) => name);
     if (stateful.length > 0)
       ws.tell('work_moves', `Not draining ${compressNames(stateful)}: services would restart without their data.`);
     const drained = await drainManagers(

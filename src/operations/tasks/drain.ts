@@ -30,7 +30,7 @@ import { endDryRun, stepOn } from '../../workspace/propose.ts';
 /** How long `activate` waits for a load balancer's health check before it warns, ms. EC2 starts checking after 3 min. */
 const HEALTHY_MS = 330_000;
 
-export interface Moved {
+export interface AvailabilityChange {
   readonly name: string;
   /** False if the node already had this availability. */
   readonly changed: boolean;
@@ -66,7 +66,7 @@ export function drain(
     surge = false,
     moveVolumes = false,
   }: Pick<DrainOptions, 'timeoutMs' | 'surge'> & { readonly moveVolumes?: boolean } = { timeoutMs: DRAIN_MS },
-): Promise<Moved[]> {
+): Promise<AvailabilityChange[]> {
   return withLeasedSwarm(ws, async (ctx, swarm) => {
     await revertAbandonedSurges(swarm, names, ctx.ports.now());
     if (moveVolumes) await requireNodes(swarm, names).then(() => evacuateNodes(ctx, names, timeoutMs));
@@ -113,21 +113,21 @@ export async function runDrain(
   }
 }
 
-function dataWarnings(ws: WorkspaceView, { hosts, work }: Inspection, moves: readonly Evacuee[] = []): string[] {
+function dataWarnings(ws: WorkspaceView, { hosts, workload }: Inspection, moves: readonly Evacuee[] = []): string[] {
   return moveWarnings(
     hosts.map((host) => withoutMoved(host, moves)),
-    work,
+    workload,
     !ws.choice.allowDataLoss,
   );
 }
 
-export function activate(ws: Workspace, names: readonly string[]): Promise<Moved[]> {
+export function activate(ws: Workspace, names: readonly string[]): Promise<AvailabilityChange[]> {
   return withLeasedSwarm(ws, async (leased, swarm) => {
     await requireNodes(swarm, names);
     endDryRun(ws, stepOn('activate', names, 'accept tasks again, and start the services that wait for these nodes'));
     await revertAbandonedSurges(swarm, names, leased.ports.now());
-    const give = () => setAvailability(swarm, names, 'active', leased.signal);
-    const changed = await withJournalEntry(swarm, { action: 'activate', subject: names, keeps: {} }, give);
+    const setActive = () => setAvailability(swarm, names, 'active', leased.signal);
+    const changed = await withJournalEntry(swarm, { action: 'activate', subject: names, keeps: {} }, setActive);
     await releaseHoldsOn(leased, names);
     const waits = { timeoutMs: HEALTHY_MS, force: true, progress: () => undefined };
     await (await BalancerMaintenance.open({ ws: leased, swarm }, waits)).restore(names);

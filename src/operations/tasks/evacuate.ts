@@ -1,14 +1,14 @@
 /** Moves or reports the tasks on machines that are about to be removed. */
 import { compressNames } from '../../range/compress.ts';
 import type { NodeRow } from '../../swarm/client/nodes.ts';
-import { strayContainers, strayWarnings } from '../../swarm/tasks/stray-containers.ts';
+import { standaloneContainers, standaloneWarnings } from '../../swarm/tasks/standalone-containers.ts';
 import { moveWarnings } from '../../planning/volumes/guard.ts';
 import { lossesOn } from '../../planning/tasks/drain.ts';
 import type { Workload } from '../../planning/tasks/workload.ts';
 import type { Around } from '../../planning/swarm/leave-steps.ts';
 import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
-import { hostsToClear } from '../nodes/clear-hosts.ts';
+import { hostsToClear } from '../nodes/uninstall-hosts.ts';
 import { drain } from './drain.ts';
 import { type Inspection, inspectMachines } from '../volumes/inspect.ts';
 import { holdServices } from '../volumes/restart-holds.ts';
@@ -25,13 +25,13 @@ export interface EvacuationOptions {
 }
 
 /**
- * With `moves`, drains the nodes first and rejects as {@link drain} does. Otherwise warns about the tasks that will
+ * With `shouldDrain`, drains the nodes first and rejects as {@link drain} does. Otherwise warns about the tasks that will
  * stop, and ignores an unreachable swarm, because stopping machines may be part of repairing it.
  */
-export async function drainOrWarn(ctx: Workspace, names: readonly string[], moves: boolean): Promise<void> {
+export async function drainOrWarn(ctx: Workspace, names: readonly string[], shouldDrain: boolean): Promise<void> {
   const cluster = ctx.cluster();
   if (!cluster.exists || agentCache(cluster.files).managers.length === 0) return;
-  if (moves) {
+  if (shouldDrain) {
     const known = await nodesAmong(ctx, names);
     if (known.length === 0) return;
     await drain(ctx, known);
@@ -56,12 +56,12 @@ async function nodesAmong(ws: WorkspaceView, names: readonly string[]): Promise<
 export async function stepsAround(
   ws: WorkspaceView,
   names: readonly string[],
-  { drain: moves, keep = false }: Pick<EvacuationOptions, 'drain' | 'keep'>,
+  { drain: shouldDrain, keep = false }: Pick<EvacuationOptions, 'drain' | 'keep'>,
 ): Promise<Around> {
   const cluster = ws.cluster();
   const isSwarm = cluster.exists && agentCache(cluster.files).managers.length > 0;
   return {
-    drained: moves && isSwarm ? await nodesAmong(ws, names) : [],
+    drained: shouldDrain && isSwarm ? await nodesAmong(ws, names) : [],
     cleared: keep || !cluster.exists ? [] : await hostsToClear(ws, names),
   };
 }
@@ -69,24 +69,24 @@ export async function stepsAround(
 /** Warns about the tasks on the inspected machines, and with `containers` about their standalone containers. */
 export async function warnAboutStoppedTasks(
   ws: WorkspaceView,
-  { rows, work, hosts }: Inspection,
+  { rows, workload, hosts }: Inspection,
   { containers }: { readonly containers: boolean },
 ): Promise<void> {
-  if (work === null) return;
+  if (workload === null) return;
   const tasks = tasksOn(
     hosts.map(({ name }) => name),
     rows,
-    work,
+    workload,
   );
   if (tasks !== null) ws.tell('work_ends', tasks);
-  const answering = hosts.filter(({ data }) => containers && data.source === 'live').map(({ name }) => name);
-  const strays = await withSwarm(ws, ws.cluster(), (swarm) => strayContainers(swarm, answering, ws.signal));
-  for (const warning of strayWarnings(strays)) ws.tell('work_ends', warning);
+  const reachable = hosts.filter(({ data }) => containers && data.source === 'live').map(({ name }) => name);
+  const strays = await withSwarm(ws, ws.cluster(), (swarm) => standaloneContainers(swarm, reachable, ws.signal));
+  for (const warning of standaloneWarnings(strays)) ws.tell('work_ends', warning);
 }
 
 /** Warns about each service that has data on the inspected machines. */
-export function warnAboutMovedData(ws: WorkspaceView, { hosts, work }: Inspection): void {
-  for (const warning of moveWarnings(hosts, work, !ws.choice.allowDataLoss)) ws.tell('work_moves', warning);
+export function warnAboutMovedData(ws: WorkspaceView, { hosts, workload }: Inspection): void {
+  for (const warning of moveWarnings(hosts, workload, !ws.choice.allowDataLoss)) ws.tell('work_moves', warning);
 }
 
 function tasksOn(names: readonly string[], rows: readonly NodeRow[], work: Workload): string | null {

@@ -7,7 +7,7 @@ import { withSwarm } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 
-export interface Spread {
+export interface RebalanceResult {
   readonly service: string;
   /** The highest and lowest number of tasks per node before rebalancing. */
   readonly most: number;
@@ -16,18 +16,28 @@ export interface Spread {
   readonly why: string | null;
 }
 
-export interface SpreadChoice {
+export interface RebalanceOptions {
   readonly dryRun: boolean;
   /** The time limit for each service, ms. */
   readonly timeoutMs: number;
 }
 
 /** Rebalances one service at a time, and stops at the first failure. Throws `usage` for an unknown service. */
-export function rebalance(ws: Workspace, names: readonly string[], choice: SpreadChoice): Promise<Spread[]> {
-  return choice.dryRun ? spread(ws, names, choice) : withLease(ws, (leased) => spread(leased, names, choice));
+export function rebalance(
+  ws: Workspace,
+  names: readonly string[],
+  options: RebalanceOptions,
+): Promise<RebalanceResult[]> {
+  return options.dryRun
+    ? rebalanceSkewed(ws, names, options)
+    : withLease(ws, (leased) => rebalanceSkewed(leased, names, options));
 }
 
-function spread(ws: WorkspaceView, names: readonly string[], { dryRun, timeoutMs }: SpreadChoice): Promise<Spread[]> {
+function rebalanceSkewed(
+  ws: WorkspaceView,
+  names: readonly string[],
+  { dryRun, timeoutMs }: RebalanceOptions,
+): Promise<RebalanceResult[]> {
   return withSwarm(ws, ws.cluster(), async (swarm) => {
     const { nodes } = await swarm.cluster('cluster.nodes', {});
     if (nodes.every(({ dockerId }) => dockerId === null))

@@ -12,9 +12,9 @@ export interface EngineChange {
   readonly package: string;
   readonly version: string;
   /** Whether this is a downgrade. */
-  readonly isOlder: boolean;
+  readonly isDowngrade: boolean;
   /** Packages from another source that it replaces. */
-  readonly goes: readonly string[];
+  readonly replaces: readonly string[];
 }
 
 /** How many machines are handled concurrently. */
@@ -39,19 +39,19 @@ export async function engineChanges(
   for (const outcome of offers) {
     if (!outcome.ok) throw outcome.error;
     const { name, value: offer } = outcome;
-    if (offer.package !== null && offer.installed === '') throw notByPackage(name, offer);
+    if (offer.package !== null && offer.installed === '') throw notFromPackageError(name, offer);
     const version = chooseVersion(name, offer, wanted);
-    const { goes } = offer;
-    const isInstalled = goes.length === 0 && version === offer.installed;
+    const { replaces } = offer;
+    const isInstalled = replaces.length === 0 && version === offer.installed;
     if (isInstalled && compareEngines(version, offer.running) === 0 && offer.needsPatch !== true) continue;
-    if (offer.held && !isInstalled) throw held(name, offer);
-    const isOlder = compareEngines(version, offer.installed) < 0;
-    changes.set(name, { package: offer.package ?? '', version, isOlder, goes });
+    if (offer.held && !isInstalled) throw heldPackageError(name, offer);
+    const isDowngrade = compareEngines(version, offer.installed) < 0;
+    changes.set(name, { package: offer.package ?? '', version, isDowngrade, replaces });
   }
   return changes;
 }
 
-function notByPackage(machine: string, { package: name, running }: EngineOffer): BeltError {
+function notFromPackageError(machine: string, { package: name, running }: EngineOffer): BeltError {
   const why = running === '' ? 'it is not installed' : `version ${running} was not installed from package ${name}`;
   return new BeltError('usage', `Cannot upgrade Docker Engine on ${machine}: ${why}`, {
     machine,
@@ -59,7 +59,7 @@ function notByPackage(machine: string, { package: name, running }: EngineOffer):
   });
 }
 
-function held(machine: string, { package: name }: EngineOffer): BeltError {
+function heldPackageError(machine: string, { package: name }: EngineOffer): BeltError {
   return new BeltError('refused', `Package ${name} is held at its current version on ${machine}`, {
     machine,
     hint: cmd`belt exec ${machine} -- apt-mark showhold`,
@@ -91,6 +91,6 @@ export function changeEngines(
 }
 
 /** Describes a change of package source, which removes packages. */
-export function describeSourceChange({ package: name, version, goes }: EngineChange): string {
-  return `replace ${goes.join(', ')} with ${name} ${withoutEpoch(version)}, keeping /var/lib/docker`;
+export function describeSourceChange({ package: name, version, replaces }: EngineChange): string {
+  return `replace ${replaces.join(', ')} with ${name} ${withoutEpoch(version)}, keeping /var/lib/docker`;
 }

@@ -13,13 +13,13 @@ import type { CallResult } from '../../swarm-agent/protocol/calls.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 
-type EngineView = Pick<FleetView, 'rows' | 'work'>;
+type EngineView = Pick<FleetView, 'rows' | 'workload'>;
 
 /** Most agents that are asked for a version which Docker does not list yet. */
 const SAMPLE_MAX = 20;
 
-const enginesIn = ({ rows, work }: EngineView): NodeEngine[] =>
-  matchEngines(rows, new Map(work?.nodes.map(({ id, engineVersion }) => [id, engineVersion])));
+const enginesIn = ({ rows, workload }: EngineView): NodeEngine[] =>
+  matchEngines(rows, new Map(workload?.nodes.map(({ id, engineVersion }) => [id, engineVersion])));
 
 /** Known bugs of the swarm's engines. `joined` names new nodes, whose versions reach Docker's list a moment late. */
 export async function knownEngineBugs(
@@ -98,6 +98,8 @@ export async function engineUpgradeWarnings(
   return [
     ...upgradeEngineWarnings(engines, targets),
     ...(leaving29.length === 0 ? [] : [hidden]),
-    ...(versions.length === 0 ? [] : clientWarnings(versions, await localClientVersion(ports.env, signal), view.work)),
+    ...(versions.length === 0
+      ? []
+      : clientWarnings(versions, await localClientVersion(ports.env, signal), view.workload)),
   ];
 }

@@ -5,11 +5,11 @@ import type { Machine } from '../../machines/machine.ts';
 
 export const IMAGE_TAG = 'belt.image';
 
-export function imageMark(image: string): string {
+export function imageHash(image: string): string {
   return createHash('sha256').update(image).digest('hex').slice(0, 16);
 }
 
 /** Whether a machine has that image, by the cloud's name or by the requested name. */
 export function usesImage({ image, tags }: Pick<Machine, 'image' | 'tags'>, wanted: string): boolean {
-  return image === wanted || tags[IMAGE_TAG] === imageMark(wanted);
+  return image === wanted || tags[IMAGE_TAG] === imageHash(wanted);
 }

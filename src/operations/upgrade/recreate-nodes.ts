@@ -6,16 +6,16 @@
 import { assert } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { throwFailure } from '../../machines/outcome-error.ts';
-import type { Absent } from '../../planning/steps/roll.ts';
+import type { AbsentNode } from '../../planning/steps/roll.ts';
 import type { Actions, Step } from '../../planning/steps/step.ts';
 import { compressNames } from '../../range/compress.ts';
 import { executeLeave } from '../../swarm/nodes/leave.ts';
 import { savePlacements, type Placement, type Placements } from '../../swarm/records/placements.ts';
-import { Mistakes } from '../../workspace/hints/problems.ts';
+import { ProblemCollector } from '../../workspace/hints/problems.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { NodeChangeContext } from '../nodes/change-nodes.ts';
 import { createMachinesLocked } from '../machines/create-machines.ts';
-import { IMAGE_TAG, imageMark } from './image-tag.ts';
+import { IMAGE_TAG, imageHash } from './image-tag.ts';
 import { createRequestFor } from '../recovery/recreate-machines.ts';
 import { imageOf } from '../machines/snapshots.ts';
 import { withoutPins } from '../../planning/volumes/pin-label.ts';
@@ -28,16 +28,16 @@ export function absentNodes(
   placements: Placements,
   rows: readonly string[],
   records: Records,
-): Absent[] {
-  return names.flatMap((name): Absent[] => {
-    const seat = placements[name];
-    if (seat === undefined) return [];
+): AbsentNode[] {
+  return names.flatMap((name): AbsentNode[] => {
+    const placement = placements[name];
+    if (placement === undefined) return [];
     const record = records[name];
-    const machine = record === undefined ? 'none' : record.id === seat.id ? 'old' : 'new';
+    const machine = record === undefined ? 'none' : record.id === placement.id ? 'old' : 'new';
     const isNode = rows.includes(name);
     // The placement was saved, but the node has not left yet.
     if (isNode && machine === 'old') return [];
-    const { datacenter, manages } = seat;
+    const { datacenter, manages } = placement;
     return [{ name, datacenter, alive: true, manages, isNode, machine, isDue: false }];
   });
 }
@@ -74,7 +74,7 @@ export function withTrials(
 
 /** Throws `config` if a driver reports that the image does not exist, and `failed` for a missing snapshot. */
 export async function requireImage(ws: WorkspaceView, image: string, machines: readonly Machine[]): Promise<void> {
-  const mistakes = new Mistakes();
+  const mistakes = new ProblemCollector();
   for (const [name, group] of Map.groupBy(machines, ({ driver }) => driver)) {
     const regions = [...new Set(group.map(({ region }) => region))];
     if (image.includes('@'))
@@ -97,20 +97,20 @@ export async function requireImage(ws: WorkspaceView, image: string, machines: r
 
 export interface RecreateContext {
   readonly ws: WorkspaceView;
-  readonly sight: NodeChangeContext;
+  readonly changeContext: NodeChangeContext;
   readonly image: string;
   /** A size as `create` accepts it. Null keeps the current size. */
   readonly size: string | null;
-  readonly seats: Placements;
+  readonly placements: Placements;
   readonly trials: ReadonlyMap<string, Machine>;
 }
 
 /** Returns the actions that are specific to recreating nodes. */
 export function recreateActions(context: RecreateContext): Actions {
-  const { sight, trials } = context;
-  const { access, open } = sight;
+  const { changeContext, trials } = context;
+  const { access, open } = changeContext;
   const { swarm, cluster } = access;
-  const placements = new Map(Object.entries(context.seats));
+  const placements = new Map(Object.entries(context.placements));
   return {
     leave: async ({ on }) => {
       // Volumes may have moved since the plan was made, and their pin labels with them.
@@ -119,16 +119,17 @@ export function recreateActions(context: RecreateContext): Actions {
         const machine = open.store.state.machines[name];
         return machine === undefined ? [] : [[name, placementOf({ rows }, machine)] as const];
       });
-      for (const [name, seat] of replaced) placements.set(name, seat);
+      for (const [name, placement] of replaced) placements.set(name, placement);
       await savePlacements(swarm, Object.fromEntries(replaced));
       throwFailure(await executeLeave(access, on, () => undefined));
     },
     create: async ({ on }) => {
       const places = on.map((name) => {
         const model = trials.get(name);
-        const seat = model === undefined ? placements.get(name) : { ...placementOf(sight, model), privateIpv4: null };
-        assert(seat !== undefined, 'a recreated node has a saved placement');
-        return { name, seat };
+        const placement =
+          model === undefined ? placements.get(name) : { ...placementOf(changeContext, model), privateIpv4: null };
+        assert(placement !== undefined, 'a recreated node has a saved placement');
+        return { name, placement };
       });
       if (cluster.mesh === true)
         for (const name of on) if (!trials.has(name)) await swarm.cluster('nodes.inherit', { name, of: name });
@@ -149,22 +150,30 @@ function placementOf({ rows }: Pick<NodeChangeContext, 'rows'>, machine: Machine
 }
 
 async function recreateMachines(
-  { ws, sight: { access, open }, image: wanted, size: other }: RecreateContext,
-  places: readonly { readonly name: string; readonly seat: Placement }[],
+  { ws, changeContext: { access, open }, image: wanted, size: newSize }: RecreateContext,
+  places: readonly { readonly name: string; readonly placement: Placement }[],
 ): Promise<void> {
-  for (const group of Map.groupBy(places, ({ seat }) => `${seat.driver} ${seat.size} ${seat.spot}`).values()) {
-    const { driver, size, spot } = (group[0] as (typeof group)[number]).seat;
+  for (const group of Map.groupBy(
+    places,
+    ({ placement }) => `${placement.driver} ${placement.size} ${placement.spot}`,
+  ).values()) {
+    const { driver, size, spot } = (group[0] as (typeof group)[number]).placement;
     const givesAddress = (await ws.driver(driver)).abilities.givesAddress !== null;
-    const machines = group.map(({ name, seat: { region, datacenter, privateIpv4 } }) => ({
+    const machines = group.map(({ name, placement: { region, datacenter, privateIpv4 } }) => ({
       name,
       region,
       zone: datacenter.split('/')[1] ?? null,
       ...(privateIpv4 !== null && givesAddress ? { privateIpv4 } : {}),
     }));
     const image = await imageOf(ws, driver, wanted, machines);
-    const resolved = await createRequestFor(ws, { driver, size: other ?? size, image, spot, machines });
-    const ask = { ...resolved.ask, tags: { [IMAGE_TAG]: imageMark(wanted) } };
-    const { failure } = await createMachinesLocked(ws, open, { ...resolved, ask }, { wait: true, rollback: false });
+    const resolved = await createRequestFor(ws, { driver, size: newSize ?? size, image, spot, machines });
+    const request = { ...resolved.ask, tags: { [IMAGE_TAG]: imageHash(wanted) } };
+    const { failure } = await createMachinesLocked(
+      ws,
+      open,
+      { ...resolved, ask: request },
+      { wait: true, rollback: false },
+    );
     if (failure !== null) throw failure;
   }
   access.swarm.meet(places.flatMap(({ name }) => open.store.state.machines[name] ?? []));

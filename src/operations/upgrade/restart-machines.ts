@@ -5,7 +5,7 @@ import { requireMachines } from '../../workspace/machines.ts';
 import { guardQuorum } from '../../workspace/quorum-guard.ts';
 import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import type { Changed } from '../nodes/change-nodes.ts';
+import type { ChangeResult } from '../nodes/change-nodes.ts';
 import type { EvacuationOptions } from '../tasks/evacuate.ts';
 import { powerMachines } from '../machines/power-machines.ts';
 import { restartNodes } from './upgrade-nodes.ts';
@@ -17,7 +17,7 @@ export function restartMachines(
   ws: Workspace,
   names: readonly string[],
   { force, drain, dryRun = false }: EvacuationOptions & { readonly dryRun?: boolean },
-): Promise<Changed | Outcome[]> {
+): Promise<ChangeResult | Outcome[]> {
   const cluster = ws.cluster();
   const known = cluster.exists ? agentCache(cluster.files).managers : [];
   const managers = known.filter(({ name }) => names.includes(name));
@@ -26,7 +26,7 @@ export function restartMachines(
 }
 
 /** The plan for restarting all of `names` at once. Throws `unknown_machine`, and `refused` if quorum would be lost. */
-async function previewRestart(ws: Workspace, names: readonly string[], force: boolean): Promise<Changed> {
+async function previewRestart(ws: Workspace, names: readonly string[], force: boolean): Promise<ChangeResult> {
   const cluster = ws.cluster();
   await requireMachines(ws, cluster, names);
   await guardQuorum(ws, cluster, names, 'stop', force);

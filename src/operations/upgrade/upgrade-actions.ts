@@ -10,18 +10,18 @@ import { onMachines } from '../../provision/bulk.ts';
 import { setAvailability } from '../../swarm/tasks/drain.ts';
 import { awaitHealthy } from '../../swarm/nodes/health.ts';
 import { type FailingBefore, failingBefore, unverifiedNodes } from '../../swarm/nodes/health-baseline.ts';
-import { ANSWER_MS } from '../../swarm/nodes/read-fleet.ts';
-import { leftIdle, ownAvailability } from '../../swarm/records/pending-reverts.ts';
+import { RESPONSE_TIMEOUT_MS } from '../../swarm/nodes/read-fleet.ts';
+import { leftDrained, ownAvailability } from '../../swarm/records/pending-reverts.ts';
 import { REBOOT, runScript } from '../../swarm/client/machine-script.ts';
 import { bootstrapAll } from '../../swarm/client/operations.ts';
 import { systemState } from '../../swarm/upgrade/system-packages.ts';
-import { forgettingDrivers, requireMachines } from '../../workspace/machines.ts';
+import { nonDestroyingDrivers, requireMachines } from '../../workspace/machines.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { followWithin } from '../network/apply-network.ts';
+import { syncAddressesLocked } from '../network/apply-network.ts';
 import { changeSizes } from '../machines/resize-machines.ts';
 import type { NodeChangeContext } from '../nodes/change-nodes.ts';
 import { changeEngines } from './engine-changes.ts';
-import { AGENT_STEPS, type PendingChanges, type UpgradeOptions } from './upgrade-due.ts';
+import { AGENT_STEPS, type PendingChanges, type UpgradeOptions } from './pending-changes.ts';
 
 /** The timeout for sending the reboot command to a host. */
 const REBOOT_MS = 30_000;
@@ -31,28 +31,28 @@ const CONCURRENCY = 10;
 /** The context of an upgrade's steps. */
 interface UpgradeContext {
   readonly ws: WorkspaceView;
-  readonly wish: Pick<UpgradeOptions, 'agent' | 'engine' | 'os' | 'healthyForMs'>;
-  readonly sight: NodeChangeContext;
+  readonly request: Pick<UpgradeOptions, 'agent' | 'engine' | 'os' | 'healthyForMs'>;
+  readonly changeContext: NodeChangeContext;
   readonly due: PendingChanges;
   readonly failing: FailingBefore;
 }
 
 export function rollActions(upgrade: UpgradeContext): Actions {
-  const { ws, wish, sight, failing } = upgrade;
-  const { swarm, signal } = sight.access;
-  const { store } = sight.open;
+  const { ws, request, changeContext, failing } = upgrade;
+  const { swarm, signal } = changeContext.access;
+  const { store } = changeContext.open;
   const machinesOf = (names: readonly string[]) => requireMachines(ws, ws.cluster(store), names);
   const untilHealthy = (names: readonly string[]): Promise<void> =>
     awaitHealthy(
       swarm,
       names,
-      { healthyForMs: wish.healthyForMs, timeoutMs: sight.timeoutMs, signal, ignored: failing },
-      sight.progress,
+      { healthyForMs: request.healthyForMs, timeoutMs: changeContext.timeoutMs, signal, ignored: failing },
+      changeContext.progress,
     );
   return {
     upgrade: async ({ on }) => {
-      const late = await updateSoftware(upgrade, await machinesOf(on));
-      if (late.length > 0) await restart(upgrade, late);
+      const needingReboot = await updateSoftware(upgrade, await machinesOf(on));
+      if (needingReboot.length > 0) await restart(upgrade, needingReboot);
       await untilHealthy(on);
     },
     reboot: async ({ on }) => {
@@ -68,7 +68,7 @@ export function rollActions(upgrade: UpgradeContext): Actions {
       await untilHealthy(on);
     },
     activate: async ({ on }) => {
-      await restoreAvailability(sight, on);
+      await restoreAvailability(changeContext, on);
       await untilHealthy(on);
     },
   };
@@ -76,10 +76,10 @@ export function rollActions(upgrade: UpgradeContext): Actions {
 
 /** Restores the availability that the nodes had before they were drained. */
 export async function restoreAvailability(
-  { access, loans, rows }: NodeChangeContext,
+  { access, pendingReverts, rows }: NodeChangeContext,
   names: readonly string[],
 ): Promise<void> {
-  const own = ownAvailability(loans, rows);
+  const own = ownAvailability(pendingReverts, rows);
   for (const name of names) await setAvailability(access.swarm, [name], own.get(name) ?? 'active', access.signal);
 }
 
@@ -87,15 +87,15 @@ export async function restoreAvailability(
  * Returns the nodes that any interrupted rolling change left drained. Unreachable nodes are skipped unless they are in
  * `named`. `busy` holds the nodes that this run reactivates anyway.
  */
-export function idleBefore(
-  { loans, rows, fleet }: Pick<NodeChangeContext, 'loans' | 'rows' | 'fleet'>,
+export function previouslyDrained(
+  { pendingReverts, rows, fleet }: Pick<NodeChangeContext, 'pendingReverts' | 'rows' | 'fleet'>,
   named: readonly string[],
   busy: readonly string[],
 ): string[] {
   const alive = new Set([...fleet.managers, ...fleet.workers].flatMap((one) => (one.alive ? [one.name] : [])));
-  return leftIdle(loans, rows).filter(
+  return leftDrained(pendingReverts, rows).filter(
     (name) =>
-      loans.availability.get(name)?.returns === true &&
+      pendingReverts.availability.get(name)?.returns === true &&
       !busy.includes(name) &&
       (alive.has(name) || named.includes(name)),
   );
@@ -103,24 +103,27 @@ export function idleBefore(
 
 /** What the health checks of a rolling change of `names` start from. */
 export function healthBaseline(
-  { journal, rows, work, loans }: NodeChangeContext,
+  { journal, rows, workload, pendingReverts }: NodeChangeContext,
   names: readonly string[],
   now: number,
 ): { readonly unverified: string[]; readonly failing: FailingBefore } {
   const requested = new Set(names);
   const named = rows.filter(({ name }) => requested.has(name));
   const unverified = unverifiedNodes(journal, named, now);
-  return { unverified, failing: failingBefore(named, work, [...unverified, ...leftIdle(loans, named)], journal) };
+  return {
+    unverified,
+    failing: failingBefore(named, workload, [...unverified, ...leftDrained(pendingReverts, named)], journal),
+  };
 }
 
 /** Updates the agent, engine and packages. Returns the machines that require a reboot. */
 async function updateSoftware(
-  { wish, sight: { access }, due }: UpgradeContext,
+  { request, changeContext: { access }, due }: UpgradeContext,
   machines: readonly Machine[],
 ): Promise<Machine[]> {
-  if (wish.agent) throwFailure(await bootstrapAll(access, machines, { only: AGENT_STEPS }, () => undefined));
-  if (wish.engine !== null) throwFailure(await changeEngines(access, machines, due.engines));
-  if (!wish.os) return [];
+  if (request.agent) throwFailure(await bootstrapAll(access, machines, { only: AGENT_STEPS }, () => undefined));
+  if (request.engine !== null) throwFailure(await changeEngines(access, machines, due.engines));
+  if (!request.os) return [];
   const old = machines.filter(({ name }) => due.systems.includes(name));
   const states = await runAll(old, (machine) => systemState(access, machine, 'update'), {
     limit: CONCURRENCY,
@@ -128,49 +131,49 @@ async function updateSoftware(
     nameOf: ({ name }) => name,
   });
   throwFailure(states);
-  return old.filter(({ name }) => states.some((one) => one.ok && one.name === name && one.value.restart));
+  return old.filter(({ name }) => states.some((one) => one.ok && one.name === name && one.value.needsReboot));
 }
 
 /** Reboots the machines and waits for their agents to restart. */
-async function restart({ ws, sight }: UpgradeContext, machines: readonly Machine[]): Promise<void> {
-  const { access } = sight;
-  const before = await startsOf(access, machines);
-  const kept = await forgettingDrivers(ws, machines);
-  for (const host of machines.filter(({ driver }) => kept.has(driver)))
+async function restart({ ws, changeContext }: UpgradeContext, machines: readonly Machine[]): Promise<void> {
+  const { access } = changeContext;
+  const before = await agentStartTimes(access, machines);
+  const hostDrivers = await nonDestroyingDrivers(ws, machines);
+  for (const host of machines.filter(({ driver }) => hostDrivers.has(driver)))
     await runScript(access, host, {
       script: REBOOT,
       ms: REBOOT_MS,
       action: 'reboot',
       hint: cmd`${rootCommand(host)} reboot`,
     });
-  const ours = machines.filter(({ driver }) => !kept.has(driver));
-  throwFailure(await onMachines(ours, ws, (driver, ids) => driver.power(ids, 'reboot', access.signal)));
-  await untilRestarted(sight, before);
+  const cloudMachines = machines.filter(({ driver }) => !hostDrivers.has(driver));
+  throwFailure(await onMachines(cloudMachines, ws, (driver, ids) => driver.power(ids, 'reboot', access.signal)));
+  await untilRestarted(changeContext, before);
 }
 
 /** Resizes the machines. Some clouds then assign a new public address, so rules and agents are updated. */
 async function resize(
-  { ws, sight: { access, open }, due }: UpgradeContext,
+  { ws, changeContext: { access, open }, due }: UpgradeContext,
   machines: readonly Machine[],
 ): Promise<void> {
   const { store } = open;
   const before = new Map(machines.map(({ name, publicIpv4 }) => [name, publicIpv4]));
-  const growing = machines.filter(({ name }) => due.sizes.has(name));
-  const types = new Map(growing.map(({ name, driver }) => [driver, due.sizes.get(name) ?? '']));
-  throwFailure(await changeSizes(ws, open, growing, types));
+  const resized = machines.filter(({ name }) => due.sizes.has(name));
+  const types = new Map(resized.map(({ name, driver }) => [driver, due.sizes.get(name) ?? '']));
+  throwFailure(await changeSizes(ws, open, resized, types));
   access.swarm.meet(machines.flatMap(({ name }) => store.state.machines[name] ?? []));
-  await followWithin(ws, access, store, before);
+  await syncAddressesLocked(ws, access, store, before);
 }
 
 /** Returns each agent's start time. Waits for a machine that a reboot from an interrupted run has just taken down. */
-async function startsOf(
+async function agentStartTimes(
   { swarm, signal }: NodeChangeContext['access'],
   machines: readonly Machine[],
 ): Promise<Map<string, string>> {
   const starts = new Map<string, string>();
   for (const { name } of machines) {
     const read = () => swarm.node(name, 'node.facts', {});
-    const { startedAt } = await whileFailing('unreachable', read, { forMs: ANSWER_MS, everyMs: 500 }, signal);
+    const { startedAt } = await whileFailing('unreachable', read, { forMs: RESPONSE_TIMEOUT_MS, everyMs: 500 }, signal);
     starts.set(name, startedAt);
   }
   return starts;

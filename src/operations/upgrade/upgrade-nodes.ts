@@ -2,15 +2,15 @@
  * Rolling changes for `belt swarm upgrade` and `belt restart`: one batch of nodes at a time, with the swarm running.
  */
 import { BeltError } from '../../errors.ts';
-import { type Absent, planRoll, type RollAct } from '../../planning/steps/roll.ts';
+import { type AbsentNode, planRoll, type RollAction } from '../../planning/steps/roll.ts';
 import { throwFailure } from '../../machines/outcome-error.ts';
 import type { Action, Step } from '../../planning/steps/step.ts';
 import { compressNames } from '../../range/compress.ts';
 import { baselineWarnings, keptBaseline } from '../../swarm/nodes/health-baseline.ts';
 import { stepsDone } from '../../swarm/records/journal.ts';
-import { leftIdle } from '../../swarm/records/pending-reverts.ts';
+import { leftDrained } from '../../swarm/records/pending-reverts.ts';
 import { requireAmong } from '../../swarm/client/nodes.ts';
-import { ANSWER_MS, awaitAnswers } from '../../swarm/nodes/read-fleet.ts';
+import { RESPONSE_TIMEOUT_MS, awaitReachable } from '../../swarm/nodes/read-fleet.ts';
 import { recordRestarts, readRestarts } from '../../swarm/records/restarts.ts';
 import { savePlacements, readPlacements, type Placements } from '../../swarm/records/placements.ts';
 import { lossesOn } from '../../planning/tasks/drain.ts';
@@ -20,20 +20,20 @@ import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { startLeftStopped } from '../machines/resize-machines.ts';
 import {
   changeNodes,
-  type Changed,
+  type ChangeResult,
   type ChangeOptions,
-  type Prepared,
+  type PreparedChange,
   type NodeChangeContext,
 } from '../nodes/change-nodes.ts';
 import { describeSourceChange } from './engine-changes.ts';
 import { engineUpgradeWarnings } from './engine-warnings.ts';
 import { requireUndeclared } from '../groups/undeclared.ts';
 import { absentNodes, requireImage, recreateActions, recreatePrompt, trialsFor, withTrials } from './recreate-nodes.ts';
-import { healthBaseline, idleBefore, rollActions } from './upgrade-actions.ts';
-import { type PendingChanges, requireSupported, type UpgradeOptions, pendingChanges } from './upgrade-due.ts';
+import { healthBaseline, previouslyDrained, rollActions } from './upgrade-actions.ts';
+import { type PendingChanges, requireSupported, type UpgradeOptions, pendingChanges } from './pending-changes.ts';
 
 /** The options of an upgrade that changes nothing. */
-const NOTHING = { agent: false, engine: null, os: false, reboot: false, size: null, image: null, force: false };
+const NO_CHANGES = { agent: false, engine: null, os: false, reboot: false, size: null, image: null, force: false };
 /** How long a restarted node must be healthy before the next one restarts. */
 const RESTARTED_MS = 2_000;
 
@@ -46,7 +46,7 @@ export async function upgradeNodes(
   request: UpgradeOptions,
   options: ChangeOptions,
   round?: readonly Step[],
-): Promise<Changed> {
+): Promise<ChangeResult> {
   await requireSupported(ws, request);
   if (request.image !== null) {
     await refuseProtected(ws, `the machines of ${compressNames(request.names)} are`);
@@ -59,9 +59,10 @@ export async function upgradeNodes(
   }
   const changed = await changeNodes(
     ws,
-    async (sight) => {
-      if (!options.dryRun && request.size !== null) await startInterruptedResizes(ws, sight.open, request.names);
-      return prepareUpgrade(ws, request, await awaitRecovery(ws, sight, request.names), round);
+    async (changeContext) => {
+      if (!options.dryRun && request.size !== null)
+        await startInterruptedResizes(ws, changeContext.open, request.names);
+      return prepareUpgrade(ws, request, await awaitRecovery(ws, changeContext, request.names), round);
     },
     { ...options, force: request.force, allowQuorumLoss: request.allowQuorumLoss === true },
   );
@@ -73,16 +74,16 @@ export async function upgradeNodes(
 /** Waits for nodes that may still be recovering from an earlier run. */
 export async function awaitRecovery(
   ws: WorkspaceView,
-  sight: NodeChangeContext,
+  changeContext: NodeChangeContext,
   names: readonly string[],
 ): Promise<NodeChangeContext> {
-  const view = await awaitAnswers(sight.access.swarm, sight, names, {
+  const view = await awaitReachable(changeContext.access.swarm, changeContext, names, {
     signal: ws.signal,
-    suspects: leftIdle(sight.loans, sight.rows).filter((name) => names.includes(name)),
+    suspects: leftDrained(changeContext.pendingReverts, changeContext.rows).filter((name) => names.includes(name)),
     onWait: (late) =>
-      ws.tell('node_silent', `Waiting up to ${ANSWER_MS / 1000}s for ${compressNames(late)} to respond`),
+      ws.tell('node_silent', `Waiting up to ${RESPONSE_TIMEOUT_MS / 1000}s for ${compressNames(late)} to respond`),
   });
-  return { ...sight, ...view };
+  return { ...changeContext, ...view };
 }
 
 /** Starts the machines that an interrupted resize left powered off. Throws if one fails to start. */
@@ -103,8 +104,8 @@ export function restartNodes(
   drain: boolean,
   dryRun = false,
   force = false,
-): Promise<Changed> {
-  const request = { ...NOTHING, names, reboot: true, drain, parallel: '100%', healthyForMs: RESTARTED_MS };
+): Promise<ChangeResult> {
+  const request = { ...NO_CHANGES, names, reboot: true, drain, parallel: '100%', healthyForMs: RESTARTED_MS };
   return upgradeNodes(ws, { ...request, allowQuorumLoss: force || ws.choice.allowQuorumLoss === true }, { dryRun });
 }
 
@@ -122,66 +123,72 @@ export function parseParallel(text: string, workers: number): number {
 async function prepareUpgrade(
   ws: WorkspaceView,
   request: UpgradeOptions,
-  sight: NodeChangeContext,
+  changeContext: NodeChangeContext,
   round?: readonly Step[],
-): Promise<Prepared> {
+): Promise<PreparedChange> {
   const { names, reboot, image } = request;
-  const { access, open, rows } = sight;
+  const { access, open, rows } = changeContext;
   if (image !== null || request.size !== null) await requireUndeclared(access.swarm, names);
   const action = reboot ? 'swarm reboot' : 'swarm upgrade';
-  const seats = image === null ? {} : await readPlacements(access.swarm);
+  const placements = image === null ? {} : await readPlacements(access.swarm);
   const nodes = rows.map(({ name }) => name);
-  const missing = absentNodes(names, seats, nodes, open.store.state.machines);
-  const here = names.filter((name) => !missing.some((one) => one.name === name));
-  requireAmong(here, rows);
-  const machines = await requireMachines(ws, ws.cluster(open.store), here);
-  const due = await pendingChanges(ws, request, sight, machines);
-  const drains = request.drain && sight.work !== null;
-  const restarted = reboot ? await restartedBefore(ws, request, sight) : [];
-  const { unverified, failing } = healthBaseline(sight, here, ws.ports.now());
+  const missing = absentNodes(names, placements, nodes, open.store.state.machines);
+  const present = names.filter((name) => !missing.some((one) => one.name === name));
+  requireAmong(present, rows);
+  const machines = await requireMachines(ws, ws.cluster(open.store), present);
+  const due = await pendingChanges(ws, request, changeContext, machines);
+  const drains = request.drain && changeContext.workload !== null;
+  const restarted = reboot ? await restartedBefore(ws, request, changeContext) : [];
+  const { unverified, failing } = healthBaseline(changeContext, present, ws.ports.now());
   const { steps, on } =
     round === undefined
-      ? await planUpgrade(request, sight, { restarted, missing, here, due, drains, unverified })
-      : { steps: due.engines.size > 0 ? round : [], on: here };
+      ? await planUpgrade(request, changeContext, { restarted, missing, present, due, drains, unverified })
+      : { steps: due.engines.size > 0 ? round : [], on: present };
   const prepared = {
     action,
     subject: names,
     keeps: keptBaseline(failing),
     steps,
-    fleet: sight.fleet,
+    fleet: changeContext.fleet,
     question: null,
-    actions: rollActions({ ws, wish: request, sight, due, failing }),
+    actions: rollActions({ ws, request, changeContext, due, failing }),
     warnings: [
       ...(steps.length === 0 ? [] : baselineWarnings(failing)),
-      ...(drains ? jobWarnings(sight, on) : []),
-      ...(await engineUpgradeWarnings(ws, sight, due.engines)),
+      ...(drains ? jobWarnings(changeContext, on) : []),
+      ...(await engineUpgradeWarnings(ws, changeContext, due.engines)),
     ],
   };
   const affected = machines.filter(({ name }) => on.includes(name));
-  const whole =
-    image === null ? prepared : withRecreation(prepared, { ws, sight, image, size: request.size, seats }, affected);
-  return reboot ? withRestartRecord(whole, actOf(request), sight) : whole;
+  const extended =
+    image === null
+      ? prepared
+      : withRecreation(prepared, { ws, changeContext, image, size: request.size, placements }, affected);
+  return reboot ? withRestartRecord(extended, rollActionOf(request), changeContext) : extended;
 }
 
 /** Names the running jobs that the drains of `names` will wait for. */
-function jobWarnings({ rows, work }: NodeChangeContext, names: readonly string[]): string[] {
+function jobWarnings({ rows, workload }: NodeChangeContext, names: readonly string[]): string[] {
   const requested = new Set(names);
   const ids = new Set(rows.flatMap(({ name, dockerId }) => (requested.has(name) ? (dockerId ?? []) : [])));
-  const jobs = work === null ? [] : lossesOn(ids, work).filter(({ service }) => service.mode === 'job');
+  const jobs = workload === null ? [] : lossesOn(ids, workload).filter(({ service }) => service.mode === 'job');
   return jobs.map(({ service }) => `Job ${service.name} is running. The drain of its node waits until it finishes.`);
 }
 
 /** Returns the nodes that earlier runs restarted. With managers of belt 0.2, only the journal has that. */
 async function restartedBefore(ws: WorkspaceView, request: UpgradeOptions, { access: { swarm } }: NodeChangeContext) {
-  const line = { action: 'swarm reboot', subject: request.names };
-  return (await readRestarts(swarm, request.names)) ?? stepsDone(swarm, line, actOf(request), ws.ports.now());
+  const command = { action: 'swarm reboot', subject: request.names };
+  return (await readRestarts(swarm, request.names)) ?? stepsDone(swarm, command, rollActionOf(request), ws.ports.now());
 }
 
 /** Extends an operation to record the nodes that `operation` restarts, for a later run. */
-function withRestartRecord(prepared: Prepared, operation: RollAct, { access: { swarm } }: NodeChangeContext): Prepared {
+function withRestartRecord(
+  prepared: PreparedChange,
+  operation: RollAction,
+  { access: { swarm } }: NodeChangeContext,
+): PreparedChange {
   const { subject, actions = {} } = prepared;
-  const restart: Action = async (step, miss) => {
-    await actions[operation]?.(step, miss);
+  const restart: Action = async (step, reportFailure) => {
+    await actions[operation]?.(step, reportFailure);
     await recordRestarts(swarm, subject, step.on);
   };
   return {
@@ -193,11 +200,11 @@ function withRestartRecord(prepared: Prepared, operation: RollAct, { access: { s
 
 /** Extends an operation to recreate the machines. */
 function withRecreation(
-  prepared: Prepared,
-  recreation: Omit<Parameters<typeof recreateActions>[0], 'trials'> & { readonly seats: Placements },
+  prepared: PreparedChange,
+  recreation: Omit<Parameters<typeof recreateActions>[0], 'trials'> & { readonly placements: Placements },
   machines: Parameters<typeof trialsFor>[0],
-): Prepared {
-  const { image, sight } = recreation;
+): PreparedChange {
+  const { image, changeContext } = recreation;
   const trials = trialsFor(machines);
   const { steps, actions = {} } = prepared;
   const names = machines.map(({ name }) => name);
@@ -208,20 +215,20 @@ function withRecreation(
     actions: {
       ...actions,
       ...recreateActions({ ...recreation, trials }),
-      activate: async (step, miss) => {
-        await actions.activate?.(step, miss);
-        await savePlacements(sight.access.swarm, {}, step.on);
+      activate: async (step, reportFailure) => {
+        await actions.activate?.(step, reportFailure);
+        await savePlacements(changeContext.access.swarm, {}, step.on);
       },
     },
   };
 }
 
-interface Situation {
+interface UpgradeState {
   /** The nodes that unfinished runs of the same command have restarted. */
   readonly restarted: readonly string[];
-  readonly missing: readonly Absent[];
+  readonly missing: readonly AbsentNode[];
   /** The nodes that are present. */
-  readonly here: readonly string[];
+  readonly present: readonly string[];
   readonly due: PendingChanges;
   readonly drains: boolean;
   /** Nodes whose last health check failed or was interrupted. */
@@ -231,46 +238,49 @@ interface Situation {
 /** Returns the steps and the nodes that they change. */
 async function planUpgrade(
   request: UpgradeOptions,
-  sight: NodeChangeContext,
-  { restarted, missing, here, due, drains, unverified }: Situation,
+  changeContext: NodeChangeContext,
+  { restarted, missing, present, due, drains, unverified }: UpgradeState,
 ): Promise<{ readonly steps: Step[]; readonly on: readonly string[] }> {
-  const { fleet, loans } = sight;
+  const { fleet, pendingReverts } = changeContext;
   const { reboot, force, allowQuorumLoss = false } = request;
-  const operation = actOf(request);
+  const operation = rollActionOf(request);
   const isDue = (name: string): boolean =>
-    isListed(due, name) || (reboot && here.includes(name) && !restarted.includes(name));
+    isListed(due, name) || (reboot && present.includes(name) && !restarted.includes(name));
   // Managers that an interrupted engine downgrade demoted and did not promote again.
-  const lowered = fleet.workers.filter(
-    ({ name, alive }) => operation !== 'create' && loans.steppedDown.includes(name) && (alive || here.includes(name)),
+  const demoted = fleet.workers.filter(
+    ({ name, alive }) =>
+      operation !== 'create' && pendingReverts.temporarilyDemoted.includes(name) && (alive || present.includes(name)),
   );
-  const others = here.filter((name) => !lowered.some((one) => one.name === name));
+  const others = present.filter((name) => !demoted.some((one) => one.name === name));
   const on = others.filter(isDue);
   const absent = [
     ...missing,
-    ...lowered.map((one): Absent => ({ ...one, manages: true, isNode: true, machine: 'old', isDue: isDue(one.name) })),
+    ...demoted.map(
+      (one): AbsentNode => ({ ...one, manages: true, isNode: true, machine: 'old', isDue: isDue(one.name) }),
+    ),
   ];
   const workers = fleet.workers.filter(({ name }) => request.names.includes(name)).length;
   const steps = planRoll(fleet, {
     names: on,
     idle: [
       ...new Set([
-        ...idleBefore(sight, here, [...(drains ? on : []), ...absent.map(({ name }) => name)]),
+        ...previouslyDrained(changeContext, present, [...(drains ? on : []), ...absent.map(({ name }) => name)]),
         ...unverified.filter((name) => others.includes(name) && !on.includes(name)),
       ]),
     ],
-    stateful: await sight.guard.statefulServices(drains || operation === 'reboot' ? on : []),
+    stateful: await changeContext.guard.statefulServices(drains || operation === 'reboot' ? on : []),
     act: operation,
     why: reasonFor(request),
     parallel: parseParallel(request.parallel, workers),
     drains,
     force: force || allowQuorumLoss,
-    standIns: loans.standIns,
-    apart: new Map(
+    standIns: pendingReverts.standIns,
+    separateReasons: new Map(
       [...due.engines].flatMap(([name, change]) =>
-        change.goes.length > 0 ? [[name, describeSourceChange(change)]] : [],
+        change.replaces.length > 0 ? [[name, describeSourceChange(change)]] : [],
       ),
     ),
-    stepsDown: on.filter((name) => due.engines.get(name)?.isOlder),
+    demoteFirst: on.filter((name) => due.engines.get(name)?.isDowngrade),
     absent,
   });
   return { steps, on };
@@ -280,7 +290,7 @@ function isListed({ agents, engines, systems, sizes, images }: PendingChanges, n
   return [agents, systems, images].some((group) => group.includes(name)) || engines.has(name) || sizes.has(name);
 }
 
-function actOf({ image, size, reboot }: UpgradeOptions): RollAct {
+function rollActionOf({ image, size, reboot }: UpgradeOptions): RollAction {
   if (image !== null) return 'create';
   if (size !== null) return 'resize';
   return reboot ? 'reboot' : 'upgrade';

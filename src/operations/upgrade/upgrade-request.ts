@@ -3,7 +3,7 @@ import { BeltError, cmd } from '../../errors.ts';
 import { parseDuration } from '../../workspace/duration.ts';
 import { readRanges } from '../../workspace/ranges.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import type { UpgradeOptions } from './upgrade-due.ts';
+import type { UpgradeOptions } from './pending-changes.ts';
 import { parseParallel } from './upgrade-nodes.ts';
 
 interface UpgradeArgs {
@@ -24,12 +24,12 @@ interface UpgradeArgs {
 export function readUpgrade(ws: WorkspaceView, args: UpgradeArgs): UpgradeOptions {
   const names = readRanges(ws, args.ranges);
   const { agent, os, reboot, parallel, force, engine = null, size = null, image = null } = args;
-  const renews = agent || os || engine !== null;
-  if (!renews && !reboot && size === null && image === null)
+  const updatesSoftware = agent || os || engine !== null;
+  if (!updatesSoftware && !reboot && size === null && image === null)
     throw new BeltError('usage', 'Specify what to upgrade: --agent, --engine, --os, --reboot, --size or --image', {
       hint: cmd`belt swarm upgrade --agent ${args.ranges}`,
     });
-  if (image !== null && (renews || reboot))
+  if (image !== null && (updatesSoftware || reboot))
     throw new BeltError('usage', '--image recreates the machines and can only be combined with --size', {
       hint: cmd`belt swarm upgrade --help`,
     });

@@ -26,7 +26,7 @@ import { editDataRecord, readDataRecord, saveDataRecord } from '../../swarm/volu
 import type { LastBackup } from '../../swarm-agent/protocol/volume-backups.ts';
 import { learnShared } from '../../workspace/shared-state.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
-import type { BackupSigner } from '../../swarm-agent/protocol/sealed-archive.ts';
+import type { BackupSigner } from '../../swarm-agent/protocol/encrypted-archive.ts';
 import { sha256Of } from '../../swarm/backups/keys.ts';
 import { clusterFolderName, requireOwner } from '../../swarm/backups/ownership.ts';
 import { readBackupState } from '../../swarm/backups/record.ts';

@@ -5,7 +5,7 @@ import type { VolumeSchedule } from '../../swarm-agent/protocol/volume-backups.t
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { backUpVolumes, type VolumeBackupRequest, type VolumeBackupResult } from './back-up-volumes.ts';
-import { resealSchedule } from '../recovery/schedule-backups.ts';
+import { reencryptSchedule } from '../recovery/schedule-backups.ts';
 
 /** The longest wait before a failed or interrupted run is repeated, ms. */
 const RETRY_MS = 900_000;
@@ -26,7 +26,7 @@ export async function scheduleVolumeBackups(
   const { everyMs, keep, to, volumes, recipients } = request;
   const schedule = { everyMs, keep, to, volumes: [...volumes], recipients: [...recipients] };
   await setSchedule(ws, (_old, now) => afterRun(schedule, result.failure?.message ?? null, now));
-  const problem = await resealSchedule(ws);
+  const problem = await reencryptSchedule(ws);
   if (problem !== null) ws.tell('old_backup', problem);
   return result;
 }

@@ -13,10 +13,10 @@ import type { ClusterView, WorkspaceView } from '../../workspace/workspace.ts';
 import { lastKnownRecords, readDataRecord } from '../../swarm/volumes/data-record.ts';
 import { copyHostOf } from '../../swarm/volumes/read-view.ts';
 
-/** The nodes, and what Swarm runs on them. `work` is null if there are no engines, or Docker does not answer. */
+/** The nodes, and what Swarm runs on them. `workload` is null if there are no engines, or Docker does not answer. */
 export interface ClusterWorkload {
   readonly rows: readonly NodeRow[];
-  readonly work: Workload | null;
+  readonly workload: Workload | null;
   /** Machines that are known to have been nodes. */
   readonly former?: readonly string[];
 }
@@ -31,7 +31,7 @@ const NO_DATA: NodeData = { source: 'none' };
 export async function inspectHosts(
   ws: WorkspaceView,
   swarm: Swarm,
-  { rows, work, former = [] }: ClusterWorkload,
+  { rows, workload, former = [] }: ClusterWorkload,
   names: readonly string[],
   cluster: ClusterView = ws.cluster(),
 ): Promise<DataHost[]> {
@@ -45,7 +45,7 @@ export async function inspectHosts(
     return swarm.driverOf(name) !== 'local' && !unused.has(name);
   };
   const targets = names.filter(mayHaveEngine).map((name) => ({ name, isNode: nodes.has(name) }));
-  const data = await readData(swarm, targets, work, ws.signal);
+  const data = await readData(swarm, targets, workload, ws.signal);
   const unreachable = [...data].filter(([, { source }]) => source === 'unknown' || source === 'report');
   if (unreachable.length > 0) {
     const { machines, missing } = await currentFleet(ws, cluster);
@@ -85,12 +85,12 @@ async function neverJoined(swarm: Swarm, names: readonly string[], signal: Abort
 
 /** As much of the workload as the managers report. Without quorum, that is the last known list of nodes. */
 export async function readClusterWorkload(swarm: Swarm): Promise<ClusterWorkload> {
-  if (swarm.cache.managers.length === 0) return { rows: [], work: null };
+  if (swarm.cache.managers.length === 0) return { rows: [], workload: null };
   const list = await listNodes(swarm).catch(unlessInterrupted);
   const rows = list?.nodes ?? [];
   // Docker takes half a minute to report that it has no quorum.
   const isReadable = list?.stale === null && rows.some(({ dockerId }) => dockerId !== null);
-  return { rows, work: isReadable ? await readWorkload(swarm).catch(unlessInterrupted) : null };
+  return { rows, workload: isReadable ? await readWorkload(swarm).catch(unlessInterrupted) : null };
 }
 
 function unlessInterrupted(error: unknown): null {
@@ -109,7 +109,7 @@ export function mayHoldData(cluster: ClusterView, names: readonly string[]): boo
 export function inspectMachines(ws: WorkspaceView, names: readonly string[] | null): Promise<Inspection> {
   const cluster = ws.cluster();
   const machines = Object.keys(cluster.state.machines);
-  if (!mayHoldData(cluster, names ?? machines)) return Promise.resolve({ rows: [], work: null, hosts: [] });
+  if (!mayHoldData(cluster, names ?? machines)) return Promise.resolve({ rows: [], workload: null, hosts: [] });
   return withSwarm(ws, cluster, async (swarm) => {
     const workload = await readClusterWorkload(swarm);
     const asked = names ?? [...new Set([...workload.rows.map(({ name }) => name), ...machines])];

@@ -43,7 +43,7 @@ export interface VolumeList {
 const PROBLEMS_MAX = 20;
 
 /** Works without quorum. The nodes that were not inspected are judged by their last reports. */
-async function readView(ws: WorkspaceView, swarm: Swarm, { rows, work, hosts }: Inspection): Promise<ObservedView> {
+async function readView(ws: WorkspaceView, swarm: Swarm, { rows, workload, hosts }: Inspection): Promise<ObservedView> {
   const records = lastKnownRecords(swarm);
   const scanned = new Map(hosts.map(({ name, data }) => [name, data]));
   const others = rows.map(({ name }) => name).filter((name) => !scanned.has(name));
@@ -53,7 +53,7 @@ async function readView(ws: WorkspaceView, swarm: Swarm, { rows, work, hosts }: 
     readReportedData(swarm, others, ws.signal),
   ]);
   const data = new Map([...reports, ...scanned]);
-  return viewOf(swarm, { rows, work: work ?? { nodes: [], services: [], tasks: [] }, data, stored, backups });
+  return viewOf(swarm, { rows, work: workload ?? { nodes: [], services: [], tasks: [] }, data, stored, backups });
 }
 
 /** Lists the data on `names`, or on all machines. Throws `unknown_machine`. */
@@ -61,17 +61,17 @@ export async function listVolumes(ws: WorkspaceView, names: readonly string[] | 
   const cluster = requireCluster(ws);
   if (names !== null) await requireMachines(ws, cluster, names);
   const inspection = await ws.during('look', 'Listing volumes', null, () => inspectMachines(ws, names));
-  const { hosts, work } = inspection;
+  const { hosts, workload } = inspection;
   const view =
     inspection.rows.length === 0 ? null : await withSwarm(ws, cluster, (swarm) => readView(ws, swarm, inspection));
   // Without Docker's services, the record cannot be updated.
-  const record = (work === null && view?.stored.size ? view.stored : view?.record) ?? new Map<string, DataEntry>();
+  const record = (workload === null && view?.stored.size ? view.stored : view?.record) ?? new Map<string, DataEntry>();
   const copies = new Map(
     [...record.values()].flatMap(({ name, copies: all }) => all.map((copy) => [`${copy.nodeId} ${name}`, copy])),
   );
   const nodeIds = new Map(inspection.rows.map(({ name, id }) => [name, id]));
   const volumes = hosts.flatMap((host) =>
-    itemsOf(host, work).map(({ kind, name, bytes, users, ignored }): VolumeRow => {
+    itemsOf(host, workload).map(({ kind, name, bytes, users, ignored }): VolumeRow => {
       const copy = copies.get(`${nodeIds.get(host.name)} ${name}`);
       const isUnused = kind === 'bind' && record.has(name) && nodeIds.has(host.name);
       const untracked = isSetAside(name) || host.superseded?.includes(name) ? 'superseded' : 'current';

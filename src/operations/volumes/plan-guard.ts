@@ -3,7 +3,7 @@ import type { Action, Actions, Step } from '../../planning/steps/step.ts';
 import type { WaitOptions } from '../../swarm/tasks/await-tasks.ts';
 import { readWorkload } from '../../swarm/tasks/read-workload.ts';
 import type { NodeRow } from '../../swarm/client/nodes.ts';
-import { strayContainers, strayWarnings } from '../../swarm/tasks/stray-containers.ts';
+import { standaloneContainers, standaloneWarnings } from '../../swarm/tasks/standalone-containers.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { placeHolds, releaseHolds, settleHolds } from '../../swarm/volumes/holds.ts';
 import { type DataHost, statefulTasks } from '../../planning/volumes/at-risk.ts';
@@ -15,7 +15,7 @@ import {
   type Impact,
   judgeImpacts,
 } from '../../planning/volumes/guard.ts';
-import { forgettingDrivers } from '../../workspace/machines.ts';
+import { nonDestroyingDrivers } from '../../workspace/machines.ts';
 import type { ClusterView, WorkspaceView } from '../../workspace/workspace.ts';
 import { withoutMoved } from '../../planning/volumes/evacuate.ts';
 import type { Evacuation } from './evacuation.ts';
@@ -55,7 +55,7 @@ export class PlanGuard {
   async statefulServices(names: readonly string[]): Promise<Map<string, string[]>> {
     const hosts = await this.#inspect(this.#withTasks(names, this.#workload));
     const idsOn = (host: DataHost): string[] =>
-      statefulTasks(host, this.#workload.work).map(({ service }) => service.id);
+      statefulTasks(host, this.#workload.workload).map(({ service }) => service.id);
     return new Map(hosts.map((host) => [host.name, idsOn(host)]));
   }
 
@@ -71,7 +71,7 @@ export class PlanGuard {
     const busy = this.#withTasks([...impacts.keys()], this.#workload);
     const inspected = await this.#inspect([...new Set([...destroyed, ...busy])]);
     const hosts = inspected.map((host) => withoutMoved(host, evacuation?.moves ?? []));
-    const judged = judgeImpacts(impacts, hosts, this.#workload.work);
+    const judged = judgeImpacts(impacts, hosts, this.#workload.workload);
     const { holds } = judged;
     const warnings = [...(evacuation?.warnings ?? []), ...judged.warnings];
     const objections = judged.objections.map(({ node, text }) => {
@@ -80,7 +80,7 @@ export class PlanGuard {
     });
     const stopping = readyAmong([...destroyed, ...namesWith(impacts, 'restarted')], this.#workload);
     const names = stopping.map(({ name }) => name);
-    const strays = strayWarnings(await strayContainers(this.#swarm, names, this.#options.signal));
+    const strays = standaloneWarnings(await standaloneContainers(this.#swarm, names, this.#options.signal));
     const notes = [...warnings, ...describeHolds(holds, steps), ...strays];
     if (!this.#options.force) return { objections, warnings: notes };
     return { objections: [], warnings: [...objections.map(({ text }) => text), ...notes] };
@@ -88,7 +88,7 @@ export class PlanGuard {
 
   /** `actions`, with holds around restarts and a last check before machines are destroyed. */
   protect(steps: readonly Step[], own: Actions): Actions {
-    if (this.#workload.work === null) return own;
+    if (this.#workload.workload === null) return own;
     const actions = this.#evacuation?.wrap(own, this.#options) ?? own;
     const impacts = impactsOf(steps);
     const drained = new Set(steps.flatMap((step) => (step.do === 'drain' ? step.on : [])));
@@ -127,23 +127,23 @@ export class PlanGuard {
   async hold(names: readonly string[], rejoins: boolean): Promise<Set<string>> {
     if (names.length === 0) return new Set();
     const { nodes: rows } = await this.#swarm.cluster('cluster.nodes', {});
-    const now = { rows, work: await readWorkload(this.#swarm) };
+    const now = { rows, workload: await readWorkload(this.#swarm) };
     const hosts = await inspectHosts(this.#ws, this.#swarm, now, this.#withTasks(names, now), this.#cluster());
     // An earlier step may have moved a task here, and a volume that was empty may have been filled.
     const impacts = new Map(names.map((name) => [name, rejoins ? ('rejoined' as const) : ('restarted' as const)]));
-    this.#refuse(judgeImpacts(impacts, hosts, now.work));
-    return placeHolds(this.#swarm, hosts, now.work, rejoins);
+    this.#refuse(judgeImpacts(impacts, hosts, now.workload));
+    return placeHolds(this.#swarm, hosts, now.workload, rejoins);
   }
 
   /** Waits until held tasks run on `names` again, and releases every hold that is no longer needed. */
   async release(names: readonly string[], stale?: ReadonlySet<string>): Promise<void> {
-    if (this.#workload.work === null) return;
+    if (this.#workload.workload === null) return;
     await releaseHolds(this.#swarm, names, { ...this.#options, ...(stale === undefined ? {} : { stale }) });
   }
 
   /** Releases the holds that are no longer needed without waiting, and warns about each one that remains. */
   async settle(): Promise<void> {
-    if (this.#workload.work === null) return;
+    if (this.#workload.workload === null) return;
     for (const warning of await settleHolds(this.#swarm, await readClusterWorkload(this.#swarm)))
       this.#ws.tell('work_moves', warning);
   }
@@ -156,7 +156,7 @@ export class PlanGuard {
     const destroyed = await this.#destroyedAmong(names);
     const hosts = await inspectHosts(this.#ws, this.#swarm, now, destroyed, this.#cluster());
     const answered = hosts.filter(({ data }) => data.source === 'live');
-    this.#refuse(judgeImpacts(impacts, answered, now.work ?? this.#workload.work));
+    this.#refuse(judgeImpacts(impacts, answered, now.workload ?? this.#workload.workload));
   }
 
   #refuse(verdict: DataVerdict): void {
@@ -174,13 +174,13 @@ export class PlanGuard {
   /** A host that belt did not create is only forgotten, and keeps its data. */
   async #destroyedAmong(names: readonly string[]): Promise<string[]> {
     const machines = names.flatMap((name) => this.#swarm.machine(name) ?? []);
-    const kept = await forgettingDrivers(this.#ws, machines);
+    const kept = await nonDestroyingDrivers(this.#ws, machines);
     return machines.filter(({ driver }) => !kept.has(driver)).map(({ name }) => name);
   }
 
   /** Those of `names` that are up and have tasks. No other node can lose a stateful task. */
   #withTasks(names: readonly string[], workload: ClusterWorkload): string[] {
-    const busy = new Set(workload.work?.tasks.filter(({ wanted }) => wanted).map(({ node }) => node));
+    const busy = new Set(workload.workload?.tasks.filter(({ wanted }) => wanted).map(({ node }) => node));
     return readyAmong(names, workload).flatMap(({ name, dockerId }) => (busy.has(dockerId) ? [name] : []));
   }
 }
@@ -190,8 +190,8 @@ function namesWith(impacts: ReadonlyMap<string, Impact>, wanted: Impact): string
 }
 
 /** The nodes among `names` that Docker's managers reach. */
-function readyAmong(names: readonly string[], { rows, work }: ClusterWorkload): NodeRow[] {
-  const ready = new Set(work?.nodes.filter((node) => node.ready).map(({ id }) => id));
+function readyAmong(names: readonly string[], { rows, workload }: ClusterWorkload): NodeRow[] {
+  const ready = new Set(workload?.nodes.filter((node) => node.ready).map(({ id }) => id));
   const asked = new Set(names);
   return rows.filter(({ name, dockerId }) => asked.has(name) && ready.has(dockerId ?? ''));
 }

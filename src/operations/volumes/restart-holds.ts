@@ -10,8 +10,8 @@ import { type Inspection, mayHoldData, readClusterWorkload } from './inspect.ts'
 /** How long a machine may take to restart and run its held tasks again, ms. */
 const RESTART_TIMEOUT_MS = 600_000;
 
-const judgeRestart = ({ hosts, work }: Inspection): DataVerdict =>
-  judgeImpacts(new Map(hosts.map(({ name }) => [name, 'restarted'])), hosts, work);
+const judgeRestart = ({ hosts, workload }: Inspection): DataVerdict =>
+  judgeImpacts(new Map(hosts.map(({ name }) => [name, 'restarted'])), hosts, workload);
 
 const heldNodes = ({ holds }: DataVerdict): string[] => [...new Set(holds.map(({ node }) => node))];
 
@@ -34,12 +34,12 @@ export async function withHolds<T extends { readonly name: string; readonly ok: 
 ): Promise<T[]> {
   const names = heldNodes(judgeRestart(inspection));
   for (const warning of restartWarnings(inspection, act)) ws.tell('work_moves', warning);
-  const { hosts, work } = inspection;
-  if (work === null || names.length === 0) return restart();
+  const { hosts, workload } = inspection;
+  if (workload === null || names.length === 0) return restart();
   const [stale, before] = await withSwarm(
     ws,
     ws.cluster(),
-    async (swarm) => [await placeHolds(swarm, hosts, work, false), await agentStarts(swarm, names)] as const,
+    async (swarm) => [await placeHolds(swarm, hosts, workload, false), await agentStarts(swarm, names)] as const,
   );
   const outcomes = await restart();
   // A new connection is needed: a machine can come back with another address.
@@ -49,17 +49,17 @@ export async function withHolds<T extends { readonly name: string; readonly ok: 
     // Some drivers resize a running machine, and then its tasks never stop.
     const restarted = done.filter((name) => act === 'reboot' || after.get(name) !== before.get(name));
     const nodeIds = new Set(hosts.filter(({ name }) => restarted.includes(name)).map(({ dockerId }) => dockerId));
-    const ended = work.tasks.filter(({ id, node }) => stale.has(id) && nodeIds.has(node)).map(({ id }) => id);
+    const ended = workload.tasks.filter(({ id, node }) => stale.has(id) && nodeIds.has(node)).map(({ id }) => id);
     await awaitHeldTasks(ws, swarm, done, new Set(ended));
   });
   return outcomes;
 }
 
 /** Keeps the stateful tasks of machines that are drained, stopped or leave from starting elsewhere without their data. */
-export async function holdServices(ws: WorkspaceView, { hosts, work }: Inspection, leaves = false): Promise<void> {
-  if (work === null || ws.choice.allowDataLoss) return;
+export async function holdServices(ws: WorkspaceView, { hosts, workload }: Inspection, leaves = false): Promise<void> {
+  if (workload === null || ws.choice.allowDataLoss) return;
   // A pinned service already waits for its node.
-  const unpinned = { ...work, services: work.services.filter(({ pinned }) => !pinned) };
+  const unpinned = { ...workload, services: workload.services.filter(({ pinned }) => !pinned) };
   await withSwarm(ws, ws.cluster(), (swarm) => placeHolds(swarm, hosts, unpinned, leaves));
 }
 
@@ -92,7 +92,7 @@ function awaitHeldTasks(
 export async function releaseHoldsOn(ws: WorkspaceView, names: readonly string[]): Promise<void> {
   if (!mayHoldData(ws.cluster(), names)) return;
   await withSwarm(ws, ws.cluster(), async (swarm) => {
-    const { work } = await readClusterWorkload(swarm);
-    if (work?.services.some(({ held }) => held) === true) await awaitHeldTasks(ws, swarm, names);
+    const { workload } = await readClusterWorkload(swarm);
+    if (workload?.services.some(({ held }) => held) === true) await awaitHeldTasks(ws, swarm, names);
   });
 }

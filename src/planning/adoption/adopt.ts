@@ -2,7 +2,7 @@
 import { counted } from '../../range/counted.ts';
 import { nameProblem } from '../../range/names.ts';
 import { type Step, StepList } from '../steps/step.ts';
-import { meets } from '../tasks/place.ts';
+import { satisfiesConstraint } from '../tasks/place.ts';
 import type { DockerNode, Workload } from '../tasks/workload.ts';
 import { quorumOf } from '../topology/quorum.ts';
 import { listSome } from '../volumes/messages.ts';
@@ -88,7 +88,9 @@ function quorumRisks(nodes: readonly DockerNode[], reached: number): string[] {
 export function adoptionRisks({ nodes, services }: Workload, reached: number): string[] {
   const unpinned = services.flatMap(({ name, mode, mounts, disposable, constraints }) => {
     if (mode !== 'replicated' || disposable || mounts.length === 0) return [];
-    const eligible = nodes.filter((node) => constraints.every((constraint) => meets(node, constraint))).length;
+    const eligible = nodes.filter((node) =>
+      constraints.every((constraint) => satisfiesConstraint(node, constraint)),
+    ).length;
     const data = listSome(mounts.map(({ source }) => source));
     return eligible < 2
       ? []

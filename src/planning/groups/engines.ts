@@ -15,10 +15,10 @@ export function upgradeEngines(planner: RoundPlanner): void {
     const members = planner.of(group).filter(({ node }) => node?.status === 'ready');
     const idle = members.filter(({ name, node }) => started.has(name) && node?.drained === true);
     planner.list.add('activate', namesOf(idle), 'left drained by an interrupted run');
-    const old = members.filter(({ node }) => node?.engineTo !== undefined);
+    const old = members.filter(({ node }) => node?.targetEngine !== undefined);
     if (idle.length === 0 && old.length > 0 && !isRefused(planner, group, old)) {
       planner.list.steps.push(...planEngineUpgrade(planner, group, old));
-      planner.renews.push(...namesOf(old.filter(({ node }) => node?.drained === false)));
+      planner.engineUpgrades.push(...namesOf(old.filter(({ node }) => node?.drained === false)));
     }
     if (planner.list.steps.length > 0) return;
   }
@@ -31,7 +31,7 @@ export const engineKey = (version: string | null | undefined): string => `engine
 
 /** Whether the engine version was recently unavailable. If so, reports that. */
 function isRefused(planner: RoundPlanner, group: Group, old: readonly ObservedMember[]): boolean {
-  const key = engineKey(old[0]?.node?.engineTo);
+  const key = engineKey(old[0]?.node?.targetEngine);
   const forMs = refusedMs(planner, group, key);
   const why = planner.history.refusals[`${group.name} ${key}`]?.why;
   if (forMs > 0) planner.wait(group.name, `engine upgrade skipped: ${why}`, planner.rules.attended ? null : forMs);
@@ -47,13 +47,13 @@ function planEngineUpgrade(planner: RoundPlanner, group: Group, old: readonly Ob
       names: namesOf(old),
       idle: [],
       act: 'upgrade',
-      why: `to Docker Engine ${old[0]?.node?.engineTo}`,
+      why: `to Docker Engine ${old[0]?.node?.targetEngine}`,
       parallel: group.update.parallel,
       drains: true,
       force: rules.force,
       standIns: [],
       ...planner.observed.roll,
-      stepsDown: [],
+      demoteFirst: [],
       absent: [],
     });
   } catch (error) {

@@ -33,12 +33,12 @@ export function forecast(
 ): Forecast {
   let history = before;
   const steps: Step[] = [];
-  let now = observed;
+  let state = observed;
   for (let round = 0; round < ROUNDS_MAX; round += 1) {
-    const next = nextRound(desired, now, history, rules);
-    if (next.steps.length === 0) return { steps, waits: next.waits, observed: now };
+    const next = nextRound(desired, state, history, rules);
+    if (next.steps.length === 0) return { steps, waits: next.waits, observed: state };
     steps.push(...next.steps);
-    now = applyRound(desired, now, next);
+    state = applyRound(desired, state, next);
     // Pending removals are complete by now, so a machine with the same name is a new one.
     history = { ...history, removals: [], retained: next.retained ?? history.retained };
   }
@@ -56,9 +56,9 @@ function applyRound(
   const reachable = new Set(observed.reachable);
   let { leader } = observed;
   const groupOf = ownersOf(desired.groups);
-  const change = (name: string, as: (seen: ObservedMember) => Partial<ObservedMember>): void => {
-    const seen = members.get(name);
-    if (seen !== undefined) members.set(name, { ...seen, ...as(seen) });
+  const change = (name: string, as: (member: ObservedMember) => Partial<ObservedMember>): void => {
+    const member = members.get(name);
+    if (member !== undefined) members.set(name, { ...member, ...as(member) });
   };
   for (const { do: action, on, as } of steps)
     for (const name of on) {
@@ -76,7 +76,7 @@ function applyRound(
       if (action === 'setup') change(name, () => ({ setup: group?.mark }));
       if (action === 'label')
         change(name, ({ node }) => ({ node: node && { ...node, labels: labelsOf(node, group) } }));
-      if (action === 'upgrade') change(name, ({ node }) => ({ node: node && { ...node, engineTo: undefined } }));
+      if (action === 'upgrade') change(name, ({ node }) => ({ node: node && { ...node, targetEngine: undefined } }));
       if (action === 'activate') change(name, ({ node }) => ({ node: node && { ...node, drained: false } }));
       if (action === 'init' || action === 'lead') leader = name;
       if (action === 'init' || action === 'promote' || (action === 'join' && as === 'manager')) {

@@ -67,10 +67,10 @@ export interface Group {
   readonly heal: {
     readonly afterMs: number;
     /** The maximum number of automatic replacements within `windowMs`. */
-    readonly most: number;
+    readonly maxReplacements: number;
     readonly windowMs: number;
     /** How many machines may be unhealthy at once before automatic replacement stops. */
-    readonly illMax: number;
+    readonly maxUnhealthy: number;
   };
   /** The price of one machine of the most expensive size. Null if unknown, or if the currency depends on the region. */
   readonly pricePerHour: number | null;
@@ -140,9 +140,9 @@ export function toGroup(name: string, entry: GroupEntry, context: GroupContext):
     },
     heal: {
       afterMs: durationMs(heal.after),
-      most: Number(max),
+      maxReplacements: Number(max),
       windowMs: durationMs(window),
-      illMax: shareOf(heal.breaker, count),
+      maxUnhealthy: shareOf(heal.breaker, count),
     },
     pricePerHour: context.pricePerHour,
     prices: context.prices,
@@ -158,7 +158,7 @@ export function withCount(group: Group, { update, heal }: GroupEntry, count: num
     ...group,
     count,
     update: { ...group.update, parallel, surge },
-    heal: { ...group.heal, illMax: shareOf(heal.breaker, count) },
+    heal: { ...group.heal, maxUnhealthy: shareOf(heal.breaker, count) },
   };
 }
 

@@ -15,7 +15,7 @@ const LISTED_MS = 600_000;
 /** Records a round before its steps run, so it counts even if they fail. `by` is the directory that runs it. */
 export function recordRoundStart(
   history: History,
-  { steps, pauses, heals, places, renews = [], retained }: Round,
+  { steps, pauses, heals, places, engineUpgrades = [], retained }: Round,
   now: number,
   by: string,
 ): History {
@@ -37,15 +37,16 @@ export function recordRoundStart(
     heals: spent,
     orders: [...history.orders, ...orders],
     removals: [...history.removals, ...removals],
-    renewing: ranged([...expandRanges(history.renewing), ...renews]),
-    retained: retained === undefined ? history.retained : ranged(retained),
+    renewing: toRanges([...expandRanges(history.renewing), ...engineUpgrades]),
+    retained: retained === undefined ? history.retained : toRanges(retained),
   };
 }
 
 /** Keeps the start and end of a long reason. The middle can hold thousands of names. */
 const shortened = (why: string): string => (why.length <= 300 ? why : `${why.slice(0, 200)} … ${why.slice(-97)}`);
 
-const ranged = (names: readonly string[]): string[] => (names.length === 0 ? [] : [compressNames([...new Set(names)])]);
+const toRanges = (names: readonly string[]): string[] =>
+  names.length === 0 ? [] : [compressNames([...new Set(names)])];
 
 /** Removes names from entries, and drops entries that become empty. */
 function without<T extends { readonly names: string }>(entries: readonly T[], isGone: (name: string) => boolean): T[] {
@@ -76,39 +77,41 @@ export function engineDownMs({ engines }: History, name: string, changedAt: numb
 /** The results of a round. */
 export interface Results {
   /** Groups whose spec the cloud rejects, with the reason. They are paused. */
-  readonly wrong?: Readonly<Record<string, string>>;
+  readonly rejectedSpecs?: Readonly<Record<string, string>>;
   /** Regions without capacity, by `group region`, with the reason. */
   readonly refused: Readonly<Record<string, string>>;
   /** Regions that had capacity, by `group region`. */
-  readonly taken: readonly string[];
+  readonly hadCapacity: readonly string[];
   /** Machines that could not be created. */
-  readonly unmade: readonly string[];
+  readonly notCreated: readonly string[];
   /** Machines that failed to join, with the reason. */
-  readonly troubles: Readonly<Record<string, string>>;
+  readonly joinFailures: Readonly<Record<string, string>>;
 }
 
 export function recordRoundEnd(history: History, results: Results, now: number): History {
-  const { wrong = {}, refused, taken, unmade, troubles } = results;
-  const pauses = Object.entries(wrong).map(([group, why]) => [group, { why: why.slice(0, 300), at: now }] as const);
+  const { rejectedSpecs = {}, refused, hadCapacity, notCreated, joinFailures } = results;
+  const pauses = Object.entries(rejectedSpecs).map(
+    ([group, why]) => [group, { why: why.slice(0, 300), at: now }] as const,
+  );
   return {
     ...history,
     paused: { ...history.paused, ...Object.fromEntries(pauses) },
-    orders: without(history.orders, (name) => unmade.includes(name)),
-    refusals: counted(history.refusals, refused, taken, now),
-    troubles: counted(history.troubles, withFewReasons(troubles), [], now),
+    orders: without(history.orders, (name) => notCreated.includes(name)),
+    refusals: updateFailures(history.refusals, refused, hadCapacity, now),
+    troubles: updateFailures(history.troubles, withFewReasons(joinFailures), [], now),
   };
 }
 
 /** How many machines per round keep their own reason, because the history must fit in one record. */
 const REASONS_MAX = 10;
 
-function withFewReasons(troubles: Results['troubles']): Results['troubles'] {
+function withFewReasons(troubles: Results['joinFailures']): Results['joinFailures'] {
   const all = Object.entries(troubles);
   const shared = `one of ${all.length} machines that failed together; ${all[0]?.join(': ')}`;
   return Object.fromEntries(all.map(([name, why], at) => [name, at < REASONS_MAX ? why : shared]));
 }
 
-function counted(
+function updateFailures(
   before: Readonly<Record<string, Failure>>,
   failed: Readonly<Record<string, string>>,
   recovered: readonly string[],
@@ -148,7 +151,7 @@ export function recordObservation(
     troubles: Object.fromEntries(open),
     orders,
     removals,
-    renewing: ranged(idle),
+    renewing: toRanges(idle),
     ...(history.setups && { setups: setupsOf({ members }) }),
   };
 }

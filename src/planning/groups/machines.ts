@@ -9,21 +9,21 @@ import { evictionBudget, evictionsOf } from './evictions.ts';
 import { whyUnavailable } from './outages.ts';
 import { addAmounts, costAt, exceededLimit, priceAt } from './prices.ts';
 
-/** The retry backoff in ms. It starts at `first` and doubles up to `most`. */
-const BACKOFF_MS = { first: 60_000, most: 3_600_000 } as const;
+/** The retry backoff in ms. It starts at `first` and doubles up to `max`. */
+const BACKOFF_MS = { first: 60_000, max: 3_600_000 } as const;
 /** The number of consecutive failures after which an attended run reports the failure instead of waiting. */
-const TRIES = 2;
+const MAX_ATTEMPTS = 2;
 
 /** Returns the remaining backoff of a failure. 0 if it has expired, or an operator has confirmed a retry since. */
 function backoffMs({ at, times }: Failure, { now, attended, since = now }: RoundPolicy): number {
   if (attended && at < since) return 0;
-  return Math.max(0, at + Math.min(BACKOFF_MS.most, BACKOFF_MS.first * 2 ** (times - 1)) - now);
+  return Math.max(0, at + Math.min(BACKOFF_MS.max, BACKOFF_MS.first * 2 ** (times - 1)) - now);
 }
 
 /** Creates the missing machines of all groups at once. */
 export function createMissing(planner: RoundPlanner): void {
-  const { crew, managers } = planner;
-  const isFirst = (group: Group): boolean => crew === null && group === managers;
+  const { managerPlanner, managers } = planner;
+  const isFirst = (group: Group): boolean => managerPlanner === null && group === managers;
   for (const group of planner.groups.toSorted((a, b) => Number(isFirst(b)) - Number(isFirst(a)))) {
     const members = planner.of(group);
     const missing = group.count - members.length;
@@ -84,8 +84,8 @@ function freeNames(planner: RoundPlanner, group: Group, more: number): string[] 
 }
 
 /** Whether a new machine of the group may have this name. */
-export function isFree({ observed: world }: RoundPlanner, { outdated }: Group, name: string): boolean {
-  return !world.members.has(name) && !outdated.has(name);
+export function isFree({ observed }: RoundPlanner, { outdated }: Group, name: string): boolean {
+  return !observed.members.has(name) && !outdated.has(name);
 }
 
 /** Plans new machines for the group, as far as names, regions and limits allow. `members` are those that stay. */
@@ -124,9 +124,9 @@ export function planMachines(
 }
 
 /** Returns the machines that recently disappeared before joining. Their successors count as replacements. */
-function recentlyLost({ observed: world, rules }: RoundPlanner, { names, heal }: Group): string[] {
+function recentlyLost({ observed, rules }: RoundPlanner, { names, heal }: Group): string[] {
   const recentMs = rules.attended ? rules.now - (rules.since ?? rules.now) : heal.windowMs;
-  return names.filter((name) => (world.lost?.get(name) ?? Number.POSITIVE_INFINITY) < recentMs);
+  return names.filter((name) => (observed.lost?.get(name) ?? Number.POSITIVE_INFINITY) < recentMs);
 }
 
 /** Returns how many more machines `limits.machines` allows. */
@@ -145,7 +145,7 @@ function withinPrice(planner: RoundPlanner, group: Group, regions: readonly stri
   const { desired, retained, spending } = planner;
   let total = addAmounts([
     spending,
-    ...retained.map((one) => costAt(one.group, [one.seen.place])),
+    ...retained.map((one) => costAt(one.group, [one.member.place])),
     ...desired.groups.map((one) =>
       costAt(
         one,
@@ -169,7 +169,7 @@ function withinPrice(planner: RoundPlanner, group: Group, regions: readonly stri
 
 /** Joins running machines as workers. Managers are promoted later. */
 export function joinWorkers(planner: RoundPlanner): void {
-  if (planner.crew === null) return;
+  if (planner.managerPlanner === null) return;
   const joining: string[] = [];
   const labelled: string[] = [];
   for (const group of planner.groups.filter(({ count }) => count > 0)) {
@@ -228,12 +228,12 @@ function isInBackoff(planner: RoundPlanner, group: Group, { name }: ObservedMemb
   const failure = history.troubles[name];
   if (failure === undefined) return false;
   const why = `${name} failed to join the swarm: ${failure.why}`;
-  if (planner.of(group).some((member) => outdatedReason(group, member) !== null) && failure.times >= TRIES) {
+  if (planner.of(group).some((member) => outdatedReason(group, member) !== null) && failure.times >= MAX_ATTEMPTS) {
     if (planner.pauses[group.name] === undefined) planner.pause(group, why);
     return true;
   }
   const forMs = backoffMs({ ...failure, times: Math.max(1, failure.times - 1) }, rules);
-  const isInBackoff = failure.times >= TRIES && forMs > 0;
+  const isInBackoff = failure.times >= MAX_ATTEMPTS && forMs > 0;
   if (isInBackoff) planner.wait(group.name, why, rules.attended ? null : forMs);
   return isInBackoff;
 }

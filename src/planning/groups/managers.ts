@@ -11,7 +11,7 @@ import type { ObservedMember } from './observed-state.ts';
 /** Forms the swarm once all manager machines are running. */
 export function formSwarm(planner: RoundPlanner): void {
   const group = planner.managers;
-  if (planner.crew !== null || group === undefined) return;
+  if (planner.managerPlanner !== null || group === undefined) return;
   const members = planner.of(group);
   // Workers that start meanwhile are bootstrapped at once, so they are watched too.
   for (const other of planner.groups.filter((one) => one !== group)) awaitStarting(planner, other);
@@ -22,9 +22,9 @@ export function formSwarm(planner: RoundPlanner): void {
     return;
   }
   if (withoutBootstrapping(planner, group, members).length < members.length) return;
-  const { taken } = assignPositions(group, members, () => false);
-  if (taken.some((seen) => lacksSetup(group, seen))) return;
-  const [first = '', ...rest] = taken.map(({ name }) => name);
+  const { assigned } = assignPositions(group, members, () => false);
+  if (assigned.some((observedMember) => lacksSetup(group, observedMember))) return;
+  const [first = '', ...rest] = assigned.map(({ name }) => name);
   planner.list
     .add('init', [first], 'create the swarm', { as: 'manager', gains: [first] })
     .add('join', rest, 'required by the manager topology', { as: 'manager', gains: rest });
@@ -35,70 +35,78 @@ export function formSwarm(planner: RoundPlanner): void {
  * time, so failures never shrink the majority.
  */
 export function healManagers(planner: RoundPlanner): void {
-  const { crew, observed, rules } = planner;
-  const dead = crew?.managers.filter(({ alive }) => !alive) ?? [];
-  const due: { readonly group: Group; readonly seen: ObservedMember; readonly why: string }[] = [];
+  const { managerPlanner, observed, rules } = planner;
+  const dead = managerPlanner?.managers.filter(({ alive }) => !alive) ?? [];
+  const due: { readonly group: Group; readonly observedMember: ObservedMember; readonly why: string }[] = [];
   for (const { name } of dead) {
-    const seen = observed.members.get(name);
-    const group = planner.desired.groups.find((one) => seen !== undefined && planner.of(one).includes(seen));
-    if (seen === undefined || group === undefined) {
+    const observedMember = observed.members.get(name);
+    const group = planner.desired.groups.find(
+      (one) => observedMember !== undefined && planner.of(one).includes(observedMember),
+    );
+    if (observedMember === undefined || group === undefined) {
       planner.wait(null, `Manager ${name} is unreachable and belongs to no group`, null);
       continue;
     }
-    if (!planner.groups.includes(group) || seen.outage === 'ongoing') continue;
-    const health = planner.health(seen, group);
+    if (!planner.groups.includes(group) || observedMember.outage === 'ongoing') continue;
+    const health = planner.health(observedMember, group);
     // The replacement gets the same name, but joins after the command began.
-    const isNamed = rules.replaces === name && (seen.node?.memberMs ?? 0) > rules.now - (rules.since ?? rules.now);
-    if (isNamed) due.push({ group, seen, why: 'is unreachable' });
+    const isNamed =
+      rules.replaces === name && (observedMember.node?.memberMs ?? 0) > rules.now - (rules.since ?? rules.now);
+    if (isNamed) due.push({ group, observedMember, why: 'is unreachable' });
     else if (rules.replaces !== undefined) continue;
-    else if (health.state !== 'ill') planner.wait(group.name, `manager ${name} is unreachable`, 10_000);
-    else if (health.dueMs === 0) due.push({ group, seen, why: health.why });
+    else if (health.state !== 'unhealthy') planner.wait(group.name, `manager ${name} is unreachable`, 10_000);
+    else if (health.dueMs === 0) due.push({ group, observedMember, why: health.why });
     else planner.wait(group.name, `${name} ${health.why}`, health.dueMs);
   }
-  const [first] = due.toSorted((a, b) => bySeverity(a.seen, b.seen));
-  if (first === undefined || crew === null) return;
-  const { group, seen, why } = first;
+  const [first] = due.toSorted((a, b) => bySeverity(a.observedMember, b.observedMember));
+  if (first === undefined || managerPlanner === null) return;
+  const { group, observedMember, why } = first;
   if (planner.of(group).length <= group.count && pauseIfWithdrawn(planner, group)) return;
-  if (crew.managers.length < (planner.managers?.count ?? 0)) return;
-  const stays = planner.mayRetain(group, seen);
-  if (!(stays || planner.mayDestroy(group, seen)) || (!rules.attended && planner.budget(group) === 0)) return;
-  const member = dead.find(({ name }) => name === seen.name) as FleetMember;
-  if (!rules.attended) planner.spend(group, [seen.name]);
-  crew.remove('forget', member, `the manager ${why}`, []);
-  if (stays) planner.retain(group, seen);
-  else planner.list.add('destroy', [seen.name], 'will be replaced');
+  if (managerPlanner.managers.length < (planner.managers?.count ?? 0)) return;
+  const stays = planner.mayRetain(group, observedMember);
+  if (!(stays || planner.mayDestroy(group, observedMember)) || (!rules.attended && planner.budget(group) === 0)) return;
+  const member = dead.find(({ name }) => name === observedMember.name) as FleetMember;
+  if (!rules.attended) planner.spend(group, [observedMember.name]);
+  managerPlanner.remove('forget', member, `the manager ${why}`, []);
+  if (stays) planner.retain(group, observedMember);
+  else planner.list.add('destroy', [observedMember.name], 'will be replaced');
 }
 
 /** Promotes the group's nodes that the topology requires, one after another. */
 export function promoteManagers(planner: RoundPlanner): void {
-  const { crew } = planner;
+  const { managerPlanner } = planner;
   const group = planner.managers;
-  if (crew === null || group === undefined) return;
-  const { taken } = assignPositions(group, planner.of(group), (seen) => planner.isVoter(seen));
-  for (const seen of taken) {
+  if (managerPlanner === null || group === undefined) return;
+  const { assigned } = assignPositions(group, planner.of(group), (observedMember) => planner.isVoter(observedMember));
+  for (const observedMember of assigned) {
     // A dead manager is removed before another one is added.
-    if (crew.managers.some(({ alive }) => !alive) && crew.managers.length >= group.count) return;
-    if (planner.isVoter(seen) || planner.health(seen, group).state !== 'well') continue;
-    crew.promote({ name: seen.name, datacenter: seen.place, alive: true }, 'required by the manager topology');
+    if (managerPlanner.managers.some(({ alive }) => !alive) && managerPlanner.managers.length >= group.count) return;
+    if (planner.isVoter(observedMember) || planner.health(observedMember, group).state !== 'healthy') continue;
+    managerPlanner.promote(
+      { name: observedMember.name, datacenter: observedMember.place, alive: true },
+      'required by the manager topology',
+    );
   }
 }
 
 /** Once all required managers are present, removes surplus ones, one at a time and the leader last. */
 export function trimManagers(planner: RoundPlanner): void {
-  const { crew } = planner;
+  const { managerPlanner } = planner;
   const group = planner.managers;
-  if (crew === null || group === undefined || !isComplete(planner, group)) return;
-  const { spare } = assignPositions(group, planner.of(group), (seen) => planner.isVoter(seen));
-  const workers = spare.filter((seen) => !planner.isVoter(seen) && seen.machine !== 'ordered');
+  if (managerPlanner === null || group === undefined || !isComplete(planner, group)) return;
+  const { spare } = assignPositions(group, planner.of(group), (observedMember) => planner.isVoter(observedMember));
+  const workers = spare.filter(
+    (observedMember) => !planner.isVoter(observedMember) && observedMember.machine !== 'ordered',
+  );
   if (workers.length > 0) {
     planner.remove(group, workers, 'not required by the manager topology');
     return;
   }
   const voters = spare.map(({ name }) => name);
-  const helpers = planner.groups.filter(({ role }) => role !== 'manager').flatMap((one) => planner.of(one));
-  const demoted = helpers.filter((seen) => planner.isVoter(seen)).map(({ name }) => name);
-  const [next] = removalOrder(crew, [...voters, ...demoted]);
-  if (next === undefined || !crew.canSpare(next)) return;
+  const workerMembers = planner.groups.filter(({ role }) => role !== 'manager').flatMap((one) => planner.of(one));
+  const demoted = workerMembers.filter((observedMember) => planner.isVoter(observedMember)).map(({ name }) => name);
+  const [next] = removalOrder(managerPlanner, [...voters, ...demoted]);
+  if (next === undefined || !managerPlanner.canSpare(next)) return;
   const risk =
     planner.rules.force || planner.rules.allowDataLoss
       ? undefined
@@ -108,11 +116,11 @@ export function trimManagers(planner: RoundPlanner): void {
     return;
   }
   if (demoted.includes(next.name)) {
-    crew.remove('demote', next, 'belongs to a worker group', demoted);
+    managerPlanner.remove('demote', next, 'belongs to a worker group', demoted);
     return;
   }
-  const seen = spare.find(({ name }) => name === next.name);
-  if (seen === undefined || !planner.mayDestroy(group, seen)) return;
+  const observedMember = spare.find(({ name }) => name === next.name);
+  if (observedMember === undefined || !planner.mayDestroy(group, observedMember)) return;
   removeManager(planner, next, 'not required by the manager topology', voters);
 }
 
@@ -120,14 +128,16 @@ export function trimManagers(planner: RoundPlanner): void {
  * Recreates one outdated manager under the same name. With only one or two managers, its replacement is created first.
  */
 export function updateManagers(planner: RoundPlanner): void {
-  const { crew } = planner;
+  const { managerPlanner } = planner;
   const group = planner.managers;
-  if (crew === null || group === undefined) return;
+  if (managerPlanner === null || group === undefined) return;
   const members = planner.of(group);
-  const { misplaced } = assignPositions(group, members, (seen) => planner.isVoter(seen));
-  const old = members.filter((seen) => outdatedReason(group, seen) !== null || misplaced.includes(seen));
+  const { misplaced } = assignPositions(group, members, (observedMember) => planner.isVoter(observedMember));
+  const old = members.filter(
+    (observedMember) => outdatedReason(group, observedMember) !== null || misplaced.includes(observedMember),
+  );
   if (old.length === 0 || members.length !== group.count || !isComplete(planner, group)) return;
-  const unsettled = members.filter((seen) => !planner.isSettled(seen, group));
+  const unsettled = members.filter((observedMember) => !planner.isSettled(observedMember, group));
   if (unsettled.length > 0) {
     planner.wait(
       group.name,
@@ -137,33 +147,38 @@ export function updateManagers(planner: RoundPlanner): void {
     return;
   }
   const names = old.map(({ name }) => name);
-  const [next] = removalOrder(crew, names);
-  const seen = old.find(({ name }) => name === next?.name);
-  if (next === undefined || seen === undefined || !planner.mayDestroy(group, seen)) return;
-  const why = outdatedReason(group, seen) ?? `in ${seen.place}, which has too many managers`;
+  const [next] = removalOrder(managerPlanner, names);
+  const observedMember = old.find(({ name }) => name === next?.name);
+  if (next === undefined || observedMember === undefined || !planner.mayDestroy(group, observedMember)) return;
+  const why = outdatedReason(group, observedMember) ?? `in ${observedMember.place}, which has too many managers`;
   if (waitsForCapacity(planner, group)) return;
   if (group.count < 3) {
-    const staying = members.filter((one) => one !== seen);
-    planMachines(planner, group, staying, 1, `${seen.name} is ${why}`);
+    const staying = members.filter((one) => one !== observedMember);
+    planMachines(planner, group, staying, 1, `${observedMember.name} is ${why}`);
     return;
   }
   removeManager(planner, next, `${why}; will be recreated`, names);
 }
 
-function removeManager({ crew, list }: RoundPlanner, member: FleetMember, why: string, later: readonly string[]): void {
+function removeManager(
+  { managerPlanner, list }: RoundPlanner,
+  member: FleetMember,
+  why: string,
+  later: readonly string[],
+): void {
   list.add('drain', [member.name], 'move tasks to other nodes');
-  crew?.remove('leave', member, why, later);
+  managerPlanner?.remove('leave', member, why, later);
   list.add('destroy', [member.name], 'delete the machine and its data');
 }
 
 /** Whether every position in the topology has a reachable manager, and no manager is down. */
 function isComplete(planner: RoundPlanner, group: Group): boolean {
-  const { taken } = assignPositions(group, planner.of(group), (seen) => planner.isVoter(seen));
-  const alive = new Set(planner.crew?.managers.filter((one) => one.alive).map(({ name }) => name));
+  const { assigned } = assignPositions(group, planner.of(group), (observedMember) => planner.isVoter(observedMember));
+  const alive = new Set(planner.managerPlanner?.managers.filter((one) => one.alive).map(({ name }) => name));
   return (
-    taken.length === group.count &&
-    taken.every(({ name }) => alive.has(name)) &&
-    planner.crew?.managers.every((one) => one.alive) === true
+    assigned.length === group.count &&
+    assigned.every(({ name }) => alive.has(name)) &&
+    planner.managerPlanner?.managers.every((one) => one.alive) === true
   );
 }
 
@@ -171,26 +186,28 @@ function isComplete(planner: RoundPlanner, group: Group): boolean {
 function assignPositions(
   group: Group,
   members: readonly ObservedMember[],
-  isVoter: (seen: ObservedMember) => boolean,
-): { taken: ObservedMember[]; spare: ObservedMember[]; misplaced: ObservedMember[] } {
+  isVoter: (observedMember: ObservedMember) => boolean,
+): { assigned: ObservedMember[]; spare: ObservedMember[]; misplaced: ObservedMember[] } {
   const vacancies = [...(group.layout ?? [])];
-  const rank = (seen: ObservedMember): number =>
-    (outdatedReason(group, seen) === null ? 0 : 4) + (isVoter(seen) ? 0 : 2) + (seen.node === null ? 1 : 0);
+  const rank = (observedMember: ObservedMember): number =>
+    (outdatedReason(group, observedMember) === null ? 0 : 4) +
+    (isVoter(observedMember) ? 0 : 2) +
+    (observedMember.node === null ? 1 : 0);
   const ranked = members.toSorted((a, b) => rank(a) - rank(b));
   const placed = new Set<ObservedMember>();
-  for (const seen of ranked) {
-    const region = regionOf(group, seen);
+  for (const observedMember of ranked) {
+    const region = regionOf(group, observedMember);
     const left = vacancies[region] ?? 0;
     if (left === 0) continue;
     vacancies[region] = left - 1;
-    placed.add(seen);
+    placed.add(observedMember);
   }
   // Until the layout is met, members in other regions fill the open positions.
   const positioned = new Set(placed);
-  for (const seen of ranked) if (placed.size < group.count) placed.add(seen);
+  for (const observedMember of ranked) if (placed.size < group.count) placed.add(observedMember);
   return {
-    taken: members.filter((seen) => placed.has(seen)),
-    spare: members.filter((seen) => !placed.has(seen)),
-    misplaced: members.filter((seen) => placed.has(seen) && !positioned.has(seen)),
+    assigned: members.filter((observedMember) => placed.has(observedMember)),
+    spare: members.filter((observedMember) => !placed.has(observedMember)),
+    misplaced: members.filter((observedMember) => placed.has(observedMember) && !positioned.has(observedMember)),
   };
 }

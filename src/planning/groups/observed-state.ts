@@ -19,7 +19,7 @@ export interface ObservedMember {
   /** The spec hash (`Group.mark`). Null if none was recorded and nothing suggests a mismatch. */
   readonly mark: string | null;
   /** The spec hash to record for a machine without one. Null while its provider cannot confirm the size. */
-  readonly fittingMark?: string | null | undefined;
+  readonly inferredMark?: string | null | undefined;
   /** The machine's provider is down, or has just returned without it. Only set in a cluster with several providers. */
   readonly outage?: 'ongoing' | 'ended';
   /** The spec hash that the machine was set up with, or `SETUP_FAILED`. */
@@ -45,7 +45,7 @@ export interface ObservedNode {
   readonly memberMs: number;
   readonly engine: 'ready' | 'down' | 'none';
   /** The desired engine version, if it is newer than the installed one. */
-  readonly engineTo?: string | undefined;
+  readonly targetEngine?: string | undefined;
   /** How long the engine has been observed down. */
   readonly engineDownMs: number;
   readonly labels: Readonly<Record<string, string>>;
@@ -180,22 +180,22 @@ export interface Wait {
 }
 
 /** Bounds of the poll interval, and its growth per machine, in ms. */
-const POLL_MS = { least: 500, most: 3_000, booting: 1_000, each: 10 } as const;
+const POLL_MS = { min: 500, max: 3_000, booting: 1_000, perMachine: 10 } as const;
 
 /**
  * Returns the delay before the next poll, if something may change in `soonestMs`. The delay grows with `machines`,
  * because each poll then uses more of the cloud's rate limit.
  */
 export function pollDelayMs(soonestMs: number, machines: number, isBooting = false): number {
-  const maxMs = isBooting ? POLL_MS.booting : POLL_MS.most;
-  return Math.min(Math.max(maxMs, machines * POLL_MS.each), Math.max(POLL_MS.least, soonestMs));
+  const maxMs = isBooting ? POLL_MS.booting : POLL_MS.max;
+  return Math.min(Math.max(maxMs, machines * POLL_MS.perMachine), Math.max(POLL_MS.min, soonestMs));
 }
 
 /** The health of a machine and its node. */
 export type NodeHealth =
-  | { readonly state: 'well' | 'coming' | 'unknown' }
+  | { readonly state: 'healthy' | 'coming' | 'unknown' }
   | {
-      readonly state: 'ill';
+      readonly state: 'unhealthy';
       readonly why: string;
       /** The time until it may be replaced. Null if it is not replaced automatically. */
       readonly dueMs: number | null;
@@ -213,7 +213,7 @@ export function assessHealth(
   afterMs: number,
   failure: string | null,
 ): NodeHealth {
-  const unhealthy = (why: string, dueMs: number | null): NodeHealth => ({ state: 'ill', why, dueMs });
+  const unhealthy = (why: string, dueMs: number | null): NodeHealth => ({ state: 'unhealthy', why, dueMs });
   if (node === null) {
     if (machine === 'broken') return unhealthy('failed to start in its cloud', 0);
     if (machine === 'unknown' || machine === 'gone') return { state: 'unknown' };
@@ -229,7 +229,9 @@ export function assessHealth(
   // The node responded just now, so either its machine was destroyed since or the cloud's list is stale.
   if (status === 'ready' && machine === 'gone') return { state: 'unknown' };
   if (status === 'ready')
-    return engine === 'down' ? unhealthy('is down in Docker', Math.max(0, afterMs - engineDownMs)) : { state: 'well' };
+    return engine === 'down'
+      ? unhealthy('is down in Docker', Math.max(0, afterMs - engineDownMs))
+      : { state: 'healthy' };
   if (status === 'unknown' || machine === 'unknown') return { state: 'unknown' };
   if (machine === 'gone') return unhealthy('has lost its machine', 0);
   if (machine === 'there' && engine === 'ready')

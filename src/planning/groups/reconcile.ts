@@ -63,7 +63,7 @@ function reportUnresolved(planner: RoundPlanner): void {
         );
     const unknown = planner
       .of(group)
-      .filter((seen) => seen.outage !== 'ongoing' && planner.health(seen, group).state === 'unknown');
+      .filter((member) => member.outage !== 'ongoing' && planner.health(member, group).state === 'unknown');
     const names = compressNames(unknown.map(({ name }) => name));
     if (unknown.length > 0) planner.wait(group.name, `${names}: health unknown`, 10_000);
   }
@@ -83,7 +83,7 @@ export function machinesToBootstrap(
   return planner.groups.flatMap((group) =>
     joiners(planner, group)
       .filter((member) => outdatedReason(group, member) === null && !leaving.has(member.name))
-      .filter((member) => planner.health(member, group).state !== 'ill')
+      .filter((member) => planner.health(member, group).state !== 'unhealthy')
       .map(({ name }) => name),
   );
 }

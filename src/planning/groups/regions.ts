@@ -16,15 +16,15 @@ export function distinctRegions(regions: readonly string[]): string[] {
 }
 
 /** Returns why the machine must be replaced, as a phrase that follows "is". Null if it is up to date. */
-export function outdatedReason(group: Group, seen: ObservedMember): string | null {
-  if (group.outdated.has(seen.name)) return "outside the group's names range";
-  if (seen.mark !== null && seen.mark !== group.mark) return 'based on an outdated machine spec';
-  return regionOf(group, seen) === -1 ? `in ${seen.place}, which is not one of the group's regions` : null;
+export function outdatedReason(group: Group, member: ObservedMember): string | null {
+  if (group.outdated.has(member.name)) return "outside the group's names range";
+  if (member.mark !== null && member.mark !== group.mark) return 'based on an outdated machine spec';
+  return regionOf(group, member) === -1 ? `in ${member.place}, which is not one of the group's regions` : null;
 }
 
 /** Counts the group's machines in each of its regions. */
 function counts(group: Group, members: readonly ObservedMember[]): number[] {
-  return group.regions.map((_, region) => members.filter((seen) => regionOf(group, seen) === region).length);
+  return group.regions.map((_, region) => members.filter((member) => regionOf(group, member) === region).length);
 }
 
 /**
@@ -63,13 +63,13 @@ export function chooseForRemoval(
   group: Group,
   members: readonly ObservedMember[],
   amount: number,
-  isHealthy: (seen: ObservedMember) => boolean,
+  isHealthy: (member: ObservedMember) => boolean,
 ): ObservedMember[] {
   const current = counts(group, members);
-  const left = members.map((seen) => ({
-    seen,
-    region: regionOf(group, seen),
-    rank: rankOf(group, seen, isHealthy(seen)),
+  const left = members.map((member) => ({
+    member,
+    region: regionOf(group, member),
+    rank: rankOf(group, member, isHealthy(member)),
   }));
   const load = ({ region }: { readonly region: number }): number => current[region] ?? 0;
   const leaving: ObservedMember[] = [];
@@ -77,14 +77,14 @@ export function chooseForRemoval(
     const next = left.reduce((best, one) => ((best.rank - one.rank || load(one) - load(best)) >= 0 ? one : best));
     left.splice(left.indexOf(next), 1);
     current[next.region] = load(next) - 1;
-    leaving.push(next.seen);
+    leaving.push(next.member);
   }
   return leaving;
 }
 
-function rankOf(group: Group, seen: ObservedMember, isHealthy: boolean): number {
-  const { drained = false, keepsData = false } = seen.node ?? {};
+function rankOf(group: Group, member: ObservedMember, isHealthy: boolean): number {
+  const { drained = false, keepsData = false } = member.node ?? {};
   // A machine cannot be destroyed while its provider is down.
-  const isHeld = keepsData || seen.outage !== undefined;
-  return (outdatedReason(group, seen) === null ? 8 : 0) + (isHealthy ? 4 : 0) + (drained ? 0 : 2) + (isHeld ? 1 : 0);
+  const isHeld = keepsData || member.outage !== undefined;
+  return (outdatedReason(group, member) === null ? 8 : 0) + (isHealthy ? 4 : 0) + (drained ? 0 : 2) + (isHeld ? 1 : 0);
 }

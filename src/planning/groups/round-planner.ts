@@ -30,7 +30,7 @@ export interface Round {
   /** The machines that are replaced automatically, by group. They count against its budget. */
   readonly heals: Readonly<Record<string, readonly string[]>>;
   /** The nodes that are drained for an engine upgrade. */
-  readonly renews?: readonly string[];
+  readonly engineUpgrades?: readonly string[];
   /** Unhealthy machines that stay because they may hold data. They do not count as members of their group. */
   readonly retained?: readonly string[];
 }
@@ -46,7 +46,7 @@ export class RoundPlanner {
   /** Null before the swarm exists. */
   readonly fleet: Fleet | null;
   /** The managers after the steps so far. Null before the swarm exists. */
-  readonly crew: ManagerPlanner | null;
+  readonly managerPlanner: ManagerPlanner | null;
   readonly list: StepList;
   readonly places: Record<string, string> = {};
   /** The hourly price of the machines in `places`. */
@@ -54,8 +54,8 @@ export class RoundPlanner {
   readonly waits: Wait[] = [];
   readonly pauses: Record<string, string> = {};
   readonly heals: Record<string, string[]> = {};
-  readonly renews: string[] = [];
-  readonly retained: { readonly group: Group; readonly seen: ObservedMember }[] = [];
+  readonly engineUpgrades: string[] = [];
+  readonly retained: { readonly group: Group; readonly member: ObservedMember }[] = [];
   readonly #members = new Map<string, ObservedMember[]>();
 
   /** The voters of `observed` must have quorum, or be empty. */
@@ -83,8 +83,8 @@ export class RoundPlanner {
               alive: node?.status === 'ready',
             })),
           };
-    this.crew = this.fleet === null ? null : new ManagerPlanner(this.fleet);
-    this.list = this.crew?.list ?? new StepList([], []);
+    this.managerPlanner = this.fleet === null ? null : new ManagerPlanner(this.fleet);
+    this.list = this.managerPlanner?.list ?? new StepList([], []);
     for (const group of desired.groups) {
       const found = group.names.length < members.size ? group.names : [...members.keys()].filter(belongsTo(group));
       this.#members.set(
@@ -93,11 +93,13 @@ export class RoundPlanner {
       );
     }
     for (const group of desired.groups)
-      for (const seen of this.of(group)) if (isAbandoned(group, seen)) this.#setAside(group, seen);
+      for (const observedMember of this.of(group))
+        if (isAbandoned(group, observedMember)) this.#setAside(group, observedMember);
     const retained = new Set(expandRanges(history.retained));
     for (const group of retained.size === 0 ? [] : desired.groups)
-      for (const seen of this.of(group))
-        if (retained.has(seen.name) && isUnhealthy(seen) && this.#mustStay(seen)) this.retain(group, seen);
+      for (const observedMember of this.of(group))
+        if (retained.has(observedMember.name) && isUnhealthy(observedMember) && this.#mustStay(observedMember))
+          this.retain(group, observedMember);
     for (const { scope, why } of observed.outages ?? [])
       this.wait(null, `${scope} is unavailable, so its machines are left as they are: ${why}`, null, 'belt doctor');
     for (const { name } of desired.groups) {
@@ -126,19 +128,20 @@ export class RoundPlanner {
     return this.#members.get(name) ?? [];
   }
 
-  health(seen: ObservedMember, group: Group): NodeHealth {
-    if (isPlain(group, seen)) return plainHealth(group, seen);
-    return assessHealth(seen, group.heal.afterMs, this.history.troubles[seen.name]?.why ?? null);
+  health(observedMember: ObservedMember, group: Group): NodeHealth {
+    if (isPlain(group, observedMember)) return plainHealth(group, observedMember);
+    return assessHealth(observedMember, group.heal.afterMs, this.history.troubles[observedMember.name]?.why ?? null);
   }
 
   isVoter({ name }: ObservedMember): boolean {
-    return this.crew?.managers.some((one) => one.name === name) ?? false;
+    return this.managerPlanner?.managers.some((one) => one.name === name) ?? false;
   }
 
   /** Whether the node is healthy and has been a member for the group's `healthy_for` period. */
-  isSettled(seen: ObservedMember, group: Group): boolean {
-    const isProven = isPlain(group, seen) || (seen.node?.memberMs ?? 0) >= group.update.healthyForMs;
-    return this.health(seen, group).state === 'well' && isProven;
+  isSettled(observedMember: ObservedMember, group: Group): boolean {
+    const isProven =
+      isPlain(group, observedMember) || (observedMember.node?.memberMs ?? 0) >= group.update.healthyForMs;
+    return this.health(observedMember, group).state === 'healthy' && isProven;
   }
 
   wait(group: string | null, why: string, forMs: number | null, next: string | null = null): void {
@@ -162,13 +165,13 @@ export class RoundPlanner {
   budget({ name, heal }: Group): number {
     const { now, attended } = this.rules;
     const recent = (this.history.heals[name] ?? []).filter((at) => now - at < heal.windowMs);
-    const left = heal.most - recent.length;
+    const left = heal.maxReplacements - recent.length;
     if (left <= 0)
       this.wait(
         name,
         `replacement budget exhausted (${recent.length} machines replaced recently)`,
         recent.length === 0 || attended ? null : Math.max(1, heal.windowMs - (now - Math.min(...recent))),
-        this.crew === null ? null : `belt group resume ${name}`,
+        this.managerPlanner === null ? null : `belt group resume ${name}`,
       );
     return Math.max(0, left);
   }
@@ -184,7 +187,7 @@ export class RoundPlanner {
    * machine with the only copy of a service's data is kept and reported.
    */
   remove(group: Group, members: readonly ObservedMember[], why: string): void {
-    const destroyable = members.filter((seen) => this.mayDestroy(group, seen));
+    const destroyable = members.filter((observedMember) => this.mayDestroy(group, observedMember));
     const names = (subset: readonly ObservedMember[]): string[] => subset.map(({ name }) => name);
     const nodes = destroyable.filter(({ node }) => node !== null);
     const alive = names(nodes.filter(({ node }) => node?.status === 'ready'));
@@ -195,12 +198,12 @@ export class RoundPlanner {
       .add('destroy', names(destroyable), nodes.length > 0 ? 'delete the machines and their data' : why);
   }
 
-  mayDestroy({ name: group }: Group, seen: ObservedMember): boolean {
-    if (seen.outage !== undefined) return false;
+  mayDestroy({ name: group }: Group, observedMember: ObservedMember): boolean {
+    if (observedMember.outage !== undefined) return false;
     // A new leader has not heard from every node yet, and tasks may still run there. The last stage reports these.
-    if (seen.node?.status === 'unknown' && seen.machine !== 'gone') return false;
-    if (!this.#mustStay(seen)) return true;
-    this.wait(group, `${riskOf(seen)} Pass --force to destroy it anyway.`, null, 'belt apply --force');
+    if (observedMember.node?.status === 'unknown' && observedMember.machine !== 'gone') return false;
+    if (!this.#mustStay(observedMember)) return true;
+    this.wait(group, `${riskOf(observedMember)} Pass --force to destroy it anyway.`, null, 'belt apply --force');
     return false;
   }
 
@@ -214,39 +217,47 @@ export class RoundPlanner {
   }
 
   /** Whether an unhealthy machine has to stay for its data, and the group has a name for its replacement. */
-  mayRetain({ names, outdated }: Group, seen: ObservedMember): boolean {
-    return this.#mustStay(seen) && names.some((name) => !this.observed.members.has(name) && !outdated.has(name));
+  mayRetain({ names, outdated }: Group, observedMember: ObservedMember): boolean {
+    return (
+      this.#mustStay(observedMember) && names.some((name) => !this.observed.members.has(name) && !outdated.has(name))
+    );
   }
 
-  #setAside(group: Group, seen: ObservedMember): void {
-    this.retained.push({ group, seen });
+  #setAside(group: Group, observedMember: ObservedMember): void {
+    this.retained.push({ group, member: observedMember });
     this.#members.set(
       group.name,
-      this.of(group).filter(({ name }) => name !== seen.name),
+      this.of(group).filter(({ name }) => name !== observedMember.name),
     );
   }
 
   /** Leaves a machine in place but no longer counts it, so that the group creates a replacement. */
-  retain(group: Group, seen: ObservedMember): void {
-    this.#setAside(group, seen);
+  retain(group: Group, observedMember: ObservedMember): void {
+    this.#setAside(group, observedMember);
     const why =
-      `${seen.name} is unhealthy and gets a replacement, but it is not destroyed and may still be billed. ` +
-      `${riskOf(seen)} Recover the data, then run belt rm --force ${seen.name}.`;
-    this.waits.push({ group: group.name, why, forMs: null, next: `belt volume ls ${seen.name}`, isNotice: true });
+      `${observedMember.name} is unhealthy and gets a replacement, but it is not destroyed and may still be billed. ` +
+      `${riskOf(observedMember)} Recover the data, then run belt rm --force ${observedMember.name}.`;
+    this.waits.push({
+      group: group.name,
+      why,
+      forMs: null,
+      next: `belt volume ls ${observedMember.name}`,
+      isNotice: true,
+    });
   }
 
   round(): Round {
-    const { places, waits, pauses, heals, renews } = this;
-    const retained = this.retained.map(({ seen }) => seen.name);
-    return { steps: this.list.steps, places, waits, pauses, heals, renews, retained };
+    const { places, waits, pauses, heals, engineUpgrades } = this;
+    const retained = this.retained.map(({ member: observedMember }) => observedMember.name);
+    return { steps: this.list.steps, places, waits, pauses, heals, engineUpgrades, retained };
   }
 }
 
 const riskOf = ({ name, dataRisk }: ObservedMember): string => dataRisk ?? `${name} holds the only copy of some data.`;
 
 /** A machine on an unavailable provider that the operator has taken out of both the swarm and the group's regions. */
-const isAbandoned = (group: Group, seen: ObservedMember): boolean =>
-  seen.outage === 'ongoing' && seen.node === null && regionOf(group, seen) === -1;
+const isAbandoned = (group: Group, observedMember: ObservedMember): boolean =>
+  observedMember.outage === 'ongoing' && observedMember.node === null && regionOf(group, observedMember) === -1;
 
 const isUnhealthy = ({ node }: ObservedMember): boolean =>
   node === null || node.status !== 'ready' || node.engine === 'down' || EVICTED_LABEL in node.labels;

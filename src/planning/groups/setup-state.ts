@@ -23,9 +23,9 @@ export function lacksSetup(group: Group, { setup }: ObservedMember): boolean {
 export function plainHealth(group: Group, seen: ObservedMember): NodeHealth {
   const { machine, mark } = seen;
   if (machine === 'unknown' || machine === 'gone') return { state: 'unknown' };
-  if (machine === 'off' || machine === 'broken') return { state: 'ill', why: 'is not running', dueMs: null };
+  if (machine === 'off' || machine === 'broken') return { state: 'unhealthy', why: 'is not running', dueMs: null };
   const isSetUp = mark === null || mark === group.mark ? !lacksSetup(group, seen) : seen.setup !== SETUP_FAILED;
-  return { state: machine === 'there' && isSetUp ? 'well' : 'coming' };
+  return { state: machine === 'there' && isSetUp ? 'healthy' : 'coming' };
 }
 
 /** Why destroying a plain machine may lose data. Undefined if the machine never went into service. */

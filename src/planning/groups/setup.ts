@@ -16,7 +16,9 @@ function dueForSetup(planner: RoundPlanner, group: Group): ObservedMember[] {
   if (group.role === 'none') return lacking.slice(0, group.count);
   // Any of the managers' machines may be chosen to form the swarm.
   const candidates =
-    planner.crew === null ? planner.of(group).filter(({ machine }) => machine === 'there') : joiners(planner, group);
+    planner.managerPlanner === null
+      ? planner.of(group).filter(({ machine }) => machine === 'there')
+      : joiners(planner, group);
   const coming = candidates.filter((seen) => lacksSetup(group, seen));
   // Adopted and restored nodes already run tasks, so they are set up like an update.
   const wave = lacking.length === current.length ? group.update.canary : group.update.parallel;
@@ -28,7 +30,7 @@ function dueForSetup(planner: RoundPlanner, group: Group): ObservedMember[] {
 export function setUpMachines(planner: RoundPlanner): void {
   const groups = planner.groups.filter(
     ({ role, count, hasSetup }) =>
-      count > 0 && (hasSetup === true || role === 'none') && (planner.crew !== null || role === 'manager'),
+      count > 0 && (hasSetup === true || role === 'none') && (planner.managerPlanner !== null || role === 'manager'),
   );
   const due = groups.map((group) => ({ group, names: namesOf(dueForSetup(planner, group)) }));
   const why = due

@@ -222,20 +222,20 @@ export const Limits = v.strictObject({
 });
 export type Limits = v.InferOutput<typeof Limits>;
 
-/** The valid fields of a group, so that one error does not hide others. `wrong` lists the invalid keys. */
+/** The valid fields of a group, so that one error does not hide others. `invalidKeys` lists the invalid keys. */
 interface ValidFields extends Partial<GroupEntry> {
-  readonly wrong: readonly string[];
+  readonly invalidKeys: readonly string[];
 }
 
 const isRecord = (value: unknown): value is Record<string, unknown> => typeof value === 'object' && value !== null;
 
 function validFields(value: object): ValidFields {
   const schemas: Readonly<Record<string, v.GenericSchema>> = GroupEntry.entries;
-  const isWrong = ([key, inner]: [string, unknown]): boolean =>
+  const isInvalid = ([key, inner]: [string, unknown]): boolean =>
     schemas[key] === undefined || !v.is(schemas[key], inner);
   const all = Object.entries(value);
-  const right = all.filter((one) => !isWrong(one));
-  return { ...Object.fromEntries(right), wrong: all.filter(isWrong).map(([key]) => key) };
+  const validEntries = all.filter((one) => !isInvalid(one));
+  return { ...Object.fromEntries(validEntries), invalidKeys: all.filter(isInvalid).map(([key]) => key) };
 }
 
 function issueOf(value: object, { at, message }: SpecIssue) {
@@ -280,10 +280,10 @@ function autoscaleIssues({ role, count, autoscale }: ValidFields): SpecIssue[] {
 }
 
 function machineIssues(fields: ValidFields): SpecIssue[] {
-  const { driver, size, wrong } = fields;
+  const { driver, size, invalidKeys } = fields;
   const drivers = groupDrivers(fields, '');
   const found: SpecIssue[] = [];
-  if (size === undefined && !wrong.includes('size') && drivers.some((one) => one !== HOSTS_DRIVER))
+  if (size === undefined && !invalidKeys.includes('size') && drivers.some((one) => one !== HOSTS_DRIVER))
     found.push({ at: ['size'], message: 'is required' });
   if (driver !== undefined && !drivers.includes(driver))
     found.push({ at: ['driver'], message: `is ${driver}, but all regions are on ${drivers.join(', ')}` });
@@ -299,14 +299,16 @@ export function requiresFormat2(entry: GroupEntry): boolean {
 }
 
 function entryIssues(fields: ValidFields): SpecIssue[] {
-  const { role, topology, count, regions, names, wrong } = fields;
+  const { role, topology, count, regions, names, invalidKeys } = fields;
   const found = [...plainIssues(fields), ...autoscaleIssues(fields), ...machineIssues(fields)];
-  const hasNumber = (['count', 'autoscale'] as const).some((key) => fields[key] !== undefined || wrong.includes(key));
+  const hasNumber = (['count', 'autoscale'] as const).some(
+    (key) => fields[key] !== undefined || invalidKeys.includes(key),
+  );
   const add = (message: string, ...at: string[]): void => void found.push({ at, message });
   if (role === 'worker' || role === 'none') {
     if (topology !== undefined) add('is only valid for managers; use count for workers', 'topology');
     else if (!hasNumber) add(`count is required for ${role === 'none' ? 'a group with role none' : 'a worker group'}`);
-  } else if (role === 'manager' && topology === undefined && !wrong.includes('topology'))
+  } else if (role === 'manager' && topology === undefined && !invalidKeys.includes('topology'))
     add('topology is required for the manager group, such as 3/3 (managers/regions)');
   if (role === 'manager' && count !== undefined)
     add('is not allowed for managers, because topology sets their number', 'count');
@@ -358,7 +360,7 @@ function groupIssues(groups: Readonly<Record<string, unknown>>): SpecIssue[] {
     ([name, entry]) => [name, validFields(isRecord(entry) ? entry : {})] as const,
   );
   const managers = valid.flatMap(([name, { role }]) => (role === 'manager' ? [name] : []));
-  if (managers.length === 0 && !valid.some(([, { wrong }]) => wrong.includes('role')))
+  if (managers.length === 0 && !valid.some(([, { invalidKeys }]) => invalidKeys.includes('role')))
     found.push({ at: [], message: 'one group must have role: manager' });
   for (const name of managers.slice(1))
     found.push({
@@ -367,7 +369,7 @@ function groupIssues(groups: Readonly<Record<string, unknown>>): SpecIssue[] {
     });
   const owners = new Map<string, string>();
   for (const [group, entry] of valid) {
-    if (entry.wrong.includes('names')) continue;
+    if (entry.invalidKeys.includes('names')) continue;
     const range = entry.names ?? defaultNames(group, entry);
     if (errorMessageOf(() => [expandRanges([range]), countOf(entry)]) !== null) continue;
     const names = expandRanges([range]);

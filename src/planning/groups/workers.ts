@@ -32,13 +32,13 @@ export function healWorkers(planner: RoundPlanner): void {
     const unhealthy = workersOf(planner, group).flatMap((member) => {
       if (isPlain(group, member) || isEvicted(group, member)) return [];
       const health = planner.health(member, group);
-      return health.state === 'ill' ? [{ seen: member, ...health }] : [];
+      return health.state === 'unhealthy' ? [{ member, ...health }] : [];
     });
     if (unhealthy.length === 0) continue;
-    const max = Math.max(1, group.heal.illMax);
-    const names = compressNames(unhealthy.map(({ seen }) => seen.name));
-    const newFailures = unhealthy.filter(({ seen }) => !wasResumedSince(planner, group, seen)).length;
-    if (!attended && newFailures > max && unhealthy.some(({ seen }) => mayBeEvicted(group, seen))) {
+    const max = Math.max(1, group.heal.maxUnhealthy);
+    const names = compressNames(unhealthy.map(({ member }) => member.name));
+    const newFailures = unhealthy.filter(({ member }) => !wasResumedSince(planner, group, member)).length;
+    if (!attended && newFailures > max && unhealthy.some(({ member }) => mayBeEvicted(group, member))) {
       planner.wait(group.name, `${names}: waiting for the cloud to report evictions`, 30_000);
       continue;
     }
@@ -56,36 +56,38 @@ export function healWorkers(planner: RoundPlanner): void {
       planner.wait(group.name, `${names}: replacement delayed until the health of the other nodes is known`, 30_000);
       continue;
     }
-    const failed = unhealthy.find(({ seen }) => seen.node === null && outdatedReason(group, seen) === null);
+    const failed = unhealthy.find(({ member }) => member.node === null && outdatedReason(group, member) === null);
     if (failed !== undefined && planner.of(group).some((member) => outdatedReason(group, member) !== null)) {
-      planner.pause(group, `${failed.seen.name}, the first machine of an update, ${failed.why}`);
+      planner.pause(group, `${failed.member.name}, the first machine of an update, ${failed.why}`);
       continue;
     }
-    for (const { seen, why, dueMs } of unhealthy)
+    for (const { member, why, dueMs } of unhealthy)
       if (dueMs !== 0)
         planner.wait(
           group.name,
-          `${seen.name} ${why}; it will be replaced unless it recovers`,
+          `${member.name} ${why}; it will be replaced unless it recovers`,
           dueMs ?? (settlingMs || null),
         );
     const due = unhealthy
-      .filter(({ seen, dueMs }) => dueMs === 0 && (planner.mayRetain(group, seen) || planner.mayDestroy(group, seen)))
-      .toSorted((a, b) => bySeverity(a.seen, b.seen));
+      .filter(
+        ({ member, dueMs }) => dueMs === 0 && (planner.mayRetain(group, member) || planner.mayDestroy(group, member)),
+      )
+      .toSorted((a, b) => bySeverity(a.member, b.member));
     // An unhealthy machine may recover, so it stays when no replacement can be created.
     if (due.length > 0 && planner.of(group).length - due.length < group.count && pauseIfWithdrawn(planner, group))
       continue;
     // Machines that never joined could be replaced endlessly, so they always count against the budget.
     const counts = (member: ObservedMember): boolean => !attended || member.node === null;
-    let left = due.some(({ seen }) => counts(seen)) ? planner.budget(group) : 0;
-    const chosen = due.filter(({ seen }) => !counts(seen) || left-- > 0);
-    planner.spend(group, namesOf(chosen.filter(({ seen }) => counts(seen)).map(({ seen }) => seen)));
-    const staying = chosen.filter(({ seen }) => planner.mayRetain(group, seen));
-    for (const { seen } of staying) planner.retain(group, seen);
+    let left = due.some(({ member }) => counts(member)) ? planner.budget(group) : 0;
+    const chosen = due.filter(({ member }) => !counts(member) || left-- > 0);
+    planner.spend(group, namesOf(chosen.filter(({ member }) => counts(member)).map(({ member }) => member)));
+    const staying = chosen.filter(({ member }) => planner.mayRetain(group, member));
+    for (const { member } of staying) planner.retain(group, member);
     const removed = chosen.filter((one) => !staying.includes(one));
     for (const [why, subset] of Map.groupBy(removed, (one) => one.why))
       planner.remove(
         group,
-        subset.map(({ seen }) => seen),
+        subset.map(({ member }) => member),
         why,
       );
   }
@@ -99,12 +101,16 @@ export function destroyUnjoined(planner: RoundPlanner): void {
   const leaving = new Set(planner.history.removals.flatMap(({ names }) => expandRanges([names])));
   for (const group of planner.groups.filter(({ role }) => role !== 'none')) {
     const members = planner.of(group);
-    const bare = members.filter(({ node, machine }) => node === null && machine !== 'unknown' && machine !== 'ordered');
+    const unjoined = members.filter(
+      ({ node, machine }) => node === null && machine !== 'unknown' && machine !== 'ordered',
+    );
     const isOld = (member: ObservedMember): boolean => outdatedReason(group, member) !== null;
-    const places = group.count + (members.some(isOld) ? Math.max(1, group.update.surge) : 0);
-    const isFull = members.length - members.filter(({ node }) => node === null).length >= places;
+    const maxNodes = group.count + (members.some(isOld) ? Math.max(1, group.update.surge) : 0);
+    const isFull = members.length - members.filter(({ node }) => node === null).length >= maxNodes;
     const removed =
-      planner.crew === null ? [] : bare.filter((member) => isFull || isOld(member) || leaving.has(member.name));
+      planner.managerPlanner === null
+        ? []
+        : unjoined.filter((member) => isFull || isOld(member) || leaving.has(member.name));
     planner.list.add(
       'destroy',
       namesOf(removed.filter((member) => planner.mayDestroy(group, member))),
@@ -117,12 +123,12 @@ export function destroyUnjoined(planner: RoundPlanner): void {
 export function trimWorkers(planner: RoundPlanner): void {
   for (const group of planner.groups) {
     const members = planner.of(group).filter(({ machine }) => machine !== 'ordered');
-    const over = members.length - group.count;
-    if (group.role === 'manager' || over <= 0) continue;
+    const surplus = members.length - group.count;
+    if (group.role === 'manager' || surplus <= 0) continue;
     if (group.leaving !== undefined) {
       // A node that has received data since the decision stays, and no other node is removed instead.
       const chosen = members.filter(({ name, dataRisk }) => group.leaving?.includes(name) && dataRisk === undefined);
-      planner.remove(group, chosen.slice(0, over), `scale ${group.name} down to ${group.count}`);
+      planner.remove(group, chosen.slice(0, surplus), `scale ${group.name} down to ${group.count}`);
       continue;
     }
     const old = members.filter((member) => outdatedReason(group, member) !== null);
@@ -132,11 +138,11 @@ export function trimWorkers(planner: RoundPlanner): void {
       awaitSettled(planner, group, unsettled);
       continue;
     }
-    const isHealthy = (member: ObservedMember): boolean => planner.health(member, group).state === 'well';
+    const isHealthy = (member: ObservedMember): boolean => planner.health(member, group).state === 'healthy';
     const removed = chooseForRemoval(
       group,
       members.filter((member) => !planner.isVoter(member)),
-      over,
+      surplus,
       isHealthy,
     );
     planner.remove(
@@ -194,7 +200,7 @@ export function updateWorkers(planner: RoundPlanner): void {
       continue;
     }
     if (waitsForCapacity(planner, group)) continue;
-    const isHealthy = (member: ObservedMember): boolean => planner.health(member, group).state === 'well';
+    const isHealthy = (member: ObservedMember): boolean => planner.health(member, group).state === 'healthy';
     planner.remove(group, chooseForRemoval(group, old, wave, isHealthy), `${why}; will be replaced`);
   }
 }

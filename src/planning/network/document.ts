@@ -20,8 +20,8 @@ export function networkDocument({ kind, mtu, addresses, networks, flows, refusal
     kind,
     mtu,
     machines: addresses.map((one) => ({ ...one, operator: known(one.operator), node: known(one.node) })),
-    networks: networks.map(({ network, driver, region, rules, room }) => {
-      return { network, driver, region, roomForMembers: room, rules: rules.map(ruleOf) };
+    networks: networks.map(({ network, driver, region, rules, remainingCapacity }) => {
+      return { network, driver, region, roomForMembers: remainingCapacity, rules: rules.map(ruleOf) };
     }),
     paths: flows.map((flow) => ({ ...flow, address: known(flow.address) })),
     refusals: refusals.map(({ code, message, next }) => ({ code, message, next })),

@@ -18,7 +18,7 @@ export type PlacedMachine = Pick<Place, 'name' | 'network' | 'hasEngine' | 'driv
  * Returns the scope in which a new machine can reuse a private address, or null if it cannot. Docker identifies nodes
  * by address, so a restore depends on this. Existing hosts keep their addresses.
  */
-export function keepsAddress(driver: string): 'region' | 'zone' | null {
+export function addressReuseScope(driver: string): 'region' | 'zone' | null {
   if (driver === 'ec2') return 'zone';
   return ['local', 'docker', 'generic', 'azure', 'openstack', 'hetzner'].includes(driver) ? 'region' : null;
 }
@@ -43,13 +43,13 @@ export function chooseKind(
       kind: 'mesh',
       why: `${disconnected.map(networkOf).join(' and ')} cannot reach each other by private address`,
     };
-  const unstable = engines.find(({ driver }) => keepsAddress(driver) === null);
+  const unstable = engines.find(({ driver }) => addressReuseScope(driver) === null);
   if (unstable !== undefined)
     return { kind: 'mesh', why: `${unstable.driver} assigns a new private address to a recreated machine` };
   // The kind is chosen once, and the swarm may outgrow its first network later.
   if (engines.some(({ driver }) => driver === 'hetzner'))
     return { kind: 'mesh', why: 'a hetzner network holds at most 100 machines' };
-  const zoned = engines.filter(({ driver }) => keepsAddress(driver) === 'zone');
+  const zoned = engines.filter(({ driver }) => addressReuseScope(driver) === 'zone');
   if (new Set(zoned.map(({ datacenter }) => datacenter)).size > 1)
     return {
       kind: 'mesh',

@@ -68,8 +68,9 @@ export function groupByNetwork<P extends Pick<Place, 'network'>>(places: readonl
   const known = new Map<string, P[]>();
   for (const place of places) {
     const { network } = place;
-    const meets = (group: readonly P[]): boolean => group.every((one) => areConnected(one.network, network, peerings));
-    const existing = network === null ? undefined : (known.get(network) ?? groups.find(meets));
+    const isConnectedTo = (group: readonly P[]): boolean =>
+      group.every((one) => areConnected(one.network, network, peerings));
+    const existing = network === null ? undefined : (known.get(network) ?? groups.find(isConnectedTo));
     const group = existing ?? [];
     if (existing === undefined) groups.push(group);
     group.push(place);

@@ -16,7 +16,7 @@ export interface PlanInput {
   readonly kind: NetworkKind;
   readonly rules: RuleSettings;
   /** Access settings by driver. Drivers that are not listed use `rules`. */
-  readonly letIn?: Readonly<Record<string, AccessSettings>>;
+  readonly accessByDriver?: Readonly<Record<string, AccessSettings>>;
   readonly peerings: Peerings;
   /** Limits by driver. Omits drivers whose firewalls belt does not manage. */
   readonly limits: Readonly<Record<string, RuleLimits>>;
@@ -39,7 +39,7 @@ export interface NetworkRules {
   readonly region: string;
   readonly rules: readonly Rule[];
   /** How many more members in other networks fit in the managers' rules. Null if no limit is known. */
-  readonly room: number | null;
+  readonly remainingCapacity: number | null;
 }
 
 export interface NetworkPlan {
@@ -61,8 +61,8 @@ export interface LimitRefusal {
 }
 
 /** MTU inside a private network where it is not 1500. */
-const INSIDE: Readonly<Record<string, number>> = { ec2: 9001, openstack: 1450, hetzner: 1450 };
-const OUTSIDE = 1500;
+const PRIVATE_MTU: Readonly<Record<string, number>> = { ec2: 9001, openstack: 1450, hetzner: 1450 };
+const DEFAULT_MTU = 1500;
 /** The overhead of VXLAN, and of WireGuard over IPv4. */
 const VXLAN_BYTES = 50;
 const WIREGUARD_BYTES = 80;
@@ -73,7 +73,7 @@ export function planNetwork(input: PlanInput): NetworkPlan {
     ...Map.groupBy(places, ({ network, driver, region }) => network ?? `${driver}:${region}`).values(),
   ].map((group): NetworkRules => {
     const [{ network, driver, region }] = group as [Place];
-    const settings = { ...rules, ...input.letIn?.[driver], mesh: kind === 'mesh' };
+    const settings = { ...rules, ...input.accessByDriver?.[driver], mesh: kind === 'mesh' };
     const planned = rulesOf(network, places, settings, peerings);
     const limit = limits[driver];
     return {
@@ -81,7 +81,7 @@ export function planNetwork(input: PlanInput): NetworkPlan {
       driver,
       region,
       rules: planned,
-      room: limit === undefined ? null : remainingRuleCapacity(planned, limit),
+      remainingCapacity: limit === undefined ? null : remainingRuleCapacity(planned, limit),
     };
   });
   return {
@@ -132,7 +132,7 @@ function limitRefusals(
 
 /** Whether Docker's default MTU for overlay networks is too large for the paths between the engines. */
 export function needsOverlayMtu({ kind, mtu }: Pick<NetworkPlan, 'kind' | 'mtu'>): boolean {
-  return kind === 'mesh' || mtu.path < OUTSIDE;
+  return kind === 'mesh' || mtu.path < DEFAULT_MTU;
 }
 
 /** Returns the path MTU between engines and the resulting overlay MTU, in bytes. */
@@ -141,9 +141,13 @@ export function mtuOf(
   kind: NetworkKind,
   peerings: Peerings,
 ): { readonly path: number; readonly overlay: number } {
-  const inOne = groupByNetwork(places, peerings).length <= 1 && new Set(places.map(({ network }) => network)).size <= 1;
-  const inside = Math.min(...places.map(({ driver }) => INSIDE[driver] ?? OUTSIDE), INSIDE['ec2'] ?? OUTSIDE);
-  const between = Math.min(inside, OUTSIDE);
-  const path = places.length > 0 && inOne ? inside : between;
+  const isSingleNetwork =
+    groupByNetwork(places, peerings).length <= 1 && new Set(places.map(({ network }) => network)).size <= 1;
+  const inside = Math.min(
+    ...places.map(({ driver }) => PRIVATE_MTU[driver] ?? DEFAULT_MTU),
+    PRIVATE_MTU['ec2'] ?? DEFAULT_MTU,
+  );
+  const between = Math.min(inside, DEFAULT_MTU);
+  const path = places.length > 0 && isSingleNetwork ? inside : between;
   return { path, overlay: (kind === 'mesh' ? between - WIREGUARD_BYTES : path) - VXLAN_BYTES };
 }

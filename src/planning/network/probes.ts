@@ -55,14 +55,14 @@ function probeOf(from: Place, to: Place, kind: Probe['kind'], port: number, { pe
 function meshProbe(from: Place, to: Place, port: number, nodeAddresses: ReadonlyMap<string, string>): Probe[] {
   const [source, host] = [nodeAddresses.get(from.name), nodeAddresses.get(to.name)];
   if (source === undefined || host === undefined) return [];
-  const what = {
+  const fields = {
     kind: 'udp',
     port,
     address: joinHostPort(host, port),
     sizes: payloads(MESH_MTU),
     isInner: true,
   } as const;
-  return [{ from: from.name, to: to.name, source, ...what }];
+  return [{ from: from.name, to: to.name, source, ...fields }];
 }
 
 /**
@@ -98,15 +98,15 @@ export function planProbes(
 
 /** Plans the probes without a mesh. `ring` holds the other nodes with engines, starting at the next one. */
 function directProbes(from: Place, managers: readonly Place[], ring: readonly Place[], plan: ProbePlan): Probe[] {
-  const meets = (to: Place): boolean =>
+  const isConnectedTo = (to: Place): boolean =>
     from.hasEngine && to.hasEngine && areConnected(from.network, to.network, plan.peerings);
   return [
     ...managers.flatMap((to) => [
       ...probeOf(from, to, 'tls', to.agentPort ?? AGENT_PORT, plan),
-      ...(meets(to) ? probeOf(from, to, 'tcp', SWARM_PORT, plan) : []),
+      ...(isConnectedTo(to) ? probeOf(from, to, 'tcp', SWARM_PORT, plan) : []),
     ]),
     ...ring
-      .filter(meets)
+      .filter(isConnectedTo)
       .slice(0, PEERS_MAX)
       .flatMap((to) => [
         ...probeOf(from, to, 'tcp', GOSSIP_PORT, plan),
@@ -120,7 +120,7 @@ function directProbes(from: Place, managers: readonly Place[], ring: readonly Pl
 export type ProbeOutcome = 'open' | 'refused' | 'unreachable' | 'no_route' | 'stuck' | 'silent';
 
 /** New connections counted at the receiver, before and after its host firewall. */
-export interface Counted {
+export interface PacketCounts {
   readonly arrived: number;
   readonly admitted: number;
 }
@@ -144,16 +144,16 @@ export interface Verdict {
 
 const OPEN: Verdict = { open: true, closedBy: null, largest: null };
 
-/** Drops the datagrams that were not sent. `sends` is the largest packet that leaves the sender unfragmented. */
-export function asSent(trial: Probe, sends: number | null): Probe {
-  return sends === null ? trial : { ...trial, sizes: trial.sizes.filter((size) => size + HEADERS <= sends) };
+/** Drops the datagrams that were not sent. `senderMtu` is the largest packet that leaves the sender unfragmented. */
+export function asSent(probe: Probe, senderMtu: number | null): Probe {
+  return senderMtu === null ? probe : { ...probe, sizes: probe.sizes.filter((size) => size + HEADERS <= senderMtu) };
 }
 
 /** Diagnoses what blocks a probe. `counted` is null if the receiver cannot count packets. */
 export function diagnoseProbe(
   { kind, port, sizes, isInner }: Probe,
   outcome: ProbeOutcome,
-  counted: Counted | null,
+  counted: PacketCounts | null,
 ): Verdict {
   const closed = (closedBy: ClosedBy): Verdict => ({ open: false, closedBy, largest: null });
   if (outcome === 'no_route') return closed('no route');
@@ -173,24 +173,24 @@ export function diagnoseProbe(
  * Drops failures inside the mesh that only follow from a blocked mesh port: between the same two machines, or at a
  * machine whose host firewall drops it, which also drops replies from peers that it reaches through NAT.
  */
-export function withoutEchoes<T extends { readonly trial: Probe; readonly verdict: Verdict }>(
-  tried: readonly T[],
+export function withoutSecondaryFailures<T extends { readonly probe: Probe; readonly verdict: Verdict }>(
+  results: readonly T[],
 ): T[] {
-  const pair = ({ trial: { from, to } }: T): string => [from, to].toSorted().join(' ');
-  const blocked = tried.filter(({ trial, verdict }) => trial.port === MESH_PORT && !verdict.open);
+  const pair = ({ probe: { from, to } }: T): string => [from, to].toSorted().join(' ');
+  const blocked = results.filter(({ probe, verdict }) => probe.port === MESH_PORT && !verdict.open);
   const pairs = new Set(blocked.map(pair));
   const filtered = new Set(
-    blocked.flatMap(({ trial, verdict }) => (verdict.closedBy === 'host firewall' ? [trial.to] : [])),
+    blocked.flatMap(({ probe, verdict }) => (verdict.closedBy === 'host firewall' ? [probe.to] : [])),
   );
-  const isEcho = (one: T): boolean =>
-    pairs.has(pair(one)) || filtered.has(one.trial.from) || filtered.has(one.trial.to);
-  return tried.filter((one) => one.trial.isInner !== true || one.verdict.open || !isEcho(one));
+  const isSecondary = (one: T): boolean =>
+    pairs.has(pair(one)) || filtered.has(one.probe.from) || filtered.has(one.probe.to);
+  return results.filter((one) => one.probe.isInner !== true || one.verdict.open || !isSecondary(one));
 }
 
 /**
  * Diagnoses a UDP probe. Each size is sent once, smallest first, so the admitted count gives the largest that passed.
  */
-function diagnoseDatagrams(sizes: readonly number[], outcome: ProbeOutcome, counted: Counted | null): Verdict {
+function diagnoseDatagrams(sizes: readonly number[], outcome: ProbeOutcome, counted: PacketCounts | null): Verdict {
   if (counted === null)
     return outcome === 'refused'
       ? OPEN

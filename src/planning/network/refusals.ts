@@ -32,11 +32,11 @@ export function refusals(places: readonly Place[], kind: NetworkKind, peerings: 
       : disconnectedPairs(withEngines(samples), peerings).map(([a, b]) => refuseEngines(a, b))),
   ].filter((refusal) => refusal !== null);
   const seen = new Set<string>();
-  const once = all.filter(({ from, to }) => {
+  const unique = all.filter(({ from, to }) => {
     const key = [from, to].toSorted().join(' ');
     return !seen.has(key) && seen.add(key) !== undefined;
   });
-  return once.slice(0, REFUSALS_MAX);
+  return unique.slice(0, REFUSALS_MAX);
 }
 
 /** Picks one machine for each combination of network, role, address type and engine. The rest have the same routes. */

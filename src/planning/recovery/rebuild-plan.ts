@@ -107,7 +107,7 @@ function refuseWorkers({ answers, replacements }: RebuildInput): void {
 function bestOf(survivors: readonly Survivor[], { from, backup = null }: RebuildInput): Survivor {
   const best = from === null ? survivors[0] : survivors.find(({ machine }) => machine === from);
   if (best !== undefined) return best;
-  if (from === null) throw noSurvivor(backup);
+  if (from === null) throw noSurvivorError(backup);
   throw new BeltError('refused', `${from} is not a reachable manager`, {
     machine: from,
     hint:
@@ -174,7 +174,7 @@ function needsRejoin(health: NonNullable<Answer['health']>, epoch: number, membe
   return health.session === null;
 }
 
-function noSurvivor(backup: string | null): BeltError {
+function noSurvivorError(backup: string | null): BeltError {
   const backupHint = backup === null ? 'there is none on this computer' : `the newest is ${backup}`;
   return new BeltError('failed', 'Cannot rebuild the swarm: no manager is reachable', {
     reason: 'no_survivor',

@@ -2,7 +2,7 @@
 import { BeltError } from '../../errors.ts';
 import type { OrderedMachine } from '../../machines/machine.ts';
 import type { Backup, BackupNode } from '../../swarm-agent/protocol/backup.ts';
-import type { DockerFacts } from '../../swarm-agent/protocol/sealed-archive.ts';
+import type { DockerFacts } from '../../swarm-agent/protocol/encrypted-archive.ts';
 import type { MachineRecord } from '../../state/state.ts';
 
 interface SavedState {
@@ -21,7 +21,7 @@ export interface Batch {
 }
 
 /** What a backup or a surviving manager knows about the former machines. */
-export interface Former {
+export interface FormerMachines {
   readonly agents: {
     readonly nodes: readonly Pick<
       BackupNode,
@@ -35,9 +35,9 @@ export interface Former {
 }
 
 export interface RecreateInput {
-  readonly backup: Former;
+  readonly backup: FormerMachines;
   /** Names of machines that exist. */
-  readonly there: ReadonlySet<string>;
+  readonly existing: ReadonlySet<string>;
   /** The addresses of those machines. */
   readonly taken: ReadonlySet<string>;
   /** The sizes for managers and workers. Null keeps the previous size, and `none` creates no workers. */
@@ -49,10 +49,10 @@ export interface RecreateInput {
 
 /** Returns the missing machines in batches. Throws `refused` if a node's location or size is unknown. */
 export function planRecreate(input: RecreateInput): Batch[] {
-  const { backup, there, taken, managers, workers, givesAddress } = input;
+  const { backup, existing, taken, managers, workers, givesAddress } = input;
   const records = new Map(backup.machines.map((machine) => [machine.name, machine]));
   const lost = backup.agents.nodes.filter(
-    ({ name, role }) => !there.has(name) && (role === 'manager' || workers !== 'none'),
+    ({ name, role }) => !existing.has(name) && (role === 'manager' || workers !== 'none'),
   );
   const batches = new Map<string, Batch & { readonly machines: OrderedMachine[] }>();
   const unknown: string[] = [];
@@ -114,29 +114,29 @@ export interface FirstManagerInput {
   /** The future managers and their addresses, including those still to be created. */
   readonly managers: readonly { readonly name: string; readonly address: string | null }[];
   /** Whether the managers will be created. */
-  readonly making: boolean;
+  readonly isCreating: boolean;
 }
 
 /**
  * Returns the managers, starting with the one that receives Docker's Swarm state. Throws `refused` if none has the
  * backed-up manager's address: Docker stores it, and at another address no second manager could join.
  */
-export function orderManagers({ docker, managers, making }: FirstManagerInput): string[] {
+export function orderManagers({ docker, managers, isCreating }: FirstManagerInput): string[] {
   const names = managers.map(({ name }) => name);
   if (docker === null) return names;
   const { address, machine, locked } = docker.facts;
-  const without = 'Pass --without-services to restore only nodes, labels and certificates.';
+  const withoutServicesHint = 'Pass --without-services to restore only nodes, labels and certificates.';
   if (locked)
     throw new BeltError('refused', "Cannot restore Docker's Swarm state from a backup taken with autolock enabled", {
-      hint: without,
+      hint: withoutServicesHint,
     });
   const first = managers.find((one) => one.address === address);
   if (first !== undefined) return [first.name, ...names.filter((name) => name !== first.name)];
-  const why = making
+  const why = isCreating
     ? `a new ${machine} cannot get that address from its cloud.`
     : `none of ${names.join(', ')} has it. Pass --create to recreate ${machine} at that address.`;
   throw new BeltError('refused', `Restoring Docker's Swarm state requires a manager at ${address}, but ${why}`, {
-    hint: without,
+    hint: withoutServicesHint,
   });
 }
 

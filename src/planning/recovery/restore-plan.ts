@@ -58,10 +58,10 @@ export function planRestore(input: RestoreInput): RestorePlan {
   };
 }
 
-type Answered = ReadonlyMap<string, NonNullable<Answer['health']>>;
+type HealthByMachine = ReadonlyMap<string, NonNullable<Answer['health']>>;
 
 /** Returns the reasons why the backup cannot be restored on these machines. */
-function problemsOf({ backup, clusterId, managers }: RestoreInput, answered: Answered): string[] {
+function problemsOf({ backup, clusterId, managers }: RestoreInput, answered: HealthByMachine): string[] {
   // An interrupted restore leaves its first manager, and possibly others, at a later epoch. Starting again on another
   // machine would create a second swarm that takes the nodes from the first.
   const isResumed = answered.get(managers[0].name)?.raft != null;
@@ -84,7 +84,7 @@ function problemsOf({ backup, clusterId, managers }: RestoreInput, answered: Ans
 }
 
 /** Returns the epoch of an interrupted restore, or else one far beyond every credible epoch that machines report. */
-function epochFor({ backup, managers: [target], survey }: RestoreInput, answered: Answered): number {
+function epochFor({ backup, managers: [target], survey }: RestoreInput, answered: HealthByMachine): number {
   const known = Math.max(backup.epoch, survey.epoch);
   const reportedEpochs = [...answered.values()]
     .map(({ epoch }) => epoch)

@@ -1,7 +1,7 @@
 /** Decides on which node each service of a release finds its data, by the data record and the data rules. Pure. */
 import { BeltError, cmd } from '../../errors.ts';
 import { compressNames } from '../../range/compress.ts';
-import { meets } from '../tasks/place.ts';
+import { satisfiesConstraint } from '../tasks/place.ts';
 import { copiesIn, describeData, homeOf, isBindPath } from '../volumes/copies.ts';
 import {
   currentHome,
@@ -101,7 +101,10 @@ class HomePlanner {
     if (users.length + foreign.length === 1) return true;
     if (deployed.some((service) => !foreign.includes(service) && requiresPin(service, name))) return true;
     const constraints = [...ownConstraints(users), ...foreign.flatMap((service) => service.constraints)];
-    return entry?.perNode !== true && view.work.nodes.some((node) => constraints.every((one) => meets(node, one)));
+    return (
+      entry?.perNode !== true &&
+      view.work.nodes.some((node) => constraints.every((one) => satisfiesConstraint(node, one)))
+    );
   }
 
   #homeOf(name: string): VolumeHost | undefined {

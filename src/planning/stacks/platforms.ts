@@ -1,5 +1,5 @@
 /** Matches images to the CPUs of the nodes. A platform is written as `linux/arm64`. Pure. */
-import { meets } from '../tasks/place.ts';
+import { satisfiesConstraint } from '../tasks/place.ts';
 import type { DockerNode } from '../tasks/workload.ts';
 import { isPin } from '../volumes/pin-label.ts';
 import type { StackService } from './compose.ts';
@@ -31,9 +31,9 @@ export const hostsOf = (platforms: readonly string[]): string[] => [
 export function eligiblePlatforms({ deploy }: StackService, nodes: readonly DockerNode[]): string[] {
   const constraints = (deploy.placement?.constraints ?? []).filter(
     // The label of a new volume is set later.
-    (one) => !isPin(one) || nodes.some((node) => meets(node, one)),
+    (one) => !isPin(one) || nodes.some((node) => satisfiesConstraint(node, one)),
   );
-  const matching = nodes.filter((node) => constraints.every((one) => meets(node, one)));
+  const matching = nodes.filter((node) => constraints.every((one) => satisfiesConstraint(node, one)));
   const active = matching.filter(({ availability }) => availability !== 'drain');
   return platformsOf(active.length > 0 ? active : matching);
 }

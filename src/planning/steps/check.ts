@@ -42,8 +42,10 @@ export function checkSteps(before: ManagersBefore, steps: readonly Step[], force
   const model: Model = { voters: new Set(managers), alive: new Set(reachable), leader, wanted };
   return steps.flatMap((step, index) => {
     const later = steps.slice(index + 1);
-    const unsafe = force ? [] : [...losses(model, step, later), ...numbers(model, step, later)];
-    const problems = [...arithmetic(model, step), ...unsafe];
+    const unsafe = force
+      ? []
+      : [...availabilityProblems(model, step, later), ...managerCountProblems(model, step, later)];
+    const problems = [...quorumMismatches(model, step), ...unsafe];
     applyStep(model, step);
     return problems.map((problem) => `step ${index + 1}, ${step.do} ${step.on.join(' ')}: ${problem}`);
   });
@@ -51,7 +53,7 @@ export function checkSteps(before: ManagersBefore, steps: readonly Step[], force
 
 const majority = (voters: number): number => Math.trunc(voters / 2 + 1);
 
-function arithmetic({ voters, alive }: Model, { before }: Step): string[] {
+function quorumMismatches({ voters, alive }: Model, { before }: Step): string[] {
   const reachable = [...voters].filter((name) => alive.has(name)).length;
   const [claimed, actual] = [
     before === null ? 'no swarm' : `${before.reachable}/${before.managers}, ${before.needed} needed`,
@@ -60,18 +62,18 @@ function arithmetic({ voters, alive }: Model, { before }: Step): string[] {
   return claimed === actual ? [] : [`expected ${claimed}, but found ${actual}`];
 }
 
-function losses({ voters, alive, leader }: Model, step: Step, later: readonly Step[]): string[] {
-  const here = [...voters].filter((name) => alive.has(name)).length;
-  if (voters.size > 0 && here < majority(voters.size) && !NEEDS_NO_QUORUM.has(step.do))
-    return [`requires a quorum, but only ${here} of ${voters.size} managers are reachable`];
+function availabilityProblems({ voters, alive, leader }: Model, step: Step, later: readonly Step[]): string[] {
+  const reachableCount = [...voters].filter((name) => alive.has(name)).length;
+  if (voters.size > 0 && reachableCount < majority(voters.size) && !NEEDS_NO_QUORUM.has(step.do))
+    return [`requires a quorum, but only ${reachableCount} of ${voters.size} managers are reachable`];
   if (![ENDS_VOTING, BRIEFLY_UNAVAILABLE, MAKES_UNAVAILABLE].some((actions) => actions.has(step.do))) return [];
   const leaving = step.on.filter((name) => voters.has(name));
   const reachableLeaving = leaving.filter((name) => alive.has(name)).length;
   const members = voters.size - (ENDS_VOTING.has(step.do) ? leaving.length : 0);
   const problems: string[] = [];
   if (reachableLeaving > 1) problems.push(`takes down ${reachableLeaving} managers at once`);
-  if (reachableLeaving > 0 && (members === 0 || here - reachableLeaving < majority(members)))
-    problems.push(`leaves ${here - reachableLeaving} of ${members} managers reachable`);
+  if (reachableLeaving > 0 && (members === 0 || reachableCount - reachableLeaving < majority(members)))
+    problems.push(`leaves ${reachableCount - reachableLeaving} of ${members} managers reachable`);
   const others = later.some((one) => one.do === step.do && one.on.some((name) => alive.has(name) && voters.has(name)));
   if (leader !== null && leaving.includes(leader) && others)
     problems.push('takes down the leader before other managers');
@@ -82,7 +84,7 @@ const addsNode = (step: Step): boolean =>
   step.do === 'promote' || (['join', 'rejoin'].includes(step.do) && step.as === 'manager');
 
 /** Checks the number of managers while some are added and others removed. */
-function numbers({ voters, alive, wanted }: Model, step: Step, later: readonly Step[]): string[] {
+function managerCountProblems({ voters, alive, wanted }: Model, step: Step, later: readonly Step[]): string[] {
   if (addsNode(step)) {
     if (wanted === 0 || voters.size < wanted) return [];
     const dead = [...voters].find(

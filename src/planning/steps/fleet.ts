@@ -23,7 +23,7 @@ export interface Fleet {
 }
 
 /** Whether a role change is temporary. */
-type Term = Pick<Step, 'forAWhile'>;
+type RoleDuration = Pick<Step, 'forAWhile'>;
 
 /** Builds a list of steps, and tracks the managers and spare workers after each. */
 export class ManagerPlanner {
@@ -90,8 +90,8 @@ export class ManagerPlanner {
       this.#spare = [...this.#spare, { ...member, alive: true }];
   }
 
-  promote(member: FleetMember, why: string, term: Term = {}): void {
-    this.list.add('promote', [member.name], why, { as: 'manager', ...term, gains: [member.name] });
+  promote(member: FleetMember, why: string, duration: RoleDuration = {}): void {
+    this.list.add('promote', [member.name], why, { as: 'manager', ...duration, gains: [member.name] });
     this.managers = [...this.managers, { ...member, alive: true }];
     this.#spare = this.#spare.filter(({ name }) => name !== member.name);
   }
@@ -102,15 +102,15 @@ export class ManagerPlanner {
     { name }: FleetMember,
     why: string,
     later: readonly string[],
-    term: Term = {},
+    duration: RoleDuration = {},
   ): void {
-    if (name === this.leader) this.handOver([name, ...later]);
-    this.list.add(action, [name], why, { ...term, loses: [name] });
+    if (name === this.leader) this.transferLeadership([name, ...later]);
+    this.list.add(action, [name], why, { ...duration, loses: [name] });
     this.managers = this.managers.filter((one) => one.name !== name);
   }
 
   /** Transfers leadership to a reachable manager, preferably one that is not in `names`. */
-  handOver(names: readonly string[]): void {
+  transferLeadership(names: readonly string[]): void {
     const others = this.managers.filter(({ name, alive }) => alive && name !== this.leader);
     const next = others.find(({ name }) => !names.includes(name)) ?? others[0];
     if (next === undefined) return;

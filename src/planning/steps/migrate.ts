@@ -9,7 +9,7 @@ export interface Migration extends Pick<Roll, 'parallel' | 'drains' | 'idle' | '
   readonly names: readonly string[];
   readonly due: readonly string[];
   /** Machines that lack WireGuard or the current agent. */
-  readonly bare: readonly string[];
+  readonly needsBootstrap: readonly string[];
   /** No migration is in progress. */
   readonly isSettled: boolean;
   /** Move managers even if that loses quorum temporarily. */
@@ -23,14 +23,14 @@ const REASONS = {
 
 /** Opens both networks before the first node moves, and closes the old one after the last. Throws as `planRoll`. */
 export function planMigration(fleet: Fleet, migration: Migration): Step[] {
-  const { to, names, due, bare, isSettled, force = false, ...left } = migration;
+  const { to, names, due, needsBootstrap, isSettled, force = false, ...rollOptions } = migration;
   const { why, end } = REASONS[to];
-  const roll = planRoll(fleet, { ...left, names: due, act: 'move', why, force, stepsDown: [], absent: [] });
+  const roll = planRoll(fleet, { ...rollOptions, names: due, act: 'move', why, force, demoteFirst: [], absent: [] });
   if (due.length === 0 && isSettled) return roll;
-  const namesOf = (some: Fleet['managers']): string[] => some.map(({ name }) => name);
+  const namesOf = (members: Fleet['managers']): string[] => members.map(({ name }) => name);
   const alive = fleet.managers.filter((one) => one.alive);
   const before = new StepList(namesOf(fleet.managers), namesOf(alive))
-    .add('bootstrap', bare, 'install WireGuard and the current agent')
+    .add('bootstrap', needsBootstrap, 'install WireGuard and the current agent')
     .add('open', names, 'allow engine traffic on both the private network and the mesh');
   // Temporary managers have been demoted by then.
   const stays = ({ name }: Fleet['managers'][number]): boolean =>

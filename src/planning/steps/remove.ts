@@ -3,8 +3,8 @@ import { BeltError, cmd } from '../../errors.ts';
 import { ManagerPlanner, type Fleet, removalOrder, type FleetMember } from './fleet.ts';
 import type { Step } from './step.ts';
 
-const LEAVES = 'the machine keeps running';
-const UNREACHABLE = 'unreachable, so removed by force';
+const LEAVE_REASON = 'the machine keeps running';
+const UNREACHABLE_REASON = 'unreachable, so removed by force';
 
 export interface Removal {
   readonly names: readonly string[];
@@ -28,27 +28,27 @@ export function planRemoval(fleet: Fleet, { names, promote, drain, destroy }: Re
   let missing =
     typeof promote === 'number' ? Math.max(0, promote - (fleet.managers.length - leaving.length)) : chosen.length;
   if (missing === 0) requireRemainingManager(fleet, leaving);
-  const succeed = (old: FleetMember | undefined): void => {
+  const promoteSuccessor = (old: FleetMember | undefined): void => {
     if (missing === 0) return;
     missing -= 1;
     const next = chosen.shift() ?? planner.spareFor(old?.datacenter ?? '');
-    if (next === null) throw noSpare(planner, old);
+    if (next === null) throw noSpareError(planner, old);
     planner.promote(next, old === undefined ? 'replaces a missing manager' : `replaces ${old.name}`);
   };
   drain(planner);
   const workers = fleet.workers.map(({ name }) => name).filter((name) => names.includes(name));
-  planner.list.add('leave', workers, LEAVES);
+  planner.list.add('leave', workers, LEAVE_REASON);
   for (const [at, manager] of leaving.entries()) {
     const later = leaving.slice(at + 1).map(({ name }) => name);
-    if (manager.alive) succeed(manager);
+    if (manager.alive) promoteSuccessor(manager);
     planner.requireQuorumWithout(manager);
-    if (manager.alive) planner.remove('leave', manager, LEAVES, later);
+    if (manager.alive) planner.remove('leave', manager, LEAVE_REASON, later);
     else {
-      planner.remove('forget', manager, UNREACHABLE, later);
-      succeed(manager);
+      planner.remove('forget', manager, UNREACHABLE_REASON, later);
+      promoteSuccessor(manager);
     }
   }
-  while (missing > 0) succeed(undefined);
+  while (missing > 0) promoteSuccessor(undefined);
   return planner.list.add('destroy', destroy, 'deletes all data on the machine').steps;
 }
 
@@ -80,7 +80,7 @@ function chosenWorkers(
   });
 }
 
-function noSpare({ evictionNote }: ManagerPlanner, old: FleetMember | undefined): BeltError {
+function noSpareError({ evictionNote }: ManagerPlanner, old: FleetMember | undefined): BeltError {
   const suffix = old === undefined ? '' : ` to replace ${old.name}`;
   return new BeltError('refused', `No worker is available for promotion${suffix}${evictionNote}`, {
     machine: old?.name,
@@ -113,7 +113,7 @@ export function requireWorkers({ managers }: Fleet, names: readonly string[]): v
 export function successorOf(fleet: Fleet, old: FleetMember): FleetMember {
   const planner = new ManagerPlanner(fleet, [old.name]);
   const next = planner.spareFor(old.datacenter);
-  if (next === null) throw noSpare(planner, old);
+  if (next === null) throw noSpareError(planner, old);
   return next;
 }
 
@@ -124,7 +124,7 @@ export function successorOf(fleet: Fleet, old: FleetMember): FleetMember {
 export function planReplacement(fleet: Fleet, replacement: Replacement): Step[] {
   const { old, manages, next, joins, drain } = replacement;
   const planner = new ManagerPlanner(fleet, old === null ? [] : [old.name]);
-  if (old !== null && next.name === old.name) return inPlace(planner, old, manages, drain);
+  if (old !== null && next.name === old.name) return planInPlace(planner, old, manages, drain);
   if (joins)
     planner.list
       .add('bootstrap', [next.name], 'install the agent, engine and certificates if missing')
@@ -142,7 +142,7 @@ export function planReplacement(fleet: Fleet, replacement: Replacement): Step[] 
     promote();
     drain(planner);
   }
-  const [action, why] = old.alive ? (['leave', LEAVES] as const) : (['forget', UNREACHABLE] as const);
+  const [action, why] = old.alive ? (['leave', LEAVE_REASON] as const) : (['forget', UNREACHABLE_REASON] as const);
   if (planner.managers.some(({ name }) => name === old.name)) {
     planner.requireQuorumWithout(old);
     planner.remove(action, old, why, []);
@@ -151,7 +151,7 @@ export function planReplacement(fleet: Fleet, replacement: Replacement): Step[] 
   return planner.list.steps;
 }
 
-function inPlace(
+function planInPlace(
   planner: ManagerPlanner,
   old: FleetMember,
   manages: boolean,

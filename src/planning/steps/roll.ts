@@ -5,10 +5,10 @@ import { ManagerPlanner, type Fleet, removalOrder, type FleetMember } from './fl
 import type { Act, Step } from './step.ts';
 
 /** The change to each node. `create` recreates its machine under the same name. */
-export type RollAct = Extract<Act, 'upgrade' | 'reboot' | 'resize' | 'create' | 'move'>;
+export type RollAction = Extract<Act, 'upgrade' | 'reboot' | 'resize' | 'create' | 'move'>;
 
 /** A node that an interrupted run removed or demoted, and did not bring back. */
-export interface Absent extends FleetMember {
+export interface AbsentNode extends FleetMember {
   readonly manages: boolean;
   readonly isNode: boolean;
   /** Whether the original machine exists, none does, or its replacement does. */
@@ -19,10 +19,10 @@ export interface Absent extends FleetMember {
 
 export interface Roll {
   readonly names: readonly string[];
-  readonly act: RollAct;
+  readonly act: RollAction;
   readonly why: string;
   /** Nodes that get a step of their own, with its reason. */
-  readonly apart?: ReadonlyMap<string, string>;
+  readonly separateReasons?: ReadonlyMap<string, string>;
   /** Workers per batch, after the canary. */
   readonly parallel: number;
   /** Whether the change stops containers, so that nodes are drained before and activated after. */
@@ -34,8 +34,8 @@ export interface Roll {
   /** Temporary managers that an interrupted run promoted. */
   readonly standIns: readonly string[];
   /** Managers to demote during the change, because an older engine cannot read their Raft data. */
-  readonly stepsDown: readonly string[];
-  readonly absent: readonly Absent[];
+  readonly demoteFirst: readonly string[];
+  readonly absent: readonly AbsentNode[];
   /** The stateful services on each node. Nodes that share one are never away together. */
   readonly stateful?: ReadonlyMap<string, readonly string[]>;
 }
@@ -57,15 +57,16 @@ export function planRoll(fleet: Fleet, roll: Roll): Step[] {
   restoreAbsent(planner, roll, absent);
   planner.list.add('activate', idle, 'left by an interrupted run: restore availability and check health');
   const [canary, ...others] = workers;
-  if (canary !== undefined) take(planner, roll, [canary], others.length + targets.length > 0 ? `${why} (canary)` : why);
-  if (targets.length > 0 && !force) standIns.push(...promoteStandIns(planner, names));
+  if (canary !== undefined)
+    addBatchSteps(planner, roll, [canary], others.length + targets.length > 0 ? `${why} (canary)` : why);
+  if (targets.length > 0 && !force) standIns.push(...promoteTemporaryManagers(planner, names));
   for (const one of targets) {
-    if (one.name === planner.leader) planner.handOver([one.name]);
-    take(planner, roll, [one], why);
+    if (one.name === planner.leader) planner.transferLeadership([one.name]);
+    addBatchSteps(planner, roll, [one], why);
   }
-  dismiss(planner, standIns, names);
+  demoteTemporaryManagers(planner, standIns, names);
   others.push(...lateWorkers);
-  for (const batch of batchesOf(others, roll)) take(planner, roll, batch, why);
+  for (const batch of batchesOf(others, roll)) addBatchSteps(planner, roll, batch, why);
   return planner.list.steps;
 }
 
@@ -86,10 +87,14 @@ function batchesOf(workers: readonly FleetMember[], { parallel, stateful }: Roll
 }
 
 /** Demotes the temporary managers. If a manager has died meanwhile, one stays until a later run to keep quorum. */
-function dismiss(planner: ManagerPlanner, standIns: readonly FleetMember[], names: readonly string[]): void {
+function demoteTemporaryManagers(
+  planner: ManagerPlanner,
+  standIns: readonly FleetMember[],
+  names: readonly string[],
+): void {
   for (const one of standIns.toReversed()) {
     if (planner.canSpare(one)) planner.remove('demote', one, 'no longer needed as a temporary manager', []);
-    else if (names.includes(one.name)) throw stays(planner, one);
+    else if (names.includes(one.name)) throw stillRequiredError(planner, one);
   }
 }
 
@@ -103,8 +108,8 @@ function requireReachable(members: readonly FleetMember[]): void {
 }
 
 /** Adds the steps for one manager or one batch of workers. */
-function take(planner: ManagerPlanner, roll: Roll, on: readonly FleetMember[], reason: string): void {
-  const { act, drains, stepsDown } = roll;
+function addBatchSteps(planner: ManagerPlanner, roll: Roll, on: readonly FleetMember[], reason: string): void {
+  const { act, drains, demoteFirst } = roll;
   const names = on.map(({ name }) => name);
   const manager = on.find(({ name }) => planner.managers.some((one) => one.name === name));
   if (drains) planner.list.add('drain', names, 'move tasks to other nodes');
@@ -122,29 +127,36 @@ function take(planner: ManagerPlanner, roll: Roll, on: readonly FleetMember[], r
     );
     return;
   }
-  const isLess = manager !== undefined && stepsDown.includes(manager.name);
-  if (isLess) {
+  const mustDemote = manager !== undefined && demoteFirst.includes(manager.name);
+  if (mustDemote) {
     planner.requireQuorumWithout(manager);
     planner.remove('demote', manager, "an older engine cannot read this version's Raft data", [], {
       forAWhile: true,
     });
   }
   change(planner, roll, names, reason);
-  if (isLess) planner.promote(manager, 'restore its role');
+  if (mustDemote) planner.promote(manager, 'restore its role');
   if (drains) planner.list.add('activate', names, 'restore its availability');
 }
 
 /** Adds the change itself. */
-function change(planner: ManagerPlanner, { act, apart }: Roll, names: readonly string[], reason: string): void {
-  for (const [why, on] of Map.groupBy(names, (name) => apart?.get(name) ?? reason)) planner.list.add(act, on, why);
+function change(
+  planner: ManagerPlanner,
+  { act, separateReasons }: Roll,
+  names: readonly string[],
+  reason: string,
+): void {
+  for (const [why, on] of Map.groupBy(names, (name) => separateReasons?.get(name) ?? reason))
+    planner.list.add(act, on, why);
 }
 
 /** Adds the remaining steps that return these nodes to their former state. */
-function restoreAbsent(planner: ManagerPlanner, roll: Roll, absent: readonly Absent[]): void {
+function restoreAbsent(planner: ManagerPlanner, roll: Roll, absent: readonly AbsentNode[]): void {
   const { act, why, drains } = roll;
-  const namesWhere = (is: (one: Absent) => boolean): string[] => absent.filter(is).map(({ name }) => name);
+  const namesWhere = (predicate: (one: AbsentNode) => boolean): string[] =>
+    absent.filter(predicate).map(({ name }) => name);
   const gone = absent.filter(({ isNode }) => !isNode);
-  const namesWith = (...states: Absent['machine'][]) =>
+  const namesWith = (...states: AbsentNode['machine'][]) =>
     gone.flatMap((one) => (states.includes(one.machine) ? [one.name] : []));
   planner.list
     .add('destroy', namesWith('old'), 'deletes all data on the machine')
@@ -161,7 +173,7 @@ function restoreAbsent(planner: ManagerPlanner, roll: Roll, absent: readonly Abs
   planner.list.add('activate', namesWhere(Boolean), 'restore its availability');
 }
 
-function stays({ managers, alive }: ManagerPlanner, { name }: FleetMember): BeltError {
+function stillRequiredError({ managers, alive }: ManagerPlanner, { name }: FleetMember): BeltError {
   return new BeltError(
     'refused',
     `${name} is a temporary manager that the quorum depends on: without it, ${noQuorum(alive - 1, managers.length)}`,
@@ -170,16 +182,16 @@ function stays({ managers, alive }: ManagerPlanner, { name }: FleetMember): Belt
 }
 
 /** The number of temporary managers that it takes to keep quorum while any one manager is down. */
-function standInsFor(managers: number, alive: number): number {
+function temporaryManagersNeeded(managers: number, alive: number): number {
   let more = 0;
   while (alive + more - 1 < quorumOf(managers + more)) more += 1;
   return more;
 }
 
-function promoteStandIns(planner: ManagerPlanner, names: readonly string[]): FleetMember[] {
-  const called: FleetMember[] = [];
+function promoteTemporaryManagers(planner: ManagerPlanner, names: readonly string[]): FleetMember[] {
+  const promoted: FleetMember[] = [];
   const { managers, alive } = planner;
-  for (let more = standInsFor(managers.length, alive); more > 0; more -= 1) {
+  for (let more = temporaryManagersNeeded(managers.length, alive); more > 0; more -= 1) {
     const away = managers.find(({ name }) => names.includes(name));
     const next = planner.spareFor(away?.datacenter ?? '');
     if (next === null)
@@ -194,7 +206,7 @@ function promoteStandIns(planner: ManagerPlanner, names: readonly string[]): Fle
         },
       );
     planner.promote(next, 'temporary manager, to keep quorum', { forAWhile: true });
-    called.push(next);
+    promoted.push(next);
   }
-  return called;
+  return promoted;
 }

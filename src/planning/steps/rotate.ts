@@ -10,9 +10,11 @@ const BATCH_SIZE = 20;
  * changes. Unreachable nodes come last, so that they block no others.
  */
 export function planRotation({ managers, workers }: Fleet, on: readonly string[]): readonly Step[] {
-  const namesOf = (some: readonly FleetMember[]): string[] => some.map(({ name }) => name);
-  const [alive, unreachable] = [true, false].map((is) =>
-    [managers, workers].map((some) => namesOf(some.filter((one) => one.alive === is && on.includes(one.name)))),
+  const namesOf = (members: readonly FleetMember[]): string[] => members.map(({ name }) => name);
+  const [alive, unreachable] = [true, false].map((isAlive) =>
+    [managers, workers].map((members) =>
+      namesOf(members.filter((one) => one.alive === isAlive && on.includes(one.name))),
+    ),
   ) as [[string[], string[]], [string[], string[]]];
   const list = new StepList(namesOf(managers), namesOf(managers.filter((one) => one.alive)));
   const why = 'replace and distribute the mesh key';

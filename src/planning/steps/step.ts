@@ -84,7 +84,7 @@ export interface ManagerChange extends Pick<Step, 'as' | 'forAWhile'> {
   /** Names that no longer vote. */
   readonly loses?: readonly string[];
   /** Names that still vote, but are unreachable afterwards. */
-  readonly silences?: readonly string[];
+  readonly makesUnreachable?: readonly string[];
   /** The Raft group restarts with only these members. */
   readonly restarts?: readonly string[];
 }
@@ -103,11 +103,13 @@ export class StepList {
   /** Adds a step, unless `on` is empty. */
   add(action: Act, on: readonly string[], why: string, change: ManagerChange = {}): this {
     if (on.length === 0) return this;
-    const { gains = [], loses = [], silences = [], restarts, ...told } = change;
-    this.steps.push({ do: action, on, why, ...told, before: this.#quorum() });
+    const { gains = [], loses = [], makesUnreachable = [], restarts, ...roleChange } = change;
+    this.steps.push({ do: action, on, why, ...roleChange, before: this.#quorum() });
     const [managers, reachable] = restarts === undefined ? [this.#managers, this.#reachable] : [restarts, restarts];
     this.#managers = new Set([...managers, ...gains].filter((name) => !loses.includes(name)));
-    this.#reachable = new Set([...reachable, ...gains].filter((name) => ![...loses, ...silences].includes(name)));
+    this.#reachable = new Set(
+      [...reachable, ...gains].filter((name) => ![...loses, ...makesUnreachable].includes(name)),
+    );
     return this;
   }
 
@@ -118,7 +120,7 @@ export class StepList {
   }
 }
 
-/** Executes a step. A partial failure that does not stop the plan is reported to `miss`; an empty string is none. */
-export type Action = (step: Step, miss: (what: string) => void) => Promise<void>;
+/** Executes a step. A partial failure that does not stop the plan is reported to `reportFailure`; an empty string is none. */
+export type Action = (step: Step, reportFailure: (message: string) => void) => Promise<void>;
 /** One action for each kind of step in a plan. */
 export type Actions = Readonly<Partial<Record<Act, Action>>>;

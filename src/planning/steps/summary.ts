@@ -22,16 +22,16 @@ const DONE: Readonly<Partial<Record<Act, string>>> = {
 
 /** A recreated machine is reported only as recreated, and a trial machine not at all. */
 function isIntermediate({ do: action, on }: Step, later: readonly Step[], all: readonly Step[]): boolean {
-  const has = (steps: readonly Step[], what: Act): boolean =>
-    steps.some((step) => step.do === what && on.every((name) => step.on.includes(name)));
+  const has = (steps: readonly Step[], kind: Act): boolean =>
+    steps.some((step) => step.do === kind && on.every((name) => step.on.includes(name)));
   return action === 'create' ? has(later, 'destroy') : has(all, 'create');
 }
 
 /** The results of the steps, in order. */
-export function stepResults(steps: readonly Step[]): { readonly on: readonly string[]; readonly is: string }[] {
+export function stepResults(steps: readonly Step[]): { readonly on: readonly string[]; readonly result: string }[] {
   return steps
     .filter((step, at) => !isIntermediate(step, steps.slice(at + 1), steps))
-    .flatMap(({ do: action, on }) => (DONE[action] === undefined ? [] : [{ on, is: DONE[action] }]));
+    .flatMap(({ do: action, on }) => (DONE[action] === undefined ? [] : [{ on, result: DONE[action] }]));
 }
 
 /** `3 of 5 reachable, 3 needed`. */

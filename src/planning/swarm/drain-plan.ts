@@ -81,14 +81,14 @@ function reasonFor({ losses }: Wave): string {
   const jobs = losses.filter(({ service }) => service.mode === 'job').map(({ service }) => service.name);
   const waits = jobs.length === 0 ? '' : `; wait for job ${listSome(jobs)}`;
   if (moving.length === 0) return `no tasks to move${waits}`;
-  const some = moving.slice(0, 3).map(({ service, tasks }) => `${service.name} (${tasks} of ${service.replicas})`);
-  return `move tasks of ${some.join(', ')}${moving.length > 3 ? ` and ${moving.length - 3} more services` : ''}${waits}`;
+  const examples = moving.slice(0, 3).map(({ service, tasks }) => `${service.name} (${tasks} of ${service.replicas})`);
+  return `move tasks of ${examples.join(', ')}${moving.length > 3 ? ` and ${moving.length - 3} more services` : ''}${waits}`;
 }
 
 function warningsOf(ids: ReadonlySet<string>, nameOf: ReadonlyMap<string, string>, workload: Workload): string[] {
   const nodes = workload.nodes.map((node) => (ids.has(node.id) ? { ...node, availability: 'drain' as const } : node));
   const tasks = workload.tasks.filter(({ node }) => node === null || !ids.has(node));
-  return lossesOn(ids, workload).flatMap(({ service, tasks: lost, wasShort }) => {
+  return lossesOn(ids, workload).flatMap(({ service, tasks: lost, wasDegraded }) => {
     const { name, mode } = service;
     if (mode === 'global' || service.held) return [];
     const where = compressNames(
@@ -97,7 +97,7 @@ function warningsOf(ids: ReadonlySet<string>, nameOf: ReadonlyMap<string, string
     if (mode === 'job') return [`Job ${name} is running on ${where}. The drain waits until it finishes.`];
     const capacity = capacityFor(service, lost, { ...workload, nodes, tasks });
     return [
-      ...(wasShort
+      ...(wasDegraded
         ? [`Service ${name} is already below its replica count or being updated. The drain will not wait for it.`]
         : []),
       ...(capacity.fits < lost
@@ -116,12 +116,12 @@ function surgeWarnings(
 ): string[] {
   const ids = new Set(nameOf.keys());
   const losses = isRequested
-    ? lossesOn(ids, workload).filter(({ wasShort }) => !wasShort)
+    ? lossesOn(ids, workload).filter(({ wasDegraded }) => !wasDegraded)
     : waves.flatMap((wave) => wave.losses.filter(losesAll));
-  const { surges, without } = planSurge(losses, ids, workload);
+  const { surges, skipped } = planSurge(losses, ids, workload);
   const names = surges.map(({ name }) => name).join(', ');
   return [
-    ...(isRequested ? without : []),
+    ...(isRequested ? skipped : []),
     ...(names === ''
       ? []
       : [`${names} will be scaled up temporarily. Afterwards, docker service rollback cannot undo the last deploy.`]),

@@ -56,7 +56,7 @@ export function removeSteps({ destroyed, kept, nodes }: Removed, seen: Seen, { d
   return begin(seen)
     .add('drain', drained, MOVES)
     .add('clear', cleared, CLEARED)
-    .add('destroy', destroyed, 'deletes all data on the machine', { silences: destroyed })
+    .add('destroy', destroyed, 'deletes all data on the machine', { makesUnreachable: destroyed })
     .add('forget', kept, 'not created by belt, so the host keeps running', { loses: kept })
     .add('forget', gone, 'remove the node from the swarm', { loses: gone }).steps;
 }

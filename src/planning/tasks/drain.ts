@@ -7,10 +7,10 @@ export interface Loss {
   /** The number of its tasks on the affected nodes. */
   readonly tasks: number;
   /** Whether the service was already below its replica count or being updated. */
-  readonly wasShort: boolean;
+  readonly wasDegraded: boolean;
 }
 
-const runs = ({ wanted, state }: DockerTask): boolean => wanted && state === 'running';
+const isRunning = ({ wanted, state }: DockerTask): boolean => wanted && state === 'running';
 
 /** Returns the services with tasks on `nodes` (Docker IDs), sorted by name. */
 export function lossesOn(nodes: ReadonlySet<string>, { services, tasks }: Workload): Loss[] {
@@ -19,8 +19,8 @@ export function lossesOn(nodes: ReadonlySet<string>, { services, tasks }: Worklo
     .flatMap((service): Loss[] => {
       const own = active.get(service.id) ?? [];
       const present = own.filter(({ node }) => node !== null && nodes.has(node)).length;
-      const isShort = service.mode === 'replicated' && own.filter(runs).length < service.replicas;
-      return present === 0 ? [] : [{ service, tasks: present, wasShort: isShort || service.updating }];
+      const isShort = service.mode === 'replicated' && own.filter(isRunning).length < service.replicas;
+      return present === 0 ? [] : [{ service, tasks: present, wasDegraded: isShort || service.updating }];
     })
     .toSorted((a, b) => (a.service.name < b.service.name ? -1 : 1));
 }
@@ -31,8 +31,8 @@ export function movingFrom(nodes: ReadonlySet<string>, workload: Workload): Loss
 }
 
 /** Whether a service would briefly have no tasks, because all of them stop together. */
-export const losesAll = ({ service, tasks, wasShort }: Loss): boolean =>
-  service.mode === 'replicated' && !wasShort && tasks >= service.replicas;
+export const losesAll = ({ service, tasks, wasDegraded }: Loss): boolean =>
+  service.mode === 'replicated' && !wasDegraded && tasks >= service.replicas;
 
 /** A replicated service loses at most one node's tasks at a time, or this share of its replicas. */
 const SHARE = 0.1;
@@ -67,7 +67,7 @@ export interface Shortfall {
   /** Docker's reason, empty while it is starting tasks. */
   readonly why: string;
   /** Whether Docker finds no node for a task. */
-  readonly nowhere: boolean;
+  readonly isUnschedulable: boolean;
 }
 
 /** The progress of a drain. */
@@ -79,7 +79,7 @@ export interface DrainProgress {
   /** The services of those tasks, such as `job batch`. */
   readonly ending: readonly string[];
   /** The awaited services that are below their replica count on the other nodes. */
-  readonly short: readonly Shortfall[];
+  readonly shortfalls: readonly Shortfall[];
 }
 
 /**
@@ -100,12 +100,12 @@ export function drainProgress(
   const ending = workload.services
     .filter(({ id }) => owners.has(id))
     .map(({ mode, name }) => `${mode === 'job' ? 'job' : 'service'} ${name}`);
-  const short = workload.services.flatMap((service): Shortfall[] => {
+  const shortfalls = workload.services.flatMap((service): Shortfall[] => {
     if (!awaited.has(service.id) || service.mode !== 'replicated') return [];
     const missing = shortfall(service, service.replicas, nodes, workload);
     return missing === null ? [] : [missing];
   });
-  return { undrained, left: left.length, ending, short };
+  return { undrained, left: left.length, ending, shortfalls };
 }
 
 /** Returns the shortfall of a service, or null if it has `wanted` healthy tasks on nodes other than `except`. */
@@ -117,12 +117,12 @@ export function shortfall(
 ): Shortfall | null {
   const present = new Set(nodes.filter(({ id, ready }) => ready && !except.has(id)).map(({ id }) => id));
   const own = tasks.filter((task) => task.service === service.id);
-  const running = own.filter((task) => runs(task) && task.node !== null && present.has(task.node)).length;
+  const running = own.filter((task) => isRunning(task) && task.node !== null && present.has(task.node)).length;
   if (running >= wanted) return null;
   const pending = own.find((task) => task.wanted && task.state === 'waiting' && UNSCHEDULABLE.test(task.reason));
   const newest = own.filter(({ reason }) => reason !== '').toSorted((a, b) => b.at - a.at)[0];
   const why = (pending ?? newest)?.reason ?? '';
-  return { service: service.name, running, wanted, why, nowhere: pending !== undefined };
+  return { service: service.name, running, wanted, why, isUnschedulable: pending !== undefined };
 }
 
 /** The prefix of swarmkit's scheduling error (manager/scheduler/scheduler.go, noSuitableNode). */
@@ -134,20 +134,22 @@ const UNSCHEDULABLE_MS = 10_000;
 export type Unschedulable = ReadonlyMap<string, number>;
 
 /** Updates {@link Unschedulable} after a poll. */
-export function trackUnschedulable(before: Unschedulable, { short }: DrainProgress, now: number): Unschedulable {
+export function trackUnschedulable(before: Unschedulable, { shortfalls }: DrainProgress, now: number): Unschedulable {
   return new Map(
-    short.filter(({ nowhere }) => nowhere).map(({ service }) => [service, before.get(service) ?? now] as const),
+    shortfalls
+      .filter(({ isUnschedulable }) => isUnschedulable)
+      .map(({ service }) => [service, before.get(service) ?? now] as const),
   );
 }
 
 /** Classifies a drain. `stuck` means that only unschedulable services remain. */
 export function drainVerdict(
-  { undrained, left, short }: DrainProgress,
+  { undrained, left, shortfalls }: DrainProgress,
   unschedulable: Unschedulable,
   now: number,
 ): 'going' | 'done' | 'stuck' {
   if (undrained > 0 || left > 0) return 'going';
-  if (short.length === 0) return 'done';
-  const isStuck = short.every(({ service }) => now - (unschedulable.get(service) ?? now) >= UNSCHEDULABLE_MS);
+  if (shortfalls.length === 0) return 'done';
+  const isStuck = shortfalls.every(({ service }) => now - (unschedulable.get(service) ?? now) >= UNSCHEDULABLE_MS);
   return isStuck ? 'stuck' : 'going';
 }

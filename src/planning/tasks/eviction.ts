@@ -1,5 +1,5 @@
 /** Finds the tasks that Swarm evicts when a node's role changes. Pure. */
-import { meets } from './place.ts';
+import { satisfiesConstraint } from './place.ts';
 import type { Service, Workload, DockerNode } from './workload.ts';
 
 /**
@@ -19,7 +19,7 @@ export function evictedByRole({ nodes, services, tasks }: Workload, role: Docker
     if (service === undefined || node === undefined || !task.wanted) continue;
     if (task.state === 'ended' && service.mode !== 'job') continue;
     const before = evicted.get(node.id) ?? [];
-    if (!before.includes(service) && !service.constraints.every((constraint) => meets(node, constraint)))
+    if (!before.includes(service) && !service.constraints.every((constraint) => satisfiesConstraint(node, constraint)))
       evicted.set(node.id, [...before, service]);
   }
   return evicted;

@@ -9,9 +9,9 @@ import { activeTasks, type Resources, type Service, type Workload, type DockerNo
 export function unschedulableReason(service: Service, node: DockerNode, others: readonly Service[]): string | null {
   if (!node.ready) return 'down';
   if (node.availability !== 'active') return `not available for new tasks (${node.availability})`;
-  const unmet = service.constraints.find((constraint) => !meets(node, constraint));
+  const unmet = service.constraints.find((constraint) => !satisfiesConstraint(node, constraint));
   if (unmet !== undefined) return `constraint ${unmet} not satisfied`;
-  if (service.platforms.length > 0 && !service.platforms.some((platform) => runs(node, platform)))
+  if (service.platforms.length > 0 && !service.platforms.some((platform) => supportsPlatform(node, platform)))
     return `unsupported platform ${node.os}/${node.arch}`;
   const port = service.hostPorts.find((wanted) => others.some(({ hostPorts }) => hostPorts.includes(wanted)));
   if (port !== undefined) return `host port ${port} in use`;
@@ -29,19 +29,19 @@ function missingResource(wanted: Resources, { cpus, memory }: Resources, others:
 }
 
 const ARCHITECTURES: Readonly<Record<string, string>> = { x86_64: 'amd64', aarch64: 'arm64' };
-const plain = (arch: string): string => ARCHITECTURES[arch] ?? arch;
+const normalizeArch = (arch: string): string => ARCHITECTURES[arch] ?? arch;
 
 /** An empty platform field matches anything. */
-function runs(node: DockerNode, { os, arch }: { readonly os: string; readonly arch: string }): boolean {
-  return (os === '' || os === node.os) && (arch === '' || plain(arch) === plain(node.arch));
+function supportsPlatform(node: DockerNode, { os, arch }: { readonly os: string; readonly arch: string }): boolean {
+  return (os === '' || os === node.os) && (arch === '' || normalizeArch(arch) === normalizeArch(node.arch));
 }
 
 /** Whether the node satisfies a constraint such as `node.labels.disk==ssd`. An unknown key never matches. */
-export function meets(node: DockerNode, constraint: string): boolean {
+export function satisfiesConstraint(node: DockerNode, constraint: string): boolean {
   const [, key = '', operator, value = ''] = /^\s*([^=!]+?)\s*(==|!=)\s*(.*?)\s*$/.exec(constraint) ?? [];
-  const is = readValue(node, key);
-  if (operator === undefined || is === null) return false;
-  const same = key.toLowerCase() === 'node.ip' ? isWithin(is, value) : is.toLowerCase() === value.toLowerCase();
+  const actual = readValue(node, key);
+  if (operator === undefined || actual === null) return false;
+  const same = key.toLowerCase() === 'node.ip' ? isWithin(actual, value) : actual.toLowerCase() === value.toLowerCase();
   return same === (operator === '==');
 }
 

@@ -21,8 +21,8 @@ export function skewedServices({ nodes, services, tasks }: Workload, names: read
   return wanted
     .flatMap((service): Skew[] => {
       const own = active.get(service.id) ?? [];
-      const open = nodes.filter((node) => unschedulableReason({ ...service, perNode: 0 }, node, []) === null);
-      const counts = open.map(({ id }) => own.filter(({ node }) => node === id).length);
+      const eligible = nodes.filter((node) => unschedulableReason({ ...service, perNode: 0 }, node, []) === null);
+      const counts = eligible.map(({ id }) => own.filter(({ node }) => node === id).length);
       const [most, fewest] = [Math.max(0, ...counts), Math.min(Infinity, ...counts)];
       return most - fewest < 2 ? [] : [{ service, most, fewest, why: skipReason(service) }];
     })

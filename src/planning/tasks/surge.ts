@@ -14,7 +14,7 @@ export interface Surge {
 export interface SurgePlan {
   readonly surges: readonly Surge[];
   /** Warnings about services that cannot be scaled up and will briefly lose tasks. */
-  readonly without: readonly string[];
+  readonly skipped: readonly string[];
   /** Messages about services whose extra tasks do not fit. Any of these prevents the drain. */
   readonly refused: readonly string[];
 }
@@ -28,7 +28,7 @@ export function planSurge(losses: readonly Loss[], nodes: ReadonlySet<string>, w
     nodes.has(node.id) ? { ...node, availability: 'pause' as const } : node,
   );
   const surges: Surge[] = [];
-  const without: string[] = [];
+  const skipped: string[] = [];
   const refused: string[] = [];
   let services = workload.services;
   for (const { service, tasks } of losses) {
@@ -36,7 +36,7 @@ export function planSurge(losses: readonly Loss[], nodes: ReadonlySet<string>, w
     const { id, name, replicas } = service;
     const why = ineligibleReason(service);
     if (why !== null) {
-      without.push(`Service ${name} ${why}, so it will run fewer tasks during the drain`);
+      skipped.push(`Service ${name} ${why}, so it will run fewer tasks during the drain`);
       continue;
     }
     const capacity = capacityFor(service, tasks, { ...workload, nodes: paused, services });
@@ -45,7 +45,7 @@ export function planSurge(losses: readonly Loss[], nodes: ReadonlySet<string>, w
     else surges.push({ id, name, from: replicas, to: replicas + tasks });
     services = services.map((one) => (one.id === id ? { ...one, replicas: replicas + tasks } : one));
   }
-  return { surges, without, refused };
+  return { surges, skipped, refused };
 }
 
 function ineligibleReason({ updating, labels, replicas, writes }: Service): string | null {

@@ -2,7 +2,7 @@
  * Plans holds. A hold is a temporary placement constraint that keeps a service's tasks on the nodes that have their
  * data while one of those nodes restarts. Swarm restarts no task when only the placement changes. Pure.
  */
-import { meets } from '../tasks/place.ts';
+import { satisfiesConstraint } from '../tasks/place.ts';
 import type { Service, Workload, DockerNode } from '../tasks/workload.ts';
 import type { StatefulTasks } from './at-risk.ts';
 
@@ -43,7 +43,7 @@ export function planHold(
     (node) =>
       !counts.has(node.id) &&
       !(rejoins && hostnames.has(node.hostname)) &&
-      service.constraints.every((constraint) => meets(node, constraint)),
+      service.constraints.every((constraint) => satisfiesConstraint(node, constraint)),
   );
   return { constraints: others.map((node) => match(node, '!=')), maxReplicas: tasks.length };
 }

@@ -3,7 +3,7 @@ import { BeltError, cmd } from '../../errors.ts';
 import { activeTasks, type DockerNode, type Service, type Workload } from '../tasks/workload.ts';
 import { type DataHost, servicesMounting } from './at-risk.ts';
 import { isPinLabel, pinLabel, requiresPin } from './pin-label.ts';
-import { meets } from '../tasks/place.ts';
+import { satisfiesConstraint } from '../tasks/place.ts';
 import { type CopyHost, type DataCopy, type DataRecord, homeOf, isBindPath } from './copies.ts';
 import { indexed } from './indexed.ts';
 import type { DataItem } from './model.ts';
@@ -143,7 +143,8 @@ export function eligibleHosts(
 ): VolumeHost[] {
   const ranked = view.hosts.flatMap((host) => {
     const node = dockerNodeOf(host, view);
-    if (!node?.ready || node.availability !== 'active' || !constraints.every((one) => meets(node, one))) return [];
+    if (!node?.ready || node.availability !== 'active' || !constraints.every((one) => satisfiesConstraint(node, one)))
+      return [];
     const pins = Object.keys(host.labels).filter(isPinLabel).length + planned.filter((one) => one === host.name).length;
     return { host, load: pins + (node.role === 'manager' ? 0.5 : 0) };
   });

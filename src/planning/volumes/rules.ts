@@ -10,7 +10,7 @@ import { BeltError, cmd } from '../../errors.ts';
 import type { Command } from '../../hint.ts';
 import { compressNames } from '../../range/compress.ts';
 import { spanOf } from '../../range/counted.ts';
-import { meets } from '../tasks/place.ts';
+import { satisfiesConstraint } from '../tasks/place.ts';
 import type { Workload } from '../tasks/workload.ts';
 import { type DataHost, protectedItems } from './at-risk.ts';
 import {
@@ -140,7 +140,7 @@ export function whyNotOn(
 ): DataProblem | null {
   const unmet = holders.map((host) => {
     const node = dockerNodeOf(host, view);
-    return node && constraints.find((constraint) => !meets(node, constraint));
+    return node && constraints.find((constraint) => !satisfiesConstraint(node, constraint));
   });
   if (holders.length === 0 || unmet.includes(undefined)) return null;
   const [target] = eligibleHosts(constraints, view);

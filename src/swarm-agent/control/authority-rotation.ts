@@ -21,9 +21,9 @@ export interface AuthorityRotationOptions {
   readonly sealer: Sealer;
   readonly wake: () => void;
   /** Called when another batch of nodes is due to renew, which the replicated state does not show. */
-  readonly turned: () => void;
+  readonly onBatchChange: () => void;
   /** Per node: whether it answers, the Raft index it has confirmed, and its session's certificate serial, if any. */
-  readonly following: () => (id: string) => {
+  readonly nodeProgress: () => (id: string) => {
     readonly reachable: boolean;
     readonly version: number;
     readonly serial: string | null;
@@ -80,14 +80,14 @@ export class AuthorityRotation {
   }
 
   /** Runs the next step of the rotation. Returns true if the phase advanced. */
-  async further(): Promise<boolean> {
-    const { group, clock, sealer, turned } = this.#options;
+  async step(): Promise<boolean> {
+    const { group, clock, sealer, onBatchChange } = this.#options;
     const { authority, settings } = group.state.tables;
     if (authority === null || authority.phase === 'steady') return false;
     const step = nextRotationStep(authority.phase, this.#nodes(), clock.now());
     if (step.do === 'renew') {
       this.#batch = new Set(step.nodes);
-      turned();
+      onBatchChange();
     }
     for (const id of this.#batch) if (!this.#requestedAt.has(id)) this.#requestedAt.set(id, clock.monotonic());
     if (step.do === 'sign-with-new') {
@@ -148,21 +148,21 @@ export class AuthorityRotation {
    * one until the next handshake, and would end if the old root were removed before that.
    */
   #nodes(): RotationNode[] {
-    const { group, following } = this.#options;
+    const { group, nodeProgress } = this.#options;
     const { nodes, certificates } = group.state.tables;
-    const follows = following();
+    const progressOf = nodeProgress();
     const authority = this.#authority();
     const now = this.#options.clock.monotonic();
     return [...nodes.values()].map(({ id, certificate }) => {
-      const { reachable, version, serial } = follows(id);
+      const { reachable, version, serial } = progressOf(id);
       const recorded = certificates.get(certificate?.serial ?? '')?.issuedAt ?? 0;
       const isLate = now - (this.#requestedAt.get(id) ?? now) > LATE_MS;
-      const isShown = serial === null || serial === certificate?.serial || isLate;
+      const isPresented = serial === null || serial === certificate?.serial || isLate;
       return {
         id,
         reachable,
         trustsBoth: version >= authority.revision,
-        reissued: recorded > authority.changedAt && isShown,
+        reissued: recorded > authority.changedAt && isPresented,
         isLate,
         notAfter: certificate?.notAfter ?? 0,
       };

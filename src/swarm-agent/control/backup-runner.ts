@@ -29,7 +29,7 @@ import type { Log } from '../ports.ts';
 import { type Backup, packBackup } from '../protocol/backup.ts';
 import { type BackupPlace, PART_BYTES } from '../protocol/backup-calls.ts';
 import type { CallResult, CheckedParams } from '../protocol/calls.ts';
-import { checkFolder, type DockerFacts, MEMBER, packMembers, seal } from '../protocol/sealed-archive.ts';
+import { checkFolder, type DockerFacts, MEMBER, packMembers, encrypt } from '../protocol/encrypted-archive.ts';
 import { takeBackup } from '../store/backup.ts';
 import { storedSchedule, type StoredSchedule, STORE_KEY } from '../store/backup-schedule.ts';
 import type { Sealer } from '../store/sealer.ts';
@@ -48,7 +48,7 @@ export interface BackupRunnerOptions {
 }
 
 type JobStatus = CallResult<'member.backup'>;
-type Order = CheckedParams<'member.backup'>;
+type BackupRequest = CheckedParams<'member.backup'>;
 
 /** How long this manager may take to catch up with the leader, in ms. */
 const CATCH_UP_MS = 20_000;
@@ -57,31 +57,31 @@ const INFO_MS = 10_000;
 
 export class BackupRunner {
   readonly #options: BackupRunnerOptions;
-  #last: { readonly name: string; told: JobStatus } | null = null;
+  #last: { readonly name: string; status: JobStatus } | null = null;
 
   constructor(options: BackupRunnerOptions) {
     this.#options = options;
   }
 
   /** Starts a backup, or reports the progress of the one with that name. Throws `refused` while another is running. */
-  make(order: Order): JobStatus {
+  start(request: BackupRequest): JobStatus {
     const last = this.#last;
-    if (last?.name === order.name) return last.told;
-    if (last?.told.state === 'working')
+    if (last?.name === request.name) return last.status;
+    if (last?.status.state === 'working')
       throw new BeltError('refused', `Backup ${last.name} is in progress on this manager`, { retryable: true });
-    const job = { name: order.name, told: { state: 'working', bytes: 0, says: '' } as JobStatus };
+    const job = { name: request.name, status: { state: 'working', bytes: 0, says: '' } as JobStatus };
     this.#last = job;
-    void this.#run(order).then(
-      (result) => (job.told = { state: 'done', ...result }),
+    void this.#run(request).then(
+      (result) => (job.status = { state: 'done', ...result }),
       (error: unknown) => {
-        job.told = { state: 'failed', bytes: 0, says: asBeltError(error).message.slice(0, 4096) };
-        this.#options.log(`backup: ${job.told.says}`);
+        job.status = { state: 'failed', bytes: 0, says: asBeltError(error).message.slice(0, 4096) };
+        this.#options.log(`backup: ${job.status.says}`);
       },
     );
-    return job.told;
+    return job.status;
   }
 
-  async #run({ name, index, drop, stray }: Order): Promise<Pick<JobStatus, 'bytes' | 'says'>> {
+  async #run({ name, index, drop, stray }: BackupRequest): Promise<Pick<JobStatus, 'bytes' | 'says'>> {
     const { group, clock, signal, identity } = this.#options;
     const deadline = clock.monotonic() + CATCH_UP_MS;
     while (group.state.index < index && clock.monotonic() < deadline) await pause(clock, 50, signal);
@@ -92,14 +92,16 @@ export class BackupRunner {
     const { clusterId, machine } = identity.config;
     const places = schedule.places.filter(({ nodes }) => nodes.length === 0 || nodes.includes(machine));
     if (places.length === 0) throw new BeltError('failed', `The backup schedule has no destination for ${machine}`);
-    let says = '';
+    let warning = '';
     for (const place of places) {
       const isStore = place.to.startsWith('s3://');
-      const folder = isStore ? await this.#storeOf(place, schedule, clusterId) : ownFolder(identity, schedule.keep);
+      const folder = isStore
+        ? await this.#storeOf(place, schedule, clusterId)
+        : localDestination(identity, schedule.keep);
       await putAndVerify(folder, name, encrypted, place.to);
-      says = (await clear(folder, drop, stray)) ?? says;
+      warning = (await prune(folder, drop, stray)) ?? warning;
     }
-    return { bytes: encrypted.length, says };
+    return { bytes: encrypted.length, says: warning };
   }
 
   async #encrypt({ recipients, left }: StoredSchedule): Promise<Uint8Array> {
@@ -109,7 +111,7 @@ export class BackupRunner {
     if (agents === null) throw new BeltError('failed', 'This manager has no cluster state yet');
     const members = new Map<string, Uint8Array>([
       [MEMBER.packed, Buffer.from(await packBackup(withJournal(agents, group.state)))],
-      [MEMBER.left, Buffer.from(left, 'base64')],
+      [MEMBER.operator, Buffer.from(left, 'base64')],
     ]);
     const docker = await this.#docker();
     if (docker !== null) {
@@ -118,7 +120,7 @@ export class BackupRunner {
       members.set(MEMBER.excluded, Buffer.from(JSON.stringify(await this.#excluded(agents))));
     }
     const signer = { key: identity.key, cert: identity.certificate.pem };
-    return seal(await packMembers(members, signer, new Date(now)), recipients);
+    return encrypt(await packMembers(members, signer, new Date(now)), recipients);
   }
 
   /** The volumes of the nodes' last reports, and the services' local images. */
@@ -149,7 +151,11 @@ export class BackupRunner {
     return { facts, folder };
   }
 
-  async #storeOf({ to, endpoint, region }: BackupPlace, { key }: StoredSchedule, cluster: string): Promise<Folder> {
+  async #storeOf(
+    { to, endpoint, region }: BackupPlace,
+    { key }: StoredSchedule,
+    cluster: string,
+  ): Promise<Destination> {
     const { sealer, signal } = this.#options;
     const { bucket, prefix } = parseStoreUrl(to);
     const access = key === null ? await instanceKey(signal) : (JSON.parse(sealer.open(STORE_KEY, key)) as StoreKey);
@@ -166,7 +172,7 @@ export class BackupRunner {
 }
 
 /** A backup destination. */
-interface Folder {
+interface Destination {
   put(name: string, body: Uint8Array): Promise<void>;
   get(name: string): Promise<Uint8Array>;
   remove(name: string): Promise<void>;
@@ -175,7 +181,7 @@ interface Folder {
 }
 
 /** Writes a backup and verifies it by reading it back, which must precede pruning. Deletes the backup on failure. */
-async function putAndVerify(folder: Folder, name: string, encrypted: Uint8Array, to: string): Promise<void> {
+async function putAndVerify(folder: Destination, name: string, encrypted: Uint8Array, to: string): Promise<void> {
   try {
     await folder.put(name, encrypted);
     if (!same(await folder.get(name), encrypted))
@@ -195,7 +201,7 @@ const same = (one: Uint8Array, other: Uint8Array): boolean =>
  * Deletes older backups, and returns an error message or null. A failure does not fail the new backup, because a retry
  * would only leave more files behind.
  */
-async function clear(folder: Folder, drop: readonly string[], stray: readonly string[]): Promise<string | null> {
+async function prune(folder: Destination, drop: readonly string[], stray: readonly string[]): Promise<string | null> {
   try {
     for (const one of stray) await folder.remove(one);
     for (const one of folder.surplus(drop)) await folder.remove(one);
@@ -209,7 +215,7 @@ type Owner = Pick<AgentIdentity, 'config' | 'files'>;
 const folderOf = ({ files, config }: Owner): string => path.join(files.paths.state, 'backups', config.clusterId);
 
 /** The destination on this machine's disk. It retains as many backups as an object store does. */
-function ownFolder(owner: Owner, keep: number): Folder {
+function localDestination(owner: Owner, keep: number): Destination {
   const folder = folderOf(owner);
   const file = (name: string): string => path.join(folder, `${name}.age`);
   return {

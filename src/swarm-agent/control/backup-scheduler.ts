@@ -34,19 +34,22 @@ export interface BackupSchedulerOptions {
   /** Whether a manager is reachable. */
   readonly reachable: (id: string) => boolean;
   /** Asks a manager, possibly this one, to start a backup or report its progress. */
-  readonly ask: (manager: ManagerAddress, order: CallParams<'member.backup'>) => Promise<CallResult<'member.backup'>>;
+  readonly requestBackup: (
+    manager: ManagerAddress,
+    request: CallParams<'member.backup'>,
+  ) => Promise<CallResult<'member.backup'>>;
 }
 
 /**
  * In ms: the poll interval, how long a changed manager set must be stable to trigger a backup, the retry delay (doubled
  * up to the maximum), and how long an unreachable manager may still be working.
  */
-const PACE = {
-  look: 1_000,
+const TIMING_MS = {
+  poll: 1_000,
   settled: 10_000,
-  failed: 15_000,
-  failedMost: 900_000,
-  silent: 60_000,
+  retry: 15_000,
+  retryMax: 900_000,
+  unreachable: 60_000,
   nodes: 5_000,
 } as const;
 
@@ -56,10 +59,10 @@ const STRAY_MAX = 20;
 interface Job {
   readonly name: string;
   readonly by: ManagerAddress;
-  readonly order: CallParams<'member.backup'>;
+  readonly request: CallParams<'member.backup'>;
   readonly after: string;
   /** When the manager last answered, monotonic ms. */
-  heardAt: number;
+  lastResponseAt: number;
 }
 
 export class BackupScheduler {
@@ -111,16 +114,16 @@ export class BackupScheduler {
     const now = clock.monotonic();
     if (schedule === null) this.#job = null;
     if (schedule === null || now < this.#nextAt) return false;
-    this.#nextAt = now + PACE.look;
+    this.#nextAt = now + TIMING_MS.poll;
     const after = securityFingerprint(tables);
     if (this.#job === null) {
       if (this.#seen.after !== after) this.#seen = { after, since: now };
       const history = backupHistory(tables);
-      const isSettled = now - this.#seen.since >= PACE.settled;
+      const isSettled = now - this.#seen.since >= TIMING_MS.settled;
       if (!isDue(schedule, history, isSettled ? after : (history.good[0]?.after ?? after), clock.now())) return false;
       this.#job = await this.#begin(schedule, after);
     }
-    if (this.#job !== null) await this.#follow(this.#job);
+    if (this.#job !== null) await this.#pollJob(this.#job);
     return false;
   }
 
@@ -136,29 +139,30 @@ export class BackupScheduler {
     const name = nextName(history, clock.now());
     const { stray = [] } = history;
     await this.#write({ ...history, stray: [...stray, name].slice(-STRAY_MAX) });
-    const order = { name, index: group.state.index, drop: surplus(schedule, history), stray: [...stray] };
-    return { name, by, order, after, heardAt: clock.monotonic() };
+    const request = { name, index: group.state.index, drop: surplus(schedule, history), stray: [...stray] };
+    return { name, by, request, after, lastResponseAt: clock.monotonic() };
   }
 
-  async #follow(job: Job): Promise<void> {
-    const { group, clock, ask } = this.#options;
+  async #pollJob(job: Job): Promise<void> {
+    const { group, clock, requestBackup } = this.#options;
     try {
-      const { state, bytes, says } = await ask(job.by, job.order);
+      const { state, bytes, says } = await requestBackup(job.by, job.request);
       // The job belongs to a schedule that has been replaced or removed.
       if (this.#job !== job) return;
-      job.heardAt = clock.monotonic();
+      job.lastResponseAt = clock.monotonic();
       if (state === 'working') return;
       if (state === 'failed') return void (await this.#fail(`${job.by.name}: ${says}`));
       const { good } = backupHistory(group.state.tables);
       const one = { name: job.name, at: clock.now(), bytes, by: job.by.name, after: job.after };
-      const kept = good.filter(({ name }) => !job.order.drop.includes(name));
+      const kept = good.filter(({ name }) => !job.request.drop.includes(name));
       [this.#job, this.#failures, this.#failed] = [null, 0, null];
-      const left = says === '' ? {} : { problem: `${job.by.name}: ${says}`, stray: job.order.drop.slice(-STRAY_MAX) };
+      const left = says === '' ? {} : { problem: `${job.by.name}: ${says}`, stray: job.request.drop.slice(-STRAY_MAX) };
       await this.#write({ good: [one, ...kept], problem: null, ...left });
     } catch (error) {
       if (this.#job !== job) return;
       const { message } = asBeltError(error);
-      const isGone = clock.monotonic() - job.heardAt > PACE.silent || (isBeltError(error) && !error.retryable);
+      const isGone =
+        clock.monotonic() - job.lastResponseAt > TIMING_MS.unreachable || (isBeltError(error) && !error.retryable);
       if (isGone) await this.#fail(`${job.by.name}: ${message}`);
     }
   }
@@ -168,7 +172,7 @@ export class BackupScheduler {
     this.#failed = this.#job?.by.id ?? null;
     this.#job = null;
     this.#failures += 1;
-    this.#nextAt = clock.monotonic() + Math.min(PACE.failed * 2 ** (this.#failures - 1), PACE.failedMost);
+    this.#nextAt = clock.monotonic() + Math.min(TIMING_MS.retry * 2 ** (this.#failures - 1), TIMING_MS.retryMax);
     const history = backupHistory(group.state.tables);
     if (history.problem === problem) return false;
     log(`backup: ${problem}`);
@@ -188,12 +192,13 @@ export class BackupScheduler {
   async #choose(only: readonly string[]): Promise<ManagerAddress | null> {
     const { group, reachable, engine } = this.#options;
     const { nodes } = group.state.tables;
-    const list = engine.kind === 'docker' ? await engine.nodes(AbortSignal.timeout(PACE.nodes)).catch(() => []) : [];
-    const leads = list.find(({ reachability }) => reachability === 'leader')?.id ?? null;
+    const list =
+      engine.kind === 'docker' ? await engine.nodes(AbortSignal.timeout(TIMING_MS.nodes)).catch(() => []) : [];
+    const dockerLeader = list.find(({ reachability }) => reachability === 'leader')?.id ?? null;
     const [last] = backupHistory(group.state.tables).good;
     const cost = ({ id, name }: ManagerAddress): number =>
       (id === this.#failed ? 8 : 0) +
-      (leads !== null && nodes.get(id)?.dockerId === leads ? 4 : 0) +
+      (dockerLeader !== null && nodes.get(id)?.dockerId === dockerLeader ? 4 : 0) +
       (id === group.id ? 2 : 0) +
       (name === last?.by ? 1 : 0);
     const eligible = managerAddresses(group.state, group.status()).filter(

@@ -5,14 +5,14 @@
 import { BeltError, cmd } from '../../errors.ts';
 import { changeRole, moveEngine, removeNode } from '../store/engine-settings.ts';
 import type { Departure } from './departure.ts';
-import { toWrite } from './to-write.ts';
+import { decideWrite } from './decide-write.ts';
 import type { Change } from '../store/commands.ts';
 import type { NodeRecord } from '../store/records.ts';
 import type { CheckedParams, CallResult } from '../protocol/calls.ts';
 import type { EngineNode } from '../engine/engine.ts';
 import { summarizeEngines } from '../engine/summary.ts';
 import type { RaftGroup } from '../member/group.ts';
-import { detailText, journalEntries, leftOpen, readDetail } from './journal.ts';
+import { detailText, journalEntries, closeInterruptedEntries, readDetail } from './journal.ts';
 import { nodeRow, nodeRows, swarmStatus, type Sight } from './view.ts';
 import { isAdopted } from '../engine/swarm-record.ts';
 import { pinLabel } from '../../planning/volumes/pin-label.ts';
@@ -94,7 +94,7 @@ export class ClusterCalls {
     if (group.state.tables.operations.has(id)) return { changed: false };
     const detail = detailText({ actor: write.actor, ...told });
     const changes: Change[] = [
-      ...(again ? leftOpen(group.state, action, subject) : []),
+      ...(again ? closeInterruptedEntries(group.state, action, subject) : []),
       { type: 'operation.intend', operation: id, kind: action, subject, detail },
     ];
     await group.write(write.request, { type: 'all', changes }, write.first);
@@ -222,7 +222,7 @@ export class ClusterCalls {
   async demote({ node: ref, force }: CheckedParams<'nodes.demote'>, write: Write): Promise<Done> {
     const node = await this.#node(ref);
     if (node.role === 'worker') return { changed: false };
-    await this.#options.departure.needOthers(node);
+    await this.#options.departure.requireQuorumWithout(node);
     await this.#stepAside(node);
     await this.#options.stepDown(node.id, write.deadline, force);
     await this.#roleChange(node, 'worker', 'demote', write);
@@ -246,12 +246,12 @@ export class ClusterCalls {
       );
     }
     if (group.status().membership.members.some(({ id }) => id === node.id)) {
-      await this.#options.departure.needOthers(node);
+      await this.#options.departure.requireQuorumWithout(node);
       await this.#stepAside(node);
       await this.#options.stepDown(node.id, write.deadline, force);
       if (node.role === 'manager')
         await group.write(`${write.request}.role`, { type: 'node.role', node: node.id, role: 'worker' }, write.first);
-      await this.#options.departure.done(node.id, write.deadline);
+      await this.#options.departure.awaitRemoval(node.id, write.deadline);
     }
     await group.write(write.request, removeNode(group.state, node), write.first);
     return { changed: true };
@@ -260,7 +260,7 @@ export class ClusterCalls {
   /** Writes what `changeOf` makes of the node; null is nothing to do. */
   async #change(ref: string, write: Write, changeOf: (node: NodeRecord) => Change | null): Promise<Done> {
     const { group } = this.#options;
-    const change = await toWrite(group, () => changeOf(this.#known(ref)));
+    const change = await decideWrite(group, () => changeOf(this.#known(ref)));
     if (change === null) return { changed: false };
     await group.write(write.request, change, write.first);
     return { changed: true };

@@ -7,7 +7,7 @@ import { managerRows, majorityOf, type Sight } from './view.ts';
 export interface DepartureOptions {
   readonly clock: Clock;
   readonly signal: AbortSignal;
-  readonly sight: () => Sight;
+  readonly view: () => Sight;
   /** Wakes the reconciler, which removes Raft members. */
   readonly wake: () => void;
 }
@@ -23,22 +23,22 @@ export class Departure {
   }
 
   /** Throws `refused`, even with force, if the remaining managers would lack the quorum to commit the removal. */
-  async needOthers(node: NodeRecord): Promise<void> {
+  async requireQuorumWithout(node: NodeRecord): Promise<void> {
     const { clock, signal } = this.#options;
     const end = clock.monotonic() + CONTACT_WAIT.forMs;
     for (;;) {
-      const why = this.#quorumErrorWithout(node);
-      if (why === null) return;
-      if (clock.monotonic() >= end || signal.aborted) throw why;
+      const error = this.#quorumErrorWithout(node);
+      if (error === null) return;
+      if (clock.monotonic() >= end || signal.aborted) throw error;
       await pause(clock, CONTACT_WAIT.everyMs, signal);
     }
   }
 
   #quorumErrorWithout(node: NodeRecord): BeltError | null {
-    const sight = this.#options.sight();
-    const { nodes } = sight.state.tables;
+    const view = this.#options.view();
+    const { nodes } = view.state.tables;
     // A manager that is already leaving counts as removed, so consecutive demotions are checked together.
-    const voters = managerRows(sight).filter(
+    const voters = managerRows(view).filter(
       ({ id, voter }) => voter && (id === node.id || nodes.get(id)?.role === 'manager'),
     );
     const left = voters.filter(({ id }) => id !== node.id);
@@ -59,9 +59,9 @@ export class Departure {
   }
 
   /** Resolves when the node is no longer a Raft member. Rejects with `timeout`. */
-  async done(id: string, deadline: number): Promise<void> {
-    const { clock, signal, sight, wake } = this.#options;
-    while (sight().raft.membership.members.some((member) => member.id === id)) {
+  async awaitRemoval(id: string, deadline: number): Promise<void> {
+    const { clock, signal, view, wake } = this.#options;
+    while (view().raft.membership.members.some((member) => member.id === id)) {
       if (clock.monotonic() > deadline || signal.aborted)
         throw new BeltError('timeout', 'Timed out waiting for the managers to commit the removal', {
           hint: { rerun: true },

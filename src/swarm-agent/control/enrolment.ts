@@ -7,7 +7,7 @@ import { loadAuthority, signKey, type Authority, type IssuedCertificate } from '
 import { keyOfCsr } from '../../certs/csr.ts';
 import { factsOf, signedByOne } from '../../certs/identity.ts';
 import { caDigest, formatToken, newSecret, parseToken, sameSecret } from '../../certs/join-token.ts';
-import type { CertifiedPlace } from '../../certs/place.ts';
+import type { CertifiedLocation } from '../../certs/location-extension.ts';
 import { BeltError, cmd } from '../../errors.ts';
 import { revokedText, signAsCa, type SignaturePurpose } from '../identity/ca-signature.ts';
 import { nodeIdOf } from '../identity/certificates.ts';
@@ -22,8 +22,8 @@ import type { CallerIdentity } from '../rpc/authorize.ts';
 import { requireHostPort } from '../../net/addresses.ts';
 import type { Write } from './cluster-calls.ts';
 import type { RaftGroup } from '../member/group.ts';
-import { toWrite } from './to-write.ts';
-import { machineWritten, verifiedJoiner } from './joiner.ts';
+import { decideWrite } from './decide-write.ts';
+import { machineCertificateChanges, verifiedJoiner } from './joiner.ts';
 import type { Memberships } from './memberships.ts';
 import { Renewals } from './renewals.ts';
 import { revokedNews } from './view.ts';
@@ -69,7 +69,7 @@ export class Enrolment {
    */
   async join(request: JoinRequest, write: Write): Promise<JoinReply> {
     const { group } = this.#options;
-    const { id, already, certificate, change } = await toWrite(group, () => this.#admitted(request));
+    const { id, already, certificate, change } = await decideWrite(group, () => this.#admitted(request));
     await (change === null ? group.read() : group.write(write.request, change, write.first));
     return { id, already, certificate, membership: this.#membership(id, 0), leader: group.id };
   }
@@ -95,7 +95,7 @@ export class Enrolment {
     const changes: Change[] = [
       ...replaced,
       { type: 'node.add', node: newNode(id, role, request, place, issued) },
-      ...machineWritten(machine, id, digest),
+      ...machineCertificateChanges(machine, id, digest),
     ];
     return { id, already: false, certificate: issued.certificate, change: { type: 'all', changes } };
   }
@@ -120,7 +120,7 @@ export class Enrolment {
     const { tables } = this.#options.group.state;
     const now = this.#options.clock.now();
     const root = this.#authority().roots[0]!;
-    const again = this.#renewals.judge(node, key, tables, root, now);
+    const again = this.#renewals.check(node, key, tables, root, now);
     if (again !== null) return { pem: again, isNew: false };
     const issued = this.#sign(key, node.role, node.id, node.name, node.address);
     this.#renewals.add(node.id, { ...issued, key, role: node.role, root, at: now }, tables);
@@ -133,7 +133,7 @@ export class Enrolment {
    */
   async issued(certificate: string, write: Write): Promise<{ changed: boolean }> {
     const { group } = this.#options;
-    const change = await toWrite(group, () => this.#recorded(new X509Certificate(certificate)));
+    const change = await decideWrite(group, () => this.#recorded(new X509Certificate(certificate)));
     if (change !== null) await group.write(write.request, change, write.first);
     return { changed: change !== null };
   }
@@ -293,7 +293,7 @@ function newNode(
   id: string,
   role: NodeRole,
   request: JoinRequest,
-  place: CertifiedPlace,
+  place: CertifiedLocation,
   issued: IssuedCertificate,
 ): NewNode {
   const { name, address, engine, agentVersion } = request;

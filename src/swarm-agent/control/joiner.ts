@@ -3,7 +3,7 @@ import { X509Certificate } from 'node:crypto';
 
 import { keyOfCsr } from '../../certs/csr.ts';
 import { digestOfKey, factsOf, keyDigest, verifyCertificate } from '../../certs/identity.ts';
-import { placeIn, type CertifiedPlace } from '../../certs/place.ts';
+import { locationIn, type CertifiedLocation } from '../../certs/location-extension.ts';
 import { BeltError, cmd } from '../../errors.ts';
 import { requireHostPort } from '../../net/addresses.ts';
 import type { JoinRequest } from '../protocol/shapes.ts';
@@ -19,7 +19,7 @@ export interface Joiner {
   /** The machine certificate that the operator issued. */
   readonly machine: X509Certificate;
   /** The machine's location according to that certificate. */
-  readonly place: CertifiedPlace;
+  readonly place: CertifiedLocation;
 }
 
 export interface JoinView {
@@ -49,11 +49,15 @@ export function verifiedJoiner({ csr, machine, name, address }: JoinRequest, vie
     throw refuse(`tried to join from ${host}, which is not in its bootstrap certificate`);
   const digest = digestOfKey(key);
   if (wasRemoved(tables, digest)) throw refuse('was removed from the cluster, and its old key is no longer accepted');
-  return { key, digest, machine: x509, place: placeIn(x509) };
+  return { key, digest, machine: x509, place: locationIn(x509) };
 }
 
 /** Returns the changes that record a node's machine certificate, for listing and revocation, and the key's owner. */
-export function machineWritten(machine: X509Certificate, node: string, digest = keyDigest(machine)): Change[] {
+export function machineCertificateChanges(
+  machine: X509Certificate,
+  node: string,
+  digest = keyDigest(machine),
+): Change[] {
   const { serial, name, fingerprint, notAfter, notBefore: issuedAt } = factsOf(machine);
   return [
     { type: 'certificate.issued', certificate: { serial, name, role: 'machine', fingerprint, issuedAt, notAfter } },

@@ -35,7 +35,7 @@ export function readDetail(stored: string): Detail {
 }
 
 /** Returns the changes that close the entries which an interrupted run left open for this action and subject. */
-export function leftOpen({ tables }: ReplicatedState, action: string, subject: string): Change[] {
+export function closeInterruptedEntries({ tables }: ReplicatedState, action: string, subject: string): Change[] {
   const open = [...tables.operations.values()].filter(
     (one) => one.state === 'intended' && one.kind === action && one.subject === subject,
   );

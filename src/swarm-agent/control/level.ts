@@ -20,17 +20,17 @@ export async function raiseLevel(
   const { cluster, nodes } = group.state.tables;
   if (cluster === null || cluster.level >= level) return;
   const others = [...nodes.values()].filter(({ id, role }) => role === 'manager' && id !== group.id);
-  const waits: LaggingManager[] = [];
+  const lagging: LaggingManager[] = [];
   for (const node of others) {
     const { id, name, address } = node;
     const known = await peers
       .call({ id, name, address, near: privateEndpointOf(node) }, 'node.health', {}, { timeoutMs: QUERY_TIMEOUT_MS })
       .then((health) => health.level)
       .catch(() => null);
-    if (known === null || known < level) waits.push({ node, level: known });
+    if (known === null || known < level) lagging.push({ node, level: known });
   }
-  if (waits.length === 0) return void (await group.write(`level.${level}`, { type: 'cluster.level', level }));
-  throw levelNotReachedError(waits);
+  if (lagging.length === 0) return void (await group.write(`level.${level}`, { type: 'cluster.level', level }));
+  throw levelNotReachedError(lagging);
 }
 
 /** A manager that has not confirmed the required level. `level` is null if the manager is unreachable. */
@@ -39,9 +39,9 @@ interface LaggingManager {
   readonly level: number | null;
 }
 
-function levelNotReachedError(waits: readonly LaggingManager[]): BeltError {
-  const names = (some: typeof waits): string => some.map(({ node }) => node.name).join(' ');
-  const [old, unreachable] = [waits.filter((one) => one.level !== null), waits.filter((one) => one.level === null)];
+function levelNotReachedError(lagging: readonly LaggingManager[]): BeltError {
+  const names = (managers: typeof lagging): string => managers.map(({ node }) => node.name).join(' ');
+  const [old, unreachable] = [lagging.filter((one) => one.level !== null), lagging.filter((one) => one.level === null)];
   const reasons = [
     ...(old.length === 0 ? [] : [`the agent is too old on ${names(old)}`]),
     ...(unreachable.length === 0 ? [] : [`no response from ${names(unreachable)}`]),

@@ -111,7 +111,7 @@ export class Manager {
       advertise: () => attachment.advertise,
       sealer: () => sealer,
       ready: () => this.#ready(),
-      mayJoin: (id) => this.#mesh.carries(id),
+      mayJoin: (id) => this.#mesh.isMeshReady(id),
       sealed: () => attachment.sealed(),
       saveSwarm: () => attachment.saveSwarm(),
     });
@@ -125,7 +125,7 @@ export class Manager {
       departure: new Departure({
         clock,
         signal: this.#stop.signal,
-        sight: () => this.#sight(),
+        view: () => this.#sight(),
         wake: () => this.#reconciler.wake(),
       }),
       stepDown: (id, deadline, force) => this.#engines.stepDown(id, { force, signal: this.#until(deadline) }),
@@ -133,10 +133,10 @@ export class Manager {
       engines: () => ({ warnings: this.#engines.warnings(), rebuilding: this.#engines.rebuilding }),
       dockerNodes: () => this.#engines.list.nodes,
     });
-    const rotating = { turned: () => this.#sessions.changed(), following: () => this.#following() };
+    const rotating = { onBatchChange: () => this.#sessions.changed(), nodeProgress: () => this.#following() };
     this.#rotation = new AuthorityRotation({ clock, group, sealer, wake, ...rotating });
     const looks = { clock, group, log };
-    const further = throttleScan(clock, () => this.#rotation.further());
+    const further = throttleScan(clock, () => this.#rotation.step());
     this.#reconciler = new Reconciler({ ...looks, steps: true, also: [further] });
     this.#engineReconciler = new Reconciler({
       ...looks,
@@ -169,7 +169,7 @@ export class Manager {
       engines: this.#engines,
       unlocker: this.#unlocker,
       mesh: this.#mesh,
-      backups: this.backups.keeper,
+      backups: this.backups.scheduler,
       wakeEngines: () => this.#engineReconciler.wake(),
       session: (params, context) =>
         this.#sessions.admit(context.caller.name).then(() => this.#session(params, context)),
@@ -189,7 +189,7 @@ export class Manager {
   #look(): void {
     const { clock, identity } = this.#options;
     const status = this.group.status();
-    const leading = this.#succession.look();
+    const leading = this.#succession.checkLeadership();
     if (status.leader !== null) this.#asOf = clock.now();
     if (status.leader !== null && status.leader !== this.#leader.id)
       this.#leader = { id: status.leader, changes: this.#leader.changes + Number(this.#leader.id !== null) };
@@ -271,7 +271,7 @@ export class Manager {
   }
 
   /** Workers confirm by their sessions, managers by what is in their log. */
-  #following(): ReturnType<AuthorityRotationOptions['following']> {
+  #following(): ReturnType<AuthorityRotationOptions['nodeProgress']> {
     const { raft, self, alive } = this.#sight();
     return (id) => {
       if (id === self) return { reachable: true, version: raft.applied, serial: null };

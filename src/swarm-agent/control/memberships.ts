@@ -20,7 +20,7 @@ interface Common {
 }
 
 /** The maximum number of cached revocation lists. */
-const KEPT = 8;
+const CACHE_MAX = 8;
 
 export interface MembershipsOptions {
   readonly clock: Clock;
@@ -77,7 +77,7 @@ export class Memberships {
     const known = revoked.get(after);
     if (known !== undefined) return known;
     const delta = revokedNews(group.state, after, clock.now());
-    if (revoked.size < KEPT) revoked.set(after, delta);
+    if (revoked.size < CACHE_MAX) revoked.set(after, delta);
     return delta;
   }
 
@@ -91,9 +91,9 @@ export class Memberships {
     const membership = commonMembership(group.state, raft, group.epoch);
     const mesh = meshOf(group.state.tables);
     // During a migration to or from the mesh, each engine waits for the others.
-    const turning = mesh?.phase === 'used' ? mesh.phaseSince : mesh?.revision;
+    const migrationRevision = mesh?.phase === 'used' ? mesh.phaseSince : mesh?.revision;
     const digest = createHash('sha256')
-      .update(digestOf({ ...membership, mesh: turning }))
+      .update(digestOf({ ...membership, mesh: migrationRevision }))
       .digest('base64');
     const before = this.#common;
     const digests = before?.digest === digest ? before.digests : { manager: [], worker: [] };

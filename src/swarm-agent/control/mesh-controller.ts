@@ -17,7 +17,7 @@ import {
 import { type Rate, RateLimiters } from '../rpc/limiter.ts';
 import type { ManagerConnections } from '../rpc/manager-connections.ts';
 import { COMMAND_LEVEL, type Change } from '../store/commands.ts';
-import { inPhase, meshOf, subnetInUse } from '../store/mesh.ts';
+import { phaseChange, meshOf, subnetInUse } from '../store/mesh.ts';
 import type { MeshAddressRecord, NodeRecord } from '../store/records.ts';
 import { remember } from '../store/remember.ts';
 import type { Write } from './cluster-calls.ts';
@@ -32,10 +32,10 @@ const KEY_RATE: Rate = { burst: 5, perSecond: 1 / 60 };
 const PAGE_SIZE = 1000;
 /** In ms: the poll interval for confirmations, and how long before the caller's deadline lagging nodes are reported. */
 const POLL_MS = 100;
-const ANSWER_MS = 500;
+const DEADLINE_MARGIN_MS = 500;
 
 /** The maximum number of cached deltas. Most workers are at the same revision. */
-const KEPT = 16;
+const CACHE_MAX = 16;
 
 export interface MeshControllerOptions {
   readonly group: RaftGroup;
@@ -75,7 +75,7 @@ export class MeshController {
   }
 
   /** Answers on the leader. Rejects with `refused` without a mesh, for another node's key, or if called too often. */
-  async report(id: string, { key, epoch, applied, heard = applied, ...takes }: MeshReport): Promise<MeshUpdate> {
+  async report(id: string, { key, epoch, applied, heard = applied, ...capabilities }: MeshReport): Promise<MeshUpdate> {
     const { group } = this.#options;
     const { tables } = group.state;
     this.#limit(this.#reports, id, 'Too many mesh status reports');
@@ -88,18 +88,20 @@ export class MeshController {
       remember(this.#applied, id, upTo, tables.nodes);
       return { ...common, address: this.#recordOf(id)?.address ?? '0.0.0.0', after: upTo, upTo, members: [] };
     }
-    const { address } = await this.#keyed(id, key);
+    const { address } = await this.#recordKey(id, key);
     const upTo = meshOf(tables)?.revision ?? 0;
     const isOurs = epoch === group.epoch;
     remember(this.#applied, id, isOurs ? Math.min(applied, upTo) : 0, tables.nodes);
     const after = isOurs ? Math.min(heard, upTo) : 0;
     const { networks, records, upTo: sentUpTo } = this.#deltaAfter(after, upTo);
-    const members = takes.packed ? { networks, members: [] } : { members: records.map((one) => this.#memberOf(one)) };
+    const members = capabilities.packed
+      ? { networks, members: [] }
+      : { members: records.map((one) => this.#memberOf(one)) };
     return { ...common, address, after, upTo: sentUpTo, ...members };
   }
 
   /** Records the node's key if it is new, and returns the node's address record. */
-  async #keyed(id: string, key: string): Promise<MeshAddressRecord> {
+  async #recordKey(id: string, key: string): Promise<MeshAddressRecord> {
     if (this.#recordOf(id)?.key !== key) {
       this.#limit(this.#keys, id, 'Too many mesh key changes');
       await this.#writes.write({ type: 'mesh.key', node: id, key });
@@ -111,7 +113,7 @@ export class MeshController {
   }
 
   /** Whether the engine may use its mesh address: it is up and reachable managers have its key. True without a mesh. */
-  carries(id: string): boolean {
+  isMeshReady(id: string): boolean {
     const { group, ready } = this.#options;
     const { tables } = group.state;
     if (subnetInUse(tables) === null) return true;
@@ -141,7 +143,7 @@ export class MeshController {
   }
 
   /** Sets the mesh phase and waits until nodes have applied it. Each engine is moved separately. */
-  async turn({ phase, subnet }: CheckedParams<'mesh.phase'>, write: Write): Promise<{ changed: boolean }> {
+  async setPhase({ phase, subnet }: CheckedParams<'mesh.phase'>, write: Write): Promise<{ changed: boolean }> {
     const { group, peers } = this.#options;
     await group.read();
     const mesh = meshOf(group.state.tables);
@@ -150,19 +152,19 @@ export class MeshController {
     if (changed) {
       await raiseLevel(group, peers, COMMAND_LEVEL);
       const begin: Change[] = mesh === null && subnet !== undefined ? [{ type: 'mesh.begin', subnet }] : [];
-      await group.write(write.request, { type: 'all', changes: [...begin, inPhase(phase)] }, write.first);
+      await group.write(write.request, { type: 'all', changes: [...begin, phaseChange(phase)] }, write.first);
     }
-    await this.#followed(write.deadline);
+    await this.#awaitApplied(write.deadline);
     return { changed };
   }
 
   /** Resolves when the reachable nodes have applied the current mesh. */
-  async #followed(deadline: number): Promise<void> {
+  async #awaitApplied(deadline: number): Promise<void> {
     const { clock } = this.#options;
     for (;;) {
-      const behind = this.#behind();
+      const behind = this.#laggingNodes();
       if (behind.length === 0) return;
-      if (clock.monotonic() >= deadline - ANSWER_MS)
+      if (clock.monotonic() >= deadline - DEADLINE_MARGIN_MS)
         throw new BeltError(
           'timeout',
           `Timed out waiting for ${behind.join(', ')} to apply the mesh change. The agents keep retrying.`,
@@ -175,7 +177,7 @@ export class MeshController {
   }
 
   /** Reachable managers that have not confirmed the current mesh. In a migration, every node with an engine counts. */
-  #behind(): string[] {
+  #laggingNodes(): string[] {
     const { group, ready } = this.#options;
     const mesh = meshOf(group.state.tables);
     if (mesh === null) return [];
@@ -221,7 +223,7 @@ export class MeshController {
     // A list from revision 0 omits members that no longer have a key.
     const records = found.filter(({ key }) => after > 0 || key !== null);
     const delta = { upTo, records, networks: byNetwork(records.map((one) => this.#packedOf(one))) };
-    if (this.#changes.size >= KEPT) this.#changes.clear();
+    if (this.#changes.size >= CACHE_MAX) this.#changes.clear();
     this.#changes.set(name, delta);
     return delta;
   }

@@ -11,7 +11,7 @@ const RENEWALS = {
   /** The fraction of its lifetime after which a certificate may be renewed. Agents renew at half. */
   due: 0.4,
   /** The maximum number of valid certificates per node, unless a renewal is due. */
-  inForce: 8,
+  maxValid: 8,
   /** How many of those this manager may have signed without recording them in the state yet. */
   unrecorded: 4,
 } as const;
@@ -32,9 +32,9 @@ export class Renewals {
   readonly #signed = new Map<string, readonly Signed[]>();
 
   /** The certificate to resend, or null to sign one. Throws a retryable `refused` at the limit. `root` is PEM. */
-  judge(node: NodeRecord, key: Buffer, tables: Tables, root: string, now: number): string | null {
+  check(node: NodeRecord, key: Buffer, tables: Tables, root: string, now: number): string | null {
     // A demotion revokes a manager's certificates, so they must not be resent after a later promotion.
-    const signed = this.#inForce(node.id, now).filter(({ serial }) => !tables.revocations.has(serial));
+    const signed = this.#validCertificates(node.id, now).filter(({ serial }) => !tables.revocations.has(serial));
     const last = signed.at(-1);
     // An operator causes a change of role or CA, so that renewal is not rate-limited.
     if (last !== undefined && (last.role !== node.role || last.root !== root)) return null;
@@ -42,21 +42,21 @@ export class Renewals {
       const lifeMs = last.notAfter - last.at;
       if (last.key.equals(key) && now < last.at + RENEWALS.due * lifeMs) return last.certificate;
       const waitMs = last.at + Math.min(RENEWALS.pauseMs, lifeMs / 10) - now;
-      if (waitMs > 0) throw enough(node, waitMs);
+      if (waitMs > 0) throw rateLimitError(node, waitMs);
     }
     const unrecorded = signed.filter(({ serial }) => !tables.certificates.has(serial)).length;
-    if (unrecorded >= RENEWALS.unrecorded) throw enough(node, RENEWALS.pauseMs);
-    if (!isDue(node, tables, now) && unrecorded + recorded(node, tables, now) >= RENEWALS.inForce)
-      throw enough(node, RENEWALS.pauseMs);
+    if (unrecorded >= RENEWALS.unrecorded) throw rateLimitError(node, RENEWALS.pauseMs);
+    if (!isDue(node, tables, now) && unrecorded + countRecorded(node, tables, now) >= RENEWALS.maxValid)
+      throw rateLimitError(node, RENEWALS.pauseMs);
     return null;
   }
 
   /** Remembers a certificate that was signed for a node. */
   add(node: string, certificate: Signed, { nodes }: Tables): void {
-    remember(this.#signed, node, [...this.#inForce(node, certificate.at), certificate], nodes);
+    remember(this.#signed, node, [...this.#validCertificates(node, certificate.at), certificate], nodes);
   }
 
-  #inForce(node: string, now: number): readonly Signed[] {
+  #validCertificates(node: string, now: number): readonly Signed[] {
     return (this.#signed.get(node) ?? []).filter(({ notAfter }) => notAfter > now);
   }
 }
@@ -69,11 +69,11 @@ function isDue({ role, certificate }: NodeRecord, { certificates, authority }: T
   return now >= record.issuedAt + RENEWALS.due * (record.notAfter - record.issuedAt);
 }
 
-function recorded({ id }: NodeRecord, tables: Tables, now: number): number {
+function countRecorded({ id }: NodeRecord, tables: Tables, now: number): number {
   return tables.certificatesOf(id).filter(({ notAfter, revokedAt }) => notAfter > now && revokedAt === null).length;
 }
 
-const enough = ({ name }: NodeRecord, retryAfterMs: number): BeltError =>
+const rateLimitError = ({ name }: NodeRecord, retryAfterMs: number): BeltError =>
   new BeltError('refused', `Too many certificate renewals for ${name}`, {
     machine: name,
     retryable: true,

@@ -11,26 +11,26 @@ export interface ScheduledBackupsOptions
 }
 
 /** How long a manager may take to report its progress, in ms. */
-const ANSWER_MS = 10_000;
+const RESPONSE_TIMEOUT_MS = 10_000;
 
 export class ScheduledBackups {
-  readonly maker: BackupRunner;
-  readonly keeper: BackupScheduler;
+  readonly runner: BackupRunner;
+  readonly scheduler: BackupScheduler;
   readonly #reconciler: Reconciler;
   readonly #stop = new AbortController();
 
   constructor(options: ScheduledBackupsOptions) {
     const { group, clock, log, peers } = options;
-    this.maker = new BackupRunner({ ...options, signal: this.#stop.signal });
-    this.keeper = new BackupScheduler({
+    this.runner = new BackupRunner({ ...options, signal: this.#stop.signal });
+    this.scheduler = new BackupScheduler({
       ...options,
-      ask: async (manager, order) =>
+      requestBackup: async (manager, request) =>
         manager.id === group.id
-          ? this.maker.make({ ...order, drop: [...order.drop], stray: [...(order.stray ?? [])] })
-          : peers.call(manager, 'member.backup', order, { timeoutMs: ANSWER_MS }),
+          ? this.runner.start({ ...request, drop: [...request.drop], stray: [...(request.stray ?? [])] })
+          : peers.call(manager, 'member.backup', request, { timeoutMs: RESPONSE_TIMEOUT_MS }),
     });
     // A backup can take minutes, so a separate reconciler keeps it from blocking Raft or engine changes.
-    this.#reconciler = new Reconciler({ clock, group, log, steps: false, also: [() => this.keeper.work()] });
+    this.#reconciler = new Reconciler({ clock, group, log, steps: false, also: [() => this.scheduler.work()] });
   }
 
   async stop(): Promise<void> {

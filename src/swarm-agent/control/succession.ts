@@ -9,7 +9,7 @@ import type { Sessions } from '../session/sessions.ts';
 import { managerAddresses } from './view.ts';
 
 /** How long to wait until the next leader is known, in ms: after an election, and after a leadership transfer. */
-const NAMED_MS = { elected: 3000, handedOver: 500 } as const;
+const SUCCESSOR_WAIT_MS = { elected: 3000, transferred: 500 } as const;
 const POLL_MS = 10;
 /** Extra election timeout per node, ms: an election moves every worker. 2 s for 5,000, whose handshakes take 20 s. */
 const ELECTION_MS_PER_NODE = 0.4;
@@ -31,7 +31,7 @@ export class Succession {
   }
 
   /** Handles a possible leader change. Returns whether this manager is the leader. */
-  look(): boolean {
+  checkLeadership(): boolean {
     const { clock, group, sessions } = this.#options;
     const { role } = group.status();
     const leading = role === 'leader';
@@ -43,8 +43,8 @@ export class Succession {
     if (leading || sessions.count === 0) return leading;
     const next = this.#next();
     // A failed member never learns who the next leader is.
-    const leftMs = role === 'failed' ? 0 : this.#ledAt + NAMED_MS.elected - clock.monotonic();
-    if (next === null && leftMs > 0) clock.after(leftMs, () => this.look());
+    const leftMs = role === 'failed' ? 0 : this.#ledAt + SUCCESSOR_WAIT_MS.elected - clock.monotonic();
+    if (next === null && leftMs > 0) clock.after(leftMs, () => this.checkLeadership());
     else void sessions.dismiss(next);
     return false;
   }
@@ -52,7 +52,7 @@ export class Succession {
   /** Transfers leadership before this manager stops, so that its workers can be redirected to the new leader. */
   async leave(): Promise<void> {
     const { clock, group, sessions } = this.#options;
-    const end = clock.monotonic() + NAMED_MS.handedOver;
+    const end = clock.monotonic() + SUCCESSOR_WAIT_MS.transferred;
     if (sessions.count > 0 && group.status().role === 'leader') await group.transfer(null).catch(() => undefined);
     while (sessions.count > 0 && this.#next() === null && clock.monotonic() < end)
       await pause(clock, POLL_MS, new AbortController().signal);

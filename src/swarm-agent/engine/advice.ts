@@ -2,7 +2,7 @@
 import type { EngineReport } from '../protocol/engine-report.ts';
 
 /** `managers` are the reachable ones, where recovery starts. `isNew`: it may clear by itself, unlike an expiry. */
-export function unseen(
+export function unreadableSwarmAdvice(
   why: string,
   managers: readonly { readonly id: string; readonly name: string }[],
   reports: ReadonlyMap<string, Pick<EngineReport, 'isManager' | 'expired'>>,
@@ -15,8 +15,8 @@ export function unseen(
       ? message
       : `${message}; if most Swarm managers are permanently lost, run: belt swarm rebuild --from ${managing.name} --force`;
   // The manager that wrote last has every acknowledged write.
-  const wrote = ({ id }: { readonly id: string }): number => reports.get(id)?.expired ?? 0;
-  const last = managers.filter((one) => wrote(one) > 0).toSorted((a, b) => wrote(b) - wrote(a))[0];
+  const lastWriteAt = ({ id }: { readonly id: string }): number => reports.get(id)?.expired ?? 0;
+  const last = managers.filter((one) => lastWriteAt(one) > 0).toSorted((a, b) => lastWriteAt(b) - lastWriteAt(a))[0];
   if (last === undefined) return message;
   return `Docker's Swarm certificates expired while the swarm was stopped. To recover, run: belt swarm rebuild --from ${last.name} --force`;
 }

@@ -174,7 +174,7 @@ export class EngineAttachment {
         log,
         report: reportMesh,
         engineWaits: () => this.#follower?.settled === false,
-        turned: () => this.#follower?.wake(),
+        onPhaseChange: () => this.#follower?.wake(),
       });
     if (engine.kind !== 'docker') return;
     const joinedBy = path.join(identity.files.paths.state, 'engine-joined-by');
@@ -183,7 +183,7 @@ export class EngineAttachment {
       ownJoin: { isSet: () => readText(joinedBy) === self().node, set: () => writeText(joinedBy, self().node) },
       advertise: () => this.advertise,
       network: () => this.#network(),
-      isTurning: () => this.#mesh?.isTurning === true,
+      isTurning: () => this.#mesh?.isMigrating === true,
       self,
       clock,
       log,
@@ -216,7 +216,7 @@ export class EngineAttachment {
 
   /** What the leader says of the mesh unasked. */
   hearMesh(change: MeshChange): void {
-    this.#mesh?.hear(change);
+    this.#mesh?.receiveChange(change);
   }
 
   async unfollow(): Promise<void> {

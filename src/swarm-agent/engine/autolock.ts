@@ -1,7 +1,7 @@
 /** What belt says of Docker's autolock. Its key is the user's: belt keeps it only where that is said. Pure. */
 import type { EngineReport } from '../protocol/engine-report.ts';
 import type { ReplicatedState } from '../store/state.ts';
-import { keepsKeys } from './unlock.ts';
+import { storesUnlockKeys } from './unlock.ts';
 
 const AUTOLOCK =
   'Docker autolock is enabled: a restarted manager stays locked until you run docker swarm unlock, and the swarm cannot be rebuilt if it loses quorum. To unlock managers automatically, run: belt swarm unlock-key --keep';
@@ -30,5 +30,5 @@ export function lockWarnings(
       ? []
       : [`Docker on ${name} is locked (autolock). To unlock it, run: belt --host ${name} docker swarm unlock`];
   });
-  return reports.get(own)?.tokens?.autolock === true && !keepsKeys(tables) ? [...locked, AUTOLOCK] : locked;
+  return reports.get(own)?.tokens?.autolock === true && !storesUnlockKeys(tables) ? [...locked, AUTOLOCK] : locked;
 }

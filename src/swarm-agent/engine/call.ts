@@ -9,20 +9,20 @@ interface EngineCall {
 }
 
 /** An error response from the Engine API. */
-export interface EngineRefusal extends Error {
+export interface EngineApiError extends Error {
   readonly statusCode: number;
   /** The response body. Null if it is not valid JSON. */
   readonly json: { readonly message?: string } | null;
 }
 
-/** Returns the parsed response. Rejects with {@link EngineRefusal}, or with the socket's error. */
+/** Returns the parsed response. Rejects with {@link EngineApiError}, or with the socket's error. */
 export async function askEngine<T>(
   socketPath: string,
   { method, path, body, query }: EngineCall,
   signal: AbortSignal,
 ): Promise<T> {
   const sent = method === 'POST' ? JSON.stringify(body ?? {}) : '';
-  const answer = await new Promise<IncomingMessage>((resolve, reject) => {
+  const response = await new Promise<IncomingMessage>((resolve, reject) => {
     const headers = { 'content-type': 'application/json', 'content-length': Buffer.byteLength(sent) };
     const target = query === undefined ? path : `${path}?${new URLSearchParams(query)}`;
     request({ socketPath, method, path: target, headers: sent === '' ? {} : headers, signal, agent: false })
@@ -30,16 +30,16 @@ export async function askEngine<T>(
       .on('response', resolve)
       .end(sent);
   });
-  const { statusCode = 0 } = answer;
+  const { statusCode = 0 } = response;
   let text = '';
-  for await (const part of answer.setEncoding('utf8')) text += part;
+  for await (const part of response.setEncoding('utf8')) text += part;
   const json = parsed(text);
   if (statusCode >= 200 && statusCode < 300) return json as T;
-  const refusal: EngineRefusal = Object.assign(new Error(text.trim() || `status ${statusCode}`), {
+  const apiError: EngineApiError = Object.assign(new Error(text.trim() || `status ${statusCode}`), {
     statusCode,
-    json: json as EngineRefusal['json'],
+    json: json as EngineApiError['json'],
   });
-  throw refusal;
+  throw apiError;
 }
 
 function parsed(text: string): unknown {

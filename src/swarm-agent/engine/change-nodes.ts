@@ -23,12 +23,12 @@ export async function changeDockerNodes(
 ): Promise<void> {
   const changes = actions.filter((action) => action.do === 'engine');
   for (let at = 0; at < changes.length; at += CONCURRENCY) {
-    const together = changes.slice(at, at + CONCURRENCY);
+    const batch = changes.slice(at, at + CONCURRENCY);
     const began = clock.monotonic();
     await Promise.all(
-      together.map(({ dockerId, change }) => engine.updateNode(dockerId, change, within(CHANGE_MS, signal))),
+      batch.map(({ dockerId, change }) => engine.updateNode(dockerId, change, within(CHANGE_MS, signal))),
     );
     // The commits ran one after another, so report their average.
-    committed((clock.monotonic() - began) / together.length);
+    committed((clock.monotonic() - began) / batch.length);
   }
 }

@@ -12,7 +12,7 @@ import type { EngineList } from './list.ts';
 import { proofProblem, type ProvenSwarm } from './node-proof.ts';
 
 /** How long Docker's root certificates are cached, and the timeout for fetching them, in ms. */
-const ROOTS_MS = { fresh: 10_000, ask: 5_000 } as const;
+const ROOTS_MS = { cache: 10_000, timeout: 5_000 } as const;
 /** The minimum interval between changes of one node's Swarm ID, in ms. An engine gets a new ID when it rejoins. */
 const CHANGE_MS = 5_000;
 /** The minimum interval between log messages about one node, in ms. */
@@ -45,7 +45,7 @@ export class EngineClaims {
   }
 
   /** Whether the engine of `node` has the Swarm node ID in `report`. `from` is the agent's source address. */
-  async believes(node: NodeRecord, report: EngineReport, from: string | null): Promise<boolean> {
+  async verify(node: NodeRecord, report: EngineReport, from: string | null): Promise<boolean> {
     const { group, list, clock, log } = this.#options;
     const { dockerId } = report;
     const { nodes } = group.state.tables;
@@ -92,14 +92,14 @@ export class EngineClaims {
   #currentSwarm(): Promise<ProvenSwarm | null> {
     const { engine, clock } = this.#options;
     const now = clock.monotonic();
-    if (this.#swarm === null || now - this.#swarm.at > ROOTS_MS.fresh)
-      this.#swarm = { at: now, found: engine.tokens(AbortSignal.timeout(ROOTS_MS.ask)).catch(() => null) };
+    if (this.#swarm === null || now - this.#swarm.at > ROOTS_MS.cache)
+      this.#swarm = { at: now, found: engine.tokens(AbortSignal.timeout(ROOTS_MS.timeout)).catch(() => null) };
     return this.#swarm.found;
   }
 }
 
 /** Loopback, unspecified and empty addresses, which identify no machine. */
-const OWN = /^(127\.|::1$|0\.0\.0\.0$|$)/;
+const NON_IDENTIFYING = /^(127\.|::1$|0\.0\.0\.0$|$)/;
 
 /** Whether the agent's address belongs to this node alone, in both Docker and belt. Behind NAT it does not. Pure. */
 export function hasUniqueAddress(
@@ -109,12 +109,12 @@ export function hasUniqueAddress(
   node: Pick<NodeRecord, 'id'>,
   nodes: readonly Pick<NodeRecord, 'id' | 'address' | 'publicIpv4' | 'privateIpv4'>[],
 ): boolean {
-  const seen = (from ?? '').replace(/^::ffff:/, '');
-  if (OWN.test(seen)) return false;
-  const atAddress = docker.filter(({ address }) => address === seen);
+  const sourceAddress = (from ?? '').replace(/^::ffff:/, '');
+  if (NON_IDENTIFYING.test(sourceAddress)) return false;
+  const atAddress = docker.filter(({ address }) => address === sourceAddress);
   const others = nodes.filter(
     ({ id, address, publicIpv4, privateIpv4 }) =>
-      id !== node.id && [address.replace(/:\d+$/, ''), publicIpv4, privateIpv4].includes(seen),
+      id !== node.id && [address.replace(/:\d+$/, ''), publicIpv4, privateIpv4].includes(sourceAddress),
   );
   return others.length === 0 && atAddress.length === 1 && atAddress[0]?.id === dockerId;
 }

@@ -12,13 +12,13 @@ import type { Change } from '../store/commands.ts';
 import type { NodeRecord } from '../store/records.ts';
 import type { Sealer } from '../store/sealer.ts';
 import { adoption, firstSight } from './adoption.ts';
-import { unseen } from './advice.ts';
+import { unreadableSwarmAdvice } from './advice.ts';
 import { assign, chooseFounder, type Situation } from './assign.ts';
 import type { Assignment, EngineReport } from '../protocol/engine-report.ts';
 import { lockWarnings, SEALED } from './autolock.ts';
 import { changeDockerNodes } from './change-nodes.ts';
 import { EngineClaims } from './claims.ts';
-import { handOver } from './transfer-lead.ts';
+import { transferLeadership } from './transfer-leadership.ts';
 import { type ReportOrigin, JoinQueue } from './join-queue.ts';
 import { EngineList } from './list.ts';
 import { type EngineAction, type BeltNode, decide, mayDemote } from './reconcile.ts';
@@ -127,7 +127,7 @@ export class EngineController {
   async #learn(node: NodeRecord, report: EngineReport, from: string | null): Promise<boolean> {
     const { group } = this.#options;
     const asked = group.state.tables.swarm !== null && report.swarm === 'active';
-    if (!asked || !(await this.#claims.believes(node, report, from))) return false;
+    if (!asked || !(await this.#claims.verify(node, report, from))) return false;
     // A restore also puts an engine into a swarm, and then sets the availability itself.
     const isRestored = isAdopted(group) === undefined && node.role === 'manager';
     const member = report.byHand && !isRestored ? this.list.nodes.find(({ id }) => id === report.dockerId) : undefined;
@@ -258,7 +258,7 @@ export class EngineController {
     const managers = [...group.state.tables.nodes.values()].filter(
       ({ id, role }) => role === 'manager' && (id === group.id || ready()(id)),
     );
-    return unseen(why, this.#toReform ? [] : managers, this.#reports, isNew);
+    return unreadableSwarmAdvice(why, this.#toReform ? [] : managers, this.#reports, isNew);
   }
 
   #wait(says: string): false {
@@ -339,8 +339,8 @@ export class EngineController {
     return this.#leaveTo(({ isManager, dockerId }, node) => isManager && dockerId === node.dockerId);
   }
 
-  #leaveTo(isFit: Parameters<typeof handOver>[1]): Promise<boolean> {
-    return handOver({ ...this.#options, reports: this.#reports, ready: this.#options.ready() }, isFit);
+  #leaveTo(isFit: Parameters<typeof transferLeadership>[1]): Promise<boolean> {
+    return transferLeadership({ ...this.#options, reports: this.#reports, ready: this.#options.ready() }, isFit);
   }
 
   #beltNodes(): BeltNode[] {

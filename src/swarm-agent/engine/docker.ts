@@ -14,10 +14,17 @@ import path from 'node:path';
 import { BeltError, isBeltError } from '../../errors.ts';
 import { SWARM_PORT } from '../../net/ports.ts';
 import { askEngine } from './call.ts';
-import { type ApiInfo, type ApiNode, type ApiSwarm, hasExpired, toEngineInfo, toEngineNode } from './docker-answers.ts';
+import {
+  type ApiInfo,
+  type ApiNode,
+  type ApiSwarm,
+  hasExpired,
+  toEngineInfo,
+  toEngineNode,
+} from './docker-responses.ts';
 import { addressesOf, poolsOf } from './docker-network.ts';
 import type { Engine, EngineInfo, EngineNetwork, EngineNode, EngineTokens } from './engine.ts';
-import { removeDetours, leadTo } from './manager-detour.ts';
+import { removeRedirects, redirectToManager } from './manager-redirect.ts';
 import { type NetworkCall, sizeBridge, sizeIngress } from './overlay-mtu.ts';
 import { proveByFiles } from './own-key.ts';
 import { runProgram } from './run-program.ts';
@@ -219,7 +226,7 @@ class DockerEngine implements Engine {
   }
 
   leadTo(manager: string | null): Promise<void> {
-    const led = manager === null ? removeDetours(runProgram) : leadTo(manager, runProgram);
+    const led = manager === null ? removeRedirects(runProgram) : redirectToManager(manager, runProgram);
     return led.catch((error: unknown) => {
       throw engineError(error, 'Failed to redirect Docker Engine to a manager');
     });

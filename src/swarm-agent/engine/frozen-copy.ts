@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 
 import { BeltError } from '../../errors.ts';
-import { type FolderCopy, readFolderCopy } from '../protocol/sealed-archive.ts';
+import { type FolderCopy, readFolderCopy } from '../protocol/encrypted-archive.ts';
 import { tryProgram } from '../../concurrency/subprocess.ts';
 
 /** The copy script, embedded in the bundle. */

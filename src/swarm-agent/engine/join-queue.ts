@@ -25,7 +25,7 @@ export class JoinQueue {
   readonly #options: JoinQueueOptions;
   readonly #window = new JoinWindow();
   /** The waiters by node, in arrival order. */
-  readonly #waiting = new Map<string, (isIn: boolean) => void>();
+  readonly #waiting = new Map<string, (isAdmitted: boolean) => void>();
 
   constructor(options: JoinQueueOptions) {
     this.#options = options;
@@ -60,10 +60,10 @@ export class JoinQueue {
     const hasFailed = this.#window.ended(node);
     const turn = new Promise<boolean>((resolve) => {
       if (hasFailed) return resolve(false);
-      const end = (isIn: boolean): void => {
+      const end = (isAdmitted: boolean): void => {
         cancel();
         this.#waiting.delete(node);
-        resolve(isIn);
+        resolve(isAdmitted);
       };
       const cancel = this.#options.clock.after(ms, () => end(false));
       this.#waiting.set(node, end);
@@ -75,7 +75,7 @@ export class JoinQueue {
   #admit(): void {
     const now = this.#options.clock.monotonic();
     for (const [node, end] of this.#waiting) {
-      if (!this.#window.admits(node, now)) return;
+      if (!this.#window.tryAdmit(node, now)) return;
       end(true);
     }
   }

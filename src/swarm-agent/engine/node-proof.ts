@@ -41,7 +41,7 @@ export interface ProvenSwarm {
 }
 
 /** The tolerated clock skew between machines, in ms. swarmkit backdates its certificates by the same amount. */
-const CLOCK_MS = 3_600_000;
+const CLOCK_SKEW_MS = 3_600_000;
 const ROLES = ['swarm-manager', 'swarm-worker'];
 
 /** Returns why the proof is invalid, or null if it is valid. */
@@ -52,14 +52,14 @@ export function proofProblem(
   now: number,
 ): string | null {
   try {
-    const [leaf, ...between] = splitPem(certificate).map((pem) => new X509Certificate(pem));
+    const [leaf, ...intermediates] = splitPem(certificate).map((pem) => new X509Certificate(pem));
     if (leaf === undefined) return 'it presented no certificate';
     const roots = splitPem(trustRoot).map((pem) => new X509Certificate(pem));
     const issues = (ca: X509Certificate, one: X509Certificate): boolean =>
       ca.ca && one.checkIssued(ca) && one.verify(ca.publicKey);
-    const issuers = [...roots, ...between.filter((ca) => roots.some((root) => issues(root, ca)))];
+    const issuers = [...roots, ...intermediates.filter((ca) => roots.some((root) => issues(root, ca)))];
     if (leaf.ca || !issuers.some((ca) => issues(ca, leaf))) return "its certificate is not signed by this swarm's CA";
-    if (leaf.validToDate.getTime() + CLOCK_MS < now || leaf.validFromDate.getTime() - CLOCK_MS > now)
+    if (leaf.validToDate.getTime() + CLOCK_SKEW_MS < now || leaf.validFromDate.getTime() - CLOCK_SKEW_MS > now)
       return 'its certificate is expired or not yet valid';
     const subjectField = (field: string): string => new RegExp(`^${field}=(.*)$`, 'm').exec(leaf.subject)?.[1] ?? '';
     if (subjectField('O') !== swarmId || !ROLES.includes(subjectField('OU')))

@@ -3,7 +3,7 @@ import type { CallResult, CheckedParams } from '../protocol/calls.ts';
 import { type RunProgram, runProgram } from './run-program.ts';
 
 export type Watched = CheckedParams<'node.watch'>;
-type Seen = CallResult<'node.watched'>['seen'];
+type PacketCounts = CallResult<'node.watched'>['seen'];
 
 const CHAINS = { arrived: 'BELT-ARRIVED', admitted: 'BELT-ADMITTED' } as const;
 /** The conntrack match enables connection tracking if nothing else has. Without that, NAT chains see no packets. */
@@ -25,14 +25,14 @@ function countingRules({ from, ports }: Watched): string {
 }
 
 /** The counters in the output of `iptables-save -c -t nat`. */
-export function readCounts(saved: string): Seen {
-  const seen = new Map<string, Seen[number]>();
+export function readCounts(saved: string): PacketCounts {
+  const counts = new Map<string, PacketCounts[number]>();
   for (const line of saved.split('\n')) {
     const [, packets, chain, from = '', protocol = '', port] =
       /^\[(\d+):\d+\] -A (BELT-\w+) -s ([\d.]+)\/32 -p (tcp|udp)\b.* --dport (\d+)/.exec(line) ?? [];
     if (chain === undefined) continue;
     const key = `${from} ${protocol} ${port}`;
-    const known = seen.get(key) ?? {
+    const known = counts.get(key) ?? {
       from,
       protocol: protocol === 'udp' ? ('udp' as const) : ('tcp' as const),
       port: Number(port),
@@ -40,9 +40,9 @@ export function readCounts(saved: string): Seen {
       admitted: 0,
     };
     const kind = chain === CHAINS.arrived ? 'arrived' : 'admitted';
-    seen.set(key, { ...known, [kind]: known[kind] + Number(packets) });
+    counts.set(key, { ...known, [kind]: known[kind] + Number(packets) });
   }
-  return [...seen.values()];
+  return [...counts.values()];
 }
 
 /** Runs one count at a time. Starting a new count ends the previous one. */
@@ -65,7 +65,7 @@ export class PacketCount {
   }
 
   /** Removes the rules and returns the counts. */
-  async end(): Promise<Seen> {
+  async end(): Promise<PacketCounts> {
     const saved = await this.#run('iptables-save', ['-c', '-t', 'nat'], '');
     const hooks = KINDS.flatMap((kind) =>
       saved

@@ -44,7 +44,7 @@ const PROXY_CONNECTIONS = {
   reserved: 256,
   handshakes: 512,
   handshakesPerAddress: 256,
-  strangers: 64,
+  unauthenticated: 64,
 } as const;
 /** How long a caller that is refused gets to send the request that the refusal answers, ms. */
 const REFUSED_MS = 5_000;
@@ -116,7 +116,7 @@ function accept(socket: TLSSocket, options: EngineProxyOptions, admission: Admis
     admission.admit(socket, peer.role, peer.name);
   } catch (error) {
     const why = asBeltError(error, 'certificate');
-    admission.admitStranger(socket);
+    admission.admitUnauthenticated(socket);
     options.refused?.(socket.remoteAddress ?? '?', why);
     answer(
       socket,

@@ -25,7 +25,7 @@ interface Sample {
 }
 
 /** The measurement interval, and the windows for counting growth and snapshots, in ms. */
-const PACE = { look: 60_000, day: 86_400_000, hour: 3_600_000 } as const;
+const TIMING_MS = { interval: 60_000, day: 86_400_000, hour: 3_600_000 } as const;
 /** Enough for one day of periodic samples. */
 const SAMPLES_MAX = 1_500;
 const FILES_MAX = 10_000;
@@ -98,23 +98,23 @@ export class StorageWatch {
   /** Returns the last measurement, or null before the first. Refreshes a stale measurement in the background. */
   last(): StorageSample | null {
     if (this.#clock.monotonic() >= this.#dueAt) {
-      this.#dueAt = this.#clock.monotonic() + PACE.look;
-      void this.look().catch(() => undefined);
+      this.#dueAt = this.#clock.monotonic() + TIMING_MS.interval;
+      void this.measure().catch(() => undefined);
     }
     return this.#last;
   }
 
   /** Takes a measurement. Rejects if the disk cannot be queried. */
-  async look(): Promise<StorageSample> {
+  async measure(): Promise<StorageSample> {
     const root = this.#dataRoot();
     const disk = await fullestDisk(this.#state, root === '' ? [] : [root, CONTAINERD_ROOT]);
     const now = this.#clock.monotonic();
     const swarm = root === '' ? null : await sizeOf(path.join(root, 'swarm'));
     if (swarm !== null) {
       this.#samples.push({ at: now, swarm: swarm.bytes, snapshot: swarm.snapshot });
-      this.#samples = this.#samples.filter(({ at }) => now - at <= PACE.day).slice(-SAMPLES_MAX);
+      this.#samples = this.#samples.filter(({ at }) => now - at <= TIMING_MS.day).slice(-SAMPLES_MAX);
     }
-    const recent = this.#samples.filter(({ at }) => now - at <= PACE.hour);
+    const recent = this.#samples.filter(({ at }) => now - at <= TIMING_MS.hour);
     this.#last = {
       ...disk,
       swarm: swarm?.bytes ?? null,

@@ -19,7 +19,7 @@ import {
 import { matchRoute, type TokenRoute, type ObjectType } from '../../planning/tokens/routes.ts';
 import { TokenService } from '../../planning/tokens/schemas.ts';
 import { listObjects, listServices, readPolicyView } from '../protocol/token-view.ts';
-import { askEngine, type EngineRefusal } from './call.ts';
+import { askEngine, type EngineApiError } from './call.ts';
 
 export interface GatewayOptions {
   readonly socketPath: string;
@@ -71,7 +71,7 @@ class Exchange {
       if (route === null) throw forbidden(`${method} ${url.slice(0, 200)}`);
       await this.#follow(route);
     } catch (error) {
-      const { statusCode = 503, json, message } = error as Partial<EngineRefusal>;
+      const { statusCode = 503, json, message } = error as Partial<EngineApiError>;
       if (isBeltError(error)) this.#options.denied(error);
       if (this.#response.headersSent) this.#response.destroy();
       else this.#send({ message: json?.message ?? message }, isBeltError(error) ? 403 : statusCode);

@@ -16,10 +16,10 @@ const PURPOSE = 'engine/unlock-keys';
 /** Older keys are kept, because an engine that was offline during a key change is locked with the previous key. */
 const KEYS_MAX = 4;
 /** The poll interval, and the timeouts for engine calls, in ms. */
-const PACE = { lookMs: 3_000, callMs: 5_000, unlockMs: 60_000 } as const;
+const TIMING = { pollMs: 3_000, callMs: 5_000, unlockMs: 60_000 } as const;
 
 /** Whether the cluster stores Docker's unlock keys. */
-export function keepsKeys({ settings }: Pick<ReplicatedState['tables'], 'settings'>): boolean {
+export function storesUnlockKeys({ settings }: Pick<ReplicatedState['tables'], 'settings'>): boolean {
   return settings.has(SETTING);
 }
 
@@ -49,17 +49,20 @@ export class EngineUnlocker {
   }
 
   /** Enables key storage and stores the current key, or deletes all stored keys. Runs on the leader. */
-  async keep(isKept: boolean, request: string): Promise<{ readonly changed: boolean; readonly locks: boolean }> {
+  async setKeyStorage(
+    isEnabled: boolean,
+    request: string,
+  ): Promise<{ readonly changed: boolean; readonly locks: boolean }> {
     const { group, engine } = this.#options;
     if (engine.kind !== 'docker')
       throw new BeltError('refused', 'Autolock requires Docker Engine, which the managers do not run', {
         hint: cmd`belt swarm nodes`,
       });
     await group.read();
-    const locks = (await engine.tokens(this.#within(PACE.callMs))).autolock;
-    if (isKept === keepsKeys(group.state.tables)) return { changed: false, locks };
-    const change: Change = isKept
-      ? this.#encryptedChange(locks ? [await engine.unlockKey(this.#within(PACE.callMs))] : [])
+    const locks = (await engine.tokens(this.#within(TIMING.callMs))).autolock;
+    if (isEnabled === storesUnlockKeys(group.state.tables)) return { changed: false, locks };
+    const change: Change = isEnabled
+      ? this.#encryptedChange(locks ? [await engine.unlockKey(this.#within(TIMING.callMs))] : [])
       : { type: 'setting.remove', key: SETTING };
     await group.write(request, change);
     return { changed: true, locks };
@@ -73,13 +76,13 @@ export class EngineUnlocker {
   /** Returns the stored keys, newest first. Empty if key storage is disabled. */
   #keys(): string[] {
     const { group, sealer } = this.#options;
-    const kept = group.state.tables.settings.get(SETTING)?.value;
-    return kept === undefined ? [] : (JSON.parse(sealer.open(PURPOSE, kept as SealedText)) as string[]);
+    const stored = group.state.tables.settings.get(SETTING)?.value;
+    return stored === undefined ? [] : (JSON.parse(sealer.open(PURPOSE, stored as SealedText)) as string[]);
   }
 
   #schedule(): void {
     if (this.#stop.signal.aborted) return;
-    this.#cancel = this.#options.clock.after(PACE.lookMs, () => {
+    this.#cancel = this.#options.clock.after(TIMING.pollMs, () => {
       this.#busy = this.#check()
         .catch((error: unknown) => this.#options.log(`autolock: ${asBeltError(error).message}`))
         .then(() => this.#schedule());
@@ -88,17 +91,17 @@ export class EngineUnlocker {
 
   async #check(): Promise<void> {
     const { group, engine } = this.#options;
-    if (!keepsKeys(group.state.tables)) return;
-    const info = await engine.info(this.#within(PACE.callMs));
+    if (!storesUnlockKeys(group.state.tables)) return;
+    const info = await engine.info(this.#within(TIMING.callMs));
     if (info?.swarm === 'locked') await this.#unlock();
-    else if (info?.isManager === true && group.status().role === 'leader') await this.#follow();
+    else if (info?.isManager === true && group.status().role === 'leader') await this.#storeCurrentKey();
   }
 
   async #unlock(): Promise<void> {
     const { engine, log } = this.#options;
     for (const key of this.#keys()) {
       try {
-        await engine.unlock(key, this.#within(PACE.unlockMs));
+        await engine.unlock(key, this.#within(TIMING.unlockMs));
         return log('autolock: unlocked Docker Engine');
       } catch (error) {
         log(`autolock: ${asBeltError(error).message}`);
@@ -107,9 +110,9 @@ export class EngineUnlocker {
   }
 
   /** Stores the current key if a user has rotated it or enabled autolock. */
-  async #follow(): Promise<void> {
+  async #storeCurrentKey(): Promise<void> {
     const { engine, group } = this.#options;
-    const key = await engine.unlockKey(this.#within(PACE.callMs));
+    const key = await engine.unlockKey(this.#within(TIMING.callMs));
     const keys = this.#keys();
     if (key !== '' && key !== keys[0]) await group.write(randomUUID(), this.#encryptedChange([key, ...keys]));
   }

@@ -40,8 +40,8 @@ export function verifiedRevocations(roots: readonly string[], cluster: string, {
   const refuse = (): BeltError =>
     new BeltError('certificate', "The certificate revocation list is not signed by this cluster's CA");
   if (!isSignedByCa(roots, 'revoked', text, word)) throw refuse();
-  const [of, entries] = v.parse(SignedRevocations, JSON.parse(text));
-  if (of !== cluster) throw refuse();
+  const [signedCluster, entries] = v.parse(SignedRevocations, JSON.parse(text));
+  if (signedCluster !== cluster) throw refuse();
   return entries;
 }
 

@@ -24,7 +24,7 @@ import { stateHash } from '../store/snapshot.ts';
 import { ReplicatedState } from '../store/state.ts';
 import { PendingRequests, refusal, type Waiting } from './pending-requests.ts';
 import type { MemberDisk, MemberEvents, MemberOptions, Network } from './ports.ts';
-import { Recall } from './recall.ts';
+import { RequestWindow } from './request-window.ts';
 import { RaftStorage } from './storage.ts';
 
 interface Proposal extends Waiting<Revision> {
@@ -62,7 +62,7 @@ export class RaftRunner {
     this.id = options.id;
     this.epoch = options.epoch ?? 0;
     this.#clock = options.clock;
-    this.#answers = new PendingRequests(new Recall(options.clock));
+    this.#answers = new PendingRequests(new RequestWindow(options.clock));
     this.#events = options.events ?? {};
     this.#defer = options.soon ?? ((act) => void setImmediate(act));
     const { disk, segmentBytes } = options;

@@ -5,7 +5,7 @@
 import { BeltError } from '../../errors.ts';
 import type { Entry, LogIndex, Lost, MemberId, ProposalRefusal, Term } from '../raft/types.ts';
 import type { WriteResult } from '../store/records.ts';
-import type { Recall } from './recall.ts';
+import type { RequestWindow } from './request-window.ts';
 
 /** One that waits. */
 export interface Waiting<T> {
@@ -64,9 +64,9 @@ export class PendingRequests {
   readonly #writes = new Map<LogIndex, WaitingWrite>();
   readonly #reads = new Map<number, Waiting<void>>();
   #lastRead = 0;
-  readonly recall: Recall;
+  readonly recall: RequestWindow;
 
-  constructor(recall: Recall) {
+  constructor(recall: RequestWindow) {
     this.recall = recall;
   }
 

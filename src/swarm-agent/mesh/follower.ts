@@ -22,18 +22,18 @@ export interface MeshFollowerOptions {
   /** Whether this node's engine is waiting to join Docker's swarm. */
   readonly engineWaits: () => boolean;
   /** Called when a migration to or from the mesh starts or ends, since this node's engine may soon have to move. */
-  readonly turned: () => void;
+  readonly onPhaseChange: () => void;
 }
 
 /**
- * In ms. `look`: the delay to notice a member change. `keep`: the interval for repairing the interface. `failed`: the
- * retry delay. `spread`: the maximum over which workers spread their requests, at 1 ms per node.
+ * In ms. `poll`: the delay to notice a member change. `repair`: the interval for repairing the interface. `retry`: the
+ * retry delay. `jitter`: the maximum over which workers spread their requests, at 1 ms per node.
  */
-const PACE = { look: 250, keep: 5_000, failed: 2_000, spread: 5_000 } as const;
+const TIMING_MS = { poll: 250, repair: 5_000, retry: 2_000, jitter: 5_000 } as const;
 /** The interval between checks of the interface's peers, in ms per node, so the cost is the same for any mesh size. */
 const PEERS_MS = 60;
 /** The maximum number of pages per fetch, at 1,000 members each. The largest mesh has 66 pages. */
-const PARTS_MAX = 100;
+const PAGES_MAX = 100;
 
 export class MeshFollower {
   readonly #options: MeshFollowerOptions;
@@ -46,10 +46,10 @@ export class MeshFollower {
   #applied = 0;
   #confirmed = 0;
   #renewals: (() => void)[] = [];
-  #place: Pick<MeshUpdate, 'address' | 'subnet'> | null = null;
+  #assignment: Pick<MeshUpdate, 'address' | 'subnet'> | null = null;
   /** The node's network location when its peers were computed. */
   #position = '';
-  #keepAt = 0;
+  #repairAt = 0;
   /** When the interface's peers were last checked. */
   #peersAt = 0;
   #phase: MeshUpdate['phase'] = 'used';
@@ -71,15 +71,15 @@ export class MeshFollower {
   }
 
   /** Whether engines are migrating to or from the mesh. */
-  get isTurning(): boolean {
+  get isMigrating(): boolean {
     return this.#phase === 'entering' || this.#phase === 'leaving';
   }
 
   /** Accepts a member change pushed by the leader. If an earlier change is missing, the node fetches both later. */
-  hear(change: MeshChange): void {
-    const own = this.#place?.address;
+  receiveChange(change: MeshChange): void {
+    const own = this.#assignment?.address;
     if (own === undefined || this.#position !== this.#currentPosition()) return;
-    if (this.#peers.hear(change, own, this.#options.identity.config)) this.#jitterAbort.abort();
+    if (this.#peers.receiveChange(change, own, this.#options.identity.config)) this.#jitterAbort.abort();
   }
 
   async stop(): Promise<void> {
@@ -92,7 +92,7 @@ export class MeshFollower {
     const { clock, log } = this.#options;
     const { signal } = this.#stop;
     while (!signal.aborted) {
-      let next: number = PACE.look;
+      let next: number = TIMING_MS.poll;
       this.#jitterAbort = new AbortController();
       try {
         await this.#runOnce();
@@ -101,24 +101,24 @@ export class MeshFollower {
         const { message } = asBeltError(error);
         if (message !== this.#problem && !signal.aborted) log(`mesh: ${message}`);
         this.#problem = message;
-        next = PACE.failed;
+        next = TIMING_MS.retry;
       }
       await pause(clock, next, signal);
-      await pause(clock, this.#spread(), this.#jitterAbort.signal);
+      await pause(clock, this.#jitterMs(), this.#jitterAbort.signal);
     }
   }
 
   /** Returns a random delay in ms. Managers and new nodes have none, because other nodes wait for them. */
-  #spread(): number {
+  #jitterMs(): number {
     const { identity, random } = this.#options;
     const nodes = identity.node?.membership.nodes ?? 0;
-    const isNew = this.#place === null || this.#mustConfirm;
-    return identity.role === 'manager' || isNew ? 0 : random() * Math.min(nodes, PACE.spread);
+    const isNew = this.#assignment === null || this.#mustConfirm;
+    return identity.role === 'manager' || isNew ? 0 : random() * Math.min(nodes, TIMING_MS.jitter);
   }
 
   /** Whether the node has yet to confirm a change to its own record. */
   get #mustConfirm(): boolean {
-    return this.#peers.itselfAt > this.#confirmed;
+    return this.#peers.ownRevision > this.#confirmed;
   }
 
   async #runOnce(): Promise<void> {
@@ -134,13 +134,13 @@ export class MeshFollower {
     // during a migration.
     const confirms = identity.role === 'manager' || this.#mustConfirm || this.#phase !== 'used';
     if (hasChanges || (this.#confirmed < upTo && confirms)) return this.#sync();
-    if (clock.monotonic() < this.#keepAt) return;
-    this.#keepAt = clock.monotonic() + PACE.keep;
+    if (clock.monotonic() < this.#repairAt) return;
+    this.#repairAt = clock.monotonic() + TIMING_MS.repair;
     const withPeers = clock.monotonic() - this.#peersAt >= membership.nodes * PEERS_MS;
     if (withPeers) this.#peersAt = clock.monotonic();
-    if (await link.keep(withPeers)) log('mesh: restored the interface and its rules after an external change');
+    if (await link.repair(withPeers)) log('mesh: restored the interface and its rules after an external change');
     // A new leader has no confirmations, and admits an engine only after its node and all managers have confirmed.
-    if (identity.role === 'manager' || this.isTurning || engineWaits()) await this.#sync();
+    if (identity.role === 'manager' || this.isMigrating || engineWaits()) await this.#sync();
   }
 
   /** Rotates the key. Resolves when the interface and the leader have the new key. Other nodes receive it later. */
@@ -157,7 +157,7 @@ export class MeshFollower {
   }
 
   async #sync(): Promise<void> {
-    const { identity, link, turned } = this.#options;
+    const { identity, link, onPhaseChange } = this.#options;
     const position = this.#currentPosition();
     // Peer endpoints depend on this node's location, so fetch all peers again after a move.
     const applied = position === this.#position ? this.#applied : 0;
@@ -171,9 +171,9 @@ export class MeshFollower {
     const { address, subnet, phase } = update;
     const isPhaseChange = phase !== this.#phase;
     this.#phase = phase;
-    if (isPhaseChange) turned();
-    this.#peers.take(update, address, identity.config);
-    this.#place = { address, subnet };
+    if (isPhaseChange) onPhaseChange();
+    this.#peers.applyUpdate(update, address, identity.config);
+    this.#assignment = { address, subnet };
     this.#position = position;
     this.#confirmed = update.epoch === epoch ? applied : 0;
     if (this.#confirmed === update.upTo && !isPhaseChange && link.address() === address) return;
@@ -186,8 +186,9 @@ export class MeshFollower {
   async #apply(): Promise<void> {
     const { link } = this.#options;
     const { upTo } = this.#peers;
-    if (this.#place === null) return;
-    if (this.#phase !== 'left') await link.set({ ...this.#place, peers: this.#peers, isOpen: this.#phase !== 'used' });
+    if (this.#assignment === null) return;
+    if (this.#phase !== 'left')
+      await link.set({ ...this.#assignment, peers: this.#peers, isOpen: this.#phase !== 'used' });
     else if (link.address() !== null) await link.clear();
     this.#applied = upTo;
   }
@@ -205,11 +206,11 @@ export class MeshFollower {
       return { ...update, members: [], networks };
     };
     let all = await sendReport({ epoch, applied });
-    for (let parts = 1; parts < PARTS_MAX && all.upTo < (identity.node?.membership.mesh ?? 0); parts += 1) {
+    for (let pages = 1; pages < PAGES_MAX && all.upTo < (identity.node?.membership.mesh ?? 0); pages += 1) {
       const knownRevision = all.epoch === epoch ? applied : 0;
-      const part = await sendReport({ epoch: all.epoch, applied: knownRevision, heard: all.upTo });
-      if (part.epoch !== all.epoch || part.after !== all.upTo || part.upTo === all.upTo) break;
-      all = { ...part, after: all.after, networks: [...all.networks, ...part.networks] };
+      const page = await sendReport({ epoch: all.epoch, applied: knownRevision, heard: all.upTo });
+      if (page.epoch !== all.epoch || page.after !== all.upTo || page.upTo === all.upTo) break;
+      all = { ...page, after: all.after, networks: [...all.networks, ...page.networks] };
     }
     return all;
   }

@@ -34,7 +34,7 @@ export interface MeshLink {
   /** Configures the interface, and saves the configuration that brings it up at boot. */
   set(setup: MeshSetup): Promise<void>;
   /** Restores a missing address, firewall rules and, if asked, peers (costly). Returns whether any was missing. */
-  keep(peers: boolean): Promise<boolean>;
+  repair(peers: boolean): Promise<boolean>;
   /** Removes the address, peers and key when the machine is no longer a node. */
   clear(): Promise<void>;
 }

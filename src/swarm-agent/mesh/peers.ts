@@ -19,14 +19,14 @@ export interface NetworkPosition {
   readonly publicIpv4: string | null;
 }
 
-/** A packed list of members from the leader. `isNear` is whether the node can reach their network privately. */
+/** A packed list of members from the leader. `isPrivate` is whether the node can reach their network privately. */
 interface MemberUpdate {
   readonly members: Buffer;
-  readonly isNear: boolean;
+  readonly isPrivate: boolean;
 }
 
 /** One member, identified by its offset in a packed list. */
-interface Place extends MemberUpdate {
+interface MemberEntry extends MemberUpdate {
   readonly at: number;
 }
 
@@ -38,7 +38,7 @@ export class MeshPeers implements Iterable<MeshPeer> {
   epoch = 0;
   upTo = 0;
   /** The revision of the last update that included this node's own record. */
-  itselfAt = 0;
+  ownRevision = 0;
   #own = 0;
   #isBehindNat = false;
   /** Updates in arrival order. They are merged when the interface needs them, not on each of thousands of joins. */
@@ -49,11 +49,11 @@ export class MeshPeers implements Iterable<MeshPeer> {
   }
 
   *[Symbol.iterator](): Iterator<MeshPeer> {
-    for (const place of this.#members().values()) yield peerOf(place, !place.isNear && this.#isBehindNat);
+    for (const entry of this.#members().values()) yield peerOf(entry, !entry.isPrivate && this.#isBehindNat);
   }
 
   /** Applies a response from the leader. `own` is this node's mesh address. */
-  take(
+  applyUpdate(
     { epoch, after, upTo, members, networks = byNetwork(members.map(packMember)) }: MeshChange,
     own: string,
     from: NetworkPosition,
@@ -62,42 +62,42 @@ export class MeshPeers implements Iterable<MeshPeer> {
     this.#own = Buffer.from(own.split('.').map(Number)).readUInt32BE();
     for (const one of networks) {
       const members = unpacked(one);
-      this.#updates.push({ members, isNear: one.network !== null && isAmong(one.network, from.networks) });
+      this.#updates.push({ members, isPrivate: one.network !== null && isAmong(one.network, from.networks) });
       for (let at = 0; at < members.length; at += MEMBER_BYTES)
-        if (addressAt(members, at) === this.#own) this.itselfAt = upTo;
+        if (addressAt(members, at) === this.#own) this.ownRevision = upTo;
     }
     this.#isBehindNat = from.publicIpv4 === null;
     this.epoch = epoch;
     this.upTo = upTo;
-    if (this.#updates.length > UPDATES_MAX) this.#shorten();
+    if (this.#updates.length > UPDATES_MAX) this.#compact();
   }
 
   /** Applies a change pushed by the leader. Returns false if the change is stale or an earlier one is missing. */
-  hear(change: MeshChange, own: string, from: NetworkPosition): boolean {
+  receiveChange(change: MeshChange, own: string, from: NetworkPosition): boolean {
     const isNext = change.epoch === this.epoch && change.after <= this.upTo && change.upTo > this.upTo;
-    if (isNext) this.take(change, own, from);
+    if (isNext) this.applyUpdate(change, own, from);
     return isNext;
   }
 
   /** Maps each other member's address to its latest entry. */
-  #members(): Map<number, Place> {
-    const members = new Map<number, Place>();
-    for (const { members: received, isNear } of this.#updates)
+  #members(): Map<number, MemberEntry> {
+    const members = new Map<number, MemberEntry>();
+    for (const { members: received, isPrivate } of this.#updates)
       for (let at = 0; at < received.length; at += MEMBER_BYTES) {
         const address = addressAt(received, at);
         if (address === this.#own || isGoneAt(received, at)) members.delete(address);
-        else members.set(address, { members: received, isNear, at });
+        else members.set(address, { members: received, isPrivate, at });
       }
     return members;
   }
 
-  #shorten(): void {
-    const places = [...this.#members().values()];
+  #compact(): void {
+    const entries = [...this.#members().values()];
     this.#updates = [true, false].map((near) => ({
-      isNear: near,
+      isPrivate: near,
       members: Buffer.concat(
-        places
-          .filter(({ isNear }) => isNear === near)
+        entries
+          .filter(({ isPrivate }) => isPrivate === near)
           .map(({ members, at }) => members.subarray(at, at + MEMBER_BYTES)),
       ),
     }));
@@ -105,9 +105,9 @@ export class MeshPeers implements Iterable<MeshPeer> {
 }
 
 /** Uses a peer's private address in a shared network, else its public one. A peer with neither must connect to us. */
-function peerOf({ members, at, isNear }: Place, keepsAlive: boolean): MeshPeer {
+function peerOf({ members, at, isPrivate }: MemberEntry, keepsAlive: boolean): MeshPeer {
   const { address, key, privateIpv4, publicIpv4 } = memberAt(members, at);
-  const host = isNear && privateIpv4 !== null ? privateIpv4 : publicIpv4;
+  const host = isPrivate && privateIpv4 !== null ? privateIpv4 : publicIpv4;
   return { address, key, endpoint: host === null ? null : `${host}:${MESH_PORT}`, keepsAlive };
 }
 

@@ -16,7 +16,7 @@ const PROGRAM = '/opt/belt/mesh';
 /** The program's timeout in ms. `wg` hangs forever if its userspace interface has died. */
 const RUN_MS = 20_000;
 /** The maximum mesh MTU, WireGuard's overhead and the default path MTU, in bytes. */
-const MTU = { most: 1420, overhead: 80, path: 1500 } as const;
+const MTU = { max: 1420, overhead: 80, path: 1500 } as const;
 /** The PKCS #8 prefix of a 32-byte X25519 private key (RFC 8410). */
 const PKCS8 = Buffer.from('302e020100300506032b656e04220420', 'hex');
 
@@ -48,7 +48,7 @@ export function wireguard(folder: string, dataPathPort: number): MeshLink {
       writeText(file('address'), `${address}/${requireCidr(subnet).prefix}\n`);
       await run('set');
     },
-    keep: async (peers) => (await run('keep', ...(peers ? ['peers'] : []))).includes('changed'),
+    repair: async (peers) => (await run('keep', ...(peers ? ['peers'] : []))).includes('changed'),
     clear: async () => {
       if (readText(file('address')) === null) return;
       await run('clear');
@@ -56,10 +56,10 @@ export function wireguard(folder: string, dataPathPort: number): MeshLink {
   };
 }
 
-async function run(...words: readonly string[]): Promise<string> {
+async function run(...args: readonly string[]): Promise<string> {
   if (!existsSync(PROGRAM))
     throw new BeltError('failed', 'WireGuard is not set up on this machine', { hint: cmd`belt bootstrap <range>` });
-  const { stdout, failure } = await tryProgram(PROGRAM, words, { timeoutMs: RUN_MS, killSignal: 'SIGKILL' });
+  const { stdout, failure } = await tryProgram(PROGRAM, args, { timeoutMs: RUN_MS, killSignal: 'SIGKILL' });
   if (failure === null) return stdout;
   throw new BeltError('failed', `Failed to configure the mesh interface belt0: ${failure}`, { retryable: true });
 }
@@ -72,11 +72,11 @@ export function meshMtu(root = '/'): number {
   const rows = readFileSync(join(root, 'proc/net/route'), 'utf8').split('\n').slice(1);
   const routes = rows.map((row) => row.split('\t')).filter(([name]) => name !== '');
   const file = (name: string, leaf: string): string => join(root, 'sys/class/net', name, leaf);
-  const outside = routes.find(([, destination]) => destination === '00000000');
+  const defaultRoute = routes.find(([, destination]) => destination === '00000000');
   const paths = routes
-    .filter((route) => route === outside || existsSync(file(route[0] ?? '', 'device')))
+    .filter((route) => route === defaultRoute || existsSync(file(route[0] ?? '', 'device')))
     .map(([name = '']) => Number(readText(file(name, 'mtu'))) || MTU.path);
-  return Math.min(MTU.most, ...paths.map((path) => path - MTU.overhead));
+  return Math.min(MTU.max, ...paths.map((path) => path - MTU.overhead));
 }
 
 /**
@@ -100,7 +100,7 @@ ${open === null ? `    iifname != "belt0" tcp dport ${tcp} drop\n    iifname != 
     udp dport ${udp} accept
     drop
   }
-${open === null ? '' : crossingText(open)}}
+${open === null ? '' : migrationNatChain(open)}}
 `;
 }
 
@@ -109,7 +109,7 @@ ${open === null ? '' : crossingText(open)}}
  * address. The rule substitutes the outgoing interface's address. It also changes the port: both ends use 7946, so the
  * kernel would treat traffic after the migration as replies and send it to the old address.
  */
-const crossingText = (address: string): string => `  chain output {
+const migrationNatChain = (address: string): string => `  chain output {
     type nat hook postrouting priority 100; policy accept;
     oifname "belt0" ip saddr != ${address} snat ip to ${address} random
     oifname != "belt0" ip saddr ${address} masquerade random

@@ -7,7 +7,7 @@ import { namedFirst } from '../protocol/endpoint.ts';
 import { signedByOne } from '../../certs/identity.ts';
 import { requireHostPort } from '../../net/addresses.ts';
 import { CallerConnections } from './caller-connections.ts';
-import { callHandlers, effective } from './call-handlers.ts';
+import { callHandlers, effectiveCaller } from './call-handlers.ts';
 import { DataService } from './data-service.ts';
 import { refuse } from '../rpc/server.ts';
 import { type Handlers, ownCall } from '../rpc/dispatch.ts';
@@ -108,7 +108,7 @@ export class Agent implements AgentHandle {
       ports,
       identity: this.identity,
       handlerOf: callHandlers(this, this.#data, this.#metrics),
-      effective: (caller) => effective(this, caller),
+      effective: (caller) => effectiveCaller(this, caller),
     });
     this.identity.onChange((what) => (what === 'revoked' ? this.#revocationsChanged() : this.#trustChanged(what)));
   }

@@ -25,7 +25,7 @@ export function isKnownManager({ manager, identity }: AgentHandle, id: string): 
 }
 
 /** The caller's role by our own records. A demoted manager counts as a worker, and an unknown manager as nothing. */
-export function effective(agent: AgentHandle, caller: CallerIdentity): CallerIdentity {
+export function effectiveCaller(agent: AgentHandle, caller: CallerIdentity): CallerIdentity {
   if (caller.role !== 'manager') return caller;
   const known = isKnownManager(agent, caller.name);
   const isNode = agent.manager?.group.state.tables.nodes.has(caller.name) === true;
@@ -35,7 +35,7 @@ export function effective(agent: AgentHandle, caller: CallerIdentity): CallerIde
 /** Returns the handler lookup. The agent's own handlers come first, then the manager's if the agent is a manager. */
 export function callHandlers(agent: AgentHandle, data: DataService, metrics: MetricsService): HandlerOf {
   const byManager: HandlerOf = (name) => {
-    const handlers: Partial<Handlers> = manages(agent).handlers;
+    const handlers: Partial<Handlers> = requireManager(agent).handlers;
     const handler = handlers[name];
     if (handler === undefined) throw new BeltError('bad_request', `The leader does not handle ${name} requests`);
     return handler;
@@ -64,14 +64,14 @@ function forwarded(
   const protocol = isCallName(call) && CALLS[call].plane === 'join' ? 'join' : 'call';
   return dispatch(byManager, call, params, protocol, {
     ...context,
-    caller: effective(agent, caller),
+    caller: effectiveCaller(agent, caller),
     from,
     passedOnBy: context.caller.name,
     request,
   });
 }
 
-function manages({ manager, identity, trouble }: AgentHandle): Manager {
+function requireManager({ manager, identity, trouble }: AgentHandle): Manager {
   const { machine } = identity.config;
   if (manager === null)
     throw new BeltError(

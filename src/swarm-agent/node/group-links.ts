@@ -19,20 +19,20 @@ import type { Identify, PeerIdentity } from '../transport/tls-identity.ts';
 /** How long a connection with an older certificate stays in use while a new one is established, in ms. */
 const RENEW_MS = 5_000;
 /** A connection that is rejected within this time (ms) is logged only as rejected, not as established. */
-const HELD_MS = 1_000;
+const ESTABLISHED_MS = 1_000;
 
 interface LinkHooks {
   /** Called with a peer's epoch if it differs from ours. */
   readonly onEpoch: (epoch: number) => void;
   /** The cluster's nodes in this manager's state. Undefined until the state is available. */
   readonly nodes: () => ReadonlyMap<string, NodeRecord> | undefined;
-  readonly holdings: LogPositions;
+  readonly logPositions: LogPositions;
 }
 
 type Peer = Pick<Parameters<typeof memberAddress>[2], 'id' | 'address'>;
 
 /** The rejection message for a node that is not a Raft peer. */
-export const noPeer = (node: string): string => `node ${node} is not a known manager of this cluster`;
+export const unknownPeerMessage = (node: string): string => `node ${node} is not a known manager of this cluster`;
 
 export class GroupLinks {
   readonly #options: GroupOptions;
@@ -62,7 +62,7 @@ export class GroupLinks {
       group: this.#groupOf(this.#epoch),
       random: this.#random,
       onMessages: receive,
-      holdings: this.#hooks.holdings,
+      logPositions: this.#hooks.logPositions,
       onOtherGroup: (group) => this.#observeEpoch(group),
       onLink: (peer, error) => {
         if (error === null) events.connected(peer.id);
@@ -70,7 +70,7 @@ export class GroupLinks {
         this.#logLinkState(peer, error);
       },
       dial: (peer) => this.#dial(peer),
-      managerCalled: (wanted) => managers().find((one) => one.id === wanted),
+      findManager: (wanted) => managers().find((one) => one.id === wanted),
     });
     this.#links = links;
     return {
@@ -86,7 +86,7 @@ export class GroupLinks {
   accept(socket: TLSSocket, peer: PeerIdentity): void {
     const certificate = socket.getPeerX509Certificate();
     if (certificate === undefined) return void socket.destroy();
-    this.#bound(socket, certificate.validToDate.getTime());
+    this.#closeAtExpiry(socket, certificate.validToDate.getTime());
     this.#accepted.set(socket, { ...peer, certificate });
     socket.once('close', () => this.#accepted.delete(socket));
     if (this.#links === null) socket.destroy();
@@ -94,20 +94,20 @@ export class GroupLinks {
   }
 
   /** Closes the connections of nodes that are revoked. */
-  cut(revoked: Parameters<RunningGroup['cut']>[0]): void {
+  disconnectRevoked(revoked: Parameters<RunningGroup['cut']>[0]): void {
     for (const [socket, peer] of [...this.#dialed, ...this.#accepted]) if (isRevoked(revoked, peer)) socket.destroy();
   }
 
   /** Disconnects former peers. A demoted manager could otherwise lead the others over its existing connections. */
-  review(isPeer: (id: string) => boolean): void {
-    for (const [socket, { name }] of this.#accepted) if (!isPeer(name)) this.turnAway(socket, noPeer(name));
+  disconnectFormerPeers(isPeer: (id: string) => boolean): void {
+    for (const [socket, { name }] of this.#accepted) if (!isPeer(name)) this.reject(socket, unknownPeerMessage(name));
   }
 
   observeEpoch(newer: number): void {
     this.#links?.observeEpoch(this.#groupOf(newer));
   }
 
-  turnAway(socket: TLSSocket, why: string): void {
+  reject(socket: TLSSocket, why: string): void {
     if (this.#links === null) socket.destroy();
     else this.#links.refuse(socket, why);
   }
@@ -145,7 +145,7 @@ export class GroupLinks {
     else
       this.#pendingLogs.set(
         id,
-        this.#clock.after(HELD_MS, () => logOnce(`raft: connected to ${id} (${address})`)),
+        this.#clock.after(ESTABLISHED_MS, () => logOnce(`raft: connected to ${id} (${address})`)),
       );
   }
 
@@ -166,11 +166,11 @@ export class GroupLinks {
     });
     this.#dialed.set(socket, peer);
     socket.once('close', () => this.#dialed.delete(socket));
-    this.#bound(socket, expires);
+    this.#closeAtExpiry(socket, expires);
     return socket;
   }
 
-  #bound(socket: TLSSocket, expires: number): void {
+  #closeAtExpiry(socket: TLSSocket, expires: number): void {
     const cancel = this.#clock.after(expires - this.#clock.now(), () => socket.destroy());
     socket.once('close', cancel);
   }

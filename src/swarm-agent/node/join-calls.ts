@@ -90,7 +90,7 @@ function wasRemoved({ identity, session, manager }: AgentHandle, listed: string 
 }
 
 /** Rejoins these managers as the same node. A manager discards its Raft state; a worker only adds their addresses. */
-export async function answerRejoin(
+export async function handleRejoin(
   agent: AgentHandle,
   { managers, engine }: CheckedParams<'node.rejoin'>,
   { deadline }: CallContext,

@@ -10,7 +10,7 @@ import type { Clock } from '../../concurrency/clock.ts';
 import { isBeltError } from '../../errors.ts';
 import { refuseNewerFormat } from '../../files/format-version.ts';
 import { readText, writeText } from '../identity/files.ts';
-import type { Holding } from '../transport/peer-link.ts';
+import type { LogPosition } from '../transport/peer-link.ts';
 
 const VERSION = 1;
 
@@ -49,12 +49,12 @@ export class LogMemory {
   }
 
   /** Records a manager's log position. If the log has shrunk, returns the last entry it certainly had, else null. */
-  hear(member: string, { log, last, committed }: Holding): number | null {
+  observe(member: string, { log, last, committed }: LogPosition): number | null {
     const known = this.#others.get(member);
-    const once = known?.log === log ? known.committed : 0;
-    if (last < once) return once;
+    const previouslyCommitted = known?.log === log ? known.committed : 0;
+    if (last < previouslyCommitted) return previouslyCommitted;
     this.#others.delete(member);
-    this.#others.set(member, { log, committed: Math.max(once, committed) });
+    this.#others.set(member, { log, committed: Math.max(previouslyCommitted, committed) });
     for (const oldest of this.#others.keys()) if (this.#others.size > MANAGERS_MAX) this.#others.delete(oldest);
     return null;
   }

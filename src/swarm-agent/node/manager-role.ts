@@ -14,7 +14,7 @@ import { describeRoleFailure } from './role-failure.ts';
  * In ms. `enterMs`: between a new manager's requests to join Raft. `lostMs`: without a leader, until a manager checks
  * its role. `rejoinMs`, `recallMs`: between a stale manager's attempts, and between calls to it.
  */
-const PACE = { enterMs: 75, lostMs: 1500, rejoinMs: 300, recallMs: 2000 } as const;
+const TIMING = { enterMs: 75, lostMs: 1500, rejoinMs: 300, recallMs: 2000 } as const;
 
 /** One period in which the agent is a manager. */
 export class ManagerRole {
@@ -57,7 +57,7 @@ export class ManagerRole {
   watch(manager: Manager): void {
     this.#leaderSeen = this.#agent.ports.clock.monotonic();
     void this.#watchRole(manager);
-    void this.#callOthersBack(manager);
+    void this.#recallStaleManagers(manager);
   }
 
   #startGroup(): Promise<RunningGroup> {
@@ -96,13 +96,13 @@ export class ManagerRole {
     while (
       await this.#isActiveAfter(
         manager,
-        (group.newerEpoch === null ? PACE.enterMs : PACE.rejoinMs) * (0.75 + random() / 2),
+        (group.newerEpoch === null ? TIMING.enterMs : TIMING.rejoinMs) * (0.75 + random() / 2),
       )
     ) {
       try {
         if (group.newerEpoch !== null) await rejoin(this.#agent, manager);
         else if (!isVoter(group) && group.status().role !== 'failed') await this.#enter(manager);
-        else await this.#stillManager(manager);
+        else await this.#verifyStillManager(manager);
       } catch (error) {
         const failure = asBeltError(error);
         if (group.newerEpoch !== null || (!failure.retryable && failure.code !== 'timeout')) {
@@ -113,9 +113,9 @@ export class ManagerRole {
     }
   }
 
-  async #callOthersBack(manager: Manager): Promise<void> {
+  async #recallStaleManagers(manager: Manager): Promise<void> {
     const { peers, identity } = this.#agent;
-    while (await this.#isActiveAfter(manager, PACE.recallMs)) await recall(peers, identity.config.clusterId, manager);
+    while (await this.#isActiveAfter(manager, TIMING.recallMs)) await recall(peers, identity.config.clusterId, manager);
   }
 
   /** Waits `ms`, then returns whether `manager` is still active. */
@@ -138,31 +138,31 @@ export class ManagerRole {
       else group.observeEpoch(epoch);
     } catch (error) {
       if (again || !isBeltError(error, 'forbidden')) throw error;
-      await this.#checkWanted(manager);
+      await this.#checkDesiredRole(manager);
     }
   }
 
-  async #stillManager(manager: Manager): Promise<void> {
+  async #verifyStillManager(manager: Manager): Promise<void> {
     const now = this.#agent.ports.clock.monotonic();
     if (manager.group.status().leader !== null) this.#leaderSeen = now;
     // Only a new connection reveals a missed CA rotation, after which this manager's Raft connections are rejected.
-    if (now - this.#leaderSeen >= PACE.lostMs) this.#agent.peers.renew();
+    if (now - this.#leaderSeen >= TIMING.lostMs) this.#agent.peers.renew();
     else if (manager.membershipOf(manager.group.id)?.role !== 'worker') return;
     this.#leaderSeen = now;
-    await this.#checkWanted(manager);
+    await this.#checkDesiredRole(manager);
   }
 
   /**
    * Asks the other managers for this node's role. It steps down only once they no longer count it, because they may
    * need it for the quorum to remove it. If it was promoted again before it noticed, it rejoins Raft.
    */
-  async #checkWanted(manager: Manager): Promise<void> {
+  async #checkDesiredRole(manager: Manager): Promise<void> {
     const agent = this.#agent;
-    const wanted = await agent.peers.any(agent.managers(), 'member.membership', {}, { timeoutMs: 2000 });
-    manager.group.observeEpoch(wanted.epoch);
-    if (wanted.role === 'manager') agent.learn(wanted);
-    if (manager.group.newerEpoch !== null || wanted.managers.some(({ id }) => id === manager.group.id)) return;
-    if (wanted.role === 'worker') await agent.renewer.renew({ byOthers: true });
+    const membership = await agent.peers.any(agent.managers(), 'member.membership', {}, { timeoutMs: 2000 });
+    manager.group.observeEpoch(membership.epoch);
+    if (membership.role === 'manager') agent.learn(membership);
+    if (manager.group.newerEpoch !== null || membership.managers.some(({ id }) => id === manager.group.id)) return;
+    if (membership.role === 'worker') await agent.renewer.renew({ byOthers: true });
     else await this.#enter(manager, { again: true });
   }
 }

@@ -7,7 +7,7 @@ import { PacketCount } from '../engine/packet-count.ts';
 import type { CallResult } from '../protocol/calls.ts';
 import type { AgentHandle } from '../recovery/agent-handle.ts';
 import type { Handlers } from '../rpc/dispatch.ts';
-import { attemptAll, unreached } from '../transport/attempt.ts';
+import { probeAll, unreached } from '../transport/probe.ts';
 import { interfaceMtu } from '../transport/packet-size.ts';
 
 type NetworkCall =
@@ -38,7 +38,7 @@ export function networkHandlers(agent: AgentHandle): Handlers<NetworkCall> {
       await agent.attachment.renewMeshKey(AbortSignal.timeout(Math.max(1, Math.floor(deadline - clock.monotonic()))));
       return { changed: true };
     },
-    'node.try': ({ tries }) => attemptAll(tries),
+    'node.try': ({ tries }) => probeAll(tries),
     'node.watch': async (params) => {
       // A machine without its own engine may share its host's firewall tables.
       if (engine.kind === 'none') return { why: 'Docker Engine is not installed on the machine' };

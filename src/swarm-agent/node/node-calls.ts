@@ -14,7 +14,7 @@ import type { LeaderCall } from '../control/handlers.ts';
 import type { CallName, CallResult, CheckedParams } from '../protocol/calls.ts';
 import type { DATA_CALLS } from '../protocol/data-calls.ts';
 import { packBackup, unpackBackup } from '../protocol/backup.ts';
-import { join, leave, answerRejoin } from './join-calls.ts';
+import { join, leave, handleRejoin } from './join-calls.ts';
 import type { MetricsCall } from './metrics-service.ts';
 import { networkHandlers } from './network-calls.ts';
 import type { CallContext, Handlers } from '../rpc/dispatch.ts';
@@ -57,7 +57,7 @@ export function nodeHandlers(agent: AgentHandle): Handlers<NodeCall> {
       return made;
     },
     'node.join': (params, context) => join(agent, params, context),
-    'node.rejoin': (params, context) => answerRejoin(agent, params, context),
+    'node.rejoin': (params, context) => handleRejoin(agent, params, context),
     'node.leave': ({ certificate }) => agent.exclusively(() => leave(agent, certificate)),
     'node.reform': (params, context) => reform(agent, params, context),
     'node.backup': () => backUp(agent),
@@ -67,7 +67,7 @@ export function nodeHandlers(agent: AgentHandle): Handlers<NodeCall> {
     },
     'node.restore': (params, context) => restore(agent, params, context),
     'node.backups': async (params) => readOwnBackup(agent.identity, params),
-    'member.backup': async (params) => needLivingManager(agent).backups.maker.make(params),
+    'member.backup': async (params) => needLivingManager(agent).backups.runner.start(params),
     'member.recall': async (params, { caller }) => recalled(agent, params, caller),
     'member.enter': (params, context) => {
       agent.manager?.group.observeEpoch(params.epoch);

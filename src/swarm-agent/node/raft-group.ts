@@ -14,7 +14,7 @@ import type { Clock, Random } from '../../concurrency/clock.ts';
 import { decodeMembership, encodeMembership } from '../raft/membership.ts';
 import type { RaftMembership } from '../raft/types.ts';
 import { logRollbackError } from '../raft/log-rollback.ts';
-import { GroupLinks, noPeer } from './group-links.ts';
+import { GroupLinks, unknownPeerMessage } from './group-links.ts';
 import { LogMemory } from './log-memory.ts';
 
 /** Starts members. Throws what {@link RaftRunner} throws: `log_corrupt`, `disk`, `state_newer`. */
@@ -33,20 +33,20 @@ function start(options: GroupOptions, clock: Clock, random: Random): RunningGrou
   const links = new GroupLinks(options, epoch, clock, random, {
     onEpoch: (seen) => epochs.observe(seen),
     nodes: () => made.member?.state.tables.nodes,
-    holdings: {
+    logPositions: {
       own: () => ({ log: memory.log, last: member.status().lastIndex, committed: member.status().applied }),
-      hear: (from, holding) => {
+      observe: (from, holding) => {
         memory.writeSoon(() => member.status().applied);
-        return memory.hear(from, holding);
+        return memory.observe(from, holding);
       },
-      forgotten: (once) => member.abandon(logRollbackError(member.status().lastIndex, once)),
+      onRollbackDetected: (once) => member.abandon(logRollbackError(member.status().lastIndex, once)),
     },
   });
   const disk = new NodeDisk(join(options.folder, 'log'));
   const isPeer = (id: string): boolean =>
     options.isManager(id) || member.status().membership.members.some((one) => one.id === id);
   const changed = (): void => {
-    links.review(isPeer);
+    links.disconnectFormerPeers(isPeer);
     options.onChange();
   };
   const member = (made.member = new RaftRunner({
@@ -132,7 +132,7 @@ function running(options: GroupOptions, parts: Parts): RunningGroup {
     id: options.id,
     epoch,
     observeEpoch: (seen) => epochs.observe(seen),
-    turnAway: (socket, why) => links.turnAway(socket, why),
+    turnAway: (socket, why) => links.reject(socket, why),
     get newerEpoch() {
       return epochs.newer();
     },
@@ -151,10 +151,10 @@ function running(options: GroupOptions, parts: Parts): RunningGroup {
     transfer: (target) => member.transfer(target),
     accept: (socket, peer) => {
       if (isPeer(peer.name)) links.accept(socket, peer);
-      else links.turnAway(socket, noPeer(peer.name));
+      else links.reject(socket, unknownPeerMessage(peer.name));
     },
     renewed: () => links.renewed(),
-    cut: (revoked) => links.cut(revoked),
+    cut: (revoked) => links.disconnectRevoked(revoked),
     stop: async () => {
       await member.stop();
       memory.write(member.status().applied);

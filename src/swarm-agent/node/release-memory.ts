@@ -11,40 +11,40 @@ const STARTED_MS = 10_000;
 const SAMPLE_MS = 10_000;
 const IDLE_SAMPLES = 2;
 /** The event loop utilization below which the agent counts as idle. */
-const QUIET = 0.25;
+const IDLE_UTILIZATION = 0.25;
 /** The heap growth that justifies a collection, in bytes. */
 const MIN_GROWTH_BYTES = 24 * 1_048_576;
 
 export interface MemorySample {
   /** The total heap size. */
-  readonly heldBytes: number;
+  readonly heapBytes: number;
   /** The event loop utilization since the last sample, from 0 to 1. */
-  readonly busy: number;
+  readonly utilization: number;
 }
 
 /** Returns a test for when to collect: the process is idle, and the heap has grown since the last collection. */
 export function createGcTrigger(): (sample: MemorySample) => boolean {
-  let quiet = 0;
+  let idleSamples = 0;
   /** The smallest heap size since the last collection. */
-  let leastBytes = 0;
-  return ({ heldBytes, busy }) => {
-    leastBytes = Math.min(leastBytes, heldBytes);
-    quiet = busy < QUIET ? quiet + 1 : 0;
-    if (quiet < IDLE_SAMPLES || heldBytes - leastBytes < MIN_GROWTH_BYTES) return false;
-    quiet = 0;
-    leastBytes = Number.POSITIVE_INFINITY;
+  let minBytes = 0;
+  return ({ heapBytes, utilization }) => {
+    minBytes = Math.min(minBytes, heapBytes);
+    idleSamples = utilization < IDLE_UTILIZATION ? idleSamples + 1 : 0;
+    if (idleSamples < IDLE_SAMPLES || heapBytes - minBytes < MIN_GROWTH_BYTES) return false;
+    idleSamples = 0;
+    minBytes = Number.POSITIVE_INFINITY;
     return true;
   };
 }
 
 /** Tunes the process for the manager role. Call once. */
-export function managing(clock: Clock): void {
-  compile(true);
+export function tuneForManager(clock: Clock): void {
+  setCompilersEnabled(true);
   startReleasingMemory(clock);
 }
 
 /** Enables or disables V8's optimizing compilers. They cost 7 MB, and a mostly idle worker does not need them. */
-export function compile(enabled: boolean): void {
+export function setCompilersEnabled(enabled: boolean): void {
   // V8 crashes if a compiler is enabled in a process that was started without executable memory.
   if ([...process.execArgv, process.env['NODE_OPTIONS']].join(' ').includes('--jitless')) return;
   for (const compiler of ['opt', 'maglev', 'sparkplug']) setFlagsFromString(`--${enabled ? '' : 'no-'}${compiler}`);
@@ -57,12 +57,12 @@ export function collectAfterStartup(clock: Clock): void {
 
 /** Starts sampling the heap, and frees the memory that a burst leaves behind. */
 export function startReleasingMemory(clock: Clock): void {
-  const isTime = createGcTrigger();
+  const shouldCollect = createGcTrigger();
   let before: EventLoopUtilization = performance.eventLoopUtilization();
   const sample = (): void => {
     const now = performance.eventLoopUtilization();
-    const { total_heap_size: heldBytes } = getHeapStatistics();
-    if (isTime({ heldBytes, busy: performance.eventLoopUtilization(now, before).utilization })) collect();
+    const { total_heap_size: heapBytes } = getHeapStatistics();
+    if (shouldCollect({ heapBytes, utilization: performance.eventLoopUtilization(now, before).utilization })) collect();
     before = now;
     clock.after(SAMPLE_MS, sample);
   };

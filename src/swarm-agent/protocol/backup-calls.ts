@@ -20,10 +20,10 @@ const BackupPlace = v.object({
 export type BackupPlace = v.InferOutput<typeof BackupPlace>;
 
 /** The minimum and maximum backup interval, in ms. */
-export const EVERY_MS = { least: 60_000, most: 31 * 86_400_000 } as const;
+export const EVERY_MS = { min: 60_000, max: 31 * 86_400_000 } as const;
 
 export const BackupSchedule = v.object({
-  everyMs: v.pipe(Count, v.minValue(EVERY_MS.least), v.maxValue(EVERY_MS.most)),
+  everyMs: v.pipe(Count, v.minValue(EVERY_MS.min), v.maxValue(EVERY_MS.max)),
   /** How many successful backups each destination retains. */
   keep: v.pipe(Count, v.minValue(1), v.maxValue(1000)),
   places: v.pipe(v.array(BackupPlace), v.minLength(1), v.maxLength(8)),

@@ -21,5 +21,5 @@ export interface CallSpec {
   readonly does: string;
 }
 
-export const nothing = v.object({});
+export const emptyObject = v.object({});
 export const changedReply = v.object({ changed: v.boolean() });

@@ -13,7 +13,7 @@
 import * as v from 'valibot';
 
 import { BACKUP_CALLS } from './backup-calls.ts';
-import { changedReply, nothing, type CallSpec } from './call-spec.ts';
+import { changedReply, emptyObject, type CallSpec } from './call-spec.ts';
 import { CERTIFICATE_CALLS } from './certificate-calls.ts';
 import { DATA_CALLS } from './data-calls.ts';
 import { ENGINE_CALLS } from './engine-calls.ts';
@@ -46,7 +46,7 @@ export const CALLS = {
     plane: 'cluster',
     roles: ['operator', 'reader', 'manager', 'deployer'],
     write: false,
-    params: nothing,
+    params: emptyObject,
     result: v.object({ nodes: v.array(NodeRow) }),
     does: 'list nodes',
   },
@@ -54,7 +54,7 @@ export const CALLS = {
     plane: 'cluster',
     roles: ['operator', 'reader', 'manager'],
     write: false,
-    params: nothing,
+    params: emptyObject,
     result: SwarmStatus,
     does: 'get the leader, quorum, Raft statistics and warnings',
   },
@@ -159,7 +159,7 @@ export const CALLS = {
     plane: 'join',
     roles: ['none'],
     write: false,
-    params: nothing,
+    params: emptyObject,
     result: TrustedRoots,
     does: 'get the trusted root certificates, with the new root endorsed by the old one',
   },

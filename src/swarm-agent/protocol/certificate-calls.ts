@@ -1,7 +1,7 @@
 /** The calls about certificates and the CA: a part of the table in `calls.ts`. */
 import * as v from 'valibot';
 
-import { changedReply, nothing, type CallSpec } from './call-spec.ts';
+import { changedReply, emptyObject, type CallSpec } from './call-spec.ts';
 import { CertificateRow, Pem, RevokedWord, RotationStatus, ShortText } from './shapes.ts';
 
 export const CERTIFICATE_CALLS = {
@@ -44,7 +44,7 @@ export const CERTIFICATE_CALLS = {
     plane: 'cluster',
     roles: ['operator'],
     write: false,
-    params: nothing,
+    params: emptyObject,
     result: RotationStatus,
     does: 'get the progress of the CA rotation',
   },

@@ -1,7 +1,7 @@
 /** The calls about node-local data: a part of the table in `calls.ts`. */
 import * as v from 'valibot';
 
-import { type CallSpec, nothing } from './call-spec.ts';
+import { type CallSpec, emptyObject } from './call-spec.ts';
 import { Count, Id, MachineName } from './shapes.ts';
 
 export const DATA_LIMITS = {
@@ -89,7 +89,7 @@ export const DATA_CALLS = {
       v.object(scan),
       v.check((report) => JSON.stringify(report).length <= DATA_LIMITS.reportSize, 'is too large'),
     ),
-    result: nothing,
+    result: emptyObject,
     does: "report the data on the caller's own node",
   },
 } as const satisfies Record<string, CallSpec>;

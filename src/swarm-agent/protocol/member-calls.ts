@@ -2,7 +2,7 @@
 import * as v from 'valibot';
 
 import { Assignment, EngineReport } from './engine-report.ts';
-import { changedReply, nothing, type CallSpec } from './call-spec.ts';
+import { changedReply, emptyObject, type CallSpec } from './call-spec.ts';
 import { MeshUpdate, MeshReport } from './mesh-report.ts';
 import { Address, Count, Epoch, Id, ManagerAddress, Membership, Pem, ShortText } from './shapes.ts';
 
@@ -20,7 +20,7 @@ export const MEMBER_CALLS = {
     plane: 'node',
     roles: ['manager', 'worker'],
     write: false,
-    params: nothing,
+    params: emptyObject,
     result: Membership,
     does: "get the caller's membership information",
   },
@@ -47,7 +47,7 @@ export const MEMBER_CALLS = {
     plane: 'node',
     roles: ['manager'],
     write: false,
-    params: nothing,
+    params: emptyObject,
     result: v.object({ sealKey: v.pipe(v.string(), v.regex(/^[0-9a-f]{64}$/)) }),
     does: 'get the encryption key for secrets, for a new manager',
   },

@@ -22,7 +22,7 @@ export type MeshMember = v.InferOutput<typeof MeshMember>;
 const TEXT_MAX = 8 * 1024 * 1024;
 
 /** The byte offsets of a packed member's fields. A missing address is all zeros. */
-const AT = { address: 0, key: 4, privateIpv4: 36, publicIpv4: 40, isThere: 44 } as const;
+const OFFSET = { address: 0, key: 4, privateIpv4: 36, publicIpv4: 40, inUse: 44 } as const;
 /** The size of a packed member in bytes. Its base64 has no padding, so encoded members can be concatenated. */
 export const MEMBER_BYTES = 45;
 
@@ -41,10 +41,10 @@ export type PackedByNetwork = v.InferOutput<typeof PackedByNetwork>;
 /** Packs one member. Omits addresses that are not valid IPv4. */
 export function packMember(member: MeshMember): PackedMembers {
   const bytes = Buffer.alloc(MEMBER_BYTES);
-  bytes.write(member.key ?? '', AT.key, AT.privateIpv4 - AT.key, 'base64');
+  bytes.write(member.key ?? '', OFFSET.key, OFFSET.privateIpv4 - OFFSET.key, 'base64');
   for (const field of ['address', 'privateIpv4', 'publicIpv4'] as const)
-    if (isIpv4(member[field] ?? '')) bytes.set((member[field] as string).split('.').map(Number), AT[field]);
-  bytes[AT.isThere] = member.key === null ? 0 : 1;
+    if (isIpv4(member[field] ?? '')) bytes.set((member[field] as string).split('.').map(Number), OFFSET[field]);
+  bytes[OFFSET.inUse] = member.key === null ? 0 : 1;
   return { network: member.network, packed: bytes.toString('base64') };
 }
 
@@ -66,10 +66,10 @@ export function unpacked({ packed }: PackedMembers): Buffer {
 }
 
 /** Returns the address of the member at offset `at`, as a number. */
-export const addressAt = (bytes: Buffer, at: number): number => bytes.readUInt32BE(at + AT.address);
+export const addressAt = (bytes: Buffer, at: number): number => bytes.readUInt32BE(at + OFFSET.address);
 
 /** Whether the address of the entry at offset `at` is no longer in use. */
-export const isGoneAt = (bytes: Buffer, at: number): boolean => bytes[at + AT.isThere] === 0;
+export const isGoneAt = (bytes: Buffer, at: number): boolean => bytes[at + OFFSET.inUse] === 0;
 
 /** Decodes the member at offset `at`, which must not be a removed member. */
 export function memberAt(
@@ -79,9 +79,9 @@ export function memberAt(
   const ipv4 = (from: number): string => bytes.subarray(at + from, at + from + 4).join('.');
   const orNull = (from: number): string | null => (bytes.readUInt32BE(at + from) === 0 ? null : ipv4(from));
   return {
-    address: ipv4(AT.address),
-    key: bytes.toString('base64', at + AT.key, at + AT.privateIpv4),
-    privateIpv4: orNull(AT.privateIpv4),
-    publicIpv4: orNull(AT.publicIpv4),
+    address: ipv4(OFFSET.address),
+    key: bytes.toString('base64', at + OFFSET.key, at + OFFSET.privateIpv4),
+    privateIpv4: orNull(OFFSET.privateIpv4),
+    publicIpv4: orNull(OFFSET.publicIpv4),
   };
 }

@@ -1,7 +1,7 @@
 /** The calls for metrics besides `node.metrics`: a part of the table in `calls.ts`. */
 import * as v from 'valibot';
 
-import { type CallSpec, nothing } from './call-spec.ts';
+import { type CallSpec, emptyObject } from './call-spec.ts';
 import { Address, Id, MachineName } from './shapes.ts';
 
 /** Characters of a worker's relayed metrics. A worker's requests are limited to 64 KiB. */
@@ -32,7 +32,7 @@ export const METRICS_CALLS = {
     plane: 'node',
     roles: ['operator', 'reader'],
     write: false,
-    params: nothing,
+    params: emptyObject,
     result: v.object({
       managers: v.pipe(v.array(v.object({ id: Id, name: MachineName, address: Address })), v.maxLength(64)),
     }),

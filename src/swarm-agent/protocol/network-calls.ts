@@ -1,7 +1,7 @@
 /** The calls about a machine's network: a part of the table in `calls.ts`. */
 import * as v from 'valibot';
 
-import { changedReply, nothing, type CallSpec } from './call-spec.ts';
+import { changedReply, emptyObject, type CallSpec } from './call-spec.ts';
 import { MESH_PHASES } from './mesh-phase.ts';
 import { Address, Count, Id, MachineName, type ManagerAddress, NodeRef, ShortText } from './shapes.ts';
 
@@ -37,7 +37,7 @@ export const NETWORK_CALLS = {
     plane: 'node',
     roles: ['operator'],
     write: false,
-    params: nothing,
+    params: emptyObject,
     result: v.object({
       caller: v.nullable(ShortText),
       interfaces: v.array(v.object({ name: ShortText, address: ShortText, prefix: Count, mtu: v.nullable(Count) })),
@@ -51,7 +51,7 @@ export const NETWORK_CALLS = {
     plane: 'node',
     roles: ['operator'],
     write: true,
-    params: nothing,
+    params: emptyObject,
     result: changedReply,
     does: "rotate the machine's mesh key",
   },
@@ -95,7 +95,7 @@ export const NETWORK_CALLS = {
     plane: 'node',
     roles: ['operator'],
     write: false,
-    params: nothing,
+    params: emptyObject,
     result: v.object({
       seen: v.array(v.object({ from: ShortText, protocol: Transport, port: Count, arrived: Count, admitted: Count })),
     }),

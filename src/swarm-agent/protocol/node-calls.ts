@@ -2,7 +2,7 @@
 import * as v from 'valibot';
 
 import { Packed, RestoreParams } from './backup.ts';
-import { changedReply, nothing, type CallSpec } from './call-spec.ts';
+import { changedReply, emptyObject, type CallSpec } from './call-spec.ts';
 import {
   Address,
   Count,
@@ -24,7 +24,7 @@ export const NODE_CALLS = {
     plane: 'node',
     roles: ['operator', 'reader', 'manager'],
     write: false,
-    params: nothing,
+    params: emptyObject,
     result: StatedFacts,
     does: 'get information about the machine and its agent',
   },
@@ -41,7 +41,7 @@ export const NODE_CALLS = {
     plane: 'node',
     roles: ['operator', 'reader'],
     write: false,
-    params: nothing,
+    params: emptyObject,
     result: v.object({ text: v.string() }),
     does: 'get metrics in the Prometheus text format',
   },
@@ -57,7 +57,7 @@ export const NODE_CALLS = {
     plane: 'node',
     roles: ['operator', 'reader', 'deployer'],
     write: false,
-    params: nothing,
+    params: emptyObject,
     result: LastKnown,
     does: "get this node's last known cluster state",
   },
@@ -65,7 +65,7 @@ export const NODE_CALLS = {
     plane: 'node',
     roles: ['operator'],
     write: false,
-    params: nothing,
+    params: emptyObject,
     result: changedReply,
     does: 'reload the key, certificate and configuration',
   },
@@ -82,7 +82,7 @@ export const NODE_CALLS = {
     plane: 'node',
     roles: ['operator'],
     write: false,
-    params: nothing,
+    params: emptyObject,
     result: v.object({ notAfter: Time }),
     does: 'renew the certificate now',
   },
@@ -150,7 +150,7 @@ export const NODE_CALLS = {
     plane: 'node',
     roles: ['operator'],
     write: false,
-    params: nothing,
+    params: emptyObject,
     result: v.object({ backup: v.string() }),
     does: "export this manager's cluster state, without secrets",
   },
@@ -160,7 +160,7 @@ export const NODE_CALLS = {
     roles: ['operator'],
     write: false,
     params: v.object({ backup: Packed }),
-    result: nothing,
+    result: emptyObject,
     does: 'check that a restore from this backup can start or resume here',
   },
   /** As `node.init`, for a cluster whose managers are all gone. */

@@ -2,11 +2,11 @@
 import { BeltError } from '../../errors.ts';
 import type { LogIndex } from './types.ts';
 
-/** This member's own log ends at `last`, and once held everything up to `once`. */
-export function logRollbackError(last: LogIndex, once: LogIndex): BeltError {
+/** This member's own log ends at `last`, and once held everything up to `acknowledged`. */
+export function logRollbackError(last: LogIndex, acknowledged: LogIndex): BeltError {
   return new BeltError(
     'log_corrupt',
-    `This manager's log ends at entry ${last}, but it had acknowledged entry ${once}: its disk was rolled back to an older state`,
+    `This manager's log ends at entry ${last}, but it had acknowledged entry ${acknowledged}: its disk was rolled back to an older state`,
   );
 }
 

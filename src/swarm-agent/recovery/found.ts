@@ -19,7 +19,7 @@ import { pause } from '../../concurrency/clock.ts';
 import { choosePools } from '../store/engine-settings.ts';
 import { RESTORE_SETTINGS } from '../store/backup.ts';
 import { COMMAND_LEVEL, type Change } from '../store/commands.ts';
-import { machineWritten } from '../control/joiner.ts';
+import { machineCertificateChanges } from '../control/joiner.ts';
 import { raiseLevel } from '../control/level.ts';
 import { readText } from '../identity/files.ts';
 import { createSealer, newSealingKey } from '../store/sealer.ts';
@@ -179,7 +179,7 @@ function foundingChanges(
         certificate: { serial, fingerprint, notAfter: certificate.notAfter },
       },
     },
-    ...(machinePem === null ? [] : machineWritten(new X509Certificate(machinePem), certificate.name)),
+    ...(machinePem === null ? [] : machineCertificateChanges(new X509Certificate(machinePem), certificate.name)),
     newToken(sealer, 'worker'),
     newToken(sealer, 'manager'),
     ...(pools.length === 0 ? [] : [choosePools(pools)]),

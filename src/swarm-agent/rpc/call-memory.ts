@@ -6,7 +6,7 @@ import { coalesceWrites } from '../transport/coalesce-writes.ts';
 
 export interface CallMemory {
   readonly requests: FrameMemory;
-  readonly answers: AnswerMemory;
+  readonly responses: ResponseMemory;
 }
 
 /**
@@ -18,15 +18,15 @@ export type CallMemories = Readonly<Record<'trusted' | 'others' | 'strangers', C
 const MIB = 1024 * 1024;
 
 export const callMemories = (): CallMemories => ({
-  trusted: { requests: new FrameMemory(48 * MIB), answers: new AnswerMemory(48 * MIB) },
-  others: { requests: new FrameMemory(16 * MIB), answers: new AnswerMemory(16 * MIB) },
-  strangers: { requests: new FrameMemory(16 * MIB), answers: new AnswerMemory(16 * MIB) },
+  trusted: { requests: new FrameMemory(48 * MIB), responses: new ResponseMemory(48 * MIB) },
+  others: { requests: new FrameMemory(16 * MIB), responses: new ResponseMemory(16 * MIB) },
+  strangers: { requests: new FrameMemory(16 * MIB), responses: new ResponseMemory(16 * MIB) },
 });
 
 /** A connection with at most this many unread bytes is never closed, since updates for all workers are sent at once. */
 const UNREAD_FREE = 64 * 1024;
 
-class AnswerMemory {
+class ResponseMemory {
   readonly #max: number;
   readonly #unread = new Map<Duplex, number>();
   #taken = 0;

@@ -7,7 +7,7 @@ import { connect, type TLSSocket } from 'node:tls';
 import { requireHostPort } from '../../net/addresses.ts';
 import { BeltError, asBeltError, isBeltError } from '../../errors.ts';
 import { DialContext } from './dial-context.ts';
-import { handshaken, type HandshakeOptions } from './handshake.ts';
+import { awaitHandshake, type HandshakeOptions } from './handshake.ts';
 import { FRAME_LIMITS, FrameDecoder, type Frame } from '../protocol/frames.ts';
 import { coalesceWrites } from '../transport/coalesce-writes.ts';
 import { CALLS, type CallName, type CallParams, type CallResult } from '../protocol/calls.ts';
@@ -81,7 +81,7 @@ export async function dial(options: CallDialOptions): Promise<CallClient> {
   });
   socket.setNoDelay(true);
   const client = new CallClient(socket, options.machine, options.hear);
-  await handshaken(socket, options);
+  await awaitHandshake(socket, options);
   try {
     options.verify(socket);
     if (socket.alpnProtocol !== options.protocol)

@@ -1,7 +1,7 @@
 /** Shares TLS contexts between outgoing connections, because creating one takes a third as long as a handshake. */
 import { createSecureContext, type SecureContext } from 'node:tls';
 
-import { tlsTerms } from '../../certs/tls-terms.ts';
+import { tlsSettings } from '../../certs/tls-settings.ts';
 
 /** The client's credentials and trusted roots, in PEM. */
 export interface DialCredentials {
@@ -18,7 +18,7 @@ export class DialContext {
   of({ identity, roots }: DialCredentials): SecureContext {
     const of = [identity?.key, identity?.cert, ...roots].join('\n');
     if (this.#cached?.of === of) return this.#cached.context;
-    const context = createSecureContext({ ...identity, ca: [...roots], ...tlsTerms() });
+    const context = createSecureContext({ ...identity, ca: [...roots], ...tlsSettings() });
     this.#cached = { of, context };
     return context;
   }

@@ -56,8 +56,8 @@ function handle<N extends CallName>(
   params: unknown,
   context: Omit<CallContext, 'call'>,
 ): Promise<CallResult<N>> {
-  const fitting = checked<(typeof CALLS)[N]['params']>(CALLS[call].params, params, call);
-  return handlerOf(call)(fitting, { ...context, call });
+  const validParams = checked<(typeof CALLS)[N]['params']>(CALLS[call].params, params, call);
+  return handlerOf(call)(validParams, { ...context, call });
 }
 
 /** The context of a call that an agent makes to its own handlers, at `from`; `deadline` in monotonic ms. */

@@ -16,7 +16,7 @@ export interface HandshakeOptions {
 }
 
 /** Resolves when the handshake completes. Rejects with `unreachable`, or with `interrupted` if `signal` aborts. */
-export function handshaken(
+export function awaitHandshake(
   socket: TLSSocket,
   { machine, address, timeoutMs, handshakeMs, signal }: HandshakeOptions,
 ): Promise<void> {

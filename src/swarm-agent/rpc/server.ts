@@ -145,7 +145,7 @@ class Connection implements Served {
     });
     socket.on('error', () => socket.destroy());
     socket.on('close', () => {
-      this.#memory.answers.release(socket);
+      this.#memory.responses.release(socket);
       for (const handler of this.#onClose.splice(0)) handler();
     });
   }
@@ -201,7 +201,7 @@ class Connection implements Served {
     this.#underWayBytes += bytes;
     let held = 0;
     try {
-      this.#memory.requests.take(bytes);
+      this.#memory.requests.reserve(bytes);
       held = bytes;
       const result = await this.#handle(request);
       this.#write(encodeResult(request.id, result));
@@ -209,7 +209,7 @@ class Connection implements Served {
       if (!(error instanceof BeltError)) this.#options.onBug(request.call, error);
       this.#write(encodeFailure(request.id, asBeltError(error)));
     } finally {
-      this.#memory.requests.give(held);
+      this.#memory.requests.release(held);
       this.#underWayBytes -= bytes;
       this.#underWay -= 1;
       if (this.#ending !== null && this.#underWay === 0 && !this.#socket.destroyed)
@@ -254,7 +254,7 @@ class Connection implements Served {
       this.#socket.destroy();
       return false;
     }
-    this.#memory.answers.write(this.#socket, bytes);
+    this.#memory.responses.write(this.#socket, bytes);
     return true;
   }
 }

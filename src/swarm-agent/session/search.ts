@@ -62,13 +62,13 @@ export class LeaderSearch {
   }
 
   /** The session is established. */
-  found(): void {
+  onConnected(): void {
     this.#rounds = 0;
     this.#toTry = [];
   }
 
   /** The session broke. */
-  broke(manager: ManagerAddress): void {
+  onSessionLost(manager: ManagerAddress): void {
     this.#lost = manager.id;
   }
 
@@ -78,7 +78,7 @@ export class LeaderSearch {
   }
 
   /** Restarts with the currently known managers, without waiting for the previous ones to fail. */
-  beginAnew(): void {
+  restart(): void {
     this.#toTry = [];
   }
 

@@ -138,7 +138,7 @@ export class WorkerSession {
   /** Looks for a manager at once, by what is known now. */
   reconnect(): void {
     this.#reopen = true;
-    this.#search.beginAnew();
+    this.#search.restart();
     this.#dialing.abort();
     this.#client?.close();
   }
@@ -226,7 +226,7 @@ export class WorkerSession {
         isFollower = true;
         return;
       }
-      this.#search.found();
+      this.#search.onConnected();
       this.#current = { manager, since: clock.monotonic() };
       this.#waiting.wake();
       this.#standby.maintain();
@@ -234,7 +234,7 @@ export class WorkerSession {
       const stopBeating = this.#beat(client, id);
       const why = await new Promise<BeltError>((resolve) => client.onClose(resolve));
       stopBeating();
-      this.#search.broke(manager);
+      this.#search.onSessionLost(manager);
       this.#lastError = why.message;
     } catch (error) {
       isFollower = isBeltError(error, 'no_quorum');
@@ -257,9 +257,9 @@ export class WorkerSession {
     return startHeartbeats({
       clock,
       beatMs: () => this.#beatMs,
-      heardAt: () => this.#heard,
-      beat: () => client.note(id, { version: this.#options.membership()?.version ?? 0 }),
-      leave: () => client.close(),
+      lastMessageAt: () => this.#heard,
+      sendHeartbeat: () => client.note(id, { version: this.#options.membership()?.version ?? 0 }),
+      onTimeout: () => client.close(),
     });
   }
 

@@ -10,7 +10,7 @@ import type { Tables } from './tables.ts';
 
 /** The purpose label for encrypting the object store's access key. */
 export const STORE_KEY = 'backup/store';
-const SETTING = { schedule: 'backup.schedule', made: 'backup.made' } as const;
+const SETTING = { schedule: 'backup.schedule', history: 'backup.made' } as const;
 
 export interface StoredSchedule extends BackupSchedule {
   /** The object store's access key as encrypted JSON. */
@@ -55,17 +55,24 @@ export const storeSchedule = (schedule: StoredSchedule | null): Change => ({
 });
 
 export function backupHistory({ settings }: Settings): BackupHistory {
-  const text = settings.get(SETTING.made)?.value ?? '';
+  const text = settings.get(SETTING.history)?.value ?? '';
   if (text === '') return { good: [], problem: null };
-  const { older = [], ...made } = JSON.parse(text) as BackupHistory & { readonly older?: [string, string][] };
-  if (made.good.length === 0) return made;
-  return { ...made, good: [...(made.good as [CompletedBackup]), ...older.map(([name, after]) => ({ name, after }))] };
+  const { older = [], ...history } = JSON.parse(text) as BackupHistory & { readonly older?: [string, string][] };
+  if (history.good.length === 0) return history;
+  return {
+    ...history,
+    good: [...(history.good as [CompletedBackup]), ...older.map(([name, after]) => ({ name, after }))],
+  };
 }
 
 /** Stores all backups but the newest as pairs, because a setting holds 64 KB and a schedule may retain a thousand. */
-export function storeBackupHistory({ good, ...made }: BackupHistory): Change {
+export function storeBackupHistory({ good, ...history }: BackupHistory): Change {
   const older = good.slice(1).map(({ name, after }) => [name, after]);
-  return { type: 'setting.set', key: SETTING.made, value: JSON.stringify({ ...made, good: good.slice(0, 1), older }) };
+  return {
+    type: 'setting.set',
+    key: SETTING.history,
+    value: JSON.stringify({ ...history, good: good.slice(0, 1), older }),
+  };
 }
 
 /** Fingerprints what an older backup would wrongly bring back: the CA, join tokens, unlock key and set of managers. */

@@ -2,8 +2,8 @@
 import { type Change, type NewNode, COMMAND_LIMITS } from './commands.ts';
 import type { CertificateRecord, NodeCertificate, NodeRecord, OperationRecord } from './records.ts';
 import { forgetMachine } from './machine-keys.ts';
-import { beginMesh, isMoved, keepMeshAddress, setMeshKey, markMeshChange, vacateMeshAddress } from './mesh.ts';
-import { type Moment, Refusal } from './refusal.ts';
+import { beginMesh, isMoved, reserveMeshAddress, setMeshKey, markMeshChange, vacateMeshAddress } from './mesh.ts';
+import { type ApplyContext, Refusal } from './refusal.ts';
 import { revokeNode, revokeUntil } from './revocations.ts';
 import type { Tables } from './tables.ts';
 
@@ -11,12 +11,12 @@ import type { Tables } from './tables.ts';
 const ENDED_OPERATIONS_KEPT = 1_000;
 
 type Handlers = {
-  readonly [T in Change['type']]: (tables: Tables, moment: Moment, change: Extract<Change, { type: T }>) => void;
+  readonly [T in Change['type']]: (tables: Tables, moment: ApplyContext, change: Extract<Change, { type: T }>) => void;
 };
 
 /** Carries out `change`, or throws {@link Refusal}; the caller undoes what was begun. */
-export function applyChange(tables: Tables, moment: Moment, change: Change): void {
-  const handler = HANDLERS[change.type] as ((tables: Tables, moment: Moment, change: Change) => void) | undefined;
+export function applyChange(tables: Tables, moment: ApplyContext, change: Change): void {
+  const handler = HANDLERS[change.type] as ((tables: Tables, moment: ApplyContext, change: Change) => void) | undefined;
   if (handler === undefined) throw new Refusal('bad_request', `Unknown change type ${String(change.type)}`);
   handler(tables, moment, change);
 }
@@ -99,7 +99,7 @@ const HANDLERS: Handlers = {
   },
   'mesh.begin': beginMesh,
   'mesh.key': setMeshKey,
-  'mesh.keep': keepMeshAddress,
+  'mesh.keep': reserveMeshAddress,
   all: (tables, moment, { changes }) => {
     if (changes.length > COMMAND_LIMITS.changes)
       throw new Refusal(
@@ -113,7 +113,7 @@ const HANDLERS: Handlers = {
   },
 };
 
-function addNode(tables: Tables, { index, at }: Moment, { node }: { node: NewNode }): void {
+function addNode(tables: Tables, { index, at }: ApplyContext, { node }: { node: NewNode }): void {
   const namesake = tables.nodeIds.get(node.name);
   if (namesake !== undefined && namesake !== node.id)
     throw new Refusal('refused', `The name ${node.name} is already used by node ${namesake}`);
@@ -134,7 +134,7 @@ function addNode(tables: Tables, { index, at }: Moment, { node }: { node: NewNod
   if (node.certificate !== null) recordCertificate(tables, at, node, node.certificate);
 }
 
-function labelNode(tables: Tables, { index }: Moment, change: Extract<Change, { type: 'node.label' }>): void {
+function labelNode(tables: Tables, { index }: ApplyContext, change: Extract<Change, { type: 'node.label' }>): void {
   const before = nodeOf(tables, change.node);
   expectRevision(`node ${change.node}`, before.revision, change.ifRevision);
   for (const [key, value] of Object.entries(change.set))
@@ -156,7 +156,7 @@ function labelNode(tables: Tables, { index }: Moment, change: Extract<Change, { 
   putNode(tables, { ...before, labels: isOrdered ? labels : sorted(labels), revision: index });
 }
 
-function removeNode(tables: Tables, moment: Moment, { node }: { node: string }): void {
+function removeNode(tables: Tables, moment: ApplyContext, { node }: { node: string }): void {
   const before = nodeOf(tables, node);
   vacateMeshAddress(tables, moment.index, before.id);
   tables.drop(tables.nodes, before.id);
@@ -167,20 +167,20 @@ function removeNode(tables: Tables, moment: Moment, { node }: { node: string }):
 }
 
 /** The node and, in the list that operators see, its certificates. */
-function revokeAllOf(tables: Tables, moment: Moment, node: string): void {
+function revokeAllOf(tables: Tables, moment: ApplyContext, node: string): void {
   for (const { serial, notAfter } of tables.certificatesOf(node))
     if (notAfter > moment.at) markRevoked(tables, moment.at, serial, notAfter);
   revokeNode(tables, moment, node);
 }
 
-function revoke(tables: Tables, { index, at }: Moment, serial: string, notAfter: number): void {
+function revoke(tables: Tables, { index, at }: ApplyContext, serial: string, notAfter: number): void {
   markRevoked(tables, at, serial, notAfter);
   revokeUntil(tables, index, serial, notAfter);
 }
 
 function intendOperation(
   tables: Tables,
-  { index, at }: Moment,
+  { index, at }: ApplyContext,
   change: Extract<Change, { type: 'operation.intend' }>,
 ): void {
   const { operation: id, kind, subject, detail } = change;
@@ -199,7 +199,7 @@ function intendOperation(
 
 function endOperation(
   tables: Tables,
-  { index, at }: Moment,
+  { index, at }: ApplyContext,
   { operation, state, detail }: Extract<Change, { type: 'operation.end' }>,
 ): void {
   const before = tables.operations.get(operation);

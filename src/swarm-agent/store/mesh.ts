@@ -3,7 +3,7 @@ import { meshAddressAt, meshNumberOf } from '../../net/mesh-subnet.ts';
 import { MESH_PHASES, type MeshPhase } from '../protocol/mesh-phase.ts';
 import type { Change, NodeFacts } from './commands.ts';
 import type { MeshAddressRecord } from './records.ts';
-import { type Moment, Refusal } from './refusal.ts';
+import { type ApplyContext, Refusal } from './refusal.ts';
 import type { Tables } from './tables.ts';
 
 const PHASE = 'mesh.phase';
@@ -30,30 +30,34 @@ export function subnetInUse(tables: Pick<Tables, 'mesh' | 'settings'>): string |
 }
 
 /** Sets the phase. The setting is never removed, because nodes detect a change by its revision. */
-export const inPhase = (phase: MeshPhase): Change => ({ type: 'setting.set', key: PHASE, value: phase });
+export const phaseChange = (phase: MeshPhase): Change => ({ type: 'setting.set', key: PHASE, value: phase });
 
 type ChangeOf<T extends Change['type']> = Extract<Change, { type: T }>;
 
-export function beginMesh(tables: Tables, moment: Moment, { subnet, kept = [] }: ChangeOf<'mesh.begin'>): void {
+export function beginMesh(tables: Tables, moment: ApplyContext, { subnet, kept = [] }: ChangeOf<'mesh.begin'>): void {
   if (meshAddressAt(subnet, 1) === null) throw new Refusal('bad_request', `Invalid mesh subnet ${subnet.slice(0, 40)}`);
   if (tables.mesh !== null && tables.mesh.subnet !== subnet)
     throw new Refusal('refused', `The cluster already has a mesh with subnet ${tables.mesh.subnet}`);
   if (tables.mesh !== null) return;
   tables.set('mesh', { subnet, last: 0, revision: moment.index });
-  for (const [address, name] of kept) keepMeshAddress(tables, moment, { type: 'mesh.keep', name, address });
+  for (const [address, name] of kept) reserveMeshAddress(tables, moment, { type: 'mesh.keep', name, address });
 }
 
-export function setMeshKey(tables: Tables, { index }: Moment, { node, key }: ChangeOf<'mesh.key'>): void {
+export function setMeshKey(tables: Tables, { index }: ApplyContext, { node, key }: ChangeOf<'mesh.key'>): void {
   const name = tables.nodes.get(node)?.name;
   if (name === undefined) throw new Refusal('unknown_machine', `No such node: ${node}`);
   const holder = tables.meshAddresses.get(tables.meshAddressWith.get(key) ?? '');
   if (holder !== undefined && holder.node !== node)
     throw new Refusal('refused', `The mesh key is already used by ${holder.name}`);
-  const address = tables.meshAddressOf.get(node) ?? keptFor(tables, name) ?? nextAddress(tables);
+  const address = tables.meshAddressOf.get(node) ?? reservedAddress(tables, name) ?? nextAddress(tables);
   putAddress(tables, { address, name, node, key, revision: index });
 }
 
-export function keepMeshAddress(tables: Tables, { index }: Moment, { name, address }: ChangeOf<'mesh.keep'>): void {
+export function reserveMeshAddress(
+  tables: Tables,
+  { index }: ApplyContext,
+  { name, address }: ChangeOf<'mesh.keep'>,
+): void {
   if (tables.mesh === null || meshNumberOf(tables.mesh.subnet, address) === null)
     throw new Refusal('bad_request', `${address.slice(0, 40)} is not in the mesh subnet`);
   const holder = tables.meshAddresses.get(address);
@@ -81,7 +85,7 @@ export function markMeshChange(tables: Tables, index: number, node: string): voi
 }
 
 /** Returns the address last reserved for a name. The result is the same on every manager, regardless of table order. */
-function keptFor(tables: Tables, name: string): string | undefined {
+function reservedAddress(tables: Tables, name: string): string | undefined {
   let found: MeshAddressRecord | undefined;
   for (const one of tables.meshAddressesKept.values())
     if (one.name === name && (found === undefined || isNewer(one, found))) found = one;

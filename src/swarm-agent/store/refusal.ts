@@ -12,7 +12,7 @@ export class Refusal extends Error {
 }
 
 /** The log index and time of a change. */
-export interface Moment {
+export interface ApplyContext {
   readonly index: number;
   readonly at: number;
 }

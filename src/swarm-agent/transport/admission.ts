@@ -15,7 +15,7 @@ export interface AdmissionLimits {
   /** The timeout for the ClientHello, and again for the handshake, in ms. Trickling bytes does not extend it. */
   readonly handshakeMs: number;
   /** The maximum time in the queue between those two stages, in ms. The client is not to blame for that wait. */
-  readonly turnMs: number;
+  readonly queueMs: number;
   /** Concurrent handshakes; the oldest is dropped. One address gets half, so that a burst behind NAT can finish. */
   readonly handshakes: number;
   readonly handshakesPerAddress: number;
@@ -26,7 +26,7 @@ export interface AdmissionLimits {
   /** How many of those are reserved for managers and operators. */
   readonly reserved: number;
   /** The limit on connections without a cluster certificate. Above it, the busiest address loses its oldest. */
-  readonly strangers: number;
+  readonly unauthenticated: number;
   /** The connection limit per certificate holder, by role. Above it, the holder's oldest connection is closed. */
   readonly perCaller: Readonly<Record<PeerRole, number>>;
 }
@@ -34,17 +34,17 @@ export interface AdmissionLimits {
 /** Sized for a cluster of 10,000 nodes and its operators. */
 export const ADMISSION: AdmissionLimits = {
   handshakeMs: 10_000,
-  turnMs: 60_000,
+  queueMs: 60_000,
   handshakes: 8_192,
   handshakesPerAddress: 4_096,
   answered: 512,
   connections: 16_384,
   reserved: 1_024,
-  strangers: 512,
+  unauthenticated: 512,
   perCaller: { operator: 512, reader: 64, deployer: 64, manager: 64, worker: 16, machine: 4 },
 };
 
-const SLOW = 'The TLS handshake timed out';
+const HANDSHAKE_TIMEOUT = 'The TLS handshake timed out';
 
 /** Sockets in arrival order, counted by key. */
 class Group {
@@ -96,7 +96,7 @@ class Group {
 export class Admission {
   readonly #limits: AdmissionLimits;
   /** Logs a connection that is closed without a response. */
-  readonly #onCut: (address: string, error: BeltError) => void;
+  readonly #onDrop: (address: string, error: BeltError) => void;
   readonly #handshakes = new Group();
   /** The handshakes that have left the queue. */
   readonly #answered = new Group();
@@ -106,9 +106,9 @@ export class Admission {
   readonly #callers = new Group();
   #untrusted = 0;
 
-  constructor(limits: AdmissionLimits, onCut: (address: string, error: BeltError) => void) {
+  constructor(limits: AdmissionLimits, onDrop: (address: string, error: BeltError) => void) {
     this.#limits = limits;
-    this.#onCut = onCut;
+    this.#onDrop = onDrop;
   }
 
   /** The server's socket limit: established connections plus pending handshakes. */
@@ -117,10 +117,10 @@ export class Admission {
   }
 
   /** A connection was accepted; its handshake begins. */
-  arrive(socket: Socket): void {
+  onConnection(socket: Socket): void {
     const address = blockOf(socket.remoteAddress ?? '?');
     this.#handshakes.add(socket, address);
-    this.#pending.set(socket, this.#cutAfter(socket, this.#limits.handshakeMs, SLOW));
+    this.#pending.set(socket, this.#dropAfter(socket, this.#limits.handshakeMs, HANDSHAKE_TIMEOUT));
     socket.once('close', () => this.#leaveHandshake(socket));
     const { handshakes, handshakesPerAddress } = this.#limits;
     const surplus =
@@ -129,53 +129,53 @@ export class Admission {
         : this.#handshakes.size > handshakes
           ? this.#handshakes.oldestOfLargest()
           : undefined;
-    this.#cutSurplus(surplus);
+    this.#dropSurplus(surplus);
   }
 
   /** Marks a connection as queued once its ClientHello is complete. */
   queue(socket: Socket): void {
-    this.#prolong(socket, this.#limits.turnMs, 'Timed out in the TLS handshake queue');
+    this.#resetTimeout(socket, this.#limits.queueMs, 'Timed out in the TLS handshake queue');
   }
 
   /** Starts the handshake of a queued connection. */
   begin(socket: Socket): void {
-    this.#prolong(socket, this.#limits.handshakeMs, SLOW);
+    this.#resetTimeout(socket, this.#limits.handshakeMs, HANDSHAKE_TIMEOUT);
     this.#answered.add(socket, blockOf(socket.remoteAddress ?? '?'));
-    if (this.#answered.size > this.#limits.answered) this.#cutSurplus(this.#answered.oldestOfLargest());
+    if (this.#answered.size > this.#limits.answered) this.#dropSurplus(this.#answered.oldestOfLargest());
   }
 
-  #cutSurplus(socket: Socket | undefined): void {
+  #dropSurplus(socket: Socket | undefined): void {
     const why = new BeltError('refused', 'Too many concurrent TLS handshakes');
-    if (socket !== undefined) this.cut(socket, why);
+    if (socket !== undefined) this.drop(socket, why);
   }
 
-  #prolong(socket: Socket, ms: number, why: string): void {
+  #resetTimeout(socket: Socket, ms: number, why: string): void {
     if (!this.isPending(socket)) return;
     clearTimeout(this.#pending.get(socket));
-    this.#pending.set(socket, this.#cutAfter(socket, ms, why));
+    this.#pending.set(socket, this.#dropAfter(socket, ms, why));
   }
 
-  #cutAfter(socket: Socket, ms: number, why: string): NodeJS.Timeout {
-    const cut = (): void => this.cut(socket, new BeltError('timeout', why));
-    return setTimeout(cut, ms).unref();
+  #dropAfter(socket: Socket, ms: number, why: string): NodeJS.Timeout {
+    const drop = (): void => this.drop(socket, new BeltError('timeout', why));
+    return setTimeout(drop, ms).unref();
   }
 
   /** Handles a handshake error from the TLS layer. A connection that this table closed has already been logged. */
   failed(socket: Socket, error: BeltError): void {
-    if (this.isPending(socket)) this.#onCut(socket.remoteAddress ?? '?', error);
+    if (this.isPending(socket)) this.#onDrop(socket.remoteAddress ?? '?', error);
     // The TLS layer reports a failed handshake but leaves the socket open.
     socket.destroy();
   }
 
   /** Closes a connection without a response, and logs the reason. */
-  cut(socket: Socket, why: BeltError, address = socket.remoteAddress): void {
-    this.#onCut(blockOf(address ?? '?'), why);
+  drop(socket: Socket, why: BeltError, address = socket.remoteAddress): void {
+    this.#onDrop(blockOf(address ?? '?'), why);
     this.#leaveHandshake(socket);
     socket.destroy();
   }
 
   /** Marks the socket's handshake as complete. */
-  greeted(socket: Socket): void {
+  handshakeDone(socket: Socket): void {
     this.#leaveHandshake(socket);
   }
 
@@ -207,27 +207,27 @@ export class Admission {
       // A socket no longer has an address once the peer has closed it.
       const { remoteAddress } = socket;
       watchRecords(socket, () =>
-        this.cut(socket, new BeltError('refused', `${key} sent too many TLS records`), remoteAddress),
+        this.drop(socket, new BeltError('refused', `${key} sent too many TLS records`), remoteAddress),
       );
     }
     socket.once('close', () => {
       if (this.#callers.delete(socket) && !trusted) this.#untrusted -= 1;
     });
     if (oldest === undefined) return;
-    this.#onCut(oldest.remoteAddress ?? '?', new BeltError('refused', `${key} has too many open connections`));
+    this.#onDrop(oldest.remoteAddress ?? '?', new BeltError('refused', `${key} has too many open connections`));
     oldest.destroy();
     if (this.#callers.delete(oldest) && !trusted) this.#untrusted -= 1;
   }
 
   /** Counts a connection without a cluster certificate: a joining machine, or a caller that is sent a rejection. */
-  admitStranger(socket: Socket): void {
+  admitUnauthenticated(socket: Socket): void {
     const address = blockOf(socket.remoteAddress ?? '?');
     this.#unauthenticated.add(socket, address);
     socket.once('close', () => this.#unauthenticated.delete(socket));
-    if (this.#unauthenticated.size <= this.#limits.strangers) return;
+    if (this.#unauthenticated.size <= this.#limits.unauthenticated) return;
     const oldest = this.#unauthenticated.oldestOfLargest();
     if (oldest === undefined) return;
-    this.#onCut(oldest.remoteAddress ?? '?', new BeltError('refused', 'Too many callers without a certificate'));
+    this.#onDrop(oldest.remoteAddress ?? '?', new BeltError('refused', 'Too many callers without a certificate'));
     this.#unauthenticated.delete(oldest);
     oldest.destroy();
   }

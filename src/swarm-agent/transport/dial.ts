@@ -7,7 +7,7 @@ import { requireHostPort } from '../../net/addresses.ts';
 import { BeltError } from '../../errors.ts';
 import { peerOf, type Credentials, type Identify, type PeerIdentity } from './tls-identity.ts';
 import { ALPN } from './listener.ts';
-import { tlsTerms } from '../../certs/tls-terms.ts';
+import { tlsSettings } from '../../certs/tls-settings.ts';
 
 export interface DialOptions {
   /** `host:port`; an IPv6 host in brackets. */
@@ -33,7 +33,7 @@ export function dialPeer(options: DialOptions): Promise<{ socket: TLSSocket; pee
       key: credentials.key,
       cert: credentials.cert,
       ca: [...credentials.ca],
-      ...tlsTerms(),
+      ...tlsSettings(),
       ALPNProtocols: [ALPN[protocol]],
       // Who answers is read from the certificate's URI by `identify`; its addresses say nothing about its role.
       checkServerIdentity: () => undefined,

@@ -4,7 +4,7 @@ import { BeltError } from '../../errors.ts';
 import { FrameDecoder, type Frame } from '../protocol/frames.ts';
 
 /** A frame's timeout from its first byte: a base in ms, plus the transfer time at the slowest accepted rate. */
-const FRAME_PACE = { ms: 10_000, bytesPerMs: 64 } as const;
+const FRAME_TIMEOUT = { ms: 10_000, bytesPerMs: 64 } as const;
 
 /** A memory budget for partial frames, shared by many connections. */
 export class FrameMemory {
@@ -21,13 +21,13 @@ export class FrameMemory {
   }
 
   /** Reserves bytes. Throws a retryable `BeltError('refused')` if they exceed the remaining budget. */
-  take(bytes: number): void {
+  reserve(bytes: number): void {
     if (this.#taken + bytes > this.#max)
       throw new BeltError('refused', 'Too many large messages at once', { retryable: true, retryAfterMs: 1_000 });
     this.#taken += bytes;
   }
 
-  give(bytes: number): void {
+  release(bytes: number): void {
     this.#taken -= bytes;
   }
 }
@@ -50,27 +50,27 @@ export interface FrameReaderOptions {
 export function readFrames(socket: Duplex, options: FrameReaderOptions): void {
   const { limit, memory, onFrame, onPause, onFailure, after = systemTimer } = options;
   let held = 0;
-  let whole = 0;
-  let late: { readonly frame: number; readonly cancel: () => void } | null = null;
+  let completedFrames = 0;
+  let timeout: { readonly frame: number; readonly cancel: () => void } | null = null;
   const release = (): void => {
-    memory.give(held);
+    memory.release(held);
     held = 0;
   };
   const decoder = new FrameDecoder(
     limit,
     (frame) => {
-      whole += 1;
+      completedFrames += 1;
       release();
       onFrame(frame);
     },
     (bytes) => {
-      memory.take(bytes);
+      memory.reserve(bytes);
       held = bytes;
     },
   );
   const end = (): void => {
-    late?.cancel();
-    late = null;
+    timeout?.cancel();
+    timeout = null;
     release();
   };
   const fail = (error: unknown): void => {
@@ -83,13 +83,16 @@ export function readFrames(socket: Duplex, options: FrameReaderOptions): void {
   /** Times each frame from its first byte. Trickling bytes does not extend the timeout. */
   const watch = (): void => {
     const isMiddle = decoder.isMiddle;
-    if (late !== null && (!isMiddle || late.frame !== whole)) {
-      late.cancel();
-      late = null;
+    if (timeout !== null && (!isMiddle || timeout.frame !== completedFrames)) {
+      timeout.cancel();
+      timeout = null;
     }
-    if (!isMiddle || late !== null) return;
-    const ms = FRAME_PACE.ms + limit / FRAME_PACE.bytesPerMs;
-    late = { frame: whole, cancel: after(ms, () => fail(new BeltError('timeout', 'Timed out receiving a message'))) };
+    if (!isMiddle || timeout !== null) return;
+    const ms = FRAME_TIMEOUT.ms + limit / FRAME_TIMEOUT.bytesPerMs;
+    timeout = {
+      frame: completedFrames,
+      cancel: after(ms, () => fail(new BeltError('timeout', 'Timed out receiving a message'))),
+    };
   };
   const read = (chunk: Buffer): void => {
     try {

@@ -59,8 +59,8 @@ export async function listen(options: ListenerOptions): Promise<AgentListener> {
       credentials,
       limits: { ...ADMISSION, ...options.limits },
       protocols: Object.values(ALPN),
-      first: ALPN.raft,
-      last: PATIENT,
+      priorityProtocol: ALPN.raft,
+      bulkProtocol: PATIENT,
       accept: (socket, admission) => accept(socket, options, admission),
       refused: (address, error) => options.handlers.refused?.(address, error),
     });
@@ -73,7 +73,7 @@ export async function listen(options: ListenerOptions): Promise<AgentListener> {
 function accept(socket: TLSSocket, { identify, handlers }: ListenerOptions, admission: Admission): void {
   try {
     if (socket.alpnProtocol === ALPN.join) {
-      admission.admitStranger(socket);
+      admission.admitUnauthenticated(socket);
       return handlers.join(socket);
     }
     const peer = peerOf(socket, identify);
@@ -92,7 +92,7 @@ function accept(socket: TLSSocket, { identify, handlers }: ListenerOptions, admi
     const refusal = asBeltError(error, 'certificate');
     handlers.refused?.(socket.remoteAddress ?? '?', refusal);
     socket.on('error', () => undefined);
-    admission.admitStranger(socket);
+    admission.admitUnauthenticated(socket);
     if (handlers.explain !== undefined && socket.alpnProtocol === ALPN.call) handlers.explain(socket, refusal);
     else if (handlers.turnAway !== undefined && socket.alpnProtocol === ALPN.raft) handlers.turnAway(socket, refusal);
     else socket.destroy();

@@ -34,7 +34,7 @@ export interface MeteredTlsOptions {
 }
 
 /** The shared read buffer, which TLS copies. It is small, since data after a handshake must not count as part of it. */
-const piece = Buffer.allocUnsafeSlow(1024);
+const readBuffer = Buffer.allocUnsafeSlow(1024);
 
 /** The limit on key updates (RFC 8446, 4.6.3) per connection. Real clients only send one after gigabytes, if ever. */
 const KEY_UPDATES_MAX = 16;
@@ -64,7 +64,7 @@ export class MeteredTls {
       .once('end', () => fail(new Error('the peer closed the connection during the TLS handshake')));
     secured.once('secure', () => {
       isSecure = true;
-      this.#checkLimits();
+      this.#verifyClientCertificate();
       // A key update costs 25 µs for 27 bytes and yields no data. Only the `keylog` event reveals it.
       let updates = 0;
       secured.on('keylog', () => void (updates++ === KEY_UPDATES_MAX && onKeyFlood()));
@@ -85,14 +85,14 @@ export class MeteredTls {
     if (handle === null || !this.isMetered) return 0;
     let length = 0;
     try {
-      length = readSync(handle.fd, piece);
+      length = readSync(handle.fd, readBuffer);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'EAGAIN') this.#secured.destroy(error as Error);
       return 0;
     }
     // End of stream. Let Node.js report it as usual.
     if (length === 0) this.open();
-    else handle.receive(piece.subarray(0, length));
+    else handle.receive(readBuffer.subarray(0, length));
     return length;
   }
 
@@ -102,7 +102,7 @@ export class MeteredTls {
     this.#secured._handle?.readStart();
   }
 
-  #checkLimits(): void {
+  #verifyClientCertificate(): void {
     const secured = this.#secured;
     const fault = secured._handle?.verifyError();
     secured.authorized = fault === null && secured.getPeerX509Certificate() !== undefined;

@@ -25,12 +25,12 @@ export function mtuFrom(address: string): number | null {
 const IP = { timeoutMs: 5_000, maxBytes: 4 * 1024 * 1024, env: { PATH: '/usr/sbin:/sbin:/usr/bin:/bin', LC_ALL: 'C' } };
 
 /** The kernel's cached path MTUs by destination. Empty if `ip` is missing or the kernel is older than 5.3. */
-export async function learnedSizes(): Promise<Map<string, number>> {
-  return readLearned((await tryProgram('ip', ['-4', 'route', 'show', 'cache'], IP)).stdout);
+export async function cachedPathMtus(): Promise<Map<string, number>> {
+  return parseRouteCache((await tryProgram('ip', ['-4', 'route', 'show', 'cache'], IP)).stdout);
 }
 
 /** Parses `ip route show cache`, which prints a line with the destination and then a line with the cached MTU. */
-export function readLearned(text: string): Map<string, number> {
+export function parseRouteCache(text: string): Map<string, number> {
   const found = text.matchAll(/^([\d.]+)\s[^\n]*\n\s+cache [^\n]*\bmtu (?:lock )?(\d+)/gm);
   return new Map([...found].map(([, to = '', mtu]) => [to, Number(mtu)]));
 }

@@ -21,7 +21,7 @@ export interface Peer {
 }
 
 /** A manager's report about its own log. */
-export interface Holding {
+export interface LogPosition {
   /** The log's ID. A recreated log has a new ID. */
   readonly log: string;
   readonly last: LogIndex;
@@ -31,11 +31,11 @@ export interface Holding {
 
 /** The log positions that managers exchange and remember. */
 export interface LogPositions {
-  own(): Holding;
+  own(): LogPosition;
   /** Records a manager's log position. If its log was rolled back, returns the last entry it had, else null. */
-  hear(from: MemberId, holding: Holding): LogIndex | null;
+  observe(from: MemberId, holding: LogPosition): LogIndex | null;
   /** Called when another manager remembers that our log reached entry `once`. */
-  forgotten(once: LogIndex): void;
+  onRollbackDetected(acknowledged: LogIndex): void;
 }
 
 export interface PeerLinksOptions {
@@ -51,8 +51,8 @@ export interface PeerLinksOptions {
   /** Called with a peer's group if it differs from ours, on an inbound or outbound connection. */
   readonly onOtherGroup?: (group: string) => void;
   /** Locates a manager that is not a peer. A member with an old log must be able to answer a leader it lacks. */
-  readonly managerCalled?: (id: MemberId) => Peer | undefined;
-  readonly holdings?: LogPositions;
+  readonly findManager?: (id: MemberId) => Peer | undefined;
+  readonly logPositions?: LogPositions;
   /** Uniform in [0, 1): spreads the reconnects. */
   readonly random: () => number;
   /** The byte limit on entries and snapshots queued per manager. The oldest are dropped. Default: 16 MiB. */
@@ -72,7 +72,7 @@ export interface Hello {
   readonly from: MemberId;
   readonly to: MemberId;
   /** Left out by releases up to 0.2. */
-  readonly holding?: Holding | undefined;
+  readonly holding?: LogPosition | undefined;
 }
 
 export class PeerLink {
@@ -149,7 +149,7 @@ export class PeerLink {
   }
 
   #opened(socket: Duplex): void {
-    const { self, group, onLink, onOtherGroup, holdings } = this.#options;
+    const { self, group, onLink, onOtherGroup, logPositions } = this.#options;
     let why = new BeltError('unreachable', `Lost the connection to ${this.peer.id} (${this.peer.address})`, {
       machine: this.peer.id,
     });
@@ -157,7 +157,7 @@ export class PeerLink {
     const decoder = new FrameDecoder(FRAME_LIMITS.small, ({ type, payload }) => {
       if (type === PONG_FRAME) unanswered = 0;
       if (type === GROUP_FRAME && payload.toString() !== group) onOtherGroup?.(payload.toString());
-      if (type === FORGOTTEN_FRAME) holdings?.forgotten(Number(payload.toString()));
+      if (type === FORGOTTEN_FRAME) logPositions?.onRollbackDetected(Number(payload.toString()));
       if (type === REFUSED_FRAME)
         why = new BeltError(
           'unreachable',
@@ -177,7 +177,7 @@ export class PeerLink {
     socket.once('end', () => socket.destroy());
     const pings = setInterval(() => {
       if (unanswered++ < UNANSWERED_MAX)
-        return void socket.write(encodeFrame(PING_FRAME, JSON.stringify(holdings?.own() ?? null)));
+        return void socket.write(encodeFrame(PING_FRAME, JSON.stringify(logPositions?.own() ?? null)));
       why = new BeltError('unreachable', `${this.peer.id} (${this.peer.address}) is not responding`, {
         machine: this.peer.id,
       });
@@ -191,7 +191,7 @@ export class PeerLink {
       if (performance.now() - this.#openedAt > BACKOFF.last) this.#failures = 0;
       this.#lost(why);
     });
-    const hello: Hello = { group, from: self, to: this.peer.id, holding: holdings?.own() };
+    const hello: Hello = { group, from: self, to: this.peer.id, holding: logPositions?.own() };
     socket.write(encodeFrame(HELLO_FRAME, JSON.stringify(hello)));
     this.#socket = socket;
     this.#openedAt = performance.now();

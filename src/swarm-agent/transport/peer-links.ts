@@ -15,7 +15,7 @@ import {
   SOCKET_BYTES_MAX,
   UNANSWERED_MAX,
   type Hello,
-  type Holding,
+  type LogPosition,
   type Peer,
   type PeerLinksOptions,
 } from './peer-link.ts';
@@ -102,7 +102,7 @@ export class PeerLinks {
 
   /** One that is no peer is connected to until the peers are set anew. */
   #linkTo(id: MemberId): PeerLink | undefined {
-    const { managerCalled } = this.#options;
+    const { findManager: managerCalled } = this.#options;
     const peer = this.#links.has(id) || this.#over !== null ? undefined : managerCalled?.(id);
     if (peer !== undefined) this.#links.set(id, new PeerLink(peer, this.#options));
     return this.#links.get(id);
@@ -181,7 +181,7 @@ export class PeerLinks {
   }
 
   #pinged(socket: Duplex, from: MemberId, says: string): void {
-    if (says !== '') this.#hear(socket, from, JSON.parse(says) as Holding | null);
+    if (says !== '') this.#hear(socket, from, JSON.parse(says) as LogPosition | null);
     this.#pong(socket);
   }
 
@@ -192,8 +192,8 @@ export class PeerLinks {
   }
 
   /** Takes no word from a manager whose log has lost what it acknowledged, and tells it so. */
-  #hear(socket: Duplex, from: MemberId, holding: Holding | null | undefined): void {
-    const once = holding == null ? null : (this.#options.holdings?.hear(from, holding) ?? null);
+  #hear(socket: Duplex, from: MemberId, holding: LogPosition | null | undefined): void {
+    const once = holding == null ? null : (this.#options.logPositions?.observe(from, holding) ?? null);
     if (once === null) return;
     socket.write(encodeFrame(FORGOTTEN_FRAME, String(once)));
     throw new BeltError('forbidden', `The log of ${from} ends before entry ${once}, which it had acknowledged`);

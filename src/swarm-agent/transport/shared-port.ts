@@ -11,7 +11,7 @@ const BACKLOG = 4_096;
 /** Whether the system lets sockets share a port. */
 const IS_SHARED = process.platform === 'linux';
 
-interface PortPlace {
+interface ListenAddress {
   readonly host: string;
   /** 0 lets the system choose. */
   readonly port: number;
@@ -25,19 +25,19 @@ export class SharedPort {
   #isClosed = false;
   #many: Promise<void> | null = null;
 
-  private constructor(first: Server, host: string, make: () => Server) {
+  private constructor(first: Server, host: string, newServer: () => Server) {
     this.number = (first.address() as AddressInfo).port;
     this.#host = host;
-    this.#createServer = make;
+    this.#createServer = newServer;
     this.#servers = [first];
   }
 
   /** Listens with one socket. Rejects with the system's error if the port is in use. */
-  static async open({ host, port }: PortPlace, make: () => Server): Promise<SharedPort> {
+  static async open({ host, port }: ListenAddress, newServer: () => Server): Promise<SharedPort> {
     // Bind exclusively first to detect another agent. Drop callers meanwhile, or they would delay the close.
-    const alone = createServer((socket) => socket.destroy());
-    if (port !== 0 && IS_SHARED) await closed(await listening(alone, { host, port }));
-    return new SharedPort(await listening(make(), { host, port, reusePort: IS_SHARED }), host, make);
+    const exclusive = createServer((socket) => socket.destroy());
+    if (port !== 0 && IS_SHARED) await closed(await listening(exclusive, { host, port }));
+    return new SharedPort(await listening(newServer(), { host, port, reusePort: IS_SHARED }), host, newServer);
   }
 
   /** Adds listening sockets if Node.js supports that (23.1 and later). */

@@ -9,7 +9,7 @@ import { Admission, type AdmissionLimits, blockOf } from './admission.ts';
 import { SharedPort } from './shared-port.ts';
 import { UnauthenticatedReader } from './unauthenticated-reader.ts';
 import type { Credentials } from './tls-identity.ts';
-import { tlsTerms } from '../../certs/tls-terms.ts';
+import { tlsSettings } from '../../certs/tls-settings.ts';
 
 export interface TlsPortOptions {
   readonly host: string;
@@ -20,9 +20,9 @@ export interface TlsPortOptions {
   /** ALPN names. Omit if the protocol has no ALPN name. */
   readonly protocols?: readonly string[];
   /** The ALPN name that has a priority queue of its own. Unauthenticated callers can request it too. */
-  readonly first?: string;
+  readonly priorityProtocol?: string;
   /** An extra ALPN name that selects the low-priority queue, for callers that arrive in thousands and can wait. */
-  readonly last?: string;
+  readonly bulkProtocol?: string;
   /** Whether a caller that has sent its last byte is still answered. */
   readonly allowHalfOpen?: boolean;
   /** Receives a connection after its handshake. The connection has yet to be admitted. */
@@ -65,40 +65,40 @@ function queueSelector(first?: string, last?: string): (hello: Buffer) => Return
 
 /** Opens the port. Rejects with the system's error when it cannot be bound. */
 export async function openTlsPort(options: TlsPortOptions): Promise<TlsPort> {
-  const { limits, refused, allowHalfOpen = false, first, last, protocols, accept } = options;
-  const turnOf = queueSelector(first, last);
+  const { limits, refused, allowHalfOpen = false, priorityProtocol, bulkProtocol, protocols, accept } = options;
+  const queueOf = queueSelector(priorityProtocol, bulkProtocol);
   const open = new Set<Socket>();
   const admission = new Admission(limits, refused);
   const unauthenticated = new UnauthenticatedReader(admission);
   let context = secure(options.credentials);
   /** New credentials, applied at the next connection. A worker gets few, and a TLS context takes milliseconds. */
   let changed: Credentials | null = null;
-  const greet = (socket: Socket): void => {
+  const onConnection = (socket: Socket): void => {
     // Tracked before the handshake, or a socket that never completes one would block `close`.
     open.add(socket);
     if (open.size > MANY) void port.expectMany();
     socket.once('close', () => open.delete(socket));
     socket.on('error', () => socket.destroy());
-    admission.arrive(socket);
+    admission.onConnection(socket);
     awaitHello(
       socket,
       (hello, begin) => {
         admission.queue(socket);
         // A ClientHello is free to send, so queue by address block. A flood then only delays its own block.
-        turnOf(hello)(begin, blockOf(socket.remoteAddress ?? '?'));
+        queueOf(hello)(begin, blockOf(socket.remoteAddress ?? '?'));
       },
       (error) => {
         if (error !== null) return admission.failed(socket, error);
         if (changed !== null) context = secure(changed);
         changed = null;
-        unauthenticated.answer(socket, { context, protocols, accept });
+        unauthenticated.handshake(socket, { context, protocols, accept });
       },
     );
   };
   // Listening calls isIPv6. V8 compiles its pattern twice unless the first input is long: 10 ms instead of 3.
   isIPv6(' '.repeat(1000));
   const port = await SharedPort.open(options, () => {
-    const server = createPlainServer({ noDelay: true, allowHalfOpen, ...KEEPALIVE }, greet);
+    const server = createPlainServer({ noDelay: true, allowHalfOpen, ...KEEPALIVE }, onConnection);
     server.maxConnections = admission.socketsMax;
     return server.on('error', (error) => refused('?', asBeltError(error)));
   });
@@ -120,7 +120,7 @@ export async function openTlsPort(options: TlsPortOptions): Promise<TlsPort> {
 const WITHOUT_TICKETS = { secureOptions: constants.SSL_OP_NO_TICKET };
 
 function secure({ key, cert, ca }: Credentials): SecureContext {
-  return createSecureContext({ key, cert, ca: [...ca], honorCipherOrder: true, ...WITHOUT_TICKETS, ...tlsTerms() });
+  return createSecureContext({ key, cert, ca: [...ca], honorCipherOrder: true, ...WITHOUT_TICKETS, ...tlsSettings() });
 }
 
 /** A TLS record's header size and handshake type (RFC 8446, 5.1), and the hello limit. A hello has up to about 3 KB. */

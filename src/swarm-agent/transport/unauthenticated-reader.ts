@@ -38,7 +38,7 @@ export class UnauthenticatedReader {
   }
 
   /** Runs the handshake for the ClientHello that `socket` has buffered. Admission and `accept` set the timeouts. */
-  answer(socket: Socket, { context, protocols, accept }: TlsServerOptions): void {
+  handshake(socket: Socket, { context, protocols, accept }: TlsServerOptions): void {
     const admission = this.#admission;
     const address = blockOf(socket.remoteAddress ?? '?');
     let left: number = BYTES.handshake;
@@ -48,10 +48,10 @@ export class UnauthenticatedReader {
       context,
       protocols,
       onFailure: (error) => admission.failed(socket, asBeltError(error, 'certificate')),
-      onKeyFlood: () => admission.cut(socket, new BeltError('refused', KEY_FLOOD)),
+      onKeyFlood: () => admission.drop(socket, new BeltError('refused', KEY_FLOOD)),
       onSecure: (secured) => {
         left = BYTES.after;
-        admission.greeted(socket);
+        admission.handshakeDone(socket);
         accept(secured, admission);
         if (admission.isAdmitted(secured)) tls.open();
       },

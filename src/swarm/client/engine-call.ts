@@ -33,7 +33,7 @@ export interface EngineCaller extends Pick<AgentClientOptions, 'identify' | 'isR
 }
 
 /** The timeouts for connecting and for the whole call, in ms. */
-const PACE = { connect: 5_000, call: 30_000 } as const;
+const TIMEOUT_MS = { connect: 5_000, call: 30_000 } as const;
 /** Tasks of thousands of nodes are some tens of megabytes. */
 const BYTES_MAX = 256 * 1024 * 1024;
 /** Reused while the credentials stay the same, because a command makes several calls. */
@@ -44,11 +44,11 @@ const context = new DialContext();
  * `certificate`, `timeout`, or `engine` with Docker's message. That error is `retryable` if another manager may answer.
  */
 export async function callEngine(agent: AgentEndpoint, request: EngineRequest, caller: EngineCaller): Promise<unknown> {
-  const signal = within(PACE.call, caller.signal);
+  const signal = within(TIMEOUT_MS.call, caller.signal);
   try {
     const socket = await openAgentPort(agent, caller, signal);
     try {
-      return await converse(socket, agent.machine, request, signal);
+      return await sendRequest(socket, agent.machine, request, signal);
     } finally {
       socket.destroy();
     }
@@ -57,9 +57,13 @@ export async function callEngine(agent: AgentEndpoint, request: EngineRequest, c
     if (caller.signal.aborted) throw new BeltError('interrupted', 'interrupted', { cause: error });
     const { machine } = agent;
     if (signal.aborted)
-      throw new BeltError('timeout', `Timed out waiting for Docker Engine on ${machine} after ${PACE.call / 1000}s`, {
-        machine,
-      });
+      throw new BeltError(
+        'timeout',
+        `Timed out waiting for Docker Engine on ${machine} after ${TIMEOUT_MS.call / 1000}s`,
+        {
+          machine,
+        },
+      );
     throw new BeltError('unreachable', `Docker Engine on ${machine} is unreachable: ${(error as Error).message}`, {
       machine,
       cause: error,
@@ -95,7 +99,7 @@ export async function openAgentPort(
   socket.on('error', () => undefined);
   try {
     // The signal is not passed to `connect`: it would destroy the socket whenever it fires, also during the call.
-    await once(socket, 'secureConnect', { signal: within(PACE.connect, signal) });
+    await once(socket, 'secureConnect', { signal: within(TIMEOUT_MS.connect, signal) });
     judgeAgent(socket, agent, clusterId, caller);
   } catch (error) {
     socket.destroy();
@@ -104,7 +108,7 @@ export async function openAgentPort(
   return socket;
 }
 
-function converse(
+function sendRequest(
   socket: TLSSocket,
   machine: string,
   { method, path, body, login, exact = false }: EngineRequest,
@@ -125,18 +129,18 @@ function converse(
           ...(sent === undefined ? {} : { 'content-type': 'application/json', 'content-length': sent.length }),
         },
       },
-      (answer) => {
+      (response) => {
         const parts: Buffer[] = [];
         let bytes = 0;
-        answer.on('data', (part: Buffer) => {
+        response.on('data', (part: Buffer) => {
           bytes += part.length;
           if (bytes > BYTES_MAX) outgoing.destroy(new Error(`the response is larger than ${BYTES_MAX} bytes`));
           else parts.push(part);
         });
-        answer.once('error', reject);
-        answer.once('end', () => {
+        response.once('error', reject);
+        response.once('end', () => {
           try {
-            resolve(read(Buffer.concat(parts).toString(), answer.statusCode ?? 0, machine, exact));
+            resolve(read(Buffer.concat(parts).toString(), response.statusCode ?? 0, machine, exact));
           } catch (error) {
             reject(error as Error);
           }

@@ -1,5 +1,5 @@
 /** Looks up machines in the local cache and the cluster's lists, before certificates are signed for them. */
-import type { RecordedIdentity } from '../../bootstrap/standing.ts';
+import type { RecordedIdentity } from '../../bootstrap/recorded-identity.ts';
 import { failureIn } from '../../errors.ts';
 import type { CallResult } from '../../swarm-agent/protocol/calls.ts';
 import type { Swarm } from './swarm.ts';
@@ -20,7 +20,7 @@ export async function readRecordedIdentities(
   const { cache } = swarm;
   const lists = searchManagers || cache.managers.length > 0 ? await listsOf(swarm) : null;
   const nodes = new Map(lists?.nodes.map((node) => [node.name, node]));
-  const inForce = new Set(
+  const valid = new Set(
     lists?.certificates.flatMap(({ serial, nodeId, revokedAt, caDropped }) =>
       revokedAt === null && !caDropped && nodeId !== null ? [`${serial}/${nodeId}`] : [],
     ),
@@ -32,7 +32,7 @@ export async function readRecordedIdentities(
     rememberedManager: cache.managers.find(({ name }) => name === machine)?.id ?? null,
     ownerOf: (key) => cache.bootstrapped.find((other) => other !== machine && cache.keyOf(other) === key) ?? null,
     isRevoked: (serial) => revoked.has(serial) || cache.isRevoked(serial),
-    isListed: (serial, nodeId) => inForce.has(`${serial}/${nodeId}`),
+    isListed: (serial, nodeId) => valid.has(`${serial}/${nodeId}`),
   });
 }
 

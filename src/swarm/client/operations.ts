@@ -2,7 +2,7 @@
 import type { Bootstrapped } from '../../bootstrap/bootstrap-machine.ts';
 import { type BootstrapOrder, executeBootstrap } from '../../bootstrap/bootstrap-machines.ts';
 import type { OtherHost } from '../../bootstrap/origin.ts';
-import type { RecordedIdentity } from '../../bootstrap/standing.ts';
+import type { RecordedIdentity } from '../../bootstrap/recorded-identity.ts';
 import { openShell } from '../../bootstrap/login.ts';
 import { renderShell } from '../../files/template.ts';
 import { authoritySigner } from '../../bootstrap/signer.ts';

@@ -16,7 +16,7 @@ export interface SurveyorOptions {
   /** The machine to query first if no manager is known. */
   readonly active: string | null;
   /** The machines that belt has connected to. They are queried next if the agent cache is lost. */
-  readonly met: readonly string[];
+  readonly contacted: readonly string[];
   readonly signal: AbortSignal;
   /** Receives warnings about managers that are skipped because of their certificates. */
   readonly warn: (message: string) => void;
@@ -31,14 +31,14 @@ const HEALTH_MS = 1000;
 /** The timeout when too few have answered, ms. A busy manager reported as lost could prompt a needless rebuild. */
 const BUSY_MS = 3000;
 /** How many machines are asked for the managers if none is known, and how many concurrently. */
-const SEARCH = { machines: 200, atOnce: 20 } as const;
+const SEARCH = { machines: 200, concurrency: 20 } as const;
 
 export class Surveyor {
   readonly #options: SurveyorOptions;
   readonly #client: AgentClient;
   readonly #endpoint: (name: string) => AgentEndpoint;
   #survey: Promise<Survey> | null = null;
-  #census: Promise<Survey> | null = null;
+  #fullSurvey: Promise<Survey> | null = null;
   #revocations: Promise<boolean> | null = null;
   readonly #warned = new Set<string>();
   /** Whether the engines use a mesh, by reporting manager. */
@@ -59,36 +59,36 @@ export class Surveyor {
 
   /** Surveys enough managers to proceed. The result is cached, so that one command works from one snapshot. */
   survey(): Promise<Survey> {
-    this.#survey ??= this.#census ?? this.#query('enough');
+    this.#survey ??= this.#fullSurvey ?? this.#query('enough');
     return this.#survey;
   }
 
   /** Surveys all managers, and waits until each has answered or timed out. */
-  census(): Promise<Survey> {
-    this.#census ??= this.#query('all');
-    return this.#census;
+  surveyAll(): Promise<Survey> {
+    this.#fullSurvey ??= this.#query('all');
+    return this.#fullSurvey;
   }
 
   /** Surveys all managers again, and keeps all connections. */
-  recount(): Promise<Survey> {
+  resurvey(): Promise<Survey> {
     this.#survey = null;
-    this.#census = null;
-    return this.census();
+    this.#fullSurvey = null;
+    return this.surveyAll();
   }
 
   /** Discards both cached surveys. */
   forget(): void {
     this.#survey = null;
-    this.#census = null;
+    this.#fullSurvey = null;
     this.#client.dropOthersThanManagers();
   }
 
   /** Refreshes the revocation list if the managers have quorum. */
-  async learnRevoked(): Promise<void> {
+  async refreshRevocations(): Promise<void> {
     this.#options.idle?.clear();
     this.#revocations = null;
     const survey = await this.survey();
-    if (hasQuorum(survey)) await this.#learnRevoked(survey);
+    if (hasQuorum(survey)) await this.#fetchRevocations(survey);
   }
 
   /** Returns the reachable managers, the leader first. Each endpoint requires that node's manager certificate. */
@@ -100,7 +100,7 @@ export class Surveyor {
   }
 
   /** Fetches revocations once per command. Returns true if any are new, and false otherwise or on failure. */
-  #learnRevoked(survey: Survey): Promise<boolean> {
+  #fetchRevocations(survey: Survey): Promise<boolean> {
     const { cache, idle } = this.#options;
     this.#revocations ??= this.#client
       .cluster(this.managersOf(survey), 'certs.list', { revoked: true }, { timeoutMs: HEALTH_MS })
@@ -135,7 +135,7 @@ export class Surveyor {
     return outcomes.map((outcome) =>
       outcome.ok
         ? { machine: outcome.name, health: this.#withVerifiedIdentity(outcome.name, outcome.value) }
-        : silence(outcome.name, outcome.error),
+        : failedAnswer(outcome.name, outcome.error),
     );
   }
 
@@ -163,7 +163,7 @@ export class Surveyor {
     for (const error of survey.wrong) this.#warnOnce(error.message);
     if (this.#options.idle?.knowsRevocations === true) this.#revocations ??= Promise.resolve(false);
     const isFirst = this.#revocations === null && hasQuorum(survey) && survey.leader !== null;
-    if (isFirst && (await this.#learnRevoked(survey))) return this.#query(until);
+    if (isFirst && (await this.#fetchRevocations(survey))) return this.#query(until);
     if (survey.reachable.length > 0) this.#remember(survey);
     return survey;
   }
@@ -192,7 +192,7 @@ export class Surveyor {
       this.moved.set(name, address);
       return true;
     };
-    const found = await runAll(managers, find, { limit: SEARCH.atOnce, signal, nameOf: ({ name }) => name });
+    const found = await runAll(managers, find, { limit: SEARCH.concurrency, signal, nameOf: ({ name }) => name });
     return found.some((one) => one.ok && one.value);
   }
 
@@ -264,19 +264,21 @@ export class Surveyor {
       return { machine, health: this.#withVerifiedIdentity(machine, health) };
     } catch (error) {
       if (isBeltError(error, 'interrupted')) throw error;
-      return silence(machine, error);
+      return failedAnswer(machine, error);
     }
   }
 
   /** Returns the cached managers, or else those that machines report. */
   #knownManagers(): Promise<readonly KnownManager[]> {
     const { managers } = this.#options.cache;
-    return managers.length > 0 ? Promise.resolve(managers) : this.#namedBy(SEARCH.machines);
+    return managers.length > 0 ? Promise.resolve(managers) : this.#discoverManagers(SEARCH.machines);
   }
 
   /** Surveys other managers, in case another operator has replaced all known ones. Null if they have no quorum. */
   async #successors(known: readonly KnownManager[], until: 'enough' | 'all'): Promise<Survey | null> {
-    const others = (await this.#namedBy(SEARCH.atOnce)).filter(({ id }) => !known.some((one) => one.id === id));
+    const others = (await this.#discoverManagers(SEARCH.concurrency)).filter(
+      ({ id }) => !known.some((one) => one.id === id),
+    );
     if (others.length === 0) return null;
     const survey = await this.#queryKnown(others, until);
     if (!hasQuorum(survey)) return null;
@@ -289,20 +291,24 @@ export class Surveyor {
   }
 
   /** Returns the managers that the active machine or other machines report. Queries at most `max` machines. */
-  async #namedBy(max: number): Promise<readonly KnownManager[]> {
-    const { machines, active, met } = this.#options;
+  async #discoverManagers(max: number): Promise<readonly KnownManager[]> {
+    const { machines, active, contacted } = this.#options;
     const { bootstrapped } = this.#options.cache;
     const names = [
-      ...new Set([...(active === null ? [] : [active]), ...(bootstrapped.length > 0 ? bootstrapped : met)]),
+      ...new Set([...(active === null ? [] : [active]), ...(bootstrapped.length > 0 ? bootstrapped : contacted)]),
     ]
       .filter((name) => machines.has(name))
       .slice(0, max);
-    for (let at = 0; at < names.length; at += SEARCH.atOnce) {
-      const outcomes = await runAll(names.slice(at, at + SEARCH.atOnce), (name) => this.#node(name, 'node.cluster'), {
-        limit: SEARCH.atOnce,
-        signal: this.#options.signal,
-        nameOf: (name) => name,
-      });
+    for (let at = 0; at < names.length; at += SEARCH.concurrency) {
+      const outcomes = await runAll(
+        names.slice(at, at + SEARCH.concurrency),
+        (name) => this.#node(name, 'node.cluster'),
+        {
+          limit: SEARCH.concurrency,
+          signal: this.#options.signal,
+          nameOf: (name) => name,
+        },
+      );
       // Each machine lists the managers that it knows. Their certificates and their majority confirm who they are.
       const named = new Map(
         outcomes.flatMap((outcome) => {
@@ -321,5 +327,5 @@ export class Surveyor {
 }
 
 /** Returns an answer without health. A certificate error is kept, because it shows that the machine is up. */
-const silence = (machine: string, error: unknown): Answer =>
+const failedAnswer = (machine: string, error: unknown): Answer =>
   isBeltError(error, 'certificate') ? { machine, health: null, wrong: error } : { machine, health: null };

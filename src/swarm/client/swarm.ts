@@ -23,7 +23,7 @@ import {
   type OperatorCredentials,
 } from './agent-client.ts';
 import type { AgentCache, KnownManager } from './agent-cache.ts';
-import { Detours } from './tunnels.ts';
+import { Tunnels } from './tunnels.ts';
 import { callEngine, type EngineCaller, engineOf, openAgentPort, type EngineRequest } from './engine-call.ts';
 import { addressesFor } from './member-paths.ts';
 import {
@@ -65,7 +65,7 @@ export class Swarm {
   readonly #surveyor: Surveyor;
   /** Ids of nodes by machine, as the cluster listed them during this command. */
   readonly #nodeIds = new Map<string, string>();
-  readonly detours = new Detours();
+  readonly detours = new Tunnels();
 
   constructor(options: SwarmOptions) {
     this.#options = options;
@@ -284,12 +284,12 @@ export class Swarm {
 
   /** How the managers are when each has answered or had its time: what may be taken away is judged by this. */
   census(): Promise<Survey> {
-    return this.#surveyor.census();
+    return this.#surveyor.surveyAll();
   }
 
   /** A new {@link census} for a command that polls. Unlike {@link forgetSurvey}, it reuses connections to workers. */
   recount(): Promise<Survey> {
-    return this.#surveyor.recount();
+    return this.#surveyor.resurvey();
   }
 
   /** After something that changes who manages or leads. */
@@ -299,7 +299,7 @@ export class Swarm {
 
   /** After something that revokes certificates: whose are, is heard of at once. */
   learnRevoked(): Promise<unknown> {
-    return this.#surveyor.learnRevoked();
+    return this.#surveyor.refreshRevocations();
   }
 
   /**

@@ -1,17 +1,17 @@
 /** Probes the planned routes from the machines themselves, and counts the packets that reach each destination. */
 import type { Outcome as Settled } from '../../errors.ts';
-import { asSent, type Counted, diagnoseProbe, type Probe, type Verdict } from '../../planning/network/probes.ts';
+import { asSent, type PacketCounts, diagnoseProbe, type Probe, type Verdict } from '../../planning/network/probes.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import { TRIES_MAX, WATCHED_MAX } from '../../swarm-agent/protocol/network-calls.ts';
 import type { Swarm } from '../client/swarm.ts';
 
 export interface ProbeResult {
-  readonly trial: Probe;
+  readonly probe: Probe;
   readonly verdict: Verdict;
 }
 
 export interface CheckReport {
-  readonly tried: readonly ProbeResult[];
+  readonly results: readonly ProbeResult[];
   /** Machines whose agent is unreachable, with the reason. */
   readonly silent: readonly { readonly name: string; readonly why: string }[];
   /** Machines that cannot count incoming packets, with the reason. */
@@ -19,28 +19,28 @@ export interface CheckReport {
 }
 
 /** How many agents are called concurrently, and each one's timeout in ms for hundreds of 4 s probes, 256 at a time. */
-const LIMIT = 100;
-const TRY_MS = 25_000;
+const CONCURRENCY = 100;
+const PROBE_TIMEOUT_MS = 25_000;
 
 /** Runs the probes. Retries failed UDP probes once, because a lost datagram looks the same as a blocked one. */
 export async function checkNetwork(
   swarm: Pick<Swarm, 'node'>,
-  trials: readonly Probe[],
+  probes: readonly Probe[],
   signal: AbortSignal,
   report: (done: number, failed: number) => void,
 ): Promise<CheckReport> {
-  const first = await tryOnce(swarm, trials, signal, report);
-  const inconclusive = first.tried.filter(({ trial, verdict }) => trial.kind === 'udp' && mayBeLoss(verdict));
+  const first = await probeOnce(swarm, probes, signal, report);
+  const inconclusive = first.results.filter(({ probe, verdict }) => probe.kind === 'udp' && mayBeLoss(verdict));
   if (inconclusive.length === 0) return first;
-  const second = await tryOnce(
+  const second = await probeOnce(
     swarm,
-    inconclusive.map(({ trial }) => trial),
+    inconclusive.map(({ probe }) => probe),
     signal,
     () => undefined,
   );
-  const better = new Map(second.tried.map((one) => [one.trial, one.verdict]));
-  const tried = first.tried.map(({ trial, verdict }) => ({ trial, verdict: best(verdict, better.get(trial)) }));
-  return { ...first, tried };
+  const better = new Map(second.results.map((one) => [one.probe, one.verdict]));
+  const results = first.results.map(({ probe, verdict }) => ({ probe, verdict: best(verdict, better.get(probe)) }));
+  return { ...first, results };
 }
 
 const mayBeLoss = ({ closedBy }: Verdict): boolean =>
@@ -51,15 +51,15 @@ function best(first: Verdict, second: Verdict | undefined): Verdict {
   return second.open && (!first.open || (second.largest ?? 0) > (first.largest ?? 0)) ? second : first;
 }
 
-async function tryOnce(
+async function probeOnce(
   swarm: Pick<Swarm, 'node'>,
-  trials: readonly Probe[],
+  probes: readonly Probe[],
   signal: AbortSignal,
   report: (done: number, failed: number) => void,
 ): Promise<CheckReport> {
-  const fanOutOptions = { limit: LIMIT, signal, nameOf: ([name]: readonly [string, unknown]) => name };
-  const byTarget = [...Map.groupBy(trials, ({ to }) => to)];
-  const bySender = [...Map.groupBy(trials, ({ from }) => from)];
+  const fanOutOptions = { limit: CONCURRENCY, signal, nameOf: ([name]: readonly [string, unknown]) => name };
+  const byTarget = [...Map.groupBy(probes, ({ to }) => to)];
+  const bySender = [...Map.groupBy(probes, ({ from }) => from)];
   const watched = await runAll(
     byTarget,
     async ([name, group]) => {
@@ -75,24 +75,24 @@ async function tryOnce(
     bySender,
     async ([name, group]) => {
       const tries = group.slice(0, TRIES_MAX).map(({ kind, address, sizes }) => ({ kind, address, sizes: [...sizes] }));
-      return swarm.node(name, 'node.try', { tries }, { timeoutMs: TRY_MS });
+      return swarm.node(name, 'node.try', { tries }, { timeoutMs: PROBE_TIMEOUT_MS });
     },
     { ...fanOutOptions, onDone: (_outcome, done, failed) => report(done, failed) },
   );
   const counts = await countsOf(swarm, watched, fanOutOptions.signal);
-  const tried = outcomes.flatMap((sender, at) => {
+  const results = outcomes.flatMap((sender, at) => {
     if (!sender.ok) return [];
-    return (bySender[at]?.[1] ?? []).flatMap((trial, index): ProbeResult[] => {
+    return (bySender[at]?.[1] ?? []).flatMap((probe, index): ProbeResult[] => {
       const { outcomes: all, sends = [] } = sender.value;
       const outcome = all[index];
       if (outcome === undefined) return [];
-      return [{ trial, verdict: diagnoseProbe(asSent(trial, sends[index] ?? null), outcome, counts(trial)) }];
+      return [{ probe, verdict: diagnoseProbe(asSent(probe, sends[index] ?? null), outcome, counts(probe)) }];
     });
   });
   const why = (one: Settled<unknown>): { name: string; why: string }[] =>
     one.ok ? [] : [{ name: one.name, why: one.error.message }];
   return {
-    tried,
+    results,
     silent: outcomes.flatMap(why),
     uncounted: watched.flatMap((one) => (one.ok && one.value !== null ? [{ name: one.name, why: one.value }] : [])),
   };
@@ -105,17 +105,17 @@ async function countsOf(
   swarm: Pick<Swarm, 'node'>,
   watched: readonly Settled<string | null>[],
   signal: AbortSignal,
-): Promise<(trial: Probe) => Counted | null> {
+): Promise<(probe: Probe) => PacketCounts | null> {
   const counting = watched.filter((one) => one.ok && one.value === null).map(({ name }) => name);
   const seen = await runAll(counting, async (name) => (await swarm.node(name, 'node.watched', {})).seen, {
-    limit: LIMIT,
+    limit: CONCURRENCY,
     signal,
     nameOf: (name) => name,
   });
-  const all = new Map<string, Counted>();
+  const all = new Map<string, PacketCounts>();
   for (const one of seen)
     if (one.ok)
       for (const { from, protocol, port, ...counted } of one.value)
         all.set(`${one.name} ${from} ${protocol} ${port}`, counted);
-  return (trial) => all.get(`${trial.to} ${trial.source} ${protocolOf(trial)} ${trial.port}`) ?? null;
+  return (probe) => all.get(`${probe.to} ${probe.source} ${protocolOf(probe)} ${probe.port}`) ?? null;
 }

@@ -61,7 +61,7 @@ export async function chooseMesh(access: Pick<SwarmAccess, 'swarm' | 'cluster' |
 /** Reads the routes of every machine with an agent. An unreachable machine has a failed outcome. */
 function queryRoutes({ swarm, signal, limit }: Pick<SwarmAccess, 'swarm' | 'signal' | 'limit'>) {
   const options = { limit, signal, nameOf: (name: string) => name };
-  return runAll(swarm.cache.bootstrapped, (name) => takenOn(swarm, name, OWN.mesh), options);
+  return runAll(swarm.cache.bootstrapped, (name) => readUsedSubnets(swarm, name, LOCAL_INTERFACES.mesh), options);
 }
 
 /** Strips the subnet size from a pool such as `10.210.0.0/16 26`. */
@@ -92,7 +92,7 @@ export interface SwarmBlocks {
   /** The pools from which Docker allocates future overlay networks. */
   readonly pools: readonly string[];
   /** Routes that a manager has too. The swarm already tolerates these, so a joining machine may have them. */
-  readonly usual: readonly string[];
+  readonly managerRoutes: readonly string[];
 }
 
 const ApiNetworks = v.array(
@@ -118,11 +118,11 @@ export async function readSwarmBlocks(
     const overlays = networks.flatMap(({ Name, IPAM }) =>
       (IPAM.Config ?? []).map(({ Subnet }) => ({ block: Subnet, by: `the overlay network ${Name}` })),
     );
-    const usual = manager === undefined ? [] : await takenOn(swarm, manager, OWN.docker);
-    return { used: [...mesh, ...overlays], pools: cluster.DefaultAddrPool ?? [], usual };
+    const managerRoutes = manager === undefined ? [] : await readUsedSubnets(swarm, manager, LOCAL_INTERFACES.docker);
+    return { used: [...mesh, ...overlays], pools: cluster.DefaultAddrPool ?? [], managerRoutes };
   } catch (error) {
     if (!isBeltError(error) && !v.isValiError(error)) throw error;
-    return { used: mesh, pools: [], usual: [] };
+    return { used: mesh, pools: [], managerRoutes: [] };
   }
 }
 
@@ -133,19 +133,19 @@ export async function readSwarmBlocks(
 export async function checkRoutes(
   swarm: Pick<Swarm, 'node'>,
   name: string,
-  { used, pools, usual }: SwarmBlocks,
+  { used, pools, managerRoutes }: SwarmBlocks,
   managers: readonly string[] = [],
 ): Promise<string[]> {
   if (used.length + pools.length === 0) return [];
   const reported = await networkOf(swarm, name);
-  refuseHidden(name, reported, managers);
-  const routes = takenIn(reported, OWN.docker).filter((route) => !usual.includes(route));
+  refuseShadowedManager(name, reported, managers);
+  const routes = usedSubnets(reported, LOCAL_INTERFACES.docker).filter((route) => !managerRoutes.includes(route));
   const overlappingRoute = (block: string): string | undefined => routes.find((route) => blocksOverlap(route, block));
   for (const { block, by } of used) {
     const route = overlappingRoute(block);
     if (route === undefined) continue;
     const [conflict, fix, commands] =
-      route === TAILSCALES
+      route === TAILSCALE_RANGE
         ? [`runs Tailscale, which drops other traffic from ${route}. That range`, 'Stop Tailscale', []]
         : [`has a route to ${route}, which`, 'Remove the route', [cmd`belt exec ${name} -- ip route`]];
     throw new BeltError('refused', `${name} ${conflict} overlaps ${by} (${block})`, {
@@ -162,7 +162,7 @@ export async function checkRoutes(
 }
 
 /** Throws `refused` if a local Docker bridge would capture the machine's traffic to a manager. */
-function refuseHidden(name: string, reported: CallResult<'node.network'>, managers: readonly string[]): void {
+function refuseShadowedManager(name: string, reported: CallResult<'node.network'>, managers: readonly string[]): void {
   for (const bridge of reported.interfaces.filter((one) => BRIDGE.test(one.name))) {
     const manager = managers.map(hostOf).find((host) => blocksOverlap(host, blockOf(bridge)));
     if (manager !== undefined)
@@ -188,23 +188,23 @@ function blocksOverlap(a: string, b: string): boolean {
 /** Docker's bridges. An administrator's bridge, such as `br-lan`, leads to an external network. */
 const BRIDGE = /^(docker0|docker_gwbridge|br-[0-9a-f]{12})$/;
 /** Interfaces that lead to nothing outside their machine. */
-const OWN = { mesh: /^belt0$/, docker: new RegExp(`${BRIDGE.source}|^(belt0$|veth)`) } as const;
+const LOCAL_INTERFACES = { mesh: /^belt0$/, docker: new RegExp(`${BRIDGE.source}|^(belt0$|veth)`) } as const;
 /** Tailscale's range. Its host firewall rules drop traffic from this range on every other interface. */
-const TAILSCALES = '100.64.0.0/10';
+const TAILSCALE_RANGE = '100.64.0.0/10';
 
 /** Returns the subnets in which a machine has routes or addresses, except those of the interfaces that match `own`. */
-async function takenOn(swarm: Pick<Swarm, 'node'>, name: string, own: RegExp): Promise<string[]> {
-  return takenIn(await networkOf(swarm, name), own);
+async function readUsedSubnets(swarm: Pick<Swarm, 'node'>, name: string, own: RegExp): Promise<string[]> {
+  return usedSubnets(await networkOf(swarm, name), own);
 }
 
 const networkOf = (swarm: Pick<Swarm, 'node'>, name: string): Promise<CallResult<'node.network'>> =>
   swarm.node(name, 'node.network', {}, { timeoutMs: ROUTES_TIMEOUT_MS });
 
-function takenIn({ interfaces, routes }: CallResult<'node.network'>, own: RegExp): string[] {
+function usedSubnets({ interfaces, routes }: CallResult<'node.network'>, own: RegExp): string[] {
   const inner = new Set(interfaces.filter((one) => own.test(one.name)).map(blockOf));
   const inShared = interfaces
     .filter((one) => !own.test(one.name) && one.address.startsWith('100.'))
-    .map((one) => (one.name.startsWith('tailscale') ? TAILSCALES : blockOf(one)));
+    .map((one) => (one.name.startsWith('tailscale') ? TAILSCALE_RANGE : blockOf(one)));
   return [...routes.filter((route) => !inner.has(route)), ...inShared];
 }
 

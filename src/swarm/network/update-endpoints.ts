@@ -68,14 +68,14 @@ async function notifyOverSsh(
   const end = performance.now() + bootMs;
   const connection = await connections.connect(machine, signal, bootMs);
   const bridge = await openBridge(() => connection.forward('127.0.0.1', AGENT_PORT));
-  const endDetour = swarm.detours.open(machine.name, {
+  const closeTunnel = swarm.detours.open(machine.name, {
     address: bridge.address,
     close: () => void bridge.close().then(() => connection.close()),
   });
   const polling = { forMs: end - performance.now(), everyMs: AGENT_POLL_MS };
   const notify = () => swarm.node(machine.name, 'node.endpoints', params);
   const { changed } = await whileFailing('unreachable', notify, polling, signal);
-  if (!changed && !swarm.cache.managers.some(({ name }) => name === machine.name)) endDetour();
+  if (!changed && !swarm.cache.managers.some(({ name }) => name === machine.name)) closeTunnel();
 }
 
 /** Waits for a leader. Throws `no_quorum` if the managers do not reconnect in time. */
@@ -92,12 +92,12 @@ async function awaitLeader({ swarm, signal }: SwarmAccess): Promise<void> {
 }
 
 /** Waits for quorum, then records the nodes' addresses. Returns the names of the nodes whose addresses changed. */
-export async function recordNodePlaces(access: SwarmAccess, machines: readonly Machine[]): Promise<string[]> {
+export async function recordNodeAddresses(access: SwarmAccess, machines: readonly Machine[]): Promise<string[]> {
   const { swarm } = access;
   await awaitLeader(access);
   const { nodes } = await swarm.cluster('cluster.nodes', {});
   const known = new Map(nodes.map(({ name, address }) => [name, address]));
-  const place = async (machine: Machine): Promise<string[]> => {
+  const recordAddress = async (machine: Machine): Promise<string[]> => {
     const { name: node, publicIpv4, privateIpv4, network } = machine;
     const address = agentAddress(machine);
     const { changed } = await swarm.cluster('nodes.place', { node, address, publicIpv4, privateIpv4, network });
@@ -107,11 +107,12 @@ export async function recordNodePlaces(access: SwarmAccess, machines: readonly M
     return [node];
   };
   const nodeMachines = machines.filter(({ name }) => known.has(name));
-  const stays = (machine: Machine): boolean => agentAddress(machine) === known.get(machine.name);
+  const isUnchanged = (machine: Machine): boolean => agentAddress(machine) === known.get(machine.name);
   const moved: string[] = [];
   // Raft changes the address of one member at a time.
-  for (const machine of nodeMachines) if (!stays(machine)) moved.push(...(await place(machine)));
+  for (const machine of nodeMachines) if (!isUnchanged(machine)) moved.push(...(await recordAddress(machine)));
   // The list of nodes has no private addresses: the leader compares them.
-  for await (const name of fanOut(nodeMachines.filter(stays), ADDRESS_CONCURRENCY, place)) moved.push(name);
+  for await (const name of fanOut(nodeMachines.filter(isUnchanged), ADDRESS_CONCURRENCY, recordAddress))
+    moved.push(name);
   return moved.sort(compareNames);
 }

@@ -13,7 +13,7 @@ import type { Swarm } from '../client/swarm.ts';
 /** The nodes on which each global service is not waited for, by the service's name. */
 type Ignored = ReadonlyMap<string, ReadonlySet<string>>;
 
-const WORDS = { active: 'active', pause: 'paused', drain: 'drained' } as const;
+const AVAILABILITY_LABELS = { active: 'active', pause: 'paused', drain: 'drained' } as const;
 
 /** Describes a node's problem briefly, or returns null if it is healthy. `workload` is null without an engine. Pure. */
 export function healthProblem(
@@ -33,7 +33,7 @@ export function healthProblem(
   if (node === undefined) return 'has not joined Docker Swarm';
   if (row.role === 'manager' && node.manages === false) return 'is not a manager in Docker yet';
   if (!node.ready) return 'is down in Docker';
-  if (node.availability !== row.availability) return `is not ${WORDS[row.availability]} in Docker yet`;
+  if (node.availability !== row.availability) return `is not ${AVAILABILITY_LABELS[row.availability]} in Docker yet`;
   if (row.availability !== 'active') return null;
   const missing = workload.services.find(
     (service) => ignored?.get(service.name)?.has(name) !== true && lacksTask(service, row.dockerId ?? '', workload),
@@ -75,16 +75,18 @@ export async function awaitHealthy(
   let since: number | null = null;
   for (;;) {
     if (signal.aborted) throw interruption(signal);
-    const wrong = await readHealth(swarm, names, ignored);
-    if (wrong !== null) since = null;
+    const problem = await readHealth(swarm, names, ignored);
+    if (problem !== null) since = null;
     else since ??= pace.now();
     if (since !== null && pace.now() - since >= healthyForMs) return;
-    if (wrong !== null && pace.now() > deadline)
-      throw new BeltError('timeout', `Health check timed out after ${Math.round(timeoutMs / 1000)}s: ${wrong}`, {
+    if (problem !== null && pace.now() > deadline)
+      throw new BeltError('timeout', `Health check timed out after ${Math.round(timeoutMs / 1000)}s: ${problem}`, {
         hint: cmd`belt swarm status`,
       });
     const limit = `timeout in ${Math.max(0, Math.round((deadline - pace.now()) / 10_000) * 10)}s`;
-    report(wrong === null ? `${compressNames(names)}: healthy, verifying stability` : `waiting: ${wrong} (${limit})`);
+    report(
+      problem === null ? `${compressNames(names)}: healthy, verifying stability` : `waiting: ${problem} (${limit})`,
+    );
     await pace.sleep(POLL_MS, signal);
   }
 }
@@ -101,8 +103,8 @@ async function readHealth(
     const hasEngine = nodes.some(({ name, dockerId }) => dockerId !== null && names.includes(name));
     const workload = hasEngine ? await readWorkload(swarm) : null;
     for (const name of names) {
-      const wrong = healthProblem(name, nodes, workload, ignored);
-      if (wrong !== null) return `${name} ${wrong}`;
+      const problem = healthProblem(name, nodes, workload, ignored);
+      if (problem !== null) return `${name} ${problem}`;
     }
     // A worker that has not found the new leader would not learn the addresses of the managers that are replaced next.
     const searching = nodes.filter(({ status }) => status === 'unknown').map(({ name }) => name);

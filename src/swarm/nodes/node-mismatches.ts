@@ -16,7 +16,7 @@ export interface NodeMismatch {
   readonly id: string | null;
   readonly next: string;
   /** The safe automatic fix: remove the node, or remove Docker's entry for an engine that is gone. */
-  readonly mend?: 'forget' | 'drop';
+  readonly repair?: 'forget' | 'drop';
 }
 
 export interface Lists {
@@ -28,17 +28,17 @@ export interface Lists {
   /** Machines whose agents report that they are nodes, but that the swarm does not list. */
   readonly lost: readonly string[];
   /** The likely cause and fix for each running machine whose node is unreachable, by name. */
-  readonly silent: ReadonlyMap<string, string>;
+  readonly unreachable: ReadonlyMap<string, string>;
 }
 
-export function compareLists({ machines, nodes, docker, lost, silent }: Lists): NodeMismatch[] {
+export function compareLists({ machines, nodes, docker, lost, unreachable }: Lists): NodeMismatch[] {
   const byId = new Map(docker?.map((node) => [node.id, node]));
   const known = new Set(nodes.flatMap(({ dockerId }) => dockerId ?? []));
   const unknownNodes = (docker ?? []).filter(({ id, hostname }) => !known.has(id) && hostname !== '');
   return [
     ...nodes.flatMap((node) => mismatchOf(node, machines, docker === null ? null : byId)),
     ...nodes.flatMap(({ name, id }): NodeMismatch[] => {
-      const next = silent.get(name);
+      const next = unreachable.get(name);
       return next === undefined ? [] : [{ finding: 'silent node', name, id, next }];
     }),
     ...unknownNodes.map(
@@ -49,7 +49,7 @@ export function compareLists({ machines, nodes, docker, lost, silent }: Lists): 
         next: ready
           ? `belt docker node inspect ${id}`
           : 'belt doctor --fix # the node is down and can be removed from Docker',
-        ...(ready ? {} : { mend: 'drop' }),
+        ...(ready ? {} : { repair: 'drop' }),
       }),
     ),
     ...lost.map(
@@ -70,7 +70,7 @@ function mismatchOf(
 ): NodeMismatch[] {
   if (!machines.has(name) && status !== 'ready') {
     const next = role === 'manager' ? `belt swarm remove ${name} --promote auto` : `belt swarm remove ${name}`;
-    return [{ finding: 'node without machine', name, id, next, mend: 'forget' }];
+    return [{ finding: 'node without machine', name, id, next, repair: 'forget' }];
   }
   // The final state of a node that is changing its role or is down cannot be judged.
   if (docker === null || engine === 'none' || becoming !== null || status !== 'ready') return [];

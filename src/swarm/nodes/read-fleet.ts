@@ -9,7 +9,7 @@ import type { Swarm } from '../client/swarm.ts';
 import { pollUntil } from '../../concurrency/poll.ts';
 
 /** How long nodes may take to answer: an agent that restarts takes seconds, a machine about a minute. */
-export const ANSWER_MS = 60_000;
+export const RESPONSE_TIMEOUT_MS = 60_000;
 const POLL_MS = 500;
 /** How long managers may take to register with a new Docker leader, ms. */
 const REGISTER_MS = 35_000;
@@ -18,7 +18,7 @@ export interface FleetView {
   readonly fleet: Fleet;
   readonly rows: readonly NodeRow[];
   /** Null if no node has an engine in Docker's swarm. */
-  readonly work: Workload | null;
+  readonly workload: Workload | null;
 }
 
 /** Reads the fleet. A node is alive only if both its agent and its Docker node are reachable. */
@@ -33,10 +33,10 @@ export async function readFleet(
   const engines = new Map(workload?.nodes.map(({ id, ready }) => [id, ready]));
   const hasEngine = ({ dockerId }: NodeRow): boolean => dockerId === null || engines.get(dockerId) === true;
   const evicted = workload === null ? null : evictedByRole(workload, 'manager');
-  const member = (row: NodeRow, answers: boolean): FleetMember => ({
+  const member = (row: NodeRow, isReachable: boolean): FleetMember => ({
     name: row.name,
     datacenter: row.datacenter,
-    alive: answers && hasEngine(row),
+    alive: isReachable && hasEngine(row),
     evicts: evicted?.get(row.dockerId ?? '')?.map(({ name }) => name),
   });
   const voters = new Set(survey.voters.map(({ name }) => name));
@@ -44,7 +44,7 @@ export async function readFleet(
   const requiresEngine = rows.some(({ name, engine }) => voters.has(name) && engine === 'docker');
   return {
     rows,
-    work: workload,
+    workload,
     fleet: {
       managers: rows.filter(({ name }) => voters.has(name)).map((row) => member(row, reachable.has(row.name))),
       workers: rows
@@ -72,27 +72,27 @@ async function settledWorkload(
 }
 
 /** Rereads the swarm until these nodes respond or the wait times out. `onWait` is called once with those that are late. */
-export async function awaitAnswers(
+export async function awaitReachable(
   swarm: Pick<Swarm, 'cluster' | 'engine' | 'census' | 'forgetSurvey' | 'healths'>,
   first: FleetView,
   names: readonly string[],
   { signal, onWait, suspects = [], pace = realPace }: WaitOptions,
 ): Promise<FleetView> {
-  const deadline = pace.now() + ANSWER_MS;
-  const lateIn = async ({ fleet }: FleetView): Promise<string[]> => {
+  const deadline = pace.now() + RESPONSE_TIMEOUT_MS;
+  const unreachableIn = async ({ fleet }: FleetView): Promise<string[]> => {
     const down = (await swarm.healths(suspects)).flatMap(({ machine, health }) => (health === null ? [machine] : []));
     return [...fleet.managers, ...fleet.workers]
       .filter(({ name, alive }) => names.includes(name) && (!alive || down.includes(name)))
       .map(({ name }) => name);
   };
   let view = first;
-  let late = await lateIn(view);
-  if (late.length > 0) onWait(late);
-  while (late.length > 0 && pace.now() < deadline) {
+  let unreachable = await unreachableIn(view);
+  if (unreachable.length > 0) onWait(unreachable);
+  while (unreachable.length > 0 && pace.now() < deadline) {
     await pace.sleep(POLL_MS, signal);
     swarm.forgetSurvey();
     view = await readFleet(swarm, pace);
-    late = await lateIn(view);
+    unreachable = await unreachableIn(view);
   }
   return view;
 }

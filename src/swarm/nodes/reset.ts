@@ -5,14 +5,14 @@ import { isLost } from '../../planning/swarm/survey.ts';
 import type { Swarm } from '../client/swarm.ts';
 
 /** Whether the swarm that this command targets is lost. */
-export async function lostFor(swarm: Swarm): Promise<boolean> {
+export async function isSwarmLost(swarm: Swarm): Promise<boolean> {
   return isLost(await swarm.census(), swarm.isThere);
 }
 
 /** The machines that may hold state of a lost swarm. Throws `refused` if a manager answers or can be started. */
 export async function lostSwarmMachines(swarm: Swarm): Promise<string[]> {
   const { voters } = await swarm.census();
-  if (voters.length > 0 && !(await lostFor(swarm)))
+  if (voters.length > 0 && !(await isSwarmLost(swarm)))
     throw new BeltError(
       'refused',
       `Cannot reset a swarm that still has managers (${compressNames(voters.map(({ name }) => name))})`,

@@ -34,12 +34,13 @@ export interface StepJournal {
 export function journaled({ swarm, except = [], recordOf = () => null }: StepJournal, actions: Actions): Actions {
   const wrap =
     (act: Action): Action =>
-    async (step, miss) => {
+    async (step, reportFailure) => {
       const record = recordOf(step);
-      if (except.includes(step.do) || (record === null && BY_MANAGERS.includes(step.do))) return act(step, miss);
+      if (except.includes(step.do) || (record === null && BY_MANAGERS.includes(step.do)))
+        return act(step, reportFailure);
       const resumeDataOf = (on: readonly string[]): string => recordOf({ ...step, on })?.keeps ?? '';
       const entry = { action: record?.action ?? step.do, on: step.on, why: step.why };
-      await runInEntry(swarm, entry, (missed) => act(step, missed), resumeDataOf);
+      await runInEntry(swarm, entry, (reportInEntry) => act(step, reportInEntry), resumeDataOf);
     };
   return Object.fromEntries(Object.entries(actions).map(([act, run]) => [act, wrap(run)]));
 }
@@ -75,11 +76,11 @@ interface Entry {
   readonly why: string;
 }
 
-/** Runs `act` inside a journal entry, which ends as failed if `act` throws or reports a partial failure to `miss`. */
+/** Runs `act` inside a journal entry, which ends as failed if `act` throws or reports a partial failure to `reportFailure`. */
 async function runInEntry<T>(
   swarm: Pick<Swarm, 'cluster'>,
   { action, on: subjects, why: reason }: Entry,
-  act: (miss: (what: string) => void) => Promise<T>,
+  act: (reportFailure: (message: string) => void) => Promise<T>,
   resumeDataOf?: ResumeDataOf,
 ): Promise<T> {
   // Earlier releases expand every subject as a range, so other names go into the reason.
@@ -99,8 +100,8 @@ async function runInEntry<T>(
   }
   let failure: string | null = null;
   try {
-    return await act((what) => {
-      failure = what || null;
+    return await act((message) => {
+      failure = message || null;
     });
   } catch (error) {
     failure = asBeltError(error).message;
@@ -120,7 +121,7 @@ export const journalDecision = (
   swarm: Pick<Swarm, 'cluster'>,
   decision: Entry,
   failure: string | null = null,
-): Promise<void> => runInEntry(swarm, decision, (miss) => Promise.resolve(miss(failure ?? '')));
+): Promise<void> => runInEntry(swarm, decision, (reportFailure) => Promise.resolve(reportFailure(failure ?? '')));
 
 /** An operation as the journal stores it. Its action and subject identify a rerun. */
 export interface JournaledOperation {
@@ -171,8 +172,8 @@ export async function interruptedRun(
   const last = await lastRun(swarm, key, now);
   if (last === null || last.state === 'done') return null;
   try {
-    const kept: unknown = JSON.parse(last.keeps);
-    return typeof kept === 'object' && kept !== null ? (kept as JournaledOperation['keeps']) : null;
+    const resumeData: unknown = JSON.parse(last.keeps);
+    return typeof resumeData === 'object' && resumeData !== null ? (resumeData as JournaledOperation['keeps']) : null;
   } catch {
     return null;
   }

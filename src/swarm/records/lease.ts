@@ -12,7 +12,7 @@ import { BeltError, cmd, isBeltError } from '../../errors.ts';
 import { isStale, processStartTime } from '../../state/lock.ts';
 import { ClusterRecord, type RecordClient } from './cluster-record.ts';
 
-const Held = v.object({
+const LeaseRecord = v.object({
   /** The name in the operator's certificate. */
   who: v.string(),
   /** See {@link LeaseOptions}. belt 0.2 does not write it. */
@@ -30,11 +30,14 @@ const Held = v.object({
   /** Whether the holder has released the lease. */
   free: v.boolean(),
 });
-type Held = v.InferOutput<typeof Held>;
+type LeaseRecord = v.InferOutput<typeof LeaseRecord>;
 
 /** A lease that cannot be parsed, such as a newer release's, counts as held until it expires. */
 const UNKNOWN = { who: 'another operator', command: '', since: '', hostname: '', pid: 0, startTime: '', computer: '' };
-const record = new ClusterRecord<Held | null>('lease', Held, { empty: null, invalid: { ...UNKNOWN, free: false } });
+const record = new ClusterRecord<LeaseRecord | null>('lease', LeaseRecord, {
+  empty: null,
+  invalid: { ...UNKNOWN, free: false },
+});
 
 /**
  * The renewal interval, and the times without renewal after which the holder stops and another operator may take over.
@@ -45,7 +48,7 @@ export const LEASE = { renewMs: 15_000, stopMs: 30_000, takeMs: 90_000 } as cons
 const OVERDUE_MS = LEASE.renewMs + 5_000;
 /** The leases that this process failed to release, for example because its operation cost the managers their quorum. */
 const abandoned = new Set<string>();
-const identityOf = ({ computer, pid, folder, since }: Held): string => [computer, pid, folder, since].join(' ');
+const identityOf = ({ computer, pid, folder, since }: LeaseRecord): string => [computer, pid, folder, since].join(' ');
 /** How long a command waits for the controller, which releases the lease after each check. */
 const CONTROLLER_WAIT_MS = 1_800_000;
 const POLL_MS = 1_000;
@@ -59,11 +62,11 @@ export interface LeaseOptions {
   readonly folder: string;
   readonly command: string;
   /** How long to wait for another holder. */
-  readonly patienceMs: number;
+  readonly timeoutMs: number;
   readonly signal: AbortSignal;
   readonly now: () => number;
   /** Runs a call on a new connection to the current managers. A long upgrade can replace all of them. */
-  readonly anew: <T>(send: (swarm: RecordClient) => Promise<T>) => Promise<T>;
+  readonly reconnect: <T>(send: (swarm: RecordClient) => Promise<T>) => Promise<T>;
   readonly pace?: Pace;
   /** Called once, when the wait for another holder starts. */
   readonly onWait?: (message: string) => void;
@@ -71,10 +74,10 @@ export interface LeaseOptions {
 
 export class Lease {
   /** The previous holder's directory. Null if there was no holder, or it ran an older release. */
-  readonly before: string | null;
+  readonly previousFolder: string | null;
   readonly #swarm: RecordClient;
-  readonly #reconnect: LeaseOptions['anew'];
-  readonly #held: Held;
+  readonly #reconnect: LeaseOptions['reconnect'];
+  readonly #held: LeaseRecord;
   readonly #pace: Pace;
   readonly #takenAt: number;
   readonly #lost = new AbortController();
@@ -85,14 +88,14 @@ export class Lease {
 
   constructor(
     swarm: RecordClient,
-    held: Held,
-    { folder }: Pick<Held, 'folder'>,
+    held: LeaseRecord,
+    { folder }: Pick<LeaseRecord, 'folder'>,
     revision: number,
     options: LeaseOptions,
   ) {
-    this.before = folder ?? null;
+    this.previousFolder = folder ?? null;
     this.#swarm = swarm;
-    this.#reconnect = options.anew;
+    this.#reconnect = options.reconnect;
     this.#held = held;
     this.#revision = revision;
     this.#pace = options.pace ?? monotonic;
@@ -116,7 +119,7 @@ export class Lease {
   }
 
   /** A retry reuses `request`, so a write whose response was lost is not mistaken for another operator's. */
-  async #write(held: Held, request: string, timeoutMs?: number): Promise<void> {
+  async #write(held: LeaseRecord, request: string, timeoutMs?: number): Promise<void> {
     const options = { request, ...(timeoutMs === undefined ? {} : { timeoutMs }) };
     const send = (swarm: RecordClient) => record.write(swarm, held, { revision: this.#revision }, options);
     const { revision } = await send(this.#swarm).catch((error: unknown) => {
@@ -152,11 +155,11 @@ const RACES_MAX = 50;
 
 /** Acquires the lease, or rejects with `locked` and names the holder. Null if the managers are too old for leases. */
 export async function acquireLease(swarm: RecordClient, options: LeaseOptions): Promise<Lease | null> {
-  const { patienceMs, signal, pace = monotonic } = options;
+  const { timeoutMs, signal, pace = monotonic } = options;
   const hint = cmd`belt swarm journal -f`;
   const began = pace.now();
   let seen = { revision: -1, at: began };
-  let holder: Held | null = null;
+  let holder: LeaseRecord | null = null;
   // Some commands run without the lease if the managers fail, which must not bypass a holder that was just seen.
   const throwIfHeld = (cause: unknown): never => {
     throw holder === null || signal.aborted ? cause : new BeltError('locked', inUse(holder), { hint, cause });
@@ -174,7 +177,7 @@ export async function acquireLease(swarm: RecordClient, options: LeaseOptions): 
       abandoned.has(identityOf(held)) ||
       now - seen.at >= LEASE.takeMs
     ) {
-      const mine = { ...own(options), renewedAt: stored.now };
+      const mine = { ...ownLeaseRecord(options), renewedAt: stored.now };
       const taken = await record.write(swarm, mine, { revision }).catch((error: unknown) => {
         if (isBeltError(error, 'refused')) return null;
         throw error;
@@ -187,7 +190,7 @@ export async function acquireLease(swarm: RecordClient, options: LeaseOptions): 
     const isOverdue = (stored.now ?? 0) - (held.renewedAt ?? Number.POSITIVE_INFINITY) > OVERDUE_MS;
     holder = isOverdue ? null : held;
     const isController = held.command === 'keep' && options.command !== 'keep';
-    if (now - began >= Math.max(patienceMs, isController ? CONTROLLER_WAIT_MS : 0) && !isOverdue)
+    if (now - began >= Math.max(timeoutMs, isController ? CONTROLLER_WAIT_MS : 0) && !isOverdue)
       throw new BeltError('locked', inUse(held), { hint });
     if (now - began < POLL_MS) options.onWait?.(`Waiting for the cluster lease: ${inUse(held)}`);
     await pace.sleep(POLL_MS, signal);
@@ -213,11 +216,11 @@ function thisComputer(): string {
 }
 
 /** Whether the holder is known to be dead, which can only be checked on the same computer. */
-function isGone(held: Held): boolean {
+function isGone(held: LeaseRecord): boolean {
   return held.computer !== '' && isStale({ ...held, hostname: held.computer }, thisComputer(), processStartTime);
 }
 
-function own({ who, folder, command, now }: LeaseOptions): Held {
+function ownLeaseRecord({ who, folder, command, now }: LeaseOptions): LeaseRecord {
   const startTime = processStartTime(process.pid) ?? '0';
   const since = new Date(now()).toISOString();
   return {
@@ -233,5 +236,5 @@ function own({ who, folder, command, now }: LeaseOptions): Held {
   };
 }
 
-const inUse = ({ who, command, hostname: host, since }: Held): string =>
+const inUse = ({ who, command, hostname: host, since }: LeaseRecord): string =>
   `${who} is changing the cluster${command === '' ? '' : ` from ${host} (belt ${command}, started ${since})`}`;

@@ -70,8 +70,8 @@ export function stillLost<L extends Pick<LostManager, 'name' | 'datacenter'>>(
   const left = lost.filter(({ name }) => !successors.some((successor) => successor.name === name));
   for (const successor of successors) {
     if (lost.some(({ name }) => name === successor.name)) continue;
-    const near = left.findIndex(({ datacenter }) => datacenter === successor.datacenter);
-    left.splice(Math.max(0, near), 1);
+    const sameDatacenter = left.findIndex(({ datacenter }) => datacenter === successor.datacenter);
+    left.splice(Math.max(0, sameDatacenter), 1);
   }
   return left;
 }
@@ -80,7 +80,7 @@ export interface SuccessorInput<C extends Candidate> {
   /** Machines that can become managers. */
   readonly spares: readonly C[];
   /** The surviving managers. */
-  readonly managing: readonly Candidate[];
+  readonly survivors: readonly Candidate[];
   readonly lost: readonly Candidate[];
 }
 
@@ -88,8 +88,8 @@ export interface SuccessorInput<C extends Candidate> {
  * Chooses replacements for lost managers: in the same datacenter, else in the one with the fewest managers, which keeps
  * the topology. Takes all spares if there are no more than needed. A rerun finds its earlier choice and adds none.
  */
-export function selectSuccessors<C extends Candidate>({ spares, managing, lost }: SuccessorInput<C>): C[] {
-  const names = new Set(managing.map(({ name }) => name));
+export function selectSuccessors<C extends Candidate>({ spares, survivors, lost }: SuccessorInput<C>): C[] {
+  const names = new Set(survivors.map(({ name }) => name));
   const already = spares.filter(({ name }) => names.has(name));
   const free = spares.filter(({ name }) => !names.has(name));
   const isRepeat = lost.length === 0 && already.length > 0;
@@ -102,7 +102,7 @@ export function selectSuccessors<C extends Candidate>({ spares, managing, lost }
   };
   const open = lost.filter(({ datacenter }) => !take(datacenter)).length;
   const managersIn = (datacenter: string): number =>
-    [...managing, ...taken].filter((one) => one.datacenter === datacenter).length;
+    [...survivors, ...taken].filter((one) => one.datacenter === datacenter).length;
   for (let left = open; left > 0; left -= 1)
     take(free.toSorted((a, b) => managersIn(a.datacenter) - managersIn(b.datacenter))[0]?.datacenter);
   return spares.filter((one) => already.includes(one) || taken.includes(one));

@@ -25,7 +25,7 @@ export interface PendingReverts {
   /** Workers that were temporarily promoted. */
   readonly standIns: readonly string[];
   /** Managers that were temporarily demoted. */
-  readonly steppedDown: readonly string[];
+  readonly temporarilyDemoted: readonly string[];
 }
 
 type Row = Pick<NodeRow, 'name' | 'availability'>;
@@ -41,7 +41,7 @@ const DrainResumeData = v.pipe(
 /** The journal actions that enclose a temporary `promote` or `demote`. */
 const ENCLOSING_ACTIONS = { promote: 'stand in', demote: 'step down' } as const;
 /** Actions that cancel a node's pending reverts when they complete. */
-const GONE = ['swarm remove', 'swarm replace'];
+const REMOVAL_ACTIONS = ['swarm remove', 'swarm replace'];
 
 /** Returns the reverts that are pending at `now`, in ms since 1970. Pure. */
 export function pendingRevertsIn(
@@ -64,7 +64,7 @@ export function pendingRevertsIn(
   return {
     availability: reverts,
     standIns: namesFor(ENCLOSING_ACTIONS.promote),
-    steppedDown: namesFor(ENCLOSING_ACTIONS.demote),
+    temporarilyDemoted: namesFor(ENCLOSING_ACTIONS.demote),
   };
 }
 
@@ -90,13 +90,13 @@ function trackAvailability(
   const { action, state, keeps } = entry;
   // Pausing a group has no resume data and does not affect the tasks on its nodes.
   const makesUnavailable = action === 'drain' || (action === 'pause' && keeps !== '');
-  if (!makesUnavailable && !(state === 'done' && ['activate', ...GONE].includes(action))) return;
-  const kept = v.safeParse(DrainResumeData, keeps);
-  if (!kept.success) {
+  if (!makesUnavailable && !(state === 'done' && ['activate', ...REMOVAL_ACTIONS].includes(action))) return;
+  const resumeData = v.safeParse(DrainResumeData, keeps);
+  if (!resumeData.success) {
     for (const name of namesOfEntry(entry)) reverts.delete(name);
     return;
   }
-  const { drain, pause, returns } = kept.output;
+  const { drain, pause, returns } = resumeData.output;
   const [drained, paused] = [drain, pause].map((range) => new Set(range === '' ? [] : expandRanges([range])));
   for (const name of namesOfEntry(entry).filter((one) => !isFormerNode(entry, one)))
     reverts.set(name, { was: drained?.has(name) ? 'drain' : paused?.has(name) ? 'pause' : 'active', returns });
@@ -112,7 +112,8 @@ function trackRoles(roles: Map<string, JournalEntry>, entry: JournalEntry): void
     const revert = roles.get(subject);
     const isOwn = revert?.action === ENCLOSING_ACTIONS[action] && intendedAt <= (revert.endedAt ?? intendedAt);
     if (!isOwn) roles.delete(subject);
-  } else if (state === 'done' && GONE.includes(action)) for (const name of namesOfEntry(entry)) roles.delete(name);
+  } else if (state === 'done' && REMOVAL_ACTIONS.includes(action))
+    for (const name of namesOfEntry(entry)) roles.delete(name);
 }
 
 /** The resume data of `swarm remove` and `swarm replace`: the previous manager count and the successor, if any. */
@@ -126,14 +127,14 @@ const RemovalResumeData = v.pipe(
  * Returns the managers that an unfinished removal or replacement left running next to their successor, so that there is
  * one manager too many. `journal` is newest first, and `now` is in ms since 1970. Pure.
  */
-export function succeededIn(
+export function supersededManagers(
   journal: readonly JournalEntry[],
   managers: readonly { readonly name: string }[],
   now: number,
 ): string[] {
   const open = new Set(managers.map(({ name }) => name));
   for (const entry of journal) {
-    if (!GONE.includes(entry.action) || now - Date.parse(entry.intendedAt) > RESUME_MS) continue;
+    if (!REMOVAL_ACTIONS.includes(entry.action) || now - Date.parse(entry.intendedAt) > RESUME_MS) continue;
     const names = namesOfEntry(entry);
     if (entry.state === 'done') for (const name of names) open.delete(name);
     const before = v.safeParse(RemovalResumeData, entry.keeps);
@@ -156,7 +157,7 @@ export function ownAvailability(
 }
 
 /** Returns the nodes that are drained or paused only because of a pending revert. Pure. */
-export function leftIdle({ availability: reverts }: PendingReverts, rows: readonly Row[]): string[] {
+export function leftDrained({ availability: reverts }: PendingReverts, rows: readonly Row[]): string[] {
   return rows
     .filter(
       ({ name, availability }) =>

@@ -19,7 +19,7 @@ import {
   DockerFacts,
   MEMBER,
   packMembers,
-} from '../../swarm-agent/protocol/sealed-archive.ts';
+} from '../../swarm-agent/protocol/encrypted-archive.ts';
 import { IncludedVolumes } from '../../planning/volumes/backups.ts';
 import { Excluded } from '../../planning/volumes/excluded.ts';
 import { BACKUP_WORDS, decodeBackup, encodeBackup } from './backup-file.ts';
@@ -28,7 +28,7 @@ import { ImageCatalog, type StoredImage } from '../../swarm-agent/protocol/image
 import { refuseNewerJson } from '../../files/format-version.ts';
 import { DataEntry } from '../../planning/volumes/copies.ts';
 
-export { type BackupSigner, checkFolder } from '../../swarm-agent/protocol/sealed-archive.ts';
+export { type BackupSigner, checkFolder } from '../../swarm-agent/protocol/encrypted-archive.ts';
 
 /** The contents of a backup. */
 export interface FullBackup {
@@ -155,10 +155,10 @@ export async function readArchive(bytes: Uint8Array, file: string, trust: Trust)
     if (member === undefined) throw damagedBackup(file, `${name} is missing`);
     return Buffer.from(member).toString('utf8');
   };
-  const { agents, left } = members.has(MEMBER.packed)
+  const { agents, operatorContents } = members.has(MEMBER.packed)
     ? await readScheduled(text(MEMBER.packed), members, file, trust)
-    : { agents: decodeBackup(text(MEMBER.agents), file), left: readContents(text(MEMBER.contents), file) };
-  const { docker: facts, machines, folder } = left;
+    : { agents: decodeBackup(text(MEMBER.agents), file), operatorContents: readContents(text(MEMBER.contents), file) };
+  const { docker: facts, machines, folder } = operatorContents;
   const roots = trust.roots === 'own' ? splitPem(folder?.caCertificate ?? agents.root) : trust.roots;
   if (roots !== null) {
     verifySignature(text(MEMBER.signature), digestOfMembers(members), agents, file, { ...trust, roots });
@@ -223,9 +223,9 @@ async function readScheduled(
   members: ReadonlyMap<string, Uint8Array>,
   file: string,
   trust: Trust,
-): Promise<{ readonly agents: Backup; readonly left: v.InferOutput<typeof Contents> }> {
+): Promise<{ readonly agents: Backup; readonly operatorContents: v.InferOutput<typeof Contents> }> {
   try {
-    return { agents: await unpackBackup(packed), left: await readOperatorContents(members, file, trust) };
+    return { agents: await unpackBackup(packed), operatorContents: await readOperatorContents(members, file, trust) };
   } catch (error) {
     // The signature is not verified yet, so any parse error is reported as a corrupt file.
     if (isBeltError(error) && error.code !== 'bad_request') throw error;
@@ -239,9 +239,11 @@ async function readOperatorContents(
   file: string,
   { identities }: Trust,
 ): Promise<v.InferOutput<typeof Contents>> {
-  const [left, facts] = [members.get(MEMBER.left), members.get(MEMBER.docker)];
-  if (left === undefined) throw damagedBackup(file, `${MEMBER.left} is missing`);
-  const plain = gunzipSync(await decrypt(left, await identities(), file), { maxOutputLength: CONTENTS_BYTES_MAX });
+  const [operatorContents, facts] = [members.get(MEMBER.operator), members.get(MEMBER.docker)];
+  if (operatorContents === undefined) throw damagedBackup(file, `${MEMBER.operator} is missing`);
+  const plain = gunzipSync(await decrypt(operatorContents, await identities(), file), {
+    maxOutputLength: CONTENTS_BYTES_MAX,
+  });
   const contents = readContents(plain.toString('utf8'), file);
   if (facts === undefined) return contents;
   const docker = v.safeParse(DockerFacts, JSON.parse(Buffer.from(facts).toString('utf8')));

@@ -2,10 +2,10 @@
 import { linkSync, readFileSync, rmSync } from 'node:fs';
 
 import { BeltError, cmd } from '../../errors.ts';
-import { writeBeside } from '../../files/atomic-file.ts';
+import { writeTemporary } from '../../files/atomic-file.ts';
 import type { ClusterFiles } from '../../state/cluster.ts';
 
-export { seal } from '../../swarm-agent/protocol/sealed-archive.ts';
+export { encrypt } from '../../swarm-agent/protocol/encrypted-archive.ts';
 
 /** The age secret keys that can decrypt a backup. */
 export interface Identities {
@@ -45,7 +45,7 @@ export async function ownIdentities(file: string): Promise<Identities> {
   }
   const { generateX25519Identity, identityToRecipient } = await import('age-encryption');
   const key = await generateX25519Identity();
-  const created = writeBeside(file, `# public key: ${await identityToRecipient(key)}\n${key}\n`);
+  const created = writeTemporary(file, `# public key: ${await identityToRecipient(key)}\n${key}\n`);
   try {
     linkSync(created, file);
   } catch (error) {
@@ -76,29 +76,29 @@ export const signerIn = ({ operatorKey, operatorCertificate }: ClusterFiles) => 
 });
 
 /** Validates age public keys. Throws `usage` for an invalid one. */
-export async function validateRecipients(words: readonly string[]): Promise<readonly string[]> {
+export async function validateRecipients(publicKeys: readonly string[]): Promise<readonly string[]> {
   const { Encrypter } = await import('age-encryption');
-  for (const word of words) {
-    const why = RECIPIENT.test(word) ? 'characters are missing or wrong' : 'it must start with age1';
+  for (const publicKey of publicKeys) {
+    const why = RECIPIENT.test(publicKey) ? 'characters are missing or wrong' : 'it must start with age1';
     try {
-      if (!RECIPIENT.test(word)) throw new Error(why);
-      new Encrypter().addRecipient(word);
+      if (!RECIPIENT.test(publicKey)) throw new Error(why);
+      new Encrypter().addRecipient(publicKey);
     } catch (cause) {
-      throw new BeltError('usage', `Invalid age public key '${word.slice(0, 80)}': ${why}`, {
+      throw new BeltError('usage', `Invalid age public key '${publicKey.slice(0, 80)}': ${why}`, {
         cause,
         hint: 'Run age-keygen -y FILE to print the public key of an identity file.',
       });
     }
   }
-  return words;
+  return publicKeys;
 }
 
-const HEADS = ['age-encryption.org/v1', '-----BEGIN AGE ENCRYPTED FILE-----'] as const;
+const AGE_HEADERS = ['age-encryption.org/v1', '-----BEGIN AGE ENCRYPTED FILE-----'] as const;
 
 /** Whether `bytes` start like an age file, binary or ASCII-armored. */
 export function isEncrypted(bytes: Uint8Array): boolean {
   const head = Buffer.from(bytes.subarray(0, 40)).toString('latin1');
-  return HEADS.some((one) => head.startsWith(one));
+  return AGE_HEADERS.some((one) => head.startsWith(one));
 }
 
 /**

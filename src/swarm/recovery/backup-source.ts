@@ -11,7 +11,7 @@ export interface DockerManager {
   readonly nodeId: string;
   /** The address that it advertises, without a port. */
   readonly address: string;
-  readonly leads: boolean;
+  readonly isLeader: boolean;
   readonly reachable: boolean;
 }
 
@@ -22,8 +22,8 @@ export function dockerManagers(list: unknown, machines: ReadonlyMap<string, stri
   return v.parse(ApiManagers, list).flatMap(({ ID: nodeId, ManagerStatus: manager }) => {
     const machine = machines.get(nodeId);
     if (machine === undefined || manager == null) return [];
-    const { Addr, Leader: leads, Reachability } = manager;
-    return [{ machine, nodeId, address: hostOf(Addr), leads, reachable: Reachability === 'reachable' }];
+    const { Addr, Leader: isLeader, Reachability } = manager;
+    return [{ machine, nodeId, address: hostOf(Addr), isLeader, reachable: Reachability === 'reachable' }];
   });
 }
 
@@ -40,8 +40,8 @@ export interface SourceInput {
  * frozen for at most three seconds, which is too short to trigger an election.
  */
 export function rankSources({ managers, leader, last }: SourceInput): DockerManager[] {
-  const cost = ({ machine, leads }: DockerManager): number =>
-    (leads ? 4 : 0) + (machine === leader ? 2 : 0) + (machine === last ? 1 : 0);
+  const cost = ({ machine, isLeader }: DockerManager): number =>
+    (isLeader ? 4 : 0) + (machine === leader ? 2 : 0) + (machine === last ? 1 : 0);
   return managers.filter(({ reachable }) => reachable).toSorted((a, b) => cost(a) - cost(b));
 }
 

@@ -19,7 +19,7 @@ import type { Report } from '../../machines/progress.ts';
 import type { SwarmAccess } from '../client/access.ts';
 import type { RebuildPlan } from '../../planning/recovery/rebuild-plan.ts';
 import type { Swarm } from '../client/swarm.ts';
-import { reviveSwarm } from './swarm-folder.ts';
+import { recoverExpiredSwarm } from './swarm-folder.ts';
 import { confirmManagers } from '../nodes/docker-managers.ts';
 
 export interface Rebuilt {
@@ -150,7 +150,7 @@ async function reviveEngine(
     if ((info as { Swarm?: { LocalNodeState?: string } } | null)?.Swarm?.LocalNodeState !== 'error') return;
   }
   await using connection = await connections.connect(machine, signal);
-  await reviveSwarm(connection, machine, signal);
+  await recoverExpiredSwarm(connection, machine, signal);
 }
 
 /** What these managers were, before the swarm forgets them. */

@@ -9,14 +9,14 @@ export async function packForRestore(backup: Backup): Promise<string> {
   const whole = await packBackup(backup);
   return whole.length <= PACKED_MAX
     ? whole
-    : packBackup({ ...backup, certificates: neededOf(backup), journal: undefined });
+    : packBackup({ ...backup, certificates: requiredCertificates(backup), journal: undefined });
 }
 
 /**
  * Returns the certificates that a restore requires. A node's record holds its current certificate, one certificate of a
  * removed node is enough to revoke all of them, and nothing reads fingerprints.
  */
-function neededOf({ nodes, certificates }: Backup): Backup['certificates'] {
+function requiredCertificates({ nodes, certificates }: Backup): Backup['certificates'] {
   const [known, gone] = [new Set(nodes.map(({ id }) => id)), new Set<string>()];
   const needed = certificates.filter(({ name, role, revokedAt }) => {
     if (name === null || (role !== 'manager' && role !== 'worker')) return true;

@@ -7,7 +7,7 @@ import type { Machine } from '../../machines/machine.ts';
 import { requireCidr } from '../../net/cidr.ts';
 import { LEAD_IN, pastLeadIn } from '../../quote.ts';
 import type { SshConnection } from '../../ssh/client.ts';
-import { type FolderCopy, readFolderCopy } from '../../swarm-agent/protocol/sealed-archive.ts';
+import { type FolderCopy, readFolderCopy } from '../../swarm-agent/protocol/encrypted-archive.ts';
 import { renderShell } from '../../files/template.ts';
 
 /** Timeouts for copying and installing the directory, in ms. */
@@ -69,7 +69,11 @@ export async function putSwarm(
  * Restarts Docker's swarm from this machine's own directory, as the only manager, if its certificate expired while it
  * was off. Otherwise does nothing. Idempotent. Throws `engine` if the script fails.
  */
-export async function reviveSwarm(connection: SshConnection, machine: Machine, signal: AbortSignal): Promise<void> {
+export async function recoverExpiredSwarm(
+  connection: SshConnection,
+  machine: Machine,
+  signal: AbortSignal,
+): Promise<void> {
   const command = asRoot(machine, renderShell('engine/revive-swarm.sh'));
   const { code, stderr } = await connection.exec(command, { signal, timeoutMs: TIMEOUT_MS.put });
   if (code !== 0) throw scriptError(machine, "recover Docker's Swarm state", stderr);

@@ -13,24 +13,24 @@ export interface WaitOptions {
 }
 
 /** The poll interval, and how long Docker's managers may fail to respond. */
-const POLL = { everyMs: 500, silentMs: 30_000 } as const;
+const POLL = { everyMs: 500, retryMs: 30_000 } as const;
 
 /**
  * Polls until `check` returns null. Otherwise `check` returns a progress message or throws. `now` is monotonic, in ms.
- * `late` creates the error for a timeout.
+ * `timeoutError` creates the error for a timeout.
  */
 export async function awaitWorkload(
   swarm: Pick<Swarm, 'engine'>,
   { timeoutMs, signal, pace = realPace }: WaitOptions,
   check: (workload: Workload, now: number) => string | null,
-  { report, late }: { readonly report: (note: string) => void; readonly late: () => BeltError },
+  { report, timeoutError }: { readonly report: (note: string) => void; readonly timeoutError: () => BeltError },
 ): Promise<void> {
   const deadline = pace.now() + timeoutMs;
   for (;;) {
     const started = pace.now();
     const waitsFor = check(await readWithRetry(swarm, pace, signal), pace.now());
     if (waitsFor === null) return;
-    if (pace.now() > deadline) throw late();
+    if (pace.now() > deadline) throw timeoutError();
     report(waitsFor);
     // Listing thousands of tasks is expensive for Docker's leader, so slow responses lengthen the interval.
     await pace.sleep(Math.max(POLL.everyMs, 5 * (pace.now() - started)), signal);
@@ -40,7 +40,7 @@ export async function awaitWorkload(
 /** Reads the workload, retrying while Docker's managers elect a leader. */
 async function readWithRetry(swarm: Pick<Swarm, 'engine'>, pace: Pace, signal: AbortSignal): Promise<Workload> {
   if (signal.aborted) throw interruption(signal);
-  const polling = { forMs: POLL.silentMs, everyMs: POLL.everyMs, pace };
+  const polling = { forMs: POLL.retryMs, everyMs: POLL.everyMs, pace };
   return whileFailing(
     ({ retryable }) => retryable,
     () => readWorkload(swarm),

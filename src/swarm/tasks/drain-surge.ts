@@ -5,7 +5,7 @@ import { planSurge, type Surge } from '../../planning/tasks/surge.ts';
 import type { DockerTask, Workload } from '../../planning/tasks/workload.ts';
 import { awaitWorkload, type WaitOptions } from './await-tasks.ts';
 import { readWorkload } from './read-workload.ts';
-import { noSurge, noSurgeInTime, notReplaced, progressOf } from './drain-messages.ts';
+import { surgeError, surgeTimeoutError, replacementTimeoutError, progressOf } from './drain-messages.ts';
 import { beginSurge, endSurge, type ActiveSurge } from './surge.ts';
 import type { Swarm } from '../client/swarm.ts';
 
@@ -30,30 +30,30 @@ const IMPLICIT_SURGE_TIMEOUT_MS = 120_000;
 export async function scaleUp(
   swarm: SurgeSwarm,
   { names, ids, paused }: DrainTargets,
-  { surge: isRequested = false, ...patience }: WaitOptions & { readonly surge?: boolean },
+  { surge: isRequested = false, ...waitOptions }: WaitOptions & { readonly surge?: boolean },
   report: (note: string) => void,
 ): Promise<ActiveSurge[]> {
   const workload = await readWorkload(swarm);
-  const losses = movingFrom(ids, workload).filter((loss) => (isRequested ? !loss.wasShort : losesAll(loss)));
+  const losses = movingFrom(ids, workload).filter((loss) => (isRequested ? !loss.wasDegraded : losesAll(loss)));
   const { surges, refused } = planSurge(losses, paused, workload);
-  if (isRequested && refused.length > 0) throw noSurge(names, refused.join('; '));
-  const timeoutMs = isRequested ? patience.timeoutMs : Math.min(patience.timeoutMs, IMPLICIT_SURGE_TIMEOUT_MS);
-  const raised: ActiveSurge[] = [];
+  if (isRequested && refused.length > 0) throw surgeError(names, refused.join('; '));
+  const timeoutMs = isRequested ? waitOptions.timeoutMs : Math.min(waitOptions.timeoutMs, IMPLICIT_SURGE_TIMEOUT_MS);
+  const activeSurges: ActiveSurge[] = [];
   try {
-    for (const surge of surges) raised.push(await beginSurge(swarm, surge, names));
-    let short: Shortfall[] = [];
+    for (const surge of surges) activeSurges.push(await beginSurge(swarm, surge, names));
+    let shortfalls: Shortfall[] = [];
     await awaitWorkload(
       swarm,
-      { ...patience, timeoutMs },
+      { ...waitOptions, timeoutMs },
       (now) => {
-        short = pendingSurges(surges, now);
-        return short.length === 0 ? null : progressOf(short);
+        shortfalls = pendingSurges(surges, now);
+        return shortfalls.length === 0 ? null : progressOf(shortfalls);
       },
-      { report, late: () => noSurgeInTime(names, short) },
+      { report, timeoutError: () => surgeTimeoutError(names, shortfalls) },
     );
-    return raised;
+    return activeSurges;
   } catch (error) {
-    await scaleDown(swarm, raised);
+    await scaleDown(swarm, activeSurges);
     if (!isRequested && (isBeltError(error, 'unplaced') || isBeltError(error, 'engine'))) return [];
     throw error;
   }
@@ -69,8 +69,8 @@ function pendingSurges(surges: readonly Surge[], workload: Workload): Shortfall[
 }
 
 /** Scales the services back down. */
-export async function scaleDown(swarm: SurgeSwarm, raised: readonly ActiveSurge[]): Promise<void> {
-  for (const one of raised) await endSurge(swarm, one);
+export async function scaleDown(swarm: SurgeSwarm, activeSurges: readonly ActiveSurge[]): Promise<void> {
+  for (const one of activeSurges) await endSurge(swarm, one);
 }
 
 /**
@@ -81,22 +81,25 @@ export async function scaleDown(swarm: SurgeSwarm, raised: readonly ActiveSurge[
 export function untilReplaced(
   swarm: SurgeSwarm,
   { names, ids }: DrainTargets,
-  raised: readonly Surge[],
+  activeSurges: readonly Surge[],
   waitOptions: WaitOptions,
   report: (note: string) => void,
 ): Promise<void> {
   const isSettled = ({ node, state, reason }: DockerTask): boolean =>
     node === null ? reason !== '' : state === 'running' && !ids.has(node);
   const pending = ({ services, tasks }: Workload): string[] =>
-    raised.flatMap(({ id, name, to }) => {
+    activeSurges.flatMap(({ id, name, to }) => {
       const own = tasks.filter(({ service, wanted, state }) => service === id && wanted && state !== 'ended');
-      const isRaised = services.some((service) => service.id === id && service.replicas === to);
-      return isRaised && own.filter(isSettled).length < to ? [name] : [];
+      const isScaledUp = services.some((service) => service.id === id && service.replicas === to);
+      return isScaledUp && own.filter(isSettled).length < to ? [name] : [];
     });
   let waiting: string[] = [];
   const check = (workload: Workload): string | null => {
     waiting = pending(workload);
     return waiting.length === 0 ? null : `waiting for the replacement tasks of ${waiting.join(', ')}`;
   };
-  return awaitWorkload(swarm, waitOptions, check, { report, late: () => notReplaced(names, waiting) });
+  return awaitWorkload(swarm, waitOptions, check, {
+    report,
+    timeoutError: () => replacementTimeoutError(names, waiting),
+  });
 }

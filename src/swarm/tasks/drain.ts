@@ -18,7 +18,7 @@ import { awaitWorkload, type WaitOptions } from './await-tasks.ts';
 import { readWorkload } from './read-workload.ts';
 import { type DrainPlan, planDrain } from '../../planning/swarm/drain-plan.ts';
 import { scaleDown, scaleUp, untilReplaced } from './drain-surge.ts';
-import { drainTimeout, unplaced, waitsFor } from './drain-messages.ts';
+import { drainTimeout, unplacedError, describeDrainWait } from './drain-messages.ts';
 import { type Availability, type NodeRow, requireAmong } from '../client/nodes.ts';
 import type { Report } from '../../machines/progress.ts';
 import type { Swarm } from '../client/swarm.ts';
@@ -35,7 +35,7 @@ export interface DrainOptions extends WaitOptions {
 }
 
 /** How many nodes are updated at once, and the time limit for reverting them, ms. */
-const UPDATE_LIMITS = { atOnce: 20, undoMs: 30_000 } as const;
+const UPDATE_LIMITS = { concurrency: 20, undoMs: 30_000 } as const;
 
 /** Reads the state and plans the drain, without changing anything. Throws `unknown_machine`. */
 export async function readDrainPlan(swarm: DrainSwarm, names: readonly string[], surge = false): Promise<DrainPlan> {
@@ -59,7 +59,7 @@ export interface DrainJob {
   readonly undo: () => Promise<void>;
 }
 
-/** The actions reject with `unplaced` if no node can run a task, or with `timeout`. A rerun resumes the drain. */
+/** The actions reject with `unplacedError` if no node can run a task, or with `timeout`. A rerun resumes the drain. */
 export function createDrainJob(swarm: DrainSwarm, options: DrainOptions, report: Report): DrainJob {
   const paused = new Set<string>();
   const pause = async (names: readonly string[]): Promise<void> => {
@@ -73,11 +73,11 @@ export function createDrainJob(swarm: DrainSwarm, options: DrainOptions, report:
       drain: async ({ on }) => {
         for (const group of await groupsOf(swarm, on)) {
           const losses = await lossesOf(swarm, group);
-          const raises = options.surge === true || losses.some(losesAll);
-          if (group.length < on.length || raises) await pause(on.filter((name) => !paused.has(name)));
-          await drainGroup(swarm, group, raises ? [...paused] : null, options, reportNote);
+          const needsSurge = options.surge === true || losses.some(losesAll);
+          if (group.length < on.length || needsSurge) await pause(on.filter((name) => !paused.has(name)));
+          await drainGroup(swarm, group, needsSurge ? [...paused] : null, options, reportNote);
           for (const name of group) paused.delete(name);
-          const awaited = losses.filter(({ wasShort }) => !wasShort).map(({ service }) => service.id);
+          const awaited = losses.filter(({ wasDegraded }) => !wasDegraded).map(({ service }) => service.id);
           await untilMoved(swarm, group, new Set(awaited), options, reportNote);
         }
       },
@@ -95,14 +95,14 @@ export function createDrainJob(swarm: DrainSwarm, options: DrainOptions, report:
 async function groupsOf(swarm: DrainSwarm, names: readonly string[]): Promise<string[][]> {
   const nameOf = new Map((await namedNodes(swarm, names)).map(({ name, dockerId }) => [dockerId ?? name, name]));
   if (names.length === 1) return [[...names]];
-  const workload = await workOf(swarm, names);
+  const workload = await workloadOf(swarm, names);
   if (workload === null) return [[...names]];
   return drainWaves([...nameOf.keys()], workload).map((ids) => ids.map((id) => nameOf.get(id) ?? id));
 }
 
 /** Services with tasks on the nodes. */
 async function lossesOf(swarm: DrainSwarm, names: readonly string[]): Promise<Loss[]> {
-  const workload = await workOf(swarm, names);
+  const workload = await workloadOf(swarm, names);
   return workload === null ? [] : movingFrom(await dockerIds(swarm, names), workload);
 }
 
@@ -115,12 +115,12 @@ async function drainGroup(
   reportNote: (note: string) => void,
 ): Promise<void> {
   const nodes = { names, ids: await dockerIds(swarm, names), paused: await dockerIds(swarm, paused ?? []) };
-  const raised = paused !== null && nodes.ids.size > 0 ? await scaleUp(swarm, nodes, options, reportNote) : [];
+  const activeSurges = paused !== null && nodes.ids.size > 0 ? await scaleUp(swarm, nodes, options, reportNote) : [];
   try {
     await setAvailability(swarm, names, 'drain', options.signal);
-    if (raised.length > 0) await untilReplaced(swarm, nodes, raised, options, reportNote);
+    if (activeSurges.length > 0) await untilReplaced(swarm, nodes, activeSurges, options, reportNote);
   } finally {
-    await scaleDown(swarm, raised);
+    await scaleDown(swarm, activeSurges);
   }
 }
 
@@ -132,7 +132,7 @@ export async function setAvailability(
   signal: AbortSignal,
 ): Promise<string[]> {
   const outcomes = await runAll(names, (node) => swarm.cluster('nodes.availability', { node, availability }), {
-    limit: UPDATE_LIMITS.atOnce,
+    limit: UPDATE_LIMITS.concurrency,
     signal,
     nameOf: (name) => name,
   });
@@ -150,7 +150,7 @@ async function untilMoved(
   const ids = await dockerIds(swarm, names);
   if (ids.size === 0) return;
   let unschedulable: Unschedulable = new Map();
-  let drained: DrainProgress = { undrained: ids.size, left: 0, ending: [], short: [] };
+  let drained: DrainProgress = { undrained: ids.size, left: 0, ending: [], shortfalls: [] };
   await awaitWorkload(
     swarm,
     options,
@@ -158,12 +158,12 @@ async function untilMoved(
       drained = drainProgress(ids, awaited, workload);
       unschedulable = trackUnschedulable(unschedulable, drained, now);
       const verdict = drainVerdict(drained, unschedulable, now);
-      if (verdict === 'stuck') throw unplaced(names, drained.short);
-      return verdict === 'done' ? null : waitsFor(drained);
+      if (verdict === 'stuck') throw unplacedError(names, drained.shortfalls);
+      return verdict === 'done' ? null : describeDrainWait(drained);
     },
     {
       report: (note) => reportNote(`${compressNames(names)}: ${note}`),
-      late: () => drainTimeout(names, drained, options.timeoutMs),
+      timeoutError: () => drainTimeout(names, drained, options.timeoutMs),
     },
   );
 }
@@ -173,6 +173,6 @@ async function dockerIds(swarm: DrainSwarm, names: readonly string[]): Promise<S
 }
 
 /** The current workload, or null if none of the nodes has an engine in the swarm. */
-async function workOf(swarm: DrainSwarm, names: readonly string[]): Promise<Workload | null> {
+async function workloadOf(swarm: DrainSwarm, names: readonly string[]): Promise<Workload | null> {
   return (await dockerIds(swarm, names)).size > 0 ? readWorkload(swarm) : null;
 }

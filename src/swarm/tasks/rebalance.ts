@@ -42,7 +42,7 @@ export async function rebalanceService(
     },
     {
       report,
-      late: () =>
+      timeoutError: () =>
         new BeltError('timeout', `Timed out waiting for Docker to replace the tasks of ${name}`, {
           hint: cmd`belt docker service ps ${name}`,
         }),

@@ -57,23 +57,23 @@ export async function beginSurge(
   purpose: 'drained' | 'rebalanced' = 'drained',
 ): Promise<ActiveSurge> {
   const { id, name, from, to } = surge;
-  const raised = { ...surge, entry: randomBytes(16).toString('hex'), nodes: rangeOf(nodes) };
-  const why = `scaled from ${from} to ${to} replicas while ${raised.nodes} is ${purpose}`;
-  const keeps = JSON.stringify({ id, name, from, to, nodes: raised.nodes });
+  const active = { ...surge, entry: randomBytes(16).toString('hex'), nodes: rangeOf(nodes) };
+  const why = `scaled from ${from} to ${to} replicas while ${active.nodes} is ${purpose}`;
+  const keeps = JSON.stringify({ id, name, from, to, nodes: active.nodes });
   // Each surge has its own entry, even if another run surges the same service.
-  const entry = { id: raised.entry, action: ACTION, subject: name, why, keeps, again: false };
+  const entry = { id: active.entry, action: ACTION, subject: name, why, keeps, again: false };
   await swarm.cluster('journal.begin', entry);
   if (!(await scaleService(swarm, id, from, to)))
     throw new BeltError('engine', `Service ${name} was changed by another client during the drain`, {
       hint: cmd`belt docker service ps ${name}`,
     });
-  return raised;
+  return active;
 }
 
 /** Reverts a surge, unless a user has scaled the service since. */
 export async function endSurge(swarm: SurgeSwarm, { entry, id, from, to }: ActiveSurge): Promise<void> {
-  const back = await scaleService(swarm, id, to, from);
-  const says = back ? '' : 'not reverted, because the replica count was changed by another client';
+  const isReverted = await scaleService(swarm, id, to, from);
+  const says = isReverted ? '' : 'not reverted, because the replica count was changed by another client';
   await swarm.cluster('journal.end', { id: entry, state: 'done', says });
 }
 

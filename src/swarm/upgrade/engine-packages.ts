@@ -9,7 +9,7 @@ import type { SwarmAccess } from '../client/access.ts';
 import { withRuntimes } from './system-packages.ts';
 
 /** Timeouts for listing and installing packages, in ms. */
-const TIMEOUT_MS = { look: 300_000, install: 900_000 } as const;
+const TIMEOUT_MS = { check: 300_000, install: 900_000 } as const;
 
 const run = (access: SwarmAccess, machine: Machine, script: string, ms: number): Promise<string> =>
   runScript(access, machine, {
@@ -21,7 +21,8 @@ const run = (access: SwarmAccess, machine: Machine, script: string, ms: number):
 
 /** Moves aside a corrupt swarm directory that stops the engine from starting. Only for a node that has left. */
 export async function moveSwarmAside(access: SwarmAccess, machine: Machine): Promise<void> {
-  if (machine.driver !== 'local') await run(access, machine, renderShell('engine/set-swarm-aside.sh'), TIMEOUT_MS.look);
+  if (machine.driver !== 'local')
+    await run(access, machine, renderShell('engine/set-swarm-aside.sh'), TIMEOUT_MS.check);
 }
 
 /** The source of the engine's packages: the distribution's repository or Docker's. */
@@ -30,9 +31,9 @@ export type EngineSource = 'docker.io' | 'docker-ce';
 /** Returns the shell code that adds Docker's repository, if `source` requires it. */
 function addSourceScript(source: string | null): string {
   if (source !== 'docker-ce') return '';
-  const words = ['begin() { :; }', 'fresh() { rm -f "$1"; new=$1; shift; "$@" >"$new"; }', 'R=', dockerKey('')];
+  const prelude = ['begin() { :; }', 'fresh() { rm -f "$1"; new=$1; shift; "$@" >"$new"; }', 'R=', dockerKey('')];
   const system = `repository=$(. /etc/os-release && case "$ID $ID_LIKE" in *ubuntu*) echo ubuntu ;; *) echo debian ;; esac)`;
-  return `${[...words, system].join('\n')}\n${renderShell('bootstrap/docker-source.sh')}`;
+  return `${[...prelude, system].join('\n')}\n${renderShell('bootstrap/docker-source.sh')}`;
 }
 
 /** Reads the installed, running and available versions. A null `source` means that of the installed engine. */
@@ -41,14 +42,14 @@ export async function engineOffer(
   machine: Machine,
   source: EngineSource | null,
 ): Promise<EngineOffer> {
-  const words = { package: source ?? '' };
+  const variables = { package: source ?? '' };
   const isDnf = '! command -v apt-get >/dev/null 2>&1 && command -v dnf >/dev/null 2>&1';
-  const byApt = `${addSourceScript(source)}${renderShell('engine/offers.sh', words)}`;
+  const byApt = `${addSourceScript(source)}${renderShell('engine/offers.sh', variables)}`;
   const script = withRuntimes(
-    `if ${isDnf}; then\n${renderShell('engine/offers-dnf.sh', words)}exit\nfi\n${byApt}`,
+    `if ${isDnf}; then\n${renderShell('engine/offers-dnf.sh', variables)}exit\nfi\n${byApt}`,
     'look',
   );
-  return readOffer(await run(access, machine, script, TIMEOUT_MS.look));
+  return readOffer(await run(access, machine, script, TIMEOUT_MS.check));
 }
 
 /**
@@ -58,10 +59,10 @@ export async function engineOffer(
 export async function installEngine(
   access: SwarmAccess,
   machine: Machine,
-  wanted: { readonly package: string; readonly version: string; readonly goes: readonly string[] },
+  wanted: { readonly package: string; readonly version: string; readonly replaces: readonly string[] },
 ): Promise<string> {
-  const { version, goes } = wanted;
-  const install = renderShell('engine/upgrade.sh', { package: wanted.package, version, goes: goes.join(' ') });
+  const { version, replaces } = wanted;
+  const install = renderShell('engine/upgrade.sh', { package: wanted.package, version, goes: replaces.join(' ') });
   const script = withRuntimes(`${addSourceScript(wanted.package)}${install}`, 'update');
   const output = await run(access, machine, script, TIMEOUT_MS.install);
   // The login profile may have printed other lines first.

@@ -11,7 +11,7 @@ export interface EngineOffer {
   /** The installed package version, possibly from another source. Empty if none is installed. */
   readonly installed: string;
   /** Installed packages from another source that this package replaces. */
-  readonly goes: readonly string[];
+  readonly replaces: readonly string[];
   /** The version of the running daemon. Empty if it does not respond. */
   readonly running: string;
   /** Whether the package is held at its version. */
@@ -29,7 +29,7 @@ export function readOffer(text: string): EngineOffer {
   return {
     package: /^(docker\.io|docker-ce|moby-engine|docker)$/.exec(one('package'))?.[0] ?? null,
     installed: one('installed'),
-    goes: all('goes'),
+    replaces: all('goes'),
     running: one('running'),
     held: one('held') !== '',
     offered: [...new Set(all('offered'))],
@@ -39,18 +39,18 @@ export function readOffer(text: string): EngineOffer {
 
 /** Returns the newest available version that equals `wanted` or starts with it (`26`, `26.1`). Throws `usage`. */
 export function chooseVersion(machine: string, offer: EngineOffer, wanted: string): string {
-  const names = (version: string): boolean => {
+  const matches = (version: string): boolean => {
     const rest = withoutEpoch(version);
     return version === wanted || rest === wanted || (rest.startsWith(wanted) && !/^\d/.test(rest.slice(wanted.length)));
   };
-  const found = offer.offered.find(names);
+  const found = offer.offered.find(matches);
   if (found !== undefined) return found;
-  const some = offer.offered.slice(0, 5).join(', ');
+  const examples = offer.offered.slice(0, 5).join(', ');
   throw new BeltError(
     'usage',
     offer.package === null
       ? `Cannot change the Docker Engine version on ${machine}: apt or dnf is required`
-      : `${offer.package} ${wanted} not found in the package repositories of ${machine}${some === '' ? '' : ` (available: ${some})`}`,
+      : `${offer.package} ${wanted} not found in the package repositories of ${machine}${examples === '' ? '' : ` (available: ${examples})`}`,
     { hint: cmd`belt cluster config` },
   );
 }

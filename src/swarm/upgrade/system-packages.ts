@@ -8,9 +8,9 @@ import type { SwarmAccess } from '../client/access.ts';
 
 export interface SystemState {
   /** Packages that have a newer version. */
-  readonly old: number;
+  readonly outdated: number;
   /** Whether a reboot is required, for example after a kernel update. */
-  readonly restart: boolean;
+  readonly needsReboot: boolean;
 }
 
 /** Timeouts for listing and updating packages, in ms. */
@@ -26,7 +26,7 @@ export function withRuntimes(script: string, action: 'look' | 'update'): string 
 export function readSystem(text: string): SystemState | null {
   const [, old] = /^old (\d+)$/m.exec(text) ?? [];
   const runtimes = new Set(text.match(/^outdated \S+$/gm)).size;
-  return old === undefined ? null : { old: Number(old) + runtimes, restart: /^restart yes$/m.test(text) };
+  return old === undefined ? null : { outdated: Number(old) + runtimes, needsReboot: /^restart yes$/m.test(text) };
 }
 
 /** Checks for or installs package updates. Throws `usage` for an unsupported package manager. */

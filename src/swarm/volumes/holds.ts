@@ -154,12 +154,12 @@ export function waitingHolds(
 /** Releases every hold whose tasks are back, without waiting. Returns a warning for each hold that remains. */
 export async function settleHolds(
   swarm: HoldSwarm,
-  view: { readonly rows: readonly NodeRow[]; readonly work: Workload | null },
+  view: { readonly rows: readonly NodeRow[]; readonly workload: Workload | null },
 ): Promise<string[]> {
-  const { rows, work } = view;
+  const { rows, workload } = view;
   const remaining: string[] = [];
-  for (const held of work === null ? [] : heldServices(work)) {
-    const missing = work === null ? [] : missingOn(swarm, held, { rows, work });
+  for (const held of workload === null ? [] : heldServices(workload)) {
+    const missing = workload === null ? [] : missingOn(swarm, held, { rows, work: workload });
     if (missing.length > 0) {
       const range = compressNames(missing);
       remaining.push(
@@ -185,17 +185,17 @@ export interface ReleaseOptions extends WaitOptions {
 export async function releaseHolds(swarm: HoldSwarm, names: readonly string[], options: ReleaseOptions): Promise<void> {
   const { nodes: rows } = await swarm.cluster('cluster.nodes', {});
   if (rows.every(({ dockerId }) => dockerId === null)) return;
-  let work = await readWorkload(swarm);
-  const heldOn = new Set(heldServices(work).flatMap(({ hold }) => hold.nodes.map(({ name }) => name)));
+  let workload = await readWorkload(swarm);
+  const heldOn = new Set(heldServices(workload).flatMap(({ hold }) => hold.nodes.map(({ name }) => name)));
   if (heldOn.size === 0) return;
   const awaited = rows.filter(
     (row) => names.includes(row.name) && heldOn.has(row.name) && row.availability !== 'drain',
   );
   let waiting: { readonly service: Service; readonly node: string } | undefined;
   const judge = (now: Workload): string | null => {
-    work = now;
-    [waiting] = heldServices(work).flatMap((held) =>
-      missingOn(swarm, held, { rows, work }, options.stale)
+    workload = now;
+    [waiting] = heldServices(workload).flatMap((held) =>
+      missingOn(swarm, held, { rows, work: workload }, options.stale)
         .filter((node) => awaited.some(({ name }) => name === node))
         .map((node) => ({ service: held.service, node })),
     );
@@ -205,11 +205,14 @@ export async function releaseHolds(swarm: HoldSwarm, names: readonly string[], o
   const paused = awaited.filter(({ availability }) => availability === 'pause').map(({ name }) => name);
   await setAvailability(swarm, paused, 'active', options.signal);
   try {
-    await awaitWorkload(swarm, options, judge, { report: options.report, late: () => stillHeld(waiting, work) });
+    await awaitWorkload(swarm, options, judge, {
+      report: options.report,
+      timeoutError: () => stillHeld(waiting, workload),
+    });
   } finally {
     await setAvailability(swarm, paused, 'pause', options.signal);
   }
-  await settleHolds(swarm, { rows, work });
+  await settleHolds(swarm, { rows, workload });
 }
 
 function stillHeld(

@@ -164,7 +164,7 @@ export async function awaitPins(
     nodes.some(({ id, labels }) => volumes.some((volume) => pinLabel(volume) in labels !== (id === kept)));
   return awaitWorkload(swarm, options, (work) => (isPending(work) ? 'waiting' : null), {
     report: () => undefined,
-    late: () =>
+    timeoutError: () =>
       new BeltError('timeout', 'Timed out waiting for Docker to update node labels', { hint: { rerun: true } }),
   });
 }
@@ -191,7 +191,7 @@ export async function awaitStarted(
     });
     return `waiting for service ${waiting.name} to start`;
   };
-  await awaitWorkload(swarm, options, check, { report: options.report, late: () => late });
+  await awaitWorkload(swarm, options, check, { report: options.report, timeoutError: () => late });
   // One more update stops `docker service rollback` from restoring the stopped service. It must not come earlier,
   // because Swarm's scheduler forgets a pending task once its service has a newer version.
   for (const { id, mode } of services) if (mode === 'replicated') await updateService(swarm, id, (spec) => spec);

@@ -7,15 +7,15 @@ import type { Machine } from '../../machines/machine.ts';
 import type { Dial } from '../../provision/driver.ts';
 import type { Bastion, Hop } from '../../ssh/bastion.ts';
 import type { ConsentContext } from '../consent.ts';
-import type { OwnSsh } from './proxy-jumps.ts';
+import type { UserSshContext } from './proxy-jumps.ts';
 
 type RouteContext = ConsentContext &
-  OwnSsh & { cluster(): { readonly files: ClusterFiles; readonly state: Readonly<ClusterState> } };
+  UserSshContext & { cluster(): { readonly files: ClusterFiles; readonly state: Readonly<ClusterState> } };
 
 export interface BastionRoute {
   readonly bastion: Bastion;
   /** Whether the machine is reached through the bastion. One with a public address is not, unless it is `generic`. */
-  readonly leadsTo: (machine: Pick<Machine, 'name' | 'driver' | 'publicIpv4'>) => boolean;
+  readonly appliesTo: (machine: Pick<Machine, 'name' | 'driver' | 'publicIpv4'>) => boolean;
 }
 
 const routes = new WeakMap<RouteContext, Promise<BastionRoute | null>>();
@@ -42,7 +42,7 @@ async function createRoute(ctx: RouteContext): Promise<BastionRoute | null> {
   if (machine === undefined)
     return {
       bastion: new Bastion((await import('./proxy-jumps.ts')).hopsTo(ctx, String(proxy))),
-      leadsTo: ({ driver, publicIpv4 }) => publicIpv4 === null || driver === 'generic',
+      appliesTo: ({ driver, publicIpv4 }) => publicIpv4 === null || driver === 'generic',
     };
   const host = operatorAddress(machine);
   if (host === null)
@@ -64,12 +64,12 @@ async function createRoute(ctx: RouteContext): Promise<BastionRoute | null> {
   };
   return {
     bastion: new Bastion([hop]),
-    leadsTo: ({ name, driver, publicIpv4 }) => name !== machine.name && (publicIpv4 === null || driver === 'generic'),
+    appliesTo: ({ name, driver, publicIpv4 }) => name !== machine.name && (publicIpv4 === null || driver === 'generic'),
   };
 }
 
 /** Returns the dialer for a machine that may have no public address, or null for a direct connection. */
 export async function dialThrough(ctx: RouteContext, name: string, driver: string): Promise<Dial | null> {
   const route = await bastionRoute(ctx);
-  return route?.leadsTo({ name, driver, publicIpv4: null }) === true ? route.bastion.forward : null;
+  return route?.appliesTo({ name, driver, publicIpv4: null }) === true ? route.bastion.forward : null;
 }

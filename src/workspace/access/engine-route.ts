@@ -79,17 +79,17 @@ export async function startServing(
   name: string,
   socket: string,
 ): Promise<void> {
-  if (await answers(socket)) return;
+  if (await isListening(socket)) return;
   const args = [...process.execArgv, process.argv[1] ?? '', 'env', name, '--serve'];
   const env = { ...ports.env, BELT_CLUSTER: clusterName };
   const child = spawn(process.execPath, args, { argv0: 'node', cwd: ports.cwd, env, detached: true, stdio: 'ignore' });
   child.unref();
   const isDecided = (isUp: boolean): boolean => isUp || child.exitCode !== null;
-  if (await pollUntil(() => answers(socket), isDecided, { forMs: SERVE.openMs, everyMs: 50 }, signal)) return;
+  if (await pollUntil(() => isListening(socket), isDecided, { forMs: SERVE.openMs, everyMs: 50 }, signal)) return;
   throw new BeltError('unreachable', `Failed to open a tunnel to ${name}`, { hint: cmd`belt env ${name} --serve` });
 }
 
-function answers(socket: string): Promise<boolean> {
+function isListening(socket: string): Promise<boolean> {
   return new Promise((resolve) => {
     const probe = connect(socket, () => {
       probe.destroy();

@@ -8,7 +8,7 @@ import { connect } from 'node:tls';
 import { factsOf } from '../../certs/identity.ts';
 import type { OperatorCredentials } from '../../swarm/client/agent-client.ts';
 import { judgeAgent } from '../../swarm/client/verify-agent.ts';
-import { tlsTerms } from '../../certs/tls-terms.ts';
+import { tlsSettings } from '../../certs/tls-settings.ts';
 
 export interface EngineSocketOptions {
   /** Opens a connection to port 2376 of the machine. */
@@ -39,7 +39,7 @@ export async function serveEngineSocket(options: EngineSocketOptions): Promise<v
       clients.delete(client);
       if (clients.size === 0) idle = setTimeout(end, idleMs);
     });
-    void pass(client, options);
+    void pipeConnection(client, options);
   });
   const end = (): void => {
     server.close();
@@ -56,13 +56,16 @@ export async function serveEngineSocket(options: EngineSocketOptions): Promise<v
   rmSync(path, { force: true });
 }
 
-async function pass(client: Socket, { open, machine, credentials, isRevoked }: EngineSocketOptions): Promise<void> {
+async function pipeConnection(
+  client: Socket,
+  { open, machine, credentials, isRevoked }: EngineSocketOptions,
+): Promise<void> {
   client.on('error', () => client.destroy());
   try {
     const upstream = await open();
     upstream.on('error', () => client.destroy());
     const { key, cert, roots, clusterId } = credentials;
-    const engine = connect({ socket: upstream, key, cert, ca: [...roots], servername: machine, ...tlsTerms() });
+    const engine = connect({ socket: upstream, key, cert, ca: [...roots], servername: machine, ...tlsSettings() });
     engine.on('error', () => client.destroy());
     engine.once('close', () => client.destroy());
     client.once('close', () => engine.destroy());

@@ -7,14 +7,14 @@ import type { Hop } from '../../ssh/bastion.ts';
 import { loginOf } from '../../ssh/user-config.ts';
 
 /** The environment that locates the user's SSH configuration and keys. */
-export interface OwnSsh {
+export interface UserSshContext {
   readonly ports: { readonly env: Readonly<Record<string, string | undefined>> };
 }
 
-type OwnHop = Hop & { readonly jumps: readonly string[] };
+type UserHop = Hop & { readonly jumps: readonly string[] };
 
 /** Resolves one hop. Throws `config` if it is invalid or uses an unsupported ProxyCommand. */
-function hopOf({ ports: { env } }: OwnSsh, text: string): OwnHop {
+function hopOf({ ports: { env } }: UserSshContext, text: string): UserHop {
   const login = loginOf(text, env['HOME'] || homedir(), env);
   if (login === null)
     throw new BeltError('config', `Invalid ssh_proxy '${text}': expected [USER@]HOST[:PORT]`, {
@@ -36,11 +36,11 @@ function hopOf({ ports: { env } }: OwnSsh, text: string): OwnHop {
 }
 
 /** Returns the hops to `target` according to the user's OpenSSH configuration. Throws `config`. */
-export function hopsTo(own: OwnSsh, target: string): Hop[] {
-  const hop = (text: string): OwnHop => hopOf(own, text);
+export function hopsTo(context: UserSshContext, target: string): Hop[] {
+  const hop = (text: string): UserHop => hopOf(context, text);
   // As in ssh, the first hop may have jump hosts of its own. `Host *` can make a host its own jump host.
-  const routeTo = (last: OwnHop, behind: readonly string[]): Hop[] => {
-    const seen = [...behind, joinHostPort(last.host, last.port)];
+  const routeTo = (last: UserHop, visited: readonly string[]): Hop[] => {
+    const seen = [...visited, joinHostPort(last.host, last.port)];
     const [first, ...others] = last.jumps.map(hop).filter(({ host, port }) => !seen.includes(joinHostPort(host, port)));
     return [...(first === undefined ? [] : routeTo(first, seen)), ...others, last];
   };

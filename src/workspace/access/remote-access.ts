@@ -91,7 +91,7 @@ export class RemoteAccess {
       key: this.#key,
       keyFile: this.#cluster.files.sshKey,
       known,
-      via: way?.leadsTo(machine) === true ? way.bastion.forward : undefined,
+      via: way?.appliesTo(machine) === true ? way.bastion.forward : undefined,
       signal,
       budgetMs: bootMs,
       nowMs: this.#ctx.ports.now(),

@@ -2,7 +2,7 @@
 import { type Command, formatCommand, type Hint } from '../../hint.ts';
 
 /** `belt` with these arguments, quoted for a shell. For messages; hints use `cmd`. */
-export const beltLine = (args: readonly string[]): string => formatCommand(['belt', ...args]);
+export const beltCommand = (args: readonly string[]): string => formatCommand(['belt', ...args]);
 
 /** A hint that suggests exactly this command. */
 export const verbatim = (command: Command): Hint => ({ commands: [command], verbatim: true });

@@ -40,9 +40,9 @@ export function correctCommand(
   const [, name = ''] = own;
   if (code === 'unknown_cluster' && path === 'use' && known.machines.includes(name)) return ['belt', 'active', name];
   if (code !== 'unknown_machine' && code !== 'range') return null;
-  const outsider =
+  const unjoined =
     code === 'unknown_machine' && path.startsWith('swarm ') ? unjoinedMachine(own.slice(2), known) : null;
-  if (outsider !== null) return ['belt', 'swarm', 'join', known.managers[0] ?? '', outsider];
+  if (unjoined !== null) return ['belt', 'swarm', 'join', known.managers[0] ?? '', unjoined];
   const range = slip === undefined ? null : suggestRange(slip.typed, path, known);
   if (slip !== undefined && range !== null) return replace(slip.typed, range);
   for (const word of own.slice(path.split(' ').length)) {

@@ -3,25 +3,25 @@ import { BeltError, isBeltError } from '../../errors.ts';
 import { messageWithHint } from '../../machines/outcome-error.ts';
 import type { Problem } from '../../provision/driver.ts';
 
-export class Mistakes {
+export class ProblemCollector {
   readonly #found: BeltError[] = [];
 
   /** The result of `read`, or undefined if it throws a usage error, which is collected. */
-  of<T>(read: () => T): T | undefined {
+  collect<T>(read: () => T): T | undefined {
     try {
       return read();
     } catch (error) {
-      this.#keep(error);
+      this.#record(error);
       return undefined;
     }
   }
 
-  /** As {@link of}, for an asynchronous function. */
-  async later<T>(read: () => Promise<T>): Promise<T | undefined> {
+  /** As {@link collect}, for an asynchronous function. */
+  async collectAsync<T>(read: () => Promise<T>): Promise<T | undefined> {
     try {
       return await read();
     } catch (error) {
-      this.#keep(error);
+      this.#record(error);
       return undefined;
     }
   }
@@ -51,7 +51,7 @@ export class Mistakes {
     );
   }
 
-  #keep(error: unknown): void {
+  #record(error: unknown): void {
     if (!isBeltError(error) || (error.code !== 'usage' && error.code !== 'config' && error.exit !== 2)) throw error;
     // Several groups may report the same problem.
     if (!this.#found.some(({ message }) => message === error.message)) this.#found.push(error);

@@ -16,19 +16,19 @@ const ApiSwarm = v.object({ DataPathPort: v.number() });
 export async function requireSwarmPort(ctx: WorkspaceView, wanted: number): Promise<void> {
   const cluster = ctx.cluster();
   if (agentCache(cluster.files).managers.length === 0) return;
-  let has: number;
+  let actual: number;
   try {
     const response = await withSwarm(ctx, cluster, (swarm) => swarm.engine({ method: 'GET', path: '/swarm' }));
-    has = v.parse(ApiSwarm, response).DataPathPort;
+    actual = v.parse(ApiSwarm, response).DataPathPort;
   } catch (error) {
     if (isBeltError(error, 'interrupted') || !(isBeltError(error) || v.isValiError(error))) throw error;
     return;
   }
-  if (has === wanted) return;
+  if (actual === wanted) return;
   throw new BeltError(
     'refused',
-    `Changing data_path_port to ${wanted} would break overlay networks. The swarm was created with port ${has}, and Docker cannot change it.`,
-    { hint: cmd`belt cluster update data_path_port=${has}` },
+    `Changing data_path_port to ${wanted} would break overlay networks. The swarm was created with port ${actual}, and Docker cannot change it.`,
+    { hint: cmd`belt cluster update data_path_port=${actual}` },
   );
 }
 

@@ -30,7 +30,7 @@ export interface PlannedRoles {
   /** Names of machines that become nodes. */
   readonly joining?: readonly string[];
   /** Machines that do not exist yet. */
-  readonly coming?: readonly Machine[];
+  readonly plannedMachines?: readonly Machine[];
   /** The new kind of network, if it changes. */
   readonly kind?: NetworkKind;
 }
@@ -50,7 +50,7 @@ export interface ClusterPlan {
 /** The clouds whose firewalls belt manages, with their allowed sources and rule limits. */
 async function firewallsOf(ctx: WorkspaceView, settings: Settings, machines: readonly Machine[]) {
   const firewalls = new Map<string, Firewalls>();
-  const letIn: Record<string, AccessSettings> = {};
+  const accessByDriver: Record<string, AccessSettings> = {};
   const limits: Record<string, RuleLimits> = {};
   for (const driver of new Set(machines.map((machine) => machine.driver))) {
     const client = await ctx.beside(driver, 'firewalls');
@@ -58,9 +58,9 @@ async function firewallsOf(ctx: WorkspaceView, settings: Settings, machines: rea
     if (client === null || options['firewall'] !== true) continue;
     firewalls.set(driver, client);
     limits[driver] = client.limits;
-    letIn[driver] = accessSettingsOf(options as unknown as FirewallOptions);
+    accessByDriver[driver] = accessSettingsOf(options as unknown as FirewallOptions);
   }
-  return { firewalls, letIn, limits };
+  return { firewalls, accessByDriver, limits };
 }
 
 /** Plans for all machines. Missing connectivity is refused only for current and future nodes. */
@@ -73,7 +73,7 @@ export async function planCluster(
   const network = networkSettings(settings);
   const { rules, peerings } = network;
   const engine = await engineSpec(ctx);
-  const machines: Machine[] = [...Object.values(state.machines), ...(roles.coming ?? [])];
+  const machines: Machine[] = [...Object.values(state.machines), ...(roles.plannedMachines ?? [])];
   const leaving = new Set(roles.leaving);
   const { files } = ctx.cluster();
   const cache = agentCache(files);
@@ -88,8 +88,14 @@ export async function planCluster(
   const places = machines.map((machine) =>
     placeOf(machine, roleOf(machine), engineOf(machine, engine).kind === 'docker'),
   );
-  const { firewalls, letIn, limits } = await firewallsOf(ctx, settings, machines);
-  const input = { kind, rules: { ...rules, controller: state.hasController === true }, letIn, peerings, limits };
+  const { firewalls, accessByDriver, limits } = await firewallsOf(ctx, settings, machines);
+  const input = {
+    kind,
+    rules: { ...rules, controller: state.hasController === true },
+    accessByDriver,
+    peerings,
+    limits,
+  };
   const all = planNetwork({ ...input, places });
   const members = planNetwork({ ...input, places: places.filter(({ role }) => role !== 'machine') });
   // Rules are created for all machines, and all count towards the cloud's limit.
@@ -125,22 +131,22 @@ export async function openPaths(ctx: WorkspaceView, store: StateStore, roles: Pl
 }
 
 /** Like {@link openPaths}, for a command that holds no lock. Takes the lock only if there are rules to change. */
-export async function movePaths(ctx: Workspace, roles: PlannedRoles): Promise<void> {
+export async function updateFirewalls(ctx: Workspace, roles: PlannedRoles): Promise<void> {
   const planned = await planCluster(ctx, ctx.cluster().state, roles);
   refusePlan(planned.plan);
   if (planned.firewalls.size > 0) await ctx.change(({ store }) => applyRules(ctx, store, planned));
 }
 
 /** Moves the service ports that `open_on` ties to a label, after labels or reachable managers have changed. */
-export async function followLabels(ctx: WorkspaceView, store: StateStore): Promise<RuleChange[]> {
+export async function syncServicePorts(ctx: WorkspaceView, store: StateStore): Promise<RuleChange[]> {
   const before = store.state.openNodes;
   const now = await openNodes(ctx, store);
   return isDeepStrictEqual([...now], before) ? [] : openPaths(ctx, store, {});
 }
 
-/** Like {@link followLabels}, for a command that holds no lock. Takes the lock only if `open_on` is set. */
-export async function moveLabelled(ctx: Workspace): Promise<RuleChange[]> {
-  return (await openLabels(ctx)).size === 0 ? [] : ctx.change(({ store }) => followLabels(ctx, store));
+/** Like {@link syncServicePorts}, for a command that holds no lock. Takes the lock only if `open_on` is set. */
+export async function syncServicePortsWithLock(ctx: Workspace): Promise<RuleChange[]> {
+  return (await openLabels(ctx)).size === 0 ? [] : ctx.change(({ store }) => syncServicePorts(ctx, store));
 }
 
 /** Records and returns the service port rules before they are applied, so a crash cannot leave an untracked rule. */

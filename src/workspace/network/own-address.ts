@@ -11,7 +11,7 @@ import type { Machine } from '../../machines/machine.ts';
 import { agentCache, withSwarm } from '../swarm-session.ts';
 import type { WorkspaceView } from '../workspace.ts';
 
-export interface SeenAddress {
+export interface DetectedAddress {
   readonly address: string;
   /** A phrase that names who reported the address. */
   readonly by: string;
@@ -24,7 +24,7 @@ const ECHO_MS = 5_000;
 const AGENTS_QUERIED = 3;
 
 /** Tries the agents, then the local route, then the internet. Throws `usage` with the command to run instead. */
-export async function seenAddress(ctx: WorkspaceView): Promise<SeenAddress> {
+export async function detectOwnAddress(ctx: WorkspaceView): Promise<DetectedAddress> {
   const machines = Object.values(ctx.cluster().state.machines).filter(({ status }) => status === 'active');
   const seen = (await byAgents(ctx, machines)) ?? (await byRoute(machines)) ?? (await byEcho(ctx));
   if (seen !== null && isIpv4(seen.address) && !seen.address.startsWith('0.')) return seen;
@@ -33,7 +33,7 @@ export async function seenAddress(ctx: WorkspaceView): Promise<SeenAddress> {
   });
 }
 
-async function byAgents(ctx: WorkspaceView, machines: readonly Machine[]): Promise<SeenAddress | null> {
+async function byAgents(ctx: WorkspaceView, machines: readonly Machine[]): Promise<DetectedAddress | null> {
   const cluster = ctx.cluster();
   const bootstrapped = new Set(cluster.exists ? agentCache(cluster.files).bootstrapped : []);
   const queried = machines.filter(({ name }) => bootstrapped.has(name)).slice(0, AGENTS_QUERIED);
@@ -51,7 +51,7 @@ async function byAgents(ctx: WorkspaceView, machines: readonly Machine[]): Promi
 /** The address that all machines report, or null. Throws `usage` if they differ, as a lie could open a firewall. */
 export function agreedAddress(
   seen: readonly { readonly name: string; readonly address: string | null }[],
-): SeenAddress | null {
+): DetectedAddress | null {
   const answers = seen.flatMap(({ name, address }) => (address !== null && isIpv4(address) ? [{ name, address }] : []));
   const [first] = answers;
   if (first === undefined) return null;
@@ -67,8 +67,8 @@ export function agreedAddress(
 }
 
 /** This computer's source address on the route to the machines, if it is inside their network. Sends no packet. */
-async function byRoute(machines: readonly Machine[]): Promise<SeenAddress | null> {
-  const machine = machines.find((one) => isInside(operatorAddress(one)));
+async function byRoute(machines: readonly Machine[]): Promise<DetectedAddress | null> {
+  const machine = machines.find((one) => isPrivateOrLoopback(operatorAddress(one)));
   const target = machine === undefined ? null : operatorAddress(machine);
   if (machine === undefined || target === null) return null;
   const socket = createSocket('udp4');
@@ -76,7 +76,7 @@ async function byRoute(machines: readonly Machine[]): Promise<SeenAddress | null
     socket.connect(9, target);
     await once(socket, 'connect');
     const { address } = socket.address();
-    return isInside(address) ? { address, by: `on the route to ${machine.name}` } : null;
+    return isPrivateOrLoopback(address) ? { address, by: `on the route to ${machine.name}` } : null;
   } catch {
     return null;
   } finally {
@@ -85,11 +85,11 @@ async function byRoute(machines: readonly Machine[]): Promise<SeenAddress | null
 }
 
 /** Whether the address is private or on this computer. */
-function isInside(address: string | null): boolean {
+function isPrivateOrLoopback(address: string | null): boolean {
   return address !== null && (isPrivate(address) || /^127\./.test(address));
 }
 
-async function byEcho({ ports, signal }: WorkspaceView): Promise<SeenAddress | null> {
+async function byEcho({ ports, signal }: WorkspaceView): Promise<DetectedAddress | null> {
   const url = ports.env['BELT_ADDRESS_ECHO'] || ECHO;
   try {
     const answer = await fetch(url, { signal: within(ECHO_MS, signal) });
@@ -102,11 +102,11 @@ async function byEcho({ ports, signal }: WorkspaceView): Promise<SeenAddress | n
 }
 
 /** Replaces `allow_from=me` in the arguments with the address, and prints it before access is restricted. */
-export async function resolveMe(ctx: WorkspaceView, words: readonly string[]): Promise<string[]> {
-  if (!words.some((word) => ME.test(word))) return [...words];
-  const { address, by } = await seenAddress(ctx);
+export async function resolveMe(ctx: WorkspaceView, args: readonly string[]): Promise<string[]> {
+  if (!args.some((arg) => ME.test(arg))) return [...args];
+  const { address, by } = await detectOwnAddress(ctx);
   ctx.tell('own_address', `allow_from: ${address}, ${by}`);
-  return words.map((word) => word.replace(ME, `$1${address}`));
+  return args.map((arg) => arg.replace(ME, `$1${address}`));
 }
 
 const ME = /^((?:[a-z0-9]+\.)?allow_from=(?:.*,)?)me(?=,|$)/;

@@ -15,9 +15,9 @@ export interface PlannedNetwork {
   readonly plan: NetworkPlan;
   readonly hasRules: (driver: string) => boolean;
   /** Machines that will get no public address. */
-  readonly hidden: readonly string[];
+  readonly privateOnly: readonly string[];
   /** Whether all of those machines have outbound access. */
-  readonly hasWayOut: boolean;
+  readonly hasEgress: boolean;
   /** Which proxies are configured. */
   readonly proxies: { readonly machine: boolean; readonly ssh: boolean };
 }
@@ -48,23 +48,23 @@ export async function planNetworkForCreate(
   const known = recorded.filter(({ name }) => !names.has(name));
   const state = { ...cluster.state, machines: Object.fromEntries(known.map((one) => [one.name, one])) };
   const places = await placesOf(ctx, ordered);
-  const coming = plannedMachineRecords([...booting, ...places], recorded);
-  const all = [...known, ...coming];
+  const plannedMachines = plannedMachineRecords([...booting, ...places], recorded);
+  const all = [...known, ...plannedMachines];
   const managers = agentCache(cluster.files).managers.length > 0 ? [] : likelyManager(all);
   const { plan, firewalls } = await planCluster(ctx, state, {
-    coming,
+    plannedMachines,
     managers,
     joining: all.map(({ name }) => name),
   });
   const full = plan.refusals.find(({ code }) => code === 'rule_limit');
   if (full !== undefined) throw new BeltError('config', full.message, { hint: full.hint });
   const { top } = await ctx.settings();
-  const hidden = places.filter(({ isPublic }) => !isPublic);
+  const privateOnly = places.filter(({ isPublic }) => !isPublic);
   return {
     plan,
     hasRules: (driver) => firewalls.has(driver),
-    hidden: hidden.map(({ name }) => name),
-    hasWayOut: hidden.every((place) => place.hasWayOut),
+    privateOnly: privateOnly.map(({ name }) => name),
+    hasEgress: privateOnly.every((place) => place.hasEgress),
     proxies: { machine: top.machine_proxy !== undefined, ssh: top.ssh_proxy !== undefined },
   };
 }
@@ -81,8 +81,8 @@ async function placesOf(ctx: WorkspaceView, ordered: readonly Ordered[]) {
     const named = driver === 'generic' ? `generic:${String(network)}` : driver === 'local' ? 'local' : null;
     const shared = DRIVERS[driver]?.networkOfRegion?.(region) ?? null;
     // Networks that belt creates on OpenStack have a NAT router.
-    const hasWayOut = driver === 'openstack' && network === undefined;
-    return { name, driver, region, zone, network: named ?? shared, isPublic: isPublic !== false, hasWayOut };
+    const hasEgress = driver === 'openstack' && network === undefined;
+    return { name, driver, region, zone, network: named ?? shared, isPublic: isPublic !== false, hasEgress };
   });
 }
 
@@ -96,18 +96,18 @@ function likelyManager(machines: readonly Machine[]): string[] {
 export function warnAboutNetwork(ctx: WorkspaceView, network: PlannedNetwork): void {
   const [first] = network.plan.refusals;
   if (first !== undefined) ctx.tell('network_refusal', `These machines cannot form a swarm: ${first.message}`);
-  if (network.hidden.length > 0) ctx.tell('no_public_address', hiddenWarning(network));
+  if (network.privateOnly.length > 0) ctx.tell('no_public_address', privateOnlyWarning(network));
 }
 
 /** The warning for machines without a public address. */
-function hiddenWarning({ hidden, hasWayOut, proxies }: PlannedNetwork): string {
+function privateOnlyWarning({ privateOnly, hasEgress, proxies }: PlannedNetwork): string {
   const requirement =
     'To download packages and images they require a NAT gateway, machine_proxy=http://HOST:PORT, or an image that includes Docker Engine. ';
-  const out = proxies.machine
+  const egressNote = proxies.machine
     ? 'They download packages and images through machine_proxy. '
-    : hasWayOut
+    : hasEgress
       ? ''
       : requirement;
   const accessHint = proxies.ssh ? 'through ssh_proxy' : 'only from their own network, or with ssh_proxy=USER@HOST';
-  return `${compressNames(hidden)} will have no public IP address. ${out}You can reach them ${accessHint}.`;
+  return `${compressNames(privateOnly)} will have no public IP address. ${egressNote}You can reach them ${accessHint}.`;
 }

@@ -32,7 +32,7 @@ async function install(
   programs: Readonly<Record<string, string>>,
   lines: readonly string[] = [],
   spec: Partial<EngineSpec> = {},
-): Promise<{ said: string[]; errors: string; calls: string }> {
+): Promise<{ messages: string[]; errors: string; calls: string }> {
   const bin = join(folder, `bin${(runs += 1)}`);
   mkdirSync(bin);
   const calls = join(bin, 'calls');
@@ -62,7 +62,7 @@ async function install(
     timeout: 20_000,
   });
   return {
-    said: stdout.split('\n').flatMap((line) => (line.startsWith('belt: ') ? [line.slice(6)] : [])),
+    messages: stdout.split('\n').flatMap((line) => (line.startsWith('belt: ') ? [line.slice(6)] : [])),
     errors: stderr.trim(),
     calls: existsSync(calls) ? readFileSync(calls, 'utf8') : '',
   };
@@ -73,7 +73,7 @@ const DONE = ['engine Docker version 26.1.5', 'done engine'];
 describe('apt', () => {
   test('installs the engine and any separate client package, and never removes packages', async () => {
     const plain = await install({ 'apt-get': '' });
-    expect(plain.said).toEqual(['begin engine', 'begin engine', ...DONE]);
+    expect(plain.messages).toEqual(['begin engine', 'begin engine', ...DONE]);
     expect(plain.calls).toMatch(/^apt-get .*--no-remove .*install -y --no-install-recommends docker\.io iptables/m);
     expect(plain.calls).toMatch(/^systemctl enable -q docker.service\nsystemctl start docker.service$/m);
     expect(readFileSync(join(folder, 'etc/apt/apt.conf.d/52belt-engine'), 'utf8')).toContain('"docker"');
@@ -110,10 +110,10 @@ describe('apt', () => {
     ],
   ])('waits while another process holds the lock: %s', async (what, message, holder) => {
     const count = join(folder, `count-${what}`);
-    const { said } = await install({
+    const { messages } = await install({
       'apt-get': `echo x >>${count}; [ "$(wc -l <${count})" -gt 3 ] || { echo '${message}' >&2; exit 100; }`,
     });
-    expect(said).toEqual([
+    expect(messages).toEqual([
       'begin engine',
       `begin engine: waiting for the package manager, in use by ${holder}`,
       'begin engine',
@@ -123,11 +123,11 @@ describe('apt', () => {
 
   test('completes an interrupted dpkg run before installing', async () => {
     const message = `E: dpkg was interrupted, you must manually run 'dpkg --configure -a' to correct the problem.`;
-    const isEnded = `grep -q '^dpkg .*--configure -a' "\${0%/*}/calls"`;
-    const { said } = await install({
-      'apt-get': `case "$*" in *install*) ${isEnded} || { echo "${message}" >&2; exit 100; } ;; esac`,
+    const isConfigured = `grep -q '^dpkg .*--configure -a' "\${0%/*}/calls"`;
+    const { messages } = await install({
+      'apt-get': `case "$*" in *install*) ${isConfigured} || { echo "${message}" >&2; exit 100; } ;; esac`,
     });
-    expect(said.slice(-2)).toEqual(DONE);
+    expect(messages.slice(-2)).toEqual(DONE);
   });
 
   test('reports required package removals and warnings from apt-get update', async () => {
@@ -137,7 +137,7 @@ describe('apt', () => {
     expect(removing.errors).toBe(
       'apt would have to remove containerd.io\nE: Packages need to be removed but remove is disabled.',
     );
-    expect(removing.said.at(-1)).toBe('failed engine 1');
+    expect(removing.messages.at(-1)).toBe('failed engine 1');
     const unreachable = await install({
       'apt-get': `case "$*" in *update*) echo 'W: Failed to fetch http://deb.debian.org/debian  Temporary failure resolving' ;; *) echo 'E: Unable to locate package docker.io' ; exit 100 ;; esac`,
     });
@@ -169,7 +169,7 @@ describe('apt', () => {
     writeFileSync(join(folder, 'opt/belt/node'), '#!/bin/sh\necho key >"$4"\n', { mode: 0o755 });
     mkdirSync(join(folder, 'etc/apt/sources.list.d'), { recursive: true });
     rmSync(list, { force: true });
-    const { said, errors } = await install(
+    const { messages, errors } = await install(
       {
         dpkg: 'echo amd64',
         'apt-get': `case "$*" in *update*) echo 'E: The repository http://old.example Release does not have a Release file.'; exit 100 ;; esac`,
@@ -178,7 +178,7 @@ describe('apt', () => {
       [],
       { source: 'docker-ce' },
     );
-    expect(said.slice(-end.length)).toEqual(end);
+    expect(messages.slice(-end.length)).toEqual(end);
     expect(existsSync(list)).toBe(end.length === 2);
     expect(errors).toBe(
       end.length === 2 ? '' : 'E: The repository http://old.example Release does not have a Release file.',
@@ -187,7 +187,7 @@ describe('apt', () => {
 });
 
 test('reports the engine’s last error when it fails to start', async () => {
-  const { said, errors } = await install(
+  const { messages, errors } = await install(
     {
       systemctl: 'case "$*" in start*) exit 1 ;; esac',
       journalctl: `case "$*" in *_SYSTEMD_UNIT=docker.service*) echo 'failed to start daemon: prior storage driver aufs failed'; echo 'time=1 level=info msg=stopping' ;; *) echo 'Failed with result' ;; esac`,
@@ -195,17 +195,17 @@ test('reports the engine’s last error when it fails to start', async () => {
     ['engine /usr/bin/dockerd', ...unit('docker.service', 'loaded', 'failed', 'enabled')],
   );
   expect(errors).toBe('docker.service failed to start\nfailed to start daemon: prior storage driver aufs failed');
-  expect(said).toEqual(['begin engine', 'failed engine 1']);
+  expect(messages).toEqual(['begin engine', 'failed engine 1']);
 });
 
 test.each([
   ['dnf', 'fedora', 'dnf --assumeyes --quiet install moby-engine docker-cli'],
   ['zypper', 'opensuse-leap', 'zypper --non-interactive --quiet install docker docker-cli'],
 ])('%s installs and starts the engine', async (manager, id, call) => {
-  const { said, calls } = await install({ [manager]: '' }, [`manager ${manager}`, `os ID=${id}`]);
+  const { messages, calls } = await install({ [manager]: '' }, [`manager ${manager}`, `os ID=${id}`]);
   expect(calls).toContain(`${call}\n`);
   expect(calls).toContain('systemctl start docker.service');
-  expect(said.slice(-2)).toEqual(DONE);
+  expect(messages.slice(-2)).toEqual(DONE);
 });
 
 test('removes Docker’s repository again if dnf finds no packages in it for this system', async () => {
@@ -230,8 +230,8 @@ describe('Enterprise Linux 10', () => {
     [host('rocky', '9.6'), false],
     [host('fedora', '43'), false],
   ])('%j gets the modules of the running kernel: %s', async (lines, expected) => {
-    const { said, calls } = await install({ ...KERNEL, dnf: '' }, lines, { source: 'docker-ce' });
-    expect([calls.split('systemctl start')[0].includes(MODULES), said.slice(-2)]).toEqual([expected, DONE]);
+    const { messages, calls } = await install({ ...KERNEL, dnf: '' }, lines, { source: 'docker-ce' });
+    expect([calls.split('systemctl start')[0].includes(MODULES), messages.slice(-2)]).toEqual([expected, DONE]);
   });
 
   test('requires a newer kernel only if the modules are neither available nor present', async () => {
@@ -239,7 +239,7 @@ describe('Enterprise Linux 10', () => {
     const missing = await install({ ...KERNEL, dnf }, host('rocky', '10.0'), { source: 'docker-ce' });
     expect(missing.errors).toMatch(/Unable to find a match\n.*dnf install -y kernel kernel-modules-extra && reboot/);
     const present = await install({ ...KERNEL, dnf, modprobe: '' }, host('rocky', '10.0'), { source: 'docker-ce' });
-    expect(present.said.slice(-2)).toEqual(DONE);
+    expect(present.messages.slice(-2)).toEqual(DONE);
   });
 });
 

@@ -25,8 +25,8 @@ test('curl, wget and bash give up within seconds on a seed whose firewall drops 
   // These connections fill the listen backlog, so later ones get no response.
   const waiting = [1, 2, 3, 4].map(() => connect(port, '127.0.0.1').on('error', () => undefined));
   await Promise.all(waiting.slice(0, 2).map((socket) => once(socket, 'connect')));
-  const words = { seed: `127.0.0.1:${port}`, path: 'x', archive_sha256: 'x', sha256: 'x', format: 'gz', size: 1 };
-  const script = `R=${folder}\nsay() { echo "$*"; }\n${renderShell('bootstrap/act.sh')}${renderShell('bootstrap/runtime-fetch.sh', words)}`;
+  const variables = { seed: `127.0.0.1:${port}`, path: 'x', archive_sha256: 'x', sha256: 'x', format: 'gz', size: 1 };
+  const script = `R=${folder}\nsay() { echo "$*"; }\n${renderShell('bootstrap/act.sh')}${renderShell('bootstrap/runtime-fetch.sh', variables)}`;
   const fetchWith = async (tool: string): Promise<string> => {
     const bin = path.join(folder, tool);
     mkdirSync(bin);

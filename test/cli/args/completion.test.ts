@@ -7,7 +7,7 @@ import path from 'node:path';
 import { describe, expect, test } from 'vitest';
 
 import { ALL_COMMANDS } from '../../../src/cli/commands.ts';
-import { type KnownNames, offersFor } from '../../../src/cli/args/completion.ts';
+import { type KnownNames, completionsFor } from '../../../src/cli/args/completion.ts';
 import { COMPLETION_SCRIPTS } from '../../../src/cli/args/completion-scripts.ts';
 import { stage } from '../line.ts';
 
@@ -62,7 +62,7 @@ test.each<[typed: string[], offered: string]>([
   [['docker', '--h'], ''],
   [['completion', 'z'], 'zsh'],
 ])('belt %j', async (typed, offered) => {
-  expect((await offersFor(typed, ALL_COMMANDS, NAMES)).map(({ word }) => word).join(' ')).toBe(offered);
+  expect((await completionsFor(typed, ALL_COMMANDS, NAMES)).map(({ word }) => word).join(' ')).toBe(offered);
 });
 
 test('reads what is remembered here, and is silent where nothing can be', async () => {

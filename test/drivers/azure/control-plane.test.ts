@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest';
 
 import { controllerPolicy } from '../../../src/operations/groups/controller-policy.ts';
-import { azureStage, CLUSTER, GROUP, KEY, signal } from '../azure-stage.ts';
+import { azureStage, CLUSTER, GROUP, KEY, signal } from '../azure-fixture.ts';
 
 const WEB1 = [`${GROUP}/web1`];
 

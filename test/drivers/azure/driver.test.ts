@@ -5,7 +5,7 @@ import path from 'node:path';
 import * as v from 'valibot';
 import { afterEach, expect, test } from 'vitest';
 
-import { createAllowances } from '../../../drivers/azure/quota.ts';
+import { createQuotaReader } from '../../../drivers/azure/quota.ts';
 import { createDriver } from '../../../drivers/azure/driver.ts';
 import { AzureOptions } from '../../../drivers/azure/options.ts';
 import { createParts } from '../../../drivers/azure/parts.ts';
@@ -31,22 +31,22 @@ async function start(limits: Parameters<typeof startAzure>[0] = {}): Promise<voi
 
 const count = (kind: string): number => fake.subscription.list(null, `Microsoft.${kind}`).length;
 
-const optionsWith = (more: object = {}): AzureOptions =>
+const optionsWith = (overrides: object = {}): AzureOptions =>
   v.parse(AzureOptions, {
     ...azureBlock(fake, path.join(folder, 'ca.pem')),
     allow_from: ['203.0.113.7'],
-    ...more,
+    ...overrides,
   });
-const driverWith = (more?: object, pace: Pace = PACE): Driver =>
-  createDriver(optionsWith(more), { operationPollMs: 5, pace });
+const driverWith = (overrides?: object, pace: Pace = PACE): Driver =>
+  createDriver(optionsWith(overrides), { operationPollMs: 5, pace });
 
 const CLUSTER = { cluster: 'c', clusterId: '0123456789abcdef0123456789abcdef' };
-const never = new AbortController().signal;
+const neverAborted = new AbortController().signal;
 
 /** Creates the named machines with a new driver instance and returns the results. */
 async function create(
   names: readonly string[],
-  more: object = {},
+  overrides: object = {},
   pace?: Pace,
   onEach = (): unknown => null,
 ): Promise<Created[]> {
@@ -63,7 +63,7 @@ async function create(
     spot: false,
   };
   const created: Created[] = [];
-  for await (const one of driverWith(more, pace).create(order, never)) {
+  for await (const one of driverWith(overrides, pace).create(order, neverAborted)) {
     created.push(one);
     onEach();
   }
@@ -84,11 +84,11 @@ test.each([
   );
   expect([created.length, created.filter((one) => 'failed' in one).length]).toEqual([3, 1]);
   // The failed machine takes a moment to be deleted.
-  const left = async (): Promise<number[]> => {
-    await driverWith().list(CLUSTER, never);
+  const remaining = async (): Promise<number[]> => {
+    await driverWith().list(CLUSTER, neverAborted);
     return ['Compute/virtualMachines', 'Network/networkInterfaces', 'Network/publicIPAddresses'].map(count);
   };
-  await expect.poll(left, { timeout: 60_000 }).toEqual([2, 2, 2]);
+  await expect.poll(remaining, { timeout: 60_000 }).toEqual([2, 2, 2]);
 });
 
 test('deletes the interface of a rejected machine after its three-minute reservation', async () => {
@@ -138,16 +138,16 @@ test('neither reports a user’s resources as unused nor deletes them with the l
   put('Network/networkInterfaces', 'endpoint');
   put('Network/virtualNetworks', 'office');
   const { id } = put('Compute/virtualMachineScaleSets', 'set-db-prod');
-  expect((await createParts(optionsWith(), { operationPollMs: 5 }).find(CLUSTER, never)).parts).toEqual([]);
+  expect((await createParts(optionsWith(), { operationPollMs: 5 }).find(CLUSTER, neverAborted)).parts).toEqual([]);
   const ids = created.flatMap((one) => ('id' in one ? [one.id] : []));
-  expect((await driverWith({}, pace).destroy(ids, never)).at(-1)).toMatchObject({
+  expect((await driverWith({}, pace).destroy(ids, neverAborted)).at(-1)).toMatchObject({
     note: `removed; resource group ${group} was not deleted because it is in use by rescued, ip-nat-20260101, endpoint, office, set-db-prod`,
   });
   put('Compute/virtualMachines', 'set-db-prod_0a1b2c3d', {
     ...(body['properties'] as object),
     virtualMachineScaleSet: { id },
   });
-  expect(await driverWith().list(CLUSTER, never)).toEqual([]);
+  expect(await driverWith().list(CLUSTER, neverAborted)).toEqual([]);
 });
 
 test('create preserves a user’s NAT gateway and subnets', async () => {
@@ -161,7 +161,7 @@ test('create preserves a user’s NAT gateway and subnets', async () => {
   const [machines] = networkProperties.subnets;
   Object.assign(machines?.properties ?? {}, { natGateway });
   networkProperties.subnets.push({ name: 'mine', properties: { addressPrefix: '10.250.0.0/24' } });
-  const seen = (): unknown =>
+  const subnetGateways = (): unknown =>
     (network!.body['properties'] as typeof networkProperties).subnets.map((one) => [
       one.name,
       one.properties['natGateway'],
@@ -171,11 +171,11 @@ test('create preserves a user’s NAT gateway and subnets', async () => {
     ['mine', undefined],
   ];
   await create(['node1', 'node2'], { public_addresses: false });
-  expect(seen()).toEqual(all);
+  expect(subnetGateways()).toEqual(all);
   // The same holds when belt has to reattach its security group.
   delete machines?.properties['networkSecurityGroup'];
   await create(['node1', 'node2', 'node3'], { public_addresses: false });
-  expect([seen(), JSON.stringify(network?.body).includes('networkSecurityGroup'), fake.violations]).toEqual([
+  expect([subnetGateways(), JSON.stringify(network?.body).includes('networkSecurityGroup'), fake.violations]).toEqual([
     all,
     true,
     [],
@@ -187,7 +187,7 @@ test('reports which machines are spot instances', async () => {
   await create(['node1', 'node2']);
   const [vm] = fake.subscription.list(null, 'Microsoft.Compute/virtualMachines');
   Object.assign(vm?.body['properties'] ?? {}, { priority: 'Spot' });
-  expect((await driverWith().list(CLUSTER, never)).map(({ spot }) => spot)).toEqual([true, undefined]);
+  expect((await driverWith().list(CLUSTER, neverAborted)).map(({ spot }) => spot)).toEqual([true, undefined]);
 });
 
 test('creates machines in the existing resource group after the cluster’s region changes', async () => {
@@ -201,7 +201,7 @@ test('reuses a removed name immediately, although Azure rejects changes to a VM 
   await start({ bootMs: 30_000 });
   const created = await create(['node1', 'node2']);
   const old = created.flatMap((one) => ('id' in one && one.name === 'node1' ? [one.id] : []));
-  expect(await driverWith().destroy(old, never)).toEqual([{ name: old[0], ok: true, value: undefined }]);
+  expect(await driverWith().destroy(old, neverAborted)).toEqual([{ name: old[0], ok: true, value: undefined }]);
   const again = await create(['node1', 'node2']);
   expect([again.filter((one) => 'failed' in one), count('Compute/virtualMachines')]).toEqual([[], 2]);
 });
@@ -224,9 +224,9 @@ test.each([
   const node = (await create(['node1', 'node2', 'node3'])).find((one) => 'id' in one && one.name === 'node1');
   const headers = { 'content-type': 'application/json' };
   fake.faults.add({ kind: 'answer', status, body: JSON.stringify(result), headers, on: 'LIST virtualMachines' });
-  const outcomes = await driverWith().destroy(node !== undefined && 'id' in node ? [node.id] : [], never);
-  const left = fake.subscription.list(null, 'Microsoft.Compute/virtualMachines').map(({ name }) => name);
-  expect([outcomes, left.sort()]).toEqual([
+  const outcomes = await driverWith().destroy(node !== undefined && 'id' in node ? [node.id] : [], neverAborted);
+  const remaining = fake.subscription.list(null, 'Microsoft.Compute/virtualMachines').map(({ name }) => name);
+  expect([outcomes, remaining.sort()]).toEqual([
     [expect.objectContaining({ ok: true, note: undefined })],
     ['node2', 'node3'],
   ]);
@@ -241,7 +241,7 @@ test('does not report a disallowed resize as a quota error', async () => {
   const headers = { 'content-type': 'application/json' };
   fake.faults.add({ kind: 'answer', status: 409, body, headers, on: 'PATCH virtualMachines' });
   const ids = node !== undefined && 'id' in node ? [node.id] : [];
-  expect(await driverWith().resize(ids, 'Standard_B2s', never)).toMatchObject([
+  expect(await driverWith().resize(ids, 'Standard_B2s', neverAborted)).toMatchObject([
     {
       ok: false,
       error: {
@@ -257,12 +257,12 @@ test('neither lists nor deletes a foreign VM in the cluster’s resource group',
   await start();
   const [node] = await create(['node1']);
   const { group = '', body = {} } = fake.subscription.list(null, 'Microsoft.Compute/virtualMachines')[0] ?? {};
-  const { tags: _, ...mine } = structuredClone(body);
-  fake.subscription.put(group, 'Microsoft.Compute/virtualMachines', 'bastion', mine);
-  expect((await driverWith().list(CLUSTER, never)).map(({ name }) => name)).toEqual(['node1']);
-  await driverWith().destroy(node !== undefined && 'id' in node ? [node.id, `${group}/bastion`] : [], never);
-  const left = fake.subscription.list(null, 'Microsoft.Compute/virtualMachines').map(({ name }) => name);
-  expect([left, fake.subscription.groups.size]).toEqual([['bastion'], 1]);
+  const { tags: _, ...foreignVm } = structuredClone(body);
+  fake.subscription.put(group, 'Microsoft.Compute/virtualMachines', 'bastion', foreignVm);
+  expect((await driverWith().list(CLUSTER, neverAborted)).map(({ name }) => name)).toEqual(['node1']);
+  await driverWith().destroy(node !== undefined && 'id' in node ? [node.id, `${group}/bastion`] : [], neverAborted);
+  const remaining = fake.subscription.list(null, 'Microsoft.Compute/virtualMachines').map(({ name }) => name);
+  expect([remaining, fake.subscription.groups.size]).toEqual([['bastion'], 1]);
 });
 
 test('keeps a user’s disk when the last machine is removed, as on every cloud', async () => {
@@ -271,9 +271,9 @@ test('keeps a user’s disk when the last machine is removed, as on every cloud'
   const [{ group = '' } = {}] = fake.subscription.list(null, 'Microsoft.Compute/virtualMachines');
   const disk = { location: 'westeurope', properties: { diskSizeGB: 500 } };
   fake.subscription.put(group, 'Microsoft.Compute/disks', 'database', disk);
-  await driverWith().destroy(node !== undefined && 'id' in node ? [node.id] : [], never);
+  await driverWith().destroy(node !== undefined && 'id' in node ? [node.id] : [], neverAborted);
   expect(fake.subscription.list(null, 'Microsoft.Compute/disks').map(({ name }) => name)).toEqual(['database']);
-  const { parts } = await createParts(optionsWith(), { operationPollMs: 5 }).find(CLUSTER, never);
+  const { parts } = await createParts(optionsWith(), { operationPollMs: 5 }).find(CLUSTER, neverAborted);
   expect(parts).toEqual([
     expect.objectContaining({ state: 'altered', why: 'contains resources not created by belt: database' }),
   ]);
@@ -284,14 +284,14 @@ test('keeps a user’s other resources in the group when the last machine is rem
   const [node] = await create(['node1']);
   const [{ group = '' } = {}] = fake.subscription.list(null, 'Microsoft.Compute/virtualMachines');
   fake.subscription.put(group, 'Microsoft.Storage/storageAccounts', 'invoices', { location: 'westeurope' });
-  const result = await driverWith().destroy(node !== undefined && 'id' in node ? [node.id] : [], never);
+  const result = await driverWith().destroy(node !== undefined && 'id' in node ? [node.id] : [], neverAborted);
   const note = `removed; resource group ${group} was not deleted because it is in use by invoices`;
   expect([result, count('Storage/storageAccounts'), count('Compute/virtualMachines')]).toEqual([
     [expect.objectContaining({ ok: true, note })],
     1,
     0,
   ]);
-  const { parts } = await createParts(optionsWith(), { operationPollMs: 5 }).find(CLUSTER, never);
+  const { parts } = await createParts(optionsWith(), { operationPollMs: 5 }).find(CLUSTER, neverAborted);
   expect(parts).toEqual([
     expect.objectContaining({ state: 'altered', why: 'contains resources not created by belt: invoices' }),
   ]);
@@ -308,10 +308,10 @@ test.each(['Compute/disks', 'Storage/storageAccounts'])(
     const body = { location: 'westeurope', properties: { osType: 'Linux' } };
     fake.subscription.put(group, `Microsoft.${kind}`, 'restored', body);
     const snapshots = createSnapshots(optionsWith(), { operationPollMs: 5 });
-    const taken = await snapshots.list(CLUSTER, never);
-    expect(await snapshots.remove(CLUSTER, taken, never)).toMatchObject([{ name: 'node1@a', ok: true }]);
+    const taken = await snapshots.list(CLUSTER, neverAborted);
+    expect(await snapshots.remove(CLUSTER, taken, neverAborted)).toMatchObject([{ name: 'node1@a', ok: true }]);
     expect([count('Compute/snapshots'), count(kind)]).toEqual([0, 1]);
-    const { parts } = await createParts(optionsWith(), { operationPollMs: 5 }).find(CLUSTER, never);
+    const { parts } = await createParts(optionsWith(), { operationPollMs: 5 }).find(CLUSTER, neverAborted);
     expect(parts).toEqual([]);
   },
 );
@@ -325,17 +325,17 @@ test('checks spot machines against the spot quota', async () => {
   const body = JSON.stringify({ value });
   const headers = { 'content-type': 'application/json' };
   fake.faults.add({ kind: 'answer', status: 200, body, headers, times: 2, on: ({ path }) => path.endsWith('/usages') });
-  const readQuotas = createAllowances(optionsWith(), { operationPollMs: 5 });
-  const mostOf = async (spot: boolean) =>
-    (await readQuotas(['westeurope'], never, spot)).map(({ most, used }) => [used, most]);
-  expect([await mostOf(false), await mostOf(true)]).toEqual([[[10, 10]], [[2, 100]]]);
+  const readQuotas = createQuotaReader(optionsWith(), { operationPollMs: 5 });
+  const quotaUsage = async (spot: boolean) =>
+    (await readQuotas(['westeurope'], neverAborted, spot)).map(({ most, used }) => [used, most]);
+  expect([await quotaUsage(false), await quotaUsage(true)]).toEqual([[[10, 10]], [[2, 100]]]);
 });
 
 test('validates the image in every requested region before creating anything', async () => {
   await start();
   const driver = driverWith();
   const result = async (image: string, ...regions: string[]): Promise<string[]> =>
-    (await driver.validate(never, image, regions)).map(({ key, message }) => `${key}: ${message}`);
+    (await driver.validate(neverAborted, image, regions)).map(({ key, message }) => `${key}: ${message}`);
   const ubuntu = 'canonical:ubuntu-24_04-lts:server';
   expect(await result(`${ubuntu}:latest`, 'westeurope', 'eastus')).toEqual([]);
   expect(await result(`${ubuntu}:24.04.202409120`, 'eastus')).toEqual([]);
@@ -354,11 +354,11 @@ test('validates the image in every requested region before creating anything', a
 
 test('rejects an unknown configured region', async () => {
   await start();
-  expect(await driverWith({ region: 'westeurop' }).validate(never)).toMatchObject([{ key: 'region' }]);
+  expect(await driverWith({ region: 'westeurop' }).validate(neverAborted)).toMatchObject([{ key: 'region' }]);
 });
 
 test('accepts a role that cannot read the marketplace', async () => {
   await start();
   fake.settings.readsMarketplace = false;
-  expect(await driverWith().validate(never)).toEqual([]);
+  expect(await driverWith().validate(neverAborted)).toEqual([]);
 });

@@ -1,7 +1,7 @@
 /** belt changes only its own rules in a network security group. */
 import { expect, test } from 'vitest';
 
-import { azureStage } from '../azure-stage.ts';
+import { azureStage } from '../azure-fixture.ts';
 
 const rule = (name: string, priority: number, more = {}) => ({
   name,

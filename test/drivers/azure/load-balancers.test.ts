@@ -5,7 +5,7 @@ import { createParts } from '../../../drivers/azure/parts.ts';
 import { controllerPolicy } from '../../../src/operations/groups/controller-policy.ts';
 import { balancerCalls, checkBalancers, killedWhileDraining } from '../../conformance/load-balancers.ts';
 import { allows } from '../../fakes/azure/load-balancers.ts';
-import { azureStage, CLUSTER, signal } from '../azure-stage.ts';
+import { azureStage, CLUSTER, signal } from '../azure-fixture.ts';
 
 vi.setConfig({ testTimeout: 180_000 });
 const KEY = { name: 'web', region: 'swedencentral' };

@@ -8,7 +8,7 @@ import { placed } from '../../planning/network/places.ts';
 const dataPathPort = 5789;
 const settings = { ...DEFAULT_RULES, dataPathPort };
 const scope = { tag: 'belt-c:1', dataPathPort, recorded: [], keepOperators: false };
-const has = (rules: readonly InboundRule[]) => ({
+const firewallWith = (rules: readonly InboundRule[]) => ({
   inbound_rules: rules.map(({ sources, ...rule }) => {
     return { ...rule, sources: { addresses: [...(sources.addresses ?? [])], tags: null } };
   }),
@@ -21,7 +21,7 @@ test('removes the rules for a former member of a peered network', () => {
     rulesOf(own, [local, remote], settings, [[own, peer]]).filter(({ set }) => set === 'peers'),
     [],
   );
-  const { surplus, rules } = compareRules(has(before), [], { ...scope, isForPeers: true });
+  const { surplus, rules } = compareRules(firewallWith(before), [], { ...scope, isForPeers: true });
   expect([surplus.sort(), rules]).toEqual([
     ['tcp 2377 10.0.0.5/32', 'tcp 7946 10.0.0.5/32', 'udp 5789 10.0.0.5/32', 'udp 7946 10.0.0.5/32'],
     [],
@@ -30,8 +30,8 @@ test('removes the rules for a former member of a peered network', () => {
 
 test('removes the rules for a deleted VPC and does not treat them as a user’s rules', () => {
   const base = (...networks: string[]) => inboundRules(baseRules(settings), networks);
-  const mine = { protocol: 'tcp', ports: '7946', sources: { addresses: ['192.0.2.7'] } };
-  const existing = has([...base('10.188.0.0/16', '10.125.0.0/16'), mine]);
+  const userDefined = { protocol: 'tcp', ports: '7946', sources: { addresses: ['192.0.2.7'] } };
+  const existing = firewallWith([...base('10.188.0.0/16', '10.125.0.0/16'), userDefined]);
   const { surplus, foreign } = compareRules(existing, base('10.188.0.0/16'), scope);
   expect(surplus).toHaveLength(6);
   expect(surplus).toEqual(surplus.map(() => expect.stringMatching(/ 10\.125\.0\.0\/16$/)));
@@ -40,9 +40,12 @@ test('removes the rules for a deleted VPC and does not treat them as a user’s 
 
 test('the managers’ firewall drops a member that has left, and keeps a user’s rules', () => {
   const agents = (...addresses: string[]) => ({ protocol: 'tcp', ports: '2378', sources: { addresses } });
-  const mine = [agents('192.0.2.7/32'), { protocol: 'tcp', ports: '22', sources: { addresses: ['192.0.2.7/32'] } }];
-  const inbound_rules = [agents('10.188.0.0/16', '198.51.100.4/32'), ...mine];
+  const userDefined = [
+    agents('192.0.2.7/32'),
+    { protocol: 'tcp', ports: '22', sources: { addresses: ['192.0.2.7/32'] } },
+  ];
+  const inbound_rules = [agents('10.188.0.0/16', '198.51.100.4/32'), ...userDefined];
   const wanted = [agents('10.188.0.0/16')];
   const { surplus, rules } = compareRules({ inbound_rules }, wanted, { ...scope, isForManagers: true });
-  expect([surplus, rules]).toEqual([['tcp 2378 198.51.100.4/32'], [...wanted, ...mine]]);
+  expect([surplus, rules]).toEqual([['tcp 2378 198.51.100.4/32'], [...wanted, ...userDefined]]);
 });

@@ -10,7 +10,7 @@ import { placed } from '../../planning/network/places.ts';
 import { scaledPace } from '../scaled-pace.ts';
 
 const cluster = { cluster: 'c', clusterId: 'c0ffee00c0ffee00c0ffee00c0ffee00' };
-const never = new AbortController().signal;
+const neverAborted = new AbortController().signal;
 
 test.each([1, 2])('attaches the managers’ security group to a manager with %d interfaces', async (count) => {
   const pace = scaledPace(100);
@@ -22,7 +22,7 @@ test.each([1, 2])('attaches the managers’ security group to a manager with %d 
     const created: Machine[] = [];
     for await (const one of createDriver(options, { pace }).create(
       { ...cluster, ...order, machines, tags: {}, spot: false },
-      never,
+      neverAborted,
     ))
       if (!('failed' in one)) created.push(one);
     const [instance] = fake.region('eu-west-1').instances.values();
@@ -30,7 +30,7 @@ test.each([1, 2])('attaches the managers’ security group to a manager with %d 
     const network = created[0]?.network ?? null;
     const rules = rulesOf(network, [placed('ec2:eu-west-1', 1, 'manager', { network })], DEFAULT_RULES, []);
     const place = { region: 'eu-west-1', network, rules, machines: created, managers: created, labelled: [] };
-    await createFirewalls(options, { pace }).apply(cluster, [place], [], never);
+    await createFirewalls(options, { pace }).apply(cluster, [place], [], neverAborted);
     const names = instance?.groups.map((id) => fake.region('eu-west-1').groups.get(id)?.name);
     expect(names).toEqual(['belt-c0ffee00c0ff', 'belt-c0ffee00c0ff-managers']);
   } finally {

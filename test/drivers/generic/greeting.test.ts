@@ -24,9 +24,9 @@ test('reads the SSH banners of 300 hosts with a limit of 64 open files', async (
     process.execPath,
     script,
   ]);
-  const [output, complaint] = await Promise.all([text(child.stdout), text(child.stderr)]);
+  const [output, stderr] = await Promise.all([text(child.stdout), text(child.stderr)]);
   server.close();
-  expect([output, complaint]).toEqual(['300\n', '']);
+  expect([output, stderr]).toEqual(['300\n', '']);
 });
 
 test('a connection that a bastion opens too late is closed', async () => {

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { serverName } from '../../../drivers/hetzner/machine.ts';
 import { resolveSize, stockWarning } from '../../../src/provision/sizes.ts';
 import { CLUSTER, never } from '../order.ts';
-import { hetznerStage, KEY, range } from './stage.ts';
+import { hetznerStage, KEY, range } from './fixture.ts';
 import { Api } from '../../../drivers/hetzner/api.ts';
 import { putRules } from '../../../drivers/hetzner/firewalls.ts';
 import { firewallRules } from '../../../drivers/hetzner/rules.ts';

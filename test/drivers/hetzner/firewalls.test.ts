@@ -6,7 +6,7 @@ import { planNetwork } from '../../../src/planning/network/plan.ts';
 import { DEFAULT_RULES } from '../../../src/planning/network/rules.ts';
 import { hetznerPasses } from '../../clouds/flow-models.ts';
 import { CLUSTER, never } from '../order.ts';
-import { hetznerStage } from './stage.ts';
+import { hetznerStage } from './fixture.ts';
 
 const isManager = ({ name }) => name.startsWith('mg');
 

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 
 import { hetznerPasses } from '../../clouds/flow-models.ts';
 import { CLUSTER, never } from '../order.ts';
-import { hetznerStage, range } from './stage.ts';
+import { hetznerStage, range } from './fixture.ts';
 import { checkBalancers } from '../../conformance/load-balancers.ts';
 
 const KEY = { name: 'edge', region: 'fsn1' };

@@ -2,10 +2,10 @@
 import { expect, onTestFinished, test } from 'vitest';
 
 import { NEW_PROJECT } from '../../fakes/openstack/service.ts';
-import { CLUSTER, openStackStage, signal } from '../openstack-stage.ts';
+import { CLUSTER, openStackFixture, signal } from '../openstack-fixture.ts';
 
 async function start() {
-  const stage = await openStackStage();
+  const stage = await openStackFixture();
   onTestFinished(stage.close);
   return stage;
 }

@@ -9,13 +9,13 @@ import { formatHint } from '../../../src/hint.ts';
 import { readAccess } from '../../../drivers/openstack/credentials.ts';
 import { isPrivate } from '../../../src/net/cidr.ts';
 import { OpenStackOptions } from '../../../drivers/openstack/options.ts';
-import { createParts } from '../../../drivers/openstack/parts.ts';
+import { createParts } from '../../../drivers/openstack/cluster-resources.ts';
 import { createSnapshots } from '../../../drivers/openstack/snapshots.ts';
 import { clusterTag } from '../../../drivers/openstack/tags.ts';
 import type { Machine } from '../../../src/machines/machine.ts';
 import { ListedInPart } from '../../../src/provision/driver.ts';
 import { selfSigned } from '../../fakes/self-signed.ts';
-import { CLUSTER, openStackStage, signal, type Stage } from '../openstack-stage.ts';
+import { CLUSTER, openStackFixture, signal, type OpenStackFixture } from '../openstack-fixture.ts';
 
 describe('credentials', () => {
   let folder: string;
@@ -86,34 +86,34 @@ describe('credentials', () => {
 });
 
 describe('on a cloud', () => {
-  let fixture: Stage;
-  beforeEach(async () => void (fixture = await openStackStage()));
+  let fixture: OpenStackFixture;
+  beforeEach(async () => void (fixture = await openStackFixture()));
   afterEach(() => fixture.close());
   const tokens = (): number => fixture.fake.calls.get('POST tokens') ?? 0;
 
   test('shares one token per run, and renews it once before expiry or after revocation', async () => {
     const driver = fixture.driver();
     const parts = createParts(fixture.options(), { pace: fixture.pace });
-    const several = async (): Promise<void> => {
+    const runConcurrentCalls = async (): Promise<void> => {
       await Promise.all([driver.list(CLUSTER, signal), parts.find(CLUSTER, signal), driver.types(signal)]);
     };
-    await several();
+    await runConcurrentCalls();
     expect(tokens()).toBe(1);
     for (let renewal = 1; renewal <= 5; renewal += 1) {
       await fixture.pace.sleep(fixture.fake.settings.tokenMs - 60_000, signal);
-      await several();
+      await runConcurrentCalls();
       expect(tokens()).toBe(1 + renewal);
     }
     fixture.fake.revoke();
-    await several();
+    await runConcurrentCalls();
     expect(tokens()).toBe(7);
   });
 
   test('the last of many servers takes no longer than the first', async () => {
-    const began = fixture.pace.now();
+    const startedAt = fixture.pace.now();
     await fixture.create(Array.from({ length: 640 }, (_, at) => `node${at}`));
     // Ten batches of 64.
-    expect(fixture.pace.now() - began).toBeLessThan(15_000);
+    expect(fixture.pace.now() - startedAt).toBeLessThan(15_000);
   });
 
   test('reuses an address, spreads managers, and deletes all resources with the last machine', async () => {
@@ -128,18 +128,18 @@ describe('on a cloud', () => {
     const again = [{ name: 'mg0', region: 'RegionOne', zone: 'az2', privateIpv4: listed.privateIpv4 ?? '' }];
     await fixture.create([], { id: 'c'.repeat(32), machines: again });
     const machines = await driver.list(CLUSTER, signal);
-    const back = machines.find(({ name }) => name === 'mg0');
-    expect([back?.privateIpv4, back?.datacenter]).toEqual([listed.privateIpv4, 'openstack:RegionOne/az2']);
+    const recreated = machines.find(({ name }) => name === 'mg0');
+    expect([recreated?.privateIpv4, recreated?.datacenter]).toEqual([listed.privateIpv4, 'openstack:RegionOne/az2']);
     expect(first?.network).toBe(node?.network);
     await driver.destroy(
       machines.map(({ id }) => id),
       signal,
     );
-    const left = ['networks', 'subnets', 'routers', 'ports', 'floatingips', 'security-groups'].map(
+    const remaining = ['networks', 'subnets', 'routers', 'ports', 'floatingips', 'security-groups'].map(
       (kind) => region.of(kind).size,
     );
     // The cloud's own resources remain: an external network, a shared network and a subnet.
-    expect([left, region.keyPairs.size, region.serverGroups.size]).toEqual([[2, 1, 0, 0, 0, 0], 0, 0]);
+    expect([remaining, region.keyPairs.size, region.serverGroups.size]).toEqual([[2, 1, 0, 0, 0, 0], 0, 0]);
   });
 
   test('deletes a server even if one list omits it', async () => {
@@ -302,9 +302,12 @@ describe('on a cloud', () => {
       times: Infinity,
       on: ({ path: at }) => at.startsWith('/compute/RegionTwo/'),
     });
-    const partly = await both.list(CLUSTER, signal).catch((error: unknown) => error);
+    const partialResult = await both.list(CLUSTER, signal).catch((error: unknown) => error);
     expect(
-      partly instanceof ListedInPart && [partly.machines.map(({ name }) => name), [...partly.regions.keys()]],
+      partialResult instanceof ListedInPart && [
+        partialResult.machines.map(({ name }) => name),
+        [...partialResult.regions.keys()],
+      ],
     ).toEqual([['node1'], ['RegionTwo']]);
   });
 
@@ -322,7 +325,7 @@ describe('on a cloud', () => {
 describe('a cloud with a private CA', () => {
   test('is trusted only with the configured CA file', async () => {
     const certificate = selfSigned();
-    const fixture = await openStackStage(certificate);
+    const fixture = await openStackFixture(certificate);
     const folder = mkdtempSync(path.join(tmpdir(), 'belt-ca-'));
     try {
       const cacert = path.join(folder, 'ca.pem');

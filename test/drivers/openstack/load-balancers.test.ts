@@ -1,19 +1,19 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 
 import { createLoadBalancers } from '../../../drivers/openstack/load-balancers.ts';
-import { createParts } from '../../../drivers/openstack/parts.ts';
+import { createParts } from '../../../drivers/openstack/cluster-resources.ts';
 import { controllerPolicy } from '../../../src/operations/groups/controller-policy.ts';
 import { balancerCalls, checkBalancers, killedWhileDraining, SETTINGS } from '../../conformance/load-balancers.ts';
-import { CLUSTER, held, openStackStage, signal } from '../openstack-stage.ts';
+import { CLUSTER, resourceCounts, openStackFixture, signal } from '../openstack-fixture.ts';
 
 vi.setConfig({ testTimeout: 180_000 });
 const KEY = { name: 'web', region: 'RegionOne' };
 const TCP = { ports: [80], health: { port: 80, path: null }, proxyProtocol: false };
 
 async function stage(options = {}) {
-  const on = await openStackStage();
+  const on = await openStackFixture();
   onTestFinished(on.close);
-  const empty = held(on);
+  const empty = resourceCounts(on);
   await on.create(['web1', 'web2'], {}, on.driver(options));
   const machines = await on.driver().list(CLUSTER, signal);
   const cloud = createLoadBalancers(on.options(options), { pace: on.pace });
@@ -34,7 +34,7 @@ test("conforms with the controller's access rules although replies are lost, and
     on.fake.faults.add({ kind: 'lost-reply', on: `POST ${kind}` });
   await checkBalancers(on.cloud, CLUSTER, on.machines, { ...SETTINGS, proxyProtocol: true });
   await on.driver().destroy(on.ids, signal);
-  expect([held(on), on.region.octavia.all.size, on.fake.denied]).toEqual([on.empty, 0, []]);
+  expect([resourceCounts(on), on.region.octavia.all.size, on.fake.denied]).toEqual([on.empty, 0, []]);
 });
 
 test('admits only its subnet to only its members, reports their health, and gives doctor no finding', async () => {
@@ -90,7 +90,7 @@ test('ovn admits the clients themselves, and its limits are known in advance', a
 });
 
 test('a cloud without Octavia has no balancers, and refuses new ones', async () => {
-  const on = await openStackStage();
+  const on = await openStackFixture();
   onTestFinished(on.close);
   on.region.octavia.providers = [];
   const cloud = createLoadBalancers(on.options(), { pace: on.pace });

@@ -1,7 +1,7 @@
 /** Rolling maintenance while the application is in use. */
 import { expect, test } from 'vitest';
 
-import { offerPatches } from '../next-packages.ts';
+import { patchRepositoryScript } from '../upgrade-packages.ts';
 import { balancer, databaseNode, withRequests, withWrites } from './clients.ts';
 
 export function upgrades(cluster) {
@@ -17,7 +17,7 @@ export function upgrades(cluster) {
     const names = [(await cluster.read('swarm status')).leader, await databaseNode(cluster)];
     const onBoth = (script) => Promise.all(names.map((name) => cluster.inside(name, script)));
     const daemons = () => onBoth('systemctl show -p InvocationID --value docker');
-    await onBoth(`apt-get -q update; ${offerPatches('docker.io')}`);
+    await onBoth(`apt-get -q update; ${patchRepositoryScript('docker.io')}`);
     const before = await daemons();
     const command = `swarm upgrade --engine 26.1 --yes --healthy-for 1s ${names.join(' ')}`;
     await underLoad(command);

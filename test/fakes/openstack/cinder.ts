@@ -1,6 +1,6 @@
 /** Fake Cinder: the boot volumes that Nova creates, and snapshots. A volume with snapshots outlives its server. */
 import { randomUUID } from 'node:crypto';
-import { Refusal } from './refusal.ts';
+import { OpenStackApiError } from './api-error.ts';
 
 interface Volume {
   readonly id: string;
@@ -18,7 +18,7 @@ interface Disk {
   readonly source_type: 'image' | 'snapshot';
   readonly volume_size: number;
 }
-type Answer = { readonly status: number; readonly body?: unknown };
+type ApiResponse = { readonly status: number; readonly body?: unknown };
 
 export class FakeCinder {
   readonly volumes = new Map<string, Volume>();
@@ -62,20 +62,20 @@ export class FakeCinder {
     return JSON.stringify([{ source_type: 'snapshot', destination_type: 'volume', snapshot_id: id, ...bootDevice }]);
   }
 
-  handle(method: string, [kind, id = '']: readonly string[], query: URLSearchParams): Answer {
+  handle(method: string, [kind, id = '']: readonly string[], query: URLSearchParams): ApiResponse {
     if (kind === 'snapshots' && id === '')
       return { status: 200, body: { snapshots: this.#snapshotsOf(query.get('volume_id') ?? '') } };
     const found = kind === 'volumes' ? this.volumes.get(id) : this.snapshots.get(id);
-    if (found === undefined) throw new Refusal(404, 'itemNotFound', `${id} could not be found.`);
+    if (found === undefined) throw new OpenStackApiError(404, 'itemNotFound', `${id} could not be found.`);
     if (method === 'GET') return { status: 200, body: { [kind === 'volumes' ? 'volume' : 'snapshot']: found } };
-    const held = kind === 'volumes' ? this.#snapshotsOf(id) : [];
-    if (held.length > 0 && query.get('cascade') !== 'true')
-      throw new Refusal(
+    const dependents = kind === 'volumes' ? this.#snapshotsOf(id) : [];
+    if (dependents.length > 0 && query.get('cascade') !== 'true')
+      throw new OpenStackApiError(
         400,
         'badRequest',
         `Invalid volume: Volume ${id} must not be migrating, attached, have snapshots`,
       );
-    for (const one of held) this.snapshots.delete(one.id);
+    for (const one of dependents) this.snapshots.delete(one.id);
     (kind === 'volumes' ? this.volumes : this.snapshots).delete(id);
     return { status: 202 };
   }

@@ -3,11 +3,11 @@
  * conflict.
  */
 import { checkMarker, linksOf, Pager } from './pages.ts';
-import { Refusal } from './refusal.ts';
+import { OpenStackApiError } from './api-error.ts';
 import type { CloudSettings, FakeRegion, Resource } from './region.ts';
 
 type Body = Record<string, unknown>;
-type Answer = { readonly status: number; readonly body?: unknown };
+type ApiResponse = { readonly status: number; readonly body?: unknown };
 
 const SINGULAR: Readonly<Record<string, string>> = {
   networks: 'network',
@@ -29,26 +29,26 @@ export class FakeNeutron {
     this.#settings = settings;
   }
 
-  handle(method: string, path: readonly string[], query: URLSearchParams, body: Body): Answer {
+  handle(method: string, path: readonly string[], query: URLSearchParams, body: Body): ApiResponse {
     this.#region.advance();
     const [kind = '', id = '', sub] = path;
     const one = SINGULAR[kind];
-    if (one === undefined) throw new Refusal(404, 'HTTPNotFound', `no ${kind}`);
+    if (one === undefined) throw new OpenStackApiError(404, 'HTTPNotFound', `no ${kind}`);
     const plural = kind.replaceAll('-', '_');
     if (method === 'GET') return { status: 200, body: this.#list(kind, plural, query) };
     if (method === 'POST') {
       const requested = (body[plural] ?? [body[one]]) as Body[];
-      if (body[plural] !== undefined && kind === 'floatingips') throw bad('Bulk operation not supported');
-      if (requested.some((item) => 'tags' in item)) throw bad("Attribute 'tags' not allowed in POST");
+      if (body[plural] !== undefined && kind === 'floatingips') throw badRequest('Bulk operation not supported');
+      if (requested.some((item) => 'tags' in item)) throw badRequest("Attribute 'tags' not allowed in POST");
       this.#checkQuota(kind, requested.length);
       const created = requested.map((item) => this.#render(kind, this.#create(kind, item)));
       return { status: 201, body: body[plural] === undefined ? { [one]: created[0] } : { [plural]: created } };
     }
     const found = this.#region.get(kind, id);
-    if (found === undefined) throw new Refusal(404, 'NotFound', `${one} ${id} could not be found.`);
-    if (method === 'PUT' && sub !== undefined) return this.#plug(found, sub, body);
+    if (found === undefined) throw new OpenStackApiError(404, 'NotFound', `${one} ${id} could not be found.`);
+    if (method === 'PUT' && sub !== undefined) return this.#changeRouterInterface(found, sub, body);
     if (method === 'PUT') return { status: 200, body: { [one]: Object.assign(found, body[one]) } };
-    this.#checkFree(kind, found);
+    this.#checkUnused(kind, found);
     this.#region.of(kind).delete(id);
     if (kind === 'ports')
       for (const floating of this.#region.of('floatingips').values())
@@ -78,7 +78,7 @@ export class FakeNeutron {
     const max = { ports, floatingips, 'security-group-rules': 100 }[kind] ?? Infinity;
     const name = SINGULAR[kind];
     if (this.#region.of(kind).size + more > max)
-      throw new Refusal(409, 'OverQuota', `Quota exceeded for resources: ['${name}'].`);
+      throw new OpenStackApiError(409, 'OverQuota', `Quota exceeded for resources: ['${name}'].`);
   }
 
   #create(kind: string, requested: Body): Resource {
@@ -92,21 +92,25 @@ export class FakeNeutron {
     if (kind === 'ports') return this.#createPort(requested);
     if (kind === 'floatingips') return this.#createFloating(requested);
     if (kind === 'security-group-rules') this.#refuseDuplicate(requested);
-    const nothing = { remote_ip_prefix: null, remote_group_id: null, port_range_min: null, port_range_max: null };
-    return this.#region.add(kind, kind === 'security-group-rules' ? { ...nothing, ...requested } : requested);
+    const ruleDefaults = { remote_ip_prefix: null, remote_group_id: null, port_range_min: null, port_range_max: null };
+    return this.#region.add(kind, kind === 'security-group-rules' ? { ...ruleDefaults, ...requested } : requested);
   }
 
   #createPort(requested: Body): Resource {
     const network = this.#region.get('networks', requested['network_id']);
     const subnet = this.#region.get('subnets', (network?.['subnets'] as string[] | undefined)?.[0]);
-    if (subnet === undefined) throw bad('No more IP addresses available on network');
+    if (subnet === undefined) throw badRequest('No more IP addresses available on network');
     const [wanted] = (requested['fixed_ips'] ?? []) as { ip_address?: string }[];
     const taken = [...this.#region.of('ports').values()].flatMap(
       (port) => port['fixed_ips'] as { ip_address: string }[],
     );
     const address = wanted?.ip_address ?? this.#region.address(String(subnet['cidr']));
     if (taken.some(({ ip_address }) => ip_address === address))
-      throw new Refusal(409, 'IpAddressAlreadyAllocated', `IP address ${address} already allocated in subnet`);
+      throw new OpenStackApiError(
+        409,
+        'IpAddressAlreadyAllocated',
+        `IP address ${address} already allocated in subnet`,
+      );
     const fixed_ips = [{ subnet_id: subnet.id, ip_address: address }];
     return this.#region.add('ports', { device_id: '', device_owner: '', security_groups: [], ...requested, fixed_ips });
   }
@@ -114,16 +118,17 @@ export class FakeNeutron {
   #createFloating(requested: Body): Resource {
     const port = this.#region.get('ports', requested['port_id']);
     if (port === undefined)
-      throw new Refusal(404, 'PortNotFound', `Port ${String(requested['port_id'])} could not be found.`);
+      throw new OpenStackApiError(404, 'PortNotFound', `Port ${String(requested['port_id'])} could not be found.`);
     const subnet = (port['fixed_ips'] as { subnet_id: string }[])[0]?.subnet_id;
-    const plugged = [...this.#region.of('ports').values()].some(
+    const hasRouter = [...this.#region.of('ports').values()].some(
       (one) =>
         one['device_owner'] === 'network:router_interface' &&
         (one['fixed_ips'] as { subnet_id: string }[])[0]?.subnet_id === subnet,
     );
-    if (!plugged) throw new Refusal(404, 'ExternalGatewayForFloatingIPNotFound', 'External network is not reachable');
+    if (!hasRouter)
+      throw new OpenStackApiError(404, 'ExternalGatewayForFloatingIPNotFound', 'External network is not reachable');
     if ([...this.#region.of('floatingips').values()].some((one) => one['port_id'] === port.id))
-      throw new Refusal(409, 'FloatingIPPortAlreadyAssociated', 'that fixed IP already has a floating IP');
+      throw new OpenStackApiError(409, 'FloatingIPPortAlreadyAssociated', 'that fixed IP already has a floating IP');
     return this.#region.add('floatingips', {
       ...requested,
       floating_ip_address: this.#region.address(this.#region.floatingBlock),
@@ -137,23 +142,23 @@ export class FakeNeutron {
       keys.every((key) => (rule[key] ?? null) === (requested[key] ?? null)),
     );
     if (duplicate !== undefined)
-      throw new Refusal(
+      throw new OpenStackApiError(
         409,
         'SecurityGroupRuleExists',
         `Security group rule already exists. Rule id is ${duplicate.id}.`,
       );
   }
 
-  #plug(router: Resource, action: string, body: Body): Answer {
+  #changeRouterInterface(router: Resource, action: string, body: Body): ApiResponse {
     const ports = [...this.#region.of('ports').values()].filter((port) => port['device_id'] === router.id);
     if (action === 'remove_router_interface') {
       this.#region.of('ports').delete(String(body['port_id']));
       return { status: 200, body: {} };
     }
     const subnet = this.#region.get('subnets', body['subnet_id']);
-    if (subnet === undefined) throw bad('no such subnet');
+    if (subnet === undefined) throw badRequest('no such subnet');
     if (ports.some((port) => (port['fixed_ips'] as { subnet_id: string }[])[0]?.subnet_id === subnet.id))
-      throw bad(`Router already has a port on subnet ${subnet.id}`);
+      throw badRequest(`Router already has a port on subnet ${subnet.id}`);
     this.#region.add('ports', {
       network_id: subnet['network_id'],
       device_id: router.id,
@@ -163,14 +168,14 @@ export class FakeNeutron {
     return { status: 200, body: {} };
   }
 
-  #checkFree(kind: string, item: Resource): void {
+  #checkUnused(kind: string, item: Resource): void {
     const ports = [...this.#region.of('ports').values()];
-    const isHeld =
+    const isInUse =
       (kind === 'networks' && ports.some((port) => port['network_id'] === item.id)) ||
       (kind === 'routers' && ports.some((port) => port['device_id'] === item.id)) ||
       (kind === 'security-groups' &&
         ports.some((port) => ((port['security_groups'] ?? []) as string[]).includes(item.id)));
-    if (isHeld) throw new Refusal(409, `${SINGULAR[kind]}InUse`, `${SINGULAR[kind]} ${item.id} is in use`);
+    if (isInUse) throw new OpenStackApiError(409, `${SINGULAR[kind]}InUse`, `${SINGULAR[kind]} ${item.id} is in use`);
     if (kind === 'networks') for (const id of item['subnets'] as string[]) this.#region.of('subnets').delete(id);
     if (kind === 'security-groups')
       for (const rule of [...this.#region.of('security-group-rules').values()])
@@ -179,4 +184,4 @@ export class FakeNeutron {
   }
 }
 
-const bad = (message: string): Refusal => new Refusal(400, 'BadRequest', message);
+const badRequest = (message: string): OpenStackApiError => new OpenStackApiError(400, 'BadRequest', message);

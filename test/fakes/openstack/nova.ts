@@ -1,11 +1,11 @@
 /** Nova: servers with their states, flavors, key pairs, server groups. */
 import { createHash, randomUUID } from 'node:crypto';
 import { linksOf, Pager } from './pages.ts';
-import { Refusal } from './refusal.ts';
+import { OpenStackApiError } from './api-error.ts';
 import { type CloudSettings, FLAVORS, type FakeRegion, type FakeServer, type Resource, ZONES } from './region.ts';
 
 type Body = Record<string, unknown>;
-type Answer = { readonly status: number; readonly body?: unknown };
+type ApiResponse = { readonly status: number; readonly body?: unknown };
 
 export interface NovaTimes {
   /** The time until a server is scheduled and until it is active, in ms. */
@@ -34,18 +34,18 @@ export class FakeNova {
     this.#all = all;
   }
 
-  handle(method: string, path: readonly string[], query: URLSearchParams, body: Body): Answer {
+  handle(method: string, path: readonly string[], query: URLSearchParams, body: Body): ApiResponse {
     this.#region.advance();
     const [kind = '', id = '', sub] = path;
     if (kind === 'flavors') return this.#flavors(query);
     if (kind === 'limits') return { status: 200, body: { limits: { rate: [], absolute: this.#limits() } } };
     if (kind === 'os-keypairs') return this.#keyPairs(method, id, body);
     if (kind === 'os-server-groups') return this.#groups(method, id, body);
-    if (kind !== 'servers') throw new Refusal(404, 'itemNotFound', `no ${kind}`);
+    if (kind !== 'servers') throw new OpenStackApiError(404, 'itemNotFound', `no ${kind}`);
     if (method === 'POST' && id === '') return this.#create(body);
     if (method === 'GET' && id === 'detail') return this.#list(query);
     const server = this.#region.servers.get(id);
-    if (server === undefined) throw new Refusal(404, 'itemNotFound', `Instance ${id} could not be found.`);
+    if (server === undefined) throw new OpenStackApiError(404, 'itemNotFound', `Instance ${id} could not be found.`);
     if (method === 'DELETE') return this.#delete(server);
     // belt only repeats a tag that the server has.
     if (method === 'PUT' && sub === 'tags') return { status: 204 };
@@ -63,42 +63,50 @@ export class FakeNova {
     };
   }
 
-  #create(body: Body): Answer {
+  #create(body: Body): ApiResponse {
     const requested = body['server'] as Body;
     const unknownKey = Object.keys(requested).find((key) => !SERVER_KEYS.has(key));
-    if (unknownKey !== undefined) throw bad(`Additional properties are not allowed ('${unknownKey}' was unexpected)`);
+    if (unknownKey !== undefined)
+      throw badRequest(`Additional properties are not allowed ('${unknownKey}' was unexpected)`);
     const flavor = this.#settings.flavors.find(({ id }) => id === requested['flavorRef']);
-    if (flavor === undefined) throw bad(`Flavor ${String(requested['flavorRef'])} could not be found.`);
+    if (flavor === undefined) throw badRequest(`Flavor ${String(requested['flavorRef'])} could not be found.`);
     if (flavor.disk === 0 && requested['imageRef'] !== undefined)
-      throw new Refusal(403, 'forbidden', 'Only volume-backed servers are allowed for flavors with zero disk.');
+      throw new OpenStackApiError(
+        403,
+        'forbidden',
+        'Only volume-backed servers are allowed for flavors with zero disk.',
+      );
     const tags = (requested['tags'] ?? []) as string[];
-    if (tags.some((tag) => tag.length > 60 || /[,/]/.test(tag))) throw bad('Invalid input for field/attribute tags');
+    if (tags.some((tag) => tag.length > 60 || /[,/]/.test(tag)))
+      throw badRequest('Invalid input for field/attribute tags');
     const zone = requested['availability_zone'] as string | undefined;
-    if (zone !== undefined && !ZONES.includes(zone)) throw bad('The requested availability zone is not available');
+    if (zone !== undefined && !ZONES.includes(zone))
+      throw badRequest('The requested availability zone is not available');
     const used = this.#all().length;
     if (used >= this.#settings.instances)
-      throw new Refusal(
+      throw new OpenStackApiError(
         403,
         'forbidden',
         `Quota exceeded for instances: Requested 1, but already used ${used} of ${this.#settings.instances} instances`,
       );
     const { maxTotalCores: max, totalCoresUsed: cores } = this.#limits();
     if (max >= 0 && cores + flavor.vcpus > max)
-      throw new Refusal(
+      throw new OpenStackApiError(
         403,
         'forbidden',
         `Quota exceeded for cores: Requested ${flavor.vcpus}, but already used ${cores} of ${max} cores`,
       );
     const [{ port: portId }] = requested['networks'] as [{ port: string }];
     const port = this.#region.get('ports', portId);
-    if (port === undefined) throw bad(`Port ${portId} could not be found.`);
-    if (port['device_id'] !== '') throw new Refusal(409, 'conflictingRequest', `Port ${portId} is still in use.`);
+    if (port === undefined) throw badRequest(`Port ${portId} could not be found.`);
+    if (port['device_id'] !== '')
+      throw new OpenStackApiError(409, 'conflictingRequest', `Port ${portId} is still in use.`);
     const server = this.#new(requested, flavor.id, port, zone, body['os:scheduler_hints']);
     return { status: 202, body: { server: { id: server.id, adminPass: 'secret', links: [] } } };
   }
 
   #new(requested: Body, flavorId: string, port: Resource, zone: string | undefined, hints: unknown): FakeServer {
-    const now = this.#region.clock() + this.#settings.checksMs;
+    const now = this.#region.clock() + this.#settings.validationMs;
     const server: FakeServer = {
       id: randomUUID(),
       body: requested,
@@ -113,21 +121,21 @@ export class FakeNova {
       status: 'BUILD',
       task: 'scheduling',
       isLocked: false,
-      isHomeless: false,
+      isUnscheduled: false,
       fault: undefined,
       next: undefined,
     };
     const fail = (message: string): void => {
       server.status = 'ERROR';
       server.task = null;
-      server.isHomeless = true;
+      server.isUnscheduled = true;
       // Nova records the fault after the state change.
       const setFault = (): void => void (server.fault = { code: 500, message });
       server.next = { atMs: this.#region.clock() + this.#times.scheduleMs, apply: setFault };
     };
     const schedule = (): void => {
       const placed = this.#all().filter((one) => one.status !== 'ERROR' && one.task !== 'scheduling').length;
-      if (placed >= this.#settings.room) {
+      if (placed >= this.#settings.capacity) {
         fail('No valid host was found. There are not enough hosts available.');
         return;
       }
@@ -152,12 +160,12 @@ export class FakeNova {
       server.next = { atMs: now + this.#times.bootMs, apply: settle('ACTIVE') };
     };
     const attach = (): void => {
-      const why = this.#region.cinder.attach(server, this.#settings.volumes);
-      if (why === null) {
+      const reason = this.#region.cinder.attach(server, this.#settings.volumes);
+      if (reason === null) {
         spawn();
         return;
       }
-      Object.assign(server, { status: 'ERROR', task: null, fault: { code: 500, message: why } });
+      Object.assign(server, { status: 'ERROR', task: null, fault: { code: 500, message: reason } });
       Object.assign(port, { device_id: '', device_owner: '' });
     };
     server.next = { atMs: now + this.#times.scheduleMs, apply: schedule };
@@ -165,7 +173,7 @@ export class FakeNova {
     return server;
   }
 
-  #list(query: URLSearchParams): Answer {
+  #list(query: URLSearchParams): ApiResponse {
     const wanted = (query.get('tags') ?? '').split(',').filter((tag) => tag !== '');
     const now = this.#region.clock();
     // Nova escapes regex alternation for MySQL compatibility.
@@ -177,7 +185,7 @@ export class FakeNova {
     return { status: 200, body: { servers: page.map((server) => this.#listed(server)), ...linksOf('servers', next) } };
   }
 
-  #flavors(query: URLSearchParams): Answer {
+  #flavors(query: URLSearchParams): ApiResponse {
     const { page, next } = this.#pager.page(this.#settings.flavors, query, this.#settings.pageSize);
     return { status: 200, body: { flavors: page, ...linksOf('flavors', next) } };
   }
@@ -185,7 +193,7 @@ export class FakeNova {
   /** Lists omit the fault of unscheduled servers, which Nova stores in a separate cell. */
   #listed(server: FakeServer): object {
     const { fault, ...rest } = this.#render(server);
-    return fault === undefined || server.isHomeless ? rest : { ...rest, fault };
+    return fault === undefined || server.isUnscheduled ? rest : { ...rest, fault };
   }
 
   #render(server: FakeServer): Readonly<Record<string, unknown>> {
@@ -216,8 +224,8 @@ export class FakeNova {
     };
   }
 
-  #delete(server: FakeServer): Answer {
-    if (server.isLocked) throw new Refusal(409, 'conflictingRequest', `Instance ${server.id} is locked`);
+  #delete(server: FakeServer): ApiResponse {
+    if (server.isLocked) throw new OpenStackApiError(409, 'conflictingRequest', `Instance ${server.id} is locked`);
     // An unscheduled server is deleted immediately.
     if (server.status === 'ERROR') this.#region.remove(server);
     server.task = 'deleting';
@@ -225,16 +233,20 @@ export class FakeNova {
     return { status: 204 };
   }
 
-  #runAction(server: FakeServer, body: Body): Answer {
+  #runAction(server: FakeServer, body: Body): ApiResponse {
     const [action = ''] = Object.keys(body);
-    const begin = (task: string, ms: number, apply: (server: FakeServer) => void): Answer => {
+    const begin = (task: string, ms: number, apply: (server: FakeServer) => void): ApiResponse => {
       server.task = task;
       const fail = (): void => void (server.task = null);
       server.next = { atMs: this.#region.clock() + ms, apply: this.#settings.failing.has(action) ? fail : apply };
       return { status: 202 };
     };
     const refuse = (state: string): never => {
-      throw new Refusal(409, 'conflictingRequest', `Cannot '${action}' instance ${server.id} while it is in ${state}`);
+      throw new OpenStackApiError(
+        409,
+        'conflictingRequest',
+        `Cannot '${action}' instance ${server.id} while it is in ${state}`,
+      );
     };
     if (server.task !== null) refuse(`task_state ${server.task}`);
     const requireState = (...states: readonly string[]): void => {
@@ -260,17 +272,17 @@ export class FakeNova {
       requireState('ACTIVE', 'SHUTOFF');
       const flavor = FLAVORS.find(({ id }) => id === (body['resize'] as Body)['flavorRef']);
       if (flavor === undefined || flavor.id === server.flavor.id)
-        throw bad('When resizing, instances must change flavor!');
+        throw badRequest('When resizing, instances must change flavor!');
       if (this.#settings.isResizeRefused) return begin('resize_prep', 500, () => (server.task = null));
       return begin('resize_prep', 500, () => {
         Object.assign(server, { flavor, status: 'VERIFY_RESIZE', task: null });
       });
     }
     if (action === 'createImage') return this.#snapshot(server, body['createImage'] as Body);
-    throw bad(`There is no such action: ${action}`);
+    throw badRequest(`There is no such action: ${action}`);
   }
 
-  #snapshot(server: FakeServer, { name, metadata }: Body): Answer {
+  #snapshot(server: FakeServer, { name, metadata }: Body): ApiResponse {
     const image = {
       id: randomUUID(),
       name,
@@ -294,17 +306,18 @@ export class FakeNova {
     return { status: 202, body: { image_id: image.id } };
   }
 
-  #keyPairs(method: string, name: string, body: Body): Answer {
+  #keyPairs(method: string, name: string, body: Body): ApiResponse {
     const { keyPairs } = this.#region;
     if (method === 'GET')
       return { status: 200, body: { keypairs: [...keyPairs.values()].map((keypair) => ({ keypair })) } };
     if (method === 'DELETE') {
-      if (!keyPairs.delete(decodeURIComponent(name))) throw new Refusal(404, 'itemNotFound', 'no such key pair');
+      if (!keyPairs.delete(decodeURIComponent(name)))
+        throw new OpenStackApiError(404, 'itemNotFound', 'no such key pair');
       return { status: 202 };
     }
     const requested = body['keypair'] as { name: string; public_key: string };
     if (keyPairs.has(requested.name))
-      throw new Refusal(409, 'conflictingRequest', `Key pair '${requested.name}' already exists.`);
+      throw new OpenStackApiError(409, 'conflictingRequest', `Key pair '${requested.name}' already exists.`);
     const blob = Buffer.from(requested.public_key.split(' ')[1] ?? '', 'base64');
     const fingerprint = createHash('md5')
       .update(blob)
@@ -314,11 +327,11 @@ export class FakeNova {
     return { status: 201, body: { keypair: keyPairs.get(requested.name) } };
   }
 
-  #groups(method: string, id: string, body: Body): Answer {
+  #groups(method: string, id: string, body: Body): ApiResponse {
     const { serverGroups } = this.#region;
     if (method === 'GET') return { status: 200, body: { server_groups: [...serverGroups.values()] } };
     if (method === 'DELETE') {
-      if (!serverGroups.delete(id)) throw new Refusal(404, 'itemNotFound', 'no such group');
+      if (!serverGroups.delete(id)) throw new OpenStackApiError(404, 'itemNotFound', 'no such group');
       return { status: 204 };
     }
     const group = { ...(body['server_group'] as Body), id: randomUUID() };
@@ -327,7 +340,7 @@ export class FakeNova {
   }
 }
 
-const bad = (message: string): Refusal => new Refusal(400, 'badRequest', message);
+const badRequest = (message: string): OpenStackApiError => new OpenStackApiError(400, 'badRequest', message);
 
 function settle(status: string): (server: FakeServer) => void {
   return (server) => {

@@ -1,7 +1,7 @@
 /** Fake Octavia. Every write leaves its balancer pending for a while, and a pending balancer refuses other writes. */
 import { randomUUID } from 'node:crypto';
 import { linksOf, Pager } from './pages.ts';
-import { Refusal } from './refusal.ts';
+import { OpenStackApiError } from './api-error.ts';
 
 const CREATE_MS = 90_000;
 const UPDATE_MS = 4_000;
@@ -31,7 +31,8 @@ export class FakeOctavia {
     if (kind === 'providers') return { status: 200, body: { providers: this.providers.map((name) => ({ name })) } };
     const singular = kind.slice(0, -1);
     const found = this.all.get(id);
-    if (id !== undefined && found === undefined) throw new Refusal(404, 'Client', `${singular} ${id} not found.`);
+    if (id !== undefined && found === undefined)
+      throw new OpenStackApiError(404, 'Client', `${singular} ${id} not found.`);
     if (method === 'POST') return { status: 201, body: { [singular]: this.#create(kind, body[singular]) } };
     if (method === 'GET' && found !== undefined && sub === undefined)
       return { status: 200, body: { [singular]: found } };
@@ -44,7 +45,7 @@ export class FakeOctavia {
     }
     if (method === 'DELETE' && kind === 'loadbalancers') {
       if (query.get('cascade') !== 'true')
-        throw new Refusal(400, 'Client', 'Cannot delete Load Balancer with children');
+        throw new OpenStackApiError(400, 'Client', 'Cannot delete Load Balancer with children');
       this.#lock(id, {}, 'PENDING_DELETE');
       return { status: 204 };
     }
@@ -61,7 +62,7 @@ export class FakeOctavia {
     else {
       const pool = this.all.get(body.pool_id);
       const owner = body.loadbalancer_id ?? pool.load_balancer_id;
-      if (pool?.healthmonitor_id) throw new Refusal(409, 'Client', 'This pool already has a health monitor');
+      if (pool?.healthmonitor_id) throw new OpenStackApiError(409, 'Client', 'This pool already has a health monitor');
       this.#lock(owner, body);
       if (pool !== undefined) pool.healthmonitor_id = resource.id;
       Object.assign(resource, { load_balancer_id: owner, loadbalancers: [{ id: owner }], members: [] });
@@ -85,7 +86,7 @@ export class FakeOctavia {
 
   #setMembers(pool, members) {
     if (new Set(members.map(({ address }) => address)).size < members.length)
-      throw new Refusal(409, 'Client', 'Another member on this pool is already using this address');
+      throw new OpenStackApiError(409, 'Client', 'Another member on this pool is already using this address');
     const checkedMs = this.#region.clock() + CHECK_MS;
     pool.members = members.map((one) => ({
       ...(pool.members.find(({ address }) => address === one.address) ?? { id: randomUUID(), checkedMs }),
@@ -97,9 +98,9 @@ export class FakeOctavia {
     const balancer = this.all.get(id);
     const allowed = status === 'PENDING_DELETE' ? ['ACTIVE', 'ERROR'] : ['ACTIVE'];
     if (!allowed.includes(balancer.provisioning_status))
-      throw new Refusal(409, 'Client', `Load Balancer ${id} is immutable and cannot be updated.`);
+      throw new OpenStackApiError(409, 'Client', `Load Balancer ${id} is immutable and cannot be updated.`);
     if (balancer.provider === 'ovn' && /ROUND_ROBIN|PROXY|HTTP|monitor_port|"weight":0/.test(JSON.stringify(body)))
-      throw new Refusal(501, 'Server', "Provider 'ovn' does not support a requested option");
+      throw new OpenStackApiError(501, 'Server', "Provider 'ovn' does not support a requested option");
     Object.assign(balancer, { provisioning_status: status, doneMs: this.#region.clock() + UPDATE_MS });
   }
 

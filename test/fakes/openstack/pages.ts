@@ -1,5 +1,5 @@
 /** Paging by marker, as Nova, Neutron and Glance do it. */
-import { Refusal } from './refusal.ts';
+import { OpenStackApiError } from './api-error.ts';
 
 /** With this page size, every page is full. For tests that count requests. */
 export const FULL_PAGE = 1000;
@@ -37,7 +37,7 @@ export class Pager {
 export function checkMarker(query: URLSearchParams, exists: (id: string) => boolean): void {
   const marker = query.get('marker');
   if (marker !== null && marker !== AFTER_EMPTY && !exists(marker))
-    throw new Refusal(404, 'NotFound', `Resource ${marker} could not be found.`);
+    throw new OpenStackApiError(404, 'NotFound', `Resource ${marker} could not be found.`);
 }
 
 export const linksOf = (key: string, next: string | undefined): object =>

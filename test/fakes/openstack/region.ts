@@ -21,7 +21,7 @@ export interface FakeServer {
   task: string | null;
   isLocked: boolean;
   /** Scheduling failed. */
-  isHomeless: boolean;
+  isUnscheduled: boolean;
   fault: { code: number; message: string } | undefined;
   /** The next state change and its time. */
   next: { atMs: number; apply: (server: FakeServer) => void } | undefined;
@@ -65,9 +65,9 @@ export interface CloudSettings {
   floatingIps: number;
   volumes: number;
   /** Host capacity in servers. Further servers are accepted and then fail. */
-  room: number;
+  capacity: number;
   /** How long Nova validates a new server before listing it, even if the response was lost, in ms. */
-  checksMs: number;
+  validationMs: number;
   /** No host has the capacity for a resize. */
   isResizeRefused: boolean;
   /** Duration of a disk snapshot, in ms. */

@@ -9,7 +9,7 @@ import { Bucket, type FakeClock } from '../limits.ts';
 import { FakeNeutron } from './neutron.ts';
 import { FakeNova, type NovaTimes } from './nova.ts';
 import { Pager } from './pages.ts';
-import { Refusal } from './refusal.ts';
+import { OpenStackApiError } from './api-error.ts';
 import { type CloudSettings, FakeRegion, type FakeServer, FLAVORS } from './region.ts';
 
 export const REGIONS = ['RegionOne', 'RegionTwo'] as const;
@@ -70,8 +70,8 @@ class OpenStackService implements FakeService {
     ports: 10_000,
     floatingIps: 10_000,
     volumes: 10_000,
-    room: 10_000,
-    checksMs: 200,
+    capacity: 10_000,
+    validationMs: 200,
     isResizeRefused: false,
     uploadMs: 1_000,
     tokenMs: 3_600_000,
@@ -106,13 +106,13 @@ class OpenStackService implements FakeService {
   }
 
   handle(request: FakeRequest): FakeReply {
-    const [service = '', place = '', , ...path] = request.path.split('/').slice(1);
+    const [service = '', regionName = '', , ...path] = request.path.split('/').slice(1);
     try {
       if (service === 'identity') return this.#identity(request);
       if (!this.#isKnown(String(request.headers['x-auth-token'])))
-        throw new Refusal(401, 'error', 'The request you have made requires authentication.');
+        throw new OpenStackApiError(401, 'error', 'The request you have made requires authentication.');
       this.#checkAccessRules(service, request);
-      if (this.#buckets.get(place)?.take() === false) {
+      if (this.#buckets.get(regionName)?.take() === false) {
         this.throttled += 1;
         return { status: 429, headers: { 'retry-after': '1' }, body: '<html>429 Too Many Requests</html>' };
       }
@@ -121,15 +121,15 @@ class OpenStackService implements FakeService {
       const { method, query } = request;
       if (service === 'compute') {
         this.#checkMicroversion(String(request.headers['openstack-api-version'] ?? 'compute 2.1'));
-        return json(this.#nova.get(place)?.handle(method, path, query, body));
+        return json(this.#nova.get(regionName)?.handle(method, path, query, body));
       }
-      if (service === 'network') return json(this.#neutron.get(place)?.handle(method, path, query, body));
+      if (service === 'network') return json(this.#neutron.get(regionName)?.handle(method, path, query, body));
       if (service === 'load-balancer')
-        return json(this.regions.get(place)?.octavia.handle(method, path, query, body, this.settings.pageSize));
-      if (service === 'volumev3') return json(this.regions.get(place)?.cinder.handle(method, path, query));
-      return json(this.#images(place, method, path, query));
+        return json(this.regions.get(regionName)?.octavia.handle(method, path, query, body, this.settings.pageSize));
+      if (service === 'volumev3') return json(this.regions.get(regionName)?.cinder.handle(method, path, query));
+      return json(this.#images(regionName, method, path, query));
     } catch (error) {
-      if (!(error instanceof Refusal)) throw error;
+      if (!(error instanceof OpenStackApiError)) throw error;
       if (service === 'load-balancer')
         return json({ status: error.status, body: { faultcode: error.kind, faultstring: error.message } });
       // Glance returns errors in WebOb's format.
@@ -148,7 +148,7 @@ class OpenStackService implements FakeService {
     const max = this.settings.microversion;
     if (requested <= max) return;
     const range = `Minimum is 2.1 and maximum is 2.${max}.`;
-    throw new Refusal(406, 'computeFault', `Version 2.${requested} is not supported by the API. ${range}`);
+    throw new OpenStackApiError(406, 'computeFault', `Version 2.${requested} is not supported by the API. ${range}`);
   }
 
   /** As keystonemiddleware does: a rule must match the whole path, including the prefix of the catalog's URL. */
@@ -159,7 +159,7 @@ class OpenStackService implements FakeService {
     if (rules?.some((rule) => rule.service === service && rule.method === method && matches(rule.path)) !== false)
       return;
     this.denied.push(`${method} ${path}`);
-    throw new Refusal(401, 'error', 'The request you have made requires authentication.');
+    throw new OpenStackApiError(401, 'error', 'The request you have made requires authentication.');
   }
 
   #isKnown(token: string): boolean {
@@ -177,11 +177,13 @@ class OpenStackService implements FakeService {
         scope?: unknown;
       };
     };
-    const { password, application_credential: credential, token: held } = auth.identity;
-    if (held !== undefined && !this.#isKnown(held.id)) throw new Refusal(404, 'error', 'Failed to validate token');
-    const secret = held === undefined ? (password?.user.password ?? credential?.secret) : this.settings.password;
+    const { password, application_credential: credential, token: existingToken } = auth.identity;
+    if (existingToken !== undefined && !this.#isKnown(existingToken.id))
+      throw new OpenStackApiError(404, 'error', 'Failed to validate token');
+    const secret =
+      existingToken === undefined ? (password?.user.password ?? credential?.secret) : this.settings.password;
     if (secret !== this.settings.password)
-      throw new Refusal(401, 'error', 'The request you have made requires authentication.');
+      throw new OpenStackApiError(401, 'error', 'The request you have made requires authentication.');
     if (password !== undefined && this.settings.requiresMfa) {
       const receipt = { receipt: { methods: ['password'] }, required_auth_methods: [['password', 'totp']] };
       return { status: 401, headers: { 'openstack-auth-receipt': randomUUID() }, body: JSON.stringify(receipt) };
@@ -211,18 +213,18 @@ class OpenStackService implements FakeService {
     return { status: 201, headers: { 'x-subject-token': id }, body: JSON.stringify({ token }) };
   }
 
-  #images(place: string, method: string, [, id = '']: readonly string[], query: URLSearchParams) {
-    this.regions.get(place)?.advance();
-    const images = this.regions.get(place)?.images ?? new Map<string, { id: string }>();
+  #images(regionName: string, method: string, [, id = '']: readonly string[], query: URLSearchParams) {
+    this.regions.get(regionName)?.advance();
+    const images = this.regions.get(regionName)?.images ?? new Map<string, { id: string }>();
     if (method === 'DELETE') {
       if ((images.get(id) as { protected?: boolean } | undefined)?.protected)
-        throw new Refusal(403, 'Forbidden', `Image ${id} is protected and cannot be deleted.`);
-      if (!images.delete(id)) throw new Refusal(404, 'error', `No image found with ID ${id}`);
+        throw new OpenStackApiError(403, 'Forbidden', `Image ${id} is protected and cannot be deleted.`);
+      if (!images.delete(id)) throw new OpenStackApiError(404, 'error', `No image found with ID ${id}`);
       return { status: 204 };
     }
     const one = images.get(id);
     if (one !== undefined) return { status: 200, body: one };
-    if (id !== '') throw new Refusal(404, 'Not Found', `No image found with ID ${id}`);
+    if (id !== '') throw new OpenStackApiError(404, 'Not Found', `No image found with ID ${id}`);
     const filters = [...query].filter(([key]) => !['limit', 'marker'].includes(key));
     const listed = [...images.values()].filter((image) => !('os_hidden' in image));
     const found = listed.filter((image) =>
@@ -233,11 +235,11 @@ class OpenStackService implements FakeService {
   }
 }
 
-function json(answer: { readonly status: number; readonly body?: unknown } | undefined): FakeReply {
-  if (answer === undefined) return { status: 404, body: '<html>no such region</html>' };
+function json(response: { readonly status: number; readonly body?: unknown } | undefined): FakeReply {
+  if (response === undefined) return { status: 404, body: '<html>no such region</html>' };
   return {
-    status: answer.status,
+    status: response.status,
     headers: { 'content-type': 'application/json', 'x-openstack-request-id': `req-${randomUUID()}` },
-    ...(answer.body === undefined ? {} : { body: JSON.stringify(answer.body) }),
+    ...(response.body === undefined ? {} : { body: JSON.stringify(response.body) }),
   };
 }

@@ -9,24 +9,24 @@ import { commandLine, type CommandLine, type Ran } from '../../clouds/command-li
 import { BED } from './cloud.ts';
 
 /** Runs a program in the test bed with a project's credentials. Throws with its stderr on failure. */
-function inBed(cloud: string, words: readonly string[]): string {
+function runInTestBed(cloud: string, args: readonly string[]): string {
   const bed = fileURLToPath(new URL('bed', import.meta.url));
-  const { status, stdout, stderr } = spawnSync(bed, ['sh', ...words], {
+  const { status, stdout, stderr } = spawnSync(bed, ['sh', ...args], {
     env: { ...process.env, OS_CLOUD: cloud },
     encoding: 'utf8',
   });
-  if (status !== 0) throw new Error(`${words.join(' ')}: ${stderr}`);
+  if (status !== 0) throw new Error(`${args.join(' ')}: ${stderr}`);
   return stdout.trim();
 }
 
 /** Runs the `openstack` client and returns its parsed output. */
-export function client<T = unknown>(cloud: string, ...words: string[]): T {
-  const hasAnswer = words.some((word) => ['list', 'show', 'create'].includes(word));
-  const output = inBed(cloud, ['openstack', ...words, ...(hasAnswer ? ['-f', 'json'] : [])]);
+export function client<T = unknown>(cloud: string, ...args: string[]): T {
+  const hasOutput = args.some((word) => ['list', 'show', 'create'].includes(word));
+  const output = runInTestBed(cloud, ['openstack', ...args, ...(hasOutput ? ['-f', 'json'] : [])]);
   return (output === '' ? undefined : JSON.parse(output)) as T;
 }
 
-interface Shown {
+interface ServerRow {
   readonly ID: string;
   readonly Name: string;
   readonly Status: string;
@@ -34,13 +34,13 @@ interface Shown {
   readonly Networks: Readonly<Record<string, readonly string[]>>;
   readonly 'Availability Zone': string;
 }
-export const servers = (cloud: string): Shown[] => client<Shown[]>(cloud, 'server', 'list', '--long');
-export const names = (shown: readonly { readonly Name: string }[]): string[] => shown.map(({ Name }) => Name).sort();
+export const servers = (cloud: string): ServerRow[] => client<ServerRow[]>(cloud, 'server', 'list', '--long');
+export const names = (rows: readonly { readonly Name: string }[]): string[] => rows.map(({ Name }) => Name).sort();
 export const numbered = (count: number, name = 'node'): string[] =>
   Array.from({ length: count }, (_, n) => `${name}${n + 1}`).sort();
 
 /** Uses the client's Python library, because each run of the client takes seconds. */
-const HELD = `
+const LIST_RESOURCES = `
 import openstack
 c = openstack.connect()
 of = {'project_id': c.current_project_id}
@@ -57,17 +57,17 @@ for kind, those in kinds.items():
 `;
 
 /** Lists all of a project's potentially billable resources. */
-export function held(cloud: string): string[] {
-  return inBed(cloud, ['python3', '-c', HELD]).split('\n').filter(Boolean).sort();
+export function listResources(cloud: string): string[] {
+  return runInTestBed(cloud, ['python3', '-c', LIST_RESOURCES]).split('\n').filter(Boolean).sort();
 }
 
 export const CONFIG = 'driver: openstack\nopenstack:\n  image: debian-13\n  allow_from: [203.0.113.7]\n';
 
 /** Creates a project folder for the cloud, and a function that runs `belt` in it. */
-export function session(cloud: string, config = CONFIG): { line: CommandLine; belt: (words: string) => Promise<Ran> } {
-  const line = commandLine(config, { OS_CLIENT_CONFIG_FILE: path.join(BED, 'clouds.yaml'), OS_CLOUD: cloud });
-  return { line, belt: (words) => line.belt(...words.split(' ')) };
+export function session(cloud: string, config = CONFIG): { cli: CommandLine; belt: (args: string) => Promise<Ran> } {
+  const cli = commandLine(config, { OS_CLIENT_CONFIG_FILE: path.join(BED, 'clouds.yaml'), OS_CLOUD: cloud });
+  return { cli, belt: (args) => cli.belt(...args.split(' ')) };
 }
 
 /** Returns `ok` on success, or the exit code and all output. */
-export const well = ({ exit, stdout, stderr }: Ran): string => (exit === 0 ? 'ok' : `${exit}: ${stdout}${stderr}`);
+export const statusOf = ({ exit, stdout, stderr }: Ran): string => (exit === 0 ? 'ok' : `${exit}: ${stdout}${stderr}`);

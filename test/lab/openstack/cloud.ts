@@ -34,23 +34,23 @@ export class Probe {
       identity: { methods: ['password'], password: { user: { name: username, domain, password } } },
       scope: { project: { name: project_name, domain } },
     };
-    const answer = await fetch(`${auth_url}/auth/tokens`, {
+    const response = await fetch(`${auth_url}/auth/tokens`, {
       method: 'POST',
       headers: { 'content-type': 'application/json' },
       body: JSON.stringify({ auth }),
     });
-    const { token } = (await answer.json()) as {
+    const { token } = (await response.json()) as {
       token: { project: { id: string }; catalog: { type: string; endpoints: { interface: string; url: string }[] }[] };
     };
     const urls = token.catalog.map(({ type, endpoints }): [string, string] => [
       type,
       endpoints.find((one) => one.interface === 'public')?.url ?? '',
     ]);
-    return new Probe(answer.headers.get('x-subject-token') ?? '', new Map(urls), token.project.id);
+    return new Probe(response.headers.get('x-subject-token') ?? '', new Map(urls), token.project.id);
   }
 
-  async ask<T>(method: string, service: string, at: string, body?: object): Promise<T> {
-    const answer = await fetch(`${this.#urls.get(service)}${at}`, {
+  async request<T>(method: string, service: string, at: string, body?: object): Promise<T> {
+    const response = await fetch(`${this.#urls.get(service)}${at}`, {
       method,
       headers: {
         'x-auth-token': this.#token,
@@ -59,46 +59,46 @@ export class Probe {
       },
       ...(body === undefined ? {} : { body: JSON.stringify(body) }),
     });
-    const text = await answer.text();
-    if (answer.status >= 400) throw new Error(`${method} ${at}: ${answer.status} ${text.slice(0, 300)}`);
+    const text = await response.text();
+    if (response.status >= 400) throw new Error(`${method} ${at}: ${response.status} ${text.slice(0, 300)}`);
     return (text === '' ? undefined : JSON.parse(text)) as T;
   }
 }
 
 /** The network between driver and cloud. */
-export interface Wire {
+export interface FaultyTransport {
   readonly send: Send;
   readonly faults: FaultPlan;
   /** The page size to request. */
   pageSize: number;
   /** Corrupts every password and token in transit. */
-  spoilsLogins: boolean;
+  corruptsCredentials: boolean;
 }
 
 /** Forwards requests to the real cloud, and injects proxy errors and lost responses. */
-export function wire(): Wire {
+export function faultyTransport(): FaultyTransport {
   const faults = new FaultPlan();
   const send = httpSender(undefined, 8);
-  const state: Wire = {
+  const state: FaultyTransport = {
     faults,
     pageSize: 1000,
-    spoilsLogins: false,
+    corruptsCredentials: false,
     send: async (call, signal) => {
       const fault = faults.take({ method: call.method, path: call.url.pathname, name: nameOf(call) });
       if (fault?.kind === 'answer')
         return { status: fault.status, headers: { ...fault.headers }, body: fault.body ?? '' };
       const url = new URL(call.url);
       if (url.searchParams.has('limit')) url.searchParams.set('limit', String(state.pageSize));
-      const corrupted = state.spoilsLogins
+      const corrupted = state.corruptsCredentials
         ? {
             headers: { ...call.headers, 'x-auth-token': 'invalid' },
             ...(call.body === undefined ? {} : { body: call.body.replaceAll('"password":"', '"password":"invalid') }),
           }
         : {};
-      const answer = await send({ ...call, url, ...corrupted }, signal);
+      const response = await send({ ...call, url, ...corrupted }, signal);
       if (fault?.kind === 'lost-reply') throw new NoAnswer('ECONNRESET', false);
       if (fault?.kind === 'slow') await new Promise((resolve) => setTimeout(resolve, fault.delayMs));
-      return answer;
+      return response;
     },
   };
   return state;

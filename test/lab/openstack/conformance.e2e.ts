@@ -13,7 +13,7 @@ import { DRIVER_CASES } from '../../conformance/driver-cases.ts';
 import { driverSuite, type Exemptions } from '../../conformance/driver.suite.ts';
 import { ThrottleWatch } from '../../conformance/throttle-watch.ts';
 import type { FaultKind } from '../../fakes/fault-plan.ts';
-import { clouds, Probe, wire } from './cloud.ts';
+import { clouds, Probe, faultyTransport } from './cloud.ts';
 
 const OPERATION: Readonly<Record<CallKind, string>> = {
   create: 'POST servers',
@@ -40,7 +40,7 @@ async function takeProject(): Promise<string> {
 async function harness(): Promise<DriverHarness> {
   const project = await takeProject();
   const [probe, admin] = await Promise.all([Probe.login(project), Probe.login('admin')]);
-  const net = wire();
+  const net = faultyTransport();
   const watch = new ThrottleWatch(net, realPace);
   const cloud = { skewMs: 0 };
   const pace = { ...realPace, now: () => realPace.now() + cloud.skewMs };
@@ -52,16 +52,16 @@ async function harness(): Promise<DriverHarness> {
     calls_per_second: 1000,
   });
   const setQuota = (instances: number): Promise<unknown> =>
-    admin.ask('PUT', 'compute', `/os-quota-sets/${probe.project}`, { quota_set: { instances, force: true } });
+    admin.request('PUT', 'compute', `/os-quota-sets/${probe.project}`, { quota_set: { instances, force: true } });
   const tiny = `${project}.tiny`;
   const setMemory = async (ram: number): Promise<void> => {
-    const { flavors } = await probe.ask<{ flavors: Named[] }>('GET', 'compute', '/flavors');
+    const { flavors } = await probe.request<{ flavors: Named[] }>('GET', 'compute', '/flavors');
     const old = flavors.find(({ name }) => name === tiny);
-    await admin.ask('DELETE', 'compute', `/flavors/${old?.id}`);
+    await admin.request('DELETE', 'compute', `/flavors/${old?.id}`);
     const body = { flavor: { name: tiny, ram, vcpus: 1, disk: 1, 'os-flavor-access:is_public': false } };
-    const { flavor } = await admin.ask<{ flavor: Named }>('POST', 'compute', '/flavors', body);
+    const { flavor } = await admin.request<{ flavor: Named }>('POST', 'compute', '/flavors', body);
     const access = { addTenantAccess: { tenant: probe.project } };
-    await admin.ask('POST', 'compute', `/flavors/${flavor.id}/action`, access);
+    await admin.request('POST', 'compute', `/flavors/${flavor.id}/action`, access);
   };
   const cleanups: (() => Promise<unknown>)[] = [];
   return {
@@ -77,20 +77,20 @@ async function harness(): Promise<DriverHarness> {
       else if (fault.kind === 'throttle')
         watch.add((call) => call.name === OPERATION[fault.call], fault.times, fault.retryAfterSeconds, BUSY);
       else if (fault.kind === 'clock-skew') cloud.skewMs = fault.ms;
-      else if (fault.kind === 'bad-credentials') net.spoilsLogins = true;
+      else if (fault.kind === 'bad-credentials') net.corruptsCredentials = true;
       else if (fault.kind === 'page-size') net.pageSize = fault.size;
       else if (fault.kind === 'capacity') {
         cleanups.push(() => setMemory(512));
         await setMemory(WIDE_MB);
       } else {
-        const { servers } = await probe.ask<{ servers: Named[] }>('GET', 'compute', '/servers?limit=1000');
+        const { servers } = await probe.request<{ servers: Named[] }>('GET', 'compute', '/servers?limit=1000');
         cleanups.push(() => setQuota(-1));
         await setQuota(servers.length + fault.machines);
       }
     },
     onCloud: async ({ clusterId }) => {
       const path = `/servers?limit=1000&tags=${clusterTag(clusterId)}`;
-      return (await probe.ask<{ servers: Named[] }>('GET', 'compute', path)).servers;
+      return (await probe.request<{ servers: Named[] }>('GET', 'compute', path)).servers;
     },
     // Each poll costs Nova 0.1 s of CPU, which delays the machines of other cases.
     settle: () => new Promise((resolve) => setTimeout(resolve, 1_000)),
@@ -112,12 +112,12 @@ interface Named {
 const CASE_MS = 1_800_000;
 
 const ON_DEMAND = 'covered by the fake; runs here with BELT_OPENSTACK=whole';
-const left = Object.keys(DRIVER_CASES).filter((title) => /^(create|list|power|destroy): /.test(title));
+const faultCases = Object.keys(DRIVER_CASES).filter((title) => /^(create|list|power|destroy): /.test(title));
 const exemptions: Exemptions =
   process.env['BELT_OPENSTACK'] === 'whole'
     ? {}
     : {
-        ...Object.fromEntries(left.map((title) => [title, ON_DEMAND])),
+        ...Object.fromEntries(faultCases.map((title) => [title, ON_DEMAND])),
         'creates a hundred over two regions': 'session.e2e.ts creates a hundred; runs here with BELT_OPENSTACK=whole',
       };
 

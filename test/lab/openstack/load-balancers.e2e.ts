@@ -9,7 +9,7 @@ import { createDriver } from '../../../drivers/openstack/driver.ts';
 import { createLoadBalancers } from '../../../drivers/openstack/load-balancers.ts';
 import { OpenStackOptions } from '../../../drivers/openstack/options.ts';
 import { checkBalancers, SETTINGS } from '../../conformance/load-balancers.ts';
-import { order, signal } from '../../drivers/openstack-stage.ts';
+import { order, signal } from '../../drivers/openstack-fixture.ts';
 import { clouds } from './cloud.ts';
 
 // The no-op network driver creates no port for a floating IP, so the balancer is in the shared network.

@@ -89,7 +89,7 @@ const EDGES = {
     packBackup: () => async (backup) => JSON.stringify(backup),
     unpackBackup: () => async (text) => JSON.parse(text),
   },
-  'swarm-agent/protocol/sealed-archive.ts': { checkFolder: constant(undefined) },
+  'swarm-agent/protocol/encrypted-archive.ts': { checkFolder: constant(undefined) },
   'swarm/recovery/backup-keys.ts': {
     isEncrypted: constant(true),
     decrypt: () => (plain) => plain,
@@ -103,7 +103,7 @@ const EDGES = {
   'files/atomic-file.ts': {
     replaceFile: () => async (file, content) => writeFile(file, content),
     replaceFileSync: () => writeFile,
-    writeBeside: () => (file, content) => {
+    writeTemporary: () => (file, content) => {
       writeFile(`${file}.new`, content);
       return `${file}.new`;
     },

@@ -16,6 +16,6 @@ test.each([
   ['generic.network', 1, [], 'belt network apply'],
   ['openstack.network', 1, ['web1'], null],
   ['region', 1, ['web1'], null],
-])('follow-up command after changing %s with %i machines', (key, machines, nodes, line) => {
-  expect(followUpCommand(key, machines, nodes)).toBe(line);
+])('follow-up command after changing %s with %i machines', (key, machines, nodes, command) => {
+  expect(followUpCommand(key, machines, nodes)).toBe(command);
 });

@@ -4,7 +4,7 @@ import path from 'node:path';
 
 import { afterAll, expect, test, vi } from 'vitest';
 
-import { isLater, updateNotice } from '../../../src/operations/cluster/update-notice.ts';
+import { isNewer, updateNotice } from '../../../src/operations/cluster/update-notice.ts';
 
 const folder = mkdtempSync(path.join(tmpdir(), 'belt-notice-'));
 afterAll(() => {
@@ -22,7 +22,7 @@ test.each([
   ['9.0.0-beta.1', '0.2.0', false],
   ['\u001b[2J9.9.9', '0.2.0', false],
 ])('%j is later than %j: %j', (found, own, expected) => {
-  expect(isLater(found, own)).toBe(expected);
+  expect(isNewer(found, own)).toBe(expected);
 });
 
 test('checks npm once a day in the background, and the next command prints the result', async () => {

@@ -13,14 +13,14 @@ afterAll(() => rmSync(folder, { recursive: true }));
 test.each([
   ['stack deploy -c stack.yml web', 'stack deploy -c - web'],
   ['stack deploy --compose-file=stack.yml --prune web', 'stack deploy -c - --prune web'],
-])('%s: sends the file on stdin', async (line, sent) => {
-  const { words, stdin } = withComposeFile(line.split(' '), folder);
+])('%s: sends the file on stdin', async (command, sent) => {
+  const { words, stdin } = withComposeFile(command.split(' '), folder);
   expect([words.join(' '), stdin === null ? null : await text(stdin)]).toEqual([sent, 'services: {}\n']);
 });
 
 test.each(['stack deploy -c over-there.yml web', 'stack deploy -c stack.yml -c stack.yml web', 'stack ls', 'ps'])(
   '%s: is passed unchanged',
-  (line) => expect(withComposeFile(line.split(' '), folder)).toEqual({ words: line.split(' '), stdin: null }),
+  (command) => expect(withComposeFile(command.split(' '), folder)).toEqual({ words: command.split(' '), stdin: null }),
 );
 
 test('does not send an unreadable Compose file', () => {
@@ -39,6 +39,6 @@ test.each([
   'exec web /bin/sh',
   'container run bb /bin/sh',
   'service create bb /bin/sh',
-])('%s: does not treat the container’s command as a local file', (line) =>
-  expect(findLocalFile(line.split(' '), folder)).toBeNull(),
+])('%s: does not treat the container’s command as a local file', (command) =>
+  expect(findLocalFile(command.split(' '), folder)).toBeNull(),
 );

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
 
-import { ec2Stage } from '../../cli/cloud-stage.ts';
+import { ec2Fixture } from '../../cli/cloud-fixture.ts';
 import { startEc2 } from '../../fakes/ec2/service.ts';
 
 test('an adopted machine reports the memory of its type', async () => {
   const cloud = await startEc2();
-  using site = ec2Stage(cloud, ['us-east-1']);
+  using site = ec2Fixture(cloud, ['us-east-1']);
   try {
     expect((await site.belt('create', '1gb', 'node1')).exit).toBe(0);
     const { instances } = cloud.region('us-east-1');

@@ -62,10 +62,13 @@ const NAMES = expandRanges(['web[1:5000]']);
 const perName = <T>(value: (name: string) => T) => Object.fromEntries(NAMES.map((name) => [name, value(name)]));
 const minutesOf = (name: string): number => Number(name.slice(3)) * 60_007;
 const names = NAMES.map((name) => `${name}-europe`).join();
-const troubles = perName((name) => `${name} cannot reach the mirror of its packages`.padEnd(300, '.'));
+const joinFailures = perName((name) => `${name} cannot reach the mirror of its packages`.padEnd(300, '.'));
 
 test.each([
-  ['do not become nodes', recordRoundEnd(NO_HISTORY, { refused: {}, taken: [], unmade: [], troubles }, NOW)],
+  [
+    'do not become nodes',
+    recordRoundEnd(NO_HISTORY, { refused: {}, hadCapacity: [], notCreated: [], joinFailures }, NOW),
+  ],
   ['have engines that are down', { ...NO_HISTORY, engines: perName(() => NOW) }],
   ['have lost their engines one after another', { ...NO_HISTORY, engines: perName((name) => NOW + minutesOf(name)) }],
   ['were replaced in a week', { ...NO_HISTORY, heals: { web: NAMES.map((name) => NOW + minutesOf(name)) } }],

@@ -14,7 +14,7 @@ import { keepGroups } from '../../../src/operations/groups/keep-groups.ts';
 import { ControllerHook } from '../../../src/operations/groups/controller-hook.ts';
 import { SILENT } from '../../../src/workspace/listener.ts';
 import { Workspace } from '../../../src/workspace/workspace.ts';
-import { NOTHING, RULES, desiredStateOf } from '../../planning/groups/states.ts';
+import { EMPTY_STATE, RULES, desiredStateOf } from '../../planning/groups/states.ts';
 
 const desired = desiredStateOf({
   managers: { role: 'manager', topology: '1/1', size: '1gb', names: 'mg[0:9]' },
@@ -22,14 +22,14 @@ const desired = desiredStateOf({
   db: { count: 1, size: '1gb', names: 'db[1:9]' },
 });
 const LEADERS_NOW = Date.UTC(2020, 0);
-const healthy = forecast(desired, NOTHING, NO_HISTORY, RULES).observed;
-let [world, text] = [healthy, null as string | null];
+const healthy = forecast(desired, EMPTY_STATE, NO_HISTORY, RULES).observed;
+let [observed, text] = [healthy, null as string | null];
 const cluster = (call: string, params: { text?: string }) => {
   if (call === 'notes.write') text = params.text ?? null;
   return Promise.resolve({ text, revision: 1, now: LEADERS_NOW });
 };
 const swarm = { cluster } as never;
-const asked = { ask: { machines: [] } };
+const request = { ask: { machines: [] } };
 
 vi.mock('../../../src/workspace/swarm-session.ts', () => ({
   agentCache: () => ({ forget: () => undefined }),
@@ -39,12 +39,12 @@ vi.mock('../../../src/operations/groups/context.ts', () => ({
   openAppliedContext: async (ws: Workspace) => ({
     ws,
     desired,
-    offers: { get: () => [{ asked }] },
+    offers: { get: () => [{ asked: request }] },
     groupState: await GroupState.read(swarm),
   }),
 }));
 vi.mock('../../../src/operations/groups/observe.ts', () => ({
-  observe: () => ({ world, listed: new Set(), surplus: [] }),
+  observe: () => ({ world: observed, listed: new Set(), surplus: [] }),
 }));
 vi.mock('../../../src/operations/load-balancers/reconcile.ts', () => ({ maintainBalancers: () => undefined }));
 vi.mock('../../../src/operations/groups/controller-checks.ts', () => ({ checkController: () => [] }));
@@ -60,36 +60,48 @@ vi.mock('../../../src/operations/machines/create-machines.ts', () => ({
 afterEach(() => void vi.restoreAllMocks());
 
 /** Runs one round in which creating db1 fails. Returns the groups reported to the hook and the paused groups. */
-async function keep(change: (seen: ObservedMember) => ObservedMember | []): Promise<string[][]> {
-  const members = [...healthy.members.values()].flatMap((seen) => (seen.name === 'db1' ? [] : change(seen)));
-  [world, text] = [
-    { ...healthy, members: new Map(members.map((seen) => [seen.name, seen])) } satisfies ObservedState,
+async function runRound(change: (member: ObservedMember) => ObservedMember | []): Promise<string[][]> {
+  const members = [...healthy.members.values()].flatMap((member) => (member.name === 'db1' ? [] : change(member)));
+  [observed, text] = [
+    { ...healthy, members: new Map(members.map((member) => [member.name, member])) } satisfies ObservedState,
     null,
   ];
   const notify = vi.spyOn(ControllerHook.prototype, 'notify').mockResolvedValue();
   const ports = { cwd: '/nowhere', env: {}, now: Date.now, signal: new AbortController().signal, drivers: {} };
-  const kept = keepGroups(new Workspace(ports, SILENT, {}, 'keep'), { once: true, everyMs: 1, drainMs: 1, hook: null });
-  await expect(kept).rejects.toThrow('the cloud is down');
+  const round = keepGroups(new Workspace(ports, SILENT, {}, 'keep'), {
+    once: true,
+    everyMs: 1,
+    drainMs: 1,
+    hook: null,
+  });
+  await expect(round).rejects.toThrow('the cloud is down');
   const { paused } = (await GroupState.read(swarm)).current.history;
   return [notify.mock.calls.map(([, { group }]) => String(group)), Object.keys(paused)];
 }
 
 test('reports a group’s circuit breaker even if a step of another group fails', async () => {
-  const off = (seen: ObservedMember): ObservedMember => ({
-    ...seen,
+  const off = (member: ObservedMember): ObservedMember => ({
+    ...member,
     machine: 'off',
-    node: { ...(seen.node as ObservedNode), status: 'down' },
+    node: { ...(member.node as ObservedNode), status: 'down' },
   });
-  expect(await keep((seen) => (seen.name.startsWith('web') ? off(seen) : seen))).toEqual([['web'], ['web']]);
+  expect(await runRound((member) => (member.name.startsWith('web') ? off(member) : member))).toEqual([
+    ['web'],
+    ['web'],
+  ]);
 });
 
 test('reports a rejected update even if a step of another group fails', async () => {
-  const old = (seen: ObservedMember) => (seen.name === 'web3' ? [] : { ...seen, mark: 'old' }) as ObservedMember | [];
-  expect(await keep((seen) => (seen.name.startsWith('web') ? old(seen) : seen))).toEqual([['web'], ['web']]);
+  const old = (member: ObservedMember) =>
+    (member.name === 'web3' ? [] : { ...member, mark: 'old' }) as ObservedMember | [];
+  expect(await runRound((member) => (member.name.startsWith('web') ? old(member) : member))).toEqual([
+    ['web'],
+    ['web'],
+  ]);
 });
 
 test('stores the leader’s time even if the controller’s clock is ahead', async () => {
-  await keep((seen) => (seen.name === 'web1' ? [] : seen));
+  await runRound((member) => (member.name === 'web1' ? [] : member));
   const { refusals, orders } = (await GroupState.read(swarm)).current.history;
   const hours = [refusals['web a'], ...orders].map((one) => Math.round((Number(one?.at) - LEADERS_NOW) / 3_600_000));
   expect(hours).toEqual([0, 0]);

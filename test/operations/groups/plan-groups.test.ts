@@ -22,12 +22,12 @@ test('plans to destroy duplicate machines, and ignores machines outside all grou
   const ports = { cwd, env: {}, now: Date.now, signal, drivers: { local: memoryDriver(cloud) } };
   const ws = new Workspace(ports, SILENT, {}, 'plan');
   await newCluster(ws.home, ws.clusterName, 'plan', ports);
-  const site = await openContext(ws);
+  const context = await openContext(ws);
   const { clusterId } = ws.cluster().tag;
-  const datacenter = `local:${site.desired.groups[0]?.regions[0]}`;
+  const datacenter = `local:${context.desired.groups[0]?.regions[0]}`;
   for (const name of ['m1', 'web1', 'web1', 'mine', 'mine'])
     cloud.add({ name, clusterId, datacenter, size: 'm1024', memoryMb: 1024 });
-  const { steps, machines, others } = await planObserved(site, await observe(site), false);
+  const { steps, machines, others } = await planObserved(context, await observe(context), false);
   expect(steps.map(({ do: action, on }) => [action, ...on])).toEqual([
     ['init', 'm1'],
     ['join', 'web1'],
@@ -40,9 +40,9 @@ test('plans to destroy duplicate machines, and ignores machines outside all grou
   ]);
 
   // A removed group counts toward the cost until its machines are destroyed.
-  const [, web] = site.desired.groups;
+  const [, web] = context.desired.groups;
   const old = { ...(web as Group), name: 'old', count: 0, names: ['mine'], prices: {}, pricePerHour: 0.5 };
-  const desired = { ...site.desired, groups: [...site.desired.groups, old] };
-  const { price } = await planObserved({ ...site, desired }, await observe(site), false);
+  const desired = { ...context.desired, groups: [...context.desired.groups, old] };
+  const { price } = await planObserved({ ...context, desired }, await observe(context), false);
   expect(price?.before).toBeCloseTo(0.5 + 3 * 0.01024);
 });

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 
-import { isSpent, spare } from '../../../src/operations/groups/protect-data.ts';
+import { isDisposable, decideWithRisks } from '../../../src/operations/groups/protect-data.ts';
 
 const observedOf = (names) => ({
   voters: [],
@@ -16,33 +16,33 @@ const decide = ({ members }) => {
 };
 
 function assessor(holders) {
-  const questions = [];
+  const requests = [];
   const assess = async (names) => {
-    questions.push(names);
+    requests.push(names);
     return new Map(names.filter((name) => holders.includes(name)).map((name) => [name, `${name} holds data.`]));
   };
-  return { questions, assess };
+  return { requests, assess };
 }
 
 test('only machines that would be destroyed are assessed, until one without data is found', async () => {
-  const { questions, assess } = assessor(['web1']);
-  const { steps, members } = await spare(observedOf(['web1', 'web2', 'web3']), [], decide, assess);
+  const { requests, assess } = assessor(['web1']);
+  const { steps, members } = await decideWithRisks(observedOf(['web1', 'web2', 'web3']), [], decide, assess);
   expect(steps).toEqual([{ do: 'destroy', on: ['web2'] }]);
-  expect(questions).toEqual([['web1'], ['web2']]);
+  expect(requests).toEqual([['web1'], ['web2']]);
   expect(members.get('web1').dataRisk).toBe('web1 holds data.');
 });
 
 test('assesses a large group in a few requests if every machine holds data', async () => {
   const names = Array.from({ length: 500 }, (_, index) => `web${index}`);
-  const { questions, assess } = assessor(names);
-  expect((await spare(observedOf(names), [], decide, assess)).steps).toEqual([]);
-  expect(questions.map((queried) => queried.length)).toEqual([1, 1, 1, 497]);
+  const { requests, assess } = assessor(names);
+  expect((await decideWithRisks(observedOf(names), [], decide, assess)).steps).toEqual([]);
+  expect(requests.map((queried) => queried.length)).toEqual([1, 1, 1, 497]);
 });
 
 test('retained machines are assessed before the first decision', async () => {
-  const { questions, assess } = assessor(['web3']);
-  const { members } = await spare(observedOf(['web1', 'web3']), ['web3', 'gone'], decide, assess);
-  expect(questions[0]).toEqual(['web3']);
+  const { requests, assess } = assessor(['web3']);
+  const { members } = await decideWithRisks(observedOf(['web1', 'web3']), ['web3', 'gone'], decide, assess);
+  expect(requests[0]).toEqual(['web3']);
   expect(members.get('web3').node.keepsData).toBe(true);
 });
 
@@ -58,5 +58,5 @@ test.each([
 ])('a machine outside the swarm that %s skips the guard: %s', (_what, expected, machine, data, history) => {
   const observed = { members: new Map([['web1', { name: 'web1', node: null, machine }]]) };
   const host = { name: 'web1', dockerId: null, data };
-  expect(isSpent(observed, { troubles: {}, removals: [], retained: [], ...history }, host)).toBe(expected);
+  expect(isDisposable(observed, { troubles: {}, removals: [], retained: [], ...history }, host)).toBe(expected);
 });

@@ -161,7 +161,7 @@ test('a machine is up to date for as long as its size is listed', async () => {
   const { declare } = await orderWeb({ small: 'driver_capacity' });
   const isCurrent = async (size) => {
     const ctx = await openContext(declare(`driver: ec2, count: 1, size: ${size}`));
-    const seen = (await observe(ctx)).world.members.get('web1');
+    const seen = (await observe(ctx)).observed.members.get('web1');
     return outdatedReason(ctx.desired.groups[1], seen) === null && seen.resizedFrom === undefined;
   };
   for (const size of ['[small, large]', '[large, small]', 'large']) expect(await isCurrent(size)).toBe(true);
@@ -206,13 +206,13 @@ test.each([
   const ws = declare(WEB);
   await newCluster(ws.home, ws.clusterName, 'plan', ws.ports);
   const machine = (name, driver) => ({ name, driver, region: 'a', network: null, publicIpv4: null, privateIpv4: null });
-  const coming = [machine('mg1', 'hetzner'), machine('web1', 'ec2')];
+  const plannedMachines = [machine('mg1', 'hetzner'), machine('web1', 'ec2')];
   const firewalls = new Map([
     ['hetzner', { apply: () => Promise.reject(new BeltError(code, 'no response')) }],
     ['ec2', { apply: async () => ['opened'] }],
   ]);
   const applied = ws.change(async ({ store }) =>
-    applyRules(ws, store, { ...(await planCluster(ws, store.state, { ...roles, coming })), firewalls }),
+    applyRules(ws, store, { ...(await planCluster(ws, store.state, { ...roles, plannedMachines })), firewalls }),
   );
   if (outcome === 'fails') return expect(applied).rejects.toMatchObject({ code, message: 'no response' });
   expect(await applied).toEqual(['opened']);

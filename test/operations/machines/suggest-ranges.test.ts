@@ -23,9 +23,9 @@ test.each([
 });
 
 test('keeps the other arguments in the suggested command', () => {
-  const typed = ['create', '3', 'node1', '--region', 'nyc3', '--dry-run'];
+  const args = ['create', '3', 'node1', '--region', 'nyc3', '--dry-run'];
   const next = 'belt create 3gb node1 --region nyc3 --dry-run';
-  expect(() => requireSize('3', ['node1'], typed)).toThrow(expect.objectContaining({ next }));
+  expect(() => requireSize('3', ['node1'], args)).toThrow(expect.objectContaining({ next }));
 });
 
 test('accepts sizes with a unit and cloud instance types', () => {

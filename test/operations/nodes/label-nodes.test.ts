@@ -11,7 +11,7 @@ test.each<[string[], unknown]>([
   [['plain'], "usage: Invalid label 'plain'"],
   [['=x'], "usage: Invalid label '=x'"],
   [['a=1', 'a-'], 'usage: Cannot set and remove label a in the same command'],
-])('labels %j', (words, result) => {
-  if (typeof result === 'string') expect(thrownText(() => parseLabels(words))).toBe(result);
-  else expect(parseLabels(words)).toEqual(result);
+])('labels %j', (args, result) => {
+  if (typeof result === 'string') expect(thrownText(() => parseLabels(args))).toBe(result);
+  else expect(parseLabels(args)).toEqual(result);
 });

@@ -4,14 +4,14 @@ import { expect, test } from 'vitest';
 import { recoveryScript } from '../../../src/operations/recovery/recovery-script.ts';
 import type { FullBackup } from '../../../src/swarm/recovery/backup-archive.ts';
 
-function scriptOf(word: string): string[] {
-  const node = { name: 'mg0', role: 'manager', driver: word, region: word, size: word, labels: { tier: word } };
-  const agents = { clusterName: word, takenAt: '2026-12-20T00:00:00Z', nodes: [{ ...node, datacenter: 'local:a' }] };
+function scriptOf(value: string): string[] {
+  const node = { name: 'mg0', role: 'manager', driver: value, region: value, size: value, labels: { tier: value } };
+  const agents = { clusterName: value, takenAt: '2026-12-20T00:00:00Z', nodes: [{ ...node, datacenter: 'local:a' }] };
   const backup = { agents, docker: null } as unknown as FullBackup;
   return recoveryScript({ backup, place: 'backups', key: 'backup.key' }).split('\n');
 }
 
-test.each(['a\ntouch /tmp/x', 'a\r\ntouch /tmp/x', "a'\ntouch /tmp/x\n'"])('%j stays in its comment', (word) => {
-  const typed = (lines: readonly string[]) => lines.filter((line) => !line.startsWith('#'));
-  expect(typed(scriptOf(word))).toEqual(typed(scriptOf('plain')));
+test.each(['a\ntouch /tmp/x', 'a\r\ntouch /tmp/x', "a'\ntouch /tmp/x\n'"])('%j stays in its comment', (value) => {
+  const commandsIn = (lines: readonly string[]) => lines.filter((line) => !line.startsWith('#'));
+  expect(commandsIn(scriptOf(value))).toEqual(commandsIn(scriptOf('plain')));
 });

@@ -8,11 +8,17 @@ import { stage } from '../../cli/line.ts';
 import { memoryDriver } from '../../provision/memory-driver.ts';
 
 test('recreates a lost machine that was created after the backup', async () => {
-  using on = stage();
-  await on.belt('create', '1gb', 'mg0');
-  on.cloud.machines.clear();
+  using fixture = stage();
+  await fixture.belt('create', '1gb', 'mg0');
+  fixture.cloud.machines.clear();
   const { signal } = new AbortController();
-  const ports = { cwd: on.folder, env: {}, now: Date.now, signal, drivers: { local: memoryDriver(on.cloud) } };
+  const ports = {
+    cwd: fixture.folder,
+    env: {},
+    now: Date.now,
+    signal,
+    drivers: { local: memoryDriver(fixture.cloud) },
+  };
   const place = { driver: 'local', region: 'a', datacenter: 'local:a', size: '1gb', privateIpv4: null };
   const agents = { nodes: [{ name: 'mg0', role: 'manager', ...place } as const], takenAt: new Date(0).toISOString() };
   const ws = new Workspace(ports, SILENT, {}, 'swarm restore');

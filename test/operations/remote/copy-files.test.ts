@@ -22,7 +22,7 @@ test.skipIf(SSHD_MISSING)('a login profile that prints or reads does not corrupt
   writeFileSync(path.join(site.folder, 'there'), file, { mode: 0o640 });
   await site.done(`cp there h1:${site.folder}/over`);
   await site.done(`cp h1:${site.folder}/over here`);
-  const here = readFileSync(path.join(site.folder, 'here'));
+  const downloaded = readFileSync(path.join(site.folder, 'here'));
   site.remove();
-  expect(here.equals(file)).toBe(true);
+  expect(downloaded.equals(file)).toBe(true);
 });

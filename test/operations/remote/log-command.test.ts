@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { expect, test } from 'vitest';
 
-import { logLine, type LogQuery } from '../../../src/operations/remote/log-command.ts';
+import { logCommand, type LogQuery } from '../../../src/operations/remote/log-command.ts';
 
 const QUERY: LogQuery = { machine: 'node1', unit: 'agent', lines: 5, follow: false, sinceSeconds: null };
 
@@ -17,10 +17,10 @@ test.each<[Partial<LogQuery>, boolean, string]>([
     false,
     "exec journalctl --no-pager -o short-iso -u ssh@1 --since '60 seconds ago'",
   ],
-])('%j', (change, sudo, line) => {
-  const [check, shown] = logLine({ ...QUERY, ...change }, { isFolder: false, sudo }).split('exit 1; }; ');
+])('%j', (change, sudo, command) => {
+  const [check, logCommandText] = logCommand({ ...QUERY, ...change }, { isFolder: false, sudo }).split('exit 1; }; ');
   expect(check).toMatch(/^systemctl cat (belt-agent|docker|ssh@1) >/);
-  expect(shown).toBe(line);
+  expect(logCommandText).toBe(command);
 });
 
 test.each<[Partial<LogQuery>, boolean, string]>([
@@ -28,9 +28,9 @@ test.each<[Partial<LogQuery>, boolean, string]>([
   [{}, false, 'belt: node1 has no agent yet\nnext: belt bootstrap node1\n'],
   [{ unit: 'sssh' }, false, 'belt: node1 has no unit sssh\nnext: belt logs node1\n'],
 ])('reports a missing log: %j, folder-based machine: %s', (change, isFolder, expected) => {
-  const line = logLine({ ...QUERY, ...change }, { isFolder, sudo: false });
+  const command = logCommand({ ...QUERY, ...change }, { isFolder, sudo: false });
   const env = { PATH: process.env['PATH'], BELT_ROOT: '/nowhere' };
-  const { status, stdout, stderr } = spawnSync('sh', ['-c', line], { env, encoding: 'utf8' });
+  const { status, stdout, stderr } = spawnSync('sh', ['-c', command], { env, encoding: 'utf8' });
   expect([status, stdout, stderr]).toEqual([1, '', expected]);
 });
 
@@ -40,7 +40,7 @@ test('filters the log file of a folder-based machine by line count and by time',
   const lines = [`${new Date(Date.now() - 3_600_000).toISOString()} old`, `${new Date().toISOString()} new`];
   writeFileSync(path.join(root, 'var/log/belt-agent.log'), `${lines.join('\n')}\n`);
   const run = (query: Partial<LogQuery>): string =>
-    execFileSync('sh', ['-c', logLine({ ...QUERY, ...query }, { isFolder: true, sudo: false })], {
+    execFileSync('sh', ['-c', logCommand({ ...QUERY, ...query }, { isFolder: true, sudo: false })], {
       env: { ...process.env, BELT_ROOT: root },
     }).toString();
   expect(run({ lines: 1 })).toBe(`${lines[1]}\n`);

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { closedPortWarnings } from '../../../src/operations/stacks/closed-ports.ts';
 import { SILENT } from '../../../src/workspace/listener.ts';
 import { Workspace } from '../../../src/workspace/workspace.ts';
-import { ec2Stage } from '../../cli/cloud-stage.ts';
+import { ec2Fixture } from '../../cli/cloud-fixture.ts';
 import type { Stage } from '../../cli/line.ts';
 import { type Ec2Fake, startEc2 } from '../../fakes/ec2/service.ts';
 import { convert } from '../../planning/stacks/project.ts';
@@ -13,7 +13,7 @@ let fake: Ec2Fake;
 let on: Stage;
 beforeAll(async () => {
   fake = await startEc2();
-  on = ec2Stage(fake, ['eu-west-1']);
+  on = ec2Fixture(fake, ['eu-west-1']);
   for (const line of ['create 512mb node1', 'cluster update open=80'])
     expect(await on.belt(...line.split(' '))).toMatchObject({ exit: 0 });
 }, 60_000);

@@ -17,7 +17,7 @@ function swarmOf(versions: Record<string, string>, late: string[] = []) {
   }));
   return {
     rows,
-    work: { services: [], nodes: names.map((name) => ({ id: `id-${name}`, engineVersion: versions[name] })) },
+    workload: { services: [], nodes: names.map((name) => ({ id: `id-${name}`, engineVersion: versions[name] })) },
     cluster: async () => ({ nodes: rows }),
     node: async (name: string) => ({ engineVersion: versions[name] }),
     engine: async () =>

@@ -4,7 +4,7 @@ import { settleSizes } from '../../../src/planning/autoscaling/sizes.ts';
 import { snapshotOf } from '../../../src/planning/autoscaling/snapshot.ts';
 import { NO_SCALING } from '../../../src/planning/autoscaling/state.ts';
 import { NO_HISTORY } from '../../../src/planning/groups/observed-state.ts';
-import { NOTHING, desiredStateOf } from '../groups/states.ts';
+import { EMPTY_STATE, desiredStateOf } from '../groups/states.ts';
 
 export const GB = 2 ** 30;
 const MANAGERS = { role: 'manager', topology: '1/1', size: '1gb' };
@@ -23,7 +23,7 @@ export class Cluster {
   state = NO_SCALING;
   history = NO_HISTORY;
   now = 1e12;
-  world = { ...NOTHING, members: new Map() };
+  world = { ...EMPTY_STATE, members: new Map() };
   work = { nodes: [], services: [], tasks: [] };
   usage = [];
 

@@ -4,7 +4,7 @@ import { planPrices } from '../../../src/operations/groups/plan-prices.ts';
 import { forecast } from '../../../src/planning/groups/forecast.ts';
 import { NO_HISTORY } from '../../../src/planning/groups/observed-state.ts';
 import { nextRound } from '../../../src/planning/groups/reconcile.ts';
-import { NOTHING, RULES } from '../groups/states.ts';
+import { EMPTY_STATE, RULES } from '../groups/states.ts';
 import { Cluster } from './cluster.ts';
 
 const { desired, group } = new Cluster(0);
@@ -16,7 +16,7 @@ test.each([
   [{ machinesMax: 4 }, /exceeds limits.machines/],
   [{ priceMax: 4 }, /exceeds limits.price/],
 ])('five running machines with the limits %j', (limits, expected) => {
-  const { observed } = forecast(desired, NOTHING, NO_HISTORY, RULES);
+  const { observed } = forecast(desired, EMPTY_STATE, NO_HISTORY, RULES);
   const { steps, waits } = nextRound({ ...desired, ...limits }, observed, NO_HISTORY, RULES);
   expect(steps).toEqual([]);
   expect(waits.map(({ why }) => why).join()).toMatch(expected);

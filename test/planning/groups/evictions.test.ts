@@ -4,13 +4,13 @@ import { forecast } from '../../../src/planning/groups/forecast.ts';
 import { recordRoundStart, resume } from '../../../src/planning/groups/history.ts';
 import { NO_HISTORY } from '../../../src/planning/groups/observed-state.ts';
 import { nextRound } from '../../../src/planning/groups/reconcile.ts';
-import { NOTHING, RULES, desiredStateOf } from './states.ts';
+import { EMPTY_STATE, RULES, desiredStateOf } from './states.ts';
 
 const desired = desiredStateOf({
   m: { role: 'manager', topology: '1/1', size: '1gb' },
   w: { count: 4, size: '1gb', spot: true },
 });
-const healthy = forecast(desired, NOTHING, NO_HISTORY, RULES).observed;
+const healthy = forecast(desired, EMPTY_STATE, NO_HISTORY, RULES).observed;
 const DOWN = { status: 'down', silentMs: 20_000 };
 const namesIn = ({ steps }, act) => steps.flatMap((step) => (step.do === act ? step.on : []));
 

@@ -7,7 +7,7 @@ import { desiredStateOf } from './states.ts';
 /** Returns the second value one time in four. */
 const rarely = (pick: Pick, [usual, other]: readonly [string, string]): string => (pick(4) === 0 ? other : usual);
 
-function shuffled(pick: Pick): DesiredState {
+function randomDesiredState(pick: Pick): DesiredState {
   const regions = ['a', 'b', 'c', 'd'].slice(0, 2 + pick(3));
   const topology = [`1/1`, `3/${Math.min(3, regions.length)}`, `5/${Math.min(3, regions.length)}`][pick(3)] ?? '1/1';
   const parts = Number(topology.split('/')[1]);
@@ -45,7 +45,7 @@ export class Files {
 
   /** Returns the next desired state, including the groups and names left over from earlier files. */
   next(pick: Pick): DesiredState {
-    const desired = shuffled(pick);
+    const desired = randomDesiredState(pick);
     const owned = new Set(desired.groups.flatMap(({ names }) => names));
     const groups = desired.groups.map((group) => {
       const names = this.#former.get(group.name)?.names ?? new Set<string>();
@@ -54,19 +54,19 @@ export class Files {
       return { ...group, names: [...group.names, ...outdated], outdated: new Set(outdated) };
     });
     const owners = new Set(groups.flatMap(({ names }) => names));
-    const ended = [...this.#former].filter(([name]) => !groups.some((one) => one.name === name));
-    const left = ended.map(([, { group, names }]) => ({
+    const removed = [...this.#former].filter(([name]) => !groups.some((one) => one.name === name));
+    const leftoverGroups = removed.map(([, { group, names }]) => ({
       ...group,
       names: [...names].filter((name) => !owners.has(name)),
       ...({ role: 'worker', count: 0, layout: null, regions: [], mark: '' } as const),
     }));
-    const machinesMax = ended.reduce((sum, [, { group }]) => sum + group.count, desired.machinesMax);
+    const machinesMax = removed.reduce((sum, [, { group }]) => sum + group.count, desired.machinesMax);
     // The limits must allow both manager groups at once.
     return {
       ...desired,
-      groups: [...groups, ...left],
+      groups: [...groups, ...leftoverGroups],
       machinesMax,
-      priceMax: ended.length > 0 ? null : desired.priceMax,
+      priceMax: removed.length > 0 ? null : desired.priceMax,
     };
   }
 }

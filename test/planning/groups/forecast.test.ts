@@ -14,7 +14,7 @@ import {
 } from '../../../src/planning/groups/observed-state.ts';
 import { checkSteps } from '../../../src/planning/steps/check.ts';
 import { compressNames } from '../../../src/range/compress.ts';
-import { NOTHING, RULES, desiredStateOf } from './states.ts';
+import { EMPTY_STATE, RULES, desiredStateOf } from './states.ts';
 
 const MANAGERS = { role: 'manager', topology: '3/3', regions: ['a', 'b', 'c'], size: '1gb', names: 'mg[0:9]' };
 const WEB = { count: 4, regions: ['a', 'b'], size: '1gb', names: 'web[1:9]', labels: { tier: 'web' } };
@@ -22,22 +22,22 @@ const WEB = { count: 4, regions: ['a', 'b'], size: '1gb', names: 'web[1:9]', lab
 /** Checks the plan, and returns its steps (such as `create web[1:4]`) and the resulting state. */
 function plan(
   groups: Record<string, object>,
-  from: ObservedState = NOTHING,
-): { steps: string[]; world: ObservedState } {
+  from: ObservedState = EMPTY_STATE,
+): { steps: string[]; observed: ObservedState } {
   const desired = desiredStateOf(groups);
-  const { steps, waits, observed: world } = forecast(desired, from, NO_HISTORY, RULES);
+  const { steps, waits, observed } = forecast(desired, from, NO_HISTORY, RULES);
   const wanted = desired.groups.find(({ role }) => role === 'manager')?.count ?? 0;
   const { voters, reachable, leader } = from;
   expect(
     checkSteps({ managers: voters, reachable, leader, wanted: Math.min(wanted, voters.length || 99) }, steps),
   ).toEqual([]);
   expect(waits).toEqual([]);
-  expect(forecast(desired, world, NO_HISTORY, RULES).steps).toEqual([]);
-  return { steps: steps.map((step) => `${step.do} ${compressNames(step.on)}`), world };
+  expect(forecast(desired, observed, NO_HISTORY, RULES).steps).toEqual([]);
+  return { steps: steps.map((step) => `${step.do} ${compressNames(step.on)}`), observed };
 }
 
 test('creates a cluster from scratch', () => {
-  const { steps, world } = plan({ managers: MANAGERS, web: WEB });
+  const { steps, observed } = plan({ managers: MANAGERS, web: WEB });
   expect(steps).toEqual([
     'create mg[0:2]',
     'create web[1:4]',
@@ -46,7 +46,7 @@ test('creates a cluster from scratch', () => {
     'join web[1:4]',
     'label web[1:4]',
   ]);
-  expect([...world.members.values()].map(({ name, place }) => `${name} ${place}`)).toEqual([
+  expect([...observed.members.values()].map(({ name, place }) => `${name} ${place}`)).toEqual([
     'mg0 a',
     'mg1 b',
     'mg2 c',
@@ -58,10 +58,10 @@ test('creates a cluster from scratch', () => {
 });
 
 test('changes the count, topology and labels of existing groups', () => {
-  const { world } = plan({ managers: MANAGERS, web: WEB });
+  const { observed } = plan({ managers: MANAGERS, web: WEB });
   const five = plan(
     { managers: { ...MANAGERS, topology: '5/3' }, web: { ...WEB, count: 2, labels: { tier: 'x' } } },
-    world,
+    observed,
   );
   expect(five.steps).toEqual([
     'create mg[3:4]',
@@ -73,7 +73,7 @@ test('changes the count, topology and labels of existing groups', () => {
     'leave web[3:4]',
     'destroy web[3:4]',
   ]);
-  const three = plan({ managers: MANAGERS, web: { ...WEB, count: 2, labels: { tier: 'x' } } }, five.world);
+  const three = plan({ managers: MANAGERS, web: { ...WEB, count: 2, labels: { tier: 'x' } } }, five.observed);
   expect(three.steps.filter((step) => /mg/.test(step))).toEqual([
     'drain mg3',
     'leave mg3',
@@ -85,9 +85,9 @@ test('changes the count, topology and labels of existing groups', () => {
 });
 
 test('replaces workers in waves, and managers one by one with the same names, the leader last', () => {
-  const { world } = plan({ managers: MANAGERS, web: WEB });
+  const { observed } = plan({ managers: MANAGERS, web: WEB });
   const update = { canary: 1, parallel: 2, surge: 2 };
-  const { steps } = plan({ managers: { ...MANAGERS, size: '2gb' }, web: { ...WEB, size: '2gb', update } }, world);
+  const { steps } = plan({ managers: { ...MANAGERS, size: '2gb' }, web: { ...WEB, size: '2gb', update } }, observed);
   const leader = steps.findIndex((step) => step.startsWith('lead'));
   expect(steps.slice(0, 5)).toEqual(['drain mg1', 'leave mg1', 'destroy mg1', 'create mg1', 'join mg1']);
   expect(steps.slice(leader - 1, leader + 2)).toEqual(['drain mg0', 'lead mg1', 'leave mg0']);
@@ -102,13 +102,13 @@ test('replaces workers in waves, and managers one by one with the same names, th
 });
 
 test('replaces machines whose names are no longer in the file', () => {
-  const { world } = plan({ managers: MANAGERS, web: { ...WEB, count: 1 } });
+  const { observed } = plan({ managers: MANAGERS, web: { ...WEB, count: 1 } });
   const groups = { managers: { ...MANAGERS, names: 'mg[1:9]' }, web: { ...WEB, count: 1, names: 'w[1:9]' } };
   const {
     steps,
     waits,
     observed: after,
-  } = forecast(desiredStateOf(groups, { managers: ['mg0'], web: ['web1', 'web2'] }), world, NO_HISTORY, RULES);
+  } = forecast(desiredStateOf(groups, { managers: ['mg0'], web: ['web1', 'web2'] }), observed, NO_HISTORY, RULES);
   expect([waits, [...after.members.keys()].toSorted()]).toEqual([[], ['mg1', 'mg2', 'mg3', 'w1']]);
   expect(steps.map((step) => `${step.do} ${compressNames(step.on)}`).slice(-6)).toEqual([
     'create w1',
@@ -122,19 +122,22 @@ test('replaces machines whose names are no longer in the file', () => {
 
 test('adds the replacement first if there are only one or two managers', () => {
   const one = { ...MANAGERS, topology: '1/1', regions: ['a'] };
-  const { world } = plan({ managers: one });
-  const { steps } = plan({ managers: { ...one, size: '2gb' } }, world);
+  const { observed } = plan({ managers: one });
+  const { steps } = plan({ managers: { ...one, size: '2gb' } }, observed);
   expect(steps).toEqual(['create mg1', 'join mg1', 'promote mg1', 'drain mg0', 'lead mg1', 'leave mg0', 'destroy mg0']);
-  const two = plan({ managers: { ...MANAGERS, topology: '2/2', regions: ['a', 'b'] } }, plan({ managers: one }).world);
-  const moved = plan({ managers: { ...MANAGERS, topology: '2/2', regions: ['a', 'b'], size: '2gb' } }, two.world);
+  const two = plan(
+    { managers: { ...MANAGERS, topology: '2/2', regions: ['a', 'b'] } },
+    plan({ managers: one }).observed,
+  );
+  const moved = plan({ managers: { ...MANAGERS, topology: '2/2', regions: ['a', 'b'], size: '2gb' } }, two.observed);
   expect(moved.steps.filter((step) => step.startsWith('destroy'))).toEqual(['destroy mg1', 'destroy mg0']);
 });
 
 test('resumes a run that was killed before it destroyed a machine to be recreated', () => {
   const desired = desiredStateOf({ managers: { ...MANAGERS, size: '2gb' } });
-  const { world } = plan({ managers: MANAGERS });
+  const { observed } = plan({ managers: MANAGERS });
   const history = { ...NO_HISTORY, removals: [{ at: 0, names: 'mg1' }] };
-  const { steps, waits } = forecast(desired, world, history, RULES);
+  const { steps, waits } = forecast(desired, observed, history, RULES);
   expect([steps.filter((step) => step.do === 'create').flatMap(({ on }) => on), waits]).toEqual([
     ['mg1', 'mg2', 'mg0'],
     [],
@@ -142,20 +145,20 @@ test('resumes a run that was killed before it destroyed a machine to be recreate
 });
 
 test('moves machines to other regions', () => {
-  const { world } = plan({ managers: MANAGERS, web: WEB });
+  const { observed } = plan({ managers: MANAGERS, web: WEB });
   const moved = plan(
     { managers: { ...MANAGERS, regions: ['a', 'b', 'd'] }, web: { ...WEB, regions: ['b', 'c'] } },
-    world,
+    observed,
   );
-  expect([...moved.world.members.values()].map(({ name, place }) => `${name} ${place}`).toSorted()).toEqual(
+  expect([...moved.observed.members.values()].map(({ name, place }) => `${name} ${place}`).toSorted()).toEqual(
     expect.arrayContaining(['mg0 a', 'mg1 b', 'mg2 d']),
   );
-  expect([...moved.world.members.values()].filter(({ place }) => place === 'c')).toHaveLength(2);
+  expect([...moved.observed.members.values()].filter(({ place }) => place === 'c')).toHaveLength(2);
 });
 
 test('removes the machines of a group that is no longer declared', () => {
-  const { world } = plan({ managers: MANAGERS, web: WEB });
-  expect(plan({ managers: MANAGERS, web: { ...WEB, count: 0 } }, world).steps).toEqual([
+  const { observed } = plan({ managers: MANAGERS, web: WEB });
+  expect(plan({ managers: MANAGERS, web: { ...WEB, count: 0 } }, observed).steps).toEqual([
     'drain web[1:4]',
     'leave web[1:4]',
     'destroy web[1:4]',
@@ -164,17 +167,17 @@ test('removes the machines of a group that is no longer declared', () => {
 
 test('upgrades engines in place, and resumes a killed run', () => {
   const desired = desiredStateOf({ managers: MANAGERS, web: WEB });
-  const { world } = plan({ managers: MANAGERS, web: WEB });
+  const { observed } = plan({ managers: MANAGERS, web: WEB });
   const older = (names: RegExp, drained?: string): ObservedState => {
-    const members = [...world.members].map(([name, seen]) => {
-      const node = seen.node && {
-        ...seen.node,
+    const members = [...observed.members].map(([name, member]) => {
+      const node = member.node && {
+        ...member.node,
         drained: name === drained,
-        engineTo: names.test(name) ? '27' : undefined,
+        targetEngine: names.test(name) ? '27' : undefined,
       };
-      return [name, { ...seen, node }] as const;
+      return [name, { ...member, node }] as const;
     });
-    return { ...world, members: new Map(members) };
+    return { ...observed, members: new Map(members) };
   };
   const summarize = (from: ObservedState, history = NO_HISTORY): string[] => {
     const { steps, waits } = forecast(desired, from, history, RULES);
@@ -223,12 +226,12 @@ test('upgrades engines in place, and resumes a killed run', () => {
 });
 
 test('pauses an update whose first machine fails to join, and reports the cause', () => {
-  const { world } = plan({ managers: MANAGERS, web: WEB });
+  const { observed } = plan({ managers: MANAGERS, web: WEB });
   const late = { name: 'web5', place: 'a', machine: 'there', ageMs: 1e6, mark: '2gb', node: null } as const;
   const history = { ...NO_HISTORY, troubles: { web5: { why: 'the disk is full', at: 0, times: 1 } } };
   const desired = desiredStateOf({ managers: MANAGERS, web: { ...WEB, size: '2gb' } });
   expect(
-    nextRound(desired, { ...world, members: new Map([...world.members, ['web5', late]]) }, history, RULES),
+    nextRound(desired, { ...observed, members: new Map([...observed.members, ['web5', late]]) }, history, RULES),
   ).toMatchObject({
     steps: [],
     pauses: {
@@ -239,28 +242,28 @@ test('pauses an update whose first machine fails to join, and reports the cause'
 
 test('the controller replaces machines that vanish before joining, within its budget', () => {
   const groups = { managers: MANAGERS, web: { ...WEB, heal: { budget: '3/1h' } } };
-  const { world } = plan({ ...groups, web: { ...WEB, count: 2 } });
+  const { observed } = plan({ ...groups, web: { ...WEB, count: 2 } });
   const lost = new Map([['web4', 60_000]]);
-  const round = (heals: number, wanted: ObservedState = { ...world, lost }, attended = false) => {
+  const round = (heals: number, wanted: ObservedState = { ...observed, lost }, attended = false) => {
     const history = { ...NO_HISTORY, heals: { web: Array.from({ length: heals }, () => 0) } };
     const { steps, heals: spent, waits } = nextRound(desiredStateOf(groups), wanted, history, { ...RULES, attended });
     return [steps.flatMap(({ on }) => on), spent['web'], waits.map(({ forMs }) => forMs)];
   };
   expect(round(2)).toEqual([['web3', 'web4'], ['web4'], []]);
   expect(round(3)).toEqual([['web3'], [], [3_600_000]]);
-  expect(round(3, { ...world, lost: new Map([['web4', 3_600_000]]) })).toEqual([['web3', 'web4'], undefined, []]);
-  expect(round(3, { ...world, lost }, true)).toEqual([['web3', 'web4'], undefined, []]);
+  expect(round(3, { ...observed, lost: new Map([['web4', 3_600_000]]) })).toEqual([['web3', 'web4'], undefined, []]);
+  expect(round(3, { ...observed, lost }, true)).toEqual([['web3', 'web4'], undefined, []]);
 });
 
 test('apply recreates lost machines, and uses the budget for those that vanish during the run', () => {
   const groups = { managers: MANAGERS, web: { ...WEB, heal: { budget: '3/1h' } } };
-  const { world } = plan({ ...groups, web: { ...WEB, count: 3 } });
+  const { observed } = plan({ ...groups, web: { ...WEB, count: 3 } });
   const round = (lostMs: number, heals: number) => {
     const history = { ...NO_HISTORY, heals: { web: Array.from({ length: heals }, () => 0) } };
     const rules = { ...RULES, attended: true, since: RULES.now - 60_000 };
     const { steps, waits } = nextRound(
       desiredStateOf(groups),
-      { ...world, lost: new Map([['web4', lostMs]]) },
+      { ...observed, lost: new Map([['web4', lostMs]]) },
       history,
       rules,
     );
@@ -276,8 +279,8 @@ test('apply recreates lost machines, and uses the budget for those that vanish d
 test('a replacement keeps workers spread across their regions', () => {
   for (const count of [2, 4, 5]) {
     const web = { ...WEB, count };
-    const { world } = plan({ managers: MANAGERS, web });
-    const later = plan({ managers: MANAGERS, web: { ...web, size: '2gb' } }, world).world;
+    const { observed } = plan({ managers: MANAGERS, web });
+    const later = plan({ managers: MANAGERS, web: { ...web, size: '2gb' } }, observed).observed;
     const places = [...later.members.values()].flatMap(({ name, place }) => (name.startsWith('web') ? [place] : []));
     expect(Math.abs(places.filter((place) => place === 'a').length - count / 2)).toBeLessThan(1);
   }
@@ -286,19 +289,19 @@ test('a replacement keeps workers spread across their regions', () => {
 test('the price limit includes the machines that other groups create in the same round', () => {
   const desired = desiredStateOf({ managers: MANAGERS, web: { ...WEB, count: 9 } });
   const groups = desired.groups.map((group) => ({ ...group, pricePerHour: group.role === 'manager' ? 0.5 : 0.1 }));
-  const { observed: world, waits } = forecast({ ...desired, groups, priceMax: 2 }, NOTHING, NO_HISTORY, RULES);
-  expect([world.members.size, waits.map(({ why }) => why)]).toEqual([
+  const { observed, waits } = forecast({ ...desired, groups, priceMax: 2 }, EMPTY_STATE, NO_HISTORY, RULES);
+  expect([observed.members.size, waits.map(({ why }) => why)]).toEqual([
     8,
     [expect.stringContaining('price limit of 2 per hour')],
   ]);
 });
 
 test('apply retries a previously refused create once', () => {
-  const { world } = plan({ managers: MANAGERS });
+  const { observed } = plan({ managers: MANAGERS });
   const failure = { why: 'the quota is used up', at: 0, times: 9 };
   const history = { ...NO_HISTORY, refusals: { 'web a': failure, 'web b': failure } };
   const waits = (rules: object) =>
-    nextRound(desiredStateOf({ managers: MANAGERS, web: WEB }), world, history, rules as RoundPolicy);
+    nextRound(desiredStateOf({ managers: MANAGERS, web: WEB }), observed, history, rules as RoundPolicy);
   expect(waits({ now: 2, attended: true, since: 1 }).steps).toMatchObject([{ do: 'create', on: { length: 4 } }]);
   for (const rules of [{ attended: true, since: 0 }, { attended: false }])
     expect(waits({ now: 2, ...rules }).steps).toEqual([]);
@@ -310,17 +313,17 @@ test('promotes the managers of a renamed group alongside the old ones, but adds 
   const old = { ...desiredStateOf({ managers: five }).groups[0], role: 'worker', count: 0, layout: null, regions: [] };
   const groups = [...desired.groups, old as Group];
   const renamed = { ...desired, groups, machinesMax: defaultMachineLimit(groups, { managers: five as never }) };
-  const { observed: later, waits } = forecast(renamed, plan({ managers: five, web: WEB }).world, NO_HISTORY, RULES);
+  const { observed: later, waits } = forecast(renamed, plan({ managers: five, web: WEB }).observed, NO_HISTORY, RULES);
   expect([waits, later.voters.toSorted()]).toEqual([[], ['ma0', 'ma1', 'ma2', 'ma3', 'ma4']]);
 
-  const { world } = plan({ managers: MANAGERS, web: WEB });
-  const members = new Map([...world.members, ...later.members]);
+  const { observed } = plan({ managers: MANAGERS, web: WEB });
+  const members = new Map([...observed.members, ...later.members]);
   const unreachable = members.get('mg2') as ObservedMember;
   members.set('mg2', {
     ...unreachable,
     machine: 'off',
     node: { ...(unreachable.node as ObservedNode), status: 'down', silentMs: 1 },
   });
-  const { steps } = nextRound(renamed, { ...world, members, reachable: ['mg0', 'mg1'] }, NO_HISTORY, RULES);
+  const { steps } = nextRound(renamed, { ...observed, members, reachable: ['mg0', 'mg1'] }, NO_HISTORY, RULES);
   expect(steps.map((step) => `${step.do} ${compressNames(step.on)}`)).toEqual(['promote ma0', 'promote ma1']);
 });

@@ -11,7 +11,7 @@ export interface CloudMachine {
   readonly name: string;
   readonly region: string;
   readonly mark: string;
-  readonly madeAt: number;
+  readonly createdAt: number;
   /** The time when the machine finishes booting, if it has power. */
   readonly upAt: number;
   power: boolean;
@@ -19,7 +19,7 @@ export interface CloudMachine {
   engine: boolean;
   /** The time of the last change to `power` or `engine`. */
   changedAt: number;
-  goneAt: number | null;
+  destroyedAt: number | null;
 }
 
 export interface SwarmNode {
@@ -42,21 +42,21 @@ const majority = (voters: number): number => Math.trunc(voters / 2 + 1);
 
 export class Model {
   now = 0;
-  wish: DesiredState;
+  desired: DesiredState;
   leader: string | null = null;
-  leadsSince = 0;
+  leaderSince = 0;
   /** Indexed by ID, in creation order. */
   readonly machines: CloudMachine[] = [];
-  readonly #called = new Map<string, CloudMachine[]>();
+  readonly #byName = new Map<string, CloudMachine[]>();
   readonly nodes = new Map<string, SwarmNode>();
   /** Regions that are unreachable or out of capacity, with the end time. */
-  readonly silent = new Map<string, number>();
-  readonly full = new Map<string, number>();
+  readonly unreachableUntil = new Map<string, number>();
+  readonly fullUntil = new Map<string, number>();
   readonly healed = new Map<string, number[]>();
   /** Removed nodes whose machines are destroyed next. */
   readonly #released = new Set<string>();
   /** Invariant violations, one message each. */
-  readonly wrong: string[] = [];
+  readonly violations: string[] = [];
   created = 0;
   /** When an operator last resumed each group. */
   readonly resumedAt = new Map<string, number>();
@@ -66,26 +66,26 @@ export class Model {
   demotedAt = Number.NEGATIVE_INFINITY;
 
   constructor(desired: DesiredState) {
-    this.wish = desired;
+    this.desired = desired;
   }
 
   machine(name: string): CloudMachine | undefined {
-    return this.called(name).findLast(({ goneAt }) => goneAt === null);
+    return this.machinesNamed(name).findLast(({ destroyedAt }) => destroyedAt === null);
   }
 
   /** Returns all machines that ever had the name, oldest first. */
-  called(name: string): readonly CloudMachine[] {
-    return this.#called.get(name) ?? [];
+  machinesNamed(name: string): readonly CloudMachine[] {
+    return this.#byName.get(name) ?? [];
   }
 
   isUp(name: string): boolean {
     const node = this.nodes.get(name);
     const machine = this.machines[node?.machine ?? -1];
-    return machine?.goneAt === null && machine.power && machine.upAt <= this.now;
+    return machine?.destroyedAt === null && machine.power && machine.upAt <= this.now;
   }
 
   /** Whether the node's agent responds and Docker reaches its engine. */
-  isWhole(name: string): boolean {
+  isHealthy(name: string): boolean {
     return this.isUp(name) && this.machines[this.nodes.get(name)?.machine ?? -1]?.engine === true;
   }
 
@@ -95,18 +95,18 @@ export class Model {
 
   get hasQuorum(): boolean {
     const { voters } = this;
-    return voters.filter((name) => this.isWhole(name)).length >= majority(voters.length);
+    return voters.filter((name) => this.isHealthy(name)).length >= majority(voters.length);
   }
 
   /** Elects a new leader if the current one is gone. */
   elect(): void {
     if (this.leader !== null && this.voters.includes(this.leader) && this.isUp(this.leader)) return;
     this.leader = this.hasQuorum ? (this.voters.find((name) => this.isUp(name)) ?? null) : null;
-    this.leadsSince = this.now;
+    this.leaderSince = this.now;
   }
 
   groupOf(name: string): Group | undefined {
-    return this.wish.groups.find(({ names }) => names.includes(name));
+    return this.desired.groups.find(({ names }) => names.includes(name));
   }
 
   /** Machines and nodes of the group. */
@@ -115,20 +115,20 @@ export class Model {
   }
 
   fail(what: string): void {
-    if (this.wrong.length < 5) this.wrong.push(`${Math.round(this.now / 1000)} s: ${what}`);
+    if (this.violations.length < 5) this.violations.push(`${Math.round(this.now / 1000)} s: ${what}`);
   }
 
   /** Creates a machine. Returns false if the region has no capacity. */
   create(name: string, region: string, mark: string, bootMs: number): boolean {
     const group = this.groupOf(name);
-    if ((this.full.get(region) ?? 0) > this.now) return false;
+    if ((this.fullUntil.get(region) ?? 0) > this.now) return false;
     if (this.machine(name) !== undefined) this.fail(`${name} is created twice`);
-    const [id, madeAt] = [this.machines.length, this.now];
-    const state = { upAt: madeAt + bootMs, power: true, engine: true, changedAt: 0, goneAt: null };
-    const machine = { id, name, region, mark, madeAt, ...state };
+    const [id, createdAt] = [this.machines.length, this.now];
+    const state = { upAt: createdAt + bootMs, power: true, engine: true, changedAt: 0, destroyedAt: null };
+    const machine = { id, name, region, mark, createdAt, ...state };
     this.#checkLimits(name);
     this.machines.push(machine);
-    this.#called.set(name, [...this.called(name), machine]);
+    this.#byName.set(name, [...this.machinesNamed(name), machine]);
     this.created += 1;
     if (group === undefined) this.fail(`${name} belongs to no group`);
     else if (this.#counted(group) > group.count + Math.max(1, group.update.surge))
@@ -144,12 +144,15 @@ export class Model {
   }
 
   #allowsMore({ pricePerHour }: Group): boolean {
-    const price = this.wish.groups.reduce((sum, one) => sum + one.count * (one.pricePerHour ?? 0), pricePerHour ?? 0);
-    return price <= (this.wish.priceMax ?? Infinity);
+    const price = this.desired.groups.reduce(
+      (sum, one) => sum + one.count * (one.pricePerHour ?? 0),
+      pricePerHour ?? 0,
+    );
+    return price <= (this.desired.priceMax ?? Infinity);
   }
 
   #checkLimits(name: string): void {
-    const { machinesMax, priceMax, groups } = this.wish;
+    const { machinesMax, priceMax, groups } = this.desired;
     const existing = groups.reduce((sum, group) => sum + this.#counted(group), 0);
     const price = groups.reduce((sum, group) => sum + this.membersOf(group).length * (group.pricePerHour ?? 0), 0);
     if (existing >= machinesMax)
@@ -161,7 +164,7 @@ export class Model {
   destroy(name: string): void {
     const machine = this.machine(name);
     if (machine === undefined) return;
-    machine.goneAt = this.now;
+    machine.destroyedAt = this.now;
   }
 
   /** Applies one step to one node or machine. Returns false if the step fails. */
@@ -185,7 +188,7 @@ export class Model {
       if (!node.voter && this.now - this.demotedAt > RACE_MS) this.fail(`${name} becomes leader but is not a manager`);
       if (!node.voter || !this.isUp(name)) return false;
       this.leader = name;
-      this.leadsSince = this.now;
+      this.leaderSince = this.now;
     } else if (action === 'promote') return this.#promote(node);
     else return this.#removeNode(action, node, actor);
     return true;
@@ -204,10 +207,10 @@ export class Model {
   }
 
   #promote(node: SwarmNode): boolean {
-    if (!this.isWhole(node.name)) return false;
+    if (!this.isHealthy(node.name)) return false;
     const { voters } = this;
-    const wanted = this.wish.groups.find(({ role }) => role === 'manager')?.count ?? 0;
-    const dead = voters.find((name) => !this.isWhole(name) && this.#downMs(name) > RACE_MS);
+    const wanted = this.desired.groups.find(({ role }) => role === 'manager')?.count ?? 0;
+    const dead = voters.find((name) => !this.isHealthy(name) && this.#downMs(name) > RACE_MS);
     if (!node.voter && dead !== undefined && voters.length >= wanted)
       this.fail(`${node.name} is promoted before dead manager ${dead} is removed`);
     node.voter = true;
@@ -216,26 +219,26 @@ export class Model {
 
   #downMs(name: string): number {
     const machine = this.machines[this.nodes.get(name)?.machine ?? -1];
-    return this.now - (machine?.goneAt ?? machine?.changedAt ?? 0);
+    return this.now - (machine?.destroyedAt ?? machine?.changedAt ?? 0);
   }
 
   #removeNode(action: Act, node: SwarmNode, actor: Actor): boolean {
     const { name } = node;
-    const isUp = this.isWhole(name);
+    const isUp = this.isHealthy(name);
     if (action === 'leave' && !this.isUp(name) && this.#downMs(name) < RACE_MS) return false;
     if (action === 'leave' && !node.drained) this.fail(`${name} leaves without a drain`);
     if (action === 'forget' && isUp && this.#downMs(name) > RACE_MS)
       this.fail(`${name} is force-removed while healthy`);
     if (node.voter) {
       const left = this.voters.filter((one) => one !== name);
-      if (left.filter((one) => this.isWhole(one)).length < majority(left.length)) {
+      if (left.filter((one) => this.isHealthy(one)).length < majority(left.length)) {
         // The agents refuse this step, so nothing is lost. The plan is still wrong, unless a manager just died.
-        if (!this.voters.some((one) => !this.isWhole(one) && this.#downMs(one) < RACE_MS))
+        if (!this.voters.some((one) => !this.isHealthy(one) && this.#downMs(one) < RACE_MS))
           this.fail(`${action} ${name} would leave no quorum`);
         return false;
       }
       if (name === this.leader && isUp) this.fail(`${name} is removed while it is the leader`);
-      const wanted = this.wish.groups.find(({ role }) => role === 'manager')?.count ?? 0;
+      const wanted = this.desired.groups.find(({ role }) => role === 'manager')?.count ?? 0;
       if (left.length < wanted - 1 && this.now - this.demotedAt > RACE_MS)
         this.fail(`${action} ${name} leaves ${left.length} of ${wanted} managers`);
     }
@@ -253,7 +256,7 @@ export class Model {
   /** Checks that removing a node or machine is justified. */
   #checkRemoval(name: string, actor: Actor): void {
     const group = this.groupOf(name);
-    const machine = this.machine(name) ?? this.called(name).at(-1);
+    const machine = this.machine(name) ?? this.machinesNamed(name).at(-1);
     const node = this.nodes.get(name);
     if (group === undefined) {
       this.fail(`${name} is removed but belongs to no group`);
@@ -271,7 +274,7 @@ export class Model {
         !group.regions.includes(machine.region) ||
         inRegion > places);
     const isOversized = members.length > group.count;
-    const isUnhealthy = node === undefined ? this.now - (machine?.madeAt ?? 0) > RACE_MS : !this.isWhole(name);
+    const isUnhealthy = node === undefined ? this.now - (machine?.createdAt ?? 0) > RACE_MS : !this.isHealthy(name);
     if (isOversized || isOld) {
       if (
         isOld &&
@@ -312,13 +315,14 @@ export class Model {
       (at) => this.now - at < group.heal.windowMs - RACE_MS,
     );
     this.healed.set(group.name, times);
-    if (times.length > group.heal.most) this.fail(`${group.name}: ${times.length} machines replaced, over its budget`);
+    if (times.length > group.heal.maxReplacements)
+      this.fail(`${group.name}: ${times.length} machines replaced, over its budget`);
     const isNewFailure = (one: string): boolean =>
       this.now - this.#downMs(one) > (this.resumedAt.get(group.name) ?? -1);
     const unhealthy = members.filter(
-      (one) => this.nodes.has(one) && !this.isWhole(one) && this.#downMs(one) > RACE_MS && isNewFailure(one),
+      (one) => this.nodes.has(one) && !this.isHealthy(one) && this.#downMs(one) > RACE_MS && isNewFailure(one),
     );
-    if (group.role === 'worker' && unhealthy.length > Math.max(1, group.heal.illMax))
+    if (group.role === 'worker' && unhealthy.length > Math.max(1, group.heal.maxUnhealthy))
       this.fail(`${name} is replaced while ${unhealthy.length} of ${group.count} are unhealthy`);
   }
 }

@@ -13,7 +13,7 @@ const NODE: ObservedNode = {
   drained: false,
   keepsData: false,
 };
-const seen = (machine: ObservedMember['machine'], node: Partial<ObservedNode> | null): ObservedMember => ({
+const observedMember = (machine: ObservedMember['machine'], node: Partial<ObservedNode> | null): ObservedMember => ({
   name: 'web1',
   place: 'a',
   machine,
@@ -23,14 +23,14 @@ const seen = (machine: ObservedMember['machine'], node: Partial<ObservedNode> | 
 });
 
 test.each([
-  ['there', {}, 'well'],
+  ['there', {}, 'healthy'],
   // The machine was just destroyed, or the cloud's list lags. It is neither healthy nor due for replacement.
   ['gone', {}, 'unknown'],
-  ['gone', { status: 'down', silentMs: 5_000 }, 'ill'],
+  ['gone', { status: 'down', silentMs: 5_000 }, 'unhealthy'],
   ['gone', { status: 'unknown' }, 'unknown'],
   ['unknown', { status: 'down' }, 'unknown'],
   ['there', null, 'coming'],
-  ['broken', null, 'ill'],
+  ['broken', null, 'unhealthy'],
 ] as const)('a machine that is %s, as node %j: %s', (machine, node, state) => {
-  expect(assessHealth(seen(machine, node), 120_000, null).state).toBe(state);
+  expect(assessHealth(observedMember(machine, node), 120_000, null).state).toBe(state);
 });

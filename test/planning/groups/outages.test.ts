@@ -5,14 +5,14 @@ import { ownersOf } from '../../../src/planning/groups/group.ts';
 import { NO_HISTORY } from '../../../src/planning/groups/observed-state.ts';
 import { trackOutages, unreportedOutages, withOutage } from '../../../src/planning/groups/outages.ts';
 import { nextRound } from '../../../src/planning/groups/reconcile.ts';
-import { NOTHING, RULES, desiredStateOf } from './states.ts';
+import { EMPTY_STATE, RULES, desiredStateOf } from './states.ts';
 
 const desiredWith = (web = {}) =>
   desiredStateOf({
     mg: { role: 'manager', topology: '1/1', size: '1gb', regions: 'hetzner:a' },
     web: { count: 2, size: '1gb', regions: ['ec2:a', 'hetzner:a'], ...web },
   });
-const running = forecast(desiredWith(), NOTHING, NO_HISTORY, RULES).observed;
+const running = forecast(desiredWith(), EMPTY_STATE, NO_HISTORY, RULES).observed;
 const web1 = running.members.get('web1');
 const down = { ...web1.node, status: 'down', silentMs: 3_600_000 };
 

@@ -9,10 +9,10 @@ import type {
 import type { Act, Step } from '../../../src/planning/steps/step.ts';
 import type { Bug } from './controllers.ts';
 
-const mutateObserved = (change: (seen: ObservedMember) => Partial<ObservedMember>): Pick<Bug, 'sight'> => ({
-  sight: (observed: ObservedState) => ({
+const mutateObserved = (change: (member: ObservedMember) => Partial<ObservedMember>): Pick<Bug, 'observed'> => ({
+  observed: (observed: ObservedState) => ({
     ...observed,
-    members: new Map([...observed.members].map(([name, seen]) => [name, { ...seen, ...change(seen) }])),
+    members: new Map([...observed.members].map(([name, member]) => [name, { ...member, ...change(member) }])),
   }),
 });
 const withNode = (
@@ -22,8 +22,8 @@ const withNode = (
 const mutateDesired = (
   change: (group: Group) => Partial<Group>,
   limits: Partial<DesiredState> = {},
-): Pick<Bug, 'wish'> => ({
-  wish: (desired: DesiredState) => ({
+): Pick<Bug, 'desired'> => ({
+  desired: (desired: DesiredState) => ({
     ...desired,
     ...limits,
     groups: desired.groups.map((group) => ({ ...group, ...change(group) })),
@@ -36,23 +36,23 @@ const without = (...actions: Act[]): Pick<Bug, 'round'> =>
   steps((all) => all.filter((step) => !actions.includes(step.do)));
 
 export const PLANTED: Readonly<Record<string, Bug>> = {
-  'unknown is treated as dead': mutateObserved((seen) => ({
-    machine: seen.machine === 'unknown' ? 'gone' : seen.machine,
-    ...withNode(seen, ({ status }) => (status === 'unknown' ? { status: 'down', silentMs: 1e9 } : {})),
+  'unknown is treated as dead': mutateObserved((member) => ({
+    machine: member.machine === 'unknown' ? 'gone' : member.machine,
+    ...withNode(member, ({ status }) => (status === 'unknown' ? { status: 'down', silentMs: 1e9 } : {})),
   })),
-  'a node is replaced as soon as it is unreachable': mutateObserved((seen) =>
-    withNode(seen, () => ({ silentMs: 1e9 })),
+  'a node is replaced as soon as it is unreachable': mutateObserved((member) =>
+    withNode(member, () => ({ silentMs: 1e9 })),
   ),
   'a machine that boots is treated as failed': mutateObserved(({ machine, ageMs }) => ({
     ageMs: machine === 'coming' ? 1e9 : ageMs,
   })),
   'the budget is ignored': { history: (history) => ({ ...history, heals: {} }) },
   'replacements are not recorded': { round: (round) => ({ ...round, heals: {} }) },
-  'the only copy of data is not protected': mutateObserved((seen) => withNode(seen, () => ({ keepsData: false }))),
-  'engine failures are not detected': mutateObserved((seen) => withNode(seen, () => ({ engine: 'ready' }))),
-  'the price limit is ignored': { wish: (desired) => ({ ...desired, priceMax: null }) },
-  'the breaker is off': mutateDesired(({ heal }) => ({ heal: { ...heal, illMax: 99 } })),
-  'two controllers run concurrently': { lawless: true },
+  'the only copy of data is not protected': mutateObserved((member) => withNode(member, () => ({ keepsData: false }))),
+  'engine failures are not detected': mutateObserved((member) => withNode(member, () => ({ engine: 'ready' }))),
+  'the price limit is ignored': { desired: (desired) => ({ ...desired, priceMax: null }) },
+  'the breaker is off': mutateDesired(({ heal }) => ({ heal: { ...heal, maxUnhealthy: 99 } })),
+  'two controllers run concurrently': { ignoresLease: true },
   'pending creates of other controllers are ignored': { history: (history) => ({ ...history, orders: [] }) },
   'more machines than the surge allows': mutateDesired(
     ({ update }) => ({ update: { ...update, surge: 9, parallel: 9, canary: 9 } }),
@@ -90,7 +90,7 @@ export const PLANTED: Readonly<Record<string, Bug>> = {
 };
 
 /** Seeds that expose the rarer bugs. Seed 1 exposes the others. */
-export const SHOWN_BY: Readonly<Record<string, number>> = {
+export const EXPOSING_SEEDS: Readonly<Record<string, number>> = {
   'the budget is ignored': 31,
   'replacements are not recorded': 31,
   'the only copy of data is not protected': 2,

@@ -5,7 +5,7 @@ import { forecast } from '../../../src/planning/groups/forecast.ts';
 import { NO_HISTORY, type ObservedState } from '../../../src/planning/groups/observed-state.ts';
 import { machinesToBootstrap, nextRound } from '../../../src/planning/groups/reconcile.ts';
 import { plainDataRisk, SETUP_FAILED, setupLookup, setupsOf } from '../../../src/planning/groups/setup-state.ts';
-import { NOTHING, RULES, desiredStateOf } from './states.ts';
+import { EMPTY_STATE, RULES, desiredStateOf } from './states.ts';
 
 const wishFor = (changes: Record<string, object> = {}) =>
   desiredStateOf({
@@ -13,7 +13,7 @@ const wishFor = (changes: Record<string, object> = {}) =>
     web: { count: 3, size: '1gb', packages: ['htop'], ...changes['web'] },
     nfs: { role: 'none', count: 1, size: 'plain-1gb', ...changes['nfs'] },
   });
-const built = forecast(wishFor(), NOTHING, NO_HISTORY, RULES);
+const built = forecast(wishFor(), EMPTY_STATE, NO_HISTORY, RULES);
 const lines = ({ steps }) => steps.map((step) => `${step.do} ${step.on.join()}`);
 
 /** The converged cluster with `changes` to its members, and the data risk that an observation adds. */

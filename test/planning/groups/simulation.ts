@@ -3,8 +3,8 @@
  */
 import { resume } from '../../../src/planning/groups/history.ts';
 import { NO_HISTORY } from '../../../src/planning/groups/observed-state.ts';
-import { chance } from '../steps/swarm-cases.ts';
-import { type Bug, oneRound, type Shared } from './controllers.ts';
+import { seededRandom } from '../steps/swarm-cases.ts';
+import { type Bug, runRound, type Shared } from './controllers.ts';
 import { Files } from './files.ts';
 import { Model } from './model.ts';
 
@@ -14,14 +14,14 @@ const EVERY_MS = 30_000;
 
 /** Returns the first difference from the declared state, or null. */
 export function firstDifference(model: Model): string | null {
-  for (const group of model.wish.groups) {
+  for (const group of model.desired.groups) {
     const members = model.membersOf(group);
     if (members.length !== group.count) return `${group.name} has ${members.length} of ${group.count}`;
     const spread = new Map<string, number>();
     for (const name of members) {
       const machine = model.machine(name);
       const node = model.nodes.get(name);
-      if (node === undefined || machine === undefined || !model.isWhole(name)) return `${name} is not a healthy node`;
+      if (node === undefined || machine === undefined || !model.isHealthy(name)) return `${name} is not a healthy node`;
       if (group.outdated.has(name) || machine.mark !== group.mark || !group.regions.includes(machine.region))
         return `${name} is outdated`;
       if (node.voter !== (group.role === 'manager')) return `${name} has another role`;
@@ -32,7 +32,9 @@ export function firstDifference(model: Model): string | null {
     if (group.layout !== null && String(layout) !== String(group.layout))
       return `${group.name} has the layout ${layout}`;
   }
-  const stray = model.machines.find(({ goneAt, name, id }) => goneAt === null && model.nodes.get(name)?.machine !== id);
+  const stray = model.machines.find(
+    ({ destroyedAt, name, id }) => destroyedAt === null && model.nodes.get(name)?.machine !== id,
+  );
   return stray === undefined ? null : `${stray.name} exists but is not a node`;
 }
 
@@ -42,7 +44,7 @@ function changeManually({ model, pick }: Shared): void {
   const name = names[pick(Math.max(1, names.length))] ?? '';
   const node = model.nodes.get(name);
   const machine = model.machine(name);
-  const alive = model.voters.filter((one) => model.isWhole(one)).length;
+  const alive = model.voters.filter((one) => model.isHealthy(one)).length;
   const mayLose = node !== undefined && (!node.voter || alive - 1 >= Math.trunc(model.voters.length / 2 + 1));
   const kind = pick(10);
   if (kind <= 1 && mayLose && machine?.power === true) Object.assign(machine, { power: false, changedAt: model.now });
@@ -52,8 +54,8 @@ function changeManually({ model, pick }: Shared): void {
     for (const one of model.machines)
       if (!(one.power && one.engine) && pick(3) === 0)
         Object.assign(one, { power: true, engine: true, changedAt: model.now });
-  if (kind === 4) model.silent.set(['a', 'b', 'c'][pick(3)] ?? '', model.now + (1 + pick(20)) * MINUTE);
-  if (kind === 5) model.full.set(['a', 'b', 'c'][pick(3)] ?? '', model.now + (1 + pick(40)) * MINUTE);
+  if (kind === 4) model.unreachableUntil.set(['a', 'b', 'c'][pick(3)] ?? '', model.now + (1 + pick(20)) * MINUTE);
+  if (kind === 5) model.fullUntil.set(['a', 'b', 'c'][pick(3)] ?? '', model.now + (1 + pick(40)) * MINUTE);
   if (kind === 6 && node !== undefined) node.labels = { v: 'mine' };
   if (
     kind === 7 &&
@@ -76,17 +78,17 @@ interface Process {
   readonly run: Generator<number, unknown>;
 }
 
-function* controller(shared: Shared, me: number): Generator<number, void> {
+function* controller(shared: Shared, controllerId: number): Generator<number, void> {
   for (;;) {
-    const { restMs } = yield* oneRound(shared, me, 'controller');
-    yield Math.max(EVERY_MS, restMs) + shared.pick(20_000);
+    const { idleMs } = yield* runRound(shared, controllerId, 'controller');
+    yield Math.max(EVERY_MS, idleMs) + shared.pick(20_000);
   }
 }
 
 /** An operator resumes all paused groups. */
 function resumeAll(shared: Shared): void {
   const { model } = shared;
-  for (const { name, names } of model.wish.groups)
+  for (const { name, names } of model.desired.groups)
     if (shared.history.paused[name] !== undefined) {
       shared.history = resume(shared.history, name, names, model.now);
       shared.revision += 1;
@@ -101,7 +103,7 @@ class Simulation {
   readonly #shared: Shared;
   readonly #files: Files;
   readonly #controllers: Process[];
-  #trouble: number;
+  #nextFaultAt: number;
 
   constructor(shared: Shared, files: Files) {
     this.#files = files;
@@ -111,19 +113,19 @@ class Simulation {
       { at: model.now, run: controller(shared, 0) },
       { at: model.now + 7_000, run: controller(shared, 1) },
     ];
-    this.#trouble = model.now + pick(5 * MINUTE);
+    this.#nextFaultAt = model.now + pick(5 * MINUTE);
   }
 
   /** Runs for `ms`. Without faults, stops early once the controllers have nothing to do. */
-  live(ms: number, injectsFaults: boolean): void {
+  runFor(ms: number, injectsFaults: boolean): void {
     const { model } = this.#shared;
     const end = model.now + ms;
     if (!injectsFaults) this.#wake();
-    while (model.now < end && model.wrong.length === 0) {
+    while (model.now < end && model.violations.length === 0) {
       const next = this.#controllers.reduce((first, one) => (one.at < first.at ? one : first));
       if (!injectsFaults && next.at === Infinity) return;
-      if (injectsFaults && this.#trouble <= next.at) {
-        if (this.#trouble >= end) return;
+      if (injectsFaults && this.#nextFaultAt <= next.at) {
+        if (this.#nextFaultAt >= end) return;
         this.#injectFault();
         continue;
       }
@@ -135,11 +137,11 @@ class Simulation {
   #injectFault(): void {
     const shared = this.#shared;
     const { model, pick } = shared;
-    model.now = Math.max(model.now, this.#trouble);
-    this.#trouble = model.now + MINUTE + pick(12 * MINUTE);
+    model.now = Math.max(model.now, this.#nextFaultAt);
+    this.#nextFaultAt = model.now + MINUTE + pick(12 * MINUTE);
     const what = pick(10);
     // An operator needs the lease to apply another file.
-    if (what === 0 && shared.lease === null) model.wish = this.#files.next(pick);
+    if (what === 0 && shared.lease === null) model.desired = this.#files.next(pick);
     else if (what === 2) resumeAll(shared);
     else if (what === 1) {
       // A controller either stalls for a while, or crashes and is restarted later.
@@ -161,23 +163,23 @@ class Simulation {
 /** An operator applies the file until the cluster converges. Returns the failure, or null. */
 function settle(shared: Shared): string | null {
   const { model } = shared;
-  for (let round = 0; round < 600 && model.wrong.length === 0; round += 1) {
-    const run = oneRound(shared, 2, 'operator');
+  for (let round = 0; round < 600 && model.violations.length === 0; round += 1) {
+    const run = runRound(shared, 2, 'operator');
     for (;;) {
       const { done, value } = run.next();
       if (done === true) {
         if (value.isDone) return firstDifference(model);
         // The operator resumes paused groups, accepts data loss and retries failures.
-        model.isForced = value.restMs === Infinity;
+        model.isForced = value.idleMs === Infinity;
         if (model.isForced) shared.history = { ...NO_HISTORY, orders: shared.history.orders };
-        model.now += Math.min(MINUTE, Math.max(10_000, value.restMs));
+        model.now += Math.min(MINUTE, Math.max(10_000, value.idleMs));
         break;
       }
       model.now += value;
     }
     model.healed.clear();
   }
-  return model.wrong[0] ?? `no convergence: ${firstDifference(model)}`;
+  return model.violations[0] ?? `no convergence: ${firstDifference(model)}`;
 }
 
 /** Maximum time for controllers to repair damage within their limits, in ms. Budgets refill hourly. */
@@ -186,23 +188,23 @@ const REPAIR_MS = 240 * MINUTE;
 /** Once faults stop, everything must be repaired in time, unless a group is paused again. */
 function converge(shared: Shared, simulation: Simulation): string | null {
   const { model } = shared;
-  model.silent.clear();
-  model.full.clear();
+  model.unreachableUntil.clear();
+  model.fullUntil.clear();
   for (const node of model.nodes.values()) node.dataAt = null;
   resumeAll(shared);
-  simulation.live(REPAIR_MS, false);
-  const left = firstDifference(model);
-  return left === null || Object.keys(shared.history.paused).length > 0
+  simulation.runFor(REPAIR_MS, false);
+  const difference = firstDifference(model);
+  return difference === null || Object.keys(shared.history.paused).length > 0
     ? null
-    : `not repaired by the controllers: ${left}`;
+    : `not repaired by the controllers: ${difference}`;
 }
 
 /**
  * Simulates a few hours for a seed: first with faults, then without, and finally an operator applies the file. Returns
  * the failure, or null.
  */
-export function live(seed: number, bug: Bug = {}): string | null {
-  const pick = chance(seed);
+export function simulate(seed: number, bug: Bug = {}): string | null {
+  const pick = seededRandom(seed);
   const files = new Files();
   const model = new Model(files.next(pick));
   const shared: Shared = {
@@ -217,12 +219,12 @@ export function live(seed: number, bug: Bug = {}): string | null {
   const first = settle(shared);
   if (first !== null) return `initial apply: ${first}`;
   const simulation = new Simulation(shared, files);
-  simulation.live(100 * MINUTE, true);
-  if (model.wrong[0] !== undefined) return model.wrong[0];
+  simulation.runFor(100 * MINUTE, true);
+  if (model.violations[0] !== undefined) return model.violations[0];
   const converged = converge(shared, simulation);
-  if (converged !== null || model.wrong[0] !== undefined) return model.wrong[0] ?? converged;
+  if (converged !== null || model.violations[0] !== undefined) return model.violations[0] ?? converged;
   for (const machine of model.machines)
-    if (!machine.power && machine.goneAt === null && pick(2) === 0)
+    if (!machine.power && machine.destroyedAt === null && pick(2) === 0)
       Object.assign(machine, { power: true, changedAt: model.now });
   const last = settle(shared);
   return last === null ? null : `final apply: ${last}`;

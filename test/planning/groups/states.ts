@@ -5,7 +5,7 @@ import { toGroup } from '../../../src/planning/groups/group.ts';
 import { Groups } from '../../../src/planning/groups/specification.ts';
 import type { RoundPolicy, DesiredState, ObservedState } from '../../../src/planning/groups/observed-state.ts';
 
-export const NOTHING: ObservedState = { voters: [], reachable: [], leader: null, members: new Map() };
+export const EMPTY_STATE: ObservedState = { voters: [], reachable: [], leader: null, members: new Map() };
 export const RULES: RoundPolicy = { now: 0, attended: true, force: false };
 
 /** Builds the desired state from declared groups. A machine's mark is its size. `outdated` lists former names. */

@@ -4,14 +4,14 @@ import { expect, test } from 'vitest';
 import { forecast } from '../../../src/planning/groups/forecast.ts';
 import { nextRound } from '../../../src/planning/groups/reconcile.ts';
 import { NO_HISTORY } from '../../../src/planning/groups/observed-state.ts';
-import { NOTHING, RULES, desiredStateOf } from './states.ts';
+import { EMPTY_STATE, RULES, desiredStateOf } from './states.ts';
 
 const wishFor = (count: number) =>
   desiredStateOf({
     managers: { role: 'manager', topology: '3/1', size: '1gb', names: 'mg[0:9]' },
     web: { count, size: '1gb', names: 'web[1:9]', update: { surge: 0 } },
   });
-const { observed: world } = forecast(wishFor(3), NOTHING, NO_HISTORY, RULES);
+const { observed: world } = forecast(wishFor(3), EMPTY_STATE, NO_HISTORY, RULES);
 const off = (seen) => ({ ...seen, machine: 'off', node: { ...seen.node, status: 'down', silentMs: 1e9 } });
 const outdated = (seen) => ({ ...seen, mark: 'old' });
 

@@ -35,6 +35,6 @@ test.each([
   ['auto', [at('site', true, 'generic:site')], 'private', 'all machines can reach each other by private address'],
   ['mesh', [at('ec2:a')], 'mesh', 'network: mesh'],
   ['private', [at('ec2:a'), at('ec2:b')], 'private', 'network: private'],
-] as const)('%s over %j: %s', (requested, places, kind, why) => {
-  expect(chooseKind(requested, places, [['ec2:a', 'vpn']])).toEqual({ kind, why });
+] as const)('%s over %j: %s', (requested, places, kind, reason) => {
+  expect(chooseKind(requested, places, [['ec2:a', 'vpn']])).toEqual({ kind, why: reason });
 });

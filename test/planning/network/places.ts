@@ -9,20 +9,20 @@ const NETWORK: Readonly<Record<string, string>> = {
   'digitalocean:nyc3': 'digitalocean:bbbb',
 };
 
-/** `n` makes the addresses unique. `over` overrides the defaults. */
-export function placed(where: string, n: number, role: PlaceRole = 'worker', over: Partial<Place> = {}): Place {
-  const [driver = '', region = ''] = where.split(':');
+/** `n` makes the addresses unique. `overrides` overrides the defaults. */
+export function placed(location: string, n: number, role: PlaceRole = 'worker', overrides: Partial<Place> = {}): Place {
+  const [driver = '', region = ''] = location.split(':');
   return {
     name: `${role === 'manager' ? 'mg' : 'node'}${n}`,
     driver,
     region,
     role,
-    network: NETWORK[where] ?? `${driver}:${region}`,
+    network: NETWORK[location] ?? `${driver}:${region}`,
     privateIpv4: `10.0.0.${n}`,
     publicIpv4: `198.51.100.${n}`,
     hostName: null,
     hasEngine: true,
-    ...over,
+    ...overrides,
   };
 }
 

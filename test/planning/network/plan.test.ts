@@ -6,7 +6,7 @@ import { mtuOf, type PlanInput, planNetwork } from '../../../src/planning/networ
 import { baseRules, DEFAULT_RULES, type Rule, rulesOf } from '../../../src/planning/network/rules.ts';
 import { placed, PRIVATE_ONLY } from './places.ts';
 
-const line = ({ to, protocol, first, last, sources }: Rule): string =>
+const formatRule = ({ to, protocol, first, last, sources }: Rule): string =>
   `${to} ${protocol} ${first}${last === first ? '' : `-${last}`} ${sources
     .map((source) => (source.kind === 'block' ? source.cidr : source.kind))
     .join(' ')}`;
@@ -31,19 +31,19 @@ describe('firewall rules for every machine', () => {
     [['anywhere'], ['22', '2378'].map((port) => `members tcp ${port} 0.0.0.0/0`)],
     [[], []],
   ])('allow_from %j', (allowFrom, operators) => {
-    expect(baseRules({ ...DEFAULT_RULES, allowFrom }).map(line)).toEqual([...operators, ...MEMBERS]);
+    expect(baseRules({ ...DEFAULT_RULES, allowFrom }).map(formatRule)).toEqual([...operators, ...MEMBERS]);
   });
 
   test('port 2378 on workers is open to operators only', () => {
     const to2378 = baseRules(OFFICE).filter(({ first }) => first === 2378);
-    expect(to2378.map(line)).toEqual(['members tcp 2378 203.0.113.7/32', 'managers tcp 2378 members']);
+    expect(to2378.map(formatRule)).toEqual(['members tcp 2378 203.0.113.7/32', 'managers tcp 2378 members']);
   });
 
   test('service ports are open to the sources in open_from', () => {
     const open = ['80', '443/tcp', '5000:5010/udp'].map((text) => parsePorts(text));
     const services = (openFrom: readonly string[]): string[] =>
       baseRules({ ...DEFAULT_RULES, open, openFrom })
-        .map(line)
+        .map(formatRule)
         .slice(MEMBERS.length);
     expect(services(['anywhere'])).toEqual([
       'members tcp 80 0.0.0.0/0',
@@ -55,9 +55,9 @@ describe('firewall rules for every machine', () => {
 
   test('open_on limits service ports to nodes with the label', () => {
     const settings = { ...DEFAULT_RULES, open: [parsePorts('80')], openOn: 'tier=web' };
-    expect(baseRules(settings).map(line)).toEqual(MEMBERS);
+    expect(baseRules(settings).map(formatRule)).toEqual(MEMBERS);
     const rules = rulesOf('docker:one', [placed('docker:one', 1)], settings, []);
-    expect(rules.filter(({ set }) => set === 'services').map(line)).toEqual(['labelled tcp 80 0.0.0.0/0']);
+    expect(rules.filter(({ set }) => set === 'services').map(formatRule)).toEqual(['labelled tcp 80 0.0.0.0/0']);
   });
 });
 
@@ -103,9 +103,13 @@ describe('rules for other networks', () => {
     placed('ec2:us-east-1', 4),
     placed('azure:westeurope', 5),
   ];
-  const extra = (network: string, over: Partial<typeof OFFICE> = {}, peerings: readonly string[][] = []): string[] =>
-    rulesOf(network, places, { ...OFFICE, ...over }, peerings)
-      .map(line)
+  const extra = (
+    network: string,
+    overrides: Partial<typeof OFFICE> = {},
+    peerings: readonly string[][] = [],
+  ): string[] =>
+    rulesOf(network, places, { ...OFFICE, ...overrides }, peerings)
+      .map(formatRule)
       .slice(3 + MEMBERS.length);
 
   test('managers allow managers and members in other networks by address', () => {
@@ -135,7 +139,7 @@ describe('rules for other networks', () => {
 
   test('allows members behind NAT by the gateway’s address', () => {
     const behind = [...places, placed('generic:office', 6, 'worker', PRIVATE_ONLY)];
-    const rules = rulesOf('ec2:vpc-1', behind, { ...OFFICE, memberBlocks: ['192.0.2.1'] }, []).map(line);
+    const rules = rulesOf('ec2:vpc-1', behind, { ...OFFICE, memberBlocks: ['192.0.2.1'] }, []).map(formatRule);
     expect(rules.at(-1)).toBe('managers tcp 2378 198.51.100.4/32 198.51.100.5/32 192.0.2.1/32');
   });
 

@@ -4,13 +4,13 @@ import { expect, test } from 'vitest';
 import {
   type ClosedBy,
   asSent,
-  type Counted,
+  type PacketCounts,
   diagnoseProbe,
   type ProbeOutcome,
   payloads,
   type Probe,
   planProbes,
-  withoutEchoes,
+  withoutSecondaryFailures,
 } from '../../../src/planning/network/probes.ts';
 import { placed } from './places.ts';
 
@@ -20,12 +20,12 @@ test('probes each planned path from its source, and never a worker’s agent', (
     placed('ec2:eu-west-1', 1, 'manager'),
     placed('ec2:eu-west-1', 2),
   ];
-  const trials = planProbes([mg0, mg1, node2], [], 4789, 9001);
+  const probes = planProbes([mg0, mg1, node2], [], 4789, 9001);
   const of = (from: string, to: string): string[] =>
-    trials.filter((one) => one.from === from && one.to === to).map(({ kind, port }) => `${kind} ${port}`);
+    probes.filter((one) => one.from === from && one.to === to).map(({ kind, port }) => `${kind} ${port}`);
   expect(of('node2', 'mg0')).toEqual(['tls 2378', 'tcp 2377', 'tcp 7946', 'udp 7946', 'udp 4789']);
   expect(of('mg0', 'node2')).toEqual(['tcp 7946', 'udp 7946', 'udp 4789']);
-  expect(trials.every(({ address, source }) => address.startsWith('10.0.0.') && source?.startsWith('10.0.0.'))).toBe(
+  expect(probes.every(({ address, source }) => address.startsWith('10.0.0.') && source?.startsWith('10.0.0.'))).toBe(
     true,
   );
   // Across networks, agents connect by public address and engines do not connect.
@@ -40,22 +40,22 @@ test('payload sizes end at the path MTU', () => {
   expect(payloads(64)).toEqual([64]);
 });
 
-const SEEN: Counted = { arrived: 1, admitted: 1 };
-const HELD: Counted = { arrived: 2, admitted: 0 };
-const NONE: Counted = { arrived: 0, admitted: 0 };
-const FULL: Counted = { arrived: 6, admitted: 6 };
-test.each<[Probe['kind'], number, ProbeOutcome, Counted | null, string | null]>([
+const ADMITTED: PacketCounts = { arrived: 1, admitted: 1 };
+const DROPPED: PacketCounts = { arrived: 2, admitted: 0 };
+const NONE: PacketCounts = { arrived: 0, admitted: 0 };
+const FULL: PacketCounts = { arrived: 6, admitted: 6 };
+test.each<[Probe['kind'], number, ProbeOutcome, PacketCounts | null, string | null]>([
   ['tls', 2378, 'open', null, null],
-  ['tls', 2378, 'stuck', SEEN, 'packet size'],
-  ['tcp', 2377, 'refused', SEEN, 'no listener'],
-  ['tcp', 2377, 'silent', HELD, 'host firewall'],
-  ['tcp', 2377, 'unreachable', HELD, 'host firewall'],
+  ['tls', 2378, 'stuck', ADMITTED, 'packet size'],
+  ['tcp', 2377, 'refused', ADMITTED, 'no listener'],
+  ['tcp', 2377, 'silent', DROPPED, 'host firewall'],
+  ['tcp', 2377, 'unreachable', DROPPED, 'host firewall'],
   ['tcp', 2377, 'silent', NONE, 'cloud rule'],
   ['tcp', 2377, 'silent', null, 'not known'],
   ['tcp', 2377, 'no_route', NONE, 'no route'],
-  ['udp', 7946, 'refused', SEEN, 'no listener'],
-  ['udp', 7946, 'silent', SEEN, null],
-  ['udp', 7946, 'silent', HELD, 'host firewall'],
+  ['udp', 7946, 'refused', ADMITTED, 'no listener'],
+  ['udp', 7946, 'silent', ADMITTED, null],
+  ['udp', 7946, 'silent', DROPPED, 'host firewall'],
   ['udp', 7946, 'silent', NONE, 'cloud rule'],
   ['udp', 7946, 'silent', null, null],
 ])('%s %i: %s with %o is closed by %s', (kind, port, outcome, counted, closedBy) => {
@@ -99,20 +99,20 @@ test('does not blame the path for a packet that exceeds the sender’s MTU', () 
 
 test('probes the underlay and the mesh, and reports a closed underlay path once', () => {
   const places = [placed('ec2:eu-west-1', 0), placed('ec2:us-east-1', 1)];
-  const within = new Map([
+  const meshAddresses = new Map([
     ['node0', '100.70.0.1'],
     ['node1', '100.70.0.2'],
   ]);
-  const trials = planProbes(places, [], 4789, 1500, 'mesh', within);
-  expect(trials.map(({ address, sizes }) => [address, sizes.at(-1)])).toEqual([
+  const probes = planProbes(places, [], 4789, 1500, 'mesh', meshAddresses);
+  expect(probes.map(({ address, sizes }) => [address, sizes.at(-1)])).toEqual([
     ['198.51.100.1:51820', 1472],
     ['100.70.0.2:4789', 1392],
     ['198.51.100.0:51820', 1472],
     ['100.70.0.1:4789', 1392],
   ]);
   const diagnose = (...closed: number[]): string[] =>
-    withoutEchoes(
-      trials.map((trial, at) => ({
+    withoutSecondaryFailures(
+      probes.map((trial, at) => ({
         trial,
         verdict: diagnoseProbe(trial, 'silent', closed.includes(at) ? NONE : FULL),
       })),
@@ -126,15 +126,15 @@ test('omits closed mesh paths to and from a machine whose firewall drops the mes
     to: string,
     port: number,
     closedBy: ClosedBy,
-  ): Parameters<typeof withoutEchoes>[0][0] => ({
-    trial: { from, to, kind: 'udp', port, source: null, address: '', sizes: [], isInner: port === 4789 },
+  ): Parameters<typeof withoutSecondaryFailures>[0][0] => ({
+    probe: { from, to, kind: 'udp', port, source: null, address: '', sizes: [], isInner: port === 4789 },
     verdict: { open: false, closedBy, largest: null },
   });
   // node1 is behind NAT, so no machine in another network connects to it.
-  const tried = [path('mg0', 'node1', 51_820, 'host firewall'), path('mg1', 'node1', 4789, 'mesh')];
-  expect(withoutEchoes(tried)).toEqual(tried.slice(0, 1));
+  const results = [path('mg0', 'node1', 51_820, 'host firewall'), path('mg1', 'node1', 4789, 'mesh')];
+  expect(withoutSecondaryFailures(results)).toEqual(results.slice(0, 1));
   const elsewhere = path('mg1', 'mg2', 4789, 'mesh');
-  expect(withoutEchoes([...tried, elsewhere])).toEqual([tried[0], elsewhere]);
+  expect(withoutSecondaryFailures([...results, elsewhere])).toEqual([results[0], elsewhere]);
   const byCloud = [path('mg0', 'node1', 51_820, 'cloud rule'), path('mg1', 'node1', 4789, 'mesh')];
-  expect(withoutEchoes(byCloud)).toEqual(byCloud);
+  expect(withoutSecondaryFailures(byCloud)).toEqual(byCloud);
 });

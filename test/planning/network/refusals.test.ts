@@ -8,26 +8,26 @@ const refusalsFor = (places: readonly Place[], kind: NetworkKind, peerings: Peer
   refusals(places, kind, peerings).map(({ code, from, to }) => `${code} ${from} ${to}`);
 
 const NO_ENGINE = { hasEngine: false };
-const ec2 = (n: number, role: 'manager' | 'worker', over: Partial<Place> = {}): Place =>
-  placed('ec2:eu-west-1', n, role, over);
-const far = (n: number, role: 'manager' | 'worker', over: Partial<Place> = {}): Place =>
-  placed('ec2:us-east-1', n, role, over);
-const office = (n: number, role: 'manager' | 'worker', over: Partial<Place> = {}): Place =>
-  placed('generic:office', n, role, { ...PRIVATE_ONLY, ...over });
+const ec2 = (n: number, role: 'manager' | 'worker', overrides: Partial<Place> = {}): Place =>
+  placed('ec2:eu-west-1', n, role, overrides);
+const otherRegion = (n: number, role: 'manager' | 'worker', overrides: Partial<Place> = {}): Place =>
+  placed('ec2:us-east-1', n, role, overrides);
+const office = (n: number, role: 'manager' | 'worker', overrides: Partial<Place> = {}): Place =>
+  placed('generic:office', n, role, { ...PRIVATE_ONLY, ...overrides });
 
 const TABLE: readonly (readonly [what: string, places: readonly Place[], privately: string[], mesh: string[]])[] = [
   ['nothing', [], [], []],
   ['one network', [ec2(0, 'manager'), ec2(1, 'manager'), ec2(2, 'worker')], [], []],
   ['one network, private only', [ec2(0, 'manager', PRIVATE_ONLY), ec2(1, 'worker', PRIVATE_ONLY)], [], []],
-  ['two regions', [ec2(0, 'manager'), far(1, 'worker')], ['spans_networks mg0 node1'], []],
-  ['two regions without engines', [ec2(0, 'manager', NO_ENGINE), far(1, 'worker', NO_ENGINE)], [], []],
+  ['two regions', [ec2(0, 'manager'), otherRegion(1, 'worker')], ['spans_networks mg0 node1'], []],
+  ['two regions without engines', [ec2(0, 'manager', NO_ENGINE), otherRegion(1, 'worker', NO_ENGINE)], [], []],
   [
     'three networks',
-    [ec2(0, 'manager'), far(1, 'worker'), placed('azure:westeurope', 2)],
+    [ec2(0, 'manager'), otherRegion(1, 'worker'), placed('azure:westeurope', 2)],
     ['spans_networks mg0 node1', 'spans_networks mg0 node2'],
     [],
   ],
-  ['only one machine has an engine', [ec2(0, 'manager'), far(1, 'worker', NO_ENGINE)], [], []],
+  ['only one machine has an engine', [ec2(0, 'manager'), otherRegion(1, 'worker', NO_ENGINE)], [], []],
   [
     'a manager on the local driver',
     [placed('local', 0, 'manager', { ...NO_ENGINE, publicIpv4: '127.112.1.1' }), ec2(1, 'worker')],
@@ -36,7 +36,7 @@ const TABLE: readonly (readonly [what: string, places: readonly Place[], private
   ],
   [
     'in no network',
-    [ec2(0, 'manager'), far(1, 'worker', { network: null, privateIpv4: null })],
+    [ec2(0, 'manager'), otherRegion(1, 'worker', { network: null, privateIpv4: null })],
     ['no_network mg0 node1'],
     [],
   ],
@@ -75,11 +75,13 @@ describe('refusals', () => {
   });
 
   test('treats peered networks as one', () => {
-    expect(refusalsFor([ec2(0, 'manager'), far(1, 'worker')], 'private', [['ec2:vpc-1', 'ec2:vpc-2']])).toEqual([]);
+    expect(refusalsFor([ec2(0, 'manager'), otherRegion(1, 'worker')], 'private', [['ec2:vpc-1', 'ec2:vpc-2']])).toEqual(
+      [],
+    );
   });
 
   test('peering is not transitive, regardless of machine order', () => {
-    const [a, b, c] = [ec2(0, 'manager'), far(1, 'worker'), placed('azure:westeurope', 2)] as const;
+    const [a, b, c] = [ec2(0, 'manager'), otherRegion(1, 'worker'), placed('azure:westeurope', 2)] as const;
     const peerings: Peerings = [
       ['ec2:vpc-1', 'ec2:vpc-2'],
       ['ec2:vpc-1', 'azure:*'],
@@ -97,7 +99,7 @@ describe('refusals', () => {
   });
 
   test('reports both machines, their networks and a command that fixes the problem', () => {
-    const [one] = refusals([ec2(0, 'manager'), far(1, 'worker')], 'private', []);
+    const [one] = refusals([ec2(0, 'manager'), otherRegion(1, 'worker')], 'private', []);
     expect(one?.message).toContain('mg0 (ec2:vpc-1) and node1 (ec2:vpc-2)');
     expect(one?.hint).toHaveProperty('commands.0', [
       'belt',
@@ -108,7 +110,7 @@ describe('refusals', () => {
   });
 
   test('reports one refusal per pair of networks, even for thousands of machines', () => {
-    const places = [ec2(0, 'manager'), ...Array.from({ length: 10_000 }, (_, n) => far(n + 1, 'worker'))];
+    const places = [ec2(0, 'manager'), ...Array.from({ length: 10_000 }, (_, n) => otherRegion(n + 1, 'worker'))];
     expect(refusalsFor(places, 'private')).toEqual(['spans_networks mg0 node1']);
   });
 });

@@ -15,7 +15,7 @@ describe('rebuild', () => {
     answer('mg4', view({ commitIndex: 12, lastIndex: 13 })),
     answer('node1', null, { session: { manager: id('mg0'), sinceMs: 1 } }),
   ];
-  const plan = (answers: readonly Answer[], more: Partial<Parameters<typeof planRebuild>[0]> = {}) =>
+  const plan = (answers: readonly Answer[], overrides: Partial<Parameters<typeof planRebuild>[0]> = {}) =>
     planRebuild({
       answers,
       survey: judgeSurvey(answers, []),
@@ -25,12 +25,17 @@ describe('rebuild', () => {
       from: null,
       force: false,
       replacements: [],
-      ...more,
+      ...overrides,
     });
 
   test('starts from the most up-to-date manager, and rejoins all other nodes', () => {
-    const made = plan(lost);
-    expect({ survivor: made.survivor.machine, reform: made.reform, rejoin: made.rejoin, gone: made.gone }).toEqual({
+    const result = plan(lost);
+    expect({
+      survivor: result.survivor.machine,
+      reform: result.reform,
+      rejoin: result.rejoin,
+      gone: result.gone,
+    }).toEqual({
       survivor: 'mg4',
       reform: true,
       rejoin: ['mg3', 'node1'],
@@ -47,15 +52,15 @@ describe('rebuild', () => {
     expect(plan(lost, { from: 'mg3' }).survivor.machine).toBe('mg3');
   });
   test('a rerun finds a leader and rejoins only the missing nodes', () => {
-    const led = view({ epoch: 1, state: 'leader', members: members(['mg4']) });
-    const made = plan([
-      answer('mg4', led),
+    const leaderView = view({ epoch: 1, state: 'leader', members: members(['mg4']) });
+    const result = plan([
+      answer('mg4', leaderView),
       answer('mg3', view({ epoch: 0 })),
       answer('node1', null, { session: { manager: id('mg4'), sinceMs: 1 } }),
       answer('node2', null),
       answer('spare', null, { role: 'machine' }),
     ]);
-    expect({ survivor: made.survivor.machine, reform: made.reform, rejoin: made.rejoin }).toEqual({
+    expect({ survivor: result.survivor.machine, reform: result.reform, rejoin: result.rejoin }).toEqual({
       survivor: 'mg4',
       reform: false,
       rejoin: ['mg3', 'node2'],
@@ -103,7 +108,7 @@ describe('rebuild', () => {
       {},
       'failed: Cannot rebuild the swarm: no manager is reachable',
     ],
-  ])('is refused %s', (_name, answers, more, message) => {
-    expect(thrownText(() => plan(answers, more))).toBe(message);
+  ])('is refused %s', (_name, answers, overrides, message) => {
+    expect(thrownText(() => plan(answers, overrides))).toBe(message);
   });
 });

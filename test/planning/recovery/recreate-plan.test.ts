@@ -13,9 +13,9 @@ const NODES = [
   node('mg1', 'manager', '10.0.0.2', 'b'),
   node('node1', 'worker', '10.0.0.3'),
 ];
-const question = {
+const input = {
   backup: { agents: { nodes: NODES } as unknown as FullBackup['agents'], machines: [] },
-  there: new Set<string>(),
+  existing: new Set<string>(),
   taken: new Set<string>(),
   managers: null,
   workers: null,
@@ -23,8 +23,8 @@ const question = {
 };
 
 describe('recreating machines', () => {
-  const planned = (change: Partial<typeof question> | { workers: string } | { managers: string }): string[] =>
-    planRecreate({ ...question, ...change }).flatMap(({ size, machines }) =>
+  const planned = (change: Partial<typeof input> | { workers: string } | { managers: string }): string[] =>
+    planRecreate({ ...input, ...change }).flatMap(({ size, machines }) =>
       machines.map(({ name, region, zone, privateIpv4 }) => [name, size, region, zone, privateIpv4 ?? '?'].join(' ')),
     );
 
@@ -32,7 +32,7 @@ describe('recreating machines', () => {
     expect(planned({})).toEqual(['mg0 1gb a z1 10.0.0.1', 'mg1 1gb b z1 10.0.0.2', 'node1 1gb a z1 10.0.0.3']));
 
   test('skips existing machines, applies the specified sizes, and avoids addresses in use', () => {
-    expect(planned({ there: new Set(['mg0', 'node1']), taken: new Set(['10.0.0.2']) })).toEqual(['mg1 1gb b z1 ?']);
+    expect(planned({ existing: new Set(['mg0', 'node1']), taken: new Set(['10.0.0.2']) })).toEqual(['mg1 1gb b z1 ?']);
     expect(planned({ managers: '8gb', workers: 'none' }).map((line) => line.slice(0, 7))).toEqual([
       'mg0 8gb',
       'mg1 8gb',
@@ -41,7 +41,7 @@ describe('recreating machines', () => {
 
   test('recreates spot machines as spot machines', () => {
     const machines = [{ name: 'node1', image: 'ami-1', spot: true }] as unknown as FullBackup['machines'];
-    const batches = planRecreate({ ...question, backup: { ...question.backup, machines } });
+    const batches = planRecreate({ ...input, backup: { ...input.backup, machines } });
     expect(batches.map(({ spot, machines: all }) => [spot, all.map(({ name }) => name)])).toEqual([
       [false, ['mg0', 'mg1']],
       [true, ['node1']],
@@ -50,8 +50,8 @@ describe('recreating machines', () => {
 
   test('is refused if the backup lacks the machine’s settings', () => {
     const nodes = [{ ...NODES[0], driver: null }] as BackupNode[];
-    const backup = { ...question.backup, agents: { nodes } as unknown as FullBackup['agents'] };
-    expect(() => planRecreate({ ...question, backup })).toThrow('Cannot recreate mg0: no region or size');
+    const backup = { ...input.backup, agents: { nodes } as unknown as FullBackup['agents'] };
+    expect(() => planRecreate({ ...input, backup })).toThrow('Cannot recreate mg0: no region or size');
   });
 });
 
@@ -87,24 +87,24 @@ describe('the machine that receives Docker’s Swarm state', () => {
     { name: 'mg1', address: '10.0.0.2' },
   ];
   test('has the address that its nodes know', () => {
-    expect(orderManagers({ docker, managers, making: false })).toEqual(['mg1', 'mg0']);
-    expect(orderManagers({ docker: null, managers, making: false })).toEqual(['mg0', 'mg1']);
+    expect(orderManagers({ docker, managers, isCreating: false })).toEqual(['mg1', 'mg0']);
+    expect(orderManagers({ docker: null, managers, isCreating: false })).toEqual(['mg0', 'mg1']);
   });
 
   test.each<[string, Parameters<typeof orderManagers>[0], string]>([
     [
       'no machine has the address',
-      { docker, managers: managers.slice(0, 1), making: false },
+      { docker, managers: managers.slice(0, 1), isCreating: false },
       '--create to recreate mg1',
     ],
     [
       'no machine can get the address',
-      { docker, managers: managers.slice(0, 1), making: true },
+      { docker, managers: managers.slice(0, 1), isCreating: true },
       'mg1 cannot get that address',
     ],
     [
       'autolock was on',
-      { docker: { ...docker, facts: { ...docker.facts, locked: true } }, managers, making: true },
+      { docker: { ...docker, facts: { ...docker.facts, locked: true } }, managers, isCreating: true },
       'autolock',
     ],
   ])('is refused if %s', (_what, request, message) => {

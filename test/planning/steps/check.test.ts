@@ -8,16 +8,16 @@ const FIVE: ManagersBefore = {
   reachable: ['m1', 'm2', 'm3', 'm4'],
   leader: 'm1',
 };
-type Line = readonly [action: Act, on: readonly string[], change?: ManagerChange];
+type StepSpec = readonly [action: Act, on: readonly string[], change?: ManagerChange];
 
-function planOf(before: ManagersBefore, lines: readonly Line[]) {
+function planOf(before: ManagersBefore, specs: readonly StepSpec[]) {
   const list = new StepList(before.managers, before.reachable);
-  for (const [action, on, change] of lines) list.add(action, on, 'for a reason', change);
+  for (const [action, on, change] of specs) list.add(action, on, 'for a reason', change);
   return list.steps;
 }
 
 describe('the checker', () => {
-  test.each<[string, readonly Line[], string | null]>([
+  test.each<[string, readonly StepSpec[], string | null]>([
     ['workers may leave together', [['leave', ['w1', 'w2']]], null],
     [
       'an upgrade with the leader last',
@@ -40,16 +40,16 @@ describe('the checker', () => {
     [
       'a manager that quorum requires',
       [
-        ['stop', ['m2'], { silences: ['m2'] }],
-        ['stop', ['m3'], { silences: ['m3'] }],
+        ['stop', ['m2'], { makesUnreachable: ['m2'] }],
+        ['stop', ['m3'], { makesUnreachable: ['m3'] }],
       ],
       'leaves 2 of 5 managers reachable',
     ],
     [
       'a call on a swarm without a quorum',
       [
-        ['stop', ['m2'], { silences: ['m2'] }],
-        ['stop', ['m3'], { silences: ['m3'] }],
+        ['stop', ['m2'], { makesUnreachable: ['m2'] }],
+        ['stop', ['m3'], { makesUnreachable: ['m3'] }],
         ['join', ['w1'], { as: 'worker' }],
       ],
       'requires a quorum, but only 2 of 5',
@@ -70,8 +70,8 @@ describe('the checker', () => {
       ],
       null,
     ],
-  ])('%s', (_name, lines, problem) => {
-    const problems = checkSteps(FIVE, planOf(FIVE, lines));
+  ])('%s', (_name, specs, problem) => {
+    const problems = checkSteps(FIVE, planOf(FIVE, specs));
     if (problem === null) expect(problems).toEqual([]);
     else expect(problems.join('\n')).toContain(problem);
   });

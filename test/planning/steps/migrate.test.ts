@@ -10,14 +10,14 @@ const fleetOf = (managers: number, workers: number): Fleet => ({
   workers: Array.from({ length: workers }, (_, at) => member(`node${at}`)),
   leader: 'mg0',
 });
-const plan = (fleet: Fleet, more: Partial<Parameters<typeof planMigration>[1]> = {}) => {
+const plan = (fleet: Fleet, overrides: Partial<Parameters<typeof planMigration>[1]> = {}) => {
   const names = [...fleet.managers, ...fleet.workers].map(({ name }) => name);
-  const left = { idle: [], standIns: [], bare: [], isSettled: true, drains: true, parallel: 2 };
-  return planMigration(fleet, { to: 'mesh', names, due: names, ...left, ...more });
+  const defaults = { idle: [], standIns: [], needsBootstrap: [], isSettled: true, drains: true, parallel: 2 };
+  return planMigration(fleet, { to: 'mesh', names, due: names, ...defaults, ...overrides });
 };
 
 test('keeps both networks open while nodes migrate in batches, the leader last among the managers', () => {
-  const steps = plan(fleetOf(3, 3), { bare: ['mg0'] }).filter(
+  const steps = plan(fleetOf(3, 3), { needsBootstrap: ['mg0'] }).filter(
     ({ do: action }) => !['drain', 'activate'].includes(action),
   );
   expect(steps.map(({ do: action, on }) => `${action} ${on.join()}`)).toEqual([

@@ -102,7 +102,7 @@ export const PLANTED: Readonly<Record<string, Bug>> = {
   },
 };
 
-const ENDS: readonly Act[] = ['demote', 'leave', 'forget'];
+const REMOVES_MANAGER: readonly Act[] = ['demote', 'leave', 'forget'];
 
 /** Recomputes the steps' quorum counts, so that wrong counts alone do not expose a bug. */
 export function recounted(steps: readonly Step[], { nodes }: Model): Step[] {
@@ -117,7 +117,7 @@ export function recounted(steps: readonly Step[], { nodes }: Model): Step[] {
         voters.add(name);
         up.add(name);
       }
-    if (ENDS.includes(step.do)) for (const name of step.on) voters.delete(name);
+    if (REMOVES_MANAGER.includes(step.do)) for (const name of step.on) voters.delete(name);
     return { ...step, before };
   });
 }

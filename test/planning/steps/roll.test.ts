@@ -8,7 +8,7 @@ const member = (name: string): FleetMember => ({ name, datacenter: 'ec2:eu', ali
 
 test('an engine from another package source gets its own step, which names the removed package', () => {
   const names = ['node1', 'node2', 'node3'];
-  const none = { idle: [], standIns: [], stepsDown: [], absent: [] };
+  const none = { idle: [], standIns: [], demoteFirst: [], absent: [] };
   const steps = planRoll(
     { managers: [member('mg0')], workers: names.map(member), leader: 'mg0' },
     {
@@ -16,7 +16,7 @@ test('an engine from another package source gets its own step, which names the r
       names,
       act: 'upgrade',
       why: 'to engine 26.1',
-      apart: new Map([['node3', 'docker.io is removed']]),
+      separateReasons: new Map([['node3', 'docker.io is removed']]),
       parallel: 2,
       drains: false,
       force: false,

@@ -14,10 +14,10 @@ export type Command =
   | {
       readonly verb: 'roll';
       /** `upgrade` and `downgrade` change the engine. `image` recreates each machine. */
-      readonly way: 'upgrade' | 'downgrade' | 'image';
+      readonly mode: 'upgrade' | 'downgrade' | 'image';
       readonly names: readonly string[];
       readonly parallel: number;
-      readonly crew: readonly string[];
+      readonly originalManagers: readonly string[];
     };
 
 export interface Case {
@@ -26,7 +26,7 @@ export interface Case {
 }
 
 /** A xorshift generator, so that a seed produces the same cases on every machine. */
-export function chance(seed: number): (below: number) => number {
+export function seededRandom(seed: number): (below: number) => number {
   let state = (seed * 2_654_435_761 + 1) >>> 0 || 1;
   return (below) => {
     state ^= state << 13;
@@ -40,10 +40,10 @@ export function chance(seed: number): (below: number) => number {
 
 /** Up to 9 managers over up to 5 datacenters, dead ones among them, and up to 5 workers and 2 bare machines. */
 export function randomCase(seed: number): Case {
-  const pick = chance(seed);
-  const [count, centers, workers] = [1 + pick(9), 1 + pick(5), pick(6)];
+  const pick = seededRandom(seed);
+  const [count, datacenters, workers] = [1 + pick(9), 1 + pick(5), pick(6)];
   const node = (name: string, role: Node['role'], at: number, up: boolean): Node => {
-    const place = { name, datacenter: `dc${at % centers}` };
+    const place = { name, datacenter: `dc${at % datacenters}` };
     return { ...place, role, up, drained: false, upgraded: false, machine: 'old' };
   };
   let dead = pick(Math.floor((count - 1) / 2) + 1);
@@ -57,8 +57,8 @@ export function randomCase(seed: number): Case {
   for (let at = 0; at < 2; at += 1) nodes.push(node(`n${at}`, 'machine', pick(5), true));
   const up = nodes.filter((one) => one.role === 'manager' && one.up);
   const start = { nodes: new Map(nodes.map((one) => [one.name, one])), leader: up[pick(up.length)]?.name ?? '' };
-  const command = randomCommand({ ...start, goesBack: false }, pick);
-  return { model: { ...start, goesBack: command.verb === 'roll' && command.way === 'downgrade' }, command };
+  const command = randomCommand({ ...start, isDowngrade: false }, pick);
+  return { model: { ...start, isDowngrade: command.verb === 'roll' && command.mode === 'downgrade' }, command };
 }
 
 function randomCommand(model: Model, pick: (below: number) => number): Command {
@@ -66,18 +66,18 @@ function randomCommand(model: Model, pick: (below: number) => number): Command {
   const some = members.filter(() => pick(3) === 0).map(({ name }) => name);
   const [first] = members.toSorted(() => pick(3) - 1);
   const names = some.length > 0 ? some : [first?.name ?? ''];
-  const crew = managersOf(model).map(({ name }) => name);
+  const originalManagers = managersOf(model).map(({ name }) => name);
   const kind = pick(3);
-  if (kind === 0) return { verb: 'remove', names, promote: pick(3) > 0, managers: crew.length };
+  if (kind === 0) return { verb: 'remove', names, promote: pick(3) > 0, managers: originalManagers.length };
   if (kind === 1) {
     const old = names[0] ?? '';
-    const manages = crew.includes(old);
+    const manages = originalManagers.includes(old);
     const spare = members.find(({ role, up, name }) => role === 'worker' && up && name !== old)?.name ?? 'n0';
     return { verb: 'replace', old, next: [`n${pick(2)}`, old, spare][pick(3)] ?? old, manages };
   }
   const running = names.filter((name) => model.nodes.get(name)?.up);
-  const way = (['upgrade', 'downgrade', 'image'] as const)[pick(3)] ?? 'upgrade';
-  return { verb: 'roll', way, names: running, parallel: 1 + pick(3), crew };
+  const mode = (['upgrade', 'downgrade', 'image'] as const)[pick(3)] ?? 'upgrade';
+  return { verb: 'roll', mode, names: running, parallel: 1 + pick(3), originalManagers };
 }
 
 export function fleetOf(model: Model): Fleet {
@@ -91,16 +91,16 @@ export function fleetOf(model: Model): Fleet {
 function planFor(model: Model, command: Command): readonly Step[] | string {
   const fleet = fleetOf(model);
   const members = [...fleet.managers, ...fleet.workers];
-  const isIn = (name: string): boolean => members.some((one) => one.name === name);
-  const drain = (names: readonly string[]) => (crew: ManagerPlanner) => {
-    const running = names.filter((name) => isIn(name) && model.nodes.get(name)?.up);
-    for (const name of running) crew.list.add('drain', [name], 'its tasks move to other nodes');
+  const isMember = (name: string): boolean => members.some((one) => one.name === name);
+  const drain = (names: readonly string[]) => (planner: ManagerPlanner) => {
+    const running = names.filter((name) => isMember(name) && model.nodes.get(name)?.up);
+    for (const name of running) planner.list.add('drain', [name], 'its tasks move to other nodes');
   };
   try {
     if (command.verb === 'remove') {
       const { names, promote, managers } = command;
       return planRemoval(fleet, {
-        names: names.filter(isIn),
+        names: names.filter(isMember),
         promote: promote ? managers : null,
         drain: drain(names),
         destroy: [],
@@ -122,31 +122,33 @@ function planFor(model: Model, command: Command): readonly Step[] | string {
 }
 
 function planRollFor(model: Model, fleet: Fleet, command: Extract<Command, { verb: 'roll' }>): readonly Step[] {
-  const { way, parallel, crew } = command;
+  const { mode, parallel, originalManagers } = command;
   const nodes = command.names.flatMap((name) => model.nodes.get(name) ?? []);
-  const isLess = ({ name, role }: Node): boolean => crew.includes(name) && role === 'worker';
-  const isAway = (one: Node): boolean =>
-    way === 'image' ? one.role === 'machine' || (one.upgraded && isLess(one)) : way === 'downgrade' && isLess(one);
-  const here = nodes.filter((one) => !isAway(one));
+  const isDemoted = ({ name, role }: Node): boolean => originalManagers.includes(name) && role === 'worker';
+  const isAbsent = (one: Node): boolean =>
+    mode === 'image'
+      ? one.role === 'machine' || (one.upgraded && isDemoted(one))
+      : mode === 'downgrade' && isDemoted(one);
+  const present = nodes.filter((one) => !isAbsent(one));
   const namesOf = (subset: readonly Node[]): string[] => subset.map(({ name }) => name);
   return planRoll(fleet, {
-    names: namesOf(here.filter(({ upgraded }) => !upgraded)),
-    idle: namesOf(here.filter(({ upgraded, drained }) => upgraded && drained)),
-    act: way === 'image' ? 'create' : 'upgrade',
+    names: namesOf(present.filter(({ upgraded }) => !upgraded)),
+    idle: namesOf(present.filter(({ upgraded, drained }) => upgraded && drained)),
+    act: mode === 'image' ? 'create' : 'upgrade',
     why: 'newer',
     parallel,
     drains: true,
     force: false,
-    standIns: namesOf(managersOf(model)).filter((name) => !crew.includes(name)),
-    stepsDown: way === 'downgrade' ? crew : [],
-    absent: nodes.filter(isAway).map(({ name, datacenter, up, role, machine, upgraded }) => ({
+    standIns: namesOf(managersOf(model)).filter((name) => !originalManagers.includes(name)),
+    demoteFirst: mode === 'downgrade' ? originalManagers : [],
+    absent: nodes.filter(isAbsent).map(({ name, datacenter, up, role, machine, upgraded }) => ({
       name,
       datacenter,
       alive: up,
-      manages: crew.includes(name),
+      manages: originalManagers.includes(name),
       isNode: role !== 'machine',
       machine,
-      isDue: way === 'downgrade' && !upgraded,
+      isDue: mode === 'downgrade' && !upgraded,
     })),
   });
 }
@@ -162,13 +164,13 @@ export function planOf(model: Model, command: Command): readonly Step[] | null {
 }
 
 /** Returns the reason for the planner's refusal, or null. */
-export function reason({ model, command }: Case): string | null {
+export function refusalReason({ model, command }: Case): string | null {
   const steps = planFor(model, command);
   return typeof steps === 'string' ? steps : null;
 }
 
 /** Returns how the final state differs from the requested one, or null. */
-export function unmet(before: Model, after: Model, command: Command): string | null {
+export function finalStateMismatch(before: Model, after: Model, command: Command): string | null {
   const managers = managersOf(after).map(({ name }) => name);
   const count = managersOf(before).length;
   if (command.verb === 'remove') {
@@ -187,9 +189,10 @@ export function unmet(before: Model, after: Model, command: Command): string | n
   if (open.length > 0) return `${open.join(' ')} not upgraded, or left drained`;
   const gone = command.names.filter((name) => after.nodes.get(name)?.role === 'machine');
   if (gone.length > 0) return `${gone.join(' ')} did not rejoin`;
-  if (command.crew.some((name) => !managers.includes(name))) return `${managers.join(' ')} are the managers`;
+  if (command.originalManagers.some((name) => !managers.includes(name)))
+    return `${managers.join(' ')} are the managers`;
   // A temporary manager stays if quorum depends on it.
-  const idle = managers.filter((name) => !command.crew.includes(name) && canLose(after, name));
+  const idle = managers.filter((name) => !command.originalManagers.includes(name) && canLose(after, name));
   return idle.length === 0 ? null : `${idle.join(' ')} are still managers`;
 }
 
@@ -203,18 +206,18 @@ const isManager = (model: Model, name: string): boolean => model.nodes.get(name)
 /** Applies `steps`. Returns the first violation, or null. */
 function run(model: Model, steps: readonly Step[]): string | null {
   for (const step of steps) {
-    const why = applyStep(model, step);
-    if (why !== null) return why;
+    const violation = applyStep(model, step);
+    if (violation !== null) return violation;
   }
   return null;
 }
 
 /** Reruns the command after an interruption. A refusal may be permitted if another failure has occurred. */
-function resume(before: Model, left: Model, command: Command, maybe: boolean): string | null {
+function resume(before: Model, left: Model, command: Command, mayRefuse: boolean): string | null {
   const now = copy(left);
   const again = planOf(now, command);
-  if (again === null) return maybe ? null : 'the rerun is refused';
-  return run(now, again) ?? unmet(before, now, command);
+  if (again === null) return mayRefuse ? null : 'the rerun is refused';
+  return run(now, again) ?? finalStateMismatch(before, now, command);
 }
 
 /** Kills one more manager if quorum survives that, and elects a new leader if necessary. */
@@ -246,20 +249,21 @@ export function checkCase({ model, command }: Case, bug: Bug = (steps) => steps)
     reachable: names(managers.filter(({ up }) => up)),
     leader: model.leader,
   };
-  const keeps = command.verb !== 'remove' || command.promote;
-  const [found] = checkSteps({ ...initial, ...(keeps ? { wanted: managers.length } : {}) }, steps);
+  const keepsManagerCount = command.verb !== 'remove' || command.promote;
+  const [found] = checkSteps({ ...initial, ...(keepsManagerCount ? { wanted: managers.length } : {}) }, steps);
   if (found !== undefined) return `checker: ${found}`;
-  const whole = copy(model);
-  const why = run(whole, steps) ?? unmet(model, whole, command);
-  if (why !== null) return `model: ${why}`;
+  const completed = copy(model);
+  const violation = run(completed, steps) ?? finalStateMismatch(model, completed, command);
+  if (violation !== null) return `model: ${violation}`;
   const left = copy(model);
   for (const [at, step] of steps.entries()) {
     for (const part of new Set([0, Math.floor(step.on.length / 2)])) {
-      const cut = copy(left);
-      if (part > 0) applyStep(cut, step, part);
-      const wrong =
-        resume(model, cut, command, false) ?? (part === 0 ? resume(model, afterManagerLoss(cut), command, true) : null);
-      if (wrong !== null) return `rerun after an interruption at step ${at + 1}: ${wrong}`;
+      const interrupted = copy(left);
+      if (part > 0) applyStep(interrupted, step, part);
+      const failure =
+        resume(model, interrupted, command, false) ??
+        (part === 0 ? resume(model, afterManagerLoss(interrupted), command, true) : null);
+      if (failure !== null) return `rerun after an interruption at step ${at + 1}: ${failure}`;
     }
     applyStep(left, step);
   }

@@ -19,7 +19,7 @@ export interface Model {
   readonly nodes: Map<string, Node>;
   leader: string;
   /** Whether engines are downgraded. An older engine must not read a newer one's manager state. */
-  readonly goesBack: boolean;
+  readonly isDowngrade: boolean;
 }
 
 export function copy({ nodes, ...rest }: Model): Model {
@@ -29,29 +29,31 @@ export function copy({ nodes, ...rest }: Model): Model {
 export const managersOf = ({ nodes }: Model): Node[] => [...nodes.values()].filter(({ role }) => role === 'manager');
 
 /** Returns why the managers have no quorum, or null. The listed managers are temporarily unavailable. */
-function broken(model: Model, away: readonly string[] = []): string | null {
+function quorumProblem(model: Model, unavailable: readonly string[] = []): string | null {
   const managers = managersOf(model);
-  const here = managers.filter(({ name, up }) => up && !away.includes(name)).length;
-  return here * 2 > managers.length ? null : `${here} of ${managers.length} managers are available`;
+  const available = managers.filter(({ name, up }) => up && !unavailable.includes(name)).length;
+  return available * 2 > managers.length ? null : `${available} of ${managers.length} managers are available`;
 }
 
 /** Applies a step to the first `max` of its nodes. Returns the violation, or null. */
 export function applyStep(model: Model, step: Step, max: number = step.on.length): string | null {
   const nodes = step.on.slice(0, max).map((name) => model.nodes.get(name));
   if (nodes.includes(undefined)) return `${step.do} of an unknown machine`;
-  const away = nodes.filter((node): node is Node => node?.role === 'manager').map(({ name }) => name);
-  const takesAway = ['upgrade', 'reboot', 'resize', 'stop'].includes(step.do);
-  if (takesAway && away.length > 1) return 'two managers are offline at once';
-  if (takesAway && away.length > 0 && broken(model, away) !== null) return `${step.do}: ${broken(model, away)}`;
-  if (takesAway && away.includes(model.leader)) return 'the leader goes offline without a leadership transfer';
+  const unavailable = nodes.filter((node): node is Node => node?.role === 'manager').map(({ name }) => name);
+  const takesOffline = ['upgrade', 'reboot', 'resize', 'stop'].includes(step.do);
+  if (takesOffline && unavailable.length > 1) return 'two managers are offline at once';
+  if (takesOffline && unavailable.length > 0 && quorumProblem(model, unavailable) !== null)
+    return `${step.do}: ${quorumProblem(model, unavailable)}`;
+  if (takesOffline && unavailable.includes(model.leader))
+    return 'the leader goes offline without a leadership transfer';
   for (const node of nodes as Node[]) {
-    const why = one(model, node, step) ?? broken(model);
-    if (why !== null) return `${step.do} ${node.name}: ${why}`;
+    const violation = applyToNode(model, node, step) ?? quorumProblem(model);
+    if (violation !== null) return `${step.do} ${node.name}: ${violation}`;
   }
   return null;
 }
 
-function one(model: Model, node: Node, step: Step): string | null {
+function applyToNode(model: Model, node: Node, step: Step): string | null {
   // Bootstrap recovers a dead agent if its machine is still reachable.
   const mustBeUp = !['forget', 'leave', 'bootstrap', 'destroy', 'create'].includes(step.do);
   if (mustBeUp && !node.up) return 'it is down';
@@ -96,7 +98,7 @@ function one(model: Model, node: Node, step: Step): string | null {
     case 'reboot':
     case 'resize':
       if (!node.drained) return 'it goes offline without a drain';
-      if (model.goesBack && node.role === 'manager') return 'its older engine cannot read its manager state';
+      if (model.isDowngrade && node.role === 'manager') return 'its older engine cannot read its manager state';
       node.upgraded = true;
       return null;
     case 'bootstrap':

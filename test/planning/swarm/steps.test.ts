@@ -23,7 +23,7 @@ const member = (name: string): SeenManager => ({
   datacenter: '',
 });
 const machine = (name: string, datacenter = 'a'): Machine => ({ name, datacenter }) as Machine;
-const seen = (voters: readonly string[], reachable: readonly string[], leader: string | null): Survey => ({
+const surveyOf = (voters: readonly string[], reachable: readonly string[], leader: string | null): Survey => ({
   voters: voters.map(member),
   reachable,
   left: [],
@@ -32,17 +32,17 @@ const seen = (voters: readonly string[], reachable: readonly string[], leader: s
   wrong: [],
   agreed: true,
 });
-const brief = (steps: readonly Step[]): string[] =>
+const summarize = (steps: readonly Step[]): string[] =>
   steps.map((step) => `${step.do}${step.as === undefined ? '' : ` as ${step.as}`}: ${step.on.join(' ')}`);
 const problemsOf = ({ voters, reachable, leader }: Survey, steps: readonly Step[]): string[] =>
   checkSteps({ managers: voters.map(({ name }) => name), reachable, leader }, steps);
 
 describe('plans', () => {
   test('form initializes the swarm on one machine, and the others join', () => {
-    const none = seen([], [], null);
+    const none = surveyOf([], [], null);
     const plan = planForm(parseTopology('3/3'), [machine('m0'), machine('m1', 'b'), machine('m2', 'c')], none);
     const steps = formSteps(plan, none, { leaving: ['m3'], drains: true });
-    expect(brief(steps)).toEqual([
+    expect(summarize(steps)).toEqual([
       'leave: m3',
       'open: m0 m1 m2',
       'bootstrap: m0 m1 m2',
@@ -54,28 +54,28 @@ describe('plans', () => {
   });
 
   test('a resumed form skips completed steps', () => {
-    const half = seen(['m0'], ['m0'], 'm0');
+    const half = surveyOf(['m0'], ['m0'], 'm0');
     const plan = planForm(parseTopology('3/3'), [machine('m0'), machine('m1', 'b'), machine('m2', 'c')], half);
     const options = { leaving: [], drains: false };
-    expect(brief(formSteps(plan, half, options)).slice(2)).toEqual(['join as manager: m1 m2']);
-    const majority = seen(['m0', 'm1'], ['m0', 'm1'], 'm0');
+    expect(summarize(formSteps(plan, half, options)).slice(2)).toEqual(['join as manager: m1 m2']);
+    const majority = surveyOf(['m0', 'm1'], ['m0', 'm1'], 'm0');
     const steps = formSteps(plan, majority, options);
-    expect(brief(steps).slice(2)).toEqual(['join as manager: m1', 'join as manager: m2']);
+    expect(summarize(steps).slice(2)).toEqual(['join as manager: m1', 'join as manager: m2']);
     expect(problemsOf(majority, steps)).toEqual([]);
   });
 
   test('join drains managers first and bootstraps bare machines', () => {
-    const three = seen(['m0', 'm1', 'm2'], ['m0', 'm1', 'm2'], 'm1');
+    const three = surveyOf(['m0', 'm1', 'm2'], ['m0', 'm1', 'm2'], 'm1');
     const steps = joinSteps({ names: ['n1', 'n2'], bare: ['n2'], role: 'worker', drains: ['m0', 'm1', 'm2'] }, three);
-    expect(brief(steps)).toEqual(['open: n1 n2', 'drain: m0 m1 m2', 'bootstrap: n2', 'join as worker: n1 n2']);
+    expect(summarize(steps)).toEqual(['open: n1 n2', 'drain: m0 m1 m2', 'bootstrap: n2', 'join as worker: n1 n2']);
     expect(steps.at(-1)?.before).toEqual({ managers: 3, reachable: 3, needed: 2 });
     const successor = joinSteps({ names: ['n1'], bare: [], role: 'worker', drains: [], heirOf: 'n9' }, three);
-    expect(brief(successor)).toEqual(['open: n1', 'forget: n9', 'join as worker: n1']);
+    expect(summarize(successor)).toEqual(['open: n1', 'forget: n9', 'join as worker: n1']);
     expect(problemsOf(three, [...steps, ...successor])).toEqual([]);
   });
 
   test('a rebuild starts from one survivor, and the others rejoin', () => {
-    const lost = seen(NAMES, ['m0', 'm1'], null);
+    const lost = surveyOf(NAMES, ['m0', 'm1'], null);
     const survivor = { machine: 'm1', raft: { members: NAMES.map(member) } } as unknown as RebuildPlan['survivor'];
     const plan = {
       survivor,
@@ -85,7 +85,7 @@ describe('plans', () => {
       gone: ['m2', 'm3', 'm4'],
     } as unknown as RebuildPlan;
     const steps = rebuildSteps(plan, { heirs: ['m5'], made: ['m2'] }, lost);
-    expect(brief(steps)).toEqual([
+    expect(summarize(steps)).toEqual([
       'open: m5 m1',
       'rebuild as manager: m1',
       'forget: m2 m3 m4',
@@ -106,7 +106,7 @@ describe('plans', () => {
     ];
     const plan = { target: machine('m0'), others: [machine('m1')], workers } as unknown as RestorePlan;
     const steps = restoreSteps(plan, { known: new Map([['w0', '1']]), services: true, made: ['w2'], bare: ['w2'] });
-    expect(brief(steps)).toEqual([
+    expect(summarize(steps)).toEqual([
       'create: w2',
       'open: m0 m1 w2',
       'bootstrap: m0 m1 w2',
@@ -116,7 +116,7 @@ describe('plans', () => {
       'join as worker: w2',
       'join as manager: m1',
     ]);
-    expect(problemsOf(seen([], [], null), steps)).toEqual([]);
+    expect(problemsOf(surveyOf([], [], null), steps)).toEqual([]);
   });
 
   test('every permitted leave is ordered to keep quorum', () => {
@@ -127,11 +127,11 @@ describe('plans', () => {
       leads: fc.nat(4),
     });
     fc.assert(
-      fc.property(swarms, ({ voters, up, losing, leads }) => {
+      fc.property(swarms, ({ voters, up, losing, leads: leaderIndex }) => {
         const reachable = voters.filter((name) => up.includes(name));
         fc.pre(judgeLoss({ act: 'leave', voters, reachable, losing }).allowed);
         fc.pre(reachable.length > voters.length / 2);
-        const survey = seen(voters, reachable, reachable[leads % reachable.length] ?? null);
+        const survey = surveyOf(voters, reachable, reachable[leaderIndex % reachable.length] ?? null);
         expect(problemsOf(survey, leaveSteps(losing, survey))).toEqual([]);
       }),
     );

@@ -1,14 +1,14 @@
 /** What is lost with a machine: service data, and standalone containers that are not rescheduled. */
 import { expect, test } from 'vitest';
 
-import { readStrays, strayWarnings } from '../../../src/swarm/tasks/stray-containers.ts';
+import { parseStandalone, standaloneWarnings } from '../../../src/swarm/tasks/standalone-containers.ts';
 import { readSystem } from '../../../src/swarm/upgrade/system-packages.ts';
 import { storageWarnings } from '../../../src/swarm-agent/engine/storage-watch.ts';
 
 const TASK = { 'com.docker.swarm.task.id': 't1' };
 
 test('reports standalone containers', () => {
-  const strays = readStrays('node1', [
+  const strays = parseStandalone('node1', [
     { Names: ['/web.1.x'], Labels: TASK, Mounts: [] },
     { Names: ['/client'], Labels: {}, Mounts: [{ Type: 'volume', Name: 'data' }, { Type: 'bind' }] },
     { Names: null, Labels: null, Mounts: null },
@@ -17,15 +17,15 @@ test('reports standalone containers', () => {
     { node: 'node1', container: 'client' },
     { node: 'node1', container: '(unnamed)' },
   ]);
-  expect(strayWarnings(strays.slice(0, 1))).toEqual([
+  expect(standaloneWarnings(strays.slice(0, 1))).toEqual([
     expect.stringContaining('node1 runs standalone container client'),
   ]);
-  expect(readStrays('node1', { message: 'no' })).toEqual([]);
+  expect(parseStandalone('node1', { message: 'no' })).toEqual([]);
 });
 
 test.each([
-  ['old 3\nrestart yes\n', { old: 3, restart: true }],
-  ['old 0\n', { old: 0, restart: false }],
+  ['old 3\nrestart yes\n', { outdated: 3, needsReboot: true }],
+  ['old 0\n', { outdated: 0, needsReboot: false }],
   ['packager other\n', null],
 ])('parses the machine output %j', (text, state) => expect(readSystem(text)).toEqual(state));
 

@@ -1,7 +1,7 @@
 /** Where Docker would place a task, filter by filter. */
 import { describe, expect, test } from 'vitest';
 
-import { meets, capacityFor, unschedulableReason } from '../../../src/planning/tasks/place.ts';
+import { satisfiesConstraint, capacityFor, unschedulableReason } from '../../../src/planning/tasks/place.ts';
 import type { Service, DockerTask, DockerNode } from '../../../src/planning/tasks/workload.ts';
 
 const NODE: DockerNode = {
@@ -57,7 +57,7 @@ test.each([
   ['node.colour!=red', false],
   ['nonsense', false],
 ])('%s: %s', (constraint, isMet) => {
-  expect(meets(NODE, constraint)).toBe(isMet);
+  expect(satisfiesConstraint(NODE, constraint)).toBe(isMet);
 });
 
 describe('a task is placed', () => {

@@ -5,15 +5,15 @@ import { judgeLoss, lossOrder, quorumOf, toleranceOf, type LossAct } from '../..
 const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a + b, 0);
 
 /** Computes fault tolerance by brute force. A set of lost managers is a bit mask. */
-function triedTolerance(layout: readonly number[]) {
-  const home = layout.flatMap((count, datacenter) => Array<number>(count).fill(datacenter));
+function bruteForceTolerance(layout: readonly number[]) {
+  const datacenterOf = layout.flatMap((count, datacenter) => Array<number>(count).fill(datacenter));
   const bitsOf = (lost: number): number => lost.toString(2).replaceAll('0', '').length;
-  const survives = (lost: number): boolean => (home.length - bitsOf(lost)) * 2 > home.length;
-  const losses = Array.from({ length: 1 << home.length }, (_, lost) => lost);
+  const survives = (lost: number): boolean => (datacenterOf.length - bitsOf(lost)) * 2 > datacenterOf.length;
+  const losses = Array.from({ length: 1 << datacenterOf.length }, (_, lost) => lost);
   let nodes = 0;
-  while (nodes < home.length && losses.filter((lost) => bitsOf(lost) === nodes + 1).every(survives)) nodes += 1;
+  while (nodes < datacenterOf.length && losses.filter((lost) => bitsOf(lost) === nodes + 1).every(survives)) nodes += 1;
   const without = (...gone: number[]): number =>
-    sum(home.map((datacenter, manager) => (gone.includes(datacenter) ? 1 << manager : 0)));
+    sum(datacenterOf.map((datacenter, manager) => (gone.includes(datacenter) ? 1 << manager : 0)));
   const all = layout.map((_, index) => index);
   return {
     nodes,
@@ -37,13 +37,13 @@ describe('toleranceOf', () => {
     '%i managers in %i datacenters: every layout matches an exhaustive search',
     (managers, datacenters) => {
       for (const layout of layoutsOf(managers, datacenters)) {
-        const told = toleranceOf(layout.map((count, index) => ({ datacenter: `dc${index}`, managers: count })));
-        const tried = triedTolerance(layout);
+        const actual = toleranceOf(layout.map((count, index) => ({ datacenter: `dc${index}`, managers: count })));
+        const expected = bruteForceTolerance(layout);
         const named = (d: number): string => `dc${d}`;
-        expect(told, layout.join('+')).toEqual({
-          nodes: tried.nodes,
-          datacenters: tried.datacenters.map(named),
-          datacenterPairs: tried.datacenterPairs.map((pair) => pair.map(named)),
+        expect(actual, layout.join('+')).toEqual({
+          nodes: expected.nodes,
+          datacenters: expected.datacenters.map(named),
+          datacenterPairs: expected.datacenterPairs.map((pair) => pair.map(named)),
         });
       }
     },
@@ -112,7 +112,7 @@ describe('judgeLoss', () => {
       items.length === 0
         ? [[]]
         : items.flatMap((item, index) => orders(items.toSpliced(index, 1)).map((rest) => [item, ...rest]));
-    const keeps = (order: readonly string[], voters: readonly string[], alive: readonly string[]): boolean => {
+    const keepsQuorum = (order: readonly string[], voters: readonly string[], alive: readonly string[]): boolean => {
       const members = new Set(voters);
       const majority = (): boolean => alive.filter((name) => members.has(name)).length * 2 > members.size;
       return majority() && order.every((name) => members.delete(name) && majority());
@@ -122,7 +122,7 @@ describe('judgeLoss', () => {
         const losing = names(all).filter((_, index) => (lost & (1 << index)) !== 0);
         if (losing.length > 4) continue;
         for (let alive = 0; alive <= all; alive += 1) {
-          const possible = orders(losing).some((order) => keeps(order, names(all), names(alive)));
+          const possible = orders(losing).some((order) => keepsQuorum(order, names(all), names(alive)));
           expect(
             judge('leave', all, alive, losing.join(' ')) === 'allowed',
             `${all} managers, ${alive} alive, losing ${losing.join(' ')}`,
@@ -130,7 +130,7 @@ describe('judgeLoss', () => {
           // The planned removal order must also keep quorum.
           if (possible)
             expect(
-              keeps(lossOrder({ voters: names(all), reachable: names(alive), losing }), names(all), names(alive)),
+              keepsQuorum(lossOrder({ voters: names(all), reachable: names(alive), losing }), names(all), names(alive)),
             ).toBe(true);
         }
       }

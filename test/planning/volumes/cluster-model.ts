@@ -6,13 +6,13 @@ import { isBeltError } from '../../../src/errors.ts';
 import { nextRound } from '../../../src/planning/groups/reconcile.ts';
 import { NO_HISTORY } from '../../../src/planning/groups/observed-state.ts';
 import { recordRoundStart } from '../../../src/planning/groups/history.ts';
-import { spare } from '../../../src/operations/groups/protect-data.ts';
+import { decideWithRisks } from '../../../src/operations/groups/protect-data.ts';
 import { planRemoval, planReplacement } from '../../../src/planning/steps/remove.ts';
 import { planRoll } from '../../../src/planning/steps/roll.ts';
 import { expandRanges } from '../../../src/range/expand.ts';
 import { impactsOf, judgeImpacts } from '../../../src/planning/volumes/guard.ts';
 import { evictedByRole } from '../../../src/planning/tasks/eviction.ts';
-import { meets } from '../../../src/planning/tasks/place.ts';
+import { satisfiesConstraint } from '../../../src/planning/tasks/place.ts';
 import { node, service, task, volume } from './builders.ts';
 
 export const WORKERS = ['w1', 'w2', 'w3', 'w4'];
@@ -92,7 +92,7 @@ export class ClusterModel {
       const fits = (candidate) =>
         candidate.ready &&
         candidate.availability === 'active' &&
-        one.constraints.every((constraint) => meets(candidate, constraint)) &&
+        one.constraints.every((constraint) => satisfiesConstraint(candidate, constraint)) &&
         (this.holds.get(one.id) ?? candidate.id) === candidate.id;
       const current = this.tasks.find((each) => each.service === one.id && each.wanted);
       if (one.replicas > 0 && nodes.some((candidate) => candidate.id === current?.node && fits(candidate))) continue;
@@ -214,7 +214,7 @@ export class ClusterModel {
   roll(names, act) {
     const nodes = names.filter((name) => this.machines.get(name)?.role != null);
     const roll = { names: nodes, act, why: '', parallel: 2, drains: true, force: false };
-    this.run(() => planRoll(this.fleet, { ...roll, idle: [], standIns: [], stepsDown: [], absent: [] }));
+    this.run(() => planRoll(this.fleet, { ...roll, idle: [], standIns: [], demoteFirst: [], absent: [] }));
   }
 
   /** `apply` or `keep`, for a group of `count` workers. */
@@ -231,7 +231,7 @@ export class ClusterModel {
       unlabels: [],
       outdated: new Set(),
       pricePerHour: null,
-      heal: { afterMs: 0, illMax: 9, most: 99, windowMs: 1 },
+      heal: { afterMs: 0, maxUnhealthy: 9, maxReplacements: 99, windowMs: 1 },
       update: { canary: 1, parallel: 1, surge: 1, healthyForMs: 0 },
     };
     const wish = { groups: [group], machinesMax: 99, priceMax: null };
@@ -241,7 +241,7 @@ export class ClusterModel {
     };
     for (let rounds = 0; rounds < 12; rounds += 1) {
       const decide = (world) => nextRound(wish, world, this.history, { now: this.now, attended, force: false });
-      const round = await spare(this.#world(), expandRanges(this.history.retained), decide, assess);
+      const round = await decideWithRisks(this.#world(), expandRanges(this.history.retained), decide, assess);
       this.history = { ...recordRoundStart(this.history, round, this.now, 'here'), orders: [], removals: [] };
       if (round.steps.length === 0) return;
       this.#execute(round.steps, new Map([...impactsOf(round.steps)].filter(([name]) => this.machines.get(name)?.up)));

@@ -180,7 +180,7 @@ describe('planners', () => {
     const roll = { names, act: 'reboot', why: '', parallel: 9, drains: true, force: false, stateful };
     const steps = planRoll(
       { managers, leader: 'mg0', workers: names.map((name) => member(name)) },
-      { ...roll, idle: [], standIns: [], stepsDown: [], absent: [] },
+      { ...roll, idle: [], standIns: [], demoteFirst: [], absent: [] },
     );
     expect(steps.filter((step) => step.do === 'reboot').map(({ on }) => on)).toEqual([['a'], ['b', 'd', 'e'], ['c']]);
     expect(new Set(impactsOf(steps).values())).toEqual(new Set(['restarted']));

@@ -7,11 +7,11 @@ import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 
 import { BackupRunner, type BackupRunnerOptions } from '../../../src/swarm-agent/control/backup-runner.ts';
-import { HandClock } from '../../clock.ts';
+import { ManualClock } from '../../clock.ts';
 
 const [OLD, STRAY, NEW] = ['2026-12-20T01-00-00-000Z', '2026-12-20T02-00-00-000Z', '2026-12-20T03-00-00-000Z'];
 
-let kept: Map<string, Buffer>;
+let objects: Map<string, Buffer>;
 /** Methods that the store's key may not use. */
 let denied: string[];
 let store: Server;
@@ -19,14 +19,14 @@ let runner: BackupRunner;
 
 beforeEach(async () => {
   denied = [];
-  kept = new Map([OLD, STRAY].map((name) => [`/backups/c1/${name}.age`, Buffer.from('older')]));
+  objects = new Map([OLD, STRAY].map((name) => [`/backups/c1/${name}.age`, Buffer.from('older')]));
   store = createServer((request, response) => {
     const { method = '', url = '' } = request;
     void buffer(request).then((body) => {
       if (denied.includes(method)) return response.writeHead(403).end('<Message>Access Denied</Message>');
-      if (method === 'PUT') kept.set(url, body);
-      if (method === 'DELETE') kept.delete(url);
-      return response.end(method === 'GET' ? kept.get(url) : '');
+      if (method === 'PUT') objects.set(url, body);
+      if (method === 'DELETE') objects.delete(url);
+      return response.end(method === 'GET' ? objects.get(url) : '');
     });
   });
   await new Promise<void>((resolve) => store.listen(0, '127.0.0.1', resolve));
@@ -45,7 +45,7 @@ beforeEach(async () => {
   const key = privateKey.export({ type: 'pkcs8', format: 'pem' });
   runner = new BackupRunner({
     group: { state: { index: 7, tables }, epoch: 1 },
-    clock: new HandClock(),
+    clock: new ManualClock(),
     log: () => undefined,
     identity: { config: { clusterId: 'c1', machine: 'mg0' }, key, certificate: { pem: '' } },
     engine: { kind: 'none' },
@@ -58,27 +58,30 @@ afterEach(() => {
   store.close();
 });
 
-async function make(): Promise<{ state: string; says: string }> {
-  const order = { name: NEW, index: 7, drop: [OLD], stray: [STRAY] } as Parameters<BackupRunner['make']>[0];
-  await expect.poll(() => runner.make(order).state, { timeout: 60_000 }).not.toBe('working');
-  return runner.make(order);
+async function runBackup(): Promise<{ state: string; says: string }> {
+  const order = { name: NEW, index: 7, drop: [OLD], stray: [STRAY] } as Parameters<BackupRunner['start']>[0];
+  await expect.poll(() => runner.start(order).state, { timeout: 60_000 }).not.toBe('working');
+  return runner.start(order);
 }
-const names = (): string[] => [...kept.keys()].map((path) => path.slice('/backups/c1/'.length, -'.age'.length));
+const names = (): string[] => [...objects.keys()].map((path) => path.slice('/backups/c1/'.length, -'.age'.length));
 
 test('a successful backup deletes expired backups and the leftovers of failed attempts', async () => {
-  expect(await make()).toMatchObject({ state: 'done', says: '' });
+  expect(await runBackup()).toMatchObject({ state: 'done', says: '' });
   expect(names()).toEqual([NEW]);
 });
 
 test('deletes a backup that cannot be read back, and keeps the older ones', async () => {
   denied = ['GET'];
-  expect(await make()).toMatchObject({ state: 'failed', says: expect.stringContaining('Access Denied') as string });
+  expect(await runBackup()).toMatchObject({
+    state: 'failed',
+    says: expect.stringContaining('Access Denied') as string,
+  });
   expect(names()).toEqual([OLD, STRAY]);
 });
 
 test('succeeds with a warning if older backups cannot be deleted', async () => {
   denied = ['DELETE'];
-  expect(await make()).toMatchObject({
+  expect(await runBackup()).toMatchObject({
     state: 'done',
     says: expect.stringMatching(/^failed to delete older backups: .*Denied/),
   });

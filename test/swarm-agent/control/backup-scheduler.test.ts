@@ -7,7 +7,7 @@ import type { CallParams } from '../../../src/swarm-agent/protocol/calls.ts';
 import { backupStatus } from '../../../src/swarm-agent/store/backup-schedule.ts';
 import type { Change } from '../../../src/swarm-agent/store/commands.ts';
 import type { Tables } from '../../../src/swarm-agent/store/tables.ts';
-import { HandClock } from '../../clock.ts';
+import { ManualClock } from '../../clock.ts';
 
 const HOUR = 3_600_000;
 const NAMES = ['mg0', 'mg1', 'mg2'];
@@ -19,18 +19,18 @@ const SCHEDULE = {
   left: '',
 };
 
-let clock: HandClock;
+let clock: ManualClock;
 let tokens: Map<string, { role: string; version: number }>;
 let state: { index: number; tables: Tables };
 let requests: { by: string; order: CallParams<'member.backup'> }[];
 /** The managers' response: `done`, `failed`, `working`, or an empty string for unreachable. */
-let answer: (by: string) => string;
+let respond: (by: string) => string;
 let scheduler: BackupScheduler;
 
 beforeEach(async () => {
-  clock = new HandClock();
+  clock = new ManualClock();
   requests = [];
-  answer = () => 'done';
+  respond = () => 'done';
   const settings = new Map<string, { value: string }>();
   const placed = { role: 'manager', network: null, privateIpv4: null, publicIpv4: null };
   const nodes = new Map(NAMES.map((name) => [name, { id: name, name, address: `${name}:1`, ...placed }]));
@@ -53,9 +53,9 @@ beforeEach(async () => {
     engine: { kind: 'none' },
     sealer: { seal: (_purpose: string, text: string) => `sealed ${text.length}` },
     reachable: () => true,
-    ask: ({ name }: { name: string }, order: CallParams<'member.backup'>) => {
+    requestBackup: ({ name }: { name: string }, order: CallParams<'member.backup'>) => {
       requests.push({ by: name, order });
-      const reply = answer(name);
+      const reply = respond(name);
       if (reply === '') return Promise.reject(new BeltError('unreachable', 'no response'));
       return Promise.resolve({ state: reply, bytes: 9, says: reply === 'failed' ? 'the store answers 503' : '' });
     },
@@ -64,7 +64,7 @@ beforeEach(async () => {
 });
 
 /** Advances time by `ms`, and runs the scheduler every second. */
-async function pass(ms: number): Promise<void> {
+async function advance(ms: number): Promise<void> {
   for (let left = ms; left > 0; left -= 1_000) {
     await scheduler.work();
     clock.time += 1_000;
@@ -74,25 +74,25 @@ const runners = (): string[] => requests.map(({ by }) => by);
 
 describe('a schedule', () => {
   test('starts immediately and runs hourly, rotating among the followers', async () => {
-    await pass(2 * HOUR + 30_000);
+    await advance(2 * HOUR + 30_000);
     expect(runners()).toEqual(['mg1', 'mg2', 'mg1']);
     expect(backupStatus(state.tables)).toMatchObject({ kept: 2, outdated: 0, problem: null, last: { by: 'mg1' } });
     expect(requests.at(-1)?.order.drop).toEqual([requests[0]?.order.name]);
   });
 
   test('runs again after a token rotation, and marks the older backup as outdated', async () => {
-    await pass(20_000);
+    await advance(20_000);
     tokens.set('worker', { role: 'worker', version: 2 });
-    await pass(30_000);
+    await advance(30_000);
     expect(runners()).toHaveLength(2);
     expect(backupStatus(state.tables)).toMatchObject({ kept: 2, outdated: 1 });
   });
 
   test('keeps the last good backup during a store outage, and retries other managers with backoff', async () => {
-    await pass(20_000);
+    await advance(20_000);
     const [good] = requests;
-    answer = () => 'failed';
-    await pass(2 * HOUR);
+    respond = () => 'failed';
+    await advance(2 * HOUR);
     expect(new Set(runners().slice(1))).toEqual(new Set(['mg1', 'mg2']));
     expect(runners().length).toBeLessThan(15);
     expect(backupStatus(state.tables)).toMatchObject({
@@ -100,25 +100,25 @@ describe('a schedule', () => {
       last: { name: good?.order.name },
       problem: expect.stringContaining('the store answers 503') as string,
     });
-    answer = () => 'done';
-    await pass(HOUR / 2);
+    respond = () => 'done';
+    await advance(HOUR / 2);
     expect(backupStatus(state.tables)).toMatchObject({ kept: 2, problem: null });
   });
 
   test('waits for a running backup, and moves on if its manager dies', async () => {
-    answer = () => 'working';
-    await pass(10_000);
+    respond = () => 'working';
+    await advance(10_000);
     expect(new Set(requests.map(({ order }) => order.name)).size).toBe(1);
-    answer = (by) => (by === 'mg1' ? '' : 'done');
-    await pass(120_000);
+    respond = (by) => (by === 'mg1' ? '' : 'done');
+    await advance(120_000);
     expect(runners().at(-1)).toBe('mg2');
     expect(backupStatus(state.tables)).toMatchObject({ kept: 1, last: { by: 'mg2' } });
   });
 
   test('runs immediately after a change, and clears the previous problem', async () => {
-    await pass(20_000);
-    answer = () => 'failed';
-    await pass(HOUR);
+    await advance(20_000);
+    respond = () => 'failed';
+    await advance(HOUR);
     expect(backupStatus(state.tables)).toMatchObject({ first: false, problem: expect.any(String) as string });
     const places = [{ to: 's3://other', nodes: [], endpoint: null, region: 'r' }];
     requests = [];
@@ -127,25 +127,25 @@ describe('a schedule', () => {
       { request: 's', deadline: 0, actor: 'o' },
     );
     expect(backupStatus(state.tables)).toMatchObject({ first: true, problem: null });
-    answer = () => 'done';
-    await pass(2_000);
+    respond = () => 'done';
+    await advance(2_000);
     expect([requests.length, backupStatus(state.tables)]).toEqual([1, expect.objectContaining({ first: false })]);
   });
 
   test('passes the names of failed backups to later runs until one succeeds', async () => {
-    answer = (by) => (by === 'mg1' ? 'failed' : 'done');
-    await pass(HOUR + 60_000);
+    respond = (by) => (by === 'mg1' ? 'failed' : 'done');
+    await advance(HOUR + 60_000);
     const [failed, good, later] = requests;
     expect(good?.order.stray).toEqual([failed?.order.name]);
     expect(later?.order.stray).toEqual([]);
   });
 
   test('keeps names in chronological order after a clock that was a day ahead is corrected', async () => {
-    const right = clock.now.bind(clock);
-    clock.now = () => right() + 24 * HOUR;
-    await pass(HOUR + 30_000);
-    clock.now = right;
-    await pass(3 * HOUR);
+    const realNow = clock.now.bind(clock);
+    clock.now = () => realNow() + 24 * HOUR;
+    await advance(HOUR + 30_000);
+    clock.now = realNow;
+    await advance(3 * HOUR);
     const names = requests.map(({ order }) => order.name);
     expect(names.length).toBeGreaterThan(3);
     expect(names).toEqual(names.toSorted());
@@ -153,7 +153,7 @@ describe('a schedule', () => {
 
   test('stops when it is removed', async () => {
     await scheduler.schedule({ schedule: null, key: null }, { request: 's', deadline: 0, actor: 'operator a' });
-    await pass(HOUR);
+    await advance(HOUR);
     expect([requests, backupStatus(state.tables)]).toEqual([[], null]);
   });
 });

@@ -3,18 +3,18 @@ import { beforeEach, expect, test } from 'vitest';
 import { BeltError } from '../../../src/errors.ts';
 import { BatchedWrites } from '../../../src/swarm-agent/control/batched-writes.ts';
 import type { Change } from '../../../src/swarm-agent/store/commands.ts';
-import { HandClock } from '../../clock.ts';
+import { ManualClock } from '../../clock.ts';
 
 const keyOf = (node: string): Change => ({ type: 'mesh.key', node, key: node });
 /** The nodes of each write. */
 let written: string[][];
-let clock: HandClock;
+let clock: ManualClock;
 let writes: BatchedWrites;
 let failure: BeltError | null;
 
 beforeEach(() => {
   written = [];
-  clock = new HandClock();
+  clock = new ManualClock();
   failure = null;
   const write = (_id: string, change: Change): Promise<number> => {
     const nodes = (change.type === 'all' ? change.changes : [change]).map((one) =>

@@ -3,10 +3,10 @@ import { expect, test } from 'vitest';
 import { Departure } from '../../../src/swarm-agent/control/departure.ts';
 import type { Sight } from '../../../src/swarm-agent/control/view.ts';
 import type { NodeRecord } from '../../../src/swarm-agent/store/records.ts';
-import { HandClock } from '../../clock.ts';
+import { ManualClock } from '../../clock.ts';
 
 test('a new leader waits for the other managers before it refuses a demotion', async () => {
-  const clock = new HandClock();
+  const clock = new ManualClock();
   const nodes = new Map(['a', 'b', 'c'].map((id) => [id, { id, name: id, role: 'manager' } as NodeRecord]));
   /** `c` has high latency and first responds at `answersAt`. */
   const view = (answersAt: number): Sight =>
@@ -29,10 +29,10 @@ test('a new leader waits for the other managers before it refuses a demotion', a
     const options = {
       clock,
       signal: new AbortController().signal,
-      sight: () => view(answersAt),
+      view: () => view(answersAt),
       wake: () => undefined,
     };
-    const result = new Departure(options).needOthers(nodes.get('b')!).then(
+    const result = new Departure(options).requireQuorumWithout(nodes.get('b')!).then(
       () => 'allowed',
       ({ message }: Error) => message,
     );

@@ -1,7 +1,12 @@
 /** Listing the journal, and closing entries that a killed run left open. */
 import { expect, test } from 'vitest';
 
-import { detailText, journalEntries, leftOpen, readDetail } from '../../../src/swarm-agent/control/journal.ts';
+import {
+  detailText,
+  journalEntries,
+  closeInterruptedEntries,
+  readDetail,
+} from '../../../src/swarm-agent/control/journal.ts';
 import { type Change, command } from '../../../src/swarm-agent/store/commands.ts';
 import { ReplicatedState } from '../../../src/swarm-agent/store/state.ts';
 
@@ -43,7 +48,7 @@ test('reports a removed node by its former name', () => {
 
 test('a rerun closes only the entries that its previous run left open', () => {
   const state = journalOf([begin('a', 'drain', 'node1'), begin('b', 'drain', 'node2'), begin('c', 'reboot', 'node1')]);
-  const [end, ...more] = leftOpen(state, 'drain', 'node1');
+  const [end, ...more] = closeInterruptedEntries(state, 'drain', 'node1');
   expect(more).toEqual([]);
   expect(state.apply(9, command('end', 9000, end as Change)).ok).toBe(true);
   expect(journalEntries(state, 9).map(({ id, state: now }) => `${id} ${now}`)).toEqual([
@@ -51,7 +56,7 @@ test('a rerun closes only the entries that its previous run left open', () => {
     'b intended',
     'a failed',
   ]);
-  expect(leftOpen(state, 'drain', 'node1')).toEqual([]);
+  expect(closeInterruptedEntries(state, 'drain', 'node1')).toEqual([]);
 });
 
 test('tolerates entry details from another release', () => {

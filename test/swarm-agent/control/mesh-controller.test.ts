@@ -5,10 +5,10 @@ import { MeshController } from '../../../src/swarm-agent/control/mesh-controller
 import type { RaftGroup } from '../../../src/swarm-agent/member/group.ts';
 import { MeshPeers } from '../../../src/swarm-agent/mesh/peers.ts';
 import { COMMAND_LEVEL, type Change, command } from '../../../src/swarm-agent/store/commands.ts';
-import { inPhase } from '../../../src/swarm-agent/store/mesh.ts';
+import { phaseChange } from '../../../src/swarm-agent/store/mesh.ts';
 import { ReplicatedState } from '../../../src/swarm-agent/store/state.ts';
-import { HandClock } from '../../clock.ts';
-import { keyOf } from '../mesh/link-memory.ts';
+import { ManualClock } from '../../clock.ts';
+import { keyOf } from '../mesh/memory-link.ts';
 import { newNode } from '../store/new-node.ts';
 
 const NODES = 2500;
@@ -29,32 +29,38 @@ test('a node receives thousands of members in pages, and later only changes', as
   const group = { epoch: 1, state } as unknown as RaftGroup;
   const controller = new MeshController({
     group,
-    clock: new HandClock(),
+    clock: new ManualClock(),
     ready: () => true,
     peers: { call: () => Promise.reject(new Error('not asked')) },
   });
 
   const peers = new MeshPeers();
-  const sendReport = async (applied: number, heard: number): Promise<number> => {
-    const update = await controller.report('n7', { key: keyOf('key7'), epoch: 1, applied, heard, packed: false });
-    expect(update.after).toBe(heard);
-    parts.push(update.members.length);
-    peers.take(update, update.address, { networks: [], publicIpv4: null });
+  const sendReport = async (applied: number, received: number): Promise<number> => {
+    const update = await controller.report('n7', {
+      key: keyOf('key7'),
+      epoch: 1,
+      applied,
+      heard: received,
+      packed: false,
+    });
+    expect(update.after).toBe(received);
+    pageSizes.push(update.members.length);
+    peers.applyUpdate(update, update.address, { networks: [], publicIpv4: null });
     return update.upTo;
   };
-  const parts: number[] = [];
+  const pageSizes: number[] = [];
   const all = await sendReport(0, await sendReport(0, await sendReport(0, 0)));
-  expect(parts).toEqual([1000, 1000, 500]);
+  expect(pageSizes).toEqual([1000, 1000, 500]);
   expect(peers.size).toBe(NODES - 1);
   // A node is not ready until it has applied the members to its interface.
-  expect(controller.carries('n7')).toBe(false);
+  expect(controller.isMeshReady('n7')).toBe(false);
   expect(await sendReport(all, all)).toBe(all);
-  expect(controller.carries('n7')).toBe(true);
+  expect(controller.isMeshReady('n7')).toBe(true);
 
   // A node that starts paging later also receives the change, after the shared sorted list.
   apply({ type: 'node.remove', node: 'n3' });
   await sendReport(all, all);
-  expect(parts.slice(3)).toEqual([0, 1]);
+  expect(pageSizes.slice(3)).toEqual([0, 1]);
   expect([...peers].some(({ key }) => key === keyOf('key3'))).toBe(false);
   expect(peers.size).toBe(NODES - 2);
   const late = new MeshPeers();
@@ -66,7 +72,7 @@ test('a node receives thousands of members in pages, and later only changes', as
       heard: late.upTo,
       packed: false,
     });
-    late.take(update, update.address, { networks: [], publicIpv4: null });
+    late.applyUpdate(update, update.address, { networks: [], publicIpv4: null });
   }
   expect([late.upTo, late.size]).toEqual([state.index, NODES - 2]);
 
@@ -77,6 +83,6 @@ test('a node receives thousands of members in pages, and later only changes', as
   ]);
   expect(controller.change(all, upTo)?.networks).toBe(controller.change(all, upTo)?.networks);
   expect(controller.change(1, upTo)).toBeNull();
-  apply(inPhase('leaving'));
+  apply(phaseChange('leaving'));
   expect(controller.change(upTo, state.index)).toBeNull();
 });

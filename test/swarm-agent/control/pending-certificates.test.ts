@@ -7,16 +7,16 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 
 import { BeltError } from '../../../src/errors.ts';
 import { PendingCertificates } from '../../../src/swarm-agent/control/pending-certificates.ts';
-import { HandClock } from '../../clock.ts';
+import { ManualClock } from '../../clock.ts';
 
 let folder: string;
 beforeEach(() => void (folder = mkdtempSync(path.join(tmpdir(), 'belt-pending-'))));
 afterEach(() => rmSync(folder, { recursive: true }));
 
 test('records certificates concurrently, retries transient failures, and logs permanent ones', async () => {
-  const clock = new HandClock();
+  const clock = new ManualClock();
   const pending = new PendingCertificates(path.join(folder, 'pending'));
-  const ending = new AbortController();
+  const abortController = new AbortController();
   const lines: string[] = [];
   const written: string[] = [];
   let [inFlight, peak, tries] = [0, 0, 0];
@@ -28,7 +28,11 @@ test('records certificates concurrently, retries transient failures, and logs pe
     if (pem === '8') throw new BeltError('certificate', 'of another cluster');
     written.push(pem);
   };
-  const done = pending.writeDown(write, { clock, log: (line) => void lines.push(line), signal: ending.signal });
+  const done = pending.writeDown(write, {
+    clock,
+    log: (line) => void lines.push(line),
+    signal: abortController.signal,
+  });
   for (let i = 0; i < 100; i += 1) pending.add(`${i}`);
   for (let i = 0; i < 20; i += 1) {
     await turn();
@@ -37,6 +41,6 @@ test('records certificates concurrently, retries transient failures, and logs pe
   expect([written.length, new Set(written).size, pending.count]).toEqual([99, 99, 0]);
   expect(lines).toEqual(['failed to record a certificate: of another cluster']);
   expect(peak).toBeGreaterThan(10);
-  ending.abort();
+  abortController.abort();
   await done;
 });

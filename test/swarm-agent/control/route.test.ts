@@ -3,11 +3,11 @@ import { expect, test } from 'vitest';
 import { route, type RouteOptions } from '../../../src/swarm-agent/control/route.ts';
 import type { CallContext } from '../../../src/swarm-agent/rpc/dispatch.ts';
 import { ReplicatedState } from '../../../src/swarm-agent/store/state.ts';
-import { HandClock } from '../../clock.ts';
+import { ManualClock } from '../../clock.ts';
 
 /** A call at manager a of five, of which `alive` others answer; a leads from `leadsAt` on. */
 async function ask(alive: number, leadsAt: number): Promise<{ answer: unknown; ms: number }> {
-  const clock = new HandClock();
+  const clock = new ManualClock();
   const members = ['a', 'b', 'c', 'd', 'e'].map((id) => ({ id, voter: true, address: `${id}:2378` }));
   const status = () => ({
     role: clock.time >= leadsAt ? 'leader' : 'candidate',

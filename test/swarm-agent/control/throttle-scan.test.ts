@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 
 import { throttleScan } from '../../../src/swarm-agent/control/throttle-scan.ts';
-import { HandClock } from '../../clock.ts';
+import { ManualClock } from '../../clock.ts';
 
 test('throttles slow work that finds nothing to do', async () => {
-  const clock = new HandClock();
+  const clock = new ManualClock();
   let more = true;
   let done = 0;
   const scan = throttleScan(clock, () => {
@@ -23,6 +23,6 @@ test('throttles slow work that finds nothing to do', async () => {
 
 test('does not throttle work that takes no time', async () => {
   let done = 0;
-  const scan = throttleScan(new HandClock(), () => Promise.resolve((done += 1) === 0));
+  const scan = throttleScan(new ManualClock(), () => Promise.resolve((done += 1) === 0));
   expect([await scan(), await scan(), done]).toEqual([false, false, 2]);
 });

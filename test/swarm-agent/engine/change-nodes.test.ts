@@ -3,10 +3,10 @@ import { expect, test } from 'vitest';
 
 import { changeDockerNodes } from '../../../src/swarm-agent/engine/change-nodes.ts';
 import type { EngineAction } from '../../../src/swarm-agent/engine/reconcile.ts';
-import { HandClock } from '../../clock.ts';
+import { ManualClock } from '../../clock.ts';
 
 test('reports commit latency without the time spent in the queue', async () => {
-  const clock = new HandClock();
+  const clock = new ManualClock();
   let last = Promise.resolve();
   const commit = (): Promise<void> => new Promise((resolve) => void clock.after(20, resolve));
   const engine = { updateNode: () => (last = last.then(commit)) };

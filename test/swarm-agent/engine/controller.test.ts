@@ -12,7 +12,7 @@ import type { RaftStatus } from '../../../src/swarm-agent/raft/types.ts';
 import { type Change, command } from '../../../src/swarm-agent/store/commands.ts';
 import { createSealer } from '../../../src/swarm-agent/store/sealer.ts';
 import { ReplicatedState } from '../../../src/swarm-agent/store/state.ts';
-import { HandClock } from '../../clock.ts';
+import { ManualClock } from '../../clock.ts';
 import { EngineWorld, type FakeEngine } from '../../fakes/engine-swarm.ts';
 
 const PLACE = { 'belt.driver': 'docker', 'belt.datacenter': 'docker:x', 'belt.region': 'x', 'belt.size': '1gb' };
@@ -24,7 +24,7 @@ const idOf = (name: string): string =>
 
 /** A cluster plane without Raft under it: writes are applied at once. */
 class Cluster {
-  readonly time = new HandClock(Date.now());
+  readonly time = new ManualClock(Date.now());
   readonly world = new EngineWorld();
   readonly state = new ReplicatedState();
   readonly engines = new Map<string, FakeEngine>();

@@ -11,7 +11,7 @@ import path from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 
 import { dockerEngine } from '../../../src/swarm-agent/engine/docker.ts';
-import { toEngineNode } from '../../../src/swarm-agent/engine/docker-answers.ts';
+import { toEngineNode } from '../../../src/swarm-agent/engine/docker-responses.ts';
 import { saveSwarmFolder, swarmSealed } from '../../../src/swarm-agent/engine/local.ts';
 
 interface Call {

@@ -4,12 +4,12 @@ import { expect, test } from 'vitest';
 import type { Engine } from '../../../src/swarm-agent/engine/engine.ts';
 import { EngineFollower } from '../../../src/swarm-agent/engine/follower.ts';
 import type { Assignment, EngineReport } from '../../../src/swarm-agent/protocol/engine-report.ts';
-import { HandClock } from '../../clock.ts';
+import { ManualClock } from '../../clock.ts';
 import { EngineWorld } from '../../fakes/engine-swarm.ts';
 
 /** Starts a follower that sends the engine's reports to `report`. */
-function following(
-  clock: HandClock,
+function startFollower(
+  clock: ManualClock,
   engine: Engine,
   report: (report: EngineReport) => Promise<Assignment>,
 ): EngineFollower {
@@ -18,14 +18,14 @@ function following(
 }
 
 test('polls the engine every few seconds while waiting, and immediately after an assignment', async () => {
-  const clock = new HandClock();
+  const clock = new ManualClock();
   const engine = new EngineWorld().engine('node1');
   let polls = 0;
   const info = engine.info.bind(engine);
   engine.info = () => ((polls += 1), info());
   const reports: EngineReport[] = [];
   let next: Assignment = { act: 'none', settled: false };
-  const follower = following(clock, engine, (report) => {
+  const follower = startFollower(clock, engine, (report) => {
     reports.push(report);
     const reported = next;
     if (reported.act !== 'none') next = { act: 'none', settled: true };
@@ -45,20 +45,20 @@ test('polls the engine every few seconds while waiting, and immediately after an
 });
 
 test('stops immediately during a pending report, and ignores the late assignment', async () => {
-  const clock = new HandClock();
+  const clock = new ManualClock();
   const engine = new EngineWorld().engine('node1');
-  const answers: ((assignment: Assignment) => void)[] = [];
-  const follower = following(clock, engine, () => new Promise((resolve) => answers.push(resolve)));
+  const resolvers: ((assignment: Assignment) => void)[] = [];
+  const follower = startFollower(clock, engine, () => new Promise((resolve) => resolvers.push(resolve)));
   await clock.pass(100);
-  let turns = 0;
-  const turned = (): void => void follower.turned(60_000).then(() => (turns += 1));
-  turned();
-  answers.pop()!({ act: 'none', settled: false });
+  let rounds = 0;
+  const countNextRound = (): void => void follower.turned(60_000).then(() => (rounds += 1));
+  countNextRound();
+  resolvers.pop()!({ act: 'none', settled: false });
   await clock.pass(600);
-  expect([turns, answers.length]).toEqual([1, 1]);
-  turned();
+  expect([rounds, resolvers.length]).toEqual([1, 1]);
+  countNextRound();
   await follower.stop();
-  answers.pop()!({ act: 'init', pools: [] });
+  resolvers.pop()!({ act: 'init', pools: [] });
   await clock.pass(1_000);
-  expect([turns, answers.length, engine.swarm]).toEqual([2, 0, null]);
+  expect([rounds, resolvers.length, engine.swarm]).toEqual([2, 0, null]);
 });

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { JoinQueue } from '../../../src/swarm-agent/engine/join-queue.ts';
 import { JoinWindow, windowFor } from '../../../src/swarm-agent/engine/join-window.ts';
 import type { RaftGroup } from '../../../src/swarm-agent/member/group.ts';
-import { HandClock } from '../../clock.ts';
+import { ManualClock } from '../../clock.ts';
 
 test.each([
   // The leader's commit latency in ms, and the number of concurrent joins.
@@ -20,7 +20,7 @@ test('uses the fastest recent commit, because the others queued behind joins', (
   const joins = new JoinWindow();
   let last = 0;
   const admitted = (): number => {
-    for (let count = 0; ; count += 1) if (!joins.admits(`n${(last += 1)}`, 0)) return count;
+    for (let count = 0; ; count += 1) if (!joins.tryAdmit(`n${(last += 1)}`, 0)) return count;
   };
   expect(admitted()).toBe(16);
   for (const tookMs of [400, 50, 100, 150]) joins.committed(tookMs);
@@ -33,16 +33,20 @@ test('uses the fastest recent commit, because the others queued behind joins', (
  * Simulates `nodes` joins, and returns the total time and the slowest join in ms. Each join takes three sequential
  * commits, which matches measurements: 100 concurrent joins take five times as long as 20.
  */
-function joinsOf(nodes: number, commitMs: number, joins: JoinWindow | null): { allMs: number; slowestMs: number } {
+function simulateJoins(
+  nodes: number,
+  commitMs: number,
+  joins: JoinWindow | null,
+): { allMs: number; slowestMs: number } {
   // The admission time of each join.
-  const began: number[] = [];
+  const startedAt: number[] = [];
   let [now, slowestMs] = [0, 0];
   // Labeling the leader's own node provides the first sample.
   joins?.committed(commitMs);
   for (let done = 0; done < nodes; done += 1) {
-    while (began.length < nodes && (joins?.admits(`n${began.length}`, now) ?? true)) began.push(now);
+    while (startedAt.length < nodes && (joins?.tryAdmit(`n${startedAt.length}`, now) ?? true)) startedAt.push(now);
     now += 3 * commitMs;
-    slowestMs = Math.max(slowestMs, now - began[done]!);
+    slowestMs = Math.max(slowestMs, now - startedAt[done]!);
     joins?.ended(`n${done}`);
     joins?.committed(commitMs);
   }
@@ -50,20 +54,21 @@ function joinsOf(nodes: number, commitMs: number, joins: JoinWindow | null): { a
 }
 
 test.each([1, 10, 100, 1000])('a leader that commits in %d ms is never idle, and no join times out in Docker', (ms) => {
-  const unthrottled = joinsOf(10_000, ms, null);
+  const unthrottled = simulateJoins(10_000, ms, null);
   expect(unthrottled.slowestMs).toBeGreaterThan(20_000);
-  const governed = joinsOf(10_000, ms, new JoinWindow());
-  expect(governed.allMs).toBe(unthrottled.allMs);
-  expect(governed.slowestMs).toBeLessThan(15_000);
+  const throttled = simulateJoins(10_000, ms, new JoinWindow());
+  expect(throttled.allMs).toBe(unthrottled.allMs);
+  expect(throttled.slowestMs).toBeLessThan(15_000);
 });
 
 test('admits waiting engines in turn, requeues a failed one, and expires an unresponsive one', async () => {
-  const clock = new HandClock();
+  const clock = new ManualClock();
   const tables = { swarm: {}, nodes: { has: (node: string) => node !== 'gone' } };
   const group = { state: { tables } } as unknown as RaftGroup;
   const queue = new JoinQueue({ clock, group, mayJoin: (node) => node !== 'cut' });
   const reported: string[] = [];
-  const requestJoin = (node: string): void => void queue.mayJoin(node).then((isIn) => reported.push(`${node} ${isIn}`));
+  const requestJoin = (node: string): void =>
+    void queue.mayJoin(node).then((isAdmitted) => reported.push(`${node} ${isAdmitted}`));
   for (let at = 0; at < 16; at += 1) requestJoin(`n${at}`);
   await clock.pass(0);
   expect(reported.splice(0)).toEqual(Array.from({ length: 16 }, (_, at) => `n${at} true`));

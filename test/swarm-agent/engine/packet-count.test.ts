@@ -13,10 +13,10 @@ const run = (program: string, args: readonly string[], stdin = ''): string => {
   if (status !== 0) throw new Error(`${program} ${args.join(' ')}: ${stderr}`);
   return stdout;
 };
-const ip = (line: string): string => run('ip', line.split(' '));
-const canMake = process.getuid?.() === 0 && spawnSync('iptables-save', ['-t', 'nat']).status === 0;
+const ip = (command: string): string => run('ip', command.split(' '));
+const canRun = process.getuid?.() === 0 && spawnSync('iptables-save', ['-t', 'nat']).status === 0;
 
-describe.skipIf(!canMake)('between two machines', () => {
+describe.skipIf(!canRun)('between two machines', () => {
   beforeAll(() => {
     for (const name of [FROM, TO]) ip(`netns add ${name}`);
     ip(`link add a${process.pid} netns ${FROM} type veth peer name b${process.pid} netns ${TO}`);
@@ -59,7 +59,7 @@ describe.skipIf(!canMake)('between two machines', () => {
       { kind: 'tcp', address: '198.18.250.2:2377', sizes: [] },
       { kind: 'tcp', address: '10.99.99.1:2377', sizes: [] },
     ];
-    const attempt = new URL('../../../src/swarm-agent/transport/attempt.ts', import.meta.url).href;
+    const attempt = new URL('../../../src/swarm-agent/transport/probe.ts', import.meta.url).href;
     const program = `const { attemptAll } = await import('${attempt}'); console.log(JSON.stringify(await attemptAll(${JSON.stringify(tries)})));`;
     const output = run('ip', ['netns', 'exec', FROM, process.execPath, '--input-type=module', '-e', program]);
     expect(JSON.parse(output)).toEqual({

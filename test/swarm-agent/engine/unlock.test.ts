@@ -1,16 +1,16 @@
 /** Managers unlock their own engines if the cluster stores Docker's autolock keys. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 
-import { EngineUnlocker, keepsKeys } from '../../../src/swarm-agent/engine/unlock.ts';
+import { EngineUnlocker, storesUnlockKeys } from '../../../src/swarm-agent/engine/unlock.ts';
 import { command, type Change } from '../../../src/swarm-agent/store/commands.ts';
 import { createSealer, newSealingKey } from '../../../src/swarm-agent/store/sealer.ts';
 import { ReplicatedState } from '../../../src/swarm-agent/store/state.ts';
-import { HandClock } from '../../clock.ts';
+import { ManualClock } from '../../clock.ts';
 import { EngineWorld, type FakeEngine } from '../../fakes/engine-swarm.ts';
 
 const state = new ReplicatedState();
-const world = new EngineWorld();
-const time = new HandClock();
+const simulation = new EngineWorld();
+const time = new ManualClock();
 let engine: FakeEngine;
 let unlocker: EngineUnlocker;
 let index = 1;
@@ -23,7 +23,7 @@ const write = (id: string, change: Change): Promise<number> => {
 };
 
 beforeEach(async () => {
-  engine = world.engine('m0');
+  engine = simulation.engine('m0');
   await engine.init({ advertise: 'm0', availability: 'active', forceNew: false });
   engine.swarm!.autolock = true;
   engine.swarm!.unlockKey = 'first';
@@ -48,9 +48,9 @@ describe('autolock', () => {
     await restart('first');
     expect(engine.locked).toBe(true);
     engine.locked = false;
-    expect(await unlocker.keep(true, 'keep')).toEqual({ changed: true, locks: true });
-    expect(await unlocker.keep(true, 'again')).toEqual({ changed: false, locks: true });
-    expect(keepsKeys(state.tables)).toBe(true);
+    expect(await unlocker.setKeyStorage(true, 'keep')).toEqual({ changed: true, locks: true });
+    expect(await unlocker.setKeyStorage(true, 'again')).toEqual({ changed: false, locks: true });
+    expect(storesUnlockKeys(state.tables)).toBe(true);
     expect([...state.tables.settings.values()].map(({ value }) => value).join()).not.toContain('first');
     await restart('first');
     expect(engine.locked).toBe(false);
@@ -61,7 +61,7 @@ describe('autolock', () => {
     // The engine was off during the key rotation.
     await restart('first');
     expect(engine.locked).toBe(false);
-    expect(await unlocker.keep(false, 'forget')).toEqual({ changed: true, locks: true });
+    expect(await unlocker.setKeyStorage(false, 'forget')).toEqual({ changed: true, locks: true });
     await restart('second');
     expect(engine.locked).toBe(true);
     expect(logs.join()).not.toMatch(/first|second/);

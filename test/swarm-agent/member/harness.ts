@@ -6,7 +6,7 @@ import type { BeltError } from '../../../src/errors.ts';
 import { RaftRunner } from '../../../src/swarm-agent/member/member.ts';
 import type { MemberOptions } from '../../../src/swarm-agent/member/ports.ts';
 import type { RaftMembership, Message, RaftConfig } from '../../../src/swarm-agent/raft/types.ts';
-import { HandClock } from '../../clock.ts';
+import { ManualClock } from '../../clock.ts';
 import { CrashDisk } from '../log/crash-disk.ts';
 
 export interface Node {
@@ -20,7 +20,7 @@ export interface Node {
 }
 
 export class Group {
-  readonly clock = new HandClock();
+  readonly clock = new ManualClock();
   readonly nodes = new Map<string, Node>();
   readonly #config: Partial<RaftConfig>;
   readonly #receivers = new Map<string, (messages: readonly Message[]) => void>();

@@ -3,13 +3,13 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import { EngineWorld } from '../../fakes/engine-swarm.ts';
 import { Harness, leaderOf, type TestMachine, until } from '../node/harness.ts';
-import { keyOf, LinkMemory } from './link-memory.ts';
+import { keyOf, MemoryLink } from './memory-link.ts';
 
-const world = new EngineWorld();
-const links = new Map<string, LinkMemory>();
-const linkOf = (name: string): LinkMemory => links.get(name) ?? links.set(name, new LinkMemory(name)).get(name)!;
+const simulation = new EngineWorld();
+const links = new Map<string, MemoryLink>();
+const linkOf = (name: string): MemoryLink => links.get(name) ?? links.set(name, new MemoryLink(name)).get(name)!;
 const harness = new Harness({
-  engineOf: (name) => world.engines.get(name) ?? world.engine(name, '127.0.0.1'),
+  engineOf: (name) => simulation.engines.get(name) ?? simulation.engine(name, '127.0.0.1'),
   meshOf: linkOf,
 });
 let mg0: TestMachine;
@@ -82,7 +82,7 @@ test('a new leader without mesh reports readmits an engine that left', async () 
   const isReady = async (): Promise<boolean> =>
     (await harness.nodes(next)).every(({ role, status }) => role === 'worker' || status === 'ready');
   await until(async () => leaderOf([mg0, mg1]) === next && (await isReady()), 'the other manager leads');
-  const engine = world.engines.get('node0')!;
+  const engine = simulation.engines.get('node0')!;
   await engine.leave();
   await harness.start(worker);
   await until(async () => (await engine.info())?.swarm === 'active', 'the engine is back');
@@ -102,12 +102,12 @@ test('a departed node is removed from all peers, and its successor inherits the 
 });
 
 test('a joining node generates a new key if its key is already in use', async () => {
-  const thief = linkOf('node1');
-  thief.key = () => Promise.resolve(keyOf('node30'));
-  thief.dropKey = () => Promise.resolve();
+  const attacker = linkOf('node1');
+  attacker.key = () => Promise.resolve(keyOf('node30'));
+  attacker.dropKey = () => Promise.resolve();
   const { agent } = harness.machines.get('node1')!;
   await until(async () => {
-    const reported = { key: await thief.key(), epoch: 0, applied: 0 };
+    const reported = { key: await attacker.key(), epoch: 0, applied: 0 };
     return agent!.peers
       .any(agent!.managers(), 'mesh.report', reported, { timeoutMs: 30_000 })
       .then(Boolean, () => false);

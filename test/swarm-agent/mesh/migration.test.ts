@@ -4,13 +4,13 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { MeshPhase } from '../../../src/swarm-agent/protocol/mesh-phase.ts';
 import { EngineWorld } from '../../fakes/engine-swarm.ts';
 import { Harness, type TestMachine, until } from '../node/harness.ts';
-import { LinkMemory } from './link-memory.ts';
+import { MemoryLink } from './memory-link.ts';
 
-const world = new EngineWorld();
-const links = new Map<string, LinkMemory>();
-const linkOf = (name: string): LinkMemory => links.get(name) ?? links.set(name, new LinkMemory(name)).get(name)!;
+const simulation = new EngineWorld();
+const links = new Map<string, MemoryLink>();
+const linkOf = (name: string): MemoryLink => links.get(name) ?? links.set(name, new MemoryLink(name)).get(name)!;
 const harness = new Harness({
-  engineOf: (name) => world.engines.get(name) ?? world.engine(name, '127.0.0.1'),
+  engineOf: (name) => simulation.engines.get(name) ?? simulation.engine(name, '127.0.0.1'),
   meshOf: linkOf,
 });
 const NAMES = ['mg0', 'mg1', 'mg2', 'node0'];
@@ -28,12 +28,12 @@ afterAll(() => harness.close());
 
 /** The leader's engine is moved only after a leadership transfer. */
 async function move(name: string): Promise<void> {
-  const before = world.engines.get(name)!.dockerId;
+  const before = simulation.engines.get(name)!.dockerId;
   const requestMove = () => harness.client.cluster([mg0.endpoint], 'nodes.move', { node: name }, { timeoutMs: 20_000 });
   await until(() => requestMove().then(Boolean, () => false), `the move of ${name} is accepted`, 60_000);
   await until(
     () => {
-      const engine = world.engines.get(name)!;
+      const engine = simulation.engines.get(name)!;
       const role = name === 'node0' ? null : 'reachable';
       return engine.dockerId !== before && [role, role && 'leader'].includes(engine.seen()?.reachability ?? null);
     },
@@ -44,25 +44,25 @@ async function move(name: string): Promise<void> {
 
 test('migrates to the mesh and back', async () => {
   const ids = (await harness.nodes(mg0)).map(({ id }) => id);
-  const before = NAMES.map((name) => world.engines.get(name)!.advertised);
+  const before = NAMES.map((name) => simulation.engines.get(name)!.advertised);
   expect(await setPhase('entering', '100.71.0.0/16')).toEqual({ changed: true });
   await until(() => NAMES.every((name) => linkOf(name).setup !== null), 'all have the interface', 60_000);
   expect(NAMES.map((name) => linkOf(name).setup?.isOpen)).toEqual([true, true, true, true]);
   for (const name of ['node0', 'mg1', 'mg2', 'mg0']) await move(name);
-  expect(NAMES.map((name) => world.engines.get(name)!.advertised)).toEqual(
+  expect(NAMES.map((name) => simulation.engines.get(name)!.advertised)).toEqual(
     NAMES.map((name) => linkOf(name).setup?.address),
   );
   await setPhase('used');
   await until(() => NAMES.every((name) => linkOf(name).setup?.isOpen === false), 'Docker’s ports are closed', 60_000);
   // Docker has no stale nodes, and belt's node IDs are unchanged.
-  const engine = world.engines.get('mg1')!;
+  const engine = simulation.engines.get('mg1')!;
   await until(async () => (await engine.nodes()).length === NAMES.length, 'the former nodes are gone', 60_000);
   expect((await harness.nodes(mg0)).map(({ id }) => id)).toEqual(ids);
 
   await setPhase('leaving');
   await until(() => NAMES.every((name) => linkOf(name).setup?.isOpen === true), 'Docker’s ports are open', 60_000);
   for (const name of ['node0', 'mg1', 'mg2', 'mg0']) await move(name);
-  expect(NAMES.map((name) => world.engines.get(name)!.advertised)).toEqual(before);
+  expect(NAMES.map((name) => simulation.engines.get(name)!.advertised)).toEqual(before);
   await setPhase('left');
   await until(() => NAMES.every((name) => linkOf(name).setup === null), 'no node has the interface', 60_000);
   const { network } = await harness.client.cluster([mg0.endpoint], 'cluster.status', {});

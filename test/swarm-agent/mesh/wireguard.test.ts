@@ -44,11 +44,11 @@ test.runIf(hasNamespaces)('restores an interface that was switched off, flushed 
     writeFileSync(join(folder, 'mtu'), '1420\n');
     writeFileSync(join(folder, 'rules.nft'), rulesText(4789, null));
     writeFileSync(join(folder, 'flushed'), 'table inet belt {\n\tchain input {\n\t}\n}\n');
-    const line = `cd ${folder}; ./mesh set; ./mesh keep; echo as it was; ip link set dev lo down; ./mesh keep; ./mesh keep
+    const script = `cd ${folder}; ./mesh set; ./mesh keep; echo as it was; ip link set dev lo down; ./mesh keep; ./mesh keep
       ip -o -4 address show dev lo up | grep -c 100.71.0.3/16
       cp flushed table; ./mesh keep; ./mesh keep
       ./mesh keep peers; echo a= >peers; ./mesh keep; echo unseen; ./mesh keep peers; ./mesh keep peers`;
-    expect(execFileSync('unshare', ['-rn', 'sh', '-ec', line], { encoding: 'utf8' })).toBe(
+    expect(execFileSync('unshare', ['-rn', 'sh', '-ec', script], { encoding: 'utf8' })).toBe(
       'as it was\nchanged\n1\nchanged\nunseen\nchanged\n',
     );
   } finally {

@@ -25,8 +25,8 @@ test('managers and workers reconnect at the addresses that the operator provides
   for (const machine of [...managers, ...workers]) await harness.stop(machine);
   const moved: TestMachine[] = [];
   for (const machine of [...managers, ...workers]) moved.push(await move(machine));
-  const now = moved.slice(0, 3);
-  const reported = now.map(({ name, endpoint }) => ({
+  const movedManagers = moved.slice(0, 3);
+  const reported = movedManagers.map(({ name, endpoint }) => ({
     id: ids.get(name) ?? '',
     address: endpoint.address,
     privateIpv4: null,
@@ -36,11 +36,11 @@ test('managers and workers reconnect at the addresses that the operator provides
     expect(await harness.client.call(endpoint, 'node.endpoints', params)).toEqual({ changed: true });
     expect(await harness.client.call(endpoint, 'node.endpoints', params)).toEqual({ changed: false });
   }
-  await until(() => leaderOf(now), 'a leader at the new addresses');
+  await until(() => leaderOf(movedManagers), 'a leader at the new addresses');
   for (const { name, endpoint } of moved)
     await until(
       () =>
-        harness.client.cluster([now[0]!.endpoint], 'nodes.place', {
+        harness.client.cluster([movedManagers[0]!.endpoint], 'nodes.place', {
           node: name,
           address: endpoint.address,
           publicIpv4: '127.0.0.1',
@@ -49,17 +49,17 @@ test('managers and workers reconnect at the addresses that the operator provides
       `the address of ${name} is recorded`,
     );
   const nodes = await until(async () => {
-    const rows = await harness.nodes(now[0]!);
+    const rows = await harness.nodes(movedManagers[0]!);
     return rows.every(({ status }) => status === 'ready') && rows;
   }, 'all nodes are ready');
   expect(nodes).toHaveLength(4);
-  const { raft } = await harness.client.call(now[1]!.endpoint, 'node.health', {});
+  const { raft } = await harness.client.call(movedManagers[1]!.endpoint, 'node.health', {});
   expect(raft?.members.map(({ address }) => address).sort()).toEqual(reported.map(({ address }) => address).sort());
   // The new addresses survive an agent restart.
-  const [again] = now as [TestMachine];
-  await harness.stop(again);
-  await harness.start(again);
-  await until(() => again.agent?.manager?.group.status().leader, 'the restarted manager finds its leader');
+  const [restarted] = movedManagers as [TestMachine];
+  await harness.stop(restarted);
+  await harness.start(restarted);
+  await until(() => restarted.agent?.manager?.group.status().leader, 'the restarted manager finds its leader');
 });
 
 test('a worker finds its manager at a new private address if the public one is unchanged', async () => {

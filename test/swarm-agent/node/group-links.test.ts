@@ -26,8 +26,12 @@ async function logLines(isConnected: boolean): Promise<string[]> {
     identify: pki.identify(),
     log: (line: string) => void lines.push(line),
   };
-  const holdings = { own: () => ({ log: 'x', last: 0, committed: 0 }), hear: () => null, forgotten: () => undefined };
-  const hooks = { onEpoch: () => undefined, nodes: () => undefined, holdings };
+  const logPositions = {
+    own: () => ({ log: 'x', last: 0, committed: 0 }),
+    observe: () => null,
+    onRollbackDetected: () => undefined,
+  };
+  const hooks = { onEpoch: () => undefined, nodes: () => undefined, logPositions };
   const links = new GroupLinks(options as unknown as GroupOptions, 0, systemClock, () => 0, hooks);
   const note = (what: string) => (member: string) => void logged.push(`${member} ${what}`);
   const network = links.connect(() => undefined, { connected: note('connected'), ended: note('ended') });

@@ -8,7 +8,7 @@ import { isBeltError } from '../../../src/errors.ts';
 import { createAuthority, exportKey, signCsr, type Authority } from '../../../src/certs/authority.ts';
 import { createCsr, newKey } from '../../../src/certs/csr.ts';
 import { factsOf } from '../../../src/certs/identity.ts';
-import type { CertifiedPlace } from '../../../src/certs/place.ts';
+import type { CertifiedLocation } from '../../../src/certs/location-extension.ts';
 import type { Role } from '../../../src/certs/profiles.ts';
 import { createAgentClient, type AgentClient, type AgentEndpoint } from '../../../src/swarm/client/agent-client.ts';
 import { Agent } from '../../../src/swarm-agent/node/agent.ts';
@@ -117,7 +117,13 @@ export class Harness {
       nowMs = Date.now(),
       hosts = [name, '127.0.0.1'],
       place,
-    }: { ca?: Authority; lifetimeMs?: number; nowMs?: number; hosts?: readonly string[]; place?: CertifiedPlace } = {},
+    }: {
+      ca?: Authority;
+      lifetimeMs?: number;
+      nowMs?: number;
+      hosts?: readonly string[];
+      place?: CertifiedLocation;
+    } = {},
   ) {
     const { key, pem } = newKey();
     const { certificate, serial } = signCsr(
@@ -151,7 +157,7 @@ export class Harness {
   ): Promise<TestMachine> {
     const files = new AgentFiles(join(root, name));
     const address = given.address ?? `127.0.0.1:${await freePort()}`;
-    const place: CertifiedPlace = {
+    const place: CertifiedLocation = {
       datacenter,
       driver: 'local',
       region: 'a',

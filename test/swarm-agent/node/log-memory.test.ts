@@ -5,25 +5,25 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 
 import { LogMemory } from '../../../src/swarm-agent/node/log-memory.ts';
-import { HandClock } from '../../clock.ts';
+import { ManualClock } from '../../clock.ts';
 import { Harness, until, type TestMachine } from './harness.ts';
 import { readText } from '../../../src/swarm-agent/identity/files.ts';
 
 describe('a manager’s record of other logs', () => {
   const folder = mkdtempSync(join(tmpdir(), 'belt-memory-'));
   afterEach(() => rmSync(folder, { recursive: true, force: true }));
-  const open = (epoch = 0): LogMemory => new LogMemory(folder, epoch, new HandClock());
+  const open = (epoch = 0): LogMemory => new LogMemory(folder, epoch, new ManualClock());
 
   test('detects a log that ends before its commit index, across restarts, and accepts a log with a new ID', () => {
     const memory = open();
-    expect(memory.hear('b', { log: 'x', last: 9, committed: 7 })).toBeNull();
-    expect(memory.hear('b', { log: 'x', last: 7, committed: 0 })).toBeNull();
-    expect(memory.hear('b', { log: 'x', last: 6, committed: 6 })).toBe(7);
+    expect(memory.observe('b', { log: 'x', last: 9, committed: 7 })).toBeNull();
+    expect(memory.observe('b', { log: 'x', last: 7, committed: 0 })).toBeNull();
+    expect(memory.observe('b', { log: 'x', last: 6, committed: 6 })).toBe(7);
     memory.write(5);
     const again = open();
     expect([again.log, again.committed]).toEqual([memory.log, 5]);
-    expect(again.hear('b', { log: 'x', last: 6, committed: 6 })).toBe(7);
-    expect(again.hear('b', { log: 'y', last: 0, committed: 0 })).toBeNull();
+    expect(again.observe('b', { log: 'x', last: 6, committed: 6 })).toBe(7);
+    expect(again.observe('b', { log: 'y', last: 0, committed: 0 })).toBeNull();
   });
 
   test('resets for a new epoch or a corrupt file', () => {
@@ -47,7 +47,7 @@ describe('a disk rollback', () => {
     const { managers } = await harness.client.cluster([via.endpoint], 'cluster.status', {});
     return managers.filter(({ status }) => status !== 'unreachable').map(({ name }) => name);
   };
-  const all = (via: TestMachine, count: number) =>
+  const waitForManagers = (via: TestMachine, count: number) =>
     until(async () => (await reachable(via)).length === count, `${count} managers`);
   /** Writes, and waits until the managers have exchanged their log positions, which happens once per second. */
   const write = async (via: TestMachine, times = 5): Promise<void> => {
@@ -82,14 +82,14 @@ describe('a disk rollback', () => {
       managers: [mg0, mg1, mg2],
     } = await harness.cluster(3);
     if (how === 'older') await copy(mg2!);
-    await all(mg0!, 3);
+    await waitForManagers(mg0!, 3);
     await write(mg0!);
     await harness.stop(mg2!);
     rollBack(mg2!);
     // Restart the leader, so that it loses its in-memory position of mg2.
     await harness.stop(mg0!);
     await harness.start(mg0!);
-    await all(mg0!, 2);
+    await waitForManagers(mg0!, 2);
     await harness.start(mg2!);
     expect(await awaitProblem(mg2!, 'its disk was rolled back')).toContain('belt swarm replace mg2 mg2');
     await write(mg1!, 2);
@@ -107,13 +107,13 @@ describe('a disk rollback', () => {
     } = await harness.cluster(3);
     for (const machine of [mg1!, mg2!]) {
       await copy(machine);
-      await all(mg0!, 3);
+      await waitForManagers(mg0!, 3);
     }
     await write(mg0!);
     await harness.stop(mg2!, mg1!, mg0!);
     for (const machine of [mg1!, mg2!]) rollBack(machine);
     for (const machine of [mg1!, mg2!]) await harness.start(machine);
-    await all(mg1!, 2);
+    await waitForManagers(mg1!, 2);
     const agent = await harness.start(mg0!);
     for (const machine of [mg1!, mg2!]) await awaitProblem(machine, 'its disk was rolled back');
     expect(agent.manager?.group.state.node('mg0')?.labels).toEqual({ n: '5 4' });

@@ -69,10 +69,10 @@ test("takes a free lease under its own name, and cannot release an operator's", 
       who: 'alice',
       folder: '',
       command: 'apply',
-      patienceMs: 0,
+      timeoutMs: 0,
       signal: new AbortController().signal,
       now: Date.now,
-      anew: (send) => send(swarm),
+      reconnect: (send) => send(swarm),
     });
   const lease = await take(shop);
   await expect(take(operator)).rejects.toThrow('token.shop');

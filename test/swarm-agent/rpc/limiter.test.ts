@@ -19,6 +19,6 @@ test.each([
   [{ role: 'reader', name: 'eve' }, true],
   // Thousands of concurrently joining machines share this name.
   [{ role: 'none', name: '' }, false],
-] as const)('%j is rate-limited: %j', (caller, is) => {
-  expect(isPaced(caller)).toBe(is);
+] as const)('%j is rate-limited: %j', (caller, expected) => {
+  expect(isPaced(caller)).toBe(expected);
 });

@@ -9,7 +9,7 @@ import { CallClient } from '../../../src/swarm-agent/rpc/client.ts';
 import type { HandlerOf } from '../../../src/swarm-agent/rpc/dispatch.ts';
 import { callMemories } from '../../../src/swarm-agent/rpc/call-memory.ts';
 import { refuse, serveCalls, type Served } from '../../../src/swarm-agent/rpc/server.ts';
-import { HandClock } from '../../clock.ts';
+import { ManualClock } from '../../clock.ts';
 
 /** A client and the agent's end of its connection; `clock` is the agent's. */
 function connected() {
@@ -20,7 +20,7 @@ function connected() {
     begun.resolve();
     return answer.promise;
   }) as unknown as HandlerOf;
-  const clock = new HandClock();
+  const clock = new ManualClock();
   const served: Served = serveCalls(
     theirs as unknown as TLSSocket,
     { role: 'operator', name: 'anna' },

@@ -14,7 +14,7 @@ describe('backoff', () => {
     [0, 100, 0, 0],
     [0, 5000, 0, 750],
     [1, 5000, 0, 0],
-  ])('round %d with %d nodes and random value %d: %d ms', (rounds, nodes, chance, ms) => {
-    expect(backoffMs(rounds, nodes, chance)).toBe(ms);
+  ])('round %d with %d nodes and random value %d: %d ms', (rounds, nodes, random, ms) => {
+    expect(backoffMs(rounds, nodes, random)).toBe(ms);
   });
 });

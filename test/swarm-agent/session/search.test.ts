@@ -11,41 +11,41 @@ const search = (leader: ManagerAddress | null = null): LeaderSearch =>
     () => 0,
     leader,
   );
-const round = (found: LeaderSearch): string => [1, 2, 3].map(() => found.next().id).join('');
+const round = (leaderSearch: LeaderSearch): string => [1, 2, 3].map(() => leaderSearch.next().id).join('');
 
 test('tries all managers in each round, starting with the one from the join', () => {
-  const found = search(b);
-  expect([round(found), found.isRoundOver, found.rounds]).toEqual(['bac', true, 1]);
-  expect([round(found), found.rounds]).toEqual(['abc', 2]);
+  const leaderSearch = search(b);
+  expect([round(leaderSearch), leaderSearch.isRoundOver, leaderSearch.rounds]).toEqual(['bac', true, 1]);
+  expect([round(leaderSearch), leaderSearch.rounds]).toEqual(['abc', 2]);
 });
 
 test('follows a redirect to the leader, once per round', () => {
-  const found = search();
-  found.next();
-  found.follow(c);
-  expect(found.next().id).toBe('c');
-  found.follow(a);
-  expect(found.next().id).toBe('b');
+  const leaderSearch = search();
+  leaderSearch.next();
+  leaderSearch.follow(c);
+  expect(leaderSearch.next().id).toBe('c');
+  leaderSearch.follow(a);
+  expect(leaderSearch.next().id).toBe('b');
 });
 
 test('the manager whose session broke is tried last, unless it is preferred', () => {
-  const found = search();
-  found.next();
-  found.found();
-  found.broke(a);
-  expect([round(found), found.rounds]).toEqual(['bca', 1]);
-  found.prefer(a);
-  expect(round(found)).toBe('abc');
+  const leaderSearch = search();
+  leaderSearch.next();
+  leaderSearch.onConnected();
+  leaderSearch.onSessionLost(a);
+  expect([round(leaderSearch), leaderSearch.rounds]).toEqual(['bca', 1]);
+  leaderSearch.prefer(a);
+  expect(round(leaderSearch)).toBe('abc');
 });
 
 test('a failed session attempt does not reset the backoff', () => {
-  const found = search();
-  round(found);
-  round(found);
-  const { rounds } = found;
-  found.found();
-  found.resume(rounds);
-  expect(found.rounds).toBe(2);
+  const leaderSearch = search();
+  round(leaderSearch);
+  round(leaderSearch);
+  const { rounds } = leaderSearch;
+  leaderSearch.onConnected();
+  leaderSearch.resume(rounds);
+  expect(leaderSearch.rounds).toBe(2);
 });
 
 test('throws if no manager is known', () => {

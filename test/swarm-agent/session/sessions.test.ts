@@ -6,7 +6,7 @@ import type { Membership } from '../../../src/swarm-agent/protocol/shapes.ts';
 import { ownCall } from '../../../src/swarm-agent/rpc/dispatch.ts';
 import { LIVENESS } from '../../../src/swarm-agent/session/liveness.ts';
 import { restAfter, Sessions } from '../../../src/swarm-agent/session/sessions.ts';
-import { HandClock } from '../../clock.ts';
+import { ManualClock } from '../../clock.ts';
 
 const manager = { id: 'a'.repeat(32), name: 'mg0', address: '10.0.0.1:2378', near: null };
 const BEFORE: Membership = {
@@ -35,7 +35,7 @@ test.each<[string, Partial<Membership>, string[]]>([
 });
 
 test('looks up a change once for all workers, and sends a small delta to those that support it', () => {
-  const clock = new HandClock();
+  const clock = new ManualClock();
   let membership = BEFORE;
   let lookedUp = 0;
   const sessions = new Sessions({
@@ -82,7 +82,7 @@ test('looks up a change once for all workers, and sends a small delta to those t
 });
 
 test('batches mesh changes while they arrive, and sends them soon after the last', () => {
-  const clock = new HandClock();
+  const clock = new ManualClock();
   let mesh = 6;
   const sessions = new Sessions({
     clock,
@@ -119,7 +119,7 @@ test.each([
 });
 
 /** Sessions with a fixed membership. `open` returns the messages sent to a worker and its heartbeat function. */
-function unchanging(clock: HandClock): {
+function fixedSessions(clock: ManualClock): {
   sessions: Sessions;
   open: (name: string, takesChanges?: boolean) => { sent: object[]; beat(): void };
 } {
@@ -146,8 +146,8 @@ function unchanging(clock: HandClock): {
 }
 
 test('answers every second heartbeat, which is within the worker’s timeout', () => {
-  const clock = new HandClock();
-  const { sent, beat } = unchanging(clock).open('w');
+  const clock = new ManualClock();
+  const { sent, beat } = fixedSessions(clock).open('w');
   const receivedAt: number[] = [];
   for (; clock.time <= 8 * LIVENESS.beatMs; clock.time += LIVENESS.beatMs) {
     beat();
@@ -159,8 +159,8 @@ test('answers every second heartbeat, which is within the worker’s timeout', (
 });
 
 test('lengthens the heartbeat interval and the timeout for thousands of workers', () => {
-  const clock = new HandClock();
-  const { sessions, open } = unchanging(clock);
+  const clock = new ManualClock();
+  const { sessions, open } = fixedSessions(clock);
   const [worker] = Array.from({ length: 4200 }, (_, number) => open(`w${number}`));
   const { sent, beat } = worker!;
   const notified: object[][] = [];
@@ -177,8 +177,8 @@ test('lengthens the heartbeat interval and the timeout for thousands of workers'
 });
 
 test('keeps the original interval and timeout for a 0.2 agent in a large cluster', () => {
-  const clock = new HandClock();
-  const { sessions, open } = unchanging(clock);
+  const clock = new ManualClock();
+  const { sessions, open } = fixedSessions(clock);
   const { sent, beat } = open('old', false);
   for (let number = 0; number < 4200; number++) open(`w${number}`);
   for (; clock.time <= 4 * LIVENESS.beatMs; clock.time += LIVENESS.beatMs) beat();
@@ -188,23 +188,23 @@ test('keeps the original interval and timeout for a 0.2 agent in a large cluster
 });
 
 test('redirects thousands of workers to the next leader in batches, and answers heartbeats meanwhile', () => {
-  const clock = new HandClock();
-  const { sessions, open } = unchanging(clock);
+  const clock = new ManualClock();
+  const { sessions, open } = fixedSessions(clock);
   const workers = Array.from({ length: 2000 }, (_, number) => open(`w${number}`));
-  const gone = (): number => workers.filter(({ sent }) => sent.some((event) => 'leader' in event)).length;
+  const redirected = (): number => workers.filter(({ sent }) => sent.some((event) => 'leader' in event)).length;
   void sessions.dismiss(manager);
-  expect(gone()).toBe(50);
+  expect(redirected()).toBe(50);
   while (clock.time < 5000) clock.step();
-  expect(gone()).toBeLessThan(1500);
+  expect(redirected()).toBeLessThan(1500);
   workers[1999]!.beat();
   expect(workers[1999]!.sent.slice(1)).toEqual([{}]);
   while (clock.step());
-  expect(gone()).toBe(2000);
+  expect(redirected()).toBe(2000);
 });
 
 test('a burst of session requests is answered in order over many turns of the event loop', async () => {
   const sessions = new Sessions({
-    clock: new HandClock(),
+    clock: new ManualClock(),
     memberships: { now: () => ({ of: () => BEFORE, digestOf: () => 'same', mesh: null }) },
     revokedAt: () => 5,
     mesh: { change: () => null },
@@ -224,7 +224,7 @@ test('a burst of session requests is answered in order over many turns of the ev
 
 test('session requests wait for the election, and then give way to pending writes', async () => {
   const raft = { hasLeader: false, isWriting: true, nodes: 5000 };
-  const sessions = new Sessions({ clock: new HandClock(), raft: () => raft } as never);
+  const sessions = new Sessions({ clock: new ManualClock(), raft: () => raft } as never);
   let admitted = 0;
   for (let number = 0; number < 1000; number += 1) void sessions.admit(`w${number}`).then(() => (admitted += 1));
   const inOneTurn = async () => {
@@ -242,7 +242,7 @@ test('session requests wait for the election, and then give way to pending write
 });
 
 test('a session request is answered if no leader is elected', async () => {
-  const clock = new HandClock();
+  const clock = new ManualClock();
   const sessions = new Sessions({ clock, raft: () => ({ hasLeader: false, nodes: 5000 }) } as never);
   const [began, admitted] = [clock.monotonic(), sessions.admit('w')];
   clock.step();

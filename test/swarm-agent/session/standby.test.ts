@@ -4,13 +4,13 @@ import { expect, onTestFinished, test } from 'vitest';
 
 import { BeltError } from '../../../src/errors.ts';
 import { WorkerSession } from '../../../src/swarm-agent/session/worker.ts';
-import { HandClock } from '../../clock.ts';
+import { ManualClock } from '../../clock.ts';
 
 const managerCalled = (id: string) => ({ id, name: id, address: `${id}:2378` });
 
 /** A worker of a cluster with the managers a, b and c, of which a leads. */
 async function worker(nodes: number, settleMs = 400_000) {
-  const clock = new HandClock();
+  const clock = new ManualClock();
   const cluster = { nodes, leader: 'a' as string | null, managers: ['a', 'b', 'c'], dead: new Set<string>() };
   const connections = [];
   const dial = async ({ id }) => {

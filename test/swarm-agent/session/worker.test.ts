@@ -8,13 +8,13 @@ import type { CallClient } from '../../../src/swarm-agent/rpc/client.ts';
 import type { ManagerConnections } from '../../../src/swarm-agent/rpc/manager-connections.ts';
 import { LIVENESS } from '../../../src/swarm-agent/session/liveness.ts';
 import { WorkerSession } from '../../../src/swarm-agent/session/worker.ts';
-import { HandClock } from '../../clock.ts';
+import { ManualClock } from '../../clock.ts';
 
 const leader = { id: 'a', name: 'mg0', address: 'mg0:2378' } as ManagerAddress;
 
 /** A session whose connection attempts the test completes manually. */
-function begin() {
-  const said: string[] = [];
+function startSession() {
+  const events: string[] = [];
   const dials: Array<{ timeoutMs: number; open: () => void; fail: () => void }> = [];
   const connection = (name: number): CallClient => {
     const onClose: Array<(why: BeltError) => void> = [];
@@ -22,10 +22,10 @@ function begin() {
       nextId: 1,
       onClose: (handler: (why: BeltError) => void) => onClose.push(handler),
       close: () => (
-        said.push(`${name} closes`),
+        events.push(`${name} closes`),
         onClose.splice(0).forEach((listener) => void listener(new BeltError('unreachable', 'closed')))
       ),
-      call: () => (said.push(`session on ${name}`), Promise.resolve({ leader })),
+      call: () => (events.push(`session on ${name}`), Promise.resolve({ leader })),
       note: () => undefined,
     } as unknown as CallClient;
   };
@@ -38,7 +38,7 @@ function begin() {
         fail: () => reject(new BeltError('unreachable', 'no answer')),
       });
     });
-  const clock = new HandClock();
+  const clock = new ManualClock();
   const session = new WorkerSession({
     clock,
     random: () => 0,
@@ -50,39 +50,39 @@ function begin() {
     onMesh: () => undefined,
     onState: () => undefined,
   });
-  return { clock, session, dials, said };
+  return { clock, session, dials, events };
 }
 
 test('connects with a renewed certificate before closing the old connection', async () => {
-  const { session, dials, said } = begin();
+  const { session, dials, events } = startSession();
   dials[0]!.open();
   await turn();
   session.renew();
   await turn();
-  expect([said, session.current()?.manager]).toEqual([['session on 1'], 'a']);
+  expect([events, session.current()?.manager]).toEqual([['session on 1'], 'a']);
   // The key changes once more before the leader has answered.
   session.renew();
   dials[1]!.open();
   dials[2]!.open();
   await turn();
-  expect(said.filter((line) => !line.endsWith('closes'))).toEqual(['session on 1', 'session on 3']);
-  expect(said).toContain('2 closes');
+  expect(events.filter((line) => !line.endsWith('closes'))).toEqual(['session on 1', 'session on 3']);
+  expect(events).toContain('2 closes');
   await session.stop();
 });
 
 test('keeps the session if the new connection fails', async () => {
-  const { session, dials, said } = begin();
+  const { session, dials, events } = startSession();
   dials[0]!.open();
   await turn();
   session.renew();
   dials[1]!.fail();
   await turn();
-  expect([said, session.current()?.manager]).toEqual([['session on 1'], 'a']);
+  expect([events, session.current()?.manager]).toEqual([['session on 1'], 'a']);
   await session.stop();
 });
 
 test('a small cluster skips an offline manager quickly, and waits longer if none responds', async () => {
-  const { clock, session, dials } = begin();
+  const { clock, session, dials } = startSession();
   dials[0]!.fail();
   await turn();
   clock.step();

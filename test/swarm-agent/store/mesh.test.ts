@@ -9,10 +9,10 @@ const SUBNET = '100.71.0.0/16';
 class Cluster {
   state = new ReplicatedState();
   constructor(level = COMMAND_LEVEL) {
-    this.says({ type: 'cluster.init', clusterId: 'c', name: 'c' });
-    this.says({ type: 'cluster.level', level });
+    this.apply({ type: 'cluster.init', clusterId: 'c', name: 'c' });
+    this.apply({ type: 'cluster.level', level });
   }
-  says(change: Change): string {
+  apply(change: Change): string {
     const index = this.state.index + 1;
     const result = this.state.apply(index, command(`r${index}`, index, change));
     return result.ok ? 'done' : `${result.code}: ${result.message}`;
@@ -27,47 +27,47 @@ class Cluster {
 }
 
 test('a cluster whose managers are of an older release has no mesh', () => {
-  expect(new Cluster(1).says({ type: 'mesh.begin', subnet: SUBNET })).toMatch(
+  expect(new Cluster(1).apply({ type: 'mesh.begin', subnet: SUBNET })).toMatch(
     /^bad_request: .* level 2, .* are at level 1$/,
   );
 });
 
 test('an address belongs to a name, and a key to a node', () => {
   const cluster = new Cluster();
-  const key = (id: string, text = id): string => cluster.says({ type: 'mesh.key', node: id, key: text });
-  for (const id of ['a', 'b', 'c']) cluster.says({ type: 'node.add', node: newNode(id, { name: `node-${id}` }) });
+  const key = (id: string, text = id): string => cluster.apply({ type: 'mesh.key', node: id, key: text });
+  for (const id of ['a', 'b', 'c']) cluster.apply({ type: 'node.add', node: newNode(id, { name: `node-${id}` }) });
   expect(key('a')).toBe('refused: The cluster has no mesh');
-  expect(cluster.says({ type: 'mesh.begin', subnet: SUBNET })).toBe('done');
+  expect(cluster.apply({ type: 'mesh.begin', subnet: SUBNET })).toBe('done');
   expect(['a', 'b'].map((id) => key(id))).toEqual(['done', 'done']);
   expect(key('c', 'a')).toBe('refused: The mesh key is already used by node-a');
   expect(key('x')).toBe('unknown_machine: No such node: x');
   expect(cluster.addresses).toEqual(['node-a 100.71.0.1', 'node-b 100.71.0.2']);
 
   // One machine is recreated with its old name, and another inherits an address.
-  cluster.says({ type: 'node.remove', node: 'a' });
+  cluster.apply({ type: 'node.remove', node: 'a' });
   expect([...cluster.state.tables.meshAddresses.values()][0]).toMatchObject({ key: null, node: null });
-  cluster.says({ type: 'node.add', node: newNode('a2', { name: 'node-a' }) });
+  cluster.apply({ type: 'node.add', node: newNode('a2', { name: 'node-a' }) });
   expect([key('a2'), key('c')]).toEqual(['done', 'done']);
-  expect(cluster.says({ type: 'mesh.keep', name: 'node-d', address: '100.71.0.2' })).toBe(
+  expect(cluster.apply({ type: 'mesh.keep', name: 'node-d', address: '100.71.0.2' })).toBe(
     'refused: 100.71.0.2 is already used by node-b',
   );
-  cluster.says({ type: 'node.remove', node: 'b' });
-  expect(cluster.says({ type: 'mesh.keep', name: 'node-d', address: '100.71.0.2' })).toBe('done');
-  cluster.says({ type: 'node.add', node: newNode('d', { name: 'node-d' }) });
+  cluster.apply({ type: 'node.remove', node: 'b' });
+  expect(cluster.apply({ type: 'mesh.keep', name: 'node-d', address: '100.71.0.2' })).toBe('done');
+  cluster.apply({ type: 'node.add', node: newNode('d', { name: 'node-d' }) });
   expect(key('d')).toBe('done');
   expect(cluster.addresses).toEqual(['node-a 100.71.0.1', 'node-c 100.71.0.3', 'node-d 100.71.0.2']);
 
   // Revocation removes the key from all peers, and a revoked certificate cannot register another.
-  cluster.says({ type: 'node.revoke', node: 'd' });
+  cluster.apply({ type: 'node.revoke', node: 'd' });
   expect(cluster.addresses).toEqual(['node-a 100.71.0.1', 'node-c 100.71.0.3']);
 });
 
 test('a restored cluster allocates after the highest assigned address', () => {
   const cluster = new Cluster();
-  cluster.says({ type: 'mesh.begin', subnet: SUBNET, kept: [['100.71.0.9', 'mg0']] });
+  cluster.apply({ type: 'mesh.begin', subnet: SUBNET, kept: [['100.71.0.9', 'mg0']] });
   for (const name of ['mg0', 'mg1']) {
-    cluster.says({ type: 'node.add', node: newNode(name, { name: name }) });
-    cluster.says({ type: 'mesh.key', node: name, key: name });
+    cluster.apply({ type: 'node.add', node: newNode(name, { name: name }) });
+    cluster.apply({ type: 'mesh.key', node: name, key: name });
   }
   expect(cluster.addresses).toEqual(['mg0 100.71.0.9', 'mg1 100.71.0.10']);
 });
@@ -78,19 +78,19 @@ test('an address never changes its owner without mesh.keep, and snapshots preser
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const cluster = new Cluster();
       const owners = new Map<string, string>();
-      cluster.says({ type: 'mesh.begin', subnet: SUBNET });
+      cluster.apply({ type: 'mesh.begin', subnet: SUBNET });
       let generation = 0;
       for (const { do: action, who } of steps) {
         const name = `node${who}`;
         const id = cluster.state.tables.nodeIds.get(name);
         if (action === 'add' && id === undefined)
-          cluster.says({ type: 'node.add', node: newNode(`${name}-${(generation += 1)}`, { name: name }) });
+          cluster.apply({ type: 'node.add', node: newNode(`${name}-${(generation += 1)}`, { name: name }) });
         if (id === undefined) continue;
-        if (action === 'remove') cluster.says({ type: 'node.remove', node: id });
+        if (action === 'remove') cluster.apply({ type: 'node.remove', node: id });
         if (action === 'key')
-          expect(cluster.says({ type: 'mesh.key', node: id, key: `${id}-${(generation += 1)}` })).toBe('done');
+          expect(cluster.apply({ type: 'mesh.key', node: id, key: `${id}-${(generation += 1)}` })).toBe('done');
         if (action === 'facts')
-          cluster.says({ type: 'node.facts', node: id, facts: { publicIpv4: `192.0.2.${generation}` } });
+          cluster.apply({ type: 'node.facts', node: id, facts: { publicIpv4: `192.0.2.${generation}` } });
         for (const { address, name: owner } of cluster.state.tables.meshAddresses.values())
           expect(owners.set(address, owners.get(address) ?? owner).get(address)).toBe(owner);
         // A state restored from a snapshot must make the same decisions from here on.

@@ -1,7 +1,7 @@
 import type { NewNode } from '../../../src/swarm-agent/store/commands.ts';
 
 /** A minimal joining worker whose name is its ID. */
-export const newNode = (id: string, more: Partial<NewNode> = {}): NewNode => ({
+export const newNode = (id: string, overrides: Partial<NewNode> = {}): NewNode => ({
   id,
   name: id,
   role: 'worker',
@@ -17,5 +17,5 @@ export const newNode = (id: string, more: Partial<NewNode> = {}): NewNode => ({
   dockerId: null,
   agentVersion: '1',
   certificate: null,
-  ...more,
+  ...overrides,
 });

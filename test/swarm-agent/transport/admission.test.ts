@@ -11,20 +11,20 @@ afterEach(() => void vi.useRealTimers());
 test('a queued caller may wait longer than the handshake timeout, but not forever', () => {
   const output: string[] = [];
   const admission = new Admission(ADMISSION, (address, { message }) => output.push(`${address}: ${message}`));
-  const [idle, patient, dripping] = ['10.0.0.1', '10.0.0.2', '10.0.0.3'].map((remoteAddress) => {
+  const [idle, queued, slow] = ['10.0.0.1', '10.0.0.2', '10.0.0.3'].map((remoteAddress) => {
     const socket = Object.assign(new PassThrough(), { remoteAddress, remotePort: 1 }) as unknown as Socket;
-    admission.arrive(socket);
+    admission.onConnection(socket);
     return socket;
   });
-  admission.queue(patient!);
-  admission.queue(dripping!);
+  admission.queue(queued!);
+  admission.queue(slow!);
   vi.advanceTimersByTime(ADMISSION.handshakeMs);
-  expect([idle, patient, dripping].map((socket) => socket?.destroyed)).toEqual([true, false, false]);
-  admission.begin(dripping!);
+  expect([idle, queued, slow].map((socket) => socket?.destroyed)).toEqual([true, false, false]);
+  admission.begin(slow!);
   vi.advanceTimersByTime(ADMISSION.handshakeMs);
-  expect([patient, dripping].map((socket) => socket?.destroyed)).toEqual([false, true]);
-  vi.advanceTimersByTime(ADMISSION.turnMs);
-  expect(patient?.destroyed).toBe(true);
+  expect([queued, slow].map((socket) => socket?.destroyed)).toEqual([false, true]);
+  vi.advanceTimersByTime(ADMISSION.queueMs);
+  expect(queued?.destroyed).toBe(true);
   expect(output).toEqual([
     '10.0.0.1: The TLS handshake timed out',
     '10.0.0.3: The TLS handshake timed out',

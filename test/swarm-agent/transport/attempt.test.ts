@@ -4,7 +4,7 @@ import { createServer, type AddressInfo } from 'node:net';
 
 import { expect, test } from 'vitest';
 
-import { unreached } from '../../../src/swarm-agent/transport/attempt.ts';
+import { unreached } from '../../../src/swarm-agent/transport/probe.ts';
 
 test('an open port and a closed one are reached; what no way leads to is not', async () => {
   const server = createServer();

@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { coalesceWrites } from '../../../src/swarm-agent/transport/coalesce-writes.ts';
 
 /** A socket that records each write. */
-function noted() {
+function recordingSocket() {
   const writes: string[] = [];
   const socket = new Writable({
     write: (chunk: Buffer, _encoding, done) => (writes.push(chunk.toString()), done()),
@@ -17,25 +17,25 @@ function noted() {
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 test('coalesces the writes of one turn, including those after an await', async () => {
-  const { socket, writes } = noted();
-  const left: string[] = [];
+  const { socket, writes } = recordingSocket();
+  const flushed: string[] = [];
   const answer = async (text: string): Promise<void> => {
     await Promise.resolve();
-    coalesceWrites(socket, Buffer.from(text), () => left.push(text));
+    coalesceWrites(socket, Buffer.from(text), () => flushed.push(text));
   };
-  coalesceWrites(socket, Buffer.from('a'), () => left.push('a'));
+  coalesceWrites(socket, Buffer.from('a'), () => flushed.push('a'));
   void answer('b');
   void answer('c');
   await turn();
   expect(writes).toEqual(['abc']);
-  expect(left).toEqual(['a', 'b', 'c']);
+  expect(flushed).toEqual(['a', 'b', 'c']);
   coalesceWrites(socket, Buffer.from('d'));
   await turn();
   expect(writes).toEqual(['abc', 'd']);
 });
 
 test('flushes pending writes when the connection ends', async () => {
-  const { socket, writes } = noted();
+  const { socket, writes } = recordingSocket();
   coalesceWrites(socket, Buffer.from('answer '));
   (socket as Writable).end(Buffer.from('goodbye'));
   await turn();

@@ -4,7 +4,7 @@ import { Duplex } from 'node:stream';
 import { connect, type ConnectionOptions } from 'node:tls';
 import { afterEach, describe, expect, test } from 'vitest';
 import type { BeltError } from '../../../src/errors.ts';
-import { attemptAll } from '../../../src/swarm-agent/transport/attempt.ts';
+import { probeAll } from '../../../src/swarm-agent/transport/probe.ts';
 import { dialPeer } from '../../../src/swarm-agent/transport/dial.ts';
 import { ALPN, listen, type AgentListener } from '../../../src/swarm-agent/transport/listener.ts';
 import { PATIENT } from '../../../src/swarm-agent/protocol/wire.ts';
@@ -202,7 +202,7 @@ describe('dialing', () => {
     const probes = Array.from({ length: 5 }, () => ({ kind: 'tls', address: `${HOST}:${port}`, sizes: [] }));
     // In batches, because a probe's own time limit includes its wait for the others.
     for (let batch = 0; batch < 20; batch += 1)
-      expect(new Set((await attemptAll(probes)).outcomes)).toEqual(new Set(['open']));
+      expect(new Set((await probeAll(probes)).outcomes)).toEqual(new Set(['open']));
     // The listener has read the earlier connections once it answers this one.
     expect(await hear(port, { ALPNProtocols: ['belt-join/1'] })).toBe('join');
     expect(refusals).toEqual([]);

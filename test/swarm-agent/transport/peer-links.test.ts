@@ -59,7 +59,7 @@ function pair(groups: { a: string; b: string } = { a: 'g/0', b: 'g/0' }): {
     self: 'a',
     group: groups.a,
     dial: dialB,
-    managerCalled: (id) => (id === 'b' ? { id, address: 'x:1' } : undefined),
+    findManager: (id) => (id === 'b' ? { id, address: 'x:1' } : undefined),
     random: () => 0,
     onOtherGroup: (group) => others.push(`a of ${group}`),
     onMessages: () => undefined,

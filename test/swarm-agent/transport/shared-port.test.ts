@@ -19,10 +19,10 @@ test('a second agent cannot open the port until the first closes it', async () =
 });
 
 test('accepts all connections and spreads them over the sockets', async () => {
-  const taken = new Map<Server, number>();
+  const accepted = new Map<Server, number>();
   const port = await SharedPort.open({ host: HOST, port: 0 }, () => {
     const server = createServer((socket) => {
-      taken.set(server, (taken.get(server) ?? 0) + 1);
+      accepted.set(server, (accepted.get(server) ?? 0) + 1);
       socket.end('x').resume();
     });
     return server;
@@ -34,7 +34,7 @@ test('accepts all connections and spreads them over the sockets', async () => {
     await once(socket.end(), 'close');
   });
   await Promise.all(calls);
-  expect([...taken.values()].reduce((sum, count) => sum + count, 0)).toBe(100);
-  expect(taken.size).toBeGreaterThan(Number(process.versions.node.split('.')[0]) >= 24 ? 4 : 0);
+  expect([...accepted.values()].reduce((sum, count) => sum + count, 0)).toBe(100);
+  expect(accepted.size).toBeGreaterThan(Number(process.versions.node.split('.')[0]) >= 24 ? 4 : 0);
   await port.close();
 });

@@ -35,11 +35,11 @@ test('a connection is kept for the next call, and closed after the last', async 
   const { endpoint } = await harness.machine('node0');
   const { host, port } = requireHostPort(endpoint.address);
   let [opened, open] = [0, 0];
-  const proxy = createServer((near) => {
+  const proxy = createServer((socket) => {
     opened += 1;
     open += 1;
-    near.once('close', () => (open -= 1)).on('error', () => undefined);
-    near.pipe(connect(port, host).on('error', () => undefined)).pipe(near);
+    socket.once('close', () => (open -= 1)).on('error', () => undefined);
+    socket.pipe(connect(port, host).on('error', () => undefined)).pipe(socket);
   });
   await new Promise<void>((resolve) => proxy.listen(0, '127.0.0.1', resolve));
   const { key, cert } = harness.credentials('operator', 'me');

@@ -6,7 +6,7 @@ export const NAMES = ['mg0', 'mg1', 'mg2', 'mg3', 'mg4'];
 export const members = (names: readonly string[]): RaftView['members'] =>
   names.map((name) => ({ id: id(name), name, address: `${name}:2378`, voter: true, datacenter: '' }));
 
-export function view(more: Partial<RaftView> = {}): RaftView {
+export function view(overrides: Partial<RaftView> = {}): RaftView {
   return {
     state: 'follower',
     epoch: 0,
@@ -20,14 +20,14 @@ export function view(more: Partial<RaftView> = {}): RaftView {
     snapshotIndex: 0,
     snapshotAgeMs: null,
     members: members(NAMES),
-    ...more,
+    ...overrides,
   };
 }
 
 export function answer(
   machine: string,
   raft: RaftView | null,
-  more: Partial<NonNullable<Answer['health']>> = {},
+  overrides: Partial<NonNullable<Answer['health']>> = {},
 ): Answer {
   return {
     machine,
@@ -44,7 +44,7 @@ export function answer(
       level: 1,
       mesh: null,
       storage: null,
-      ...more,
+      ...overrides,
     },
   };
 }

@@ -7,9 +7,9 @@ import { checkNetwork } from '../../../src/swarm/network/network-check.ts';
 import type { Swarm } from '../../../src/swarm/client/swarm.ts';
 import type { CallResult } from '../../../src/swarm-agent/protocol/calls.ts';
 import type { AttemptOutcome } from '../../../src/swarm-agent/protocol/network-calls.ts';
-import { attemptAll, type Try } from '../../../src/swarm-agent/transport/attempt.ts';
+import { probeAll, type ProbeRequest } from '../../../src/swarm-agent/transport/probe.ts';
 
-type Seen = CallResult<'node.watched'>['seen'][number];
+type PacketCounter = CallResult<'node.watched'>['seen'][number];
 
 const MACHINES = 100;
 const places = Array.from({ length: MACHINES }, (_, at): Place => {
@@ -28,12 +28,12 @@ const places = Array.from({ length: MACHINES }, (_, at): Place => {
 });
 
 test('one lost datagram does not mark a path as closed', async () => {
-  const trials = planProbes(places.slice(0, 2), [], 4789, 1500).filter(
+  const probes = planProbes(places.slice(0, 2), [], 4789, 1500).filter(
     ({ kind, port }) => kind === 'udp' && port === 7946,
   );
   let polls = 0;
-  const node = (_name: string, call: string, { tries = [] }: { tries?: Try[] }): Promise<unknown> => {
-    const at = trials.map(({ source }) => ({ from: source, protocol: 'udp', port: 7946 }));
+  const node = (_name: string, call: string, { tries = [] }: { tries?: ProbeRequest[] }): Promise<unknown> => {
+    const at = probes.map(({ source }) => ({ from: source, protocol: 'udp', port: 7946 }));
     const seen = at.map((one) => ({ ...one, arrived: polls >= 2 ? 1 : 0, admitted: polls >= 2 ? 1 : 0 }));
     if (call === 'node.watched') polls += 1;
     if (call === 'node.watch') return Promise.resolve({ why: null });
@@ -41,30 +41,30 @@ test('one lost datagram does not mark a path as closed', async () => {
       call === 'node.watched' ? { seen } : { outcomes: tries.map((): AttemptOutcome => 'silent') },
     );
   };
-  const { tried } = await checkNetwork(
+  const { results } = await checkNetwork(
     { node } as unknown as Swarm,
-    trials,
+    probes,
     AbortSignal.timeout(180_000),
     () => undefined,
   );
-  expect(tried.map(({ verdict }) => verdict.closedBy)).toEqual(trials.map(() => null));
+  expect(results.map(({ verdict }) => verdict.closedBy)).toEqual(probes.map(() => null));
 });
 
 test('probes 30,000 paths among 100 machines, and reports what closes a path', async () => {
   const calls = new Map<string, number>();
   const requested = new Map<string, number>();
-  const node = async (name: string, call: string, params: { tries?: Try[] }): Promise<unknown> => {
+  const node = async (name: string, call: string, params: { tries?: ProbeRequest[] }): Promise<unknown> => {
     calls.set(call, (calls.get(call) ?? 0) + 1);
     if (call === 'node.watch') return { why: null };
     if (call === 'node.watched') return { seen: countersAt(name) };
     const tries = params.tries ?? [];
     requested.set(name, tries.length);
     // Nothing listens on these addresses, so real probes are refused.
-    if (name === 'm0') return attemptAll(tries, { tcp: 4_000, udp: 20 });
+    if (name === 'm0') return probeAll(tries, { tcp: 4_000, udp: 20 });
     return { outcomes: tries.map(({ kind }): AttemptOutcome => (kind === 'udp' ? 'silent' : 'open')) };
   };
   /** Returns a machine's packet counters. No packet reaches m7. */
-  const countersAt = (to: string): Seen[] =>
+  const countersAt = (to: string): PacketCounter[] =>
     places
       .filter((place) => place.name !== to)
       .flatMap(({ privateIpv4 }) => [
@@ -83,14 +83,14 @@ test('probes 30,000 paths among 100 machines, and reports what closes a path', a
           admitted: to === 'm7' ? 0 : 7,
         },
       ]);
-  const trials = planProbes(places, [], 4789, 9001);
+  const probes = planProbes(places, [], 4789, 9001);
   const report = await checkNetwork(
     { node } as unknown as Swarm,
-    trials,
+    probes,
     AbortSignal.timeout(180_000),
     () => undefined,
   );
-  expect(report.tried.length).toBeGreaterThan(29_000);
+  expect(report.results.length).toBeGreaterThan(29_000);
   expect([...calls]).toEqual([
     // All other machines retry the paths to m7 that appear closed.
     ['node.watch', MACHINES + 1],
@@ -98,17 +98,17 @@ test('probes 30,000 paths among 100 machines, and reports what closes a path', a
     ['node.watched', MACHINES + 1],
   ]);
   expect(Math.max(...requested.values())).toBeLessThan(400);
-  const closed = report.tried.filter(({ verdict }) => verdict.closedBy !== null);
-  const named = new Set(
-    closed.map(({ trial: { from, to, port, kind }, verdict: { closedBy } }) =>
+  const closed = report.results.filter(({ verdict }) => verdict.closedBy !== null);
+  const summaries = new Set(
+    closed.map(({ probe: { from, to, port, kind }, verdict: { closedBy } }) =>
       from === 'm0' ? `m0 ${closedBy}` : `${to} ${port}/${kind} ${closedBy}`,
     ),
   );
-  expect([...named].sort()).toEqual([
+  expect([...summaries].sort()).toEqual([
     'm0 cloud rule',
     'm0 no listener',
     'm7 4789/udp cloud rule',
     'm7 7946/udp cloud rule',
   ]);
-  expect(report.tried.find(({ trial }) => trial.port === 4789 && trial.to === 'm9')?.verdict.largest).toBe(9001);
+  expect(report.results.find(({ probe }) => probe.port === 4789 && probe.to === 'm9')?.verdict.largest).toBe(9001);
 });

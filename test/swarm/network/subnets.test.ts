@@ -48,9 +48,11 @@ test('checks routes only against the mesh subnet if Docker does not respond', as
     expect(await readSwarmBlocks({ ...swarmWithRoutes(), engine }, 'mg0', '100.70.0.0/16')).toEqual({
       used: [{ block: '100.70.0.0/16', by: "the cluster's mesh" }],
       pools: [],
-      usual: [],
+      managerRoutes: [],
     });
-  expect(await checkRoutes(swarmWithRoutes('10.0.0.0/8'), 'node9', { used: [], pools: [], usual: [] })).toEqual([]);
+  expect(await checkRoutes(swarmWithRoutes('10.0.0.0/8'), 'node9', { used: [], pools: [], managerRoutes: [] })).toEqual(
+    [],
+  );
 });
 
 test('checks a configured pool against every machine’s routes, or chooses a free pool', async () => {
@@ -75,7 +77,7 @@ test('refuses a machine whose Docker bridge overlaps a manager’s address, but 
   const check = (name: string) => {
     const interfaces = [{ name, address: '172.17.0.1', prefix: 16, mtu: 1500 }];
     const joiner = { node: async () => ({ interfaces, routes: ['172.17.0.0/16'] }) } as unknown as Pick<Swarm, 'node'>;
-    const blocks = { used: [{ block: '10.0.0.0/24', by: 'ingress' }], pools: [], usual: [] };
+    const blocks = { used: [{ block: '10.0.0.0/24', by: 'ingress' }], pools: [], managerRoutes: [] };
     return checkRoutes(joiner, 'node9', blocks, ['172.31.0.5:2378', '172.17.3.5:2378']);
   };
   await expect(check('docker0')).rejects.toMatchObject({
@@ -89,7 +91,7 @@ test('refuses a machine with Tailscale only if the mesh is in 100.64.0.0/10', as
   const interfaces = [{ name: 'tailscale0', address: '100.101.0.9', prefix: 32, mtu: 1280 }];
   const joiner = { node: async () => ({ interfaces, routes: [] }) } as unknown as Pick<Swarm, 'node'>;
   const check = (block: string) =>
-    checkRoutes(joiner, 'node9', { used: [{ block, by: "the cluster's mesh" }], pools: [], usual: [] });
+    checkRoutes(joiner, 'node9', { used: [{ block, by: "the cluster's mesh" }], pools: [], managerRoutes: [] });
   await expect(check('100.70.0.0/16')).rejects.toMatchObject({
     code: 'refused',
     message: expect.stringMatching(/^node9 runs Tailscale, which drops/),

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 
 import type { Machine } from '../../../src/machines/machine.ts';
 import type { SwarmAccess } from '../../../src/swarm/client/access.ts';
-import { recordNodePlaces } from '../../../src/swarm/network/update-endpoints.ts';
+import { recordNodeAddresses } from '../../../src/swarm/network/update-endpoints.ts';
 
 const place = (node: string, publicIpv4: string, privateIpv4: string, network = 'generic:office') => ({
   node,
@@ -38,6 +38,6 @@ test('records a changed public address, private address or network, for nodes on
     ({ node, publicIpv4, privateIpv4, network }) => ({ name: node, publicIpv4, privateIpv4, network }) as Machine,
   );
   const access = { swarm, signal: new AbortController().signal, limit: 8 } as unknown as SwarmAccess;
-  expect(await recordNodePlaces(access, machines)).toEqual(['h2', 'h3', 'h4']);
+  expect(await recordNodeAddresses(access, machines)).toEqual(['h2', 'h3', 'h4']);
   expect([[...written.values()], renewed.sort()]).toEqual([now, ['h2', 'h3', 'h4']]);
 });

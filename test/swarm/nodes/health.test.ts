@@ -31,7 +31,7 @@ test.each<[string, Partial<NodeRow>, (docker: DockerServices) => void, string | 
     'a manager',
     { role: 'manager', managerStatus: 'leader' },
     (docker) => {
-      for (const node of docker.nodes.values()) node.manages = true;
+      for (const node of docker.nodes.values()) node.isManager = true;
     },
     null,
   ],
@@ -73,11 +73,11 @@ test.each<[string, Partial<NodeRow>, (docker: DockerServices) => void, string | 
     },
     'is not active in Docker yet',
   ],
-])('%s', async (_name, change, injectFault, why) => {
+])('%s', async (_name, change, injectFault, reason) => {
   const docker = new DockerServices().node('a').service('everywhere', null);
   injectFault(docker);
   const workload = await readWorkload(docker);
-  expect(healthProblem('a', [{ ...HEALTHY, ...change }], workload)).toBe(why);
+  expect(healthProblem('a', [{ ...HEALTHY, ...change }], workload)).toBe(reason);
 });
 
 test('a node that is gone', () => {

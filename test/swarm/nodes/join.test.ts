@@ -11,7 +11,7 @@ const unreachable = (machine: string): BeltError =>
   new BeltError('unreachable', `${machine} does not answer`, { machine });
 
 /** Machines without SSH whose agents fail the specified number of calls at first. */
-function fleet(silences: number, listed: readonly string[] = []) {
+function fleet(failedCalls: number, listed: readonly string[] = []) {
   const requested = new Map<string, number>();
   const calls: string[] = [];
   const swarm = {
@@ -26,7 +26,7 @@ function fleet(silences: number, listed: readonly string[] = []) {
       const times = (requested.get(name) ?? 0) + 1;
       requested.set(name, times);
       if (listed.includes(name)) return Promise.reject(new BeltError('refused', 'it is a manager that counts'));
-      return times <= silences
+      return times <= failedCalls
         ? Promise.reject(unreachable(name))
         : Promise.resolve({ role: 'worker', already: false });
     },

@@ -24,7 +24,7 @@ const ALL: Lists = {
   nodes: [node('m0', { role: 'manager' }), node('w0')],
   docker: [engine('m0', { role: 'manager' }), engine('w0')],
   lost: [],
-  silent: new Map(),
+  unreachable: new Map(),
 };
 
 test.each<[string, Partial<Lists>, readonly string[]]>([
@@ -71,7 +71,7 @@ test.each<[string, Partial<Lists>, readonly string[]]>([
     'a down node on a running machine',
     {
       nodes: [node('m0', { role: 'manager' }), node('w0', { status: 'down' })],
-      silent: new Map([['w0', 'belt logs w0']]),
+      unreachable: new Map([['w0', 'belt logs w0']]),
     },
     ['silent node w0: belt logs w0'],
   ],

@@ -1,7 +1,7 @@
 /** After Docker elects a leader, it lists every node as unknown until that node registers again. */
 import { expect, test } from 'vitest';
 
-import { awaitAnswers, readFleet } from '../../../src/swarm/nodes/read-fleet.ts';
+import { awaitReachable, readFleet } from '../../../src/swarm/nodes/read-fleet.ts';
 
 const NAMES = ['mg0', 'mg1', 'mg2'];
 
@@ -53,6 +53,6 @@ test('a node that an interrupted run rebooted is waited for, although the manage
   const waited = [];
   const options = { signal: new AbortController().signal, onWait: (late) => waited.push(late), pace };
   const first = await readFleet(swarm, pace);
-  await awaitAnswers(swarm, first, ['node1'], { ...options, suspects: ['node1'] });
+  await awaitReachable(swarm, first, ['node1'], { ...options, suspects: ['node1'] });
   expect([waited, now]).toEqual([[['node1']], 7000]);
 });

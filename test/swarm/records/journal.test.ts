@@ -14,7 +14,7 @@ import { leasedWorkspace } from '../../workspace/leased.ts';
 
 const NAMES = expandRanges(['web[1:5000]']);
 
-function stage() {
+function createFixture() {
   const entries: JournalEntry[] = [];
   const started = {
     state: 'intended',
@@ -30,25 +30,27 @@ function stage() {
 }
 
 test('truncates a reason that lists all nodes', async () => {
-  const on = stage();
-  await journalDecision(on, { action: 'pause', on: NAMES, why: NAMES.join() });
-  expect(on.entries).toMatchObject([{ subject: 'web[1:5000]', why: expect.stringMatching(/^web1,web2,/) as string }]);
+  const fixture = createFixture();
+  await journalDecision(fixture, { action: 'pause', on: NAMES, why: NAMES.join() });
+  expect(fixture.entries).toMatchObject([
+    { subject: 'web[1:5000]', why: expect.stringMatching(/^web1,web2,/) as string },
+  ]);
 });
 
 test('a drain records each node’s availability, even if every second node was paused', async () => {
-  const on = stage();
-  const own = new Map(NAMES.map((name, at) => [name, at % 2 === 0 ? 'pause' : 'active'] as const));
+  const fixture = createFixture();
+  const originalAvailability = new Map(NAMES.map((name, at) => [name, at % 2 === 0 ? 'pause' : 'active'] as const));
   const { steps } = new StepList([], []).add('drain', NAMES, '');
-  const journal = { swarm: on, recordOf: revertRecords(steps, own) };
+  const journal = { swarm: fixture, recordOf: revertRecords(steps, originalAvailability) };
   await runPlan(leasedWorkspace(), { steps, actions: { drain: () => Promise.resolve() }, managers: null, journal });
-  expect(new Map([...pendingRevertsIn(on.entries, [], 0).availability].map(([name, { was }]) => [name, was]))).toEqual(
-    own,
-  );
+  expect(
+    new Map([...pendingRevertsIn(fixture.entries, [], 0).availability].map(([name, { was }]) => [name, was])),
+  ).toEqual(originalAvailability);
 });
 
 test('records a surge for any number of nodes', async () => {
   const docker = new DockerServices().node('a').service('web', 1);
-  const swarm = { ...stage(), engine: docker.engine.bind(docker) };
+  const swarm = { ...createFixture(), engine: docker.engine.bind(docker) };
   await beginSurge(swarm, { id: 'web', name: 'web', from: 1, to: 2 }, expandRanges(['web[1:500]-eu']));
   expect(docker.services.get('web')?.replicas).toBe(2);
 });

@@ -11,13 +11,13 @@ function cluster() {
   const time = {
     now: 0,
     sleeping: [] as { readonly at: number; readonly wake: () => void }[],
-    deaf: false,
+    unreachable: false,
     demoted: false,
   };
   /** Whether the original managers have all been replaced. */
   const isGone = { first: false };
   const call = (name: string, params: { text?: string; revision?: number }): Promise<unknown> => {
-    if (time.deaf) return Promise.reject(new BeltError('no_quorum', 'no manager is reachable'));
+    if (time.unreachable) return Promise.reject(new BeltError('no_quorum', 'no manager is reachable'));
     if (time.demoted) {
       time.demoted = false;
       return Promise.reject(new BeltError('no_quorum', 'mg0 is no manager'));
@@ -37,7 +37,7 @@ function cluster() {
         signal.addEventListener('abort', () => reject(new Error('ended')), { once: true });
       }),
   };
-  const pass = async (ms: number): Promise<void> => {
+  const advance = async (ms: number): Promise<void> => {
     for (const end = time.now + ms; time.now < end; ) {
       time.now += 500;
       for (const one of time.sleeping.filter(({ at }) => at <= time.now)) {
@@ -47,88 +47,88 @@ function cluster() {
       await new Promise((resolve) => setImmediate(resolve));
     }
   };
-  const take = (options: Partial<LeaseOptions> = {}) =>
+  const acquire = (options: Partial<LeaseOptions> = {}) =>
     acquireLease({ cluster: callFirst } as never, {
       who: 'bob',
       folder: 'b',
       command: 'apply',
-      patienceMs: 0,
+      timeoutMs: 0,
       signal: new AbortController().signal,
       now: () => 0,
-      anew: (operation) => operation({ cluster: call } as never),
+      reconnect: (operation) => operation({ cluster: call } as never),
       pace,
       ...options,
     });
-  return { note, time, pass, take, isGone };
+  return { note, time, advance, acquire, isGone };
 }
 
 test('has one holder at a time, and passes to the next after release', async () => {
-  const { take } = cluster();
-  const first = await take();
-  await expect(take()).rejects.toMatchObject({
+  const { acquire } = cluster();
+  const first = await acquire();
+  await expect(acquire()).rejects.toMatchObject({
     code: 'locked',
     message: expect.stringContaining('belt apply') as string,
   });
   await first?.release();
-  const second = await take({ folder: 'c' });
-  expect([first?.before, second?.before, second?.lost.aborted]).toEqual([null, 'b', false]);
+  const second = await acquire({ folder: 'c' });
+  expect([first?.previousFolder, second?.previousFolder, second?.lost.aborted]).toEqual([null, 'b', false]);
   await second?.release();
 });
 
 test('is renewed while held, and lost if renewal fails', async () => {
-  const { take, pass, time, note } = cluster();
-  const lease = await take();
-  await pass(3 * LEASE.takeMs);
+  const { acquire, advance, time, note } = cluster();
+  const lease = await acquire();
+  await advance(3 * LEASE.takeMs);
   expect([lease?.lost.aborted, note.revision > 10]).toEqual([false, true]);
-  time.deaf = true;
-  await pass(LEASE.stopMs + LEASE.renewMs + 1_000);
+  time.unreachable = true;
+  await advance(LEASE.stopMs + LEASE.renewMs + 1_000);
   expect(lease?.lost.aborted).toBe(true);
 });
 
 test('is taken over when a remote holder has not renewed it in time, measured by the local clock', async () => {
-  const { take, pass, note } = cluster();
+  const { acquire, advance, note } = cluster();
   const dead = { who: 'ann', command: 'keep', since: '', hostname: 'elsewhere', pid: 1, startTime: '1', free: false };
   Object.assign(note, { text: JSON.stringify(dead), revision: 7 });
   const waits: string[] = [];
-  const taken = take({ patienceMs: 1e9, onWait: (message) => waits.push(message) });
-  await pass(LEASE.takeMs - 5_000);
+  const taken = acquire({ timeoutMs: 1e9, onWait: (message) => waits.push(message) });
+  await advance(LEASE.takeMs - 5_000);
   expect([note.revision, waits[0]]).toEqual([7, expect.stringContaining('ann is changing the cluster from elsewhere')]);
-  await pass(10_000);
+  await advance(10_000);
   const lease = await taken;
   expect(note.revision).toBe(8);
   await lease?.release();
 });
 
 test('a command that waits only briefly for a live holder takes over from one that is overdue', async () => {
-  const { take, pass, note } = cluster();
-  const live = await take();
-  await pass(LEASE.takeMs);
-  await expect(take()).rejects.toMatchObject({ code: 'locked' });
+  const { acquire, advance, note } = cluster();
+  const live = await acquire();
+  await advance(LEASE.takeMs);
+  await expect(acquire()).rejects.toMatchObject({ code: 'locked' });
   const dead = JSON.stringify({ ...JSON.parse(note.text ?? ''), computer: 'another' });
   await live?.release();
   note.text = dead;
-  await pass(2 * LEASE.renewMs);
-  const taken = take();
-  await pass(LEASE.takeMs - 5_000);
+  await advance(2 * LEASE.renewMs);
+  const taken = acquire();
+  await advance(LEASE.takeMs - 5_000);
   expect(note.text).toBe(dead);
-  await pass(10_000);
+  await advance(10_000);
   await (await taken)?.release();
   expect(note.text).not.toBe(dead);
 });
 
 test('is renewed after all managers that granted it have been replaced', async () => {
-  const { take, pass, note, isGone } = cluster();
-  const lease = await take();
+  const { acquire, advance, note, isGone } = cluster();
+  const lease = await acquire();
   isGone.first = true;
-  await pass(3 * LEASE.takeMs);
+  await advance(3 * LEASE.takeMs);
   expect([lease?.lost.aborted, note.revision > 10]).toEqual([false, true]);
   await lease?.release();
   expect(JSON.parse(note.text ?? '{}')).toMatchObject({ free: true });
 });
 
 test('is released even if the manager that granted it was demoted', async () => {
-  const { note, time, take } = cluster();
-  const lease = await take();
+  const { note, time, acquire } = cluster();
+  const lease = await acquire();
   time.demoted = true;
   await lease?.release();
   expect(JSON.parse(note.text ?? '{}')).toMatchObject({ free: true });
@@ -141,19 +141,19 @@ test('is skipped if the managers are too old to support notes', async () => {
   const options = {
     ...by,
     command: 'upgrade',
-    patienceMs: 0,
+    timeoutMs: 0,
     signal,
     now: () => 0,
-    anew: () => Promise.reject(new Error()),
+    reconnect: () => Promise.reject(new Error()),
   };
   expect(await acquireLease(old as never, options)).toBeNull();
 });
 
 test('is not taken from another computer with the same host name', async () => {
-  const { note, take } = cluster();
+  const { note, acquire } = cluster();
   const held = { who: 'bob', command: 'apply', since: '', hostname: hostname(), pid: 4_000_000, startTime: '1' };
   Object.assign(note, { text: JSON.stringify({ ...held, computer: 'another one', free: false }), revision: 1 });
-  await expect(take()).rejects.toMatchObject({ code: 'locked', message: expect.stringContaining('bob') as string });
+  await expect(acquire()).rejects.toMatchObject({ code: 'locked', message: expect.stringContaining('bob') as string });
 });
 
 test('stops retrying if the managers report it as free but never grant it', async () => {
@@ -163,7 +163,7 @@ test('stops retrying if the managers report it as free but never grant it', asyn
     writes += 1;
     return Promise.reject(new BeltError(writes < 1_000 ? 'refused' : 'failed', 'it has changed since'));
   };
-  const options = { who: 'bob', folder: 'b', command: 'apply', patienceMs: 0, now: () => 0 };
+  const options = { who: 'bob', folder: 'b', command: 'apply', timeoutMs: 0, now: () => 0 };
   const acquiring = acquireLease(
     { cluster: call } as never,
     { ...options, signal: new AbortController().signal } as LeaseOptions,
@@ -172,24 +172,24 @@ test('stops retrying if the managers report it as free but never grant it', asyn
 });
 
 test('a waiter that loses the managers still reports the holder that it has seen', async () => {
-  const { take, time, pass } = cluster();
-  const lease = await take({ who: 'ann' });
-  const waiting = take({ patienceMs: 10_000 }).catch((error) => error);
-  await pass(1_000);
-  time.deaf = true;
-  await pass(2_000);
+  const { acquire, time, advance } = cluster();
+  const lease = await acquire({ who: 'ann' });
+  const waiting = acquire({ timeoutMs: 10_000 }).catch((error) => error);
+  await advance(1_000);
+  time.unreachable = true;
+  await advance(2_000);
   expect(await waiting).toMatchObject({ code: 'locked', message: expect.stringContaining('ann') });
-  time.deaf = false;
+  time.unreachable = false;
   await lease?.release();
 });
 
 test('a program takes over the lease that it failed to release', async () => {
-  const { take, time } = cluster();
-  const first = await take({ folder: 'abandoning' });
-  time.deaf = true;
+  const { acquire, time } = cluster();
+  const first = await acquire({ folder: 'abandoning' });
+  time.unreachable = true;
   await first?.release();
-  time.deaf = false;
-  const second = await take({ folder: 'abandoning', now: () => 1 });
-  expect(second?.before).toBe('abandoning');
+  time.unreachable = false;
+  const second = await acquire({ folder: 'abandoning', now: () => 1 });
+  expect(second?.previousFolder).toBe('abandoning');
   await second?.release();
 });

@@ -19,7 +19,7 @@ describe('successors', () => {
     ['all spares if no manager is lost', 'a5 a6', 'a0', '', 'a5 a6'],
   ])('are %s', (_what, spares, managing, lost, chosen) =>
     expect(
-      selectSuccessors({ spares: machines(spares), managing: machines(managing), lost: machines(lost) }).map(
+      selectSuccessors({ spares: machines(spares), survivors: machines(managing), lost: machines(lost) }).map(
         ({ name }) => name,
       ),
     ).toEqual(chosen.split(' ')),

@@ -6,13 +6,13 @@ import { notesInMemory } from './notes-in-memory.ts';
 test('keeps a command’s restart records during a run of several days, and for a day after the last', async () => {
   const clock = { now: 0 };
   const swarm = notesInMemory(clock);
-  const line = ['a', 'b', 'c'];
+  const names = ['a', 'b', 'c'];
   for (const name of ['a', 'b']) {
-    await recordRestarts(swarm, line, [name]);
+    await recordRestarts(swarm, names, [name]);
     clock.now += 20 * 3_600_000;
   }
   await recordRestarts(swarm, ['a'], null);
-  expect([await readRestarts(swarm, line), await readRestarts(swarm, ['a', 'b'])]).toEqual([['a', 'b'], []]);
+  expect([await readRestarts(swarm, names), await readRestarts(swarm, ['a', 'b'])]).toEqual([['a', 'b'], []]);
   clock.now += 5 * 3_600_000;
-  expect(await readRestarts(swarm, line)).toEqual([]);
+  expect(await readRestarts(swarm, names)).toEqual([]);
 });

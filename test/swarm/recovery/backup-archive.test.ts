@@ -27,11 +27,11 @@ import {
   ownIdentities,
   readIdentities,
   recipientsOf,
-  seal,
+  encrypt,
   decrypt,
 } from '../../../src/swarm/recovery/backup-keys.ts';
 import { packBackup } from '../../../src/swarm-agent/protocol/backup.ts';
-import { MEMBER, packMembers } from '../../../src/swarm-agent/protocol/sealed-archive.ts';
+import { MEMBER, packMembers } from '../../../src/swarm-agent/protocol/encrypted-archive.ts';
 
 const CLUSTER = 'c'.repeat(32);
 const NOW = Date.parse('2026-01-01T00:00:00.000Z');
@@ -76,7 +76,7 @@ const BACKUP: FullBackup = {
   machines: [],
 };
 const own = await ownIdentities(path.join(folder, 'backup.key'));
-const encrypted = await seal(await packArchive(BACKUP, operator), await recipientsOf(own));
+const encrypted = await encrypt(await packArchive(BACKUP, operator), await recipientsOf(own));
 const removed = signer(ca, 'operator');
 const revoked = new Set([factsOf(readPem(removed.cert)).serial]);
 const open = (bytes: Uint8Array, roots: readonly string[] | null = [ca.certificate], keys: Identities = own) =>
@@ -99,15 +99,15 @@ async function reencrypted(change: (name: string, text: Uint8Array) => Uint8Arra
     const body = change(header.name, data);
     return body === null ? [] : [{ header: { ...header, size: body.length }, body }];
   });
-  return seal(await packTar(changed), await recipientsOf(own));
+  return encrypt(await packTar(changed), await recipientsOf(own));
 }
 
 describe('a full backup', () => {
   test('round-trips unchanged', async () => {
-    const back = await open(encrypted);
-    expect(back.agents).toEqual(BACKUP.agents);
-    expect(back.docker?.facts).toEqual(BACKUP.docker?.facts);
-    expect(Buffer.from(back.docker?.folder ?? [])).toEqual(Buffer.from(BACKUP.docker?.folder ?? []));
+    const restored = await open(encrypted);
+    expect(restored.agents).toEqual(BACKUP.agents);
+    expect(restored.docker?.facts).toEqual(BACKUP.docker?.facts);
+    expect(Buffer.from(restored.docker?.folder ?? [])).toEqual(Buffer.from(BACKUP.docker?.folder ?? []));
   });
 
   test('from belt 0.2 is unsigned, so it is read only if the operator trusts it explicitly', async () => {
@@ -137,7 +137,7 @@ describe('a full backup', () => {
     ],
     [
       'not an archive',
-      async () => seal(Buffer.from('hello'), await recipientsOf(own)),
+      async () => encrypt(Buffer.from('hello'), await recipientsOf(own)),
       'state_damaged',
       'invalid tar archive',
     ],
@@ -155,43 +155,43 @@ describe('a full backup', () => {
     ],
     [
       'signed by a worker',
-      async () => seal(await packArchive(BACKUP, signer(ca, 'worker')), await recipientsOf(own)),
+      async () => encrypt(await packArchive(BACKUP, signer(ca, 'worker')), await recipientsOf(own)),
       'refused',
       'does not have the role operator',
     ],
     [
       'signed by a manager, whose machine may be compromised',
-      async () => seal(await packArchive(BACKUP, signer(ca, 'manager')), await recipientsOf(own)),
+      async () => encrypt(await packArchive(BACKUP, signer(ca, 'manager')), await recipientsOf(own)),
       'refused',
       'does not have the role operator',
     ],
     [
       'signed by an operator who was removed',
-      async () => seal(await packArchive(BACKUP, removed), await recipientsOf(own)),
+      async () => encrypt(await packArchive(BACKUP, removed), await recipientsOf(own)),
       'refused',
       'is revoked',
     ],
     [
       'signed under another CA',
       async () =>
-        seal(await packArchive(BACKUP, signer(createAuthority(CLUSTER, NOW), 'operator')), await recipientsOf(own)),
+        encrypt(await packArchive(BACKUP, signer(createAuthority(CLUSTER, NOW), 'operator')), await recipientsOf(own)),
       'refused',
       'not signed by the cluster',
     ],
-  ])('that is %s is refused', async (_what, make, code, message) => {
-    const bytes = await make();
+  ])('that is %s is refused', async (_what, createBytes, code, message) => {
+    const bytes = await createBytes();
     expect(await failure(() => open(bytes))).toEqual([code, expect.stringContaining(message)]);
   });
 
   test('is refused if its certificate had expired, and so was not revoked, when its signer was removed', async () => {
     const { notAfter } = factsOf(readPem(operator.cert));
-    const outcomeAfter = (shutOut: Readonly<Record<string, number>>) =>
+    const outcomeAfter = (revokedSigners: Readonly<Record<string, number>>) =>
       failure(() =>
         readArchive(encrypted, 'b.age', {
           identities: () => Promise.resolve(own),
           roots: [ca.certificate],
           revoked,
-          shutOut,
+          shutOut: revokedSigners,
         }),
       );
     expect(await outcomeAfter({ 'operator alice': notAfter })).toEqual([
@@ -204,54 +204,58 @@ describe('a full backup', () => {
   });
 
   test('is refused if its name has a later date, because the newest backup is selected by name', async () => {
-    const named = (name: string, roots: string[] | null = [ca.certificate]) =>
+    const readAs = (name: string, roots: string[] | null = [ca.certificate]) =>
       readArchive(encrypted, name, { identities: () => Promise.resolve(own), roots, revoked });
     const later = 's3://backups/2026-01-09T00-00-00-000Z.age';
-    expect(await failure(() => named(later))).toEqual([
+    expect(await failure(() => readAs(later))).toEqual([
       'refused',
       expect.stringContaining('its name has a later date'),
     ]);
     for (const name of ['mg0:2026-01-01T00-01-00-000Z.age', '2025-12-01T00-00-00-000Z.age'])
-      expect((await named(name)).agents).toEqual(BACKUP.agents);
-    expect((await named(later, null)).agents).toEqual(BACKUP.agents);
+      expect((await readAs(name)).agents).toEqual(BACKUP.agents);
+    expect((await readAs(later, null)).agents).toEqual(BACKUP.agents);
   });
 
   test('is reported as corrupt if its Swarm state is invalid', async () => {
     await checkFolder(BACKUP.docker?.folder ?? new Uint8Array(), 'b.age');
-    for (const wrong of [Buffer.from('no gzip'), await files('state.json')])
-      expect((await failure(() => checkFolder(wrong, 'b.age')))[0]).toBe('state_damaged');
+    for (const invalid of [Buffer.from('no gzip'), await files('state.json')])
+      expect((await failure(() => checkFolder(invalid, 'b.age')))[0]).toBe('state_damaged');
   });
 });
 
 describe('a backup created by a manager', () => {
   const text = (value: unknown): Uint8Array => Buffer.from(JSON.stringify(value));
-  const archive = async (by: BackupSigner, wrong: Readonly<Record<string, string>> = {}): Promise<Uint8Array> => {
+  const archive = async (by: BackupSigner, invalid: Readonly<Record<string, string>> = {}): Promise<Uint8Array> => {
     const { agents, docker } = BACKUP;
     const recipients = await recipientsOf(own);
     const folderOf = { caCertificate: ca.certificate, caKey: 'key', config: '', hostKeys: {} };
-    const left = gzipSync(encodeContents({ docker: null, machines: [], folder: folderOf }));
+    const operatorData = gzipSync(encodeContents({ docker: null, machines: [], folder: folderOf }));
     const members = new Map<string, Uint8Array>([
       [MEMBER.packed, Buffer.from(await packBackup(agents))],
       [MEMBER.docker, text(docker?.facts)],
       [MEMBER.folder, docker?.folder ?? new Uint8Array()],
-      [MEMBER.left, await seal(MEMBER.left in wrong ? Buffer.from(wrong[MEMBER.left]!) : left, recipients)],
+      [
+        MEMBER.operator,
+        await encrypt(MEMBER.operator in invalid ? Buffer.from(invalid[MEMBER.operator]!) : operatorData, recipients),
+      ],
     ]);
-    for (const name of [MEMBER.packed, MEMBER.docker]) if (name in wrong) members.set(name, Buffer.from(wrong[name]!));
-    return seal(await packMembers(members, by, new Date(NOW)), recipients);
+    for (const name of [MEMBER.packed, MEMBER.docker])
+      if (name in invalid) members.set(name, Buffer.from(invalid[name]!));
+    return encrypt(await packMembers(members, by, new Date(NOW)), recipients);
   };
   const trust = { identities: () => Promise.resolve(own), roots: [ca.certificate], revoked };
 
   test('includes the operator’s data, and is trusted only at a scheduled destination', async () => {
     const bytes = await archive(signer(ca, 'manager'));
-    const back = await readArchive(bytes, 'b.age', { ...trust, scheduled: true });
-    expect(back).toMatchObject({ agents: BACKUP.agents, docker: { facts: BACKUP.docker?.facts } });
-    expect(back.folder?.caCertificate).toBe(ca.certificate);
+    const restored = await readArchive(bytes, 'b.age', { ...trust, scheduled: true });
+    expect(restored).toMatchObject({ agents: BACKUP.agents, docker: { facts: BACKUP.docker?.facts } });
+    expect(restored.folder?.caCertificate).toBe(ca.certificate);
     expect((await failure(() => readArchive(bytes, 'b.age', trust)))[0]).toBe('refused');
     const worker = await archive(signer(ca, 'worker'));
     expect((await failure(() => readArchive(worker, 'b.age', { ...trust, scheduled: true })))[0]).toBe('refused');
   });
 
-  test.each([MEMBER.packed, MEMBER.docker, MEMBER.left])('is corrupt if %s is unreadable', async (name) => {
+  test.each([MEMBER.packed, MEMBER.docker, MEMBER.operator])('is corrupt if %s is unreadable', async (name) => {
     const bytes = await archive(operator, { [name]: '{' });
     const [code, message] = await failure(() => readArchive(bytes, 'b.age', trust));
     expect([code, message]).toEqual(['state_damaged', expect.stringContaining('b.age is not a usable backup')]);
@@ -273,15 +277,16 @@ describe('keys', () => {
     expect((await failure(() => decrypt(encrypted, { file: 'k', keys }, 'b.age')))[0]).toBe('config');
   });
 
-  const CUT = 'AGE-SECRET-KEY-14QT0DZG66S6HUA00TT2FR9CG';
-  test.each(['', '# nothing', CUT, '-----BEGIN OPENSSH PRIVATE KEY-----\n'])('rejects the identity %j', async (text) =>
-    expect((await failure(() => readIdentities(text, 'k')))[0]).toBe('config'),
+  const TRUNCATED_KEY = 'AGE-SECRET-KEY-14QT0DZG66S6HUA00TT2FR9CG';
+  test.each(['', '# nothing', TRUNCATED_KEY, '-----BEGIN OPENSSH PRIVATE KEY-----\n'])(
+    'rejects the identity %j',
+    async (text) => expect((await failure(() => readIdentities(text, 'k')))[0]).toBe('config'),
   );
 
   test('rejects a secret, truncated or mistyped key as a recipient', async () => {
     const [key = ''] = await recipientsOf(own);
-    for (const wrong of [own.keys[0] ?? '', key.slice(0, 30), `${key.slice(0, -1)}${key.endsWith('q') ? 'p' : 'q'}`])
-      expect((await failure(() => validateRecipients([wrong])))[0]).toBe('usage');
+    for (const invalid of [own.keys[0] ?? '', key.slice(0, 30), `${key.slice(0, -1)}${key.endsWith('q') ? 'p' : 'q'}`])
+      expect((await failure(() => validateRecipients([invalid])))[0]).toBe('usage');
     expect(await validateRecipients([key])).toEqual([key]);
   });
 

@@ -9,15 +9,15 @@ import {
   rankSources,
 } from '../../../src/swarm/recovery/backup-source.ts';
 
-const manager = (machine: string, more: Partial<DockerManager> = {}): DockerManager => ({
+const manager = (machine: string, overrides: Partial<DockerManager> = {}): DockerManager => ({
   machine,
   nodeId: machine,
   address: '10.0.0.1',
-  leads: false,
+  isLeader: false,
   reachable: true,
-  ...more,
+  ...overrides,
 });
-const [mg0, mg1, mg2] = [manager('mg0', { leads: true }), manager('mg1'), manager('mg2')];
+const [mg0, mg1, mg2] = [manager('mg0', { isLeader: true }), manager('mg1'), manager('mg2')];
 
 describe('the source manager', () => {
   test.each<[string, DockerManager[], string | null, string | null, string[]]>([
@@ -33,9 +33,9 @@ describe('the source manager', () => {
   test('is never the previous source while another follower is available', () =>
     fc.assert(
       fc.property(fc.integer({ min: 3, max: 9 }), fc.nat(), fc.nat(), fc.nat(), (count, lead, agents, last) => {
-        const managers = Array.from({ length: count }, (_, at) => manager(`m${at}`, { leads: at === lead % count }));
+        const managers = Array.from({ length: count }, (_, at) => manager(`m${at}`, { isLeader: at === lead % count }));
         const [first] = rankSources({ managers, leader: `m${agents % count}`, last: `m${last % count}` });
-        expect(first?.leads).toBe(false);
+        expect(first?.isLeader).toBe(false);
         if (count > 3) expect(first?.machine).not.toBe(`m${last % count}`);
       }),
     ));
@@ -59,7 +59,7 @@ describe('the source manager', () => {
       ['b', 'node1'],
     ]);
     expect(dockerManagers(list, names)).toEqual([
-      { machine: 'mg0', nodeId: 'a', address: '10.0.0.5', leads: true, reachable: true },
+      { machine: 'mg0', nodeId: 'a', address: '10.0.0.5', isLeader: true, reachable: true },
     ]);
   });
 });

@@ -21,7 +21,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { Machine } from '../../../src/machines/machine.ts';
 import type { SshConnection } from '../../../src/ssh/client.ts';
 import { checkFolder } from '../../../src/swarm/recovery/backup-archive.ts';
-import { copySwarm, putSwarm, reviveSwarm } from '../../../src/swarm/recovery/swarm-folder.ts';
+import { copySwarm, putSwarm, recoverExpiredSwarm } from '../../../src/swarm/recovery/swarm-folder.ts';
 
 const MACHINE = { name: 'mg1', driver: 'docker', sshUser: 'root' } as Machine;
 const SIGNAL = AbortSignal.timeout(180_000);
@@ -220,7 +220,7 @@ describe('a restore', () => {
 
 describe('an engine whose certificate expired while it was off', () => {
   /** An engine that fails if the directory exists at startup, and accepts a forced init only after a clean start. */
-  function late(): void {
+  function stubExpiredEngine(): void {
     const swarm = '[ -d "$ROOT/swarm" ]';
     const starts = `{ ${swarm} && echo error || echo inactive; } >"$ROOT/state"; echo start >>"$ROOT/calls"`;
     stub('systemctl', `[ "$1" != start ] || { ${starts}; }`);
@@ -242,19 +242,19 @@ describe('an engine whose certificate expired while it was off', () => {
       .filter((line) => /^(start|swarm)/.test(line));
 
   test('recovers from its own directory, once', async () => {
-    late();
-    await reviveSwarm(connection, MACHINE, SIGNAL);
-    await reviveSwarm(connection, MACHINE, SIGNAL);
+    stubExpiredEngine();
+    await recoverExpiredSwarm(connection, MACHINE, SIGNAL);
+    await recoverExpiredSwarm(connection, MACHINE, SIGNAL);
     expect(output()).toEqual(['start', init]);
     expect(existsSync(path.join(root, 'swarm/raft/wal-v3-encrypted/0.wal'))).toBe(true);
   });
 
   test.each(['mv', 'rm'])('recovers after an attempt that was killed during %s', async (program) => {
-    late();
+    stubExpiredEngine();
     stub(program, 'kill -9 $PPID');
-    await expect(reviveSwarm(connection, MACHINE, SIGNAL)).rejects.toThrow('Failed to recover');
+    await expect(recoverExpiredSwarm(connection, MACHINE, SIGNAL)).rejects.toThrow('Failed to recover');
     rmSync(path.join(root, 'bin', program));
-    await reviveSwarm(connection, MACHINE, SIGNAL);
+    await recoverExpiredSwarm(connection, MACHINE, SIGNAL);
     expect(output().at(-1)).toBe(init);
     expect(readFileSync(path.join(root, 'state'), 'utf8')).toBe('active\n');
     expect(existsSync(path.join(root, 'swarm/raft/wal-v3-encrypted/0.wal'))).toBe(true);

@@ -20,7 +20,7 @@ const program = (name: string, text: string): void =>
   writeFileSync(path.join(folder, name), `#!/bin/sh\n${text}\n`, { mode: 0o755 });
 
 /** Returns the install command. Takes the packages that apt would remove, and those that it may remove. */
-function installs(removes: readonly string[], goes = ''): string {
+function installCommand(removes: readonly string[], removable = ''): string {
   const calls = path.join(folder, 'calls');
   const aptOutput = removes.map((name) => `Remv ${name} [26.1.5]`).join('\n');
   program('apt-get', `case " $* " in *" -s "*) echo '${aptOutput}' ;; *) echo "$*" >>${calls} ;; esac`);
@@ -29,7 +29,7 @@ function installs(removes: readonly string[], goes = ''): string {
   program('docker', 'echo 20.10.24');
   program('dpkg', '');
   writeFileSync(calls, '');
-  const script = renderShell('engine/upgrade.sh', { package: 'docker.io', version: '20.10.24', goes });
+  const script = renderShell('engine/upgrade.sh', { package: 'docker.io', version: '20.10.24', goes: removable });
   const { status, stdout } = spawnSync('sh', ['-c', script.replaceAll('/var/lib/belt', folder)], {
     env: { PATH: `${folder}:/usr/bin:/bin` },
     encoding: 'utf8',
@@ -39,23 +39,23 @@ function installs(removes: readonly string[], goes = ''): string {
 }
 
 test('a downgrade to an engine with a bundled client removes the separate client package', () => {
-  expect(installs(['docker-cli'])).toMatch(/^-q -y(?!.*--no-remove).* docker\.io=20\.10\.24$/m);
+  expect(installCommand(['docker-cli'])).toMatch(/^-q -y(?!.*--no-remove).* docker\.io=20\.10\.24$/m);
 });
 
 test.each([[[]], [['docker-cli', 'docker-compose']], [['docker.io']]])('nothing else is removed: %j', (removes) => {
-  expect(installs(removes)).toContain('--no-remove');
+  expect(installCommand(removes)).toContain('--no-remove');
 });
 
 test('switching the package source removes only the former engine’s packages', () => {
   const former = 'docker-ce docker-ce-cli containerd.io';
-  expect(installs(former.split(' '), former)).toMatch(
+  expect(installCommand(former.split(' '), former)).toMatch(
     /^-q -y(?!.*--no-remove).* docker\.io=20\.10\.24 docker-ce- docker-ce-cli- containerd\.io-$/m,
   );
-  expect(installs([...former.split(' '), 'podman'], former)).toContain('--no-remove');
+  expect(installCommand([...former.split(' '), 'podman'], former)).toContain('--no-remove');
 });
 
 /** Returns the available versions on a machine with Debian's engine and without Docker's repository. */
-function offers(source: EngineSource | null): Promise<EngineOffer> {
+function availableVersions(source: EngineSource | null): Promise<EngineOffer> {
   program('apt-get', `echo "$*" >>${path.join(folder, 'lists')}`);
   program('apt-mark', '');
   program(
@@ -68,8 +68,8 @@ function offers(source: EngineSource | null): Promise<EngineOffer> {
     `case "$*" in *Version*) echo 20.10.24 ;; *docker.io | *runc) echo install ok installed ;; esac`,
   );
   program('node', `[ "$2" = https://download.docker.com/linux/debian/gpg ] && echo key >"$4"`);
-  const exec = (line: string) => {
-    const script = line.replaceAll('/var/lib/belt', folder).replaceAll('/opt/belt', folder);
+  const exec = (command: string) => {
+    const script = command.replaceAll('/var/lib/belt', folder).replaceAll('/opt/belt', folder);
     const { status, stdout, stderr } = spawnSync('sh', ['-c', script], {
       env: { PATH: `${folder}:/usr/bin:/bin` },
       encoding: 'utf8',
@@ -82,13 +82,18 @@ function offers(source: EngineSource | null): Promise<EngineOffer> {
 }
 
 test('lists the versions in Docker’s repository before it is added to the machine', async () => {
-  expect(await offers('docker-ce')).toMatchObject({
+  expect(await availableVersions('docker-ce')).toMatchObject({
     package: 'docker-ce',
     installed: '20.10.24',
-    goes: ['docker.io', 'runc'],
+    replaces: ['docker.io', 'runc'],
     offered: ['5:28.5.1'],
   });
-  expect(await offers(null)).toMatchObject({ package: 'docker.io', installed: '20.10.24', goes: [], offered: [] });
+  expect(await availableVersions(null)).toMatchObject({
+    package: 'docker.io',
+    installed: '20.10.24',
+    replaces: [],
+    offered: [],
+  });
 });
 
 test('a rerun does not refresh the package lists again', async () => {
@@ -96,7 +101,7 @@ test('a rerun does not refresh the package lists again', async () => {
   const stamp = path.join(folder, 'lists-read');
   const refreshes = async (): Promise<boolean> => {
     writeFileSync(lists, '');
-    await offers(null);
+    await availableVersions(null);
     return readFileSync(lists, 'utf8').includes('update');
   };
   rmSync(stamp, { force: true });
@@ -132,7 +137,7 @@ test('ignores login profile output when it reads the version', async () => {
   const exec = () => Promise.resolve({ code: 0, stdout: 'Welcome!\n26.1.5\n', stderr: '' });
   const connection = { exec, [Symbol.asyncDispose]: () => Promise.resolve() };
   const access = { signal: new AbortController().signal, connections: { connect: () => Promise.resolve(connection) } };
-  const wanted = { package: 'docker.io', version: '26.1.5', goes: [] };
+  const wanted = { package: 'docker.io', version: '26.1.5', replaces: [] };
   expect(await installEngine(access as unknown as SwarmAccess, { name: 'node1' } as Machine, wanted)).toBe('26.1.5');
 });
 

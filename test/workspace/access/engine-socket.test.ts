@@ -15,9 +15,9 @@ import { socketName } from '../../../src/workspace/access/engine-route.ts';
 
 const CLUSTER = 'a'.repeat(32);
 const authority = createAuthority(CLUSTER, Date.now());
-const ends: (() => unknown)[] = [];
+const cleanups: (() => unknown)[] = [];
 afterEach(async () => {
-  for (const end of ends.splice(0)) await end();
+  for (const end of cleanups.splice(0)) await end();
 });
 
 function identity(role: 'operator' | 'machine', name: string) {
@@ -37,7 +37,7 @@ async function engine(name: string): Promise<number> {
     void text(socket.iterator({ destroyOnReturn: false })).then((received) => socket.end(`${who}: ${received}`));
   }).listen(0, '127.0.0.1');
   await once(server, 'listening');
-  ends.push(() => server.close());
+  cleanups.push(() => server.close());
   return (server.address() as AddressInfo).port;
 }
 
@@ -46,7 +46,7 @@ async function request(
   machine: string,
   idleMs = 60_000,
   isRevoked = () => false,
-): Promise<{ answer: string; left: boolean }> {
+): Promise<{ response: string; socketExists: boolean }> {
   const folder = mkdtempSync(path.join(tmpdir(), 'belt-socket-'));
   const stop = new AbortController();
   const socket = path.join(folder, 'engine');
@@ -61,24 +61,24 @@ async function request(
   });
   const client = connect({ path: socket, allowHalfOpen: true });
   client.on('error', () => undefined).end('hello');
-  const answer = await text(client).catch(() => '');
+  const response = await text(client).catch(() => '');
   if (idleMs > 1_000) stop.abort();
   await served;
-  const left = existsSync(socket);
+  const socketExists = existsSync(socket);
   rmSync(folder, { recursive: true });
-  return { answer, left };
+  return { response, socketExists };
 }
 
 test('forwards a request with the operator’s certificate, and returns the response after a half-close', async () => {
-  expect(await request(await engine('mg0'), 'mg0')).toEqual({ answer: 'alice: hello', left: false });
+  expect(await request(await engine('mg0'), 'mg0')).toEqual({ response: 'alice: hello', socketExists: false });
 });
 
 test('sends nothing to a different machine of the cluster', async () => {
-  expect((await request(await engine('mg1'), 'mg0')).answer).toBe('');
+  expect((await request(await engine('mg1'), 'mg0')).response).toBe('');
 });
 
 test('sends nothing to a revoked node, even if a bastion forwards to it', async () => {
-  expect((await request(await engine('mg0'), 'mg0', 60_000, () => true)).answer).toBe('');
+  expect((await request(await engine('mg0'), 'mg0', 60_000, () => true)).response).toBe('');
 });
 
 test('machines whose long names share a prefix get distinct sockets', () => {
@@ -89,5 +89,5 @@ test('machines whose long names share a prefix get distinct sockets', () => {
 });
 
 test('closes the socket when it is idle', async () => {
-  expect((await request(await engine('mg0'), 'mg0', 20)).left).toBe(false);
+  expect((await request(await engine('mg0'), 'mg0', 20)).socketExists).toBe(false);
 });

@@ -1,18 +1,18 @@
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 
-import { cloudStage, ec2Stage } from '../../cli/cloud-stage.ts';
+import { cloudFixture, ec2Fixture } from '../../cli/cloud-fixture.ts';
 import type { Stage } from '../../cli/line.ts';
 import { startDigitalOcean } from '../../fakes/digitalocean/service.ts';
 import { startEc2, type Ec2Fake } from '../../fakes/ec2/service.ts';
 
 let fake: Ec2Fake;
-let on: Stage;
+let fixture: Stage;
 beforeAll(async () => {
   fake = await startEc2();
-  on = ec2Stage(fake, ['us-east-1']);
+  fixture = ec2Fixture(fake, ['us-east-1']);
 });
 afterAll(async () => {
-  on[Symbol.dispose]();
+  fixture[Symbol.dispose]();
   await fake.close();
 });
 
@@ -23,15 +23,15 @@ const sources = (port: number): string[] =>
     .map(({ protocol, source }) => `${protocol} ${source}`);
 
 test('keeps service ports from a driver block open', async () => {
-  expect((await on.belt('cluster', 'update', 'ec2.open=80', 'ec2.open_from=192.0.2.0/24')).exit).toBe(0);
-  expect((await on.belt('create', '512mb', 'node1', '--no-wait')).exit).toBe(0);
+  expect((await fixture.belt('cluster', 'update', 'ec2.open=80', 'ec2.open_from=192.0.2.0/24')).exit).toBe(0);
+  expect((await fixture.belt('create', '512mb', 'node1', '--no-wait')).exit).toBe(0);
   expect(sources(80)).toEqual(['tcp 192.0.2.0/24']);
-  const { exit, stdout } = await on.belt('network', 'apply');
+  const { exit, stdout } = await fixture.belt('network', 'apply');
   expect([exit, stdout]).toEqual([0, 'Firewall rules and addresses are up to date\n']);
   expect(sources(80)).toEqual(['tcp 192.0.2.0/24']);
   // No node has the label yet.
-  expect((await on.belt('cluster', 'update', 'ec2.open_on=tier=web')).exit).toBe(0);
-  expect((await on.belt('network', 'apply')).stdout).toBe('us-east-1: closed tcp 80 192.0.2.0/24\n');
+  expect((await fixture.belt('cluster', 'update', 'ec2.open_on=tier=web')).exit).toBe(0);
+  expect((await fixture.belt('network', 'apply')).stdout).toBe('us-east-1: closed tcp 80 192.0.2.0/24\n');
   expect(sources(80)).toEqual([]);
 });
 
@@ -40,7 +40,7 @@ test.each([false, true])(
   async (before) => {
     const cloud = await startDigitalOcean({ token: 'right' });
     const config = 'driver: digitalocean\nallow_from: [203.0.113.7]\nopen: [80]\nopen_from: [192.0.2.7/24]\n';
-    using site = cloudStage(config, { DIGITALOCEAN_ACCESS_TOKEN: 'right', DIGITALOCEAN_API_URL: cloud.apiUrl });
+    using site = cloudFixture(config, { DIGITALOCEAN_ACCESS_TOKEN: 'right', DIGITALOCEAN_API_URL: cloud.apiUrl });
     try {
       expect((await site.belt('create', '512mb', 'node1', '--no-wait')).exit).toBe(0);
       if (before) await site.belt('network', 'apply');
@@ -58,7 +58,7 @@ test('network apply on DigitalOcean updates a firewall that is listed late', asy
   const cloud = await startDigitalOcean({ token: 'right' });
   onTestFinished(() => cloud.close());
   const config = 'driver: digitalocean\nallow_from: [203.0.113.7]\nopen: [80]\nopen_from: [192.0.2.0/24]\n';
-  using site = cloudStage(config, { DIGITALOCEAN_ACCESS_TOKEN: 'right', DIGITALOCEAN_API_URL: cloud.apiUrl });
+  using site = cloudFixture(config, { DIGITALOCEAN_ACCESS_TOKEN: 'right', DIGITALOCEAN_API_URL: cloud.apiUrl });
   expect((await site.belt('create', '512mb', 'node1')).exit).toBe(0);
   Object.assign(cloud.account.options, { partLagMs: 3000 });
   for (const part of cloud.account.firewalls.values()) cloud.account.listLate(part);
@@ -70,7 +70,7 @@ test('network apply on DigitalOcean updates a firewall that is listed late', asy
 
 test('form and apply report an exceeded rule limit before creating any rule', async () => {
   const cloud = await startEc2();
-  using site = ec2Stage(cloud, ['us-east-1', 'eu-west-1']);
+  using site = ec2Fixture(cloud, ['us-east-1', 'eu-west-1']);
   try {
     for (const [names, region] of [
       ['mg0', 'us-east-1'],
@@ -91,7 +91,7 @@ test('form and apply report an exceeded rule limit before creating any rule', as
 
 test('a dry run across zones prints the network that will be created', async () => {
   const cloud = await startEc2();
-  using site = ec2Stage(cloud, ['us-east-1']);
+  using site = ec2Fixture(cloud, ['us-east-1']);
   const create = ['create', '512mb', 'a[1:2]', '--region', 'us-east-1/us-east-1a,us-east-1/us-east-1b'];
   try {
     expect((await site.belt(...create, '--dry-run')).stdout).toContain('\nNetwork: mesh ');

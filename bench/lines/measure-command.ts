@@ -1,0 +1,67 @@
+/** Runs a belt command and measures its resource usage. */
+import { spawn } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+
+/** The published program, built by `npm run build`. */
+export const PROGRAM = fileURLToPath(new URL('../../dist/belt.cjs', import.meta.url));
+/** The sampling interval, in ms. */
+const SAMPLE_MS = 10;
+
+export interface Cost {
+  readonly wallMs: number;
+  /** CPU time of the process and the children that it has waited for. */
+  readonly cpuMs: number;
+  /** Peak resident memory, in MB. */
+  readonly peakMb: number;
+  readonly stdout: string;
+}
+
+/** Runs a program and measures it, including the children that it waits for. Rejects if the program fails. */
+export async function measureCommand(
+  [command = '', ...args]: readonly string[],
+  options: { readonly cwd: string; readonly env: Readonly<Record<string, string>> },
+): Promise<Cost> {
+  const startedAt = performance.now();
+  const child = spawn(command, args, { ...options, stdio: ['ignore', 'pipe', 'pipe'] });
+  let [stdout, stderr, cpuMs, peakMb] = ['', '', 0, 0];
+  child.stdout.setEncoding('utf8').on('data', (text: string) => (stdout += text));
+  child.stderr.setEncoding('utf8').on('data', (text: string) => (stderr += text));
+  const sample = (): void => {
+    try {
+      const stat = readFileSync(`/proc/${child.pid}/stat`, 'utf8')
+        .replace(/^.*\) /s, '')
+        .split(' ');
+      const peak = /VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${child.pid}/status`, 'utf8'));
+      // A tick is 10 ms. A process that has exited reports no memory.
+      cpuMs = stat.slice(11, 15).reduce((sum, ticks) => sum + Number(ticks), 0) * 10;
+      peakMb = Math.max(peakMb, Number(peak?.[1] ?? 0) / 1024);
+    } catch {
+      // The process has exited since the last sample.
+    }
+  };
+  const timer = setInterval(sample, SAMPLE_MS);
+  const exit = await new Promise<number | null>((resolve, reject) =>
+    child.once('error', reject).once('close', resolve),
+  ).finally(() => clearInterval(timer));
+  if (exit !== 0) throw new Error(`${command} ${args.join(' ').slice(0, 200)}: exit ${exit}: ${stderr.slice(-2000)}`);
+  return { wallMs: performance.now() - startedAt, cpuMs, peakMb, stdout };
+}
+
+export const belt = (...args: readonly string[]): string[] => beltAt(PROGRAM, ...args);
+
+export const beltAt = (program: string, ...args: readonly string[]): string[] => [
+  process.execPath,
+  '--disable-warning=ExperimentalWarning',
+  program,
+  ...args,
+];
+
+/** Prints a table row. */
+export const row = (...cells: readonly string[]): void => void process.stdout.write(`| ${cells.join(' | ')} |\n`);
+
+export const formatCost = ({ wallMs, cpuMs, peakMb }: Cost): string[] => [
+  (wallMs / 1000).toFixed(2),
+  (cpuMs / 1000).toFixed(2),
+  peakMb.toFixed(0),
+];

@@ -1,0 +1,64 @@
+/** The declared workflow from nothing: `apply`, `group scale`, and a keeper that replaces a destroyed worker. */
+import assert from 'node:assert/strict';
+
+import { until } from '../e2e/stage.ts';
+import { LabSession } from './session.ts';
+import { OPERATOR } from './model.ts';
+
+const CLUSTER_FILE = `cluster: shop
+groups:
+  managers: { role: manager, topology: 3/1, size: 2gb, names: 'mg[0:9]' }
+  web: { count: 1, size: 2gb, names: 'web[1:9]' }
+`;
+
+/** Removes the cluster of `before`, then builds another one in an empty folder. */
+export async function declareFromNothing(before: LabSession): Promise<void> {
+  const { lab, setup } = before;
+  await before.belt(`rm ${(await before.nodes()).join(' ')} --yes --force`);
+  await lab.settled();
+  await lab.fabric.moveOperator(OPERATOR);
+  const stage = new LabSession(lab, { ...setup, files: { ...setup.files, 'belt.cluster.yml': CLUSTER_FILE } });
+  try {
+    await stage.belt('apply --yes');
+    await expectWorkers(stage, ['web1']);
+    await stage.belt('group scale web=2 --yes');
+    await expectWorkers(stage, ['web1', 'web2']);
+    await replaceDestroyed(stage);
+  } finally {
+    stage.close();
+  }
+}
+
+async function replaceDestroyed(stage: LabSession): Promise<void> {
+  const { destroy, enforce } = stage.setup;
+  assert(destroy !== undefined, 'the scenario must be able to destroy a machine');
+  const before = await createdAt(stage, 'web2');
+  destroy('web2');
+  await until('the cloud and the managers miss web2', 120_000, async () => {
+    const [{ status }] = JSON.parse((await stage.beltQuietly('ls web2 --json')).stdout);
+    return status === 'unknown' && !(await readyNodes(stage)).includes('web2');
+  });
+  enforce?.((await stage.beltQuietly('keep --policy')).stdout);
+  await stage.belt('keep --once');
+  assert.notEqual(await createdAt(stage, 'web2'), before);
+  await expectWorkers(stage, ['web1', 'web2']);
+  assert.deepEqual(JSON.parse((await stage.beltQuietly('plan --json')).stdout).steps, []);
+}
+
+/** An Azure machine's id is its name, so only the creation time tells it from its replacement. */
+async function createdAt(stage: LabSession, name: string): Promise<string> {
+  return JSON.parse((await stage.beltQuietly(`ls ${name} --json`)).stdout)[0].createdAt;
+}
+
+async function readyNodes(stage: LabSession): Promise<string[]> {
+  const nodes: { name: string; status: string }[] = JSON.parse((await stage.beltQuietly('swarm nodes --json')).stdout);
+  return nodes.flatMap(({ name, status }) => (status === 'ready' ? [name] : [])).sort();
+}
+
+/** Checks belt's view of the nodes, and Docker's. */
+async function expectWorkers(stage: LabSession, workers: readonly string[]): Promise<void> {
+  const all = ['mg0', 'mg1', 'mg2', ...workers];
+  assert.deepEqual(await readyNodes(stage), all);
+  const states = await stage.belt("--host mg0 docker node ls --format '{{.Status}}'");
+  assert.equal(states.match(/Ready/g)?.length, all.length);
+}
