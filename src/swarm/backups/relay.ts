@@ -71,7 +71,9 @@ function serveRest(
 ): () => Promise<void> {
   const socket = new Duplex({
     read: () => void stdout.resume(),
-    write: (chunk, _encoding, written) => {
+    // Written one by one, each 16 kB frame and its header would cost two SSH packets.
+    writev: (chunks, written) => {
+      const chunk = Buffer.concat(chunks.map((one) => one.chunk as Buffer));
       noteSpent(chunk.length);
       stdin.write(chunk, () => written());
     },
