@@ -5,6 +5,8 @@ import path from 'node:path';
 
 /** The development dependencies that only tests, linting, the site and the other package formats use. */
 const UNUSED = /^(@biomejs\/biome|ajv.*|fast-check|playwright-core|postject|vitepress|vitest)$/;
+/** Large indirect dependencies that no bundle includes. */
+const UNBUNDLED = ['@azure/msal-browser', '@grpc/grpc-js', '@grpc/proto-loader', 'protobufjs'];
 
 /**
  * Runs `npm ci` in `root`, also from within a global install.
@@ -20,7 +22,8 @@ export function installAll(root) {
  * Removes the unused dependencies from a parsed package.json and its lockfile, and adds each tarball's URL. Without
  * the URL, npm first downloads the metadata of every version of the package. npm still checks the locked hashes.
  * @param {{ devDependencies: Record<string, string> }} manifest
- * @param {{ packages: Record<string, { name?: string, version?: string, integrity?: string, resolved?: string }> }} lock
+ * @param {{ packages: Record<string, { name?: string, version?: string, integrity?: string, resolved?: string,
+ *   dependencies?: Record<string, string> }> }} lock
  * @param {string} registry
  */
 export function reduceToBuild(manifest, lock, registry) {
@@ -28,6 +31,7 @@ export function reduceToBuild(manifest, lock, registry) {
     if (UNUSED.test(name)) delete manifest.devDependencies[name];
   for (const [folder, entry] of Object.entries(lock.packages)) {
     if (entry.integrity === undefined) continue;
+    for (const unused of UNBUNDLED) delete entry.dependencies?.[unused];
     const name = entry.name ?? folder.replace(/^.*node_modules\//, '');
     entry.resolved ??= `${registry.replace(/\/$/, '')}/${name}/-/${path.basename(name)}-${entry.version}.tgz`;
   }

@@ -1,20 +1,16 @@
 /** Builds the library's type declarations, limited to those reachable from `src/library.ts`. */
-import { spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { readFileSync, readdirSync, rmSync } from 'node:fs';
 import path from 'node:path';
 
 /** Writes `dist/types` and removes the declarations that the library does not use. Throws if the compiler fails. */
-export function buildTypes(root: string): void {
+export async function buildTypes(root: string): Promise<void> {
   const out = path.join(root, 'dist/types');
   const compiler = path.join(root, 'node_modules/typescript/bin/tsc');
   // `npm run check` checks the types, so an install need not.
-  const { status } = spawnSync(
-    process.execPath,
-    [compiler, '--noCheck', '-p', path.join(root, 'tsconfig.types.json')],
-    {
-      stdio: 'inherit',
-    },
-  );
+  const args = [compiler, '--noCheck', '-p', path.join(root, 'tsconfig.types.json')];
+  const [status] = await once(spawn(process.execPath, args, { stdio: 'inherit' }), 'exit');
   if (status !== 0) throw new Error(`Failed to build types: tsc exited with ${status}`);
   const needed = new Set<string>();
   const visit = (file: string): void => {

@@ -15,7 +15,7 @@ import { lockedRuntimes } from '../src/bootstrap/runtime-program.ts';
 import { buildCommit } from '../src/files/build-commit.ts';
 import { type BundleMetadata, bundledComponents, notices, sbom } from '../src/files/third-party.ts';
 import { bundlePage } from '../src/operations/dashboard/http/page.ts';
-import { agentBundle, buildVersion, bundleWithNotices } from '../src/swarm-agent/bundle.ts';
+import { buildVersion, bundleWithNotices } from '../src/swarm-agent/bundle.ts';
 import { buildTypes } from './build-types.ts';
 import { buildCommandLine } from './command-line.ts';
 import { manPage } from './reference.ts';
@@ -178,8 +178,11 @@ const inner: BuildOptions = {
   plugins: [plainWidth, packagesApart, ec2SdkApart, builtinsWhenUsed, plainLetters],
 };
 
+// esbuild and tsc are Go programs, which spend much of a short run collecting garbage.
+process.env['GOGC'] ??= '300';
 await rm(at('dist'), { recursive: true, force: true });
 await mkdir(at('dist/lib'), { recursive: true });
+const types = elsewhere === undefined ? buildTypes(root) : null;
 const results = await Promise.all([
   build({
     ...own,
@@ -188,8 +191,8 @@ const results = await Promise.all([
     banner: { js: `#!/usr/bin/env node\n${strict}${TOO_OLD}` },
     // The cache must be there before what comes out of it; where stack traces are asked for they name the sources.
     stdin: {
-      contents: `import { keepCompiledCode } from './src/files/user-folders.ts';
-        keepCompiledCode();
+      contents: `import { enableCompileCache } from './src/files/user-folders.ts';
+        enableCompileCache();
         if (process.argv.includes('--debug')) process.setSourceMapsEnabled(true);
         require('./lib/belt.cjs');`,
       resolveDir: root,
@@ -236,9 +239,10 @@ await writeFile(
 );
 await chmod(at('dist/belt.cjs'), 0o755);
 await writeFile(at('dist/lib/library.js'), "export * from './library.cjs';\n");
-buildTypes(root);
+await types;
+await writeFile(at('dist/belt-agent.mjs'), agent.program);
 // A package that root installs is read by every user.
-await chmod((await agentBundle()).path, 0o644);
+await chmod(at('dist/belt-agent.mjs'), 0o644);
 const { version } = JSON.parse(await readFile(at('package.json'), 'utf8')) as { version: string };
 await writeFile(at('dist/belt.1'), await manPage(version));
 console.log(`built dist (agent: ${Math.round(Buffer.byteLength(agent.program) / 1000)} kB)`);
