@@ -147,9 +147,10 @@ const join: Phase = async (context) => {
   });
   await awaitSessions(context);
   const elapsed = since(startedAt);
-  if (fleet.options.mesh) await awaitMesh(context);
+  const hasMesh: boolean = fleet.options.mesh;
+  if (hasMesh) await awaitMesh(context);
   for (const host of fleet.workers) host.useManagerPriority();
-  if (!fleet.options.mesh) return `${concurrency} at once`;
+  if (!hasMesh) return `${concurrency} at once`;
   return `${concurrency} at once; all sessions after ${elapsed}, the mesh after ${since(startedAt)}`;
 };
 

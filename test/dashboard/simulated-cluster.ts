@@ -122,9 +122,9 @@ export class SimulatedCluster {
     const swarm = {
       forgetSurvey: () => undefined,
       followWorkers: () => undefined,
-      refreshRevocations: async () => undefined,
+      learnRevoked: async () => undefined,
       survey: async () => this.#survey(),
-      resurvey: async () => this.#survey(),
+      recount: async () => this.#survey(),
       healths: async (names) => names.map((machine) => ({ machine, health: null })),
       cluster: async (call) => this.#answer(() => this.#cluster(call)),
       engine: async ({ path }) => this.#answer(() => this.#docker(path)),

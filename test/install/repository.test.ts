@@ -37,7 +37,9 @@ test('npm pack sets the repository from the Git remote once, and warns if there 
     git('init', '--quiet');
     expect(check()).toContain('package.json has no repository');
     git('remote', 'add', 'origin', 'git@github.com:a/belt.git');
-    expect(run('npm', 'pack', '--foreground-scripts')).toContain('repository is https://github.com/a/belt now');
+    expect(run('npm', 'pack', '--foreground-scripts')).toContain(
+      'repository in package.json to https://github.com/a/belt',
+    );
     const packed = execFileSync('tar', ['-xzOf', path.join(folder, 'x-1.0.0.tgz'), 'package/package.json']);
     expect(JSON.parse(packed.toString())).toMatchObject({
       homepage: 'https://github.com/a/belt#readme',

@@ -31,7 +31,7 @@ test.each([
   const byName = (value) => Object.fromEntries(names.map((name) => [name, value(name)]));
   const notes = new Map();
   const swarm = {
-    surveyAll: async () => ({ reachable: names }),
+    census: async () => ({ reachable: names }),
     cluster: async (call, { name, text, revision }) => {
       if (call === 'notes.write') notes.set(name, { text, revision: revision + 1 });
       return { text: null, revision: 0, now: 0, ...notes.get(name) };

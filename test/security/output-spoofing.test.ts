@@ -191,7 +191,7 @@ describe('host facts cannot inject shell syntax into a suggested command', () =>
           DEBIAN,
         );
         const reported = host === null ? [] : bootstrapBlockers(host, wanted as DesiredState, all);
-        expect(reported.map(({ next }) => next).join('\n')).not.toContain('curl');
+        expect(JSON.stringify(reported.map(({ hint }) => hint))).not.toContain('curl');
       }
     expect(readOffer(`package docker.io${payload}\nheld yes`).package).toBeNull();
   });

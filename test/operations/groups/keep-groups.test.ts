@@ -44,7 +44,7 @@ vi.mock('../../../src/operations/groups/context.ts', () => ({
   }),
 }));
 vi.mock('../../../src/operations/groups/observe.ts', () => ({
-  observe: () => ({ world: observed, listed: new Set(), surplus: [] }),
+  observe: () => ({ observed, listed: new Set(), surplus: [] }),
 }));
 vi.mock('../../../src/operations/load-balancers/reconcile.ts', () => ({ maintainBalancers: () => undefined }));
 vi.mock('../../../src/operations/groups/controller-checks.ts', () => ({ checkController: () => [] }));

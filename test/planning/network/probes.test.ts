@@ -112,11 +112,11 @@ test('probes the underlay and the mesh, and reports a closed underlay path once'
   ]);
   const diagnose = (...closed: number[]): string[] =>
     withoutSecondaryFailures(
-      probes.map((trial, at) => ({
-        trial,
-        verdict: diagnoseProbe(trial, 'silent', closed.includes(at) ? NONE : FULL),
+      probes.map((probe, at) => ({
+        probe,
+        verdict: diagnoseProbe(probe, 'silent', closed.includes(at) ? NONE : FULL),
       })),
-    ).flatMap(({ trial, verdict }) => (verdict.closedBy === null ? [] : [`${trial.port} ${verdict.closedBy}`]));
+    ).flatMap(({ probe, verdict }) => (verdict.closedBy === null ? [] : [`${probe.port} ${verdict.closedBy}`]));
   expect([diagnose(), diagnose(0, 1, 3), diagnose(1)]).toEqual([[], ['51820 cloud rule'], ['4789 mesh']]);
 });
 

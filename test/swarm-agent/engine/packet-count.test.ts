@@ -60,7 +60,7 @@ describe.skipIf(!canRun)('between two machines', () => {
       { kind: 'tcp', address: '10.99.99.1:2377', sizes: [] },
     ];
     const attempt = new URL('../../../src/swarm-agent/transport/probe.ts', import.meta.url).href;
-    const program = `const { attemptAll } = await import('${attempt}'); console.log(JSON.stringify(await attemptAll(${JSON.stringify(tries)})));`;
+    const program = `const { probeAll } = await import('${attempt}'); console.log(JSON.stringify(await probeAll(${JSON.stringify(tries)})));`;
     const output = run('ip', ['netns', 'exec', FROM, process.execPath, '--input-type=module', '-e', program]);
     expect(JSON.parse(output)).toEqual({
       outcomes: ['refused', 'silent', 'unreachable', 'refused', 'no_route'],

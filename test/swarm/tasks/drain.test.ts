@@ -47,8 +47,8 @@ function createFixture(docker: DockerServices): Fixture {
     sleep: (ms) => Promise.resolve(docker.advance(ms)),
   };
   const engine: DrainSwarm['engine'] = (request) => docker.engine(request);
-  const surveyAll = () => Promise.resolve({ voters: [], reachable: [] });
-  return { docker, swarm: { cluster, engine, surveyAll } as unknown as DrainSwarm, pace, journal };
+  const census = () => Promise.resolve({ voters: [], reachable: [] });
+  return { docker, swarm: { cluster, engine, census } as unknown as DrainSwarm, pace, journal };
 }
 
 async function drain(
