@@ -33,7 +33,7 @@ function measure(nodes, name) {
   const decisions = [];
   const ms = Math.max(...[0, 600_000].map((afterMs) => cpuMs(() => decisions.push(cluster.decide(afterMs)))));
   const peakMb = Math.round(process.resourceUsage().maxRSS / 1024);
-  const floorMs = cpuMs(() => JSON.parse(JSON.stringify([cluster.work, cluster.usage])));
+  const floorMs = cpuMs(() => JSON.parse(JSON.stringify([cluster.workload, cluster.usage])));
   const size = decisions.flatMap(({ resizes }) => resizes).at(-1)?.to ?? nodes;
   return { name, nodes, size, scaled: decisions[1].replicas.length, ms, floorMs, peakMb };
 }

@@ -35,19 +35,24 @@ export async function launchBatch(
   const attempts = new Attempts({ pace, policy: launcher.retry });
   const out: Created[] = [];
   let rest = batch;
-  let atOnce = batch.names.length;
+  let batchSize = batch.names.length;
   const elsewhere = alternatives(batch.type ?? order.type, batch, options);
   let choice = elsewhere.next().value as { type: string; zone: string | null };
   while (rest.names.length > 0) {
     try {
-      const asked: Batch = { ...rest, zone: choice.zone, names: rest.names.slice(0, atOnce) };
-      const instances = await startInstances(region, runInput(order, asked, choice.type, place, options), pace, signal);
-      const made = instances.map((instance) => launcher.machineOf(instance, asked.names));
+      const requested: Batch = { ...rest, zone: choice.zone, names: rest.names.slice(0, batchSize) };
+      const instances = await startInstances(
+        region,
+        runInput(order, requested, choice.type, place, options),
+        pace,
+        signal,
+      );
+      const launched = instances.map((instance) => launcher.machineOf(instance, requested.names));
       // A retried call also returns machines that already exist or have since been terminated.
-      const fresh = made.filter((machine) => wanted.has(machine.name) && machine.status !== 'unknown');
+      const fresh = launched.filter((machine) => wanted.has(machine.name) && machine.status !== 'unknown');
       out.push(...fresh);
       const left = rest.names.filter((name) => wanted.has(name) && !fresh.some((machine) => machine.name === name));
-      const isStuck = made.length === 0 || left.length === rest.names.length;
+      const isStuck = launched.length === 0 || left.length === rest.names.length;
       rest = { ...rest, names: left };
       if (isStuck) throw nothingStarted();
       attempts.renew();
@@ -56,8 +61,8 @@ export async function launchBatch(
         throw thrown instanceof Ec2Failure ? thrown.failure.error : thrown;
       const { error } = thrown.failure;
       // A call that exceeds the quota fails entirely, so smaller calls use the remaining quota.
-      if (error.code === 'driver_quota' && atOnce > 1) {
-        atOnce = Math.ceil(atOnce / 2);
+      if (error.code === 'driver_quota' && batchSize > 1) {
+        batchSize = Math.ceil(batchSize / 2);
         continue;
       }
       const next = error.code === 'driver_capacity' ? elsewhere.next() : { done: true as const };

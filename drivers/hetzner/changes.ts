@@ -125,14 +125,14 @@ export async function destroy(api: Api, ids: readonly string[]): Promise<Outcome
     whenMissing: (id: string) => done(id, 'already gone'),
   };
   const { outcomes, before } = await changeMachines(new ServerView(api), ids, change, api.signal);
-  const asked = new Set(ids);
+  const requested = new Set(ids);
   const clusterOf = ({ labels }: Server): string => labels[LABELS.clusterId] ?? '';
   const emptied = [...Map.groupBy(before.values(), clusterOf)].filter(([, servers]) =>
-    servers.every(({ id }) => asked.has(String(id))),
+    servers.every(({ id }) => requested.has(String(id))),
   );
   return clearedUp(outcomes, async () => {
     for (const [clusterId] of emptied)
       if ((await owned(api, 'server', Server, { clusterId })).length === 0)
-        await removeResources(api, clusterId, asked);
+        await removeResources(api, clusterId, requested);
   });
 }

@@ -11,7 +11,7 @@ import type { Workspace } from './workspace.ts';
 import { revokeFormerControllers } from '../swarm/controller/revoke-former.ts';
 
 /** A swarm rarely has more managers. */
-const MANAGERS_AT_ONCE = 7;
+const CONCURRENCY = 7;
 
 /** Runs `act` for each manager in parallel, and returns the outcomes. */
 export function onEachManager<T>(
@@ -19,7 +19,7 @@ export function onEachManager<T>(
   machines: readonly MachineRecord[],
   act: (machine: MachineRecord) => Promise<T>,
 ) {
-  return runAll(machines, act, { limit: MANAGERS_AT_ONCE, signal, nameOf: ({ name }) => name });
+  return runAll(machines, act, { limit: CONCURRENCY, signal, nameOf: ({ name }) => name });
 }
 
 /**

@@ -7,7 +7,7 @@ import { createDriver } from '../../drivers/openstack/driver.ts';
 import { createFirewalls } from '../../drivers/openstack/firewalls.ts';
 import { OpenStackOptions } from '../../drivers/openstack/options.ts';
 import { controllerPolicy } from '../../src/operations/groups/controller-policy.ts';
-import { azureStage, signal } from '../drivers/azure-fixture.ts';
+import { azureFixture, signal } from '../drivers/azure-fixture.ts';
 import { scaledPace } from '../drivers/scaled-pace.ts';
 import { startOpenStack } from '../fakes/openstack/service.ts';
 import { cloudWithAgents } from './cloud-with-agents.ts';
@@ -21,7 +21,7 @@ import { startEc2 } from '../fakes/ec2/service.ts';
 import { PluginCloud } from '../fakes/plugin/cloud.ts';
 
 async function azure() {
-  const { fake, driver, firewalls, allowances } = await azureStage();
+  const { fake, driver, firewalls, allowances } = await azureFixture();
   const machine_identity =
     '/subscriptions/s/resourceGroups/ops/providers/Microsoft.ManagedIdentity/userAssignedIdentities/belt';
   return {

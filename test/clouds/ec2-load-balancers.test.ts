@@ -52,8 +52,8 @@ describe.skipIf(!motoFound)('load balancers on moto', { timeout: 120_000 }, () =
     const members = new Map([first, second].map(({ id }) => [id, 'healthy']));
     expect(await balancer()).toEqual({ ...WEB, address: expect.stringContaining('amazonaws.com'), members });
     expect(await rules()).toEqual({ public: ['tcp 443 0.0.0.0/0', 'tcp 80 0.0.0.0/0'], admitted: ['443', '80'] });
-    const [made] = (await client.send(new elb.DescribeLoadBalancersCommand({}))).LoadBalancers;
-    expect(made.AvailabilityZones.map(({ ZoneName }) => ZoneName).sort()).toEqual(['eu-west-1a', 'eu-west-1b']);
+    const [created] = (await client.send(new elb.DescribeLoadBalancersCommand({}))).LoadBalancers;
+    expect(created.AvailabilityZones.map(({ ZoneName }) => ZoneName).sort()).toEqual(['eu-west-1a', 'eu-west-1b']);
     expect((await createParts(options, { pace }).find(CLUSTER, never)).parts).toEqual([]);
   });
 

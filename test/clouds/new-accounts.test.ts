@@ -12,9 +12,9 @@ const FREE_PLAN = 'belt cluster update ec2.free_plan=true';
 
 async function onEc2(more = '', regions?: string[]) {
   const fake = await startEc2(NEW_EC2_ACCOUNT);
-  const line = ec2Line(fake, more, regions);
-  onTestFinished(() => (line.remove(), fake.close()));
-  return { line, belt: (command: string) => line.belt(...command.replace(/^belt /, '').split(' ')) };
+  const cli = ec2Line(fake, more, regions);
+  onTestFinished(() => (cli.remove(), fake.close()));
+  return { line: cli, belt: (command: string) => cli.belt(...command.replace(/^belt /, '').split(' ')) };
 }
 
 test('EC2: the free plan, then the vCPU quota', async () => {
@@ -23,8 +23,8 @@ test('EC2: the free plan, then the vCPU quota', async () => {
   expect(refused).toMatchObject({ exit: 1, stderr: expect.stringContaining(FREE_PLAN) });
   expect(refused.stderr).toContain('t3.micro');
   expect((await belt(FREE_PLAN)).exit).toBe(0);
-  const made = await belt('create 512mb node[1:2] --json');
-  expect(JSON.parse(made.stdout)).toMatchObject([{ size: 't3.micro' }, { size: 't3.micro' }]);
+  const created = await belt('create 512mb node[1:2] --json');
+  expect(JSON.parse(created.stdout)).toMatchObject([{ size: 't3.micro' }, { size: 't3.micro' }]);
   expect((await belt('create 4gb node3')).stderr).toContain(
     'aws service-quotas request-service-quota-increase --service-code ec2 --quota-code L-1216C47A --desired-value 7 --region eu-west-1',
   );
@@ -34,9 +34,9 @@ test('EC2: the free plan, then the vCPU quota', async () => {
 }, 90_000);
 
 test('EC2: apply prints the fix for the free plan too', async () => {
-  const { belt, line } = await onEc2();
+  const { belt, line: cli } = await onEc2();
   const groups = "groups:\n  managers: { role: manager, topology: 1/1, size: 4gb, names: 'mg[0:3]' }\n";
-  writeFileSync(path.join(line.folder, 'belt.cluster.yml'), groups);
+  writeFileSync(path.join(cli.folder, 'belt.cluster.yml'), groups);
   expect((await belt('apply --yes')).stderr).toContain(FREE_PLAN);
 }, 60_000);
 
@@ -55,22 +55,22 @@ test('EC2: the keeper’s policy passes the configured role and no other', async
 
 test('DigitalOcean: the first droplets are created, and the limits are named', async () => {
   const fake = await startDigitalOcean({ token: 'right', ...NEW_DIGITALOCEAN_ACCOUNT });
-  const line = digitalOceanLine(fake);
-  onTestFinished(() => (line.remove(), fake.close()));
-  expect((await line.belt('create', '16gb', 'big')).stderr).toContain('higher account tier');
-  const ran = await line.belt('create', '512mb', 'node[1:10]');
-  expect([ran.exit, fake.account.droplets.size]).toEqual([3, 3]);
-  expect(ran.stderr).toContain('higher droplet limit');
+  const cli = digitalOceanLine(fake);
+  onTestFinished(() => (cli.remove(), fake.close()));
+  expect((await cli.belt('create', '16gb', 'big')).stderr).toContain('higher account tier');
+  const result = await cli.belt('create', '512mb', 'node[1:10]');
+  expect([result.exit, fake.account.droplets.size]).toEqual([3, 3]);
+  expect(result.stderr).toContain('higher droplet limit');
 }, 90_000);
 
 test('Hetzner: a read-only token, a type that is sold out, then the server limit', async () => {
   const fake = await startHetzner({ ...FAST_HETZNER, ...NEW_HETZNER_ACCOUNT, isReadOnly: true });
-  const line = hetznerLine(fake);
-  onTestFinished(() => (line.remove(), fake.close()));
-  expect((await line.belt('create', '4gb', 'node1')).stderr).toContain('Read & Write');
+  const cli = hetznerLine(fake);
+  onTestFinished(() => (cli.remove(), fake.close()));
+  expect((await cli.belt('create', '4gb', 'node1')).stderr).toContain('Read & Write');
   fake.settings.isReadOnly = false;
-  expect((await line.belt('create', 'cx23', 'node1')).stderr).toContain('cx23 in hel1');
-  const ran = await line.belt('create', '4gb', 'node[1:8]', '--region', 'hel1');
-  expect([ran.exit, fake.project.all('servers').length, fake.violations]).toEqual([3, 5, []]);
-  expect(ran.stderr).toContain('Request a higher limit');
+  expect((await cli.belt('create', 'cx23', 'node1')).stderr).toContain('cx23 in hel1');
+  const result = await cli.belt('create', '4gb', 'node[1:8]', '--region', 'hel1');
+  expect([result.exit, fake.project.all('servers').length, fake.violations]).toEqual([3, 5, []]);
+  expect(result.stderr).toContain('Request a higher limit');
 }, 90_000);

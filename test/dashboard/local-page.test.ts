@@ -61,11 +61,11 @@ describe.skipIf(skipsBrowser)('on a local swarm', { timeout: 120_000 }, () => {
   });
 
   test('shows nothing without the token, until the printed URL is opened', async () => {
-    const stranger = (await openPage(browser, `${new URL(url).origin}/#/nodes`)).page;
-    await textOf(stranger.locator('body')).toContain('requires a valid token');
-    await stranger.goto(url);
-    await textOf(stranger.locator('body')).toContain('Quorum');
-    await stranger.close();
+    const anonymous = (await openPage(browser, `${new URL(url).origin}/#/nodes`)).page;
+    await textOf(anonymous.locator('body')).toContain('requires a valid token');
+    await anonymous.goto(url);
+    await textOf(anonymous.locator('body')).toContain('Quorum');
+    await anonymous.close();
   });
 
   test('renders a label with markup as text', async () => {

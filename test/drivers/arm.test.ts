@@ -10,7 +10,7 @@ import { isArmType } from '../../drivers/ec2/types.ts';
 import { resolveResize, resolveSize } from '../../src/provision/sizes.ts';
 import { startEc2 } from '../fakes/ec2/service.ts';
 import { ARM_IMAGE } from '../fakes/ec2/state.ts';
-import { azureStage } from './azure-fixture.ts';
+import { azureFixture } from './azure-fixture.ts';
 import { CLUSTER, never, order } from './order.ts';
 import { virtualPace } from './virtual-pace.ts';
 
@@ -37,12 +37,16 @@ test('EC2 falls back only to types of the same architecture', () => {
   const arm = ['a1.large', 'c6gn.large', 'im4gn.large', 'g5g.xlarge', 'c7g.metal'];
   const x86 = ['g4dn.xlarge', 'gr6.4xlarge', 'm7i-flex.large', 't3a.large'];
   expect([...arm, ...x86].filter(isArmType)).toEqual(arm);
-  const tried = alternatives('t4g.small', { zone: null }, { fallback_zones: false, fallback_types: [...x86, ...arm] });
-  expect([...tried].map(({ type }) => type)).toEqual(['t4g.small', ...arm]);
+  const candidates = alternatives(
+    't4g.small',
+    { zone: null },
+    { fallback_zones: false, fallback_types: [...x86, ...arm] },
+  );
+  expect([...candidates].map(({ type }) => type)).toEqual(['t4g.small', ...arm]);
 });
 
 test('Azure starts machines and scale sets of an Arm size from the Arm image', async () => {
-  const on = await azureStage();
+  const on = await azureFixture();
   const arm = { name: 'Standard_B2pls_v2', memoryMb: 4096, vcpus: 2, family: 'standardBpsv2Family' };
   on.fake.subscription.sizes = [arm, ...on.fake.subscription.sizes];
   const one = await on.create(['a'], { type: arm.name });

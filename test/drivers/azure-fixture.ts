@@ -19,7 +19,7 @@ export const CLUSTER = { cluster: 'c', clusterId: '0123456789abcdef0123456789abc
 export const GROUP = 'belt-0123456789ab';
 export const KEY = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIKlPcpBnzv3sGwrkISTvVVkZvjlPZ3gMUmfe1AzkpYP9 t';
 
-export async function azureStage(subscription: Parameters<typeof startAzure>[0] = {}) {
+export async function azureFixture(subscription: Parameters<typeof startAzure>[0] = {}) {
   const pace = scaledPace(40);
   const fake = await startAzure({ clock: pace.now, bootMs: 8_000, ...subscription });
   const folder = mkdtempSync(path.join(tmpdir(), 'belt-azure-'));

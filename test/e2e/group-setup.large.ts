@@ -34,9 +34,9 @@ groups:
     );
   const apply = async () => {
     await session.belt('cluster config --trust --yes');
-    const said = await session.tried('apply --yes');
-    console.log(said.stdout + said.stderr);
-    return said;
+    const output = await session.tried('apply --yes');
+    console.log(output.stdout + output.stderr);
+    return output;
   };
   const nodes = async () => (await session.nodes()).map(({ name }) => name).sort();
   const STATE = '#!/bin/bash\nsleep 600 &\ndocker info --format "{{.Swarm.LocalNodeState}}" >/etc/web/state\n';

@@ -38,9 +38,9 @@ export class HandMadeSwarm {
   }
 
   async on(name, script, input = '') {
-    const said = await sh('docker', ['exec', '-i', this.provider.container(name), 'sh', '-ec', script], { input });
-    expect(said.code, `${name}: ${script}\n${said.stderr}`).toBe(0);
-    return said.stdout.trim();
+    const output = await sh('docker', ['exec', '-i', this.provider.container(name), 'sh', '-ec', script], { input });
+    expect(output.code, `${name}: ${script}\n${output.stderr}`).toBe(0);
+    return output.stdout.trim();
   }
 
   onAll(script) {

@@ -77,9 +77,9 @@ describe.skipIf(skipReason !== null)('volumes', { timeout: 600_000 }, () => {
   const write = (name, text) => writeFileSync(path.join(session.folder, name), text);
   const json = async (command) => JSON.parse(await session.belt(`${command} --json`));
   const inMachine = async (name, script) => {
-    const said = await sh('docker', ['exec', session.container(name), 'sh', '-c', script]);
-    expect(said.code, said.stderr).toBe(0);
-    return said.stdout;
+    const output = await sh('docker', ['exec', session.container(name), 'sh', '-c', script]);
+    expect(output.code, output.stderr).toBe(0);
+    return output.stdout;
   };
   const pinned = async () =>
     (await session.nodes()).filter(({ labels }) => 'belt.volume.shop_data' in labels).map(({ name }) => name);
@@ -98,9 +98,9 @@ describe.skipIf(skipReason !== null)('volumes', { timeout: 600_000 }, () => {
   /** The machines have no Python, so the host's runs on their files. */
   async function python(name, script) {
     const pid = (await sh('docker', ['inspect', '-f', '{{.State.Pid}}', session.container(name)])).stdout.trim();
-    const said = await sh('python3', ['-c', `import os; os.chdir('/proc/${pid}/root${VOLUME}/_data')${script}`]);
-    expect(said.code, said.stderr).toBe(0);
-    return said.stdout;
+    const output = await sh('python3', ['-c', `import os; os.chdir('/proc/${pid}/root${VOLUME}/_data')${script}`]);
+    expect(output.code, output.stderr).toBe(0);
+    return output.stdout;
   }
 
   async function expectRows(name, acknowledged = [...writer.acknowledged]) {

@@ -17,48 +17,50 @@ export async function declareFromNothing(before: LabSession): Promise<void> {
   await before.belt(`rm ${(await before.nodes()).join(' ')} --yes --force`);
   await lab.settled();
   await lab.fabric.moveOperator(OPERATOR);
-  const stage = new LabSession(lab, { ...setup, files: { ...setup.files, 'belt.cluster.yml': CLUSTER_FILE } });
+  const session = new LabSession(lab, { ...setup, files: { ...setup.files, 'belt.cluster.yml': CLUSTER_FILE } });
   try {
-    await stage.belt('apply --yes');
-    await expectWorkers(stage, ['web1']);
-    await stage.belt('group scale web=2 --yes');
-    await expectWorkers(stage, ['web1', 'web2']);
-    await replaceDestroyed(stage);
+    await session.belt('apply --yes');
+    await expectWorkers(session, ['web1']);
+    await session.belt('group scale web=2 --yes');
+    await expectWorkers(session, ['web1', 'web2']);
+    await replaceDestroyed(session);
   } finally {
-    stage.close();
+    session.close();
   }
 }
 
-async function replaceDestroyed(stage: LabSession): Promise<void> {
-  const { destroy, enforce } = stage.setup;
+async function replaceDestroyed(session: LabSession): Promise<void> {
+  const { destroy, enforce } = session.setup;
   assert(destroy !== undefined, 'the scenario must be able to destroy a machine');
-  const before = await createdAt(stage, 'web2');
+  const before = await createdAt(session, 'web2');
   destroy('web2');
   await until('the cloud and the managers miss web2', 120_000, async () => {
-    const [{ status }] = JSON.parse((await stage.beltQuietly('ls web2 --json')).stdout);
-    return status === 'unknown' && !(await readyNodes(stage)).includes('web2');
+    const [{ status }] = JSON.parse((await session.beltQuietly('ls web2 --json')).stdout);
+    return status === 'unknown' && !(await readyNodes(session)).includes('web2');
   });
-  enforce?.((await stage.beltQuietly('keep --policy')).stdout);
-  await stage.belt('keep --once');
-  assert.notEqual(await createdAt(stage, 'web2'), before);
-  await expectWorkers(stage, ['web1', 'web2']);
-  assert.deepEqual(JSON.parse((await stage.beltQuietly('plan --json')).stdout).steps, []);
+  enforce?.((await session.beltQuietly('keep --policy')).stdout);
+  await session.belt('keep --once');
+  assert.notEqual(await createdAt(session, 'web2'), before);
+  await expectWorkers(session, ['web1', 'web2']);
+  assert.deepEqual(JSON.parse((await session.beltQuietly('plan --json')).stdout).steps, []);
 }
 
 /** An Azure machine's id is its name, so only the creation time tells it from its replacement. */
-async function createdAt(stage: LabSession, name: string): Promise<string> {
-  return JSON.parse((await stage.beltQuietly(`ls ${name} --json`)).stdout)[0].createdAt;
+async function createdAt(session: LabSession, name: string): Promise<string> {
+  return JSON.parse((await session.beltQuietly(`ls ${name} --json`)).stdout)[0].createdAt;
 }
 
-async function readyNodes(stage: LabSession): Promise<string[]> {
-  const nodes: { name: string; status: string }[] = JSON.parse((await stage.beltQuietly('swarm nodes --json')).stdout);
+async function readyNodes(session: LabSession): Promise<string[]> {
+  const nodes: { name: string; status: string }[] = JSON.parse(
+    (await session.beltQuietly('swarm nodes --json')).stdout,
+  );
   return nodes.flatMap(({ name, status }) => (status === 'ready' ? [name] : [])).sort();
 }
 
 /** Checks belt's view of the nodes, and Docker's. */
-async function expectWorkers(stage: LabSession, workers: readonly string[]): Promise<void> {
+async function expectWorkers(session: LabSession, workers: readonly string[]): Promise<void> {
   const all = ['mg0', 'mg1', 'mg2', ...workers];
-  assert.deepEqual(await readyNodes(stage), all);
-  const states = await stage.belt("--host mg0 docker node ls --format '{{.Status}}'");
+  assert.deepEqual(await readyNodes(session), all);
+  const states = await session.belt("--host mg0 docker node ls --format '{{.Status}}'");
   assert.equal(states.match(/Ready/g)?.length, all.length);
 }

@@ -20,23 +20,25 @@ const PROJECT = {
 };
 
 /** An exporter on a worker reads the metrics of the cluster and of every node. */
-export async function scrapeFromInside(stage: LabSession): Promise<void> {
-  writeFileSync(path.join(stage.folder, 'token'), TOKEN);
-  writeFileSync(path.join(stage.folder, 'exporter.yaml'), JSON.stringify(PROJECT));
-  await stage.belt('monitor -c exporter.yaml --healthy-for 1s');
-  const nodes = await stage.nodes();
+export async function scrapeFromInside(session: LabSession): Promise<void> {
+  writeFileSync(path.join(session.folder, 'token'), TOKEN);
+  writeFileSync(path.join(session.folder, 'exporter.yaml'), JSON.stringify(PROJECT));
+  await session.belt('monitor -c exporter.yaml --healthy-for 1s');
+  const nodes = await session.nodes();
   const paths = ['/metrics', ...nodes.map((name) => `/nodes/${name}/metrics`)];
   const script = `for (const path of ${JSON.stringify(paths)})
     console.log(await (await fetch("http://127.0.0.1:9378" + path, { headers: { authorization: "Bearer ${TOKEN}" } })).text())`;
-  writeFileSync(path.join(stage.folder, 'scrape.mjs'), script);
+  writeFileSync(path.join(session.folder, 'scrape.mjs'), script);
   const text = await until('the metrics of all nodes', 120_000, async () => {
-    const { stdout, stderr } = await stage.beltQuietly('ssh node1 sudo /opt/belt/node --input-type=module <scrape.mjs');
+    const { stdout, stderr } = await session.beltQuietly(
+      'ssh node1 sudo /opt/belt/node --input-type=module <scrape.mjs',
+    );
     if (stdout.match(/^node_load1 /gm)?.length === nodes.length && /^belt_quorum_margin 1$/m.test(stdout))
       return stdout;
     throw new Error(stderr + stdout.replace(/^(#|node_|container_).*\n/gm, ''));
   });
   if (/^belt_collector_success.* 0$|^belt_mesh_peers_connected 0$/m.test(text))
     throw new Error(`a collector failed:\n${text.match(/^belt_(collector|mesh).*/gm)?.join('\n')}`);
-  stage.comment(text.match(/^belt_mesh_peers_connected.*/gm)?.join(', ') ?? 'no mesh');
-  await stage.belt('monitor --remove --yes');
+  session.comment(text.match(/^belt_mesh_peers_connected.*/gm)?.join(', ') ?? 'no mesh');
+  await session.belt('monitor --remove --yes');
 }

@@ -51,13 +51,13 @@ export async function openProviders(lab) {
 }
 
 /** Requests the page from each address in turn while `act` runs. Fails if any request does. */
-async function whileServing(stage, addresses, act) {
+async function whileServing(session, addresses, act) {
   const failures = [];
   let [requests, isOver] = [0, false];
   const client = async () => {
     for (; !isOver; await sleep(500)) {
       const address = addresses[requests++ % addresses.length];
-      const { stdout, stderr } = await stage.shell(`curl -sS -m 10 http://${address}:8080/`);
+      const { stdout, stderr } = await session.shell(`curl -sS -m 10 http://${address}:8080/`);
       if (!stdout.startsWith(SECRET)) failures.push(`${address}: ${stderr}`);
     }
   };
@@ -69,55 +69,55 @@ async function whileServing(stage, addresses, act) {
     await serving;
   }
   assert.deepEqual(failures, []);
-  stage.comment(`${requests} requests, none failed`);
+  session.comment(`${requests} requests, none failed`);
 }
 
-export async function playProviders(stage) {
-  const { lab } = stage;
-  const { site, droplets, instances } = stage.setup.clouds;
+export async function playProviders(session) {
+  const { lab } = session;
+  const { site, droplets, instances } = session.setup.clouds;
   const host = site.hosts()[0].publicIpv4;
   const dropletIds = () => [...droplets.fake.account.droplets.keys()];
-  const nodes = async () => JSON.parse((await stage.beltQuietly('swarm nodes --json')).stdout);
+  const nodes = async () => JSON.parse((await session.beltQuietly('swarm nodes --json')).stdout);
   const ready = async () => (await nodes()).flatMap(({ name, status }) => (status === 'ready' ? name : [])).sort();
 
-  await stage.belt('cluster new shop');
-  await stage.runShell(
+  await session.belt('cluster new shop');
+  await session.runShell(
     `mkdir -m 700 ~/.ssh; ssh-copy-id -f -i .belt/shop/ssh_key.pub -o IdentityFile=owner -o ConnectionAttempts=60 -o StrictHostKeyChecking=no -o UserKnownHostsFile=known root@${host}`,
   );
-  await stage.belt('cluster config --trust --yes');
-  const applied = await stage.tryBelt('apply --yes');
+  await session.belt('cluster config --trust --yes');
+  const applied = await session.tryBelt('apply --yes');
   assert.equal(applied.code, 0);
   assert.match(applied.stdout, /survives the loss of any one provider/);
   assert.doesNotMatch(applied.stderr, /cannot form a swarm/);
-  await deployAndFetch(stage, ['api1', 'mg0', 'mg1', 'mg2']);
+  await deployAndFetch(session, ['api1', 'mg0', 'mg1', 'mg2']);
   const before = { droplets: dropletIds(), nodes: (await nodes()).map(({ id }) => id) };
 
-  await whileServing(stage, [host, instances.hosts()[0].publicIpv4], async () => {
-    stage.comment('DigitalOcean goes away');
+  await whileServing(session, [host, instances.hosts()[0].publicIpv4], async () => {
+    session.comment('DigitalOcean goes away');
     droplets.fake.faults.add({ kind: 'refused', times: Number.POSITIVE_INFINITY });
     droplets.setState('stopped');
     await lab.settled();
     await until('its nodes are down', 120_000, async () => String(await ready()) === 'mg0,mg2');
     await sleep(HEAL_S * 1000);
     for (const command of ['keep --once', 'group scale web=1 --yes']) {
-      const { code, stderr } = await stage.tryBelt(command);
+      const { code, stderr } = await session.tryBelt(command);
       assert.equal(code, 5);
       assert.match(stderr, /digitalocean is unavailable/);
     }
-    await waitForOverlayTraffic(stage, ['mg0', 'mg2', 'web1'], 240_000);
+    await waitForOverlayTraffic(session, ['mg0', 'mg2', 'web1'], 240_000);
 
-    stage.comment('its API returns before its machines');
+    session.comment('its API returns before its machines');
     droplets.fake.faults.clear();
-    await stage.belt('keep --once');
+    await session.belt('keep --once');
     droplets.setState('running');
     await lab.settled();
-    await waitForOverlayTraffic(stage, ['api1', 'mg0', 'mg1', 'mg2', 'web1'], 300_000);
-    await stage.belt('apply --yes');
+    await waitForOverlayTraffic(session, ['api1', 'mg0', 'mg1', 'mg2', 'web1'], 300_000);
+    await session.belt('apply --yes');
   });
 
   assert.deepEqual(dropletIds(), before.droplets);
   assert.equal(instances.fake.region('eu-west-1').instances.size, 2);
   const added = (await nodes()).flatMap(({ id, name }) => (before.nodes.includes(id) ? [] : name));
   assert.deepEqual(added, ['web1']);
-  await checkPaths(stage);
+  await checkPaths(session);
 }

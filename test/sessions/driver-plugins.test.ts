@@ -40,15 +40,15 @@ async function signalDuringCreate(signal: NodeJS.Signals) {
     cwd: site.folder,
     env: site.env,
   });
-  const said = { stdout: '', stderr: '' };
-  child.stdout.on('data', (text) => (said.stdout += text));
-  child.stderr.on('data', (text) => (said.stderr += text));
+  const output = { stdout: '', stderr: '' };
+  child.stdout.on('data', (text) => (output.stdout += text));
+  child.stderr.on('data', (text) => (output.stderr += text));
   cloud.inject('create', 1, (act) => {
     child.kill(signal);
     return ['$ sleep 0.3', ...act()];
   });
   const [code] = await once(child, 'close');
-  return { code, ...said };
+  return { code, ...output };
 }
 
 test('driver ls shows abilities, and a broken plugin affects nothing else', async () => {

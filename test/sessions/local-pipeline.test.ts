@@ -16,7 +16,7 @@ groups:
   web: { count: 2, size: 512mb, names: 'node[1:9]' }
   managers: { role: manager, topology: 3/1, size: 512mb, names: 'mg[0:9]' }
 `;
-const PATIENCE = { timeout: 90_000, interval: 200 };
+const POLL = { timeout: 90_000, interval: 200 };
 const { signal } = new AbortController();
 
 /** Machines in `booting` are listed as new, and those in `refused` cannot be created. */
@@ -70,11 +70,11 @@ test('apply and restore do not wait for a machine that is still booting', async 
   const { belt, booting, ordered, destroyAll, readyNodes, agents } = slowCloud();
   booting.add('mg2').add('node2');
   const applying = belt('apply --yes');
-  await vi.waitFor(() => expect(agents().bootstrapped.toSorted()).toEqual(['mg0', 'mg1', 'node1']), PATIENCE);
+  await vi.waitFor(() => expect(agents().bootstrapped.toSorted()).toEqual(['mg0', 'mg1', 'node1']), POLL);
   expect(ordered).toEqual(['mg0', 'mg1', 'mg2', 'node1', 'node2']);
   expect(agents().managers).toEqual([]);
   booting.delete('mg2');
-  await vi.waitFor(async () => expect(await readyNodes()).toEqual(['mg0', 'mg1', 'mg2', 'node1']), PATIENCE);
+  await vi.waitFor(async () => expect(await readyNodes()).toEqual(['mg0', 'mg1', 'mg2', 'node1']), POLL);
   booting.delete('node2');
   expect(await applying).toMatchObject({ exit: 0 });
   expect(await readyNodes()).toEqual(['mg0', 'mg1', 'mg2', 'node1', 'node2']);
@@ -83,7 +83,7 @@ test('apply and restore do not wait for a machine that is still booting', async 
   await destroyAll();
   booting.add('node2');
   const restoring = belt('swarm restore latest --create --yes');
-  await vi.waitFor(async () => expect(await readyNodes()).toEqual(['mg0', 'mg1', 'mg2', 'node1']), PATIENCE);
+  await vi.waitFor(async () => expect(await readyNodes()).toEqual(['mg0', 'mg1', 'mg2', 'node1']), POLL);
   booting.delete('node2');
   expect(await restoring).toMatchObject({ exit: 0 });
   expect(await readyNodes()).toEqual(['mg0', 'mg1', 'mg2', 'node1', 'node2']);

@@ -30,9 +30,9 @@ const json = async (command, from = site) => JSON.parse((await from.quick(`${com
 const exposed = async () =>
   (await json('doctor')).filter(({ finding }) => finding === 'exposed key').map(({ next }) => next);
 async function run(command, env = {}) {
-  const ran = await site.quick(command, env);
-  expect(ran, `${command}: ${ran.stderr}`).toMatchObject({ code: 0 });
-  return ran;
+  const result = await site.quick(command, env);
+  expect(result, `${command}: ${result.stderr}`).toMatchObject({ code: 0 });
+  return result;
 }
 
 beforeEach(() =>

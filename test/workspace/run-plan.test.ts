@@ -7,7 +7,7 @@ import { leasedWorkspace } from './leased.ts';
 const TWO = { managers: ['m1', 'm2'], reachable: ['m1', 'm2'], leader: 'm1' };
 const list = (): StepList => new StepList(TWO.managers, TWO.reachable);
 
-function stage() {
+function createFixture() {
   const log: string[] = [];
   const logAs = (prefix: string) => (step: Step) => void log.push(`${prefix} ${step.do} ${step.on.join()}`);
   const ws = leasedWorkspace({ step: logAs('begin'), stepDone: logAs('end') });
@@ -19,7 +19,7 @@ function stage() {
 }
 
 test('steps run in order, and the first failure ends the plan', async () => {
-  const { log, ws, action } = stage();
+  const { log, ws, action } = createFixture();
   const { steps } = list().add('leave', ['w1'], '').add('leave', ['bad'], '').add('leave', ['w3'], '');
   const run = runPlan(ws, { steps, actions: { leave: action }, managers: TWO });
   await expect(run).rejects.toThrow('bad stays');
@@ -27,7 +27,7 @@ test('steps run in order, and the first failure ends the plan', async () => {
 });
 
 test('a step without an action is found before the first step runs', async () => {
-  const { log, ws, action } = stage();
+  const { log, ws, action } = createFixture();
   const { steps } = list().add('leave', ['w1'], '').add('stop', ['w2'], '');
   const run = runPlan(ws, { steps, actions: { leave: action }, managers: TWO });
   await expect(run).rejects.toThrow("plan with 'stop'");
@@ -35,7 +35,7 @@ test('a step without an action is found before the first step runs', async () =>
 });
 
 test('a plan that loses quorum requires force, and a plan for other managers never runs', async () => {
-  const { log, ws, action } = stage();
+  const { log, ws, action } = createFixture();
   const plan = { steps: list().add('reboot', ['m2'], '').steps, actions: { reboot: action } };
   await expect(runPlan(ws, { ...plan, managers: TWO })).rejects.toMatchObject({ code: 'locked' });
   const one = { managers: ['m2'], reachable: ['m2'], leader: 'm2' };
@@ -47,7 +47,7 @@ test('a plan that loses quorum requires force, and a plan for other managers nev
 });
 
 test('steps are journaled, except those that the plan exempts', async () => {
-  const { ws, action } = stage();
+  const { ws, action } = createFixture();
   const calls: string[] = [];
   const cluster = async (call: string, { action: name, state }: Record<string, string>) =>
     void calls.push(`${call} ${name ?? state}`);
@@ -58,7 +58,7 @@ test('steps are journaled, except those that the plan exempts', async () => {
 });
 
 test('a plan inside a step emits no events, and the next plan does again', async () => {
-  const { log, ws, action } = stage();
+  const { log, ws, action } = createFixture();
   const rest = { managers: null };
   const inner = () =>
     runPlan(ws, { steps: list().add('pause', ['w1'], '').steps, actions: { pause: action }, ...rest });

@@ -63,7 +63,7 @@ export const command = defineCommand({
       ui.line(`Cluster ${adopted.cluster} manages ${compressNames(adopted.nodes.map(({ name }) => name))}`);
       if (adopted.file !== null) ui.line(`Wrote ${path.basename(adopted.file)}`);
       if (adopted.skipped.length === 0)
-        ui.note(`next: ${plan.found.work === null ? 'belt deploy' : 'belt swarm status'}`);
+        ui.note(`next: ${plan.found.workload === null ? 'belt deploy' : 'belt swarm status'}`);
     });
     if (adopted.skipped.length > 0)
       throw new BeltError(

@@ -60,7 +60,7 @@ const AGENT_STEPS = ['runtime', 'kernel', 'agent', 'configuration', 'service', '
 /** belt's managers, and the nodes that are fully adopted. Throws `refused` if the cluster has another swarm. */
 async function readProgress(
   ws: Workspace,
-  { hosts, entry, work }: Discovery,
+  { hosts, entry, workload }: Discovery,
 ): Promise<{ managers: string[]; done: Set<string> }> {
   const known = clusterExists(ws.home, ws.clusterName) ? agentCache(ws.cluster().files).managers : [];
   const managers = known.map(({ name }) => name);
@@ -74,7 +74,7 @@ async function readProgress(
       },
     );
   const { nodes } = await withSwarm(ws, ws.cluster(), (swarm) => swarm.cluster('cluster.nodes', {}));
-  const ids = new Set(work?.nodes.map(({ id }) => id));
+  const ids = new Set(workload?.nodes.map(({ id }) => id));
   const done = nodes.filter(
     ({ dockerId, status, role, managerStatus }) =>
       ids.has(dockerId ?? '') && status === 'ready' && (role === 'worker' || managerStatus !== null),
@@ -104,12 +104,12 @@ function guardOtherAgents(owned: readonly FoundHost[], { entry }: Discovery, may
   });
 }
 
-function warningsFor({ work, hosts, entry, proxy }: Discovery): string[] {
-  const engines = (work?.nodes ?? [])
+function warningsFor({ workload, hosts, entry, proxy }: Discovery): string[] {
+  const engines = (workload?.nodes ?? [])
     .filter(({ engineVersion }) => engineVersion !== '')
     .map(({ hostname, role, engineVersion = '' }) => ({ name: hostname, role, version: engineVersion }));
   return [
-    ...(work === null ? [] : adoptionRisks(work, hosts.filter(({ node }) => node?.manages).length)),
+    ...(workload === null ? [] : adoptionRisks(workload, hosts.filter(({ node }) => node?.manages).length)),
     ...swarmEngineWarnings(engines),
     ...(entry.facts.swarm?.Cluster?.Spec?.EncryptionConfig?.AutoLockManagers
       ? ['Autolock is enabled, so the swarm cannot be rebuilt if it loses quorum.']
@@ -127,7 +127,7 @@ export async function planAdoption(ws: Workspace, request: AdoptRequest): Promis
   const found = await ws.during('look', 'reading the swarm', null, () =>
     discoverSwarm(ws, request.manager, request.logins),
   );
-  const { hosts, entry, work, skipped } = found;
+  const { hosts, entry, workload, skipped } = found;
   const id = clusterExists(ws.home, ws.clusterName) ? ws.cluster().state.cluster.id : null;
   const owned = hosts.filter(({ facts }) => facts.cluster !== null && facts.cluster !== id);
   guardOtherAgents(owned, found, request.replaceAgents);
@@ -151,7 +151,7 @@ export async function planAdoption(ws: Workspace, request: AdoptRequest): Promis
     hasOtherAgent: owned.includes(host),
     isDone: done.has(host.name),
   }));
-  const steps = adoptionSteps(progress, done.has(founder ?? '') ? null : founder, work === null);
+  const steps = adoptionSteps(progress, done.has(founder ?? '') ? null : founder, workload === null);
   checkHooks(ws, hookedSteps(steps));
   return { nodes, skipped, steps, warnings: warningsFor(found), found };
 }
@@ -165,13 +165,13 @@ function adoptionActions(ws: Workspace, { found, steps }: AdoptionPlan, failed: 
   };
   type Work = (access: SwarmAccess, machines: readonly Machine[], report: Report, step: Step) => Promise<void>;
   const onMachines =
-    (code: TaskCode, title: string, work: Work): Action =>
+    (code: TaskCode, title: string, workload: Work): Action =>
     (step) =>
       withSwarmAccess(reloaded(ws), (access, { store }) => {
         const machines = step.on.flatMap((name) => (failed.has(name) ? [] : (store.state.machines[name] ?? [])));
-        return ws.during(code, title, machines.length, (report) => work(access, machines, report, step));
+        return ws.during(code, title, machines.length, (report) => workload(access, machines, report, step));
       });
-  const isRunning = found.work !== null;
+  const isRunning = found.workload !== null;
   return {
     setup: async () => note(await recordHosts(ws, found)),
     clear: async ({ on }) => {
@@ -204,7 +204,7 @@ export interface Adopted extends Omit<AdoptionPlan, 'found'> {
 export async function adoptSwarm(ws: Workspace, plan: AdoptionPlan): Promise<Adopted> {
   const { found, steps, warnings } = plan;
   const message =
-    found.work === null
+    found.workload === null
       ? `${found.entry.name} is not in a swarm. Start one there?`
       : `Adopt this swarm as cluster ${ws.clusterName}?`;
   if (steps.length > 0) await ws.ask({ code: 'apply', message, default: false });
@@ -224,7 +224,7 @@ export async function adoptSwarm(ws: Workspace, plan: AdoptionPlan): Promise<Ado
       'file_ignored',
       `${CLUSTER_FILE} was left as it is. Add ${compressNames(joiners)} to it before you run belt apply.`,
     );
-  if (found.work === null) await awaitDockerManagers(reloaded(ws), null);
+  if (found.workload === null) await awaitDockerManagers(reloaded(ws), null);
   const skipped = [...plan.skipped, ...[...failed].map(([name, error]) => ({ name, reason: error.message }))];
   return {
     cluster: ws.clusterName,

@@ -76,7 +76,7 @@ const RESOLVED: Dependencies = {
 const Autolocked = v.object({ Spec: v.object({ EncryptionConfig: v.object({ AutoLockManagers: v.literal(true) }) }) });
 
 async function readDependencies(ws: Workspace, swarm: Swarm, force: boolean): Promise<Dependencies> {
-  const [{ nodes: rows }, work, services, info, unfinished, controller] = await Promise.all([
+  const [{ nodes: rows }, workload, services, info, unfinished, controller] = await Promise.all([
     swarm.cluster('cluster.nodes', {}),
     readWorkload(swarm),
     readList(swarm, '/services', ApiService),
@@ -84,20 +84,20 @@ async function readDependencies(ws: Workspace, swarm: Swarm, force: boolean): Pr
     swarm.cluster('cluster.journal', { limit: 1000 }).then(({ entries }) => unfinishedIn(entries, ws.ports.now())),
     readInstallation(swarm),
   ]);
-  const view = { hasAutolock: v.is(Autolocked, info), services, waiting: waitingHolds(swarm, { rows, work }) };
+  const view = { hasAutolock: v.is(Autolocked, info), services, waiting: waitingHolds(swarm, { rows, workload }) };
   const open = [
     ...unfinished.map((one) => ({ message: describeUnfinished(one), command: [{ shell: one.next }] })),
     ...rows
       .filter(({ name }) => swarm.machine(name) === undefined)
       .map(({ name }) => ({ message: `Node ${name} has no machine in this directory`, command: cmd`belt doctor` })),
   ];
-  const cpus = new Map(work.nodes.map(({ id, arch }) => [id, arch]));
+  const cpus = new Map(workload.nodes.map(({ id, arch }) => [id, arch]));
   return {
     blockers: [...detachBlockers(view), ...(force ? [] : open)],
     warnings: detachWarnings(view),
     images: neededImages(services),
     cpus: new Map(rows.flatMap(({ name, dockerId }) => (dockerId === null ? [] : [[name, cpus.get(dockerId) ?? '']]))),
-    held: work.services.filter(({ held }) => held).map(({ name }) => name),
+    held: workload.services.filter(({ held }) => held).map(({ name }) => name),
     hasController: controller !== null,
   };
 }

@@ -48,14 +48,14 @@ export interface Discovery {
   readonly hosts: readonly FoundHost[];
   readonly skipped: readonly SkippedNode[];
   /** Null if the host has no swarm. */
-  readonly work: Workload | null;
+  readonly workload: Workload | null;
   /** The `ssh_proxy` that the new hosts require. Null if this computer reaches them directly. */
   readonly proxy: string | null;
 }
 
 const PORT_MS = 3_000;
 /** sshd drops logins at random when more than 10 are in progress. */
-const JUMPS_AT_ONCE = 8;
+const JUMP_CONCURRENCY = 8;
 
 function probePort(host: string, port: number): Promise<'open' | 'closed' | 'filtered'> {
   const socket = connect({ host, port, timeout: PORT_MS });
@@ -246,7 +246,7 @@ async function contactNodes(
       ws,
       some.map((node) => ({ ...node, name: node.id })),
       visit,
-      isDirect ? undefined : JUMPS_AT_ONCE,
+      isDirect ? undefined : JUMP_CONCURRENCY,
     )) {
       if (one.ok && one.value !== null) found.set(one.name, one.value);
       if (!one.ok && (!found.has(one.name) || one.error.code !== 'unreachable')) found.set(one.name, one.error);
@@ -284,8 +284,8 @@ export async function discoverSwarm(
     : contactMachine(ws, named, { lists: true }));
   requireManager(target, first);
   const { lists, swarm, hostname } = first.facts;
-  const work = lists && workloadOf(lists.nodes, lists.services);
-  const nodes = work?.nodes.toSorted((a, b) => compareNames(a.hostname, b.hostname)) ?? [];
+  const workload = lists && workloadOf(lists.nodes, lists.services);
+  const nodes = workload?.nodes.toSorted((a, b) => compareNames(a.hostname, b.hostname)) ?? [];
   for (const key of logins.keys())
     if (!nodes.some((node) => node.id === key || node.hostname === key))
       throw new BeltError(
@@ -308,5 +308,5 @@ export async function discoverSwarm(
     if (reason === null) hosts.push(withName(found.get(node.id) as Contact, node));
     else skipped.push({ name: node.hostname || asHostName(node.id), reason });
   }
-  return { entry, hosts, skipped, work, proxy: await chooseProxy(ws, target, hosts) };
+  return { entry, hosts, skipped, workload, proxy: await chooseProxy(ws, target, hosts) };
 }

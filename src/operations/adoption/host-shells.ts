@@ -80,7 +80,7 @@ export function ownLogin({ signal }: WorkspaceView, route: readonly Hop[]): OwnL
 export function machineShell(ws: WorkspaceView, machine: Machine, signal = ws.signal): HostShell {
   return shellOver(async (command) => {
     const { files, state } = ws.cluster();
-    const way = await bastionRoute(ws);
+    const bastion = await bastionRoute(ws);
     const pinned = state.hostKeys[machine.name]?.keys;
     await using connection = await connectSsh({
       host: operatorAddress(machine) ?? machine.name,
@@ -90,7 +90,7 @@ export function machineShell(ws: WorkspaceView, machine: Machine, signal = ws.si
       privateKey: readSshKey(files),
       keyFile: files.sshKey,
       hostKey: pinned === undefined ? 'first-sight' : { pinned },
-      via: way?.appliesTo(machine) ? way.bastion.forward : undefined,
+      via: bastion?.appliesTo(machine) ? bastion.bastion.forward : undefined,
       signal,
     });
     return await connection.exec(command, { ...SCRIPT, signal });

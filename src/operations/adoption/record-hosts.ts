@@ -56,12 +56,12 @@ async function configure(ws: Workspace, values: Readonly<Record<string, unknown>
 }
 
 /** Creates the cluster if it is missing, with the network settings that the swarm already has. */
-export async function prepareCluster(ws: Workspace, { entry, work }: Discovery): Promise<void> {
+export async function prepareCluster(ws: Workspace, { entry, workload }: Discovery): Promise<void> {
   if (!clusterExists(ws.home, ws.clusterName)) await createCluster(ws, ws.clusterName, ['driver=generic']);
   const { files, state } = ws.cluster();
   if (Object.keys(state.machines).length === 0) await configure(ws, { driver: 'generic' });
   if (
-    work === null ||
+    workload === null ||
     (entry.facts.isBeltNode && entry.facts.cluster === state.cluster.id) ||
     agentCache(files).managers.length > 0
   )
@@ -106,14 +106,14 @@ export async function recordHosts(
   const create = async (ranges: string[]): Promise<void> => {
     if (ranges.length === 0) return;
     const generic = reloaded(ws, 'generic');
-    const asked = await resolveCreateRequest(generic, {
+    const resolved = await resolveCreateRequest(generic, {
       size: 'any',
       ranges: [ranges.join(',')],
       region: 'generic',
       timeout: '1m',
       spot: false,
     });
-    failures.push(...(await createMachines(generic, asked, { wait: false, rollback: false })).refused);
+    failures.push(...(await createMachines(generic, resolved, { wait: false, rollback: false })).refused);
   };
   // A machine can only be the bastion of the others once it is recorded.
   const names = fresh.map(({ name }) => name);

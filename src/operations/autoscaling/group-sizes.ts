@@ -27,16 +27,16 @@ export async function warnWithoutAutoscaler({ ws, desired }: GroupContext): Prom
  */
 export async function withSizes(
   ctx: GroupContext,
-  world: ObservedState,
+  observed: ObservedState,
   leaving: readonly string[] = [],
 ): Promise<GroupContext> {
   const { ws, desired, groupState } = ctx;
   const { history, former } = groupState.current;
   if (![...desired.groups, ...Object.values(former)].some(({ autoscale }) => autoscale)) return ctx;
-  const settle = (state: ScalingState): ScalingState => settleSizes(state, desired, world, history);
+  const settle = (state: ScalingState): ScalingState => settleSizes(state, desired, observed, history);
   const load = (swarm: Swarm): Promise<ScalingState | null> =>
     ws.choice.leased === true ? scalingRecord.update(swarm, settle) : readScaling(swarm).then(settle);
-  const state = (world.voters.length === 0 ? null : await withSwarm(ws, ws.cluster(), load)) ?? settle(NO_SCALING);
+  const state = (observed.voters.length === 0 ? null : await withSwarm(ws, ws.cluster(), load)) ?? settle(NO_SCALING);
   const groups = desired.groups.map((group) => {
     const [scale, entry] = [state.groups[group.name], ctx.declared.groups[group.name]];
     if (!group.autoscale || scale === undefined || entry === undefined) return group;

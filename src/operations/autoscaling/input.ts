@@ -10,7 +10,7 @@ import type { ClusterWorkload } from '../volumes/inspect.ts';
 
 export interface ObservedGroups {
   readonly ctx: GroupContext;
-  readonly world: ObservedState;
+  readonly observed: ObservedState;
 }
 
 /** Without `groups`, the decision covers only services. */
@@ -22,15 +22,15 @@ export function scalingInput(
   now: number,
 ): ScalingInput {
   const desired = groups?.ctx.desired ?? { groups: [], machinesMax: 0, priceMax: null };
-  const world = groups?.world ?? { voters: [], reachable: [], leader: null, members: new Map() };
+  const observed = groups?.observed ?? { voters: [], reachable: [], leader: null, members: new Map() };
   const history = groups?.ctx.groupState.current.history ?? NO_HISTORY;
   const names = new Map(rows.map(({ dockerId, name }) => [dockerId ?? '', name]));
   return {
     desired,
-    world,
+    observed,
     history,
     snapshot: snapshotOf(workload ?? { nodes: [], services: [], tasks: [] }, names, usage),
-    state: groups === null ? stored : settleSizes(stored, desired, world, history),
+    state: groups === null ? stored : settleSizes(stored, desired, observed, history),
     now,
     everyMs: 0,
     kept: new Set(),

@@ -55,14 +55,14 @@ async function grow(ws: Workspace, stack: string, deadline: number): Promise<str
   const decision = await withSwarm(ws, ws.cluster(), async (swarm) => {
     const services = (await pendingTasks(swarm, stack)).map(({ ServiceID }) => ServiceID);
     const [stored, now] = [await readScaling(swarm), ctx.groupState.now(ws.ports)];
-    const room = decideRoom(
-      scalingInput({ ctx, world: observed }, view ?? { rows: [], workload: null }, [], stored, now),
+    const capacity = decideRoom(
+      scalingInput({ ctx, observed }, view ?? { rows: [], workload: null }, [], stored, now),
       services,
     );
-    if ('refused' in room) return room;
-    await announceResizes(ws, swarm, room.resizes);
-    await scalingRecord.update(swarm, () => room.state);
-    return room;
+    if ('refused' in capacity) return capacity;
+    await announceResizes(ws, swarm, capacity.resizes);
+    await scalingRecord.update(swarm, () => capacity.state);
+    return capacity;
   });
   if ('refused' in decision) return decision.refused;
   await converge(ctx, { action: 'apply', drainMs: DRAIN_MS, force: false, grows: decision.awaited }, deadline);

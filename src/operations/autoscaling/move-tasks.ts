@@ -16,9 +16,9 @@ export async function moveTasks(swarm: Swarm, { service, extra, from }: Move, si
   const [{ id, name, replicas }, wait] = [service, { timeoutMs: MOVE_MS, signal }];
   if (extra === 0) return rebalanceService(swarm, service, wait, () => undefined);
   const surge = await beginSurge(swarm, { id, name, from: replicas, to: replicas + extra }, [from], 'rebalanced');
-  const check = (work: Workload): string | null => {
-    const current = work.services.find((one) => one.id === id);
-    return current?.replicas === surge.to && shortfall(current, surge.to, new Set(), work) !== null ? name : null;
+  const check = (workload: Workload): string | null => {
+    const current = workload.services.find((one) => one.id === id);
+    return current?.replicas === surge.to && shortfall(current, surge.to, new Set(), workload) !== null ? name : null;
   };
   try {
     await awaitWorkload(swarm, wait, check, {

@@ -23,9 +23,9 @@ export function sourceOf(destination: OpenDestination, version: DataVersion): Da
   const { store, to } = destination;
   const { id, name, source, isFile, content, kb } = version;
   const stage = async (node: NodeVolumes, report: (note: string) => void): Promise<void> => {
-    const whyNot = content.format === 'restic' ? await node.ensureRestic(report) : null;
-    if (whyNot !== null)
-      throw new BeltError('failed', `Backup ${id} of ${name} requires restic. ${whyNot}`, { machine: node.name });
+    const problem = content.format === 'restic' ? await node.ensureRestic(report) : null;
+    if (problem !== null)
+      throw new BeltError('failed', `Backup ${id} of ${name} requires restic. ${problem}`, { machine: node.name });
     await prepareData(node, version);
     report(`restoring ${name} on ${node.name} (${formatBytes(kb * 1024)})`);
     if (content.format === 'archive') return unpackInto(node, source, readDecrypted(destination, content));
@@ -101,7 +101,7 @@ export async function findDataSource(
   const { destination, catalog, entry } = await chooseEntry(ws, choice);
   const versions = dataVersions(choice.id === 'latest' ? catalog.entries : [entry]).filter((one) => one.name === name);
   const recorded = view.record.get(name);
-  const isPerNode = recorded?.perNode === true || !hasOneHome(name, view.work);
+  const isPerNode = recorded?.perNode === true || !hasOneHome(name, view.workload);
   if (isPerNode && node === undefined)
     throw new BeltError('usage', `Each node has its own copy of ${describeData(name)}. Specify one with --node.`);
   const home = homeOf(recorded);

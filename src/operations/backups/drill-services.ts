@@ -58,14 +58,14 @@ export async function drillServices(
     writeCurrent(sandbox.home, { ...readCurrent(sandbox.home), cluster: name });
   };
   await newCluster(sandbox.home, name, sandbox.command, sandbox.ports, { settle });
-  const asked = await resolveCreateRequest(sandbox, {
+  const resolved = await resolveCreateRequest(sandbox, {
     size: '4gb',
     image: 'debian-13-docker',
     ranges: [MACHINE],
     spot: false,
     timeout: '10m',
   });
-  const { failure } = await createMachines(sandbox, asked, { wait: true, rollback: false });
+  const { failure } = await createMachines(sandbox, resolved, { wait: true, rollback: false });
   if (failure !== null) throw failure;
   throwFailure(await formSwarm(sandbox, { topology: parseTopology('1/1'), names: [MACHINE], drain: false }));
   return withSwarmAccess(sandbox, async (access) => {

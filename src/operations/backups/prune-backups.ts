@@ -16,7 +16,7 @@ import {
   inventoryFile,
   manifestFile,
   readBackupCatalog,
-  REQUESTS_AT_ONCE,
+  REQUEST_CONCURRENCY,
   writeInventory,
 } from '../../swarm/backups/catalog.ts';
 import { repositoryPassword } from '../../swarm/backups/keys.ts';
@@ -111,7 +111,7 @@ export async function pruneIn(run: BackupRun, select: Selection, compacts: boole
   const catalog = await readBackupCatalog(destination);
   const removed = select(catalog, await readDataRecord(swarm), run.state);
   await run.confirm();
-  await eachOf(removed, (id) => destination.store.remove(manifestFile(id)), REQUESTS_AT_ONCE);
+  await eachOf(removed, (id) => destination.store.remove(manifestFile(id)), REQUEST_CONCURRENCY);
   const entries = catalog.entries.filter(({ manifest }) => !removed.includes(manifest.id));
   await updateBackupState(swarm, (state) => resultsOf(destination.to, entries, state));
   const result = { removed, kept: entries.map(({ manifest }) => manifest.id) };
@@ -149,7 +149,7 @@ async function removeUnused(
   const used = new Set([...snapshots.map(contentFile), ...[...places].map(damageMarker)]);
   const damaged = new Set(entries.flatMap(({ damage }) => [...damage.keys()].map(placeOf)));
   const remove = (names: readonly string[]): Promise<void> =>
-    eachOf(names, (name) => store.remove(name), REQUESTS_AT_ONCE);
+    eachOf(names, (name) => store.remove(name), REQUEST_CONCURRENCY);
   const listed = await store.list('', true);
   const shrunk: string[] = [];
   for (const [place, own] of Map.groupBy(
@@ -190,8 +190,8 @@ async function compact({ nodes, destination, report, confirm }: BackupRun, place
   const { store, keys } = destination;
   const { leader, reachable } = await nodes.swarm.census();
   await using manager = await nodes.open(reachable.find((name) => name !== leader) ?? leader ?? '');
-  const whyNot = await manager.ensureRestic(report);
-  if (whyNot !== null) throw new BeltError('failed', whyNot);
+  const problem = await manager.ensureRestic(report);
+  if (problem !== null) throw new BeltError('failed', problem);
   report(`freeing space in ${place}`);
   await confirm();
   const repository = await Repository.open(store.within(place));

@@ -156,7 +156,7 @@ export async function restoreCluster(ws: Workspace, request: ClusterRestoreReque
     );
   const lost = restoreFailure({ ...restored, volumes: outcomes });
   const problems = [...(lost === null ? [] : [lost.message]), ...failures, ...health.problems];
-  const silent = restored.silent.length === 0 ? [] : [`${compressNames(restored.silent)} did not respond`];
+  const unreachable = restored.silent.length === 0 ? [] : [`${compressNames(restored.silent)} did not respond`];
   const hint = `Fix the cause, and rerun the command with the ID ${entry.manifest.id}. To use another backup of one volume, add --volume.`;
   return {
     backup: describeEntry(entry),
@@ -167,7 +167,7 @@ export async function restoreCluster(ws: Workspace, request: ClusterRestoreReque
     schedule: resumed?.schedule ?? null,
     warnings: [
       ...restored.warnings,
-      ...silent,
+      ...unreachable,
       ...gapsOf(inputs),
       ...(resumed?.warnings ?? []),
       ...(setup.records['groups'] == null ? [] : ['The groups are paused until you run belt apply.']),

@@ -52,7 +52,7 @@ export interface BackupDraft extends Pick<BackupManifest, 'data' | 'missing' | '
 type Described = Omit<SavedData, 'content'> & { readonly previous: DataVersion | undefined };
 
 /** Each node's uploads pass through this process's memory. */
-const NODES_AT_ONCE = 2;
+const NODE_CONCURRENCY = 2;
 
 /** The data of `resumed`, a partial backup, is not saved again. */
 export async function saveData(run: SaveRun, view: VolumeView, resumed: CatalogEntry | undefined): Promise<void> {
@@ -75,7 +75,7 @@ export async function saveData(run: SaveRun, view: VolumeView, resumed: CatalogE
         await saveSet(run, node, set, await describeSet(run, node, set, view, versions));
       });
   };
-  await eachOf([...Map.groupBy(due, ({ node }) => node).values()], saveOn, NODES_AT_ONCE);
+  await eachOf([...Map.groupBy(due, ({ node }) => node).values()], saveOn, NODE_CONCURRENCY);
   draft.warnings.push(...shrinkWarnings(draft.data, versions, view));
 }
 
@@ -114,7 +114,7 @@ async function describeSet(
   const { nodeId } = set.host;
   const ids = new Set(run.catalog.entries.map(({ manifest }) => manifest.id));
   const described: Described[] = [];
-  for (const item of itemsOf(set.host, view.work).filter(({ name }) => set.volumes.includes(name)))
+  for (const item of itemsOf(set.host, view.workload).filter(({ name }) => set.volumes.includes(name)))
     await attempt(run, set, [item.name], async () => {
       const {
         name,
@@ -147,9 +147,9 @@ async function describeSet(
 
 async function saveSet(run: SaveRun, node: NodeVolumes, set: DataSet, items: readonly Described[]): Promise<void> {
   if (items.length === 0) return;
-  const whyNot = await node.ensureRestic(run.report);
+  const resticProblem = await node.ensureRestic(run.report);
   const volumes = items.map(({ source }) => source);
-  if (whyNot === null) {
+  if (resticProblem === null) {
     await using lock = await DataLock.take(node, volumes);
     await runDumps(node, set.dumps, run.report);
     return await saveWithRestic(
@@ -160,7 +160,7 @@ async function saveSet(run: SaveRun, node: NodeVolumes, set: DataSet, items: rea
     );
   }
   run.draft.warnings.push(
-    `The data on ${node.name} is saved as full archives, because restic is unavailable. ${whyNot}`,
+    `The data on ${node.name} is saved as full archives, because restic is unavailable. ${resticProblem}`,
   );
   await withLocalCopy(node, { ...set, volumes }, run.report, async () => {
     for (const item of items)

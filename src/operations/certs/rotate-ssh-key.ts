@@ -26,7 +26,7 @@ import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { updateController } from '../controller/install-controller.ts';
 
-const MACHINES_AT_ONCE = 50;
+const CONCURRENCY = 50;
 const TIMEOUT_MS = { connect: 10_000, machine: 90_000 } as const;
 
 export interface RotatedSshKey {
@@ -147,7 +147,7 @@ async function onMachines(
   const machines = Object.values(ws.cluster().state.machines);
   const outcomes = await ws.during('change', title, machines.length, (report) =>
     runAll(machines, act, {
-      limit: MACHINES_AT_ONCE,
+      limit: CONCURRENCY,
       signal: ws.signal,
       nameOf: ({ name }) => name,
       onDone: (_outcome, done, failed) => report({ done, failed }),

@@ -69,9 +69,9 @@ export async function examine(ctx: WorkspaceView, cluster: ClusterView): Promise
       ...parts.findings.filter(isJudged),
       ...(await balancerFindings(ctx, cluster, [...drivers.keys()], [...fleet.down, ...parts.down])),
       ...discords.map(
-        ({ repair: mend, ...one }): Finding => ({
+        ({ repair, ...one }): Finding => ({
           about: 'node',
-          repair: mend,
+          repair,
           document: { driver: '', region: null, ...one },
         }),
       ),

@@ -102,14 +102,14 @@ export async function fixNodes(ws: Workspace, names: readonly string[]): Promise
     .filter(isRequested)
     .flatMap((finding) =>
       finding.about === 'node' && finding.repair !== undefined
-        ? [{ mend: finding.repair, id: finding.document.id ?? finding.document.name ?? '' }]
+        ? [{ repair: finding.repair, id: finding.document.id ?? finding.document.name ?? '' }]
         : [],
     );
   if (due.length === 0) return 0;
   await withLease(ws, (leased) =>
     withSwarm(leased, leased.cluster(), async (swarm) => {
-      for (const { mend, id } of due) {
-        if (mend === 'forget') await swarm.cluster('nodes.remove', { node: id });
+      for (const { repair: action, id } of due) {
+        if (action === 'forget') await swarm.cluster('nodes.remove', { node: id });
         else await swarm.engine({ method: 'DELETE', path: `/nodes/${encodeURIComponent(id)}` });
       }
     }),

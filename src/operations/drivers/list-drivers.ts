@@ -30,7 +30,7 @@ export interface DriverRow {
   readonly error: string | null;
 }
 
-const PLUGINS_AT_ONCE = 8;
+const CONCURRENCY = 8;
 
 /** Runs a plugin's `describe`, and throws as that does. */
 export async function abilitiesOf({ ports }: WorkspaceView, name: string): Promise<Ability[]> {
@@ -70,6 +70,6 @@ export async function listDrivers(ws: WorkspaceView): Promise<DriverRow[]> {
     builtIn.push({ name, kind: 'built-in', abilities: await abilitiesOf(ws, name), path: null, error: null });
   const plugins: DriverRow[] = [];
   const describe = async (name: string): Promise<DriverRow[]> => [await pluginRow(ws, name)];
-  for await (const row of fanOut(pluginNames(ws.ports.env), PLUGINS_AT_ONCE, describe)) plugins.push(row);
+  for await (const row of fanOut(pluginNames(ws.ports.env), CONCURRENCY, describe)) plugins.push(row);
   return [...builtIn, ...plugins.toSorted((a, b) => a.name.localeCompare(b.name))];
 }

@@ -156,18 +156,18 @@ class Results {
 async function runChecks(
   user: Workspace,
   cluster: TestCluster,
-  asked: ResolvedRequest,
+  resolved: ResolvedRequest,
   results: Results,
 ): Promise<void> {
   const { signal } = user;
-  const hasPower = (await abilitiesOf(user, asked.driver.name)).includes('power');
+  const hasPower = (await abilitiesOf(user, resolved.driver.name)).includes('power');
   for (const [name, check] of Object.entries(CHECKS)) {
     if (signal.aborted) results.skip(name, 'interrupted');
     else if (results.firstFailure !== undefined) results.skip(name, 'an earlier check failed');
     else if (name === 'power' && !hasPower) results.skip(name, 'not supported by the driver');
     else
       await results.run(name, () =>
-        check(cluster.workspace(name === 'create' ? delayed(signal, CREATE_GRACE_MS) : signal), asked),
+        check(cluster.workspace(name === 'create' ? delayed(signal, CREATE_GRACE_MS) : signal), resolved),
       );
   }
 }
@@ -192,17 +192,17 @@ export async function testDriver(
   const cluster = new TestCluster(user, settings);
   const size = request.size ?? (await defaultSize(ws, driver));
   const words = { size, ranges, region: request.region, image: request.image, timeout: '10m', spot: false };
-  const asked = await resolveCreateRequest(cluster.workspace(ws.signal), words);
-  const regions = [...new Set(asked.ask.machines.map(({ region }) => region))];
-  const pricePerHour = asked.size.pricePerHour === null ? null : asked.size.pricePerHour * ranges.length;
-  await ws.ask({ code: 'create', message: questionFor(asked, regions, pricePerHour), default: false });
+  const resolved = await resolveCreateRequest(cluster.workspace(ws.signal), words);
+  const regions = [...new Set(resolved.ask.machines.map(({ region }) => region))];
+  const pricePerHour = resolved.size.pricePerHour === null ? null : resolved.size.pricePerHour * ranges.length;
+  await ws.ask({ code: 'create', message: questionFor(resolved, regions, pricePerHour), default: false });
   using _lock = cluster.lock();
   const announce = (): void => ws.tell('driver_test', 'Interrupted. Removing the test machines, please wait.');
   ws.signal.addEventListener('abort', announce, { once: true });
   let cleanup: CheckResult;
   try {
     await cluster.create(!driver.abilities.destroys);
-    await runChecks(user, cluster, asked, results);
+    await runChecks(user, cluster, resolved, results);
   } finally {
     cleanup = await results.run('destroy', () => cluster.remove().then(() => 'nothing is left'));
     ws.signal.removeEventListener('abort', announce);
@@ -211,7 +211,7 @@ export async function testDriver(
   const { checks } = results;
   const report = {
     driver: driver.name,
-    size: asked.size.type,
+    size: resolved.size.type,
     regions,
     pricePerHour,
     passed: failure === null,

@@ -90,11 +90,11 @@ export async function reconcileOnce(
   const ctx = await withSizes(declared, seen, await options.autoscale?.(observation));
   const { ws, desired, groupState } = ctx;
   const settled = withDuplicatesPending(seen, surplus);
-  const world = (await options.pipeline?.advance(settled, rules, desired)) ?? settled;
+  const observedState = (await options.pipeline?.advance(settled, rules, desired)) ?? settled;
   const duplicates = checkDuplicates(surplus, groupState.current.surplus, rules.now);
   groupState.update({
-    history: recordObservation(groupState.current.history, world, listed, rules.now),
-    adopted: adopt(ctx, world),
+    history: recordObservation(groupState.current.history, observedState, listed, rules.now),
+    adopted: adopt(ctx, observedState),
     surplus: duplicates.since,
   });
   if (duplicates.due.length > 0) {
@@ -102,7 +102,7 @@ export async function reconcileOnce(
     await destroyDuplicates(ws, duplicates.due);
     return null;
   }
-  const round = await decide(ctx, world, rules);
+  const round = await decide(ctx, observedState, rules);
   if (round.steps.length > 0) {
     await onChange?.();
     await options.beforeRound?.(ws, round.steps);
@@ -111,22 +111,22 @@ export async function reconcileOnce(
   if (round.steps.length === 0 && rules.replaces === undefined && rules.grows === undefined)
     groupState.update({ former: openOf(groupState.current.former, round.waits) });
   const write = async (pauses: Round['pauses']): Promise<void> => {
-    if (world.voters.length > 0) await withSwarm(ws, ws.cluster(), (swarm) => groupState.write(swarm));
+    if (observedState.voters.length > 0) await withSwarm(ws, ws.cluster(), (swarm) => groupState.write(swarm));
     for (const [group, why] of Object.entries(pauses)) await options.onPause?.(group, why);
     await journalPauses(ws, desired.groups, pauses);
   };
   // Store the state first, so that a rerun knows what this round started.
   await write(round.pauses);
-  const balancerWaits = await followGroups(ctx, world, round, options);
+  const balancerWaits = await followGroups(ctx, observedState, round, options);
   if (round.steps.length === 0)
-    return [...round.waits, ...duplicates.waits, ...balancerWaits, ...(await catchUpFirewalls(ws, world))];
+    return [...round.waits, ...duplicates.waits, ...balancerWaits, ...(await catchUpFirewalls(ws, observedState))];
   for (const { do: act, on, why } of round.steps) ws.tell('group_step', `${act} ${compressNames(on)}: ${why}`);
   const results = { rejectedSpecs: {}, refused: {}, hadCapacity: [], notCreated: [], joinFailures: {} };
   const end = (): Promise<void> => {
     groupState.update({ history: recordRoundEnd(groupState.current.history, results, groupState.now(ws.ports)) });
     return write(results.rejectedSpecs);
   };
-  await runRound(ctx, world, round, options, results).then(end, async (error: unknown) => {
+  await runRound(ctx, observedState, round, options, results).then(end, async (error: unknown) => {
     // Keep the results of the earlier steps, but report the step's own error.
     if (!ws.signal.aborted) await end().catch(() => undefined);
     throw error;
@@ -138,15 +138,18 @@ export async function reconcileOnce(
 /** Plans the next round, with its cost. */
 async function decide(
   { ws, desired, groupState }: GroupContext,
-  world: ObservedState,
+  observedState: ObservedState,
   rules: RoundPolicy,
 ): Promise<Round> {
-  const decision = await withDataProtection(ws, world, { ...desired, history: groupState.current.history }, (seen) =>
-    nextRound(desired, seen, groupState.current.history, rules),
+  const decision = await withDataProtection(
+    ws,
+    observedState,
+    { ...desired, history: groupState.current.history },
+    (seen) => nextRound(desired, seen, groupState.current.history, rules),
   );
   return {
     ...decision,
-    steps: withCost(decision.steps, desired, (name) => decision.places[name] ?? world.members.get(name)?.place),
+    steps: withCost(decision.steps, desired, (name) => decision.places[name] ?? observedState.members.get(name)?.place),
   };
 }
 

@@ -150,7 +150,7 @@ async function checkOnce(
   let scaled: Scaled | BeltError | undefined;
   // One decision for each check. If it fails, the rounds still heal.
   const autoscale: RoundOptions['autoscale'] = async ({ observed, view }) => {
-    scaled ??= view ? await autoscaler.scale(ws, view, { ctx, world: observed }).catch(failureIn) : UNSCALED;
+    scaled ??= view ? await autoscaler.scale(ws, view, { ctx, observed }).catch(failureIn) : UNSCALED;
     return isBeltError(scaled) ? [] : scaled.leaving;
   };
   const options = { action: 'keep', drainMs, force: false, awaitsBoot: once, onPause, beforeRound, autoscale } as const;

@@ -32,20 +32,20 @@ function waitsOf({ ws }: GroupContext, { drainMs, force }: BalancerOptions): Mem
 /** Updates the balancers before a round. The controller returns a failure as a wait, so that healing continues. */
 export async function followGroups(
   ctx: GroupContext,
-  world: ObservedState,
+  observed: ObservedState,
   { steps }: Round,
   options: BalancerOptions,
 ): Promise<Wait[]> {
   const { ws } = ctx;
   const isGrowing = steps.length > 0 && steps.every((step) => GROWING.includes(step.do));
-  if (world.voters.length === 0 || isGrowing) return [];
+  if (observed.voters.length === 0 || isGrowing) return [];
   try {
     await withSwarm(ws, ws.cluster(), (swarm) =>
       maintainBalancers(
         ws,
         swarm,
         waitsOf(ctx, options),
-        world.outages?.map(({ scope }) => scope),
+        observed.outages?.map(({ scope }) => scope),
       ),
     );
     return [];

@@ -98,15 +98,17 @@ function reportFailures({ ws }: GroupContext, failures: readonly (SetupFailure &
 /** Records a failure as a pause of its group. Before the swarm exists to store the pause, throws the failure instead. */
 export async function setUpMachines(
   ctx: GroupContext,
-  world: ObservedState,
+  observed: ObservedState,
   names: readonly string[],
   results: SetupResults,
 ): Promise<void> {
   const { ws, desired, groupState } = ctx;
   const owners = ownersOf(desired.groups);
-  const joining = names.filter((name) => owners.get(name)?.role !== 'none' && world.members.get(name)?.node === null);
+  const joining = names.filter(
+    (name) => owners.get(name)?.role !== 'none' && observed.members.get(name)?.node === null,
+  );
   for (const outcome of await bootstrapFirst(ctx, joining)) {
-    if (!outcome.ok && world.voters.length === 0) throw outcome.error;
+    if (!outcome.ok && observed.voters.length === 0) throw outcome.error;
     if (!outcome.ok) results.joinFailures[outcome.name] = outcome.error.message;
   }
   const ready = names.filter((name) => results.joinFailures[name] === undefined);
@@ -119,15 +121,15 @@ export async function setUpMachines(
     // A machine that the group did not create may already be in service. So may one that belt could not log in to.
     else if (
       tags[SPEC_TAG] !== undefined &&
-      world.members.get(name)?.mark === mark &&
+      observed.members.get(name)?.mark === mark &&
       outcomes[at]?.error.code === 'remote_command'
     )
       changes[name] = SETUP_FAILED;
-  groupState.update({ history: { ...groupState.current.history, setups: setupsOf(world, changes) } });
+  groupState.update({ history: { ...groupState.current.history, setups: setupsOf(observed, changes) } });
   const failures = targets.flatMap(([{ name }, group], at) => (outcomes[at] ? [{ ...outcomes[at], name, group }] : []));
   for (const [group, those] of Map.groupBy(failures, (failure) => failure.group.name)) {
     const why = reportFailures(ctx, those);
-    if (world.voters.length === 0) throw those[0]?.error;
+    if (observed.voters.length === 0) throw those[0]?.error;
     results.rejectedSpecs[group] = why;
   }
 }

@@ -12,7 +12,7 @@ import type { Workspace } from '../../workspace/workspace.ts';
 const GIB = 1024 ** 3;
 /** The time between two rounds over all nodes. It grows with their number, ms. */
 const INTERVAL_MS = { least: 60_000, perNode: 200 } as const;
-const ASK = { atOnce: 50, ms: 3_000 } as const;
+const ASK = { concurrency: 50, ms: 3_000 } as const;
 
 type Disk = Health['storage'];
 const isUnderPressure = (disk: Disk): boolean => disk !== null && disk.free < Math.min(0.15 * disk.size, 10 * GIB);
@@ -27,7 +27,7 @@ export async function engineHealths(
   const outcomes = await runAll(
     nodes.filter(({ engine, status }) => engine === 'docker' && status === 'ready'),
     ({ name, role }) => swarm.node(name, 'node.health', {}, { timeoutMs: ASK.ms, isLast: role === 'worker' }),
-    { limit: ASK.atOnce, signal, nameOf: ({ name }) => name },
+    { limit: ASK.concurrency, signal, nameOf: ({ name }) => name },
   );
   return outcomes.flatMap((one) => (one.ok ? { ...one.value, name: one.name } : []));
 }

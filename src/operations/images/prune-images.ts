@@ -22,7 +22,7 @@ import { removeTokenImages } from '../../swarm/images/token-images.ts';
 const AUTOMATIC_AFTER_MS = 86_400_000;
 /** Beyond this many unused images, the oldest are removed sooner. */
 const UNUSED_MAX = 30;
-const NODES_AT_ONCE = 50;
+const NODE_CONCURRENCY = 50;
 
 /** The images that services run, that `docker service rollback` needs, and that belt's releases need. */
 async function neededImages(swarm: Swarm): Promise<{ readonly all: string[]; readonly users: Map<string, string[]> }> {
@@ -114,7 +114,7 @@ export function pruneImages(
     const onNodes = <T>(title: string, act: (name: string) => Promise<T>): Promise<Outcome<T>[]> =>
       ws.during('remove', title, names.length, (report) =>
         runAll(names, act, {
-          limit: NODES_AT_ONCE,
+          limit: NODE_CONCURRENCY,
           signal: ws.signal,
           nameOf: (name) => name,
           onDone: (_outcome, done, failed) => report({ done, failed }),
@@ -154,7 +154,7 @@ export async function pruneNodes(
   const { all: needed } = await neededImages(swarm);
   const prune = async (name: string): Promise<number> =>
     (await removeFrom(swarm, name, await unusedOn(swarm, name, needed, false))).length;
-  return runAll(names, prune, { limit: NODES_AT_ONCE, signal: ws.signal, nameOf: (name) => name });
+  return runAll(names, prune, { limit: NODE_CONCURRENCY, signal: ws.signal, nameOf: (name) => name });
 }
 
 const engineOn = (swarm: Swarm, name: string): Pick<Swarm, 'engine'> => ({

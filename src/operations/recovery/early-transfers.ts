@@ -17,7 +17,7 @@ export type Layers = Parameters<typeof uploadBlobs>[1];
 type Source = VolumeCopy & { readonly open: (() => Promise<DataSource>) | null };
 type OpenNode = (name: string, signal: AbortSignal) => Promise<NodeVolumes>;
 
-export const NODES_AT_ONCE = 4;
+export const NODE_CONCURRENCY = 4;
 
 const keyOf = ({ node, volume }: VolumeCopy): string => `${node} ${volume}`;
 
@@ -68,7 +68,7 @@ export class EarlyTransfers implements AsyncDisposable {
     const stageAll = async (own: typeof jobs): Promise<void> => {
       for (const { copy, resolve } of own) resolve(await stage(copy).catch(() => false));
     };
-    this.#volumes = eachOf([...Map.groupBy(jobs, ({ copy }) => copy.node).values()], stageAll, NODES_AT_ONCE);
+    this.#volumes = eachOf([...Map.groupBy(jobs, ({ copy }) => copy.node).values()], stageAll, NODE_CONCURRENCY);
   }
 
   /** Whether root found no data in this volume before it began the transfer. */

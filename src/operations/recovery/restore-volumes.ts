@@ -23,7 +23,7 @@ import { isBindPath } from '../../planning/volumes/copies.ts';
 import { activateData, holdsData, nameForReplaced, markIfEmpty } from '../../swarm/backups/node-data.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { noteRestored, restoreDataRecord } from '../../swarm/volumes/restored-data.ts';
-import { type EarlyTransfers, NODES_AT_ONCE } from './early-transfers.ts';
+import { type EarlyTransfers, NODE_CONCURRENCY } from './early-transfers.ts';
 import { holdDependents, startInOrder, type StartOrder } from './start-order.ts';
 
 export interface VolumeOutcome extends VolumeCopy {
@@ -65,7 +65,7 @@ export class VolumeRestore {
   readonly #sources: readonly VolumeSource[];
   readonly #startMs: number;
   #decisions: readonly CopyDecision[] = [];
-  #work = NO_WORK;
+  #workload = NO_WORK;
   #order: StartOrder = new Map();
   /** The copies that are in place. */
   readonly #back: CopyDecision[] = [];
@@ -115,7 +115,7 @@ export class VolumeRestore {
   ): Promise<void> {
     if (this.#sources.length === 0) return;
     const read = () => whileFailing('unreachable', () => readWorkload(swarm), ENGINE, signal);
-    if (this.#backup.docker !== null) this.#work = await whileFailing('engine', read, ENGINE, signal);
+    if (this.#backup.docker !== null) this.#workload = await whileFailing('engine', read, ENGINE, signal);
     const { nodes } = await swarm.cluster('cluster.nodes', {});
     const targets = machines.map((name) => ({ name, isNode: false }));
     const hosts = [
@@ -128,9 +128,9 @@ export class VolumeRestore {
       this.#backup.agents.nodes.filter((node) => isPinned(node, volume)).map(({ name: node }) => ({ volume, node })),
     );
     const wanted = this.#sources.filter(
-      ({ volume, isRequired }) => isRequired || servicesUsing(volume, this.#work).length > 0,
+      ({ volume, isRequired }) => isRequired || servicesUsing(volume, this.#workload).length > 0,
     );
-    this.#decisions = decideCopies(wanted, pinned, { hosts, work: this.#work }).map((one) => ({
+    this.#decisions = decideCopies(wanted, pinned, { hosts, workload: this.#workload }).map((one) => ({
       ...one,
       // The agent takes the volume that a transfer has just created for data if it cannot read it.
       action:
@@ -155,7 +155,7 @@ export class VolumeRestore {
         await stopService(swarm, service, { awaits: [{ volume, node }], pins: isHome ? [volume] : [] });
     }
     const stopped = this.#decisions.flatMap((one) => (one.action === 'keep' ? [] : this.#usersOf(one)));
-    this.#order = await whileFailing('engine', () => holdDependents(swarm, this.#work, stopped), ENGINE, signal);
+    this.#order = await whileFailing('engine', () => holdDependents(swarm, this.#workload, stopped), ENGINE, signal);
   }
 
   #sourceOf({ volume, node }: VolumeCopy): VolumeSource | undefined {
@@ -165,8 +165,8 @@ export class VolumeRestore {
   /** Only a service with one replica can get its anonymous volume back. */
   #usersOf(copy: VolumeCopy): Service[] {
     const mount = this.#sourceOf(copy)?.mount;
-    if (!mount) return servicesUsing(copy.volume, this.#work);
-    return this.#work.services.filter(
+    if (!mount) return servicesUsing(copy.volume, this.#workload);
+    return this.#workload.services.filter(
       (one) => one.name === mount.user && one.mode === 'replicated' && wantedReplicas(one) === 1,
     );
   }
@@ -224,7 +224,7 @@ export class VolumeRestore {
       }
     };
     try {
-      await eachOf([...Map.groupBy(this.#decisions, ({ node }) => node).values()], restoreOn, NODES_AT_ONCE);
+      await eachOf([...Map.groupBy(this.#decisions, ({ node }) => node).values()], restoreOn, NODE_CONCURRENCY);
     } finally {
       for (const one of queued) await one;
       await changes.catch(() => undefined);

@@ -11,7 +11,7 @@ import { clusterPublicKey } from '../../state/cluster.ts';
 import { RemoteAccess } from '../../workspace/access/remote-access.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 
-const MACHINES_AT_ONCE = 50;
+const CONCURRENCY = 50;
 const LOGIN_MS = 30_000;
 
 /** Appends the key to the user's authorized_keys, if the host has both. It has no single quotes, so it prints well. */
@@ -31,7 +31,7 @@ export async function checkSshAccess(
   const outcomes = await runAll(
     machines,
     async (machine) => (await access.connect(machine, within(LOGIN_MS, ws.signal), 0)).close(),
-    { limit: MACHINES_AT_ONCE, signal: ws.signal, nameOf: ({ name }) => name },
+    { limit: CONCURRENCY, signal: ws.signal, nameOf: ({ name }) => name },
   );
   ws.signal.throwIfAborted();
   const rejecting = new Set(outcomes.flatMap((one) => (!one.ok && one.error.code === 'ssh_auth' ? one.name : [])));

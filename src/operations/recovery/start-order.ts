@@ -25,16 +25,20 @@ const RETRIES = { forMs: 30_000, everyMs: 500 } as const;
 export type StartOrder = ReadonlyMap<Service, readonly Dependency[]>;
 
 /** Also stops the services that Swarm would start ahead of the `stopped` ones that they depend on. */
-export async function holdDependents(swarm: Swarm, work: Workload, stopped: readonly Service[]): Promise<StartOrder> {
-  const waiting = work.services.filter((one) => stopped.includes(one) || stoppedIn(one.labels) !== null);
+export async function holdDependents(
+  swarm: Swarm,
+  workload: Workload,
+  stopped: readonly Service[],
+): Promise<StartOrder> {
+  const waiting = workload.services.filter((one) => stopped.includes(one) || stoppedIn(one.labels) !== null);
   if (!waiting.some(({ labels }) => STACK_LABEL in labels)) return new Map();
   // An unreadable release must not prevent a recovery.
   const releases = await readReleases(swarm, null).catch((error: unknown) =>
     isBeltError(error, 'state_newer') ? [] : Promise.reject(error),
   );
   const files = new Map(releases.filter(isRestorable).map(({ stack, file }) => [stack, file]));
-  const all = dependenciesOf(files, work.services);
-  const held = servicesToHold(all, waiting, work);
+  const all = dependenciesOf(files, workload.services);
+  const held = servicesToHold(all, waiting, workload);
   for (const service of held) await stopService(swarm, service, {});
   return new Map([...all].filter(([service]) => waiting.includes(service) || held.includes(service)));
 }

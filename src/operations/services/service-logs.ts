@@ -29,7 +29,7 @@ export interface LogLine {
 
 type OnLine = (line: LogLine) => Promise<void> | void;
 
-const AT_ONCE = 50;
+const CONCURRENCY = 50;
 const FOLLOWED_MAX = 200;
 /** A longer line is split. */
 const LINE_MAX = 64 * 1024;
@@ -61,7 +61,7 @@ export function readServiceLogs(ws: WorkspaceView, request: LogRequest, onLine: 
         await read(earlier).catch(() => undefined);
       for (const newest of same.slice(-1)) await read(newest);
     };
-    return runAll(slots, readSlot, { limit: AT_ONCE, signal: ws.signal, nameOf: ([name]) => name });
+    return runAll(slots, readSlot, { limit: CONCURRENCY, signal: ws.signal, nameOf: ([name]) => name });
   });
 }
 

@@ -89,13 +89,13 @@ export function warnAboutMovedData(ws: WorkspaceView, { hosts, workload }: Inspe
   for (const warning of moveWarnings(hosts, workload, !ws.choice.allowDataLoss)) ws.tell('work_moves', warning);
 }
 
-function tasksOn(names: readonly string[], rows: readonly NodeRow[], work: Workload): string | null {
+function tasksOn(names: readonly string[], rows: readonly NodeRow[], workload: Workload): string | null {
   const selected = rows.filter(({ name, dockerId }) => names.includes(name) && dockerId !== null);
   const idOf = new Map(selected.map(({ name, dockerId }) => [dockerId ?? '', name]));
-  const losses = lossesOn(new Set(idOf.keys()), work);
+  const losses = lossesOn(new Set(idOf.keys()), workload);
   if (losses.length === 0) return null;
   const tasks = losses.reduce((sum, loss) => sum + loss.tasks, 0);
-  const busy = [...idOf].filter(([id]) => lossesOn(new Set([id]), work).length > 0).map(([, name]) => name);
+  const busy = [...idOf].filter(([id]) => lossesOn(new Set([id]), workload).length > 0).map(([, name]) => name);
   const services = losses.slice(0, 5).map(({ service }) => service.name);
   const more = losses.length > 5 ? ` and ${losses.length - 5} more` : '';
   return `${tasks} ${tasks === 1 ? 'task' : 'tasks'} on ${compressNames(busy)} will stop immediately (${services.join(', ')}${more}). Use --drain to move them first.`;

@@ -83,9 +83,11 @@ export async function withToken<T>(
   // Builds, hooks and Compose's interpolation do not get the token.
   const { BELT_TOKEN: text = '', ...env } = outer.ports.env;
   const { cluster, key, certificate, roots, managers, facts } = decodeToken(text);
-  const asked = outer.choice.cluster ?? (env['BELT_CLUSTER'] || cluster);
-  if (asked !== cluster)
-    throw new BeltError('usage', `BELT_TOKEN is for cluster ${cluster}, not ${asked}`, { hint: cmd`unset BELT_TOKEN` });
+  const requested = outer.choice.cluster ?? (env['BELT_CLUSTER'] || cluster);
+  if (requested !== cluster)
+    throw new BeltError('usage', `BELT_TOKEN is for cluster ${cluster}, not ${requested}`, {
+      hint: cmd`unset BELT_TOKEN`,
+    });
   const [leftMs, day] = [facts.notAfter - outer.ports.now(), new Date(facts.notAfter).toISOString().slice(0, 10)];
   if (leftMs <= 0)
     throw new BeltError('certificate', `The deploy token expired on ${day}`, { hint: cmd`belt stack token --help` });

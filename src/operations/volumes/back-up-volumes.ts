@@ -139,7 +139,7 @@ async function backUpAll(run: Run, access: VolumeAccess): Promise<VolumeBackupRe
 /** Notes each backup on the copy that it was taken from, and returns the record. */
 async function recordCopyBackups(
   { swarm }: VolumeAccess,
-  { hosts, work }: VolumeView,
+  { hosts, workload }: VolumeView,
   backups: readonly LastBackup[],
 ): Promise<DataRecord> {
   const nodeIds = new Map(hosts.map(({ name, nodeId }) => [name, nodeId]));
@@ -147,7 +147,7 @@ async function recordCopyBackups(
     for (const { volume, node, at, to } of backups) {
       const { copies = [] } = record.get(volume) ?? {};
       // The target of an unfinished move is not recorded yet, and has the data of the source.
-      const sources = servicesUsing(volume, work).map(({ labels }) => stoppedIn(labels)?.from);
+      const sources = servicesUsing(volume, workload).map(({ labels }) => stoppedIn(labels)?.from);
       const copy =
         copies.find(({ nodeId }) => nodeId === nodeIds.get(node)) ??
         copies.find((one) => one.state === 'current' && sources.includes(one.node));

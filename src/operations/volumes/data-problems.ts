@@ -22,10 +22,12 @@ export interface ServiceDataProblem extends Omit<DataProblem, 'next'> {
 }
 
 export function dataProblemsIn(view: VolumeView): ServiceDataProblem[] {
-  const mounted = view.work.services.flatMap(({ mounts, disposable }) => (disposable ? [] : mounts));
+  const mounted = view.workload.services.flatMap(({ mounts, disposable }) => (disposable ? [] : mounts));
   return [...new Set(mounted.map(({ source }) => source))].flatMap((volume) => {
     const entry = view.record.get(volume);
-    const users = servicesUsing(volume, view.work).filter((one) => entry?.perNode !== true || requiresPin(one, volume));
+    const users = servicesUsing(volume, view.workload).filter(
+      (one) => entry?.perNode !== true || requiresPin(one, volume),
+    );
     const problem = users.length === 0 ? null : whyNoHome(volume, view);
     if (problem === null) return [];
     const services = users.map(({ name }) => name);

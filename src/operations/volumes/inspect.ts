@@ -112,7 +112,7 @@ export function inspectMachines(ws: WorkspaceView, names: readonly string[] | nu
   if (!mayHoldData(cluster, names ?? machines)) return Promise.resolve({ rows: [], workload: null, hosts: [] });
   return withSwarm(ws, cluster, async (swarm) => {
     const workload = await readClusterWorkload(swarm);
-    const asked = names ?? [...new Set([...workload.rows.map(({ name }) => name), ...machines])];
-    return { ...workload, hosts: await inspectHosts(ws, swarm, workload, asked) };
+    const requested = names ?? [...new Set([...workload.rows.map(({ name }) => name), ...machines])];
+    return { ...workload, hosts: await inspectHosts(ws, swarm, workload, requested) };
   });
 }

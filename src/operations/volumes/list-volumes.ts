@@ -53,7 +53,7 @@ async function readView(ws: WorkspaceView, swarm: Swarm, { rows, workload, hosts
     readReportedData(swarm, others, ws.signal),
   ]);
   const data = new Map([...reports, ...scanned]);
-  return viewOf(swarm, { rows, work: workload ?? { nodes: [], services: [], tasks: [] }, data, stored, backups });
+  return viewOf(swarm, { rows, workload: workload ?? { nodes: [], services: [], tasks: [] }, data, stored, backups });
 }
 
 /** Lists the data on `names`, or on all machines. Throws `unknown_machine`. */

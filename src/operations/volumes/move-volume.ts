@@ -84,7 +84,7 @@ export async function runMove(
   await using target = from === to ? null : await access.open(to);
   await using _lock = source && (await DataLock.take(source, volumes));
   const copy = source && target && (await MoveCopy.inspect(ws, source, target, volumes, options));
-  const tasks = activeTasks(view.work.tasks);
+  const tasks = activeTasks(view.workload.tasks);
   // A service that was already failing is not waited for.
   const awaited = services.filter(
     ({ id, labels }) => stoppedIn(labels) !== null || tasks.get(id)?.some(({ state }) => state === 'running'),

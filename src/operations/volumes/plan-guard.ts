@@ -192,6 +192,6 @@ function namesWith(impacts: ReadonlyMap<string, Impact>, wanted: Impact): string
 /** The nodes among `names` that Docker's managers reach. */
 function readyAmong(names: readonly string[], { rows, workload }: ClusterWorkload): NodeRow[] {
   const ready = new Set(workload?.nodes.filter((node) => node.ready).map(({ id }) => id));
-  const asked = new Set(names);
-  return rows.filter(({ name, dockerId }) => asked.has(name) && ready.has(dockerId ?? ''));
+  const requested = new Set(names);
+  return rows.filter(({ name, dockerId }) => requested.has(name) && ready.has(dockerId ?? ''));
 }

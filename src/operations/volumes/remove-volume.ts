@@ -48,7 +48,9 @@ async function remove(ws: Workspace, access: VolumeAccess, { volume: asked, node
   const observe = (): Promise<ObservedView> => readVolumeView(access, { scan: ({ name }) => name === node });
   const view = await observe();
   const hosts = view.hosts.filter(({ name }) => name === node);
-  const services = servicesUsing(volume, view.work).filter((one) => hostsRunning([one], { ...view, hosts }).length > 0);
+  const services = servicesUsing(volume, view.workload).filter(
+    (one) => hostsRunning([one], { ...view, hosts }).length > 0,
+  );
   const users = [
     ...services.map(({ name }) => `service ${name}`),
     ...state.containers.map((one) => `container ${one}`),

@@ -115,7 +115,7 @@ async function chooseBackup(ws: Workspace, { swarm }: VolumeAccess, request: Vol
   const found = await findBackups(ws, volume, backup === 'latest' ? known : [resolveLocation(ws, backup)]);
   const node = request.node ?? currentHome(volume, view)?.name ?? null;
   const entry = view.record.get(volume);
-  const anyNode = entry?.perNode !== true && hasOneHome(volume, view.work);
+  const anyNode = entry?.perNode !== true && hasOneHome(volume, view.workload);
   if (node === null && !anyNode)
     throw new BeltError('usage', `Each node has its own copy of volume ${volume}. Specify one with --node.`);
   const newest = anyNode

@@ -89,7 +89,7 @@ export function chooseCopies(ws: Workspace, node: string, labels: readonly strin
     const chosen = [...view.record.values()].filter(({ name, perNode }) => !perNode && labels.includes(pinLabel(name)));
     for (const { name } of chosen) {
       await setHome(access.swarm, [name], node, 'chosen');
-      for (const service of servicesUsing(name, view.work))
+      for (const service of servicesUsing(name, view.workload))
         if (hostsRunning([service], view).some((host) => host.name !== node))
           await pinService(access.swarm, service, [name]);
     }

@@ -30,7 +30,7 @@ const LISTED_MAX = 100;
 
 export interface ScalingInput {
   readonly desired: DesiredState;
-  readonly world: ObservedState;
+  readonly observed: ObservedState;
   readonly history: History;
   readonly snapshot: Snapshot;
   /** The result of `settleSizes()`. */
@@ -130,19 +130,19 @@ const growthForTasks = (pool: Pool): Resize =>
   resizeOf(pool, pool.target, `tasks of ${listSome([...pool.waiting])} fit on no node`);
 
 function capacityOf(input: ScalingInput): { readonly pools: Pool[]; readonly capacity: Capacity } {
-  const { desired, world, history, snapshot, state } = input;
+  const { desired, observed, history, snapshot, state } = input;
   const pools: Pool[] = [];
   const blocked = new Map<Group, string>();
   const sizes = new Map<string, number>();
   let machines = 0;
   for (const group of desired.groups) {
-    const [members, before] = [membersOf(group, world, history), state.groups[group.name]];
-    const retained = sum(group.names, (name) => Number(world.members.has(name))) - members.length;
+    const [members, before] = [membersOf(group, observed, history), state.groups[group.name]];
+    const retained = sum(group.names, (name) => Number(observed.members.has(name))) - members.length;
     const size = Math.max(members.length, before?.target ?? group.count);
     machines += size + (desired.hasMachineLimit === true ? retained : 0);
     sizes.set(group.name, size + retained);
     if (!group.autoscale || before === undefined) continue;
-    const isDown = (region: string): boolean => whyUnavailable(group, region, world.outages) !== undefined;
+    const isDown = (region: string): boolean => whyUnavailable(group, region, observed.outages) !== undefined;
     pools.push(new Pool(group, group.autoscale, before, members, snapshot, isDown));
     const why = whyBlocked(input, group, isDown);
     if (why !== null) blocked.set(group, why);

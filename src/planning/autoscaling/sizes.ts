@@ -21,16 +21,16 @@ export function membersOf({ names }: Group, { members }: ObservedState, history:
 export function settleSizes(
   state: ScalingState,
   desired: DesiredState,
-  world: ObservedState,
+  observed: ObservedState,
   history: History,
 ): ScalingState {
   const groups: Record<string, GroupScale> = {};
   for (const group of desired.groups) {
     if (!group.autoscale) continue;
-    const members = membersOf(group, world, history);
+    const members = membersOf(group, observed, history);
     const stored = Object.hasOwn(state.groups, group.name) ? state.groups[group.name] : undefined;
     const before = stored ?? { target: members.length, leaving: [] };
-    const leaving = before.leaving.filter((name) => world.members.get(name)?.node != null);
+    const leaving = before.leaving.filter((name) => observed.members.get(name)?.node != null);
     const current = members.filter((one) => one.node !== null && outdatedReason(group, one) === null);
     const target = Math.max(before.target - (before.leaving.length - leaving.length), current.length);
     const failures = leaving.length < before.leaving.length ? undefined : stored?.failures;

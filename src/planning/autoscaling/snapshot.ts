@@ -54,22 +54,31 @@ function measuredOn(usage: NodeUsage | undefined): Host['measured'] {
 }
 
 /** `names` maps Docker's node IDs to belt's names. A node's metrics count only for the tasks that it runs. */
-export function snapshotOf(work: Workload, names: ReadonlyMap<string, string>, nodes: readonly NodeUsage[]): Snapshot {
+export function snapshotOf(
+  workload: Workload,
+  names: ReadonlyMap<string, string>,
+  nodes: readonly NodeUsage[],
+): Snapshot {
   const reports = new Map(nodes.map((one) => [one.node, one]));
   const reported = new Map(nodes.flatMap(({ node, tasks }) => tasks.map((one) => [`${node} ${one.task}`, one])));
   const byId = new Map<string | null, Host>();
-  for (const node of work.nodes) {
+  for (const node of workload.nodes) {
     const name = names.get(node.id) ?? node.id;
     if (node.ready) byId.set(node.id, { name, node, tasks: [], measured: measuredOn(reports.get(name)) });
   }
-  const tasks = activeTasks(work.tasks);
+  const tasks = activeTasks(workload.tasks);
   const usage = new Map<string, TaskUsage>();
-  for (const service of work.services)
+  for (const service of workload.services)
     for (const task of tasks.get(service.id) ?? []) {
       const host = byId.get(task.node);
       const own = reported.get(`${host?.name} ${task.id}`);
       if (own !== undefined && Number.isFinite(own.cpuPercent)) usage.set(task.id, own);
       host?.tasks.push({ task, service, load: { cpu: own?.cpuPercent || 0, memory: own?.memoryBytes || 0 } });
     }
-  return { services: work.services, hosts: new Map([...byId.values()].map((host) => [host.name, host])), tasks, usage };
+  return {
+    services: workload.services,
+    hosts: new Map([...byId.values()].map((host) => [host.name, host])),
+    tasks,
+    usage,
+  };
 }

@@ -30,12 +30,12 @@ export const missingData = (name: string, node: string | null, why: string): Mis
 
 /** All current data. An empty bind mount counts, because its service cannot start without the directory. */
 export function coverData(view: VolumeView): DataCoverage {
-  const { hosts, work } = view;
+  const { hosts, workload } = view;
   const sets: DataSet[] = [];
   const missing: MissingPart[] = [];
   for (const host of hosts) {
     const { name: node, data } = host;
-    const items = itemsOf(host, work).filter(
+    const items = itemsOf(host, workload).filter(
       ({ kind, name, ignored, users }) =>
         (ignored === null || (kind === 'bind' && ignored === 'empty' && users.length > 0 && data.source === 'live')) &&
         !isOutdated(host, name, view),
@@ -52,7 +52,7 @@ export function coverData(view: VolumeView): DataCoverage {
     if (data.source === 'live') sets.push(...setsOn(host, items, view));
     else missing.push(...items.map(({ name }) => missingData(name, node, 'the node is unreachable')));
   }
-  const used = work.services.flatMap(({ disposable, mounts }) =>
+  const used = workload.services.flatMap(({ disposable, mounts }) =>
     disposable ? [] : mounts.map(({ source }) => source),
   );
   const named = new Set(missing.map(({ name }) => name));
@@ -65,7 +65,7 @@ export function coverData(view: VolumeView): DataCoverage {
 
 /** A task on a node that never had an agent may have anonymous volumes, which no service specification shows. */
 function unmanagedParts(view: VolumeView): MissingPart[] {
-  const { services, tasks } = view.work;
+  const { services, tasks } = view.workload;
   const kept = new Set(services.filter(({ disposable }) => !disposable).map(({ id }) => id));
   const busy = new Set(
     tasks.filter(({ service, state }) => state === 'running' && kept.has(service)).map(({ node }) => node),
@@ -84,7 +84,7 @@ function whyIncomplete(name: string, view: VolumeView): string | null {
   const entry = view.record.get(name);
   const user = outdatedInUse(name, view);
   if (user !== undefined) return `the copy in use on ${user.name} is superseded`;
-  if (servicesUsing(name, view.work).some(({ labels }) => stoppedIn(labels) !== null))
+  if (servicesUsing(name, view.workload).some(({ labels }) => stoppedIn(labels) !== null))
     return 'its service is stopped for a move or restore';
   if (entry?.perNode === true) return whyUnmanaged(name, view)?.message ?? null;
   const home = currentHome(name, view);
@@ -95,7 +95,7 @@ function whyIncomplete(name: string, view: VolumeView): string | null {
 }
 
 /** Data belongs together if a service or container mounts both. */
-function setsOn(host: VolumeHost, items: readonly DataItem[], { work }: VolumeView): DataSet[] {
+function setsOn(host: VolumeHost, items: readonly DataItem[], { workload }: VolumeView): DataSet[] {
   const left = new Set(items);
   const sets: DataSet[] = [];
   for (const first of left) {
@@ -105,7 +105,7 @@ function setsOn(host: VolumeHost, items: readonly DataItem[], { work }: VolumeVi
       for (const other of left)
         if (other.users.some((a) => member.users.some((b) => a.name === b.name))) members.add(other);
     }
-    const uses = work.services.flatMap((service) => {
+    const uses = workload.services.flatMap((service) => {
       const item = [...members].find(({ users }) =>
         users.some(({ kind, name }) => kind === 'service' && name === service.name),
       );

@@ -55,7 +55,7 @@ export interface RestoreStepsInput {
 export function restoreSteps(plan: RestorePlan, { known, services, made, bare }: RestoreStepsInput): Step[] {
   const { target, others, workers } = plan;
   const back = workers.filter(({ name, id }) => known.get(name) === id);
-  const strangers = namesOf(workers.filter((one) => !back.includes(one)));
+  const unknownWorkers = namesOf(workers.filter((one) => !back.includes(one)));
   const coming = [...namesOf([target, ...others]), ...bare];
   const what = services ? 'restore the backup, including services' : 'restore the backup';
   return new StepList([], [])
@@ -64,7 +64,7 @@ export function restoreSteps(plan: RestorePlan, { known, services, made, bare }:
     .add('bootstrap', coming, LACK)
     .add('restore', [target.name], what, { as: 'manager', restarts: [target.name] })
     .add('rejoin', namesOf(back), 'workers that are in the backup', { as: 'worker' })
-    .add('join', strangers, 'workers that joined after the backup was taken', { as: 'worker' })
+    .add('join', unknownWorkers, 'workers that joined after the backup was taken', { as: 'worker' })
     .add('join', bare, 'replaces a lost worker', { as: 'worker' })
     .add('join', namesOf(others), 'additional managers', { as: 'manager', gains: namesOf(others) }).steps;
 }

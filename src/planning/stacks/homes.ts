@@ -96,14 +96,14 @@ class HomePlanner {
       (host) => itemOn(host, name) !== undefined && itemOn(host, name)?.ignored !== 'disposable',
     );
     if (isBindPath(name) && entry === undefined && !exists) return false;
-    const deployed = servicesUsing(name, view.work);
+    const deployed = servicesUsing(name, view.workload);
     const foreign = deployed.filter((service) => !service.name.startsWith(`${stack}_`));
     if (users.length + foreign.length === 1) return true;
     if (deployed.some((service) => !foreign.includes(service) && requiresPin(service, name))) return true;
     const constraints = [...ownConstraints(users), ...foreign.flatMap((service) => service.constraints)];
     return (
       entry?.perNode !== true &&
-      view.work.nodes.some((node) => constraints.every((one) => satisfiesConstraint(node, one)))
+      view.workload.nodes.some((node) => constraints.every((one) => satisfiesConstraint(node, one)))
     );
   }
 
@@ -137,7 +137,7 @@ class HomePlanner {
     const problems = [...names.flatMap((name) => problemOf(name) ?? []), ...this.#scattered(group, homes)];
     const isStarting = uses.some(({ service }) => this.#request.starting.has(service));
     const isWaiting = names.some((name) =>
-      servicesUsing(name, view.work).some(
+      servicesUsing(name, view.workload).some(
         (one) => one.replicas > 0 && requiresPin(one, name) && hostsRunning([one], view).length === 0,
       ),
     );
@@ -205,7 +205,7 @@ class HomePlanner {
     const view = this.#view;
     if (this.#isShared(name)) return;
     const entry = view.record.get(name);
-    const deployed = servicesUsing(name, view.work);
+    const deployed = servicesUsing(name, view.workload);
     const self = deployed.filter((one) => one.name === `${this.#request.stack}_${use.service}`);
     const current = copiesIn(entry, 'current').flatMap((copy) => hostOf(copy, view) ?? []);
     const holders = (deployed.length > self.length ? hostsRunning(self, view) : current).filter((host) =>
@@ -253,7 +253,7 @@ function groupsOf(uses: readonly DataUse[], pinnable: ReadonlySet<string>): Grou
 export function unusedWarnings(stack: string, names: readonly string[], view: VolumeView): string[] {
   return [...new Set(names)].flatMap((name) => {
     const nodes = view.hosts.filter((host) => itemOn(host, name)?.ignored === null).map((host) => host.name);
-    const users = servicesUsing(name, view.work);
+    const users = servicesUsing(name, view.workload);
     if (
       nodes.length === 0 ||
       users.every(({ disposable }) => disposable) ||

@@ -26,9 +26,9 @@ export function formSteps(
     .add('open', namesOf(managers), OPEN)
     .add('bootstrap', namesOf(managers), LACK);
   if (!begun) list.add('init', [first.name], 'first manager', { as: 'manager', gains: [first.name] });
-  const there = others.filter((name) => voting.has(name));
+  const existing = others.filter((name) => voting.has(name));
   return list
-    .add('join', there, 'already managers; finish an interrupted join', { as: 'manager' })
+    .add('join', existing, 'already managers; finish an interrupted join', { as: 'manager' })
     .add('join', coming, 'additional managers', { as: 'manager', gains: coming })
     .add('drain', drains ? namesOf(managers) : [], IDLE).steps;
 }

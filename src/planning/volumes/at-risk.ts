@@ -37,10 +37,10 @@ function refersTo({ kind, source }: ServiceMount, item: Pick<DataItem, 'kind' | 
  * All items of a host, with the services' mounts and opt-out labels applied. `work` is null if Docker's managers do not
  * answer. Then service labels are unknown, and their data counts.
  */
-export function itemsOf(host: DataHost, work: Workload | null): DataItem[] {
+export function itemsOf(host: DataHost, workload: Workload | null): DataItem[] {
   const reported = 'items' in host.data ? host.data.items : [];
-  const services = work?.services ?? [];
-  return [...reported, ...unreportedItems(host, reported, work)].map((item) => {
+  const services = workload?.services ?? [];
+  return [...reported, ...unreportedItems(host, reported, workload)].map((item) => {
     const users = usersOf(item, services);
     const isOptedOut = users.length > 0 && users.every(({ disposable }) => disposable);
     return { ...item, users, ignored: item.ignored ?? (isOptedOut ? 'disposable' : null) };
@@ -73,17 +73,17 @@ function usersOf(item: DataItem, services: readonly Service[]): DataUser[] {
 function unreportedItems(
   { dockerId, data }: DataHost,
   reported: readonly DataItem[],
-  work: Workload | null,
+  workload: Workload | null,
 ): DataItem[] {
-  if (work === null || dockerId === null || data.source === 'live' || data.source === 'none') return [];
+  if (workload === null || dockerId === null || data.source === 'live' || data.source === 'none') return [];
   const since = data.source === 'report' ? data.at - REPORT_LAG_MS : Number.NEGATIVE_INFINITY;
   const started = new Set(
-    tasksOn(work.tasks, dockerId)
+    tasksOn(workload.tasks, dockerId)
       .filter(({ state, at }) => state === 'running' && at >= since)
       .map(({ service }) => service),
   );
   const mounts = [...started]
-    .flatMap((id) => byId(work.services, id)[0]?.mounts ?? [])
+    .flatMap((id) => byId(workload.services, id)[0]?.mounts ?? [])
     .filter((mount) => !reported.some((item) => refersTo(mount, item)));
   return [...new Map(mounts.map((mount) => [mount.source, mount])).values()].map(({ kind, source }) => ({
     kind,
@@ -113,23 +113,23 @@ export function withRecordedCopies(
 }
 
 /** The items of a host that need protection. */
-export function protectedItems(host: DataHost, work: Workload | null): DataItem[] {
-  return itemsOf(host, work).filter(({ ignored }) => ignored === null);
+export function protectedItems(host: DataHost, workload: Workload | null): DataItem[] {
+  return itemsOf(host, workload).filter(({ ignored }) => ignored === null);
 }
 
 /**
  * The tasks on a host that would restart without their data if Swarm rescheduled them. Tasks of global services are
  * never rescheduled, and jobs run to completion.
  */
-export function statefulTasks(host: DataHost, work: Workload | null): StatefulTasks[] {
-  if (work === null || host.dockerId === null) return [];
-  const items = protectedItems(host, work);
+export function statefulTasks(host: DataHost, workload: Workload | null): StatefulTasks[] {
+  if (workload === null || host.dockerId === null) return [];
+  const items = protectedItems(host, workload);
   if (items.length === 0) return [];
   const running = Map.groupBy(
-    work.tasks.filter(({ node, wanted, state }) => node === host.dockerId && wanted && state !== 'ended'),
+    workload.tasks.filter(({ node, wanted, state }) => node === host.dockerId && wanted && state !== 'ended'),
     ({ service }) => service,
   );
-  return work.services.flatMap((service): StatefulTasks[] => {
+  return workload.services.flatMap((service): StatefulTasks[] => {
     const tasks = running.get(service.id);
     if (tasks === undefined || service.mode !== 'replicated' || service.disposable) return [];
     const own = items.filter(({ users }) =>

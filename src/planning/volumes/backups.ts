@@ -46,8 +46,8 @@ export function planBackup(
   view: VolumeView,
   isFresh: (last: BackupRef) => boolean = () => false,
 ): BackupPlan {
-  const { hosts, work, record } = view;
-  const used = work.services.flatMap((service) => (service.disposable ? [] : volumesOf(service)));
+  const { hosts, workload, record } = view;
+  const used = workload.services.flatMap((service) => (service.disposable ? [] : volumesOf(service)));
   const errors = [...new Set(names.length === 0 ? used : names)].flatMap((name) => {
     const homeless = record.get(name)?.perNode === true ? null : whyNoHome(name, view);
     const problem = homeless?.kind === 'lost' ? homeless : whyUnmanaged(name, view);
@@ -82,18 +82,18 @@ const isSkipped = (host: VolumeHost, name: string, view: VolumeView): boolean =>
   isOutdated(host, name, view) && !isSetAside(name);
 
 function snapshotsOf(names: readonly string[], view: VolumeView): Snapshot[] {
-  const { hosts, work } = view;
+  const { hosts, workload } = view;
   return hosts.flatMap((host) => {
-    const all = protectedItems(host, work).flatMap(({ kind, name }) =>
+    const all = protectedItems(host, workload).flatMap(({ kind, name }) =>
       kind === 'volume' && !isOutdated(host, name, view) ? name : [],
     );
     const wanted =
       names.length === 0 ? all : names.filter((name) => hasData(host, name) && !isSkipped(host, name, view));
-    return volumeSets(wanted, work).map((set): Snapshot => {
+    return volumeSets(wanted, workload).map((set): Snapshot => {
       const volumes = set.volumes.filter((volume) => wanted.includes(volume));
       const uses = set.services.map((service) => ({
         service,
-        volume: volumes.find((one) => servicesUsing(one, work).includes(service)),
+        volume: volumes.find((one) => servicesUsing(one, workload).includes(service)),
       }));
       return { node: host.name, volumes, ...snapshotRules(uses) };
     });

@@ -28,8 +28,8 @@ export interface Evacuee {
 
 /** One entry for each set of named volumes on the running nodes among `names`. */
 export function chooseTargets(names: readonly string[], policy: TargetPolicy, view: VolumeView): Evacuee[] {
-  const { hosts, work } = view;
-  const ready = new Set(work.nodes.filter((node) => node.ready).map(({ id }) => id));
+  const { hosts, workload } = view;
+  const ready = new Set(workload.nodes.filter((node) => node.ready).map(({ id }) => id));
   const chosen: string[] = [];
   const cost = (host: VolumeHost, { volumes }: VolumeSet): number =>
     // An interrupted move is finished on the node that already has the data.
@@ -37,15 +37,15 @@ export function chooseTargets(names: readonly string[], policy: TargetPolicy, vi
     (policy.preferred.includes(host.name) ? -1e6 : 0) +
     (host.isSpot ? 1e4 : 0) +
     (policy.avoided.includes(host.name) ? 1e3 : 0) +
-    (work.nodes.find(({ id }) => id === host.dockerId)?.role === 'manager' ? 100 : 0) +
+    (workload.nodes.find(({ id }) => id === host.dockerId)?.role === 'manager' ? 100 : 0) +
     Object.keys(host.labels).filter((key) => key.startsWith(pinLabel(''))).length +
     chosen.filter((one) => one === host.name).length;
   const targets = hosts.filter(({ name }) => !names.includes(name) && !policy.excluded.includes(name));
   const sources = hosts.filter(({ name, dockerId }) => names.includes(name) && ready.has(dockerId ?? ''));
   return sources.flatMap((source) => {
-    const stored = protectedItems(source, work).flatMap(({ kind, name }) => (kind === 'volume' ? name : []));
-    const interrupted = work.services.filter(({ labels }) => stoppedIn(labels)?.from === source.name);
-    return volumeSets([...stored, ...interrupted.flatMap(volumesOf)], work).map((set): Evacuee => {
+    const stored = protectedItems(source, workload).flatMap(({ kind, name }) => (kind === 'volume' ? name : []));
+    const interrupted = workload.services.filter(({ labels }) => stoppedIn(labels)?.from === source.name);
+    return volumeSets([...stored, ...interrupted.flatMap(volumesOf)], workload).map((set): Evacuee => {
       const entry = { volumes: set.volumes, from: source.name };
       const problems = sourceProblems(set, source, view);
       if (problems.length > 0) return { ...entry, to: null, isMovable: false, why: problems.join(' ') };
@@ -70,7 +70,10 @@ export function withoutMoved(host: DataHost, moves: readonly Evacuee[]): DataHos
 }
 
 /** The workload for planning a drain during which the pin labels move. */
-export function withoutPinConstraints(work: Workload): Workload {
-  const services = work.services.map((one) => ({ ...one, constraints: one.constraints.filter((own) => !isPin(own)) }));
-  return { ...work, services };
+export function withoutPinConstraints(workload: Workload): Workload {
+  const services = workload.services.map((one) => ({
+    ...one,
+    constraints: one.constraints.filter((own) => !isPin(own)),
+  }));
+  return { ...workload, services };
 }

@@ -60,26 +60,29 @@ export interface DataVerdict {
 export function judgeImpacts(
   impacts: ReadonlyMap<string, Impact>,
   hosts: readonly DataHost[],
-  work: Workload | null,
+  workload: Workload | null,
 ): DataVerdict {
   const objections: { node: string; text: string }[] = [];
   const holds: PlannedHold[] = [];
   const warnings: string[] = [];
-  const evicted = work && { promoted: evictedByRole(work, 'manager'), demoted: evictedByRole(work, 'worker') };
-  const ready = new Set(work?.nodes.filter((node) => node.ready).map(({ id }) => id));
+  const evicted = workload && {
+    promoted: evictedByRole(workload, 'manager'),
+    demoted: evictedByRole(workload, 'worker'),
+  };
+  const ready = new Set(workload?.nodes.filter((node) => node.ready).map(({ id }) => id));
   for (const host of hosts) {
     const { name: node, dockerId } = host;
     const impact = impacts.get(node);
-    const risk = impact === 'destroyed' ? whyNotDestroy(host, work) : null;
+    const risk = impact === 'destroyed' ? whyNotDestroy(host, workload) : null;
     if (risk !== null) objections.push({ node, text: `${risk}.` });
-    if (impact !== undefined && impact !== 'destroyed' && work === null && mayRunStatefulTasks(host))
+    if (impact !== undefined && impact !== 'destroyed' && workload === null && mayRunStatefulTasks(host))
       objections.push({
         node,
         text: `${node} holds data, and Docker's managers are not responding. A service may restart elsewhere with an empty volume.`,
       });
     // Swarm has already rescheduled the tasks of a node that is down, so refusing would only block recovery.
-    if (impact === undefined || impact === 'destroyed' || work === null || !ready.has(dockerId ?? '')) continue;
-    const stateful = statefulTasks(host, work);
+    if (impact === undefined || impact === 'destroyed' || workload === null || !ready.has(dockerId ?? '')) continue;
+    const stateful = statefulTasks(host, workload);
     if (impact === 'emptied') objections.push(...stateful.map((one) => ({ node, text: describeMove(node, one) })));
     else if (impact === 'promoted' || impact === 'demoted')
       for (const { id, name } of evicted?.[impact].get(dockerId ?? '') ?? []) {
@@ -90,7 +93,7 @@ export function judgeImpacts(
       }
     else
       for (const one of stateful) {
-        const hold = planHold(one, work, impact === 'rejoined');
+        const hold = planHold(one, workload, impact === 'rejoined');
         if (!('impossible' in hold)) holds.push({ node, service: one.service, tasks: one.tasks.length });
         else
           objections.push({
@@ -108,9 +111,9 @@ function mayRunStatefulTasks(host: DataHost): boolean {
 }
 
 /** What happens to each stateful service when `hosts` are drained or stopped. With `holds`, it waits for its node. */
-export function moveWarnings(hosts: readonly DataHost[], work: Workload | null, holds = false): string[] {
+export function moveWarnings(hosts: readonly DataHost[], workload: Workload | null, holds = false): string[] {
   const judge = (impact: Impact): DataVerdict =>
-    judgeImpacts(new Map(hosts.map(({ name }) => [name, impact])), hosts, work);
+    judgeImpacts(new Map(hosts.map(({ name }) => [name, impact])), hosts, workload);
   const verdict = judge(holds ? 'restarted' : 'emptied');
   const waiting = verdict.holds.map(
     ({ node, service }) =>
@@ -128,9 +131,9 @@ export function dataRefusal({ objections }: Pick<DataVerdict, 'objections'>): Be
     0,
     ' ',
   );
-  const ways =
+  const remedies =
     'Move the data with belt volume move, or with move_volumes in the cluster file. Pass --allow-data-loss (or --force) to continue anyway, or label the volume or service belt.data=disposable.';
-  return new BeltError('refused', `${reasons} ${ways}`, {
+  return new BeltError('refused', `${reasons} ${remedies}`, {
     machine: nodes.length === 1 ? nodes[0] : undefined,
     hint: cmd`belt volume ls ${compressNames(nodes)}`,
   });

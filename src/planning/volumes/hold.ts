@@ -19,18 +19,18 @@ export interface Hold {
 /** `rejoins`: the node gets a new Docker id, so the hold must refer to its hostname. */
 export function planHold(
   { service, tasks, items }: StatefulTasks,
-  work: Workload,
+  workload: Workload,
   rejoins: boolean,
 ): Hold | { readonly impossible: string } {
   if (items.some(({ kind }) => kind === 'anonymous'))
     return { impossible: 'it writes to an anonymous volume, which Docker does not give to the next task' };
-  const counts = tasksPerNode(service, work);
+  const counts = tasksPerNode(service, workload);
   // Swarm could place a replacement on any node of the service that is below the limit.
   if ([...counts.values()].some((count) => count < tasks.length))
     return { impossible: 'its replicas are spread unevenly, so Swarm could start one on another node' };
-  const holders = work.nodes.filter(({ id }) => counts.has(id));
+  const holders = workload.nodes.filter(({ id }) => counts.has(id));
   const isAmbiguous = ({ id, hostname }: DockerNode): boolean =>
-    work.nodes.some((one) => one.ready && one.id !== id && one.hostname.toLowerCase() === hostname.toLowerCase());
+    workload.nodes.some((one) => one.ready && one.id !== id && one.hostname.toLowerCase() === hostname.toLowerCase());
   if (rejoins && holders.some(isAmbiguous)) return { impossible: 'another node has the same hostname' };
   const match = (node: DockerNode, operator: string): string =>
     rejoins ? `node.hostname${operator}${node.hostname}` : `node.id${operator}${node.id}`;
@@ -39,7 +39,7 @@ export function planHold(
     return { constraints: [match(only, '==')], maxReplicas: tasks.length };
   // Constraints have no "or", so a set of nodes is written by excluding all others.
   const hostnames = new Set(holders.map(({ hostname }) => hostname));
-  const others = work.nodes.filter(
+  const others = workload.nodes.filter(
     (node) =>
       !counts.has(node.id) &&
       !(rejoins && hostnames.has(node.hostname)) &&
@@ -76,10 +76,10 @@ export function tasksBack(
   const own = tasks.filter(
     (task) => task.service === service.id && task.wanted && task.state !== 'ended' && !stale.has(task.id),
   );
-  const there = own.filter(({ node }) => node !== null && node === dockerId);
+  const onNode = own.filter(({ node }) => node !== null && node === dockerId);
   // The service may have been scaled down during the hold.
   const elsewhere = own.filter(({ node }) => node !== null && node !== dockerId).length;
   const wanted = Math.min(held.tasks, service.replicas - elsewhere);
-  if (there.length < wanted) return 'missing';
-  return there.filter(({ state }) => state === 'running').length < wanted ? 'assigned' : 'running';
+  if (onNode.length < wanted) return 'missing';
+  return onNode.filter(({ state }) => state === 'running').length < wanted ? 'assigned' : 'running';
 }

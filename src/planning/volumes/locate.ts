@@ -18,7 +18,7 @@ export interface VolumeHost extends DataHost, CopyHost {
 /** The nodes with their data, what Swarm runs on them, and the up-to-date data record. */
 export interface VolumeView {
   readonly hosts: readonly VolumeHost[];
-  readonly work: Workload;
+  readonly workload: Workload;
   readonly record: DataRecord;
   /** Whether the machine of a copy exists, even outside the swarm. */
   readonly machineExists: (copy: DataCopy) => boolean;
@@ -54,8 +54,8 @@ export const servicesUsing = (volume: string, { services }: Workload): Service[]
   servicesMounting({ kind: isBindPath(volume) ? 'bind' : 'volume', name: volume }, services);
 
 /** Whether all tasks that mount `volume` belong on one node. Otherwise each node has its own copy. */
-export function hasOneHome(volume: string, work: Workload): boolean {
-  return servicesUsing(volume, work).every(
+export function hasOneHome(volume: string, workload: Workload): boolean {
+  return servicesUsing(volume, workload).every(
     (service) => service.mode !== 'global' && (wantedReplicas(service) <= 1 || requiresPin(service, volume)),
   );
 }
@@ -64,11 +64,11 @@ export function hasOneHome(volume: string, work: Workload): boolean {
 export const movedName = (volume: string): string => `${volume}.moved`;
 
 /** `volume`, the services that mount it, their other volumes, and so on. */
-export function volumeSet(volume: string, work: Workload): VolumeSet {
+export function volumeSet(volume: string, workload: Workload): VolumeSet {
   const volumes = new Set([volume]);
   const services = new Set<Service>();
   for (const one of volumes)
-    for (const service of servicesUsing(one, work)) {
+    for (const service of servicesUsing(one, workload)) {
       services.add(service);
       for (const other of volumesOf(service)) volumes.add(other);
     }
@@ -76,10 +76,10 @@ export function volumeSet(volume: string, work: Workload): VolumeSet {
 }
 
 /** The sets that cover `volumes`, each once. */
-export function volumeSets(volumes: readonly string[], work: Workload): VolumeSet[] {
+export function volumeSets(volumes: readonly string[], workload: Workload): VolumeSet[] {
   const sets: VolumeSet[] = [];
   for (const volume of volumes)
-    if (!sets.some((set) => set.volumes.includes(volume))) sets.push(volumeSet(volume, work));
+    if (!sets.some((set) => set.volumes.includes(volume))) sets.push(volumeSet(volume, workload));
   return sets;
 }
 
@@ -98,8 +98,8 @@ export function hasData(host: DataHost, volume: string): boolean {
 export const isPinned = ({ labels }: Pick<VolumeHost, 'labels'>, volume: string): boolean => pinLabel(volume) in labels;
 
 /** The hosts on which one of `services` has a task. */
-export function hostsRunning(services: readonly Service[], { hosts, work }: VolumeView): VolumeHost[] {
-  const tasks = activeTasks(work.tasks);
+export function hostsRunning(services: readonly Service[], { hosts, workload }: VolumeView): VolumeHost[] {
+  const tasks = activeTasks(workload.tasks);
   const ids = new Set(services.flatMap(({ id }) => tasks.get(id) ?? []).map(({ node }) => node));
   return hosts.filter(({ dockerId }) => dockerId !== null && ids.has(dockerId));
 }
@@ -110,8 +110,8 @@ const nodesWithId = indexed(({ id }: DockerNode) => [id]);
 export const hostOf = ({ nodeId }: DataCopy, { hosts }: VolumeView): VolumeHost | undefined =>
   hostsWithId(hosts, nodeId)[0];
 
-export const dockerNodeOf = ({ dockerId }: DataHost, { work }: VolumeView): DockerNode | undefined =>
-  nodesWithId(work.nodes, dockerId ?? '')[0];
+export const dockerNodeOf = ({ dockerId }: DataHost, { workload }: VolumeView): DockerNode | undefined =>
+  nodesWithId(workload.nodes, dockerId ?? '')[0];
 
 const unmanaged = new WeakMap<VolumeView, readonly DockerNode[]>();
 
@@ -121,7 +121,7 @@ export function unmanagedNodes(view: VolumeView): readonly DockerNode[] {
   if (cached !== undefined) return cached;
   const ids = new Set(view.hosts.map(({ dockerId }) => dockerId));
   const rejoining = new Set(view.hosts.filter((host) => !dockerNodeOf(host, view)?.ready).map(({ name }) => name));
-  const nodes = view.work.nodes.filter(({ id, hostname }) => !ids.has(id) && !rejoining.has(hostname));
+  const nodes = view.workload.nodes.filter(({ id, hostname }) => !ids.has(id) && !rejoining.has(hostname));
   unmanaged.set(view, nodes);
   return nodes;
 }

@@ -46,7 +46,7 @@ const STACK_LABEL = 'com.docker.stack.namespace';
 
 /** Throws `failed` if the volume does not exist, `usage` if its node is ambiguous, and `refused` with every reason. */
 export function planMove(request: MoveRequest, view: VolumeView): MovePlan {
-  const set = volumeSet(request.volume, view.work);
+  const set = volumeSet(request.volume, view.workload);
   const target = hostNamed(request.to, view);
   const source = request.from === undefined ? sourceOf(request, set, view) : namedSource(request, set, view);
   // After a restore of only some of its volumes, a service has data on both nodes.
@@ -123,7 +123,7 @@ function sourceOf({ volume, to }: MoveRequest, set: VolumeSet, view: VolumeView)
 /** Why a set cannot leave `source`, wherever it goes. */
 export function sourceProblems(set: VolumeSet, source: VolumeHost, view: VolumeView): string[] {
   if (source.data.source !== 'live') return [`${source.name} is unreachable.`];
-  const items = protectedItems(source, view.work);
+  const items = protectedItems(source, view.workload);
   const ofService = (service: Service): string[] => {
     const { name, mode, labels } = service;
     const running = hostsRunning([service], view);
@@ -174,11 +174,15 @@ export const spotProblem = ({ name }: VolumeHost): string =>
   `${name} is a spot machine, whose disk the cloud can delete at any time.`;
 
 /** Why `services` could not run on `target` once they are pinned to it. */
-export function placementProblems(services: readonly Service[], target: VolumeHost, { work }: VolumeView): string[] {
-  const node = work.nodes.find(({ id }) => id === target.dockerId);
+export function placementProblems(
+  services: readonly Service[],
+  target: VolumeHost,
+  { workload }: VolumeView,
+): string[] {
+  const node = workload.nodes.find(({ id }) => id === target.dockerId);
   if (node === undefined) return [`${target.name} has no Docker Engine in the swarm.`];
-  const tasks = activeTasks(work.tasks);
-  const others = work.services.flatMap((other) =>
+  const tasks = activeTasks(workload.tasks);
+  const others = workload.services.flatMap((other) =>
     services.includes(other)
       ? []
       : (tasks.get(other.id) ?? []).filter((task) => task.node === node.id).map(() => other),

@@ -68,11 +68,11 @@ function isPerNode(
   name: string,
   before: DataEntry | undefined,
   { services, sightings }: Evidence,
-  { work }: Observation,
+  { workload }: Observation,
 ): boolean {
   if (services.length === 0)
     return before?.perNode ?? (sightings.length > 1 && !sightings.some(({ isPinned }) => isPinned));
-  if (!hasOneHome(name, work)) return true;
+  if (!hasOneHome(name, workload)) return true;
   // Separate services can use one name on different nodes.
   const areIndependent = services.length > 1 && !services.every((service) => requiresPin(service, name));
   return areIndependent && (before?.perNode === true || sightings.filter(({ isRunning }) => isRunning).length > 1);

@@ -50,8 +50,8 @@ export function planRestore({ volume, node: named, origin, overwrite }: RestoreR
       hint: { commands: [cmd`belt swarm nodes`], text: 'Choose another node with --node.' },
     });
   }
-  const services = servicesUsing(volume, view.work);
-  const pins = view.record.get(volume)?.perNode !== true && hasOneHome(volume, view.work);
+  const services = servicesUsing(volume, view.workload);
+  const pins = view.record.get(volume)?.perNode !== true && hasOneHome(volume, view.workload);
   const replaces = hasData(host, volume);
   const isCurrent = (other: VolumeHost): boolean => other === currentHome(volume, view);
   const others = view.hosts.filter(
@@ -109,17 +109,17 @@ export interface CopyDecision extends VolumeCopy {
 export function decideCopies(
   copies: readonly VolumeCopy[],
   pinned: readonly VolumeCopy[],
-  view: { readonly hosts: readonly Omit<VolumeHost, 'nodeId' | 'machine'>[]; readonly work: Workload },
+  view: { readonly hosts: readonly Omit<VolumeHost, 'nodeId' | 'machine'>[]; readonly workload: Workload },
 ): CopyDecision[] {
   // A pinned volume has one current copy. The backup may also list outdated ones.
   const isOutdated = ({ volume, node }: VolumeCopy): boolean =>
-    hasOneHome(volume, view.work) && (pinned.find((copy) => copy.volume === volume)?.node ?? node) !== node;
+    hasOneHome(volume, view.workload) && (pinned.find((copy) => copy.volume === volume)?.node ?? node) !== node;
   return copies
     .filter((copy) => !isOutdated(copy))
     .map(({ volume, node }) => {
       const nodes = copies.filter((copy) => copy.volume === volume).map((copy) => copy.node);
       const home = pinned.find((copy) => copy.volume === volume)?.node ?? (nodes.length === 1 ? node : null);
-      const isHome = home === node && hasOneHome(volume, view.work);
+      const isHome = home === node && hasOneHome(volume, view.workload);
       const holders = view.hosts.filter((host) => host.data.source === 'live' && hasData(host, volume));
       const other = isHome ? holders.find(({ name }) => !nodes.includes(name)) : undefined;
       if (other === undefined)

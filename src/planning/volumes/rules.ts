@@ -50,15 +50,15 @@ export interface DataProblem {
 
 /** Why belt cannot see all of the data: a node without an agent, such as one that adoption skipped, uses it. */
 export function whyUnmanaged(volume: string, view: VolumeView): DataProblem | null {
-  const { work, record } = view;
-  const strangers = unmanagedNodes(view);
-  if (strangers.length === 0) return null;
+  const { workload, record } = view;
+  const unmanagedNames = unmanagedNodes(view);
+  if (unmanagedNames.length === 0) return null;
   const copies = record.get(volume)?.copies ?? [];
-  const users = new Set(servicesUsing(volume, work).map(({ id }) => id));
-  const holders = strangers.filter((node) => {
+  const users = new Set(servicesUsing(volume, workload).map(({ id }) => id));
+  const holders = unmanagedNames.filter((node) => {
     // Docker still lists a node for a while after belt has removed it.
     if (copies.some((copy) => copy.node === node.hostname)) return false;
-    const tasks = work.tasks.filter((task) => task.node === node.id && users.has(task.service));
+    const tasks = workload.tasks.filter((task) => task.node === node.id && users.has(task.service));
     if (node.ready && tasks.some(({ wanted, state }) => wanted && state !== 'ended')) return true;
     return copies.length === 0 && !('belt.driver' in node.labels) && (tasks.length > 0 || isPinned(node, volume));
   });
@@ -87,7 +87,7 @@ export function whyNoHome(volume: string, view: VolumeView): DataProblem | null 
     return { kind: 'undecided', volume, message, next: labelCommand((home ?? rivals[0]).node, volume) };
   }
   if (isUp) return null;
-  const isRequired = servicesUsing(volume, view.work).some((service) => requiresPin(service, volume));
+  const isRequired = servicesUsing(volume, view.workload).some((service) => requiresPin(service, volume));
   const isRecoverable =
     home !== undefined && (home.backup !== null || (!hostOf(home, view) && view.machineExists(home)));
   const others = [...rivals, ...copiesIn(entry, 'superseded').filter((copy) => hostOf(copy, view))].map(
@@ -120,7 +120,7 @@ export const labelCommand = (node: string, volume: string): Command =>
 
 /** Restores to a node that can run the volume's services, next to those of their volumes that are already back. */
 function restoreCommand(volume: string, view: VolumeView): Command | undefined {
-  const constraints = servicesUsing(volume, view.work).flatMap((service) => service.constraints);
+  const constraints = servicesUsing(volume, view.workload).flatMap((service) => service.constraints);
   const own = constraints.filter((one) => !isPin(one));
   const hosts = [own, own.filter((one) => !namesNode(one))].flatMap((some) => eligibleHosts(some, view));
   const withSiblings = constraints.filter(isPin).flatMap((pin) => eligibleHosts([...own, pin], view));
@@ -195,12 +195,12 @@ export function startRefusal(problems: readonly DataProblem[]): BeltError {
 }
 
 /** Why destroying a host may lose data; null if it is known to hold none. */
-export function whyNotDestroy(host: DataHost, work: Workload | null): string | null {
+export function whyNotDestroy(host: DataHost, workload: Workload | null): string | null {
   const { name, data, superseded = [] } = host;
   if (data.source === 'none') return null;
   if (data.source === 'unknown')
     return `${name} may hold data: it has never reported its volumes and cannot be checked now (${data.cause})`;
-  const items = Map.groupBy(protectedItems(host, work), (item) =>
+  const items = Map.groupBy(protectedItems(host, workload), (item) =>
     superseded.includes(item.name) || isSetAside(item.name) ? 'outdated' : 'current',
   );
   const [current = [], outdated = []] = [items.get('current'), items.get('outdated')];
@@ -239,7 +239,9 @@ export const isOutdated = (host: VolumeHost, volume: string, view: VolumeView): 
 export function outdatedInUse(volume: string, view: VolumeView): VolumeHost | undefined {
   return copiesIn(view.record.get(volume), 'superseded')
     .flatMap((copy) => hostOf(copy, view) ?? [])
-    .find((host) => host.data.source === 'live' && hostsRunning(servicesUsing(volume, view.work), view).includes(host));
+    .find(
+      (host) => host.data.source === 'live' && hostsRunning(servicesUsing(volume, view.workload), view).includes(host),
+    );
 }
 
 export interface Repair {
@@ -252,7 +254,7 @@ export interface Repair {
 export function repairsFor(view: VolumeView): Repair[] {
   return [...view.record.values()].flatMap((entry) => {
     const { name: volume } = entry;
-    const services = servicesUsing(volume, view.work);
+    const services = servicesUsing(volume, view.workload);
     // A move or restore that has stopped the services sets the labels itself.
     if (services.some(({ labels }) => stoppedIn(labels) !== null)) return [];
     const on = (action: Repair['action'], hosts: readonly VolumeHost[]): Repair[] =>

@@ -10,7 +10,7 @@ import { indexBy } from './indexed.ts';
 
 export interface Observation {
   readonly hosts: readonly VolumeHost[];
-  readonly work: Workload;
+  readonly workload: Workload;
   /** The last backups that the schedule's record lists. */
   readonly backups: readonly (BackupRef & { readonly volume: string })[];
   /** Volumes and paths of interest that no service may use yet. */
@@ -41,26 +41,29 @@ export interface Evidence {
 }
 
 /** The evidence for each name that is recorded, mounted by a service or stored on a node. */
-export function evidenceOf(stored: DataRecord, { hosts, work, backups, names }: Observation): Map<string, Evidence> {
-  const items = new Map(hosts.map((host) => [host, new Map(itemsOf(host, work).map((item) => [item.name, item]))]));
+export function evidenceOf(
+  stored: DataRecord,
+  { hosts, workload, backups, names }: Observation,
+): Map<string, Evidence> {
+  const items = new Map(hosts.map((host) => [host, new Map(itemsOf(host, workload).map((item) => [item.name, item]))]));
   const holders = indexBy(hosts, (host) =>
     [...(items.get(host)?.values() ?? [])].filter((item) => isTracked(item, host)).map(({ name }) => name),
   );
   const labelled = indexBy(hosts, ({ labels }) => Object.keys(labels));
-  const ready = new Set(work.nodes.filter((node) => node.ready).map(({ id }) => id));
+  const ready = new Set(workload.nodes.filter((node) => node.ready).map(({ id }) => id));
   const tasks = Map.groupBy(
-    work.tasks.filter(({ wanted, state, node }) => wanted && state === 'running' && ready.has(node ?? '')),
+    workload.tasks.filter(({ wanted, state, node }) => wanted && state === 'running' && ready.has(node ?? '')),
     ({ node }) => node,
   );
   const running = indexBy(hosts, ({ dockerId }) => (tasks.get(dockerId) ?? []).map(({ service }) => service));
   const byIdentity = indexBy(hosts, ({ nodeId, machine }) => (machine === null ? [nodeId] : [nodeId, machine]));
   const backupsOf = Map.groupBy(backups, ({ volume }) => volume);
-  const mounted = work.services.flatMap(({ mounts, disposable }) =>
+  const mounted = workload.services.flatMap(({ mounts, disposable }) =>
     disposable ? [] : mounts.map((one) => one.source),
   );
   const evidence = new Map<string, Evidence>();
   for (const name of new Set([...stored.keys(), ...holders.keys(), ...mounted, ...names])) {
-    const services = servicesUsing(name, work);
+    const services = servicesUsing(name, workload);
     if (name.includes('{{') || (services.length > 0 && services.every(({ disposable }) => disposable))) continue;
     const recorded = matchCopies(stored.get(name)?.copies ?? [], byIdentity);
     const isMounted = (host: VolumeHost): boolean => items.get(host)?.has(name) === true;

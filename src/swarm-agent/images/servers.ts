@@ -44,8 +44,8 @@ async function sendBlob(
 ): Promise<boolean> {
   const size = store.sizeOf(digest);
   if (size === null) return false;
-  const asked = Number(/^bytes=(\d+)-$/.exec(request.headers.range ?? '')?.[1] ?? 0);
-  const start = asked < size ? asked : 0;
+  const offset = Number(/^bytes=(\d+)-$/.exec(request.headers.range ?? '')?.[1] ?? 0);
+  const start = offset < size ? offset : 0;
   const range = start === 0 ? {} : { 'content-range': `bytes ${start}-${size - 1}/${size}` };
   response.writeHead(start === 0 ? 200 : 206, { ...headers, ...range, 'content-length': size - start });
   if (request.method === 'GET') store.served.add(digest);

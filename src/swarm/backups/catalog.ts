@@ -37,7 +37,7 @@ export interface BackupCatalog {
 }
 
 const DOCUMENT_BYTES_MAX = 64 * 1024 * 1024;
-export const REQUESTS_AT_ONCE = 8;
+export const REQUEST_CONCURRENCY = 8;
 
 /** The files of a repository after its last change. Without it, only restic could notice that a pack is missing. */
 const Inventory = v.object({ config: v.string(), files: v.array(v.tuple([v.string(), v.number()])) });
@@ -84,7 +84,7 @@ export async function readBackupCatalog(destination: Destination): Promise<Backu
       else if (!isNotFound(error)) throw error;
     }
   };
-  await eachOf(await destination.store.list('catalog'), readOne, REQUESTS_AT_ONCE);
+  await eachOf(await destination.store.list('catalog'), readOne, REQUEST_CONCURRENCY);
   const repositories = [
     ...new Set(found.flatMap(({ manifest }) => resticSnapshotsOf(manifest).map(({ repository }) => repository))),
   ];
@@ -94,7 +94,7 @@ export async function readBackupCatalog(destination: Destination): Promise<Backu
   await eachOf(
     repositories,
     async (one) => inventories.set(one, await readInventory(destination, one).catch(keepDamage)),
-    REQUESTS_AT_ONCE,
+    REQUEST_CONCURRENCY,
   );
   // The listing comes last, so that it has the files of everything that was read.
   const files = new Map((await destination.store.list('', true)).map(({ name, bytes }) => [name, bytes]));

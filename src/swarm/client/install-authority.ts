@@ -19,10 +19,10 @@ export async function handOverAuthority(access: SwarmAccess, machine: Machine): 
     const shell = await openShell(connection, machine, signal);
     const secret = Buffer.from(JSON.stringify({ certificate: authority.certificate, key: exportKey(authority) }));
     await shell.send(renderShell('bootstrap/install-ca.sh', { length: secret.length }), [secret]);
-    const said = await shell.hear(CA_MS, signal);
-    if (typeof said !== 'string' && said.word === 'taken') return;
+    const reply = await shell.hear(CA_MS, signal);
+    if (typeof reply !== 'string' && reply.word === 'taken') return;
     const { stderr } = await shell.lastWords();
-    const none = said === 'quiet' ? `timed out after ${CA_MS / 1_000}s` : 'no reason given';
+    const none = reply === 'quiet' ? `timed out after ${CA_MS / 1_000}s` : 'no reason given';
     throw new BeltError(
       'remote_command',
       `Failed to install the CA certificate on ${machine.name}: ${stderr.trim().split('\n').at(-1) || none}`,

@@ -41,17 +41,17 @@ export function unverifiedNodes(journal: readonly JournalEntry[], rows: readonly
  */
 export function failingBefore(
   rows: readonly NodeRow[],
-  work: Workload | null,
+  workload: Workload | null,
   unfinished: readonly string[],
   journal: readonly JournalEntry[],
 ): FailingBefore {
   const failing = new Map<string, Set<string>>();
   const add = (service: string, name: string): void =>
     void failing.set(service, (failing.get(service) ?? new Set()).add(name));
-  const globals = work?.services.filter(({ mode }) => mode === 'global') ?? [];
+  const globals = workload?.services.filter(({ mode }) => mode === 'global') ?? [];
   for (const { name, dockerId } of rows)
-    if (work !== null && !unfinished.includes(name))
-      for (const service of globals) if (lacksTask(service, dockerId ?? '', work)) add(service.name, name);
+    if (workload !== null && !unfinished.includes(name))
+      for (const service of globals) if (lacksTask(service, dockerId ?? '', workload)) add(service.name, name);
   const open = new Set(unfinished);
   for (const entry of journal) {
     const kept = v.safeParse(Kept, entry.keeps);

@@ -7,7 +7,7 @@ import { NOTE_MAX } from '../../swarm-agent/protocol/journal-calls.ts';
 import { ClusterRecord, fitsInRecord, type RecordClient, type RecordVersion } from './cluster-record.ts';
 
 const PAGES_MAX = 256;
-const PAGES_AT_ONCE = 8;
+const CONCURRENCY = 8;
 
 const Index = v.object({
   pages: v.pipe(v.number(), v.integer(), v.minValue(0), v.maxValue(PAGES_MAX)),
@@ -59,7 +59,7 @@ export class PagedRecord<T> {
     // New pages come first, because they take the entries that have outgrown an old page.
     const numbered = [...bases.entries()];
     for (const part of [numbered.slice(stored.length), numbered.slice(0, stored.length)])
-      for await (const _ of fanOut(part, PAGES_AT_ONCE, write));
+      for await (const _ of fanOut(part, CONCURRENCY, write));
     await this.#index.write(swarm, { pages: pages.length, digest }, claimed);
   }
 
@@ -95,7 +95,7 @@ export class PagedRecord<T> {
       return [];
     };
     const numbers = Array.from({ length: to - from }, (_, at) => from + at);
-    for await (const _ of fanOut(numbers, PAGES_AT_ONCE, read));
+    for await (const _ of fanOut(numbers, CONCURRENCY, read));
     return pages;
   }
 }

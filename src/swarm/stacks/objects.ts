@@ -15,7 +15,7 @@ import { IMMUTABLE, OUTDATED } from '../client/engine-call.ts';
 const OWNER_LABEL = 'belt.stack';
 const KEY_CONFIG = 'belt-secret-naming-key';
 const KINDS = ['config', 'secret'] as const;
-const NAMES_AT_ONCE = 50;
+const NAMES_PER_REQUEST = 50;
 const KEPT = { deployed: 10, others: 5 } as const;
 
 /** The key for the names of secrets. It is a config, so that it is shared and restored. Without `create`, a missing key is random. */
@@ -78,8 +78,8 @@ export async function withObjectIds(swarm: EngineApi, specs: readonly LiveSpec[]
   const ids = new Map<string, string>();
   for (const [kind, uses] of Map.groupBy(specs.flatMap(referencesOf), (use) => use.kind)) {
     const names = [...new Set(uses.map(({ name }) => name))];
-    for (let at = 0; at < names.length; at += NAMES_AT_ONCE) {
-      const path = filtered(`/${kind}s`, { name: names.slice(at, at + NAMES_AT_ONCE) });
+    for (let at = 0; at < names.length; at += NAMES_PER_REQUEST) {
+      const path = filtered(`/${kind}s`, { name: names.slice(at, at + NAMES_PER_REQUEST) });
       for (const { ID, Spec } of await readList(swarm, path, StoredConfig)) ids.set(`${kind} ${Spec.Name}`, ID);
     }
     const missing = names.filter((name) => !ids.has(`${kind} ${name}`));

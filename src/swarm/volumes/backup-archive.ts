@@ -82,11 +82,11 @@ export async function* encrypt(plain: AsyncIterable<Uint8Array>, recipients: rea
 }
 
 /** Throws `config` if no key matches, and `state_damaged` if the archive is truncated or modified. */
-export async function* decrypt(sealed: AsyncIterable<Uint8Array>, identities: Identities, file: string) {
+export async function* decrypt(ciphertext: AsyncIterable<Uint8Array>, identities: Identities, file: string) {
   const { Decrypter } = await import('age-encryption');
   const decrypter = new Decrypter();
   for (const key of identities.keys) decrypter.addIdentity(key);
-  const plain = await decrypter.decrypt(webStream(sealed)).catch((cause: unknown) => {
+  const plain = await decrypter.decrypt(webStream(ciphertext)).catch((cause: unknown) => {
     if (isBeltError(cause)) throw cause;
     const message = `Failed to decrypt ${file}: it is damaged, or no key in ${identities.file} matches`;
     throw new BeltError('config', message, { cause, hint: 'Pass the matching key file with --identity.' });

@@ -60,13 +60,13 @@ export async function listHolds(swarm: Pick<Swarm, 'engine'>): Promise<{ service
 export async function placeHolds(
   swarm: HoldSwarm,
   hosts: readonly DataHost[],
-  work: Workload,
+  workload: Workload,
   rejoins: boolean,
 ): Promise<Set<string>> {
   const held = new Set<string>();
   for (const host of hosts)
-    for (const stateful of statefulTasks(host, work)) {
-      const hold = planHold(stateful, work, rejoins);
+    for (const stateful of statefulTasks(host, workload)) {
+      const hold = planHold(stateful, workload, rejoins);
       if ('impossible' in hold) continue;
       const { service, tasks } = stateful;
       const running = tasks.every(({ state }) => state === 'running');
@@ -128,13 +128,13 @@ export function withoutHold(spec: ServiceSpec): ServiceSpec | null {
 function missingOn(
   swarm: Pick<HoldSwarm, 'machine'>,
   { service, hold }: ReturnType<typeof heldServices>[number],
-  { rows, work }: { readonly rows: readonly NodeRow[]; readonly work: Workload },
+  { rows, workload }: { readonly rows: readonly NodeRow[]; readonly workload: Workload },
   stale?: ReadonlySet<string>,
 ): string[] {
   const isMissing = (held: Stored['nodes'][number]): boolean => {
     const row = rows.find(({ name }) => name === held.name);
     if (row === undefined) return held.rejoins && swarm.machine(held.name) !== undefined;
-    const state = tasksBack(service, held, row.dockerId, work, stale);
+    const state = tasksBack(service, held, row.dockerId, workload, stale);
     const isLeaving = row.availability === 'drain' && service.replicas > 0;
     return isLeaving || state === 'missing' || (state === 'assigned' && held.running);
   };
@@ -144,9 +144,9 @@ function missingOn(
 /** The holds that {@link settleHolds} would leave in place, each with the nodes that it waits for. */
 export function waitingHolds(
   swarm: Pick<HoldSwarm, 'machine'>,
-  view: { readonly rows: readonly NodeRow[]; readonly work: Workload },
+  view: { readonly rows: readonly NodeRow[]; readonly workload: Workload },
 ): { service: string; nodes: string[] }[] {
-  return heldServices(view.work)
+  return heldServices(view.workload)
     .map((held) => ({ service: held.service.name, nodes: missingOn(swarm, held, view) }))
     .filter(({ nodes }) => nodes.length > 0);
 }
@@ -159,7 +159,7 @@ export async function settleHolds(
   const { rows, workload } = view;
   const remaining: string[] = [];
   for (const held of workload === null ? [] : heldServices(workload)) {
-    const missing = workload === null ? [] : missingOn(swarm, held, { rows, work: workload });
+    const missing = workload === null ? [] : missingOn(swarm, held, { rows, workload });
     if (missing.length > 0) {
       const range = compressNames(missing);
       remaining.push(
@@ -195,7 +195,7 @@ export async function releaseHolds(swarm: HoldSwarm, names: readonly string[], o
   const judge = (now: Workload): string | null => {
     workload = now;
     [waiting] = heldServices(workload).flatMap((held) =>
-      missingOn(swarm, held, { rows, work: workload }, options.stale)
+      missingOn(swarm, held, { rows, workload }, options.stale)
         .filter((node) => awaited.some(({ name }) => name === node))
         .map((node) => ({ service: held.service, node })),
     );
@@ -217,11 +217,11 @@ export async function releaseHolds(swarm: HoldSwarm, names: readonly string[], o
 
 function stillHeld(
   waiting: { readonly service: Service; readonly node: string } | undefined,
-  work: Workload,
+  workload: Workload,
 ): BeltError {
   if (waiting === undefined) return new BeltError('timeout', 'Timed out waiting for Docker');
   const { service, node } = waiting;
-  const why = shortfall(service, service.replicas, new Set(), work)?.why ?? '';
+  const why = shortfall(service, service.replicas, new Set(), workload)?.why ?? '';
   const cause = why === '' ? '' : `: ${quoteMachine('Docker', why)}`;
   return new BeltError(
     'timeout',

@@ -26,11 +26,11 @@ const TIMEOUT_MS = { scan: 60_000, reports: 10_000 } as const;
 export async function readData(
   swarm: DataSwarm,
   targets: readonly DataTarget[],
-  work: Workload | null,
+  workload: Workload | null,
   signal: AbortSignal,
   morePaths: readonly string[] = [],
 ): Promise<Map<string, NodeData>> {
-  const binds = (work?.services ?? []).flatMap(({ mounts }) => mounts.filter(({ kind }) => kind === 'bind'));
+  const binds = (workload?.services ?? []).flatMap(({ mounts }) => mounts.filter(({ kind }) => kind === 'bind'));
   const paths = [...new Set([...morePaths, ...binds.map(({ source }) => source)])].slice(0, DATA_LIMITS.paths);
   const options = { limit: CONCURRENCY, signal, nameOf: ({ name }: DataTarget) => name };
   const answers = await runAll(targets, (target) => askNode(swarm, target, paths), options);

@@ -50,23 +50,23 @@ export async function readVolumeView(
     throw new BeltError('no_engine', 'No node has a Docker Engine, so there are no volumes', {
       hint: cmd`belt swarm nodes`,
     });
-  const work = await readWorkload(swarm);
+  const workload = await readWorkload(swarm);
   const unscanned = engines.filter((row) => !scan(row)).map(({ name }) => name);
   const data = await readReportedData(swarm, unscanned, signal);
   for (const name of unscanned) if (!data.has(name)) data.set(name, { source: 'unknown', cause: 'it has no report' });
   // A connection through a bastion or to a busy node can miss its short time limit once.
   for (let attempt = 0, open = engines.filter(scan); attempt <= RETRIES && open.length > 0; attempt += 1) {
     const targets = open.map(({ name }) => ({ name, isNode: true }));
-    for (const [name, own] of await readData(swarm, targets, work, signal, names.filter(isBindPath)))
+    for (const [name, own] of await readData(swarm, targets, workload, signal, names.filter(isBindPath)))
       data.set(name, own);
     open = open.filter(({ name, status }) => data.get(name)?.source !== 'live' && status === 'ready');
   }
-  return viewOf(swarm, { rows, work, data, stored, backups }, options);
+  return viewOf(swarm, { rows, workload, data, stored, backups }, options);
 }
 
 interface Readings {
   readonly rows: readonly NodeRow[];
-  readonly work: Workload;
+  readonly workload: Workload;
   readonly data: ReadonlyMap<string, NodeData>;
   readonly stored: DataRecord;
   readonly backups: VolumeBackups;
@@ -74,7 +74,7 @@ interface Readings {
 
 export function viewOf(
   swarm: Pick<Swarm, 'machine'>,
-  { rows, work, data, stored, backups }: Readings,
+  { rows, workload, data, stored, backups }: Readings,
   { names = [], now = Date.now() }: ViewOptions = {},
 ): ObservedView {
   const hosts = rows.map((row) => ({
@@ -86,6 +86,6 @@ export function viewOf(
   }));
   const machineExists = ({ node, machine }: DataCopy): boolean =>
     machine !== null && copyHostOf(swarm, { name: node, id: '' }).machine === machine;
-  const record = reconcileData(stored, { hosts, work, backups: backups.last, names, machineExists, now });
-  return { hosts, work, record, stored, machineExists, now };
+  const record = reconcileData(stored, { hosts, workload, backups: backups.last, names, machineExists, now });
+  return { hosts, workload, record, stored, machineExists, now };
 }

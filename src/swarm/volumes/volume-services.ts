@@ -162,7 +162,7 @@ export async function awaitPins(
   const kept = rows.find(({ name }) => name === node)?.dockerId;
   const isPending = ({ nodes }: Workload): boolean =>
     nodes.some(({ id, labels }) => volumes.some((volume) => pinLabel(volume) in labels !== (id === kept)));
-  return awaitWorkload(swarm, options, (work) => (isPending(work) ? 'waiting' : null), {
+  return awaitWorkload(swarm, options, (workload) => (isPending(workload) ? 'waiting' : null), {
     report: () => undefined,
     timeoutError: () =>
       new BeltError('timeout', 'Timed out waiting for Docker to update node labels', { hint: { rerun: true } }),
@@ -176,15 +176,15 @@ export async function awaitStarted(
   options: WaitOptions & { readonly report: (note: string) => void },
 ): Promise<void> {
   let late = new BeltError('timeout', 'Timed out waiting for Docker');
-  const check = (work: Workload): string | null => {
-    const tasks = activeTasks(work.tasks);
-    const waiting = work.services.find(
+  const check = (workload: Workload): string | null => {
+    const tasks = activeTasks(workload.tasks);
+    const waiting = workload.services.find(
       ({ id, replicas }) =>
         services.some((service) => service.id === id) &&
         (tasks.get(id) ?? []).filter(({ state }) => state === 'running').length < replicas,
     );
     if (waiting === undefined) return null;
-    const why = shortfall(waiting, waiting.replicas, new Set(), work)?.why ?? '';
+    const why = shortfall(waiting, waiting.replicas, new Set(), workload)?.why ?? '';
     const cause = why === '' ? '' : `: ${quoteMachine('Docker', why)}`;
     late = new BeltError('timeout', `The data is in place, but service ${waiting.name} has not started${cause}`, {
       hint: cmd`belt service logs ${waiting.name}`,

@@ -2,13 +2,13 @@
 import { describe, expect, test } from 'vitest';
 
 import { controllerPolicy } from '../../../src/operations/groups/controller-policy.ts';
-import { azureStage, CLUSTER, GROUP, KEY, signal } from '../azure-fixture.ts';
+import { azureFixture, CLUSTER, GROUP, KEY, signal } from '../azure-fixture.ts';
 
 const WEB1 = [`${GROUP}/web1`];
 
 describe('lists', () => {
   test('every machine has its addresses, and is not active before', async () => {
-    const { create, driver, pace } = await azureStage();
+    const { create, driver, pace } = await azureFixture();
     const { made } = await create(['web1', 'web2', 'web3', 'web4', 'web5'], {}, { scale_set_from: 2 });
     expect(made.filter(({ status, publicIpv4 }) => status === 'active' && publicIpv4 === null)).toEqual([]);
     await pace.sleep(8_000, signal);
@@ -20,7 +20,7 @@ describe('lists', () => {
     ['on a later page', ['*']],
     ['that the role cannot read', ['Microsoft.Compute/*', 'Microsoft.Network/*', 'Microsoft.Resources/*']],
   ])('a storage account %s survives the last machine', async (_what, role) => {
-    const { fake, create, driver, all } = await azureStage();
+    const { fake, create, driver, all } = await azureFixture();
     await create(['web1']);
     fake.subscription.put(GROUP, 'Microsoft.Storage/storageAccounts', 'invoices', { location: 'swedencentral' });
     fake.settings.role = role;
@@ -33,14 +33,14 @@ describe('lists', () => {
 
 describe('operations', () => {
   test('resize returns when Azure has finished', async () => {
-    const { create, driver, all } = await azureStage({ bootMs: 40_000 });
+    const { create, driver, all } = await azureFixture({ bootMs: 40_000 });
     await create(['web1']);
     expect(await driver().resize(WEB1, 'Standard_B2s', signal)).toMatchObject([{ ok: true }]);
     expect(all('Compute/virtualMachines')[0].change).toBeNull();
   });
 
   test('a failed resize fails every time, and the machine is listed with its real size', async () => {
-    const { fake, create, driver } = await azureStage();
+    const { fake, create, driver } = await azureFixture();
     await create(['web1']);
     fake.settings.failing.add('resize');
     for (const _ of [1, 2])
@@ -54,7 +54,7 @@ describe('operations', () => {
     ['start', 'start'],
     ['reboot', 'restart'],
   ])('a failed %s reports the reason, and can be rerun', async (action, operation) => {
-    const { fake, create, driver } = await azureStage();
+    const { fake, create, driver } = await azureFixture();
     await create(['web1']);
     if (action === 'start') await driver().power(WEB1, 'stop', signal);
     fake.settings.failing.add(operation);
@@ -64,7 +64,7 @@ describe('operations', () => {
   });
 
   test('stop deallocates a machine that is powered off and still billed', async () => {
-    const { create, driver, all } = await azureStage();
+    const { create, driver, all } = await azureFixture();
     await create(['web1']);
     await driver().power(WEB1, 'kill', signal);
     expect(await driver().power(WEB1, 'stop', signal)).toMatchObject([{ ok: true, note: undefined }]);
@@ -78,7 +78,7 @@ describe.each([
   ['scale sets', { scale_set_from: 2 }],
 ])('%s', (_what, options) => {
   test('are created without the SSH keys that Azure refuses', async () => {
-    const { create, all } = await azureStage();
+    const { create, all } = await azureFixture();
     const rsa = (bytes: number) => `ssh-rsa ${Buffer.alloc(bytes, 1).toString('base64')}`;
     const sshPublicKeys = [KEY, 'ecdsa-sha2-nistp256 AAAA', 'sk-ssh-ed25519@openssh.com AAAA', rsa(151), rsa(279)];
     expect((await create(['web1', 'web2'], { sshPublicKeys }, options)).errors).toEqual([]);
@@ -87,7 +87,7 @@ describe.each([
   });
 
   test('are restored from a snapshot by a keeper, in a subscription that defaults to Trusted Launch', async () => {
-    const { fake, create, snapshots } = await azureStage({ securityType: 'TrustedLaunch' });
+    const { fake, create, snapshots } = await azureFixture({ securityType: 'TrustedLaunch' });
     const { made } = await create(['web1', 'web2'], {}, options);
     const [taken] = await Array.fromAsync(snapshots().take(CLUSTER, made.slice(0, 1), 'daily', signal));
     fake.settings.role = JSON.parse(controllerPolicy('azure')).Actions;
@@ -96,12 +96,12 @@ describe.each([
   });
 
   test('are created where Azure refuses the security type Standard', async () => {
-    const { create } = await azureStage({ takesStandardSecurity: false });
+    const { create } = await azureFixture({ takesStandardSecurity: false });
     expect(await create(['web1', 'web2'], {}, options)).toMatchObject({ made: [{}, {}], errors: [] });
   });
 
   test('use a fallback type when the size family has no quota', async () => {
-    const { create } = await azureStage({ familyQuota: new Map([['standardBSFamily', 0]]) });
+    const { create } = await azureFixture({ familyQuota: new Map([['standardBSFamily', 0]]) });
     const { made } = await create(['web1', 'web2'], {}, { ...options, fallback_types: ['Standard_B2ats_v2'] });
     expect(made.map(({ size }) => size)).toEqual(['Standard_B2ats_v2', 'Standard_B2ats_v2']);
   });

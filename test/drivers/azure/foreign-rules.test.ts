@@ -1,7 +1,7 @@
 /** belt changes only its own rules in a network security group. */
 import { expect, test } from 'vitest';
 
-import { azureStage } from '../azure-fixture.ts';
+import { azureFixture } from '../azure-fixture.ts';
 
 const rule = (name: string, priority: number, more = {}) => ({
   name,
@@ -19,14 +19,14 @@ const rule = (name: string, priority: number, more = {}) => ({
 });
 
 async function withGroup() {
-  const stage = await azureStage();
-  await stage.create(['web1']);
-  const [group] = stage.all('Network/networkSecurityGroups');
+  const fixture = await azureFixture();
+  await fixture.create(['web1']);
+  const [group] = fixture.all('Network/networkSecurityGroups');
   return {
-    ...stage,
+    ...fixture,
     group,
     rules: () => group.body.properties.securityRules,
-    change: () => stage.create(['web1', 'web2'], {}, { allow_from: ['192.0.2.9'] }),
+    change: () => fixture.create(['web1', 'web2'], {}, { allow_from: ['192.0.2.9'] }),
   };
 }
 

@@ -5,13 +5,13 @@ import { createParts } from '../../../drivers/azure/parts.ts';
 import { controllerPolicy } from '../../../src/operations/groups/controller-policy.ts';
 import { balancerCalls, checkBalancers, killedWhileDraining } from '../../conformance/load-balancers.ts';
 import { allows } from '../../fakes/azure/load-balancers.ts';
-import { azureStage, CLUSTER, signal } from '../azure-fixture.ts';
+import { azureFixture, CLUSTER, signal } from '../azure-fixture.ts';
 
 vi.setConfig({ testTimeout: 180_000 });
 const KEY = { name: 'web', region: 'swedencentral' };
 
-async function stage() {
-  const on = await azureStage();
+async function createFixture() {
+  const on = await azureFixture();
   const machines = (await on.create(['web1', 'web2'])).made.toSorted((a, b) => a.name.localeCompare(b.name));
   const cloud = createLoadBalancers(on.options(), on.ports);
   const findings = () => createParts(on.options(), on.ports).find(CLUSTER, signal);
@@ -19,7 +19,7 @@ async function stage() {
 }
 
 test('conforms although replies are lost, and leaves nothing', async () => {
-  const on = await stage();
+  const on = await createFixture();
   for (const kind of ['loadBalancers', 'backendAddressPools', 'publicIPAddresses'])
     on.fake.faults.add({ kind: 'lost-reply', on: `PUT ${kind}` });
   await checkBalancers(on.cloud, CLUSTER, on.machines);
@@ -28,7 +28,7 @@ test('conforms although replies are lost, and leaves nothing', async () => {
 });
 
 test("the controller's role opens the ports on members only, and other firewall changes keep them open", async () => {
-  const on = await stage();
+  const on = await createFixture();
   on.fake.settings.role = JSON.parse(controllerPolicy('azure')).Actions;
   await on.put();
   await on.add(on.machines);
@@ -43,7 +43,7 @@ test("the controller's role opens the ports on members only, and other firewall 
 });
 
 test('the address outlives all machines, and a recreated machine is not taken for its predecessor', async () => {
-  const on = await stage();
+  const on = await createFixture();
   await on.put();
   await on.add([on.machines[0]]);
   const { address } = await on.read();
@@ -56,7 +56,7 @@ test('the address outlives all machines, and a recreated machine is not taken fo
 });
 
 test('a member that a killed command left draining can be added again or removed', async () => {
-  const on = await stage();
+  const on = await createFixture();
   await on.put();
   await on.add(on.machines);
   const killed = createLoadBalancers(on.options(), { ...on.ports, pace: killedWhileDraining(on.pace) });

@@ -5,9 +5,9 @@ import { NEW_PROJECT } from '../../fakes/openstack/service.ts';
 import { CLUSTER, openStackFixture, signal } from '../openstack-fixture.ts';
 
 async function start() {
-  const stage = await openStackFixture();
-  onTestFinished(stage.close);
-  return stage;
+  const fixture = await openStackFixture();
+  onTestFinished(fixture.close);
+  return fixture;
 }
 
 test('a new project gets the command for an application credential, and names the quota that is too small', async () => {

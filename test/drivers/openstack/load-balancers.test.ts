@@ -10,7 +10,7 @@ vi.setConfig({ testTimeout: 180_000 });
 const KEY = { name: 'web', region: 'RegionOne' };
 const TCP = { ports: [80], health: { port: 80, path: null }, proxyProtocol: false };
 
-async function stage(options = {}) {
+async function createFixture(options = {}) {
   const on = await openStackFixture();
   onTestFinished(on.close);
   const empty = resourceCounts(on);
@@ -28,7 +28,7 @@ async function stage(options = {}) {
 }
 
 test("conforms with the controller's access rules although replies are lost, and leaves nothing", async () => {
-  const on = await stage();
+  const on = await createFixture();
   on.fake.settings.accessRules = JSON.parse(controllerPolicy('openstack')).application_credential.access_rules;
   for (const kind of ['loadbalancers', 'pools', 'healthmonitors', 'listeners', 'floatingips'])
     on.fake.faults.add({ kind: 'lost-reply', on: `POST ${kind}` });
@@ -38,7 +38,7 @@ test("conforms with the controller's access rules although replies are lost, and
 });
 
 test('admits only its subnet to only its members, reports their health, and gives doctor no finding', async () => {
-  const on = await stage();
+  const on = await createFixture();
   await on.put();
   await on.add(on.machines);
   expect([...(await on.read()).members.values()]).toEqual(['starting', 'starting']);
@@ -51,7 +51,7 @@ test('admits only its subnet to only its members, reports their health, and give
 });
 
 test('the address outlives a failed balancer and the loss of all machines', async () => {
-  const on = await stage();
+  const on = await createFixture();
   await on.put(TCP);
   await on.add(on.machines);
   const { address } = await on.read();
@@ -64,7 +64,7 @@ test('the address outlives a failed balancer and the loss of all machines', asyn
 });
 
 test('a member that a killed command left draining can be added again or removed', async () => {
-  const on = await stage({ network: 'shared' });
+  const on = await createFixture({ network: 'shared' });
   await on.put(TCP);
   await on.add(on.machines);
   const killed = createLoadBalancers(on.options({ network: 'shared' }), { pace: killedWhileDraining(on.pace) });
@@ -79,7 +79,7 @@ test('a member that a killed command left draining can be added again or removed
 });
 
 test('ovn admits the clients themselves, and its limits are known in advance', async () => {
-  const on = await stage();
+  const on = await createFixture();
   on.region.octavia.providers = ['ovn'];
   const reasons = await on.cloud.unsupported({ ...KEY, settings: { ...SETTINGS, proxyProtocol: true } }, signal);
   expect(reasons.join()).toMatch(/proxy_protocol.*health\.path.*health\.port/);

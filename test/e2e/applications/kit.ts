@@ -20,10 +20,10 @@ export function buildSmall(cluster, page = 'small', name = IMAGE) {
 
 /** Runs belt, checks the exit code, and returns all that it printed. */
 export async function exits(cluster, code, command, input = undefined) {
-  const said = await cluster.tried(command, input);
-  console.log(`$ belt ${command}\n${said.stdout}${said.stderr}`);
-  expect(said.code, said.stderr).toBe(code);
-  return said.stdout + said.stderr;
+  const output = await cluster.tried(command, input);
+  console.log(`$ belt ${command}\n${output.stdout}${output.stderr}`);
+  expect(output.code, output.stderr).toBe(code);
+  return output.stdout + output.stderr;
 }
 
 /** The IDs of all tasks that the services have had. */

@@ -72,8 +72,8 @@ export function settleProfile(sub: Subscription, profile: Body): void {
   for (const [, kind, blob = ''] of JSON.stringify(profile['osProfile'] ?? {}).matchAll(/"keyData":"(\S+) ([^ "]+)/g))
     if (kind !== 'ssh-ed25519' && !(kind === 'ssh-rsa' && Buffer.from(blob, 'base64').length > 256))
       throw new ArmError(400, 'InvalidParameter', 'The value of linuxConfiguration.ssh.publicKeys.keyData is invalid.');
-  const asked = (profile['securityProfile'] as Body | undefined)?.['securityType'];
-  if (asked === 'Standard' && !sub.options.takesStandardSecurity)
+  const requested = (profile['securityProfile'] as Body | undefined)?.['securityType'];
+  if (requested === 'Standard' && !sub.options.takesStandardSecurity)
     throw new ArmError(400, 'BadRequest', "The value 'Standard' is not available for property 'securityType'.");
-  profile['securityProfile'] = { securityType: asked ?? sub.options.securityType };
+  profile['securityProfile'] = { securityType: requested ?? sub.options.securityType };
 }

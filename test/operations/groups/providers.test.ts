@@ -123,12 +123,12 @@ test('workers on another provider select the mesh before they exist, and their b
 });
 
 async function orderWeb(failures) {
-  const made = project(failures);
-  const ws = made.declare(SCALED);
+  const created = project(failures);
+  const ws = created.declare(SCALED);
   await newCluster(ws.home, ws.clusterName, 'plan', ws.ports);
   const ctx = await openContext(ws);
   await orderMachines(ctx.ws, ctx.offers.get('web'), ['web1'], { web1: 'ec2:eu-central-1' });
-  return { ...made, sizes: [...made.cloud.machines.values()].map(({ size }) => size) };
+  return { ...created, sizes: [...created.cloud.machines.values()].map(({ size }) => size) };
 }
 
 test.each([

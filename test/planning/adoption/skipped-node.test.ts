@@ -17,7 +17,7 @@ function viewWith(beta, task) {
   const mounts = [{ kind: 'volume', source: 'pg' }];
   return {
     hosts: [{ name: 'alpha', dockerId: 'alpha', labels: {}, data: { source: 'live', items: [], omitted: 0 } }],
-    work: {
+    workload: {
       nodes: [node('alpha'), { ...node('beta'), ...beta }],
       services: [{ id: 'db', name: 'shop_db', replicas: 1, constraints: [], labels: {}, mounts }],
       tasks: [{ service: 'db', node: 'beta', wanted: true, state: 'running', ...task }],
@@ -47,8 +47,8 @@ test('a skipped node that never used the data is ignored', () => {
 
 test('a task without named volumes makes a backup partial, unless it is disposable', () => {
   const view = viewWith({}, {});
-  view.work.services[0].mounts = [];
+  view.workload.services[0].mounts = [];
   expect(coverData(view).missing).toMatchObject([{ part: 'node', node: 'beta' }]);
-  view.work.services[0].disposable = true;
+  view.workload.services[0].disposable = true;
   expect(coverData(view).missing).toEqual([]);
 });

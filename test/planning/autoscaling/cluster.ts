@@ -23,8 +23,8 @@ export class Cluster {
   state = NO_SCALING;
   history = NO_HISTORY;
   now = 1e12;
-  world = { ...EMPTY_STATE, members: new Map() };
-  work = { nodes: [], services: [], tasks: [] };
+  observed = { ...EMPTY_STATE, members: new Map() };
+  workload = { nodes: [], services: [], tasks: [] };
   usage = [];
 
   constructor(nodes, autoscale = {}, entry = {}) {
@@ -35,8 +35,8 @@ export class Cluster {
   }
 
   addNode(memberMs = NODE.memberMs) {
-    const name = `w${this.work.nodes.length + 1}`;
-    this.world.members.set(name, { name, place: 'a', machine: 'there', mark: '4gb', node: { ...NODE, memberMs } });
+    const name = `w${this.workload.nodes.length + 1}`;
+    this.observed.members.set(name, { name, place: 'a', machine: 'there', mark: '4gb', node: { ...NODE, memberMs } });
     const facts = {
       role: 'worker',
       availability: 'active',
@@ -45,7 +45,7 @@ export class Cluster {
       arch: 'x86_64',
       engineLabels: {},
     };
-    this.work.nodes.push({
+    this.workload.nodes.push({
       id: name,
       hostname: name,
       labels: this.group.labels,
@@ -57,10 +57,10 @@ export class Cluster {
 
   /** Adds a service. `on` has the number of each task's node, or 0 for a pending task. */
   run(on, { cpu = 0, gb = 0, reservesGb = 0, ...fields } = {}) {
-    const id = `s${this.work.services.length + 1}`;
+    const id = `s${this.workload.services.length + 1}`;
     const lists = { constraints: [], platforms: [], hostPorts: [], mounts: [], labels: {} };
     const reserves = { cpus: 0, memory: reservesGb * GB };
-    this.work.services.push({
+    this.workload.services.push({
       id,
       name: id,
       mode: 'replicated',
@@ -75,7 +75,7 @@ export class Cluster {
       const place = usage
         ? { node: usage.node, state: 'running', reason: '' }
         : { node: null, state: 'waiting', reason: 'no suitable node' };
-      this.work.tasks.push({ id: task, service: id, wanted: true, at: 0, ...place });
+      this.workload.tasks.push({ id: task, service: id, wanted: true, at: 0, ...place });
       if (usage === undefined) continue;
       usage.tasks.push({ task, cpuPercent: cpu, memoryBytes: gb * GB });
       usage.cpuPercent += cpu / 2;
@@ -86,10 +86,10 @@ export class Cluster {
 
   decide(afterMs = 0) {
     this.now += afterMs;
-    const { desired, world, history, now } = this;
-    const state = settleSizes(this.state, desired, world, history);
-    const snapshot = snapshotOf(this.work, new Map(), this.usage);
-    const decision = decideScaling({ desired, world, history, now, state, snapshot, everyMs: 0, kept: new Set() });
+    const { desired, observed, history, now } = this;
+    const state = settleSizes(this.state, desired, observed, history);
+    const snapshot = snapshotOf(this.workload, new Map(), this.usage);
+    const decision = decideScaling({ desired, observed, history, now, state, snapshot, everyMs: 0, kept: new Set() });
     this.state = decision.state;
     return decision;
   }

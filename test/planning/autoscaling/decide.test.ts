@@ -97,10 +97,10 @@ describe('growth', () => {
     ['even', ['a', 'b'], 2],
   ])('with spread %s, an outage of %j and a displaced task, the size settles at %i', (spread, scopes, size) => {
     const cluster = new Cluster(2, {}, { regions: ['a', 'b'], spread }).run([0, 2], { reservesGb: 3 });
-    cluster.world.outages = scopes.map((scope) => ({ scope, why: 'down' }));
-    Object.assign(cluster.world.members.get('w1'), { machine: 'unknown', outage: 'ongoing' });
-    cluster.world.members.get('w2').place = 'b';
-    cluster.work.nodes[0].ready = false;
+    cluster.observed.outages = scopes.map((scope) => ({ scope, why: 'down' }));
+    Object.assign(cluster.observed.members.get('w1'), { machine: 'unknown', outage: 'ongoing' });
+    cluster.observed.members.get('w2').place = 'b';
+    cluster.workload.nodes[0].ready = false;
     cluster.later();
     expect(cluster.later().state.groups.w.target).toBe(size);
   });
@@ -174,7 +174,7 @@ describe('shrinking', () => {
 
   test('keeps the last node of a region, although only that node could go', () => {
     const cluster = new Cluster(3, { min: 2 }, { regions: ['a', 'b'] }).run([1, 2], { mounts });
-    cluster.world.members.get('w3').place = 'b';
+    cluster.observed.members.get('w3').place = 'b';
     expect(cluster.later().resizes).toEqual([]);
   });
 

@@ -6,21 +6,21 @@ import { nextRound } from '../../../src/planning/groups/reconcile.ts';
 import { NO_HISTORY } from '../../../src/planning/groups/observed-state.ts';
 import { EMPTY_STATE, RULES, desiredStateOf } from './states.ts';
 
-const wishFor = (count: number) =>
+const desiredFor = (count: number) =>
   desiredStateOf({
     managers: { role: 'manager', topology: '3/1', size: '1gb', names: 'mg[0:9]' },
     web: { count, size: '1gb', names: 'web[1:9]', update: { surge: 0 } },
   });
-const { observed: world } = forecast(wishFor(3), EMPTY_STATE, NO_HISTORY, RULES);
+const { observed } = forecast(desiredFor(3), EMPTY_STATE, NO_HISTORY, RULES);
 const off = (seen) => ({ ...seen, machine: 'off', node: { ...seen.node, status: 'down', silentMs: 1e9 } });
 const outdated = (seen) => ({ ...seen, mark: 'old' });
 
 function decide(count: number, name = '', change = (seen) => seen) {
-  const wish = wishFor(count);
-  const groups = wish.groups.map((group) => ({ ...group, withdrawn: 'no such image' }));
-  const members = new Map([...world.members].map(([key, seen]) => [key, key === name ? change(seen) : seen]));
-  const reachable = world.reachable.filter((one) => members.get(one).machine === 'there');
-  const { steps, pauses } = nextRound({ ...wish, groups }, { ...world, members, reachable }, NO_HISTORY, RULES);
+  const desired = desiredFor(count);
+  const groups = desired.groups.map((group) => ({ ...group, withdrawn: 'no such image' }));
+  const members = new Map([...observed.members].map(([key, seen]) => [key, key === name ? change(seen) : seen]));
+  const reachable = observed.reachable.filter((one) => members.get(one).machine === 'there');
+  const { steps, pauses } = nextRound({ ...desired, groups }, { ...observed, members, reachable }, NO_HISTORY, RULES);
   return [steps.map((step) => step.do), Object.keys(pauses)];
 }
 

@@ -51,14 +51,14 @@ function plan({ a = {}, b = {}, file = {}, deployed = null, on = null, allowData
   const specs = Object.entries({ a, b });
   const hosts = specs.map(([name, { items = [], docker: _, ...own }]) => ({ ...live(name, ...items), ...own }));
   const mounts = [{ kind: 'volume', source: 'shop_data' }];
-  const work = {
+  const workload = {
     nodes: specs.map(([name, { docker }]) => node(name, docker)),
     services: deployed ? [service('shop_web', { mounts, constraints: deployed })] : [],
     tasks: on ? [task('shop_web', on)] : [],
   };
   const uses = dataUses(pin(file).file);
   const request = { stack: 'shop', uses, starting: new Set(['web']), carried: new Map(), allowDataLoss };
-  return planHomes(request, observed({ hosts, work, names: uses.flatMap(({ names }) => names) }));
+  return planHomes(request, observed({ hosts, workload, names: uses.flatMap(({ names }) => names) }));
 }
 
 test.each([

@@ -67,8 +67,8 @@ export const volume = (name, users = [], more = {}) => ({
 export const live = (name, ...items) => ({ name, dockerId: name, data: { source: 'live', items, omitted: 0 } });
 
 /** A view whose record is `stored`, updated from the hosts and the workload. A host's identity defaults to its name. */
-export function observed({ hosts: given, work, stored = new Map(), backups = [], names = [], now = 0 }) {
+export function observed({ hosts: given, workload, stored = new Map(), backups = [], names = [], now = 0 }) {
   const hosts = given.map((host) => ({ nodeId: host.name, machine: `m-${host.name}`, labels: {}, ...host }));
-  const view = { hosts, work, now, machineExists: (copy) => hosts.some(({ machine }) => machine === copy.machine) };
+  const view = { hosts, workload, now, machineExists: (copy) => hosts.some(({ machine }) => machine === copy.machine) };
   return { ...view, record: reconcileData(stored, { ...view, backups, names }) };
 }

@@ -19,19 +19,19 @@ export const WORKERS = ['w1', 'w2', 'w3', 'w4'];
 export const SERVICES = ['db', 'files', 'cache'];
 
 /** The guard of the product. */
-export const currentGuard = (impacts, hosts, work) => judgeImpacts(impacts, hosts, work);
+export const currentGuard = (impacts, hosts, workload) => judgeImpacts(impacts, hosts, workload);
 
 /** The guard of release 623212b7: only a named volume of a task that is wanted on the node counts, and nothing is held. */
-export const taskBasedGuard = (impacts, hosts, work) => ({
+export const taskBasedGuard = (impacts, hosts, workload) => ({
   holds: [],
   objections: hosts
     .filter(({ name }) => impacts.get(name) === 'destroyed')
     .filter(({ dockerId }) =>
-      work.tasks.some(
+      workload.tasks.some(
         (one) =>
           one.node === dockerId &&
           one.wanted &&
-          work.services.find(({ id }) => id === one.service).mounts[0].kind === 'volume',
+          workload.services.find(({ id }) => id === one.service).mounts[0].kind === 'volume',
       ),
     )
     .map(({ name }) => ({ node: name, text: 'has data' })),
@@ -68,7 +68,7 @@ export class ClusterModel {
     return [...this.machines.values()].filter(({ role }) => role !== null);
   }
 
-  get work() {
+  get workload() {
     const nodes = this.#nodes.map(({ name, role, up, drained }) =>
       node(name, { role, ready: up, availability: drained ? 'drain' : 'active' }),
     );
@@ -76,7 +76,7 @@ export class ClusterModel {
   }
 
   get fleet() {
-    const evicted = evictedByRole(this.work, 'manager');
+    const evicted = evictedByRole(this.workload, 'manager');
     const members = (role) =>
       this.#nodes
         .filter((one) => one.role === role)
@@ -87,7 +87,7 @@ export class ClusterModel {
 
   /** Swarm's scheduler. Every task writes as soon as it runs. */
   #schedule() {
-    const { nodes } = this.work;
+    const { nodes } = this.workload;
     for (const one of this.services) {
       const fits = (candidate) =>
         candidate.ready &&
@@ -139,13 +139,13 @@ export class ClusterModel {
       throw error;
     }
     const impacts = impactsOf(steps);
-    if (this.guard(impacts, this.#hosts([...impacts.keys()]), this.work).objections.length === 0)
+    if (this.guard(impacts, this.#hosts([...impacts.keys()]), this.workload).objections.length === 0)
       this.#execute(steps, impacts);
   }
 
   #execute(steps, impacts = new Map()) {
     for (const { do: act, on } of steps) {
-      const verdict = this.guard(impacts, this.#hosts(on), this.work);
+      const verdict = this.guard(impacts, this.#hosts(on), this.workload);
       // The product checks again before it destroys a machine, and places holds right before a drain.
       if (act === 'destroy' && verdict.objections.length > 0) return;
       if (act === 'drain') for (const hold of verdict.holds) this.holds.set(hold.service.id, hold.node);
@@ -234,21 +234,26 @@ export class ClusterModel {
       heal: { afterMs: 0, maxUnhealthy: 9, maxReplacements: 99, windowMs: 1 },
       update: { canary: 1, parallel: 1, surge: 1, healthyForMs: 0 },
     };
-    const wish = { groups: [group], machinesMax: 99, priceMax: null };
+    const desired = { groups: [group], machinesMax: 99, priceMax: null };
     const assess = async (names, impact) => {
-      const { objections } = this.guard(new Map(names.map((name) => [name, impact])), this.#hosts(names), this.work);
+      const { objections } = this.guard(
+        new Map(names.map((name) => [name, impact])),
+        this.#hosts(names),
+        this.workload,
+      );
       return new Map(objections.map((one) => [one.node, one.text]));
     };
     for (let rounds = 0; rounds < 12; rounds += 1) {
-      const decide = (world) => nextRound(wish, world, this.history, { now: this.now, attended, force: false });
-      const round = await decideWithRisks(this.#world(), expandRanges(this.history.retained), decide, assess);
+      const decide = (observedState) =>
+        nextRound(desired, observedState, this.history, { now: this.now, attended, force: false });
+      const round = await decideWithRisks(this.#observe(), expandRanges(this.history.retained), decide, assess);
       this.history = { ...recordRoundStart(this.history, round, this.now, 'here'), orders: [], removals: [] };
       if (round.steps.length === 0) return;
       this.#execute(round.steps, new Map([...impactsOf(round.steps)].filter(([name]) => this.machines.get(name)?.up)));
     }
   }
 
-  #world() {
+  #observe() {
     const seen = ({ name, role, up, drained }) => {
       const state = {
         status: up ? 'ready' : 'down',

@@ -10,7 +10,7 @@ import { live, node, service, task, volume } from './builders.ts';
 const PG = { kind: 'volume', source: 'pg' };
 const workOf = (services, tasks, nodes = [node('a'), node('b'), node('c')]) => ({ nodes, services, tasks });
 const DB = workOf([service('db', { mounts: [PG], constraints: ['node.role==worker'] })], [task('db', 'a')]);
-const judge = (impact, host, work) => judgeImpacts(new Map([[host.name, impact]]), [host], work);
+const judge = (impact, host, workload) => judgeImpacts(new Map([[host.name, impact]]), [host], workload);
 const objections = (...args) =>
   judge(...args)
     .objections.map(({ text }) => text)
@@ -39,8 +39,8 @@ describe('destroying a machine', () => {
       { ...DB, tasks: [task('db', 'a', { at: 2_000, wanted: false })] },
       /volume pg.*last report/,
     ],
-  ])('is refused for %s', (_what, host, work, reason) => {
-    const refusal = dataRefusal(judge('destroyed', host, work));
+  ])('is refused for %s', (_what, host, workload, reason) => {
+    const refusal = dataRefusal(judge('destroyed', host, workload));
     expect(refusal).toMatchObject({ code: 'refused', exit: 5, machine: 'a', next: 'belt volume ls a' });
     expect(refusal.message).toMatch(reason);
   });
@@ -62,11 +62,11 @@ describe('destroying a machine', () => {
       { name: 'b', dockerId: 'b', data: { source: 'report', at: 0, items: [], omitted: 0 } },
       DB,
     ],
-  ])('is allowed for %s', (_what, host, work) => expect(objections('destroyed', host, work)).toBe(''));
+  ])('is allowed for %s', (_what, host, workload) => expect(objections('destroyed', host, workload)).toBe(''));
 
   test('is refused if only one of two services that share a volume opts out', () => {
-    const work = workOf([...DB.services, service('backup', { mounts: [PG], disposable: true })], []);
-    expect(objections('destroyed', live('a', volume('pg')), work)).toMatch(/volume pg/);
+    const workload = workOf([...DB.services, service('backup', { mounts: [PG], disposable: true })], []);
+    expect(objections('destroyed', live('a', volume('pg')), workload)).toMatch(/volume pg/);
   });
 });
 
@@ -127,13 +127,13 @@ describe('moving a stateful task', () => {
 
 describe('a hold', () => {
   const holdOn = (nodes, rejoins = false, all = undefined) => {
-    const work = workOf(
+    const workload = workOf(
       [service('db', { replicas: nodes.length })],
       nodes.map((id) => task('db', id)),
       all,
     );
-    const tasks = work.tasks.filter((one) => one.node === 'a');
-    return planHold({ service: work.services[0], tasks, items: [volume('pg')] }, work, rejoins);
+    const tasks = workload.tasks.filter((one) => one.node === 'a');
+    return planHold({ service: workload.services[0], tasks, items: [volume('pg')] }, workload, rejoins);
   };
 
   test('names the one node, or excludes every node without a replica', () => {
@@ -154,11 +154,11 @@ describe('planners', () => {
 
   test('a finished job counts as evicted, and a global service does not', () => {
     const constraints = ['node.role == worker'];
-    const work = workOf(
+    const workload = workOf(
       [service('batch', { mode: 'job', constraints }), service('mon', { mode: 'global', constraints })],
       [task('batch', 'a', { state: 'ended' }), task('mon', 'b')],
     );
-    expect([...evictedByRole(work, 'manager')].map(([id, services]) => [id, services[0].name])).toEqual([
+    expect([...evictedByRole(workload, 'manager')].map(([id, services]) => [id, services[0].name])).toEqual([
       ['a', 'batch'],
     ]);
   });

@@ -29,7 +29,7 @@ function view({
     const host = { ...live(name, ...(data[name] ?? [])), labels: name === pin ? PIN : {} };
     return down.includes(name) ? { ...host, data: { ...host.data, source: 'report', at: 0 } } : host;
   });
-  return observed({ hosts, work: { nodes: hosts.map(({ name }) => node(name, nodes[name])), services, tasks } });
+  return observed({ hosts, workload: { nodes: hosts.map(({ name }) => node(name, nodes[name])), services, tasks } });
 }
 
 const refusal = (code, pattern) => expect.objectContaining({ code, message: expect.stringMatching(pattern) });

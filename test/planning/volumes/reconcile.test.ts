@@ -22,12 +22,12 @@ function history(db, ...states) {
         ...(words.includes('rejoined') && { nodeId: `${name}2` }),
       };
     });
-    const work = {
+    const workload = {
       nodes: nodes.map(([name, words]) => node(name, { ready: !words.includes('down') })),
       services: [service('db', { mounts: [{ kind: 'volume', source: 'pg' }], ...db })],
       tasks: nodes.flatMap(([name, words]) => (words.includes('runs') ? task('db', name) : [])),
     };
-    view = observed({ hosts, work, stored: view?.record, backups: [BACKUP], now: (index + 1) * 60_000 });
+    view = observed({ hosts, workload, stored: view?.record, backups: [BACKUP], now: (index + 1) * 60_000 });
   }
   return view;
 }

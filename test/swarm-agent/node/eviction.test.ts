@@ -28,9 +28,9 @@ function answer({ method, url, headers }, isEvicted) {
 
 test('only its own notice drains a spot node, also if it arrives without a leader', { timeout: 180_000 }, async () => {
   let isEvicted = false;
-  const asked = [];
+  const requests = [];
   const server = createServer((request, reply) => {
-    asked.push(request.url);
+    requests.push(request.url);
     const [status, body] = answer(request, isEvicted);
     reply.writeHead(status).end(body);
   });
@@ -50,7 +50,7 @@ test('only its own notice drains a spot node, also if it arrives without a leade
       one.availability,
       one.labels,
     ]);
-  await expect.poll(() => asked.filter((url) => url.includes('compute/name')).length, WAIT).toBeGreaterThan(1);
+  await expect.poll(() => requests.filter((url) => url.includes('compute/name')).length, WAIT).toBeGreaterThan(1);
   const active = ['active', { 'belt.spot': 'true' }];
   await expect.poll(nodes, WAIT).toEqual([['active', {}], active, active]);
   await harness.stop(managers[0]);

@@ -50,10 +50,10 @@ test('an archive is decrypted only whole and with its key, and a failing source 
     if (error !== undefined) throw error;
   }
   const plain = randomBytes(200_000);
-  const sealed = await collect(encrypt(source(plain), recipients));
+  const ciphertext = await collect(encrypt(source(plain), recipients));
   const open = (bytes, keys = [key]) => collect(decrypt(source(bytes), { file: 'key', keys }, 'file'));
-  expect((await open(sealed)).equals(plain)).toBe(true);
-  await expect(open(sealed.subarray(0, -1))).rejects.toEqual(withCode('state_damaged'));
-  await expect(open(sealed, [other])).rejects.toEqual(withCode('config'));
+  expect((await open(ciphertext)).equals(plain)).toBe(true);
+  await expect(open(ciphertext.subarray(0, -1))).rejects.toEqual(withCode('state_damaged'));
+  await expect(open(ciphertext, [other])).rejects.toEqual(withCode('config'));
   await expect(collect(encrypt(source(plain, new Error('lost')), recipients))).rejects.toThrow('lost');
 });
