@@ -12,7 +12,7 @@ import type { ManagerAddress, Membership } from '../protocol/shapes.ts';
 import { pause } from '../../concurrency/clock.ts';
 import { Waiters } from '../../concurrency/waiters.ts';
 import { withChanges } from '../protocol/membership-changes.ts';
-import { backoffMs, patience } from './backoff.ts';
+import { backoffMs, patience, sessionTimeoutMs } from './backoff.ts';
 import { startHeartbeats } from './heartbeats.ts';
 import { LIVENESS } from './liveness.ts';
 import { LeaderSearch } from './search.ts';
@@ -200,7 +200,8 @@ export class WorkerSession {
     const standby = this.#next === null ? this.#standby.take(manager) : undefined;
     const client = standby ?? (await this.#connect(manager));
     // A standby connection does not notice that its manager's machine is off, so it gets no longer than a dial.
-    const timeoutMs = standby === undefined ? 5000 : patience(this.#nodes, this.#search.rounds).timeoutMs;
+    const timeoutMs =
+      standby === undefined ? sessionTimeoutMs(this.#nodes) : patience(this.#nodes, this.#search.rounds).timeoutMs;
     let isFollower = false;
     this.#client = client;
     const id = client.nextId;

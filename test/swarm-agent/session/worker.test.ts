@@ -13,7 +13,8 @@ import { ManualClock } from '../../clock.ts';
 const leader = { id: 'a', name: 'mg0', address: 'mg0:2378' } as ManagerAddress;
 
 /** A session whose connection attempts the test completes manually. */
-function startSession() {
+function startSession(membership = null) {
+  const timeouts = [];
   const events: string[] = [];
   const dials: Array<{ timeoutMs: number; open: () => void; fail: () => void }> = [];
   const connection = (name: number): CallClient => {
@@ -25,7 +26,11 @@ function startSession() {
         events.push(`${name} closes`),
         onClose.splice(0).forEach((listener) => void listener(new BeltError('unreachable', 'closed')))
       ),
-      call: () => (events.push(`session on ${name}`), Promise.resolve({ leader })),
+      call: (_name, _params, { timeoutMs }) => {
+        events.push(`session on ${name}`);
+        timeouts.push(timeoutMs);
+        return Promise.resolve({ leader });
+      },
       note: () => undefined,
     } as unknown as CallClient;
   };
@@ -44,13 +49,13 @@ function startSession() {
     random: () => 0,
     peers: { dial } as unknown as ManagerConnections,
     managers: () => [leader],
-    membership: () => null,
+    membership: () => membership,
     self: () => ({ address: 'node0:2378', agentVersion: '0', engine: 'none' }),
     onMembership: () => undefined,
     onMesh: () => undefined,
     onState: () => undefined,
   });
-  return { clock, session, dials, events };
+  return { clock, session, dials, events, timeouts };
 }
 
 test('connects with a renewed certificate before closing the old connection', async () => {
@@ -93,4 +98,15 @@ test('a small cluster skips an offline manager quickly, and waits longer if none
   expect(second).toBe(4000);
   void session.stop();
   dials[1]!.fail();
+});
+
+test.each([
+  [10, 5_000],
+  [5_000, 20_000],
+])('one of %i nodes waits %i ms for its session after a handshake', async (nodes, ms) => {
+  const { session, dials, timeouts } = startSession({ nodes, revoked: { upTo: 0 } });
+  dials[0].open();
+  await turn();
+  expect(timeouts).toEqual([ms]);
+  await session.stop();
 });
