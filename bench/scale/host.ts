@@ -30,7 +30,7 @@ export type HostRequest =
   | { readonly do: 'memory' }
   /** Whether all its workers have their standby connections. */
   | { readonly do: 'standby' }
-  /** Overrides when its workers open standby connections, from their next session on. */
+  /** Closes its workers' standby connections, and overrides when they open new ones. */
   | { readonly do: 'tune'; readonly standby: Partial<Record<keyof typeof STANDBY, number>> }
   /** Returns the size of a manager's state snapshot, in bytes. */
   | { readonly do: 'snapshot' }
@@ -116,7 +116,12 @@ function handleRequest(request: HostRequest): unknown {
     case 'standby':
       return [...agents.values()].every(({ agent }) => agent.session?.isReadyForFailover !== false);
     case 'tune':
-      return Object.assign(STANDBY, request.standby);
+      Object.assign(STANDBY, request.standby);
+      for (const { agent } of agents.values()) {
+        const leader = agent.session?.current()?.manager;
+        if (leader !== undefined) agent.session?.review(({ subject }) => subject.includes(leader));
+      }
+      return null;
     case 'snapshot':
       return Math.max(...[...agents.values()].map(({ agent }) => snapshotBytes(agent)));
     case 'peers':

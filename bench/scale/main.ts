@@ -164,7 +164,7 @@ const rows: Row[] = [];
 let lost: string[] = [];
 try {
   await form(context);
-  if (chosen.includes('failovers')) await setStandby(context, false);
+  if (chosen.includes('failovers')) await setStandby(context, true);
   log(`${options.managers} managers, ${options.workers} workers in ${options.hosts} processes`);
   process.stdout.write(
     '| phase | s | leader’s CPU, s | managers’ | workers’ | operator’s | managers’ output, MB | limited by | |\n' +

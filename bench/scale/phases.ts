@@ -27,7 +27,7 @@ export interface PhaseContext {
 type Phase = (context: PhaseContext) => Promise<string>;
 
 /** The timeout of a phase, in ms. */
-const PHASE_MS = 180_000;
+const PHASE_MS = 360_000;
 /** The maximum number of nodes whose availability is changed. */
 const PAUSED_MAX = 1000;
 
@@ -208,6 +208,7 @@ async function killLeader(context: PhaseContext): Promise<{ readonly seconds: nu
   await leader.kill();
   await watch.write('node0');
   const seconds = (performance.now() - startedAt) / 1000;
+  process.stderr.write(`first write after ${seconds.toFixed(2)} s\n`);
   await awaitSessions(context, 0.99);
   const found = since(startedAt);
   await awaitSessions(context);
@@ -218,23 +219,24 @@ async function killLeader(context: PhaseContext): Promise<{ readonly seconds: nu
 
 const leaderKilled: Phase = async (context) => (await killLeader(context)).note;
 
-/** Turns standby connections off, or has them open five times as fast as usual. */
+/** Turns standby connections off, or has them open without the usual pause after joins. */
 export async function setStandby({ fleet }: PhaseContext, isOn: boolean): Promise<void> {
-  const standby = { nodesMin: isOn ? STANDBY.nodesMin : 1e9, pausePerNodeMs: 2, settlePerNodeMs: 0 };
+  const standby = { nodesMin: isOn ? STANDBY.nodesMin : 1e9, settlePerNodeMs: 0 };
   for (const host of fleet.workers) await host.send({ do: 'tune', standby });
 }
 
 /** The time for a restarted manager to connect to the others, ms. */
 const RECONNECT_MS = 2_000;
+/** The time for the followers to close their standby connections, ms. */
+const CLOSE_MS = 10_000;
 
 const failovers: Phase = async (context) => {
   const seconds = { without: [] as number[], with: [] as number[] };
-  for (const kind of ['without', 'with'] as const)
+  for (const kind of ['with', 'without'] as const)
     for (let round = 1; round <= context.rounds; round += 1) {
       if (kind === 'with') await standby(context);
+      else if (round === 1) await setStandby(context, false).then(() => sleep(CLOSE_MS));
       await sleep(RECONNECT_MS);
-      // Workers notice the setting in their next session.
-      if (kind === 'without' && round === context.rounds) await setStandby(context, true);
       const result = await killLeader(context);
       process.stderr.write(`${kind} standby connections: ${result.note}\n`);
       seconds[kind].push(result.seconds);
