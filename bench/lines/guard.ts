@@ -10,28 +10,28 @@ const HELP_RUNS = 21;
 
 /** The median run of each program. The first runs fill the compile cache. */
 async function help(programs: readonly string[]): Promise<Cost[]> {
-  const line = commandLine('driver: local\n');
+  const cli = commandLine('driver: local\n');
   const runs = programs.map((): Cost[] => []);
   try {
     for (let run = 0; run < HELP_RUNS; run += 1)
       for (const [at, program] of programs.entries())
-        runs[at].push(await measureCommand(beltAt(program, '--help'), { cwd: line.folder, env: line.env }));
+        runs[at].push(await measureCommand(beltAt(program, '--help'), { cwd: cli.folder, env: cli.env }));
   } finally {
-    line.remove();
+    cli.remove();
   }
   return runs.map((costs) => ({ ...costs[HELP_RUNS - 1], wallMs: median(costs.map(({ wallMs }) => wallMs)) }));
 }
 
 async function create(program: string, machines: number): Promise<Cost> {
-  const line = commandLine('driver: local\n');
+  const cli = commandLine('driver: local\n');
   const run = (...words) =>
-    measureCommand(beltAt(program, ...words, `node[1:${machines}]`, '--yes'), { cwd: line.folder, env: line.env });
+    measureCommand(beltAt(program, ...words, `node[1:${machines}]`, '--yes'), { cwd: cli.folder, env: cli.env });
   try {
     const cost = await run('create', '512mb');
     row('local', 'create', ...formatCost(cost), '');
     return cost;
   } finally {
-    await run('rm').finally(() => line.remove());
+    await run('rm').finally(() => cli.remove());
   }
 }
 

@@ -193,8 +193,8 @@ class ClusterBalancers {
     if (!this.#options.firewall) return;
     const members = entries.flatMap(({ ipAddress }) => ipAddress ?? []);
     const wanted = settings === null ? [] : balancerRules(key.name, settings, members);
-    const judgement = { all: false, keepOperators: true, balancer: key.name };
-    await putSecurityGroup(this.#api, this.#cluster, key.region, { wanted, judgement }, this.#signal);
+    const scope = { all: false, keepOperators: true, balancer: key.name };
+    await putSecurityGroup(this.#api, this.#cluster, key.region, { wanted, judgement: scope }, this.#signal);
   }
 
   async #address(name: string): Promise<string | null> {

@@ -51,9 +51,9 @@ export function wayThere(ca: string | undefined) {
         origin,
         proxyAgents(origin, process.env, { keepAlive: true, ...(ca === undefined ? {} : { ca: [ca] }) }),
       );
-    const its = agents.get(origin) ?? null;
+    const agent = agents.get(origin) ?? null;
     delete request.agent;
-    if (its !== null) request.agent = protocol === 'http:' ? its.http : its.https;
+    if (agent !== null) request.agent = protocol === 'http:' ? agent.http : agent.https;
     return next(request);
   };
   return {

@@ -129,7 +129,7 @@ class DigitalOceanBalancers implements LoadBalancers {
   }
 
   async #awaitActive(id: string, { name, region }: BalancerKey, signal: AbortSignal): Promise<LoadBalancer> {
-    const look = async (): Promise<LoadBalancer | null> => {
+    const poll = async (): Promise<LoadBalancer | null> => {
       const reply = await this.#api.find(`load_balancers/${encodeURIComponent(id)}`, signal);
       const now = reply === null ? null : check(One, reply, 'load_balancers').load_balancer;
       if (now?.status === 'errored')
@@ -138,7 +138,7 @@ class DigitalOceanBalancers implements LoadBalancers {
         });
       return now?.status === 'active' && now.ip ? now : null;
     };
-    const active = await lookFor(look, { forMs: PROVISIONING_MS, pace: this.#api.pace }, signal);
+    const active = await lookFor(poll, { forMs: PROVISIONING_MS, pace: this.#api.pace }, signal);
     if (active !== null) return active;
     throw new BeltError('timeout', `Timed out waiting for load balancer ${name} in ${region}`, {
       hint: { rerun: true },

@@ -166,7 +166,7 @@ export class Nlb {
   async #awaitActive(): Promise<void> {
     const { api, pace, signal } = this.#ports;
     const subject = `load balancer ${this.#name} in ${api.name}`;
-    const look = async (): Promise<true | null> => {
+    const poll = async (): Promise<true | null> => {
       const balancer = await this.#balancer();
       if (balancer?.State?.Code === 'failed')
         throw new BeltError('driver', `AWS failed to create ${subject}: ${balancer.State.Reason?.slice(0, 300)}`, {
@@ -174,7 +174,7 @@ export class Nlb {
         });
       return isActive(balancer) || null;
     };
-    if ((await lookFor(look, { forMs: PROVISIONING_MS, pace }, signal)) === null)
+    if ((await lookFor(poll, { forMs: PROVISIONING_MS, pace }, signal)) === null)
       throw new BeltError('timeout', `Timed out waiting for ${subject}`, { hint: { rerun: true } });
   }
 

@@ -138,12 +138,12 @@ class Operations {
   }
 
   async #create(): Promise<LoadBalancer> {
-    const ground = await ensureRegionNetwork(this.#region, this.#clusterId, this.#options, this.#signal);
+    const regionNetwork = await ensureRegionNetwork(this.#region, this.#clusterId, this.#options, this.#signal);
     const body = {
       name: balancerName(this.#clusterId, this.#name),
       description: ownerDescription(this.#clusterId),
       // Given a network, Octavia prefers its IPv4 subnet.
-      vip_network_id: ground.network,
+      vip_network_id: regionNetwork.network,
       provider: await providerIn(this.#region, this.#signal),
     };
     const wanted = { service: 'octavia', path: PATH, key: 'loadbalancer', schema: LoadBalancer, body } as const;

@@ -94,7 +94,7 @@ export class Octavia {
   async #settled(): Promise<LoadBalancer | undefined> {
     const { id, name } = this.#balancer;
     const Answer = v.object({ loadbalancer: LoadBalancer });
-    const look = async (): Promise<LoadBalancer | undefined | null> => {
+    const check = async (): Promise<LoadBalancer | undefined | null> => {
       try {
         const { loadbalancer } = await this.#region.read('octavia', `/lbaas/loadbalancers/${id}`, Answer, this.#signal);
         return loadbalancer.provisioning_status.startsWith('PENDING') ? null : loadbalancer;
@@ -103,7 +103,7 @@ export class Octavia {
         throw error;
       }
     };
-    const found = await lookFor(look, { forMs: PROVISIONING_MS, pace: this.#region.ports.pace }, this.#signal);
+    const found = await lookFor(check, { forMs: PROVISIONING_MS, pace: this.#region.ports.pace }, this.#signal);
     if (found === null) throw provisioningTimeout({ name, region: this.#region.name });
     return found;
   }

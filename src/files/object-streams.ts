@@ -106,9 +106,9 @@ async function* inParts(chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>
   let length = 0;
   for await (const chunk of chunks)
     for (let at = 0; at < chunk.length; ) {
-      const piece = chunk.subarray(at, at + size - length);
-      part.set(piece, length);
-      [at, length] = [at + piece.length, (length + piece.length) % size];
+      const slice = chunk.subarray(at, at + size - length);
+      part.set(slice, length);
+      [at, length] = [at + slice.length, (length + slice.length) % size];
       if (length === 0) yield part;
     }
   if (length > 0) yield part.subarray(0, length);

@@ -24,7 +24,7 @@ export const staleMemberId = (machineId: string): string => `${machineId} (stale
 export interface LoadBalancers {
   /** The hourly list price of one balancer, without traffic. */
   readonly pricePerHour: number;
-  /** The current hourly price in the dearest of `regions`, where the cloud's API reports it. */
+  /** The current hourly price in the most expensive of `regions`, where the cloud's API reports it. */
   priceIn?(regions: readonly string[], signal: AbortSignal): Promise<number>;
   /** The reasons why the cloud cannot provide this balancer, each as a sentence. */
   unsupported?(balancer: BalancerKey & { readonly settings: BalancerSettings }, signal: AbortSignal): Promise<string[]>;

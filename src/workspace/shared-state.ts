@@ -51,14 +51,14 @@ async function learnMachines(ws: Workspace, swarm: RecordClient): Promise<void> 
     );
   const newsFor = (nodes: readonly string[], state = ws.cluster().state) =>
     learned(state, (name) => cache.keyOf(name), shared, new Set(nodes));
-  const most = newsFor(shared.map(({ machine }) => machine.name));
-  if (most.conflicts.length > 0)
+  const updates = newsFor(shared.map(({ machine }) => machine.name));
+  if (updates.conflicts.length > 0)
     ws.tell(
       'host_key_conflict',
-      `Another operator pinned a different SSH host key for ${compressNames(most.conflicts)}. Your pinned key stays in use.`,
+      `Another operator pinned a different SSH host key for ${compressNames(updates.conflicts)}. Your pinned key stays in use.`,
     );
-  if (most.forget.length + most.machines.length + most.hostKeys.size + most.agentKeys.size === 0) return;
-  const rows = most.machines.length === 0 ? [] : (await swarm.cluster('cluster.nodes', {})).nodes;
+  if (updates.forget.length + updates.machines.length + updates.hostKeys.size + updates.agentKeys.size === 0) return;
+  const rows = updates.machines.length === 0 ? [] : (await swarm.cluster('cluster.nodes', {})).nodes;
   await ws.change(async ({ store }) => {
     const nodes = rows.map(({ name }) => name);
     const news = newsFor(nodes, store.state);
@@ -103,15 +103,15 @@ export async function recordController(ws: Workspace, isInstalled: boolean): Pro
 export async function learnShared(ws: Workspace, swarm?: RecordClient): Promise<void> {
   const cluster = ws.cluster();
   if (!cluster.exists || agentCache(cluster.files).managers.length === 0) return;
-  const learn = async (client: RecordClient): Promise<void> => {
+  const applyShared = async (client: RecordClient): Promise<void> => {
     await learnMachines(ws, client);
     await recordController(ws, (await readInstallation(client)) !== null);
   };
   const follow = (own: Swarm): Promise<void> => {
     own.followManagers();
-    return learn(own);
+    return applyShared(own);
   };
-  await (swarm === undefined ? withSwarm(ws, cluster, follow) : learn(swarm)).catch((error: unknown) => {
+  await (swarm === undefined ? withSwarm(ws, cluster, follow) : applyShared(swarm)).catch((error: unknown) => {
     if (ws.signal.aborted || !(isBeltError(error) || isUnwritable(error))) throw error;
   });
 }

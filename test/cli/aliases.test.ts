@@ -24,8 +24,8 @@ test.each([
   ['swarm form', '1/1 mg0', () => vi.mocked(formSwarm).mock.lastCall?.[1].anew],
   ['swarm init', 'mg0', () => vi.mocked(initializeSwarm).mock.lastCall?.[2]],
 ])('belt %s accepts --reset and --anew', async (command, args, isReset) => {
-  using on = stage();
-  const belt = (text: string) => on.belt(...text.trim().split(' '));
+  using fixture = stage();
+  const belt = (text: string) => fixture.belt(...text.trim().split(' '));
   for (const flag of ['--reset', '', '--anew']) {
     expect(await belt(`${command} ${args} ${flag}`)).toMatchObject({ exit: 0 });
     expect([flag, isReset()]).toEqual([flag, flag !== '']);
@@ -36,14 +36,14 @@ test.each([
 });
 
 test.each(['unmanage', 'free'])('belt group %s stops managing a group', async (name) => {
-  using on = stage();
-  expect(await on.belt('group', name, 'web')).toMatchObject({ exit: 0 });
+  using fixture = stage();
+  expect(await fixture.belt('group', name, 'web')).toMatchObject({ exit: 0 });
   expect(vi.mocked(unmanageGroups).mock.lastCall?.[1]).toEqual(['web']);
 });
 
 test('the help lists group unmanage, but not group free', async () => {
-  using on = stage();
-  const { stdout } = await on.belt('group', '--help');
+  using fixture = stage();
+  const { stdout } = await fixture.belt('group', '--help');
   expect(stdout).toContain('unmanage');
   expect(stdout).not.toMatch(/\bfree\b/);
 });

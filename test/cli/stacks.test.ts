@@ -6,16 +6,17 @@ import { describe, expect, test } from 'vitest';
 import { type Stage, stage } from './line.ts';
 
 function withDocker(script: string | null): Stage {
-  const on = stage();
-  on.env['PATH'] = path.join(on.folder, 'bin');
-  mkdirSync(on.env['PATH']);
-  if (script !== null) writeFileSync(path.join(on.folder, 'bin/docker'), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
-  return on;
+  const fixture = stage();
+  fixture.env['PATH'] = path.join(fixture.folder, 'bin');
+  mkdirSync(fixture.env['PATH']);
+  if (script !== null)
+    writeFileSync(path.join(fixture.folder, 'bin/docker'), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+  return fixture;
 }
 
 test('commands that need an engine refuse the local driver and suggest -d docker', async () => {
-  using on = withDocker(null);
-  await on.belt('create', '512mb', 'mg0');
+  using fixture = withDocker(null);
+  await fixture.belt('create', '512mb', 'mg0');
   const lines = [
     ...['deploy', 'stack ls', 'stack ps shop', 'stack history shop', 'stack rollback shop', 'stack rm --yes shop'],
     ...[
@@ -31,7 +32,7 @@ test('commands that need an engine refuse the local driver and suggest -d docker
     ],
   ];
   for (const line of lines)
-    expect((await on.belt(...line.split(' '))).stderr, line).toMatch(/cannot run containers.*-d docker/s);
+    expect((await fixture.belt(...line.split(' '))).stderr, line).toMatch(/cannot run containers.*-d docker/s);
 });
 
 describe('stack config', () => {
@@ -46,29 +47,29 @@ describe('stack config', () => {
     ['the file is invalid', '[ "$2" = version ] || { echo bad port >&2; exit 1; }', /rejected the project: bad port/],
     ['the output is not JSON', 'echo name: shop', /Unexpected output/],
   ])('explains that %s', async (_what, script, message) => {
-    using on = withDocker(script);
-    const { exit, stdout, stderr } = await on.belt('stack', 'config');
+    using fixture = withDocker(script);
+    const { exit, stdout, stderr } = await fixture.belt('stack', 'config');
     expect([exit === 0, stdout, stderr]).toEqual([false, '', expect.stringMatching(message)]);
   });
 
   test("needs no cluster, and tells the project's files from those of the nodes", async () => {
     const volumes = ['$PWD/site.conf', '/var/log'].map((source, i) => ({ type: 'bind', source, target: `/m${i}` }));
     const project = JSON.stringify({ name: 'shop', services: { web: { image: 'nginx', volumes } } });
-    using on = withDocker(`echo ${JSON.stringify(project)}`);
-    writeFileSync(path.join(on.folder, 'site.conf'), 'listen 80');
-    const { exit, stdout } = await on.belt('stack', 'config');
+    using fixture = withDocker(`echo ${JSON.stringify(project)}`);
+    writeFileSync(path.join(fixture.folder, 'site.conf'), 'listen 80');
+    const { exit, stdout } = await fixture.belt('stack', 'config');
     expect([exit, stdout]).toEqual([0, expect.stringMatching(/source: \/var\/log.*name: shop_m0_[0-9a-f]{16}/s)]);
-    expect(stdout).not.toContain(on.folder);
+    expect(stdout).not.toContain(fixture.folder);
   });
 });
 
 describe('stack init', () => {
   test('creates random secrets that only their owner can read and Git ignores', async () => {
-    using on = stage();
+    using fixture = stage();
     const values: string[] = [];
     for (const dir of ['one', 'two']) {
-      expect((await on.belt('stack', 'init', 'wordpress', dir)).stderr).toContain(`cd ${dir} && belt deploy`);
-      const folder = path.join(on.folder, dir, 'secrets');
+      expect((await fixture.belt('stack', 'init', 'wordpress', dir)).stderr).toContain(`cd ${dir} && belt deploy`);
+      const folder = path.join(fixture.folder, dir, 'secrets');
       expect(readFileSync(path.join(folder, '.gitignore'), 'utf8')).toBe('*\n');
       for (const name of readdirSync(folder).filter((one) => one !== '.gitignore')) {
         expect(statSync(path.join(folder, name)).mode & 0o777).toBe(0o600);
@@ -80,18 +81,18 @@ describe('stack init', () => {
   });
 
   test('writes nothing if one of its files exists', async () => {
-    using on = stage();
-    writeFileSync(path.join(on.folder, 'README.md'), 'mine');
-    const { exit, stderr } = await on.belt('stack', 'init', 'wordpress', '.');
+    using fixture = stage();
+    writeFileSync(path.join(fixture.folder, 'README.md'), 'mine');
+    const { exit, stderr } = await fixture.belt('stack', 'init', 'wordpress', '.');
     expect([exit, stderr]).toEqual([2, expect.stringContaining('already contains README.md')]);
-    expect([readdirSync(on.folder), readFileSync(path.join(on.folder, 'README.md'), 'utf8')]).toEqual([
+    expect([readdirSync(fixture.folder), readFileSync(path.join(fixture.folder, 'README.md'), 'utf8')]).toEqual([
       ['README.md'],
       'mine',
     ]);
   });
 
   test('suggests the closest template', async () => {
-    using on = stage();
-    expect((await on.belt('stack', 'init', 'wordpres')).stderr).toContain('next: belt stack init wordpress');
+    using fixture = stage();
+    expect((await fixture.belt('stack', 'init', 'wordpres')).stderr).toContain('next: belt stack init wordpress');
   });
 });

@@ -12,14 +12,14 @@ import { azureLine } from './cloud-lines.ts';
 
 async function start(options = {}, config = '') {
   const fake = await startAzure(options);
-  const line = azureLine(fake, config);
-  onTestFinished(() => (line.remove(), fake.close()));
+  const cli = azureLine(fake, config);
+  onTestFinished(() => (cli.remove(), fake.close()));
   const machines = () => fake.subscription.list(null, 'Microsoft.Compute/virtualMachines');
   return {
     fake,
-    line,
+    line: cli,
     machines,
-    belt: (command: string) => line.belt(...command.split(' ')),
+    belt: (command: string) => cli.belt(...command.split(' ')),
     placed: () =>
       machines().map(({ name, body }) => `${name} ${body.location} ${body.properties.hardwareProfile.vmSize}`),
   };
@@ -54,18 +54,18 @@ test('a role that may not register providers gets the command that does', async 
 }, 60_000);
 
 test('a login without MFA gets the az login command', async () => {
-  const { line, belt } = await start(newSubscription());
-  withoutPrincipal(line);
+  const { line: cli, belt } = await start(newSubscription());
+  withoutPrincipal(cli);
   const token = JSON.stringify({ accessToken: USER_TOKEN, expires_on: Math.floor(Date.now() / 1000) + 3600 });
-  writeFileSync(path.join(line.folder, 'az'), `#!/bin/sh\necho '${token}'\n`, { mode: 0o755 });
-  line.env.PATH = `${line.folder}:${line.env.PATH}`;
+  writeFileSync(path.join(cli.folder, 'az'), `#!/bin/sh\necho '${token}'\n`, { mode: 0o755 });
+  cli.env.PATH = `${cli.folder}:${cli.env.PATH}`;
   expect((await belt('create 1gb web1')).stderr).toContain(
     `az login --claims-challenge ${MFA_CLAIMS} --scope https://`,
   );
 }, 60_000);
 
 test('the identity endpoint is contacted only with managed_identity, and never through a proxy', async () => {
-  const { fake, line, belt } = await start();
+  const { fake, line: cli, belt } = await start();
   const requests = [];
   let hasIdentity = true;
   const endpoint = createServer(({ url, headers }, response) => {
@@ -81,15 +81,15 @@ test('the identity endpoint is contacted only with managed_identity, and never t
     await once(server.listen(0, '127.0.0.1'), 'listening');
     onTestFinished(() => void server.close());
   }
-  withoutPrincipal(line);
-  writeFileSync(path.join(line.folder, 'az'), "#!/bin/sh\necho 'Please run az login' >&2\nexit 1\n", { mode: 0o755 });
-  Object.assign(line.env, {
-    PATH: `${line.folder}:${line.env.PATH}`,
+  withoutPrincipal(cli);
+  writeFileSync(path.join(cli.folder, 'az'), "#!/bin/sh\necho 'Please run az login' >&2\nexit 1\n", { mode: 0o755 });
+  Object.assign(cli.env, {
+    PATH: `${cli.folder}:${cli.env.PATH}`,
     AZURE_POD_IDENTITY_AUTHORITY_HOST: `http://127.0.0.1:${endpoint.address().port}`,
     HTTP_PROXY: `http://127.0.0.1:${proxy.address().port}`,
   });
   expect([(await belt('sizes')).exit, requests]).toEqual([2, []]);
-  Object.assign(line.env, { BELT_AZURE_MANAGED_IDENTITY: 'true', AZURE_CLIENT_ID: 'keeper' });
+  Object.assign(cli.env, { BELT_AZURE_MANAGED_IDENTITY: 'true', AZURE_CLIENT_ID: 'keeper' });
   expect(await belt('create 1gb web1')).toMatchObject({ exit: 0 });
   expect([requests[0], proxied]).toEqual([['keeper', 'true'], 0]);
   hasIdentity = false;
@@ -97,12 +97,12 @@ test('the identity endpoint is contacted only with managed_identity, and never t
 }, 60_000);
 
 test('a cluster from before the new defaults keeps its region and sizes, and its plan replaces nothing', async () => {
-  const { line, belt, machines, placed } = await start();
+  const { line: cli, belt, machines, placed } = await start();
   // What an earlier version left: machines in its default region, without the tag that records the default.
   expect(await belt('create 1gb mg1 web1 --region westeurope')).toMatchObject({ exit: 0 });
   for (const { body } of machines()) delete body.tags['belt.default-region'];
   const open = openCluster(
-    { folder: path.join(line.folder, '.belt'), projectFile: null },
+    { folder: path.join(cli.folder, '.belt'), projectFile: null },
     'default',
     'test',
     Date.now(),
@@ -113,7 +113,7 @@ test('a cluster from before the new defaults keeps its region and sizes, and its
   open.close();
 
   const groups = 'mg: { role: manager, topology: 1/1, size: 1gb }, web: { count: 1, size: 1gb }';
-  writeFileSync(path.join(line.folder, 'belt.cluster.yml'), `groups: { ${groups} }\n`);
+  writeFileSync(path.join(cli.folder, 'belt.cluster.yml'), `groups: { ${groups} }\n`);
   const { steps, waits } = JSON.parse((await belt('plan --json')).stdout);
   expect([steps.map((step) => step.do), waits]).toEqual([['init', 'join'], []]);
   expect(await belt('create 1gb web2')).toMatchObject({ exit: 0 });

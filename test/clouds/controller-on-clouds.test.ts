@@ -1,4 +1,4 @@
-/** A keeper with real agents on every cloud's fake: its printed policy, and withdrawn sizes and images. */
+/** A controller with real agents on every cloud's fake: its printed policy, and withdrawn sizes and images. */
 import * as v from 'valibot';
 import { expect, onTestFinished, test } from 'vitest';
 
@@ -14,7 +14,7 @@ import { cloudWithAgents } from './cloud-with-agents.ts';
 import { DigitalOceanOptions } from '../../drivers/digitalocean/options.ts';
 import { createDriver as pluginDriver } from '../../drivers/plugin/driver.ts';
 import { PluginOptions } from '../../drivers/plugin/options.ts';
-import { hetznerStage } from '../drivers/hetzner/fixture.ts';
+import { hetznerFixture } from '../drivers/hetzner/fixture.ts';
 import { startDigitalOcean } from '../fakes/digitalocean/service.ts';
 import { fakeEc2Options } from '../fakes/ec2/driver-options.ts';
 import { startEc2 } from '../fakes/ec2/service.ts';
@@ -90,7 +90,7 @@ async function digitalocean() {
 
 /** The usual type sells out after the cluster was created. */
 async function hetzner() {
-  const { fake, driver, firewalls, pace } = await hetznerStage();
+  const { fake, driver, firewalls, pace } = await hetznerFixture();
   return {
     driver,
     firewalls,
@@ -124,7 +124,7 @@ const groupsOf = async (belt) =>
   );
 
 test.each(Object.entries({ azure, digitalocean, ec2, hetzner, openstack, plugin }))(
-  '%s: a keeper replaces a worker with only the rights that --policy prints',
+  '%s: a controller replaces a worker with only the rights that --policy prints',
   async (name, start) => {
     const cloud = await start();
     const { region } = cloud;
@@ -140,7 +140,7 @@ test.each(Object.entries({ azure, digitalocean, ec2, hetzner, openstack, plugin 
     expect(healed).toMatchObject({ exit: 0 });
     expect(await groupsOf(belt), healed.stderr).toEqual({ mg: [1, null], web: [1, null] });
 
-    // A keeper also reads quotas and updates firewalls, which machines of the local driver do not have.
+    // A controller also reads quotas and updates firewalls, which machines of the local driver do not have.
     await cloud.allowances?.([region], signal, false);
     const rules = [
       { set: 'base', to: 'members', protocol: 'tcp', first: 80, last: 80, sources: [{ kind: 'members' }] },

@@ -6,7 +6,7 @@ import { checkIntervalMs } from '../../src/operations/groups/check-interval.ts';
 import { SILENT } from '../../src/workspace/listener.ts';
 import { Workspace } from '../../src/workspace/workspace.ts';
 import { cloudFixture } from '../cli/cloud-fixture.ts';
-import { hetznerStage, range } from '../drivers/hetzner/fixture.ts';
+import { hetznerFixture, range } from '../drivers/hetzner/fixture.ts';
 import { never } from '../drivers/order.ts';
 import { FAST_HETZNER, startHetzner } from '../fakes/hetzner/service.ts';
 import { cloudWithAgents } from './cloud-with-agents.ts';
@@ -15,7 +15,7 @@ const EVERY_MS = 30_000;
 const HOUR_MS = 3_600_000;
 
 test('a controller that watches 1,000 machines uses at most a quarter of the rate limit', async () => {
-  const { driver, fake, pace, create } = await hetznerStage();
+  const { driver, fake, pace, create } = await hetznerFixture();
   // The local driver's regions stand for one location.
   const cloud = Object.assign(Object.create(driver), {
     types: async (signal) => (await driver.types(signal)).map((type) => ({ ...type, regions: null })),
@@ -47,13 +47,13 @@ test('a controller that watches 1,000 machines uses at most a quarter of the rat
 test('the interval grows with the requests of a check, but not after a change', async () => {
   const fake = await startHetzner({ ...FAST_HETZNER, pageSizeMax: 1 });
   const env = { HCLOUD_TOKEN: 'right', HCLOUD_ENDPOINT: fake.apiUrl };
-  using on = cloudFixture('driver: hetzner\nallow_from: [203.0.113.7]\n', env);
-  const ws = new Workspace({ cwd: on.folder, env: on.env, now: Date.now, signal: never }, SILENT, {}, 'keep');
+  using fixture = cloudFixture('driver: hetzner\nallow_from: [203.0.113.7]\n', env);
+  const ws = new Workspace({ cwd: fixture.folder, env: fixture.env, now: Date.now, signal: never }, SILENT, {}, 'keep');
   try {
     takeRestMs();
-    expect(await on.belt('create', '4gb', 'node[1:12]')).toMatchObject({ exit: 0 });
+    expect(await fixture.belt('create', '4gb', 'node[1:12]')).toMatchObject({ exit: 0 });
     expect(await checkIntervalMs(ws, EVERY_MS)).toBe(EVERY_MS);
-    await on.belt('ls');
+    await fixture.belt('ls');
     expect(await checkIntervalMs(ws, EVERY_MS)).toBeCloseTo(50_000, -1);
   } finally {
     await fake.close();

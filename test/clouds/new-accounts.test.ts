@@ -45,7 +45,7 @@ test('EC2: a region that is not enabled is not reported as bad credentials', asy
   expect((await belt('create 1gb node1')).stderr).toContain(`aws account enable-region --region-name ${OPT_IN_REGION}`);
 }, 60_000);
 
-test('EC2: the keeper’s policy passes the configured role and no other', async () => {
+test('EC2: the controller’s policy passes the configured role and no other', async () => {
   const { belt } = await onEc2('  instance_profile: backups\n');
   const { Statement } = JSON.parse((await belt('keep --policy')).stdout);
   expect(Statement.filter(({ Action }) => Action === 'iam:PassRole')).toMatchObject([

@@ -8,14 +8,14 @@ import { EVERY_CLOUD } from './every-cloud.ts';
 
 test('plans the example of the guide', async () => {
   const clouds = await Promise.all([EVERY_CLOUD.hetzner(), EVERY_CLOUD.digitalocean(), EVERY_CLOUD.ec2()]);
-  const line = commandLine('', Object.assign({}, ...clouds.map(({ env }) => env)));
+  const cli = commandLine('', Object.assign({}, ...clouds.map(({ env }) => env)));
   onTestFinished(async () => {
-    line.remove();
+    cli.remove();
     await Promise.all(clouds.map(({ close }) => close()));
   });
   const guide = readFileSync(new URL('../../docs/guides/several-providers.md', import.meta.url), 'utf8');
-  writeFileSync(path.join(line.folder, 'belt.cluster.yml'), /```yaml\n(.*?)```/s.exec(guide)[1]);
-  const { exit, stdout, stderr } = await line.belt('plan');
+  writeFileSync(path.join(cli.folder, 'belt.cluster.yml'), /```yaml\n(.*?)```/s.exec(guide)[1]);
+  const { exit, stdout, stderr } = await cli.belt('plan');
   expect(exit, stderr).toBe(0);
   expect(stdout).toMatch(/managers\[1:3\].*hetzner:fsn1, digitalocean:fra1, ec2:eu-central-1/);
   expect(stdout).toMatch(/db\[1:2\].*generic/);

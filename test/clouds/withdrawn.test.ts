@@ -26,7 +26,7 @@ test.each([
     writeFileSync(path.join(cwd, '.belt.yml'), `driver: ${name}\n${name}: { ${block} }\n`);
     const ports = { cwd, env: { ...cloud.env, HOME: cwd }, now: Date.now, signal: new AbortController().signal };
     const ws = new Workspace(ports, SILENT, {}, 'plan');
-    const ask = async ({ size = '2gb', ...words }, wasApplied = true) =>
+    const request = async ({ size = '2gb', ...words }, wasApplied = true) =>
       (
         await resolveCreateRequests(
           ws,
@@ -35,12 +35,12 @@ test.each([
           wasApplied ? [size] : [],
         )
       )[0];
-    expect((await ask({})).withdrawn).toBeUndefined();
-    expect((await ask({ size })).withdrawn).toContain(size);
-    expect((await ask({ size: '60tb' })).withdrawn).toContain('60tb');
-    expect((await ask({ image })).withdrawn).toContain(image);
-    expect((await ask({ image: 'web1@deleted' })).withdrawn).toContain('web1@deleted');
-    await expect(ask({ image }, false)).rejects.toMatchObject({ code: 'config' });
+    expect((await request({})).withdrawn).toBeUndefined();
+    expect((await request({ size })).withdrawn).toContain(size);
+    expect((await request({ size: '60tb' })).withdrawn).toContain('60tb');
+    expect((await request({ image })).withdrawn).toContain(image);
+    expect((await request({ image: 'web1@deleted' })).withdrawn).toContain('web1@deleted');
+    await expect(request({ image }, false)).rejects.toMatchObject({ code: 'config' });
   },
   60_000,
 );

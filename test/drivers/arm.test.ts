@@ -46,13 +46,13 @@ test('EC2 falls back only to types of the same architecture', () => {
 });
 
 test('Azure starts machines and scale sets of an Arm size from the Arm image', async () => {
-  const on = await azureFixture();
+  const fixture = await azureFixture();
   const arm = { name: 'Standard_B2pls_v2', memoryMb: 4096, vcpus: 2, family: 'standardBpsv2Family' };
-  on.fake.subscription.sizes = [arm, ...on.fake.subscription.sizes];
-  const one = await on.create(['a'], { type: arm.name });
-  const set = await on.create(['b1', 'b2'], { type: arm.name, id: 'c'.repeat(32) }, { scale_set_from: 2 });
+  fixture.fake.subscription.sizes = [arm, ...fixture.fake.subscription.sizes];
+  const one = await fixture.create(['a'], { type: arm.name });
+  const set = await fixture.create(['b1', 'b2'], { type: arm.name, id: 'c'.repeat(32) }, { scale_set_from: 2 });
   expect([...one.made, ...set.made].map(({ image }) => image.split(':')[2])).toEqual(Array(3).fill('server-arm64'));
-  expect((await on.driver().types(never)).filter(({ isArm }) => isArm)).toMatchObject([{ name: arm.name }]);
+  expect((await fixture.driver().types(never)).filter(({ isArm }) => isArm)).toMatchObject([{ name: arm.name }]);
 });
 
 test.each([

@@ -21,9 +21,9 @@ import fc from '../property.ts';
 const [seconds = 5, seed = 1] = process.argv.slice(2).map(Number);
 const HANG_MS = 5_000;
 
-using on = project();
-await on.belt('cluster', 'new', 'shop');
-const backup = await backupOf(on.at('.belt/shop'), on.nowMs);
+using fixture = project();
+await fixture.belt('cluster', 'new', 'shop');
+const backup = await backupOf(fixture.at('.belt/shop'), fixture.nowMs);
 const open = (bytes) =>
   readArchive(bytes, 'b.age', { identities: async () => backup.identities, roots: 'own', revoked: new Set() });
 const latin1 = (bytes) => Buffer.from(bytes).toString('latin1');
@@ -62,8 +62,8 @@ const PARSERS = {
   ],
 };
 
-const piece = fc.oneof(fc.constantFrom(...'[]{}:,*?&!@=/+-%"\'#\n 019'), fc.string({ unit: 'binary', maxLength: 4 }));
-const mutation = fc.tuple(fc.nat(), fc.nat(3), piece, fc.constantFrom(0, 1, 1, 1, 2, 30, 5_000));
+const chunk = fc.oneof(fc.constantFrom(...'[]{}:,*?&!@=/+-%"\'#\n 019'), fc.string({ unit: 'binary', maxLength: 4 }));
+const mutation = fc.tuple(fc.nat(), fc.nat(3), chunk, fc.constantFrom(0, 1, 1, 1, 2, 30, 5_000));
 const mutated = (sample) =>
   fc.array(mutation, { minLength: 1, maxLength: 4 }).map((all) =>
     all.reduce((text, [where, removed, insert, copies]) => {

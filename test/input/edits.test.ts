@@ -12,10 +12,10 @@ const LABELS = '    labels: {rack: 010,  phone: +49, id: 12345678901234567890}  
 const TYPED = `${HEAD}  web:\n    count: 1\n    size:   "1gb"\n${LABELS}`;
 
 test('scaling a group that another group inherits from is refused, and names the alias', async () => {
-  using on = project({ 'belt.cluster.yml': SHARED });
-  const { exit, stderr } = await on.belt('group', 'scale', 'web=0', '--yes');
+  using fixture = project({ 'belt.cluster.yml': SHARED });
+  const { exit, stderr } = await fixture.belt('group', 'scale', 'web=0', '--yes');
   expect([exit, stderr]).toEqual([2, expect.stringMatching(/\*web \(line 4\).*groups\.api\.count/)]);
-  expect(readFileSync(on.at('belt.cluster.yml'), 'utf8')).toBe(SHARED);
+  expect(readFileSync(fixture.at('belt.cluster.yml'), 'utf8')).toBe(SHARED);
 });
 
 test('an inherited count is overridden in the named group', () => {
@@ -45,7 +45,7 @@ test.each([
   ['UTF-16', (text) => Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le')],
   ['a Latin-1 comment', (text) => Buffer.from(`# café\n${text}`, 'latin1')],
 ])('a file with %s is written back the same way', (_name, encode) => {
-  using on = project({ f: encode(TYPED) });
-  writeUserText(on.at('f'), scaled(readUserText(on.at('f')), { web: '7' }));
-  expect(readFileSync(on.at('f'))).toEqual(encode(TYPED.replace('count: 1', 'count: 7')));
+  using fixture = project({ f: encode(TYPED) });
+  writeUserText(fixture.at('f'), scaled(readUserText(fixture.at('f')), { web: '7' }));
+  expect(readFileSync(fixture.at('f'))).toEqual(encode(TYPED.replace('count: 1', 'count: 7')));
 });

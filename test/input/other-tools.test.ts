@@ -32,15 +32,15 @@ describe('AWS profiles', () => {
 
   test('machines are created in the region of the profile, and the cluster keeps it', async () => {
     const fake = await startEc2(INSTANT_EC2);
-    using on = project({ '.belt.yml': 'driver: ec2\nallow_from: 203.0.113.7\n', 'home/.aws/config': CONFIG });
+    using fixture = project({ '.belt.yml': 'driver: ec2\nallow_from: 203.0.113.7\n', 'home/.aws/config': CONFIG });
     const key = { AWS_ACCESS_KEY_ID: 'AKIAFAKE', AWS_SECRET_ACCESS_KEY: 'x', AWS_ENDPOINT_URL: fake.url };
-    Object.assign(on.env, key, { AWS_PROFILE: 'work' });
+    Object.assign(fixture.env, key, { AWS_PROFILE: 'work' });
     const create = async (...words) =>
-      JSON.parse((await on.belt('create', '1gb', ...words, '--json')).stdout)[0].region;
+      JSON.parse((await fixture.belt('create', '1gb', ...words, '--json')).stdout)[0].region;
     try {
       expect(await create('a1')).toBe('eu-west-1');
       expect(await create('a2', '--region', 'us-east-1')).toBe('us-east-1');
-      delete on.env.AWS_PROFILE;
+      delete fixture.env.AWS_PROFILE;
       expect(await create('a3')).toBe('eu-west-1');
     } finally {
       await fake.close();
@@ -48,8 +48,8 @@ describe('AWS profiles', () => {
   });
 
   test('the default profile applies, except to a cluster that an older belt created', () => {
-    using on = project({ config: CONFIG });
-    const env = { ...on.env, AWS_CONFIG_FILE: on.at('config') };
+    using fixture = project({ config: CONFIG });
+    const env = { ...fixture.env, AWS_CONFIG_FILE: fixture.at('config') };
     const region = (...used) =>
       withRegion(
         { region: 'us-east-1' },
@@ -69,9 +69,9 @@ describe('AWS profiles', () => {
 describe('clouds.yaml', () => {
   function passwordOf(auth, variables) {
     const base = 'x: &a {auth_url: "https://keystone.example", username: u, project_name: p}';
-    using on = project({ 'clouds.yaml': `${base}\nclouds:\n  c:\n    auth: {<<: *a, ${auth}}\n` });
+    using fixture = project({ 'clouds.yaml': `${base}\nclouds:\n  c:\n    auth: {<<: *a, ${auth}}\n` });
     const { login } = readAccess(
-      v.parse(OpenStackOptions, { cloud: 'c', clouds_file: on.at('clouds.yaml'), ...variables }),
+      v.parse(OpenStackOptions, { cloud: 'c', clouds_file: fixture.at('clouds.yaml'), ...variables }),
     );
     return login?.auth.identity.password.user.password;
   }
@@ -85,9 +85,9 @@ describe('clouds.yaml', () => {
       domain_name: 'corp',
     };
     const regions = ['RegionTwo', { name: 'Far', values: { auth: { auth_url: 'https://far.example' } } }];
-    using on = project({ 'clouds.yaml': JSON.stringify({ clouds: { c: { auth, regions } } }) });
+    using fixture = project({ 'clouds.yaml': JSON.stringify({ clouds: { c: { auth, regions } } }) });
     const read = (more) =>
-      readAccess(v.parse(OpenStackOptions, { cloud: 'c', clouds_file: on.at('clouds.yaml'), ...more }));
+      readAccess(v.parse(OpenStackOptions, { cloud: 'c', clouds_file: fixture.at('clouds.yaml'), ...more }));
     expect(read({})).toMatchObject({ region: 'RegionTwo', login: { authUrl: 'https://two.example/v3' } });
     expect(read({ region: 'Far' })).toMatchObject({ region: 'Far', login: { authUrl: 'https://far.example/v3' } });
     expect(read({}).login.auth.scope.project).toEqual({ name: 't', domain: { name: 'corp' } });
@@ -101,12 +101,17 @@ describe('clouds.yaml', () => {
 });
 
 test('generic.hosts resolves aliases as ssh does', async () => {
-  using on = project({
+  using fixture = project({
     '.belt.yml': 'generic:\n  hosts: [db_1, root@web:2200, plain.example]\n',
     'home/.ssh/config':
       'Host db_1 web\n  User admin\n  Port 2222\nHost db_1\n  HostName 127.0.0.2\nHost web\n  HostName %h.lan\n',
   });
-  const ws = new Workspace({ cwd: on.folder, env: on.env, now: Date.now, signal: on.stop.signal }, SILENT, {}, 'test');
+  const ws = new Workspace(
+    { cwd: fixture.folder, env: fixture.env, now: Date.now, signal: fixture.stop.signal },
+    SILENT,
+    {},
+    'test',
+  );
   expect((await ws.driverOptions('generic', await ws.settings())).hosts).toEqual([
     { address: '127.0.0.2', port: 2222, user: 'admin' },
     { address: 'web.lan', port: 2200, user: 'root' },
@@ -118,14 +123,14 @@ test('a host that is listed by its alias is adopted, and found again', async () 
   const host = createTcpServer((socket) => socket.on('error', () => {}).end('SSH-2.0-Test\r\n')).listen(0, '127.0.0.1');
   await once(host, 'listening');
   const { port } = host.address();
-  using on = project({
+  using fixture = project({
     '.belt.yml': 'generic:\n  hosts: [db]\n',
     'home/.ssh/config': `Host db\n  HostName 127.0.0.1\n  Port ${port}\n  User admin\n`,
   });
-  vi.stubEnv('XDG_STATE_HOME', on.at('state'));
+  vi.stubEnv('XDG_STATE_HOME', fixture.at('state'));
   try {
-    expect((await on.belt('create', 'any', 'db1')).exit).toBe(0);
-    const listed = JSON.parse((await on.belt('ls', '--json')).stdout);
+    expect((await fixture.belt('create', 'any', 'db1')).exit).toBe(0);
+    const listed = JSON.parse((await fixture.belt('ls', '--json')).stdout);
     expect(listed).toMatchObject([{ name: 'db1', status: 'active', id: `127.0.0.1:${port}` }]);
   } finally {
     vi.unstubAllEnvs();
@@ -134,9 +139,9 @@ test('a host that is listed by its alias is adopted, and found again', async () 
 });
 
 test('the docker driver keeps its socket after belt env, and after belt env --unset', () => {
-  using on = project({ 'engine.sock': '' });
-  const own = `unix://${on.at('engine.sock')}`;
-  const host = (env, machines) => withSocket({}, context({ ...on.env, ...env }, machines)).host;
+  using fixture = project({ 'engine.sock': '' });
+  const own = `unix://${fixture.at('engine.sock')}`;
+  const host = (env, machines) => withSocket({}, context({ ...fixture.env, ...env }, machines)).host;
   const afterEnv = { DOCKER_HOST: 'tcp://198.18.0.2:2376', DOCKER_CERT_PATH: '/project/.belt/shop/docker' };
   expect(host(afterEnv, [{}])).toBe('unix:///var/run/docker.sock');
   expect(host({ DOCKER_HOST: own }, [])).toBe(own);
@@ -145,13 +150,13 @@ test('the docker driver keeps its socket after belt env, and after belt env --un
 });
 
 test('the docker driver dials its socket, whatever DOCKER_HOST says', async () => {
-  using on = project();
-  const engine = createServer((_request, response) => response.end('{"Name":"own"}')).listen(on.at('engine.sock'));
+  using fixture = project();
+  const engine = createServer((_request, response) => response.end('{"Name":"own"}')).listen(fixture.at('engine.sock'));
   await once(engine, 'listening');
   vi.stubEnv('DOCKER_HOST', 'tcp://127.0.0.1:1');
-  vi.stubEnv('DOCKER_CERT_PATH', on.at('removed'));
+  vi.stubEnv('DOCKER_CERT_PATH', fixture.at('removed'));
   try {
-    expect(await connect({ host: `unix://${on.at('engine.sock')}` }).info()).toEqual({ Name: 'own' });
+    expect(await connect({ host: `unix://${fixture.at('engine.sock')}` }).info()).toEqual({ Name: 'own' });
     expect(process.env.DOCKER_HOST).toBe('tcp://127.0.0.1:1');
   } finally {
     vi.unstubAllEnvs();
@@ -188,10 +193,10 @@ test('a listener may be a class instance, or have undefined methods', async () =
       return this.#codes;
     }
   }
-  using on = project({ 'belt.yml': '', '.belt.yml': 'concurrency: 0\n' });
+  using fixture = project({ 'belt.yml': '', '.belt.yml': 'concurrency: 0\n' });
   const listener = new Recorder();
   await expect(
-    createMachines({ folder: on.folder, env: on.env, listener }, { size: '1gb', names: 'a' }),
+    createMachines({ folder: fixture.folder, env: fixture.env, listener }, { size: '1gb', names: 'a' }),
   ).rejects.toThrow();
   expect(listener.codes).toContain('file_ignored');
   expect(await completeListener({ ask: undefined }).ask({ default: false })).toBe(false);

@@ -7,15 +7,15 @@ import { readClusterFile } from '../../src/config/cluster-file.ts';
 import { stage } from '../cli/line.ts';
 
 export function project(files = {}, cloud = undefined) {
-  const on = stage(cloud);
-  const at = (...parts) => path.join(on.folder, ...parts);
+  const fixture = stage(cloud);
+  const at = (...parts) => path.join(fixture.folder, ...parts);
   const write = (name, content, mode = 0o644) => {
     mkdirSync(path.dirname(at(name)), { recursive: true, mode: 0o700 });
     writeFileSync(at(name), content, { mode });
   };
-  on.env.HOME = at('home');
+  fixture.env.HOME = at('home');
   for (const [name, content] of Object.entries(files)) write(name, content);
-  return Object.assign(on, { at, write });
+  return Object.assign(fixture, { at, write });
 }
 
 const blocks = await driverBlocks();

@@ -73,11 +73,11 @@ describe('spellings', () => {
   test('in groups, variables and arguments', async () => {
     expect(web("spot: yes, regions: 'a, b'")).toMatchObject({ spot: true, regions: ['a', 'b'] });
     expect(memoryOfSize('2Gi')).toBe(2048);
-    using on = project();
-    on.env.BELT_RENAME_HOSTS = 'no';
-    await on.belt('cluster', 'new', 'shop');
-    expect((await on.belt('cluster', 'update', 'protected=on', 'region=a, b')).exit).toBe(0);
-    expect(readFileSync(on.at('.belt/shop/config.yml'), 'utf8')).toContain('protected: true\nregion: a,b\n');
+    using fixture = project();
+    fixture.env.BELT_RENAME_HOSTS = 'no';
+    await fixture.belt('cluster', 'new', 'shop');
+    expect((await fixture.belt('cluster', 'update', 'protected=on', 'region=a, b')).exit).toBe(0);
+    expect(readFileSync(fixture.at('.belt/shop/config.yml'), 'utf8')).toContain('protected: true\nregion: a,b\n');
   });
 
   test('an unquoted range is one error', () => {
@@ -86,17 +86,17 @@ describe('spellings', () => {
   });
 
   test('belt.cluster.yaml is found, and belt.yml is reported', async () => {
-    using on = project({ 'belt.cluster.yaml': HEAD, 'belt.yml': 'region: a\n' });
+    using fixture = project({ 'belt.cluster.yaml': HEAD, 'belt.yml': 'region: a\n' });
     const stderr = 'belt: warning: belt.yml is ignored. Rename it to .belt.yml.\n';
-    expect(await on.belt('plan')).toMatchObject({ exit: 0, stderr });
-    expect((await on.belt('init', '--yes')).stderr).toContain('belt.cluster.yaml already');
+    expect(await fixture.belt('plan')).toMatchObject({ exit: 0, stderr });
+    expect((await fixture.belt('init', '--yes')).stderr).toContain('belt.cluster.yaml already');
   });
 
   test('exact filters on one key are alternatives', async () => {
-    using on = project();
-    await on.belt('create', '512mb', 'web[1:3],db1');
+    using fixture = project();
+    await fixture.belt('create', '512mb', 'web[1:3],db1');
     const names = async (...filters) =>
-      (await on.belt('ls', '-q', ...filters.flatMap((one) => ['--filter', one]))).stdout.split('\n').join(' ');
+      (await fixture.belt('ls', '-q', ...filters.flatMap((one) => ['--filter', one]))).stdout.split('\n').join(' ');
     expect(await names('name=web1', 'name=web2')).toBe('web1 web2 ');
     expect(await names('name!=web1', 'name!=web2')).toBe('db1 web3 ');
     expect(await names('name=web*', 'name=*1')).toBe('web1 ');
@@ -123,22 +123,25 @@ describe('limits', () => {
     ['lines', '\n'.repeat(100_001) + HEAD],
     ['nesting', `x-a: ${'['.repeat(100_000)}\n${HEAD}`],
   ])('%s (%#)', async (limit, content) => {
-    using on = project({ 'belt.cluster.yml': content });
-    expect(await on.belt('plan')).toMatchObject({ exit: 2, stderr: expect.stringContaining(LIMITS[limit].unit) });
+    using fixture = project({ 'belt.cluster.yml': content });
+    expect(await fixture.belt('plan')).toMatchObject({ exit: 2, stderr: expect.stringContaining(LIMITS[limit].unit) });
   });
 
   test('large files are refused unread', async () => {
-    using on = project({ big: '' });
-    await on.belt('cluster', 'new', 'shop');
-    truncateSync(on.at('big'), 600_000_000);
+    using fixture = project({ big: '' });
+    await fixture.belt('cluster', 'new', 'shop');
+    truncateSync(fixture.at('big'), 600_000_000);
     for (const command of ['swarm backup verify big', 'cluster import big'])
-      expect(await on.belt(...command.split(' '))).toMatchObject({
+      expect(await fixture.belt(...command.split(' '))).toMatchObject({
         exit: 2,
         stderr: expect.stringContaining('not a backup'),
       });
-    on.write('.belt.yml', '');
-    truncateSync(on.at('.belt.yml'), 100_000_000);
-    expect(await on.belt('ls')).toMatchObject({ exit: 2, stderr: expect.stringContaining('2,097,152 bytes per file') });
+    fixture.write('.belt.yml', '');
+    truncateSync(fixture.at('.belt.yml'), 100_000_000);
+    expect(await fixture.belt('ls')).toMatchObject({
+      exit: 2,
+      stderr: expect.stringContaining('2,097,152 bytes per file'),
+    });
   });
 
   test('docs/reference/limits.md lists every limit', () => {

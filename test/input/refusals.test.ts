@@ -9,49 +9,53 @@ import { INSTANT_EC2, startEc2 } from '../fakes/ec2/service.ts';
 import { backupOf } from './backup.ts';
 import { HEAD, project } from './project.ts';
 
-const run = (on, command) => on.belt(...command.split(' '));
+const run = (fixture, command) => fixture.belt(...command.split(' '));
 const refusal = (text) => ({ exit: 2, stderr: expect.stringMatching(text) });
 
 describe('validation', () => {
   test('a dangling hook stops rm and its dry run', async () => {
-    using on = project({ '.belt/hooks/README': '' });
-    await run(on, 'create 512mb node1');
-    symlinkSync('gone', on.at('.belt/hooks/pre-rm'));
+    using fixture = project({ '.belt/hooks/README': '' });
+    await run(fixture, 'create 512mb node1');
+    symlinkSync('gone', fixture.at('.belt/hooks/pre-rm'));
     for (const flag of ['--dry-run', '--yes'])
-      expect(await run(on, `rm node1 ${flag}`)).toMatchObject(refusal(/pre-rm is a broken link/));
-    expect((await run(on, 'ls -q')).stdout).toBe('node1\n');
+      expect(await run(fixture, `rm node1 ${flag}`)).toMatchObject(refusal(/pre-rm is a broken link/));
+    expect((await run(fixture, 'ls -q')).stdout).toBe('node1\n');
   });
 
   test.each([
     ['#!/bin/sh\r\ntrue\r\n', /CRLF/],
     ['#!/no/such/shell\n', /requires \/no\/such\/shell/],
   ])('the hook %j stops create, its dry run and plan', async (content, cause) => {
-    using on = project({ 'belt.cluster.yml': HEAD });
-    on.write('.belt/hooks/pre-create', content, 0o755);
+    using fixture = project({ 'belt.cluster.yml': HEAD });
+    fixture.write('.belt/hooks/pre-create', content, 0o755);
     for (const command of ['create 512mb a1', 'create 512mb a1 --dry-run', 'plan'])
-      expect(await run(on, command)).toMatchObject(refusal(cause));
+      expect(await run(fixture, command)).toMatchObject(refusal(cause));
   });
 
   test('a hook with a file extension is reported', async () => {
-    using on = project({ '.belt/hooks/pre-create.sh': '' });
-    expect((await run(on, 'create 512mb a1')).stderr).toMatch(/pre-create\.sh.*without a file extension/);
+    using fixture = project({ '.belt/hooks/pre-create.sh': '' });
+    expect((await run(fixture, 'create 512mb a1')).stderr).toMatch(/pre-create\.sh.*without a file extension/);
   });
 
   test('user data that is too large or invalid is refused before anything is recorded', async () => {
     const fake = await startEc2(INSTANT_EC2);
     const config = 'driver: ec2\nallow_from: 203.0.113.7\ncloud_init: init.yml\n';
-    using on = project({ '.belt.yml': config, 'belt.cluster.yml': HEAD });
-    Object.assign(on.env, { AWS_ACCESS_KEY_ID: 'AKIAFAKE', AWS_SECRET_ACCESS_KEY: 'x', AWS_ENDPOINT_URL: fake.url });
+    using fixture = project({ '.belt.yml': config, 'belt.cluster.yml': HEAD });
+    Object.assign(fixture.env, {
+      AWS_ACCESS_KEY_ID: 'AKIAFAKE',
+      AWS_SECRET_ACCESS_KEY: 'x',
+      AWS_ENDPOINT_URL: fake.url,
+    });
     try {
       for (const [text, cause] of [
         [`a: ${'x'.repeat(16_000)}`, /limit of 16,384 bytes/],
         ['a: [', /not valid YAML/],
       ]) {
-        on.write('init.yml', `#cloud-config\n${text}\n`);
+        fixture.write('init.yml', `#cloud-config\n${text}\n`);
         for (const command of ['create 1gb a1', 'create 1gb a1 --dry-run', 'plan', 'apply --yes'])
-          expect(await run(on, command)).toMatchObject(refusal(cause));
+          expect(await run(fixture, command)).toMatchObject(refusal(cause));
       }
-      expect(existsSync(on.at('.belt/default'))).toBe(false);
+      expect(existsSync(fixture.at('.belt/default'))).toBe(false);
     } finally {
       await fake.close();
     }
@@ -83,16 +87,16 @@ describe('validation', () => {
 
 describe('suggestions', () => {
   test('latest skips a damaged backup with a warning', async () => {
-    using on = project();
-    await run(on, 'cluster new shop');
-    const { sealed } = await backupOf(on.at('.belt/shop'), on.nowMs);
-    on.write('.belt/shop/backups/2026-01-03T00-00-00-000Z.age', '');
-    on.write('.belt/shop/backups/2026-01-04T00-00-00-000Z.age', sealed.subarray(0, -9));
-    const failed = await run(on, 'swarm backup verify latest');
+    using fixture = project();
+    await run(fixture, 'cluster new shop');
+    const { sealed } = await backupOf(fixture.at('.belt/shop'), fixture.nowMs);
+    fixture.write('.belt/shop/backups/2026-01-03T00-00-00-000Z.age', '');
+    fixture.write('.belt/shop/backups/2026-01-04T00-00-00-000Z.age', sealed.subarray(0, -9));
+    const failed = await run(fixture, 'swarm backup verify latest');
     expect([failed.exit, failed.stderr]).toEqual([1, expect.stringMatching(/\nnext: ls -l \S+\n$/)]);
-    on.write('.belt/shop/backups/2026-01-02T03-04-05-000Z.age', sealed);
+    fixture.write('.belt/shop/backups/2026-01-02T03-04-05-000Z.age', sealed);
     const stderr = expect.stringMatching(/warning: [\s\S]*01-04T[\s\S]*01-03T[\s\S]*Using \S+01-02T/);
-    expect(await run(on, 'swarm backup verify latest')).toMatchObject({ exit: 0, stderr });
+    expect(await run(fixture, 'swarm backup verify latest')).toMatchObject({ exit: 0, stderr });
   });
 
   test('a newer export updates the folder, an older one does not, and missing keys are named', async () => {
@@ -131,12 +135,12 @@ describe('text and secrets', () => {
     ['cluster use', `dop_v1_${'0f'.repeat(32)}`],
     ['ls -d', 'the-password-in-a-variable'],
   ])('%s does not print a secret (%#)', async (command, secret) => {
-    using on = project();
-    on.env.OS_PASSWORD = 'the-password-in-a-variable';
-    await run(on, 'cluster new shop');
-    await backupOf(on.at('.belt/shop'), on.nowMs);
+    using fixture = project();
+    fixture.env.OS_PASSWORD = 'the-password-in-a-variable';
+    await run(fixture, 'cluster new shop');
+    await backupOf(fixture.at('.belt/shop'), fixture.nowMs);
     for (const flag of ['--debug', '--json']) {
-      const { exit, stdout, stderr } = await run(on, `${flag} ${command} ${secret}`);
+      const { exit, stdout, stderr } = await run(fixture, `${flag} ${command} ${secret}`);
       expect(exit).not.toBe(0);
       expect((stdout + stderr).toLowerCase()).not.toContain(secret.slice(-20).toLowerCase());
     }

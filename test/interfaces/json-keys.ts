@@ -69,10 +69,10 @@ export async function keysPrinted(script, belt, failing = 0) {
 }
 
 export async function offlineKeys(root) {
-  using here = (await load(root, 'test/cli/line.ts')).stage();
+  using fixture = (await load(root, 'test/cli/line.ts')).stage();
   const belt = (words) => {
-    if (words.includes('plan')) writeFileSync(path.join(here.folder, 'belt.cluster.yml'), CLUSTER_FILE);
-    return here.belt(...words);
+    if (words.includes('plan')) writeFileSync(path.join(fixture.folder, 'belt.cluster.yml'), CLUSTER_FILE);
+    return fixture.belt(...words);
   };
   return await keysPrinted(OFFLINE, belt, 3);
 }

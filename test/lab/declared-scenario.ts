@@ -1,4 +1,4 @@
-/** The declared workflow from nothing: `apply`, `group scale`, and a keeper that replaces a destroyed worker. */
+/** The declared workflow from nothing: `apply`, `group scale`, and a controller that replaces a destroyed worker. */
 import assert from 'node:assert/strict';
 
 import { until } from '../e2e/stage.ts';

@@ -103,8 +103,8 @@ export const WEEK_EVENTS = {
     const total = (of) => minutes.reduce((sum, minute) => sum + of(minute), 0);
     const [hours, ideal] = [total(({ workers }) => workers) / 60, total(idealWorkers) / 60];
     const served = total((minute) => minute.served) / total(({ cores }) => cores);
-    const most = Math.max(...minutes.map(({ workers }) => workers));
-    const figures = `${hours.toFixed(0)} machine-hours, ${(hours / ideal).toFixed(2)} times the ideal; up to ${most} workers; ${(100 * served).toFixed(1)}% of the demand served`;
+    const max = Math.max(...minutes.map(({ workers }) => workers));
+    const figures = `${hours.toFixed(0)} machine-hours, ${(hours / ideal).toFixed(2)} times the ideal; up to ${max} workers; ${(100 * served).toFixed(1)}% of the demand served`;
     trace.at(-1).figures = figures;
     for (const key of ['workers', 'replicas'])
       for (const { at } of flaps(minutes, key))

@@ -32,7 +32,7 @@ export function awaitApplication(
     const set = new BalancerSet({ ws, swarm }, await readStored(swarm));
     let health: ApplicationHealth = { services: null, balancers: [], problems: [] };
     let readings = 0;
-    const look = async (): Promise<true | null> => {
+    const check = async (): Promise<true | null> => {
       health = await readHealth(ws, swarm, set, stopped).catch((error: unknown) => ({
         ...health,
         problems: [failureIn(error).message],
@@ -42,7 +42,7 @@ export function awaitApplication(
       return readings >= (health.services?.total ? STEADY.readings : 1) || null;
     };
     await lookFor(
-      look,
+      check,
       { forMs: stopped.length > 0 ? Math.min(timeoutMs, 30_000) : timeoutMs, everyMs: STEADY.everyMs },
       ws.signal,
     );

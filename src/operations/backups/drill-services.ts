@@ -98,12 +98,12 @@ export async function drillServices(
       JSON.parse(await node.run('read the services', ['engine_get', path], script));
     let states: ServiceState[] = [];
     let readings = 0;
-    const look = async (): Promise<true | null> => {
+    const check = async (): Promise<true | null> => {
       states = await readServiceStates({ engine });
       readings = states.every(({ unhealthy }) => unhealthy === null) ? readings + 1 : 0;
       return readings >= 4 || null;
     };
-    await lookFor(look, { forMs: timeoutMs, everyMs: 1_000 }, signal);
+    await lookFor(check, { forMs: timeoutMs, everyMs: 1_000 }, signal);
     for (const { name: service, unhealthy } of states)
       if (unhealthy !== null)
         problems.push(

@@ -116,7 +116,7 @@ export const entryFor = (entry: BackupEntry, { to, access }: WriterTarget): Back
 });
 
 function awaitFirst(ws: Workspace, since: number, forMs: number): Promise<string | null> {
-  const look = async (swarm: Swarm): Promise<string | null> => {
+  const check = async (swarm: Swarm): Promise<string | null> => {
     const { problem, last, dueAt } = await readBackupState(swarm);
     const id = dueAt !== since && last !== null && last.takenAt >= since ? last.id : null;
     if (problem === null) return id;
@@ -129,7 +129,7 @@ function awaitFirst(ws: Workspace, since: number, forMs: number): Promise<string
     );
   };
   return ws.during('backup', 'Waiting for the first backup', null, () =>
-    withSwarm(ws, ws.cluster(), (swarm) => lookFor(() => look(swarm), { forMs, everyMs: 500 }, ws.signal)),
+    withSwarm(ws, ws.cluster(), (swarm) => lookFor(() => check(swarm), { forMs, everyMs: 500 }, ws.signal)),
   );
 }
 

@@ -35,9 +35,9 @@ export async function runDocker(
   child.stdin.on('error', () => undefined).end(input);
   const read = async (stream: Readable): Promise<string> => {
     let text = '';
-    for await (const piece of stream.setEncoding('utf8') as AsyncIterable<string>) {
-      text = (text + piece).slice(-OUTPUT_MAX);
-      onText?.(piece);
+    for await (const chunk of stream.setEncoding('utf8') as AsyncIterable<string>) {
+      text = (text + chunk).slice(-OUTPUT_MAX);
+      onText?.(chunk);
     }
     return text;
   };

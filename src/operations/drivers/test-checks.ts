@@ -28,12 +28,12 @@ function requireAll(outcomes: readonly Outcome<unknown>[], done: string): void {
 }
 
 async function awaitReady(ws: Workspace, count: number): Promise<string> {
-  const look = async (): Promise<{ readonly engine: string }[]> => {
+  const check = async (): Promise<{ readonly engine: string }[]> => {
     const { nodes } = await withSwarm(ws, ws.cluster(), (swarm) => swarm.cluster('cluster.nodes', {}));
     return nodes.filter(({ status, engine, dockerId }) => status === 'ready' && (engine !== 'docker' || dockerId));
   };
   const ready = await pollUntil(
-    look,
+    check,
     ({ length }) => length === count,
     { forMs: READY_MS, everyMs: POLL_MS },
     ws.signal,

@@ -68,9 +68,9 @@ function* groupConflicts({ ws }: Declared, settings: Settings, at: string, entry
 
 function* limitConflicts({ groups, limits }: Declared, settings: Settings): Generator<Conflict> {
   const entries = Object.values(groups);
-  const least = entries.reduce((sum, entry) => sum + countOf(entry), 0);
-  if (entries.some(({ autoscale }) => autoscale !== undefined) && least > (limits.machines ?? least))
-    yield ['limits.machines', `is ${limits.machines}, but the groups require at least ${least} machines`];
+  const min = entries.reduce((sum, entry) => sum + countOf(entry), 0);
+  if (entries.some(({ autoscale }) => autoscale !== undefined) && min > (limits.machines ?? min))
+    yield ['limits.machines', `is ${limits.machines}, but the groups require at least ${min} machines`];
   const { price } = limits;
   const currencies = [...new Set(declaredDrivers(groups, settings.driver).filter(isBilled).map(currencyOf))];
   if (typeof price === 'number' && currencies.length > 1)

@@ -37,7 +37,7 @@ export interface Offer {
 export interface Supply {
   readonly driver: string;
   readonly offers: readonly Offer[];
-  /** The hourly price of the dearest size in the dearest region. */
+  /** The hourly price of the most expensive size in the most expensive region. */
   readonly perHour: number | null;
   /** Why the provider is unavailable. */
   readonly outage?: string;
@@ -177,12 +177,12 @@ export function capacityOf(offers: readonly Offer[]): Capacity | null {
 
 /** The first offer that a machine without a specification tag satisfies. */
 export function fittingOffer({ size, memoryMb }: Machine, offers: readonly Offer[]): Offer | undefined {
-  const isFit = ({ asked }: Offer): boolean => {
+  const isSuitable = ({ asked }: Offer): boolean => {
     if (asked === null || asked.withdrawn !== undefined || asked.size.type === ANY_SIZE) return true;
     const mostMb = asked.size.memoryMb ?? 0;
     return memoryMb !== null && memoryMb >= (asked.minMemoryMb ?? mostMb) && memoryMb <= mostMb;
   };
-  return offers.find(({ asked }) => asked?.size.type === size) ?? offers.find(isFit);
+  return offers.find(({ asked }) => asked?.size.type === size) ?? offers.find(isSuitable);
 }
 
 /** The size that a machine was created with, if it has been resized to none of the group's sizes. */

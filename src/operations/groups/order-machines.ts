@@ -38,12 +38,12 @@ async function trySizes(
   if (offer === undefined) throw new Error('assertion failed: a planned region offers a size');
   const { asked, mark } = offer;
   const names = machines.map(({ name }) => name);
-  const ask = { ...asked.ask, machines, tags: { [SPEC_TAG]: mark } };
+  const request = { ...asked.ask, machines, tags: { [SPEC_TAG]: mark } };
   let result: CreateResult;
   try {
     // The offer's own instance of this driver would claim the hosts again that earlier rounds have released.
     const driver = offer.driver === HOSTS_DRIVER ? await ws.driver(HOSTS_DRIVER) : asked.driver;
-    result = await createMachines(ws, { ...asked, driver, names, ask }, { wait: false, rollback: false });
+    result = await createMachines(ws, { ...asked, driver, names, ask: request }, { wait: false, rollback: false });
   } catch (error) {
     if (!isProviderError(error) || !spansProviders(ws) || ws.signal.aborted) throw error;
     return names.map((name) => ({ name, error }));

@@ -44,11 +44,11 @@ export function planPrices(
   );
   const largest = ({ autoscale, count }: Group): number =>
     autoscale ? Math.min(autoscale.max, autoscale.min + spare) : count;
-  const most = addAmounts(groups.map((group) => highestCost(group, largest(group))));
-  const prices = Object.keys({ ...before, ...after, ...most })
+  const max = addAmounts(groups.map((group) => highestCost(group, largest(group))));
+  const prices = Object.keys({ ...before, ...after, ...max })
     .sort()
     .map((currency) => {
-      const limited = Math.min(most[currency] ?? 0, priceLimits?.[currency] ?? priceMax ?? Number.POSITIVE_INFINITY);
+      const limited = Math.min(max[currency] ?? 0, priceLimits?.[currency] ?? priceMax ?? Number.POSITIVE_INFINITY);
       const highest = Math.max(after[currency] ?? 0, limited + (balancers.after[currency] ?? 0));
       return { currency, before: before[currency] ?? 0, after: after[currency] ?? 0, highest };
     });

@@ -165,13 +165,13 @@ export class BalancerSet {
     if (pending.length === 0) return;
     const subject = (): string =>
       `${this.#describe(pending)} to pass the health check of ${describeBalancer(balancer)}`;
-    const look = async (): Promise<true | null> => {
+    const poll = async (): Promise<true | null> => {
       progress(`waiting for ${subject()}`);
       await check?.();
       pending = awaited((await this.refresh(balancer)).members);
       return pending.length === 0 || null;
     };
-    if ((await lookFor(look, { forMs: timeoutMs, everyMs: POLL_MS }, this.ws.signal)) === null)
+    if ((await lookFor(poll, { forMs: timeoutMs, everyMs: POLL_MS }, this.ws.signal)) === null)
       throw new BeltError('timeout', `Timed out waiting for ${subject()}`, { hint: cmd`belt lb ls` });
   }
 

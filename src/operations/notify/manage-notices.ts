@@ -63,12 +63,12 @@ export function testNotices(ws: WorkspaceView): Promise<void> {
 
 async function runTest(ws: WorkspaceView, swarm: RecordClient): Promise<void> {
   await testRecord.update(swarm, (test) => ({ ...test, isRequested: true, failure: null }));
-  const look = async (): Promise<{ readonly failure: string | null } | null> => {
+  const check = async (): Promise<{ readonly failure: string | null } | null> => {
     const test = (await testRecord.read(swarm))?.value;
     return test?.isRequested === false ? test : null;
   };
   const answer = await ws.during('check', 'Waiting for the managers to send a test', null, () =>
-    lookFor(look, TEST, ws.signal),
+    lookFor(check, TEST, ws.signal),
   );
   if (answer === null)
     throw new BeltError('timeout', 'Timed out waiting for the controller to send a test', {

@@ -117,14 +117,14 @@ async function pipeThrough(ws: Workspace, client: Socket, connection: SshConnect
   let [isConnected, said] = [false, ''];
   limit.addEventListener('abort', () => isConnected || stream.close());
   client.once('close', () => stream.close());
-  stream.stderr.on('data', (piece: Buffer) => {
-    said = (said + piece).slice(-300);
+  stream.stderr.on('data', (chunk: Buffer) => {
+    said = (said + chunk).slice(-300);
   });
   async function* answers(): AsyncIterable<Buffer> {
     let head = Buffer.alloc(0);
-    for await (const piece of stream.stdout as AsyncIterable<Buffer>) {
-      if (isConnected) yield piece;
-      else head = Buffer.concat([head.subarray(-CONNECTED.length), piece]);
+    for await (const chunk of stream.stdout as AsyncIterable<Buffer>) {
+      if (isConnected) yield chunk;
+      else head = Buffer.concat([head.subarray(-CONNECTED.length), chunk]);
       if (isConnected || !head.includes(CONNECTED)) continue;
       isConnected = true;
       client.pipe(stream.stdin.on('error', () => undefined));

@@ -35,8 +35,9 @@ export function exitChecker(
   const unknownSince = new Map<string, number>();
   const inspect = async (task: LiveTask, node: string | undefined): Promise<void> => {
     const path = `/containers/${encodeURIComponent(task.Status.ContainerStatus?.ContainerID || 'unknown')}/json`;
-    const ask = async (name: string): Promise<unknown> => swarm.engineOn(swarm.endpoint(name), { method: 'GET', path });
-    const found = node === undefined ? null : await ask(node).catch(failureIn);
+    const request = async (name: string): Promise<unknown> =>
+      swarm.engineOn(swarm.endpoint(name), { method: 'GET', path });
+    const found = node === undefined ? null : await request(node).catch(failureIn);
     const since = unknownSince.get(task.ID) ?? performance.now();
     unknownSince.set(task.ID, since);
     if (
@@ -58,13 +59,13 @@ export function exitChecker(
         Status.State === 'complete' && services.has(ServiceID) && !v.is(Unchecked, Spec.ContainerSpec['Healthcheck']),
     );
     for (const task of exited) if (!errors.has(task.ID)) await inspect(task, nodes.get(task.NodeID));
-    const judged = (task: LiveTask): LiveTask => {
+    const evaluated = (task: LiveTask): LiveTask => {
       const Err = errors.get(task.ID);
       if (Err === undefined)
         return { ...task, DesiredState: 'running', Status: { ...task.Status, State: 'unverified' } };
       return Err === '' ? task : { ...task, Status: { ...task.Status, State: 'failed', Err } };
     };
-    return { ...stack, tasks: stack.tasks.map((task) => (exited.includes(task) ? judged(task) : task)) };
+    return { ...stack, tasks: stack.tasks.map((task) => (exited.includes(task) ? evaluated(task) : task)) };
   };
 }
 

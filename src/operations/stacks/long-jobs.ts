@@ -42,7 +42,7 @@ export function runningJobs({ services, tasks, downNodes }: StackObservation, na
 
 /** Resolves with false if the jobs still run when the verdict is due. */
 export function awaitJobs(ws: Workspace, stack: string, jobs: readonly string[], deadline: Deadline): Promise<boolean> {
-  const look = (): Promise<true | null> =>
+  const check = (): Promise<true | null> =>
     withSwarm(ws, ws.cluster(), async (swarm) => {
       const observed = await observeStack(swarm, stack, (await readNodeNames(swarm)).down);
       return runningJobs(observed, jobs).length === 0 || null;
@@ -50,6 +50,6 @@ export function awaitJobs(ws: Workspace, stack: string, jobs: readonly string[],
     }).catch((error: unknown) => failureIn(error) && null);
   return ws.during('look', `waiting for ${jobs.join(', ')} without the cluster lease`, null, async () => {
     const looks = { forMs: deadline.verdictBy - performance.now(), everyMs: 1_000 };
-    return (await lookFor(look, looks, ws.signal)) !== null;
+    return (await lookFor(check, looks, ws.signal)) !== null;
   });
 }

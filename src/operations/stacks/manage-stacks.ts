@@ -178,11 +178,11 @@ async function awaitNodes(ws: Workspace, swarm: Swarm, stack: string, hosts: Rea
   const path = filtered('/networks', { label: [`${STACK_LABEL}=${stack}`] });
   const [{ names, down }, kept] = await Promise.all([readNodeNames(swarm), readList(swarm, path, Network)]);
   const awaitNode = async (node: string): Promise<void> => {
-    const look = async (): Promise<true | null> => {
+    const check = async (): Promise<true | null> => {
       const own = await readList({ engine: (request) => swarm.engineOn(swarm.endpoint(node), request) }, path, Network);
       return own.every(({ Id }) => kept.some((network) => network.Id === Id)) || null;
     };
-    if ((await lookFor(look, NETWORK_WAIT, ws.signal)) === null)
+    if ((await lookFor(check, NETWORK_WAIT, ws.signal)) === null)
       ws.tell(
         'left_behind',
         `${node} still has a network of stack ${stack}. A deployment may fail until its containers have stopped.`,

@@ -48,7 +48,7 @@ import { ensureScheduler } from './ensure-scheduler.ts';
 import { awaitJobs, JobsRunning, runningJobs } from './long-jobs.ts';
 import type { ReleaseRequest } from './release-request.ts';
 import { isDeepStrictEqual } from 'node:util';
-import { awaitRoom, hasScalingGroups, ROOM_WAITS_MAX, RoomNeeded } from './need-room.ts';
+import { awaitRoom, hasScalingGroups, ROOM_WAITS_MAX, RoomNeeded } from './missing-capacity.ts';
 
 export interface ReleaseOptions {
   readonly dryRun: boolean;

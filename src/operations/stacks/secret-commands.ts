@@ -109,8 +109,8 @@ async function run(ws: WorkspaceView, { key, words }: SecretCommand, cwd: string
   const child = spawn(program, args, { cwd, env: ws.ports.env, stdio: ['ignore', 'pipe', 'inherit'] });
   const read = async (): Promise<Buffer> => {
     let output = Buffer.alloc(0);
-    for await (const piece of addAbortSignal(signal, child.stdout)) {
-      output = Buffer.concat([output, piece]);
+    for await (const chunk of addAbortSignal(signal, child.stdout)) {
+      output = Buffer.concat([output, chunk]);
       if (output.length > CONTENT_BYTES_MAX.secret + 2)
         throw new Error(`it printed more than ${CONTENT_BYTES_MAX.secret} bytes`);
     }

@@ -48,14 +48,14 @@ export function delegateRollout(
     // The agent fills in the stack.
     const request = { version: 1, id, service, stack: '', isUndo, timeoutMs, takenBy: null, result: null } as const;
     await whileFailing('refused', () => rolloutRecord.update(swarm, () => request), CONFLICTS, ws.signal);
-    const look = async (): Promise<{ readonly failure: string } | null> => {
+    const check = async (): Promise<{ readonly failure: string } | null> => {
       const stored = await rolloutRecord.read(swarm).catch(failureIn);
       // The managers may be electing a leader.
       if (isBeltError(stored)) return null;
       const failure = stored?.value?.id === id ? stored.value.result : 'another deployment replaced the request';
       return failure === null ? null : { failure };
     };
-    const { failure } = (await lookFor(look, { forMs: timeoutMs, everyMs: 1_000 }, ws.signal)) ?? {
+    const { failure } = (await lookFor(check, { forMs: timeoutMs, everyMs: 1_000 }, ws.signal)) ?? {
       failure: 'timed out',
     };
     if (failure !== '') throw new BeltError('failed', `The controller failed to replace the tasks: ${failure}`);

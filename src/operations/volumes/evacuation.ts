@@ -118,11 +118,11 @@ async function evacuate(
   let planned: Evacuee[] = [];
   const isPlaced = ({ to, isMovable }: Evacuee): boolean =>
     !isMovable || awaited.length === 0 || awaited.includes(to ?? '');
-  const look = async (): Promise<true | null> => {
+  const check = async (): Promise<true | null> => {
     planned = chooseTargets(names, policy, await readVolumeView(access));
     return planned.every(isPlaced) || null;
   };
-  await lookFor(look, NEW_NODE, access.signal);
+  await lookFor(check, NEW_NODE, access.signal);
   const isPromised = ({ volumes }: Evacuee): boolean =>
     moves.some((one) => one.volumes.some((name) => volumes.includes(name)));
   const stuck = planned.find((one) => one.to === null && isPromised(one));

@@ -71,10 +71,10 @@ export class PlanGuard {
     const busy = this.#withTasks([...impacts.keys()], this.#workload);
     const inspected = await this.#inspect([...new Set([...destroyed, ...busy])]);
     const hosts = inspected.map((host) => withoutMoved(host, evacuation?.moves ?? []));
-    const judged = judgeImpacts(impacts, hosts, this.#workload.workload);
-    const { holds } = judged;
-    const warnings = [...(evacuation?.warnings ?? []), ...judged.warnings];
-    const objections = judged.objections.map(({ node, text }) => {
+    const evaluated = judgeImpacts(impacts, hosts, this.#workload.workload);
+    const { holds } = evaluated;
+    const warnings = [...(evacuation?.warnings ?? []), ...evaluated.warnings];
+    const objections = evaluated.objections.map(({ node, text }) => {
       const reasons = (evacuation?.stuck ?? []).filter(({ from }) => from === node).map(({ why }) => why);
       return { node, text: [text, ...reasons].join(' ') };
     });

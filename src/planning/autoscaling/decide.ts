@@ -96,7 +96,7 @@ export function decideScaling(input: ScalingInput): ScalingDecision {
 }
 
 /** Grows groups for the pending tasks of some services, but only if all of those tasks then fit. */
-export function decideRoom(
+export function decideCapacity(
   input: ScalingInput,
   services: readonly string[],
 ): Pick<ScalingDecision, 'state' | 'resizes' | 'awaited'> | { readonly refused: string } {

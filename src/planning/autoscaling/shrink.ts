@@ -28,8 +28,8 @@ function mustStay({ node, tasks }: Host, now: number): boolean {
 export function spareNodes(pool: Pool, nodes: Packing, kept: ReadonlySet<string>, now: number): string[] {
   const { hosts, policy, target, group, members } = pool;
   // Nodes that an operator has drained do not count towards the minimum.
-  const most = Math.min(hosts.length - policy.min, Math.max(1, Math.floor(target * STEP)));
-  if (most <= 0 || hosts.some(({ measured }) => measured === null)) return [];
+  const max = Math.min(hosts.length - policy.min, Math.max(1, Math.floor(target * STEP)));
+  if (max <= 0 || hosts.some(({ measured }) => measured === null)) return [];
   const bins = new Map(nodes.bins.map((bin) => [bin.node, bin]));
   const places = new Map(members.map((member) => [member.name, regionOf(group, member)]));
   const regions = [...Map.groupBy(hosts, ({ name }) => places.get(name)).values()].map((all) => ({
@@ -44,11 +44,11 @@ export function spareNodes(pool: Pool, nodes: Packing, kept: ReadonlySet<string>
     total: sum(hosts, ({ measured }) => measured?.total[key] ?? 0),
   }));
   // Each region has its own load balancer, which requires a member.
-  const least = Number(policy.min >= group.regions.length);
+  const min = Number(policy.min >= group.regions.length);
   const spare: string[] = [];
-  for (let misses = 0; spare.length < most && misses < MISSES_MAX; ) {
+  for (let misses = 0; spare.length < max && misses < MISSES_MAX; ) {
     const [region] = regions
-      .filter(({ queue, size }) => queue.length > 0 && size > least)
+      .filter(({ queue, size }) => queue.length > 0 && size > min)
       .sort((a, b) => b.size - a.size);
     const host = region?.queue.pop();
     if (region === undefined || !host?.measured) break;

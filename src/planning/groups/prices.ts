@@ -35,15 +35,15 @@ export function costAt(group: Group, places: readonly string[]): Amounts {
 export function highestCost(group: Group, count: number): Amounts {
   const { regions, layout, spread } = group;
   const evenShare = spread === 'prefer' ? count : Math.ceil(count / regions.length);
-  const shares = regions.map((region, at) => ({ ...priceAt(group, region), most: layout?.[at] ?? evenShare }));
+  const shares = regions.map((region, at) => ({ ...priceAt(group, region), max: layout?.[at] ?? evenShare }));
   const left = new Map<string, number>();
   return addAmounts(
     shares
       .toSorted((a, b) => (b.perHour ?? 0) - (a.perHour ?? 0))
-      .map(({ currency, perHour, most }) => {
+      .map(({ currency, perHour, max }) => {
         const unplaced = left.get(currency) ?? count;
-        left.set(currency, Math.max(0, unplaced - most));
-        return { [currency]: Math.min(unplaced, most) * (perHour ?? 0) };
+        left.set(currency, Math.max(0, unplaced - max));
+        return { [currency]: Math.min(unplaced, max) * (perHour ?? 0) };
       }),
   );
 }
@@ -59,7 +59,7 @@ export function exceededLimit(
   return priceMax === null ? `${limit} ${currency}` : String(limit);
 }
 
-/** Whether `limits.price` allows every group to have `countOf(group)` machines of its dearest size. */
+/** Whether `limits.price` allows every group to have `countOf(group)` machines of its most expensive size. */
 export function isAffordable(desired: DesiredState, countOf: (group: Group) => number): boolean {
   const total = addAmounts(desired.groups.map((group) => highestCost(group, countOf(group))));
   return Object.entries(total).every(([currency, amount]) => exceededLimit(desired, currency, amount) === null);

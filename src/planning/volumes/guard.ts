@@ -112,9 +112,9 @@ function mayRunStatefulTasks(host: DataHost): boolean {
 
 /** What happens to each stateful service when `hosts` are drained or stopped. With `holds`, it waits for its node. */
 export function moveWarnings(hosts: readonly DataHost[], workload: Workload | null, holds = false): string[] {
-  const judge = (impact: Impact): DataVerdict =>
+  const evaluate = (impact: Impact): DataVerdict =>
     judgeImpacts(new Map(hosts.map(({ name }) => [name, impact])), hosts, workload);
-  const verdict = judge(holds ? 'restarted' : 'emptied');
+  const verdict = evaluate(holds ? 'restarted' : 'emptied');
   const waiting = verdict.holds.map(
     ({ node, service }) =>
       `Service ${service.name} will wait for ${node}, because its data stays on ${node}. To run it elsewhere, use belt volume move.`,

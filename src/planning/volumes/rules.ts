@@ -81,9 +81,9 @@ export function whyNoHome(volume: string, view: VolumeView): DataProblem | null 
   const isUp = node?.ready === true || node?.registering === true;
   if (rivals[0] !== undefined && (home === undefined || isUp)) {
     const nodes = [...(home === undefined ? [] : [home]), ...rivals].map((copy) => copy.node);
-    const doubt =
+    const uncertainty =
       nodes.length > 1 ? `Several nodes have data in ${what}` : `The only remaining copy of ${what} may be outdated`;
-    const message = `${doubt}: ${listSome(nodes)}. Label the node whose copy you want to keep.`;
+    const message = `${uncertainty}: ${listSome(nodes)}. Label the node whose copy you want to keep.`;
     return { kind: 'undecided', volume, message, next: labelCommand((home ?? rivals[0]).node, volume) };
   }
   if (isUp) return null;

@@ -103,8 +103,8 @@ async function receiveBlob(store: BlobStore, digest: string, request: IncomingMe
 /** Engines tell an index from a manifest by the content type, so the blob is read first. */
 async function sendManifest(source: AsyncIterable<Buffer>, digest: string, response: ServerResponse): Promise<void> {
   let body = Buffer.alloc(0);
-  for await (const piece of source) {
-    body = Buffer.concat([body, piece]);
+  for await (const chunk of source) {
+    body = Buffer.concat([body, chunk]);
     if (body.length > IMAGE_LIMITS.manifestBytes)
       return notFound(response, 'MANIFEST_UNKNOWN', 'The blob is not a manifest');
   }

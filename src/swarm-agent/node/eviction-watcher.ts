@@ -28,12 +28,12 @@ export interface WatcherPorts {
 
 /** Azure sends an event to the other members of a scale set too, so the machine's own name must match. */
 async function hasAzureNotice(origin: string, signal: AbortSignal): Promise<boolean> {
-  const ask = (path: string): Promise<string | null> =>
+  const request = (path: string): Promise<string | null> =>
     askMetadata(`${origin}/metadata/${path}`, { headers: { metadata: 'true' }, signal });
-  const { Events } = v.parse(AzureEvents, JSON.parse((await ask('scheduledevents?api-version=2020-07-01')) ?? ''));
+  const { Events } = v.parse(AzureEvents, JSON.parse((await request('scheduledevents?api-version=2020-07-01')) ?? ''));
   const evicted = Events.flatMap(({ EventType, Resources }) => (EventType === 'Preempt' ? Resources : []));
   if (evicted.length === 0) return false;
-  return evicted.includes((await ask('instance/compute/name?api-version=2021-02-01&format=text')) ?? '');
+  return evicted.includes((await request('instance/compute/name?api-version=2021-02-01&format=text')) ?? '');
 }
 
 async function hasEc2Notice(origin: string, signal: AbortSignal): Promise<boolean> {
@@ -46,7 +46,7 @@ export async function watchEviction(ports: WatcherPorts, signal: AbortSignal): P
   let evicted = false;
   let azureMs: number = AZURE_MS.first;
   let sent = { content: '', dueAt: 0 };
-  const look = async (): Promise<void> => {
+  const check = async (): Promise<void> => {
     const { driver, spot } = ports.config();
     if (evicted || spot?.metadata == null) return;
     evicted = await (driver === 'azure'
@@ -68,5 +68,5 @@ export async function watchEviction(ports: WatcherPorts, signal: AbortSignal): P
       lastError = error;
     }
   };
-  await Promise.all([repeat(look), repeat(report)]);
+  await Promise.all([repeat(check), repeat(report)]);
 }

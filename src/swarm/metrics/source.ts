@@ -90,7 +90,7 @@ export class MetricsSource {
     const status = await this.#managers.current();
     if (status.voters.length === 0) return [];
     const managers = leaderFirst(status);
-    const ask = (of: 'belt' | 'docker', names: readonly string[]): Promise<Metric[] | null> =>
+    const request = (of: 'belt' | 'docker', names: readonly string[]): Promise<Metric[] | null> =>
       firstAnswer(names, (name) => this.#access.node(name, 'node.cluster-metrics', { of }, CALL)).then(
         ({ text }) => parseMetrics(text),
         () => null,
@@ -100,12 +100,12 @@ export class MetricsSource {
     const docker = async (): Promise<Metric[] | null> => {
       const deadline = monotonicMs() + TIME_MS.call / 2;
       for (const name of followersFirst) {
-        const metrics = await ask('docker', [name]);
+        const metrics = await request('docker', [name]);
         if (metrics !== null || monotonicMs() > deadline) return metrics;
       }
       return null;
     };
-    const [ofBelt, ofDocker] = await Promise.all([ask('belt', managers), docker()]);
+    const [ofBelt, ofDocker] = await Promise.all([request('belt', managers), docker()]);
     return [
       ...quorumMetrics(status),
       gauge(
@@ -167,11 +167,11 @@ const leaderFirst = ({ reachable, leader }: ManagerStatus): string[] =>
   reachable.toSorted((a, b) => Number(b === leader) - Number(a === leader));
 
 /** Asks the managers in turn. Rejects with the first one's error if all fail. */
-async function firstAnswer<T>(managers: readonly string[], ask: (manager: string) => Promise<T>): Promise<T> {
+async function firstAnswer<T>(managers: readonly string[], request: (manager: string) => Promise<T>): Promise<T> {
   let failure: unknown;
   for (const manager of managers)
     try {
-      return await ask(manager);
+      return await request(manager);
     } catch (error) {
       failure ??= error;
     }

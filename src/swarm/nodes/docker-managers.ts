@@ -27,7 +27,7 @@ async function awaitManagers(wait: ManagerWait, names: readonly string[] | null)
   let nodeCount = 0;
   let missing = null as readonly string[] | null;
   let failure: unknown;
-  const look = async (): Promise<true | null> => {
+  const check = async (): Promise<true | null> => {
     if (nodeCount > 0) await realPace.sleep(nodeCount * PER_NODE_MS, signal);
     try {
       const { nodes } = await swarm.cluster('cluster.nodes', {});
@@ -47,7 +47,7 @@ async function awaitManagers(wait: ManagerWait, names: readonly string[] | null)
     report?.({ note: `waiting for Docker to promote ${missing === null ? 'the managers' : compressNames(missing)}` });
     return null;
   };
-  await lookFor(look, looks, signal);
+  await lookFor(check, looks, signal);
   if (missing === null) throw failure;
   return missing;
 }

@@ -25,8 +25,8 @@ export function engineFailure(machine: string, error: unknown, signal: AbortSign
 /** The error for a response of status 400 or higher. */
 export async function engineRejection(machine: string, response: IncomingMessage): Promise<BeltError> {
   let text = '';
-  for await (const piece of response.setEncoding('utf8') as AsyncIterable<string>) {
-    text += piece;
+  for await (const part of response.setEncoding('utf8') as AsyncIterable<string>) {
+    text += part;
     if (text.length > 4096) break;
   }
   const message = /"message":\s*"(.*)"/.exec(text)?.[1] ?? `HTTP ${response.statusCode}`;
@@ -65,14 +65,14 @@ export async function* demultiplex(
   for await (let chunk of source)
     while (chunk.length > 0) {
       const wanted = Math.min(chunk.length, frame.left > 0 ? frame.left : HEADER_BYTES - header.length);
-      const piece = chunk.subarray(0, wanted);
+      const part = chunk.subarray(0, wanted);
       chunk = chunk.subarray(wanted);
       if (frame.left > 0) {
         frame.left -= wanted;
-        yield [frame.stream, piece];
+        yield [frame.stream, part];
         continue;
       }
-      header = Buffer.concat([header, piece]);
+      header = Buffer.concat([header, part]);
       if (header.length < HEADER_BYTES) continue;
       frame = { stream: header[0] === 1 ? 'stdout' : 'stderr', left: header.readUInt32BE(4) };
       header = Buffer.alloc(0);

@@ -192,7 +192,7 @@ export async function releaseHolds(swarm: HoldSwarm, names: readonly string[], o
     (row) => names.includes(row.name) && heldOn.has(row.name) && row.availability !== 'drain',
   );
   let waiting: { readonly service: Service; readonly node: string } | undefined;
-  const judge = (now: Workload): string | null => {
+  const evaluate = (now: Workload): string | null => {
     workload = now;
     [waiting] = heldServices(workload).flatMap((held) =>
       missingOn(swarm, held, { rows, workload }, options.stale)
@@ -205,7 +205,7 @@ export async function releaseHolds(swarm: HoldSwarm, names: readonly string[], o
   const paused = awaited.filter(({ availability }) => availability === 'pause').map(({ name }) => name);
   await setAvailability(swarm, paused, 'active', options.signal);
   try {
-    await awaitWorkload(swarm, options, judge, {
+    await awaitWorkload(swarm, options, evaluate, {
       report: options.report,
       timeoutError: () => stillHeld(waiting, workload),
     });

@@ -86,7 +86,7 @@ describe.each([
     expect(publicKeys.map(({ keyData }) => keyData)).toEqual([KEY, rsa(279)]);
   });
 
-  test('are restored from a snapshot by a keeper, in a subscription that defaults to Trusted Launch', async () => {
+  test('are restored from a snapshot by a controller, in a subscription that defaults to Trusted Launch', async () => {
     const { fake, create, snapshots } = await azureFixture({ securityType: 'TrustedLaunch' });
     const { made } = await create(['web1', 'web2'], {}, options);
     const [taken] = await Array.fromAsync(snapshots().take(CLUSTER, made.slice(0, 1), 'daily', signal));

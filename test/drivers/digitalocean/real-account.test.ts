@@ -108,7 +108,7 @@ test('the 429 of a burst does not use up the hourly limit', async () => {
   expect(pace.now() - start).toBeLessThan(45_000);
 });
 
-test('the keeper’s scopes cover a droplet’s whole life', async () => {
+test('the controller’s scopes cover a droplet’s whole life', async () => {
   const { fake, driver, running } = await account();
   fake.settings.scopes = JSON.parse(controllerPolicy('digitalocean')).token_scopes;
   expect(await driver.validate(never)).toEqual([]);

@@ -25,7 +25,7 @@ async function account(options = {}, cloud = {}) {
 }
 
 test.each(['belt-node', 'arn:aws:iam::123456789012:instance-profile/belt-node'])(
-  'new instances get the instance profile %s, also under the keeper’s policy',
+  'new instances get the instance profile %s, also under the controller’s policy',
   async (profile) => {
     const { fake, driver, instances } = await account({ instance_profile: profile, metadata_hop_limit: 2 });
     fake.settings.policy = JSON.parse(controllerPolicy('ec2'));
@@ -40,7 +40,7 @@ test('cpu_credits reaches burstable types only', async () => {
   expect(instances().map(({ credits }) => credits)).toEqual(['standard', undefined]);
 });
 
-test('the keeper’s policy can launch the account’s first spot instance', async () => {
+test('the controller’s policy can launch the account’s first spot instance', async () => {
   const { fake, driver } = await account({}, { hasSpotRole: false });
   const policy = JSON.parse(controllerPolicy('ec2'));
   fake.settings.policy = { Statement: policy.Statement.filter(({ Action }) => !`${Action}`.startsWith('iam:')) };
@@ -51,7 +51,7 @@ test('the keeper’s policy can launch the account’s first spot instance', asy
   expect((await order(driver, REGION, 't3.micro', 1, { spot: true })).errors).toEqual([]);
 });
 
-test('the keeper’s policy covers a machine’s whole life, and no machine of others', async () => {
+test('the controller’s policy covers a machine’s whole life, and no machine of others', async () => {
   const { fake, driver, running, instances } = await account();
   fake.settings.policy = JSON.parse(controllerPolicy('ec2'));
   const ids = await running();

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { serverName } from '../../../drivers/hetzner/machine.ts';
 import { resolveSize, stockWarning } from '../../../src/provision/sizes.ts';
 import { CLUSTER, never } from '../order.ts';
-import { hetznerStage, KEY, range } from './fixture.ts';
+import { hetznerFixture, KEY, range } from './fixture.ts';
 import { Api } from '../../../drivers/hetzner/api.ts';
 import { putRules } from '../../../drivers/hetzner/firewalls.ts';
 import { firewallRules } from '../../../drivers/hetzner/rules.ts';
@@ -13,7 +13,7 @@ const allOk = (outcomes) => expect(outcomes.filter(({ ok }) => !ok)).toEqual([])
 
 describe('create', () => {
   test('a server has its firewall, key and user data from the start', async () => {
-    const { create, all } = await hetznerStage();
+    const { create, all } = await hetznerFixture();
     await create(['mg0'], 'fsn1', { userData: '#cloud-config\n' });
     expect(all('servers')).toMatchObject([
       {
@@ -33,7 +33,7 @@ describe('create', () => {
   });
 
   test('the locations of a zone share a network, and the 101st machine gets another', async () => {
-    const { create, list, all } = await hetznerStage();
+    const { create, list, all } = await hetznerFixture();
     await create(range('a', 60));
     await create(range('b', 41), 'hel1');
     await create(['far'], 'sin', { type: 'cpx12' });
@@ -47,7 +47,7 @@ describe('create', () => {
   });
 
   test('managers are spread even after many workers, and so is a replacement', async () => {
-    const { create, driver, all } = await hetznerStage();
+    const { create, driver, all } = await hetznerFixture();
     await create(range('node', 12));
     const { ids } = await create(range('mg', 3));
     allOk(await driver.destroy(ids.slice(0, 1), never));
@@ -62,12 +62,12 @@ describe('create', () => {
     [{ placementGroups: 0 }, {}],
     [{}, { spread: false }],
   ])('machines are created without a placement group: %j %j', async (settings, block) => {
-    const { create, all } = await hetznerStage(settings, block);
+    const { create, all } = await hetznerFixture(settings, block);
     expect([(await create(['mg0'])).errors, all('placement_groups')]).toEqual([[], []]);
   });
 
   test('a type that is sold out is not ordered again, and the error names what is in stock', async () => {
-    const { create, fake } = await hetznerStage({ soldOut: ['cx23@fsn1', 'cx23@nbg1'] }, { concurrency: 1 });
+    const { create, fake } = await hetznerFixture({ soldOut: ['cx23@fsn1', 'cx23@nbg1'] }, { concurrency: 1 });
     const { errors } = await create(range('node', 5));
     expect(errors.map(({ code }) => code)).toEqual(Array(5).fill('driver_capacity'));
     expect(JSON.stringify(errors[0].hint)).toContain('cpx22, cx33, cx43 in fsn1; cx23 in hel1');
@@ -75,19 +75,19 @@ describe('create', () => {
   });
 
   test('a server whose network could not be attached is deleted, and reported', async () => {
-    const { create, list } = await hetznerStage({ failing: ['attach_to_network'] });
+    const { create, list } = await hetznerFixture({ failing: ['attach_to_network'] });
     expect((await create(['mg0'])).errors).toMatchObject([{ message: expect.stringContaining('attach_to_network') }]);
     expect(await list()).toEqual([]);
   });
 
   test('a lost reply for the last server that the account allows is not reported as over the limit', async () => {
-    const { create, fake, all } = await hetznerStage({ servers: 1 });
+    const { create, fake, all } = await hetznerFixture({ servers: 1 });
     fake.faults.add({ kind: 'lost-reply', on: 'POST /servers' });
     expect(await create(['mg0'])).toEqual({ ids: [String(all('servers')[0].id)], errors: [] });
   });
 
   test('lost replies create no shared resource twice', async () => {
-    const { create, fake, all } = await hetznerStage();
+    const { create, fake, all } = await hetznerFixture();
     const kinds = ['networks', 'firewalls', 'placement_groups', 'ssh_keys'];
     for (const kind of kinds) fake.faults.add({ kind: 'lost-reply', on: `POST /${kind}` });
     expect((await create(['mg0'])).errors).toEqual([]);
@@ -95,7 +95,7 @@ describe('create', () => {
   });
 
   test('an interrupted create reports the servers that it has ordered', async () => {
-    const { driver, fake, all } = await hetznerStage();
+    const { driver, fake, all } = await hetznerFixture();
     const stop = new AbortController();
     fake.faults.add({
       kind: 'refused',
@@ -112,7 +112,7 @@ describe('create', () => {
   });
 
   test('an address is restored after the network was deleted, and one that is taken leaves no server', async () => {
-    const { create, list } = await hetznerStage();
+    const { create, list } = await hetznerFixture();
     const at = (name) => ({ machines: [{ name, region: 'fsn1', zone: null, privateIpv4: '10.77.0.9' }] });
     await create([], 'fsn1', at('mg0'));
     expect((await create([], 'fsn1', at('mg1'))).errors).toHaveLength(1);
@@ -120,12 +120,12 @@ describe('create', () => {
   });
 
   test('a read-only token is named as the cause', async () => {
-    const { create } = await hetznerStage({ isReadOnly: true });
+    const { create } = await hetznerFixture({ isReadOnly: true });
     await expect(create(['mg0'])).rejects.toMatchObject({ code: 'driver_auth', reason: 'token_readonly' });
   });
 
   test('a nearly spent rate limit slows the driver down, and no request is refused', async () => {
-    const { create, fake, pace } = await hetznerStage();
+    const { create, fake, pace } = await hetznerFixture();
     fake.spend(3_595);
     const start = pace.now();
     expect((await create(range('node', 30))).ids).toHaveLength(30);
@@ -136,7 +136,7 @@ describe('create', () => {
 });
 
 test('sizes skip withdrawn, Arm, dedicated and sold-out types, and have the price of their location', async () => {
-  const { driver } = await hetznerStage({ soldOut: ['cx23@fsn1'] });
+  const { driver } = await hetznerFixture({ soldOut: ['cx23@fsn1'] });
   const types = await driver.types(never);
   expect(resolveSize(types, '4gb', ['nbg1'])).toMatchObject({ type: 'cx23', pricePerHour: 0.0064 });
   expect(['2gb', '4gb', '8gb', '16gb', '32gb'].map((size) => resolveSize(types, size, ['fsn1']).type)).toEqual([
@@ -158,7 +158,7 @@ test('sizes skip withdrawn, Arm, dedicated and sold-out types, and have the pric
 });
 
 test('a sold-out type falls back to the first of fallback_types that is in stock', async () => {
-  const { create, list } = await hetznerStage(
+  const { create, list } = await hetznerFixture(
     { soldOut: ['cx23@fsn1', 'cx33@fsn1'] },
     { fallback_types: ['cx33', 'cpx22'] },
   );
@@ -167,7 +167,7 @@ test('a sold-out type falls back to the first of fallback_types that is in stock
 });
 
 test("a firewall that another run has just created gets this run's rules", async () => {
-  const { options, pace, all } = await hetznerStage();
+  const { options, pace, all } = await hetznerFixture();
   const api = new Api(options, { pace }, never);
   for (const address of ['203.0.113.1', '203.0.113.2'])
     await putRules(
@@ -185,13 +185,13 @@ test("a firewall that another run has just created gets this run's rules", async
 
 describe('changes', () => {
   test('a server that ignores the shutdown signal is powered off', async () => {
-    const { create, driver, list } = await hetznerStage({ ignoresShutdown: true });
+    const { create, driver, list } = await hetznerFixture({ ignoresShutdown: true });
     allOk(await driver.power((await create(['mg0'])).ids, 'stop', never));
     expect(await list()).toMatchObject([{ status: 'off' }]);
   });
 
   test('an action that fails later fails the machine', async () => {
-    const { create, driver } = await hetznerStage({ failing: ['reboot_server', 'change_server_type'] });
+    const { create, driver } = await hetznerFixture({ failing: ['reboot_server', 'change_server_type'] });
     const { ids } = await create(['mg0']);
     const outcomes = [...(await driver.power(ids, 'reboot', never)), ...(await driver.resize(ids, 'cx33', never))];
     expect(outcomes.map(({ error }) => error?.reason)).toEqual(['action_failed', 'action_failed']);
@@ -199,7 +199,7 @@ describe('changes', () => {
   });
 
   test('a resize keeps a stopped server stopped, and can be undone', async () => {
-    const { create, driver, list } = await hetznerStage();
+    const { create, driver, list } = await hetznerFixture();
     const { ids } = await create(['mg0']);
     await driver.power(ids, 'stop', never);
     for (const size of ['cx43', 'cx23']) {
@@ -209,7 +209,7 @@ describe('changes', () => {
   });
 
   test('a server that belt does not own is never changed', async () => {
-    const { create, driver, all } = await hetznerStage();
+    const { create, driver, all } = await hetznerFixture();
     const { ids } = await create(['mg0']);
     all('servers')[0].labels = {};
     await driver.destroy(ids, never);
@@ -217,7 +217,7 @@ describe('changes', () => {
   });
 
   test('a protected server fails alone', async () => {
-    const { create, driver, all, list } = await hetznerStage();
+    const { create, driver, all, list } = await hetznerFixture();
     const { ids } = await create(range('mg', 3));
     all('servers')[0].protection.delete = true;
     const failed = (await driver.destroy(ids, never)).filter(({ ok }) => !ok);
@@ -225,7 +225,7 @@ describe('changes', () => {
   });
 
   test('shared resources are deleted with the last server, and not before', async () => {
-    const { create, driver, left } = await hetznerStage();
+    const { create, driver, left } = await hetznerFixture();
     const { ids } = await create(range('mg', 2));
     const before = left();
     await driver.destroy(ids.slice(0, 1), never);
@@ -234,7 +234,7 @@ describe('changes', () => {
   });
 
   test("a network that a user's server is attached to stays", async () => {
-    const { create, driver, all, left } = await hetznerStage();
+    const { create, driver, all, left } = await hetznerFixture();
     await create(['db']);
     Object.assign(all('servers')[0], { labels: {}, name: 'database' });
     const [outcome] = await driver.destroy((await create(['mg0'])).ids, never);
@@ -244,7 +244,7 @@ describe('changes', () => {
 
 describe('list', () => {
   test('a server that is deleted between two pages hides no other', async () => {
-    const { create, fake, list, all } = await hetznerStage({ pageSizeMax: 2 });
+    const { create, fake, list, all } = await hetznerFixture({ pageSizeMax: 2 });
     await create(range('node', 5));
     let pages = 0;
     const deleteFirst = () => ++pages === 2 && !fake.project.of('servers').delete(all('servers')[0].id);
@@ -259,14 +259,14 @@ describe('list', () => {
     '{"servers":[],"meta":{"pagination":{"next_page":null,"total_entries":3}}}',
     '{"servers":[],"meta":{"pagination":{"next_page":2,"total_entries":null}}}',
   ])('the reply %s is an error, not an empty list', async (body) => {
-    const { fake, list } = await hetznerStage();
+    const { fake, list } = await hetznerFixture();
     fake.faults.add({ kind: 'answer', status: 200, body, times: 1_000 });
     await expect(list()).rejects.toMatchObject({ code: 'driver_unavailable' });
   });
 });
 
 test('a snapshot is taken once after a lost reply, and starts a server in another location', async () => {
-  const { create, fake, list, snapshots, driver } = await hetznerStage();
+  const { create, fake, list, snapshots, driver } = await hetznerFixture();
   await create(['mg0']);
   fake.faults.add({ kind: 'lost-reply', on: 'POST /servers/{id}/actions/create_image' });
   const take = async () => Array.fromAsync(snapshots.take(CLUSTER, await list(), 'gold', never));

@@ -6,7 +6,7 @@ import { planNetwork } from '../../../src/planning/network/plan.ts';
 import { DEFAULT_RULES } from '../../../src/planning/network/rules.ts';
 import { hetznerPasses } from '../../clouds/flow-models.ts';
 import { CLUSTER, never } from '../order.ts';
-import { hetznerStage } from './fixture.ts';
+import { hetznerFixture } from './fixture.ts';
 
 const isManager = ({ name }) => name.startsWith('mg');
 
@@ -25,27 +25,27 @@ function apply({ firewalls }, machines, rules = {}) {
 }
 
 test('a member in another network reaches the managers until it is removed', async () => {
-  const on = await hetznerStage();
-  await on.create(['mg0', 'node1']);
-  await on.create(['far'], 'sin', { type: 'cpx12' });
-  const machines = await on.list();
+  const fixture = await hetznerFixture();
+  await fixture.create(['mg0', 'node1']);
+  await fixture.create(['far'], 'sin', { type: 'cpx12' });
+  const machines = await fixture.list();
   const named = Object.fromEntries(machines.map((one) => [one.name, one]));
   const reaches = (to, port = 2378, protocol = 'tcp') =>
-    hetznerPasses(on.fake)({ source: named.far.publicIpv4, to: named[to].privateIpv4, protocol, port });
-  on.fake.faults.add({ kind: 'lost-reply', on: 'POST /firewalls/{id}/actions/apply_to_resources' });
-  await apply(on, machines);
+    hetznerPasses(fixture.fake)({ source: named.far.publicIpv4, to: named[to].privateIpv4, protocol, port });
+  fixture.fake.faults.add({ kind: 'lost-reply', on: 'POST /firewalls/{id}/actions/apply_to_resources' });
+  await apply(fixture, machines);
   expect([reaches('mg0'), reaches('node1'), reaches('node1', 51_820, 'udp')]).toEqual([true, false, true]);
-  expect(await apply(on, machines)).toMatchObject([{ added: [], removed: [] }]);
-  expect(await apply(on, [named.mg0, named.node1])).toMatchObject([
+  expect(await apply(fixture, machines)).toMatchObject([{ added: [], removed: [] }]);
+  expect(await apply(fixture, [named.mg0, named.node1])).toMatchObject([
     { removed: [`tcp 2378 ${named.far.publicIpv4}/32`] },
   ]);
   expect(reaches('mg0')).toBe(false);
 });
 
 test('the plan refuses more than 500 sources, and uses the MTU of the private network', async () => {
-  const on = await hetznerStage();
-  await on.create(['mg0']);
-  const [manager] = await on.list();
+  const fixture = await hetznerFixture();
+  await fixture.create(['mg0']);
+  const [manager] = await fixture.list();
   const workers = (count) =>
     Array.from({ length: count }, (_, n) => ({
       ...manager,
@@ -57,45 +57,45 @@ test('the plan refuses more than 500 sources, and uses the MTU of the private ne
     { next: expect.stringContaining('members_from') },
   ]);
   expect(planOf([manager, ...workers(500)])).toMatchObject({ refusals: [], mtu: { path: 1450, overlay: 1320 } });
-  expect((await apply(on, [manager, ...workers(500)]))[0].added.length).toBeGreaterThan(500);
+  expect((await apply(fixture, [manager, ...workers(500)]))[0].added.length).toBeGreaterThan(500);
 });
 
 test("a user's rules stay, and doctor reports them", async () => {
-  const on = await hetznerStage();
-  await on.create(['mg0']);
+  const fixture = await hetznerFixture();
+  await fixture.create(['mg0']);
   const rule = { direction: 'in', protocol: 'tcp', port: '9100', source_ips: ['192.0.2.0/24'], destination_ips: [] };
-  on.all('firewalls')[0].rules.push({ ...rule, description: 'metrics' });
-  const changes = await apply(on, await on.list(), { allowFrom: ['198.51.100.77/24'] });
+  fixture.all('firewalls')[0].rules.push({ ...rule, description: 'metrics' });
+  const changes = await apply(fixture, await fixture.list(), { allowFrom: ['198.51.100.77/24'] });
   expect(changes).toMatchObject([{ foreign: ['tcp 9100 192.0.2.0/24'] }]);
-  expect(on.all('firewalls')[0].rules).toContainEqual({ ...rule, description: 'metrics' });
-  expect((await on.parts.find(CLUSTER, never)).parts.map(({ state }) => state)).toEqual(['incomplete', 'altered']);
+  expect(fixture.all('firewalls')[0].rules).toContainEqual({ ...rule, description: 'metrics' });
+  expect((await fixture.parts.find(CLUSTER, never)).parts.map(({ state }) => state)).toEqual(['incomplete', 'altered']);
 });
 
 test('machines without a public address get no firewall', async () => {
-  const on = await hetznerStage({}, { public_addresses: false });
-  await on.create(['mg0']);
-  expect(await on.list()).toMatchObject([{ status: 'active', publicIpv4: null }]);
-  await apply(on, await on.list());
-  expect(await on.parts.find(CLUSTER, never)).toEqual({ parts: [], down: [] });
+  const fixture = await hetznerFixture({}, { public_addresses: false });
+  await fixture.create(['mg0']);
+  expect(await fixture.list()).toMatchObject([{ status: 'active', publicIpv4: null }]);
+  await apply(fixture, await fixture.list());
+  expect(await fixture.parts.find(CLUSTER, never)).toEqual({ parts: [], down: [] });
 });
 
 test.each([
-  ['missing', (on) => on.fake.project.of('firewalls').clear()],
-  ['incomplete', (on) => void (on.all('firewalls')[0].applied_to = [])],
-  ['incomplete', (on) => on.all('firewalls')[0].rules.pop()],
+  ['missing', (fixture) => fixture.fake.project.of('firewalls').clear()],
+  ['incomplete', (fixture) => void (fixture.all('firewalls')[0].applied_to = [])],
+  ['incomplete', (fixture) => fixture.all('firewalls')[0].rules.pop()],
 ])('doctor repairs a firewall that is %s', async (state, damage) => {
-  const on = await hetznerStage();
-  await on.create(['mg0']);
-  damage(on);
-  const { parts } = await on.parts.find(CLUSTER, never);
+  const fixture = await hetznerFixture();
+  await fixture.create(['mg0']);
+  damage(fixture);
+  const { parts } = await fixture.parts.find(CLUSTER, never);
   expect(parts).toMatchObject([{ kind: 'firewall', state }]);
-  await on.parts.mend(CLUSTER, parts, never);
-  expect((await on.parts.find(CLUSTER, never)).parts).toEqual([]);
+  await fixture.parts.mend(CLUSTER, parts, never);
+  expect((await fixture.parts.find(CLUSTER, never)).parts).toEqual([]);
 });
 
 test('doctor removes what a failed first create has left', async () => {
-  const on = await hetznerStage({ servers: 0 });
-  await on.create(['mg0']);
-  await on.parts.mend(CLUSTER, (await on.parts.find(CLUSTER, never)).parts, never);
-  expect(on.left()).toEqual([]);
+  const fixture = await hetznerFixture({ servers: 0 });
+  await fixture.create(['mg0']);
+  await fixture.parts.mend(CLUSTER, (await fixture.parts.find(CLUSTER, never)).parts, never);
+  expect(fixture.left()).toEqual([]);
 });

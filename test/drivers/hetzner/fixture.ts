@@ -17,7 +17,7 @@ const KINDS = ['servers', 'networks', 'firewalls', 'placement_groups', 'ssh_keys
 
 export const range = (stem: string, count: number) => Array.from({ length: count }, (_, n) => `${stem}${n + 1}`);
 
-export async function hetznerStage(settings = {}, block = {}) {
+export async function hetznerFixture(settings = {}, block = {}) {
   const pace = virtualPace();
   const fake = await startHetzner({ clock: pace.now, ...settings });
   onTestFinished(async () => {

@@ -67,7 +67,7 @@ export async function databaseNode(cluster) {
 /** Runs `act` under writes. The database must then accept more, and have every row that it ever acknowledged. */
 export async function withWrites(cluster, act = async () => {}) {
   const address = (await cluster.belt(`ip ${await databaseNode(cluster)}`)).trim();
-  const ask = (statement) => eventually('PostgreSQL answers', () => query(address, statement));
+  const send = (statement) => eventually('PostgreSQL answers', () => query(address, statement));
   appendFileSync(cluster.file(LEDGER), '');
   const ledger = () => numbers(readFileSync(cluster.file(LEDGER), 'utf8'));
   // IDs continue from the ledger, so that a new row cannot stand in for a lost one.
@@ -80,7 +80,7 @@ export async function withWrites(cluster, act = async () => {}) {
     await writer.stop();
     appendFileSync(cluster.file(LEDGER), writer.acknowledged.map((id) => `${id}\n`).join(''));
   }
-  const rows = new Set(numbers(await ask('select id from rows')));
+  const rows = new Set(numbers(await send('select id from rows')));
   expect(ledger().filter((id) => !rows.has(id))).toEqual([]);
   return writer;
 }

@@ -42,7 +42,7 @@ function simulatedBucket(io, signal) {
 
 /** restic stores a volume as one pack. It makes its requests to the real repository code. */
 async function simulatedRestic(runner, { action, words, repository, access, around = (_, answer) => answer() }) {
-  const ask = async (method, path, text = '') => {
+  const send = async (method, path, text = '') => {
     const request = { method, path, body: [Buffer.from(text)] };
     const { status, body = [] } = await around(request, () => repository.answer(request, access));
     const content = Buffer.concat(await Array.fromAsync(body)).toString();
@@ -50,20 +50,20 @@ async function simulatedRestic(runner, { action, words, repository, access, arou
       throw new BeltError('remote_command', `Failed to ${action}: ${method} ${path} returned ${status}`);
     return content;
   };
-  const save = (type, text) => ask('POST', `/${type}/${sha256(text)}`, text).then(() => sha256(text));
-  const names = async (type) => JSON.parse(await ask('GET', `/${type}/`)).map(({ name }) => name);
-  const packOf = async (id) => JSON.parse(await ask('GET', `/snapshots/${id}`)).pack;
+  const save = (type, text) => send('POST', `/${type}/${sha256(text)}`, text).then(() => sha256(text));
+  const names = async (type) => JSON.parse(await send('GET', `/${type}/`)).map(({ name }) => name);
+  const packOf = async (id) => JSON.parse(await send('GET', `/snapshots/${id}`)).pack;
   const [verb, name, id] = words;
-  if (verb === 'restic_init') return save('keys', `${clock.now}`).then(() => ask('POST', '/config', 'config'));
+  if (verb === 'restic_init') return save('keys', `${clock.now}`).then(() => send('POST', '/config', 'config'));
   await names('index');
   if (verb === 'restic_backup') {
     const pack = await save('data', await runner.run(action, ['read_data', name]));
     return save('snapshots', JSON.stringify({ pack, at: clock.now }));
   }
   if (verb === 'restic_restore')
-    return runner.run(action, ['unpack', name], { input: await ask('GET', `/data/${await packOf(id)}`) });
+    return runner.run(action, ['unpack', name], { input: await send('GET', `/data/${await packOf(id)}`) });
   const used = await Promise.all((await names('snapshots')).map(packOf));
-  for (const pack of await names('data')) if (!used.includes(pack)) await ask('DELETE', `/data/${pack}`);
+  for (const pack of await names('data')) if (!used.includes(pack)) await send('DELETE', `/data/${pack}`);
 }
 
 /** Each function gets the process's connection to the world, and the arguments of the function that it replaces. */

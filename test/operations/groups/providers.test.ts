@@ -169,10 +169,10 @@ test('a machine is up to date for as long as its size is listed', async () => {
 });
 
 test('the controller gets a policy and credentials for each cloud, and no instance profile off EC2', async () => {
-  const here = project().declare('driver: generic, count: 1', `${HOSTS}\nec2: { instance_profile: belt }`);
-  expect(Object.keys(JSON.parse(await policyInUse(here)))).toEqual(['hetzner', 'ec2']);
-  expect(JSON.parse(await policyInUse(here.with({ driver: 'ec2' })))).toHaveProperty('Statement');
-  const { ws, declared } = await openContext(here);
+  const fixture = project().declare('driver: generic, count: 1', `${HOSTS}\nec2: { instance_profile: belt }`);
+  expect(Object.keys(JSON.parse(await policyInUse(fixture)))).toEqual(['hetzner', 'ec2']);
+  expect(JSON.parse(await policyInUse(fixture.with({ driver: 'ec2' })))).toHaveProperty('Statement');
+  const { ws, declared } = await openContext(fixture);
   const { env } = await collectSecrets(ws, { env: [], hook: null, groups: declared.groups });
   expect(env).toMatchObject({ BELT_HETZNER_TOKEN: 'h', BELT_EC2_SECRET_ACCESS_KEY: 'a' });
 });

@@ -28,15 +28,15 @@ test.each([
 });
 
 test.each(['./get', 'sh get'])('%s runs only with consent, which ends when the script changes', async (command) => {
-  using here = stage();
+  using fixture = stage();
   const script = (text) =>
-    writeFileSync(path.join(here.folder, 'get'), `#!/bin/sh\ntouch ran; ${text}\n`, { mode: 0o700 });
+    writeFileSync(path.join(fixture.folder, 'get'), `#!/bin/sh\ntouch ran; ${text}\n`, { mode: 0o700 });
   script("printf 'a\\nb\\n\\n'");
-  await expect(secretFrom(here, command, false)).rejects.toMatchObject({ code: 'protected' });
-  expect(existsSync(path.join(here.folder, 'ran'))).toBe(false);
-  expect([await secretFrom(here, command), await secretFrom(here, command, false)]).toEqual(['a\nb\n', 'a\nb\n']);
+  await expect(secretFrom(fixture, command, false)).rejects.toMatchObject({ code: 'protected' });
+  expect(existsSync(path.join(fixture.folder, 'ran'))).toBe(false);
+  expect([await secretFrom(fixture, command), await secretFrom(fixture, command, false)]).toEqual(['a\nb\n', 'a\nb\n']);
   script('echo other');
-  await expect(secretFrom(here, command, false)).rejects.toMatchObject({ code: 'protected' });
+  await expect(secretFrom(fixture, command, false)).rejects.toMatchObject({ code: 'protected' });
 });
 
 test.each([
@@ -44,7 +44,7 @@ test.each([
   ['/no/such/program', 'ENOENT'],
   ['yes hunter2', 'printed more than'],
 ])('%s fails without showing its output', async (command, cause) => {
-  using here = stage();
-  const { message } = await secretFrom(here, command).catch((error) => error);
+  using fixture = stage();
+  const { message } = await secretFrom(fixture, command).catch((error) => error);
   expect([message.includes(cause), message.includes('hunter2')], message).toEqual([true, false]);
 });

@@ -8,9 +8,9 @@ test('another stack is refused, not reported as absent', () => {
 });
 
 test.each(['rm', 'detach'])("cluster %s does not report a token's cluster as gone", async (verb) => {
-  using on = stage();
-  on.env.BELT_TOKEN = 'belt1_x';
-  expect(await on.belt('cluster', verb, 'shop', '--yes')).toMatchObject({
+  using fixture = stage();
+  fixture.env.BELT_TOKEN = 'belt1_x';
+  expect(await fixture.belt('cluster', verb, 'shop', '--yes')).toMatchObject({
     exit: 1,
     stderr: expect.stringContaining('deploy token'),
   });

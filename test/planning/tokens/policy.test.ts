@@ -42,7 +42,7 @@ const VIEW = {
     ],
   ]),
 };
-const judge = (change, ...allow) => serviceDenials(grant(...allow), spec(change), undefined, VIEW);
+const evaluate = (change, ...allow) => serviceDenials(grant(...allow), spec(change), undefined, VIEW);
 
 describe('a service', () => {
   test.each([
@@ -56,7 +56,7 @@ describe('a service', () => {
     ['the port of its previous version', port(81)],
     ['tmpfs and dropped capabilities', { Mounts: [{ Type: 'tmpfs', Target: '/t' }], CapabilityDrop: ['ALL'] }],
   ])('may have %s', (_what, change) => {
-    expect(judge(change)).toEqual([]);
+    expect(evaluate(change)).toEqual([]);
   });
 
   test.each([
@@ -86,8 +86,8 @@ describe('a service', () => {
     ['port=80/udp', port(80, 'udp')],
     ['port=auto', port(undefined)],
   ])('requires %s (%#)', (permission, change) => {
-    expect(judge(change)).toMatchObject([{ permission }]);
-    expect(judge(change, permission)).toEqual([]);
+    expect(evaluate(change)).toMatchObject([{ permission }]);
+    expect(evaluate(change, permission)).toEqual([]);
   });
 
   test.each([
@@ -111,7 +111,7 @@ describe('a service', () => {
     ["another stack's label on its containers", { Labels: of('blog') }],
     ["another stack's name", { top: { Name: 'shop_eu_web' } }],
   ])('may not have %s', (_what, change) => {
-    expect(judge(change, 'bind=/srv', 'bind=/etc:ro', 'volume-driver=nfs')).not.toEqual([]);
+    expect(evaluate(change, 'bind=/srv', 'bind=/etc:ro', 'volume-driver=nfs')).not.toEqual([]);
   });
 
   test("gets no new volume while a node's volumes are unknown", () => {

@@ -8,17 +8,17 @@ import { evictedByRole } from '../../../src/planning/tasks/eviction.ts';
 import { live, node, service, task, volume } from './builders.ts';
 
 const PG = { kind: 'volume', source: 'pg' };
-const workOf = (services, tasks, nodes = [node('a'), node('b'), node('c')]) => ({ nodes, services, tasks });
-const DB = workOf([service('db', { mounts: [PG], constraints: ['node.role==worker'] })], [task('db', 'a')]);
-const judge = (impact, host, workload) => judgeImpacts(new Map([[host.name, impact]]), [host], workload);
+const workloadFor = (services, tasks, nodes = [node('a'), node('b'), node('c')]) => ({ nodes, services, tasks });
+const DB = workloadFor([service('db', { mounts: [PG], constraints: ['node.role==worker'] })], [task('db', 'a')]);
+const evaluate = (impact, host, workload) => judgeImpacts(new Map([[host.name, impact]]), [host], workload);
 const objections = (...args) =>
-  judge(...args)
+  evaluate(...args)
     .objections.map(({ text }) => text)
     .join(' ');
 
 describe('destroying a machine', () => {
   test.each([
-    ['a volume that no task uses any more', live('a', volume('pg')), workOf([], []), /only copy of volume pg/],
+    ['a volume that no task uses any more', live('a', volume('pg')), workloadFor([], []), /only copy of volume pg/],
     ['a volume whose service is scaled to 0', live('a', volume('pg')), { ...DB, tasks: [] }, /pg \(used by db\)/],
     ['a bind mount', live('a', volume('/srv/pg', [], { kind: 'bind' })), null, /bind mount \/srv\/pg/],
     [
@@ -40,12 +40,12 @@ describe('destroying a machine', () => {
       /volume pg.*last report/,
     ],
   ])('is refused for %s', (_what, host, workload, reason) => {
-    const refusal = dataRefusal(judge('destroyed', host, workload));
+    const refusal = dataRefusal(evaluate('destroyed', host, workload));
     expect(refusal).toMatchObject({ code: 'refused', exit: 5, machine: 'a', next: 'belt volume ls a' });
     expect(refusal.message).toMatch(reason);
   });
 
-  const optedOut = workOf(
+  const optedOut = workloadFor(
     [service('cache', { mounts: [{ kind: 'volume', source: 'c-{{.Task.Slot}}' }], disposable: true })],
     [],
   );
@@ -65,7 +65,7 @@ describe('destroying a machine', () => {
   ])('is allowed for %s', (_what, host, workload) => expect(objections('destroyed', host, workload)).toBe(''));
 
   test('is refused if only one of two services that share a volume opts out', () => {
-    const workload = workOf([...DB.services, service('backup', { mounts: [PG], disposable: true })], []);
+    const workload = workloadFor([...DB.services, service('backup', { mounts: [PG], disposable: true })], []);
     expect(objections('destroyed', live('a', volume('pg')), workload)).toMatch(/volume pg/);
   });
 });
@@ -82,7 +82,7 @@ describe('moving a stateful task', () => {
 
   test('is refused when a promotion evicts it, and only warned about for a stateless task', () => {
     expect(objections('promoted', host, DB)).toMatch(/node\.role.*empty volume/);
-    expect(judge('promoted', live('a'), DB)).toMatchObject({
+    expect(evaluate('promoted', live('a'), DB)).toMatchObject({
       objections: [],
       warnings: [expect.stringMatching(/db.*reschedule/)],
     });
@@ -90,7 +90,7 @@ describe('moving a stateful task', () => {
   });
 
   test('is replaced by a hold for a restart, with the expected downtime', () => {
-    const { objections: none, holds } = judge('restarted', host, DB);
+    const { objections: none, holds } = evaluate('restarted', host, DB);
     expect(none).toEqual([]);
     expect(describeHolds(holds, [{ do: 'reboot', on: ['a'] }])).toEqual([
       expect.stringMatching(/db stays with its data on a.*stops.*expected downtime: 1 to 2 minutes/),
@@ -127,7 +127,7 @@ describe('moving a stateful task', () => {
 
 describe('a hold', () => {
   const holdOn = (nodes, rejoins = false, all = undefined) => {
-    const workload = workOf(
+    const workload = workloadFor(
       [service('db', { replicas: nodes.length })],
       nodes.map((id) => task('db', id)),
       all,
@@ -154,7 +154,7 @@ describe('planners', () => {
 
   test('a finished job counts as evicted, and a global service does not', () => {
     const constraints = ['node.role == worker'];
-    const workload = workOf(
+    const workload = workloadFor(
       [service('batch', { mode: 'job', constraints }), service('mon', { mode: 'global', constraints })],
       [task('batch', 'a', { state: 'ended' }), task('mon', 'b')],
     );

@@ -36,7 +36,7 @@ const COMMANDS = {
   wait: (cluster) => cluster.report(),
 };
 
-async function play(guard, commands) {
+async function runSequence(guard, commands) {
   const cluster = new ClusterModel(guard);
   for (const [name, ...args] of commands) {
     // An agent reports within seconds of a change, so only the last task before a failure can be missing from a report.
@@ -52,7 +52,7 @@ const RUNS = { seed: 41, numRuns: 1_500 };
 test('the guard keeps all data, and still lets machines without data go', async () => {
   let destroyed = 0;
   const property = fc.asyncProperty(sequences, async (commands) => {
-    const cluster = await play(currentGuard, commands);
+    const cluster = await runSequence(currentGuard, commands);
     destroyed += cluster.destroyed;
     expect(cluster.faults).toEqual([]);
   });
@@ -64,7 +64,7 @@ test.each(['was destroyed with the data of db', 'was destroyed with the data of 
   'a guard that infers data from running tasks fails: %s',
   async (fault) => {
     const property = fc.asyncProperty(sequences, async (commands) =>
-      (await play(taskBasedGuard, commands)).faults.every((one) => !one.includes(fault)),
+      (await runSequence(taskBasedGuard, commands)).faults.every((one) => !one.includes(fault)),
     );
     const { failed, errorInstance } = await fc.check(property, RUNS);
     expect(failed).toBe(true);
@@ -73,7 +73,7 @@ test.each(['was destroyed with the data of db', 'was destroyed with the data of 
 );
 
 test('keep replaces a dead worker that holds data, and leaves its machine', async () => {
-  const cluster = await play(currentGuard, [['wait'], ['kill', 'w4'], ['keep', 4], ['keep', 4]]);
+  const cluster = await runSequence(currentGuard, [['wait'], ['kill', 'w4'], ['keep', 4], ['keep', 4]]);
   expect([...cluster.machines.keys()].filter((name) => name.startsWith('w'))).toEqual([...WORKERS, 'w5']);
   expect(cluster.history.retained).toEqual(['w4']);
 });

@@ -22,6 +22,6 @@ test.each([
 ])('of %j, %d GB are reported as free', async (folders, free, warnings) => {
   disks.clear();
   for (const [folder, disk] of Object.entries(folders)) disks.set(folder, disk);
-  const look = await new StorageWatch(systemClock, () => '/data/docker', '/state').measure();
-  expect([look.free / 2 ** 30, storageWarnings(look).length]).toEqual([free, warnings]);
+  const measurement = await new StorageWatch(systemClock, () => '/data/docker', '/state').measure();
+  expect([measurement.free / 2 ** 30, storageWarnings(measurement).length]).toEqual([free, warnings]);
 });

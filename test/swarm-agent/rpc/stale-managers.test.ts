@@ -8,7 +8,7 @@ test('an agent asks the next manager when a known one has become a worker or ano
   const { workers } = await harness.cluster(1, 2);
   const [{ agent }, { name, endpoint }] = workers;
   const [manager] = agent.managers();
-  const ask = (...managers) => {
+  const request = (...managers) => {
     agent.peers.renew(0);
     return agent.peers.any(managers, 'member.membership', {});
   };
@@ -16,7 +16,7 @@ test('an agent asks the next manager when a known one has become a worker or ano
     { ...manager, name, address: endpoint.address },
     { ...manager, id: 'f'.repeat(32) },
   ]) {
-    await expect(ask(stale)).rejects.toMatchObject({ code: 'certificate' });
-    expect(await ask(stale, manager)).toMatchObject({ role: 'worker' });
+    await expect(request(stale)).rejects.toMatchObject({ code: 'certificate' });
+    expect(await request(stale, manager)).toMatchObject({ role: 'worker' });
   }
 });

@@ -6,7 +6,7 @@ import { BeltError } from '../../../src/errors.ts';
 import { WorkerSession } from '../../../src/swarm-agent/session/worker.ts';
 import { ManualClock } from '../../clock.ts';
 
-const managerCalled = (id: string) => ({ id, name: id, address: `${id}:2378` });
+const managerNamed = (id: string) => ({ id, name: id, address: `${id}:2378` });
 
 /** A worker of a cluster with the managers a, b and c, of which a leads. */
 async function worker(nodes: number, settleMs = 400_000) {
@@ -29,7 +29,7 @@ async function worker(nodes: number, settleMs = 400_000) {
       call: async (_name, _params, options) => {
         if (cluster.leader === null) throw new BeltError('no_quorum', 'no leader');
         onEvent = options.onEvent;
-        return { leader: managerCalled(cluster.leader) };
+        return { leader: managerNamed(cluster.leader) };
       },
       note: () => onEvent({}),
     };
@@ -40,7 +40,7 @@ async function worker(nodes: number, settleMs = 400_000) {
     clock,
     random: () => 0.5,
     peers: { dial, certificateOf: ({ to }) => to },
-    managers: () => cluster.managers.map(managerCalled),
+    managers: () => cluster.managers.map(managerNamed),
     membership: () => ({ nodes: cluster.nodes, epoch: 0, version: 1, revoked: { upTo: 0 } }),
     self: () => ({ address: 'node0:2378', agentVersion: '0', engine: 'none' }),
     onMembership: () => undefined,

@@ -24,7 +24,7 @@ test.each([
   };
   const cache = { managers, learnManagers: () => {}, learnNetwork: () => {}, addManagers: () => {} };
   const options = { cache, machines: new Map(), signal: new AbortController().signal };
-  const census = new Surveyor(options, client, (machine) => ({ machine })).surveyAll();
+  const survey = new Surveyor(options, client, (machine) => ({ machine })).surveyAll();
   await vi.runAllTimersAsync();
-  expect((await census).reachable).toEqual(reachable);
+  expect((await survey).reachable).toEqual(reachable);
 });

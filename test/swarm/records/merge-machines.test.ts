@@ -18,7 +18,7 @@ const entry = (day, hostKey, more = {}) => ({
   agentKey: null as string | null,
   removedAt: null,
 });
-const learn = (own, shared, nodes = ['web1']) =>
+const applyShared = (own, shared, nodes = ['web1']) =>
   learned(
     { machines: own ? { web1: own.machine } : {}, hostKeys: own?.hostKey ? { web1: own.hostKey } : {} },
     () => undefined,
@@ -29,15 +29,19 @@ const learn = (own, shared, nodes = ['web1']) =>
 test('a directory takes a shared key only if it has pinned none, or only a temporary one', () => {
   const shared = [entry(1, pin('B', 'bootstrap'))];
   for (const own of [null, pin('A', 'injected')])
-    expect(learn(entry(1, own), shared).hostKeys.get('web1')).toEqual(pin('B', 'bootstrap'));
-  expect(learn(entry(1, pin('A')), shared)).toMatchObject({ hostKeys: new Map(), forget: [], conflicts: ['web1'] });
+    expect(applyShared(entry(1, own), shared).hostKeys.get('web1')).toEqual(pin('B', 'bootstrap'));
+  expect(applyShared(entry(1, pin('A')), shared)).toMatchObject({
+    hostKeys: new Map(),
+    forget: [],
+    conflicts: ['web1'],
+  });
 });
 
 test('a replacement is taken with its key if it is newer and a node, also where IDs are names', () => {
   for (const more of [{}, { driver: 'azure', id: 'web1' }]) {
     const [old, next] = [entry(1, pin('A'), more), entry(2, pin('B'), more)];
-    expect(learn(old, [next])).toMatchObject({ forget: ['web1'], machines: [next.machine], conflicts: [] });
-    for (const news of [learn(next, [old]), learn(old, [next], []), learn(null, [next], [])])
+    expect(applyShared(old, [next])).toMatchObject({ forget: ['web1'], machines: [next.machine], conflicts: [] });
+    for (const news of [applyShared(next, [old]), applyShared(old, [next], []), applyShared(null, [next], [])])
       expect(news).toMatchObject({ forget: [], machines: [], hostKeys: new Map() });
   }
 });
@@ -53,7 +57,7 @@ test('an outdated directory neither restores a destroyed machine nor hides its r
   const [old, next] = [[entry(1, pin('A'))], [entry(2, pin('B'))]];
   const removed = published(old, old, [], 1);
   expect(published(removed, old, old, 2)).toEqual(removed);
-  expect([learn(old[0], removed).forget, learn(next[0], removed).forget]).toEqual([['web1'], []]);
+  expect([applyShared(old[0], removed).forget, applyShared(next[0], removed).forget]).toEqual([['web1'], []]);
   expect([published(next, old, old, 2), published(next, old, [], 2)]).toEqual([next, next]);
   expect(published(removed, [], [], 100 * 86_400_000)).toEqual([]);
 });

@@ -89,8 +89,8 @@ export function accessCluster(origin: Workspace): ClusterAccess {
     balancers: () => readBalancers(ws),
     doctor: () => learnShared(ws).then(() => readDoctor(ws, cluster())),
     followLogs(request) {
-      const tell: Listener['tell'] = ({ message }) => void request.onEntry(logMessage(request.target, message));
-      return followLogs(workspace(request.signal, { ...SILENT, tell }), request);
+      const report: Listener['tell'] = ({ message }) => void request.onEntry(logMessage(request.target, message));
+      return followLogs(workspace(request.signal, { ...SILENT, tell: report }), request);
     },
   };
 }

@@ -2,7 +2,7 @@
 import { within } from '../../concurrency/clock.ts';
 import { lookFor } from '../../concurrency/poll.ts';
 import { asBeltError, failureIn } from '../../errors.ts';
-import { decideRoom } from '../../planning/autoscaling/decide.ts';
+import { decideCapacity } from '../../planning/autoscaling/decide.ts';
 import { isWanted } from '../../planning/docker/health.ts';
 import { readScaling, scalingRecord } from '../../swarm/autoscaling/record.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
@@ -22,7 +22,7 @@ import { scalingInput } from './input.ts';
  * Grows the groups itself, or waits for the controller if it has no access to the cloud. The caller must not hold the
  * lease. Returns false, after a warning with the reason, if the stack got no room within `timeoutMs`.
  */
-export async function makeRoom(ws: Workspace, stack: string, timeoutMs: number): Promise<boolean> {
+export async function addCapacity(ws: Workspace, stack: string, timeoutMs: number): Promise<boolean> {
   const deadline = performance.now() + timeoutMs;
   let why: string | null | undefined = timeoutMs > 0 ? undefined : 'Too little of --timeout is left to add machines';
   if (why === undefined && ws.choice.grant === undefined) {
@@ -55,7 +55,7 @@ async function grow(ws: Workspace, stack: string, deadline: number): Promise<str
   const decision = await withSwarm(ws, ws.cluster(), async (swarm) => {
     const services = (await pendingTasks(swarm, stack)).map(({ ServiceID }) => ServiceID);
     const [stored, now] = [await readScaling(swarm), ctx.groupState.now(ws.ports)];
-    const capacity = decideRoom(
+    const capacity = decideCapacity(
       scalingInput({ ctx, observed }, view ?? { rows: [], workload: null }, [], stored, now),
       services,
     );
@@ -72,22 +72,22 @@ async function grow(ws: Workspace, stack: string, deadline: number): Promise<str
 /** The controller finds the pending tasks in its next check. Returns why none of them got a node, or null. */
 async function awaitController(ws: Workspace, stack: string, deadline: number): Promise<string | null> {
   let before: readonly { readonly ID: string }[] | undefined;
-  const look = async (swarm: Swarm): Promise<{ readonly why: string | null } | null> => {
+  const check = async (swarm: Swarm): Promise<{ readonly why: string | null } | null> => {
     const [{ unplaceable }, pending] = [await readScaling(swarm), await pendingTasks(swarm, stack)];
     if (pending.length === 0) return { why: null };
     if (before === undefined && (await whyNoDelegate(swarm)) !== null)
       return { why: 'No group grows for this deployment, because no controller is active (belt controller install)' };
     before ??= pending;
     if (!pending.some(({ ID }) => unplaceable.includes(ID))) return null;
-    const isFurther = pending.length < before.length;
+    const hasProgress = pending.length < before.length;
     return {
-      why: isFurther ? null : 'The controller cannot add a machine that fits the pending tasks (belt group ls)',
+      why: hasProgress ? null : 'The controller cannot add a machine that fits the pending tasks (belt group ls)',
     };
   };
   const result = await ws.during('look', 'waiting for the controller to add machines', null, () =>
     lookFor(
       // The managers may be electing a leader.
-      () => withSwarm(ws, ws.cluster(), look).catch((error: unknown) => failureIn(error) && null),
+      () => withSwarm(ws, ws.cluster(), check).catch((error: unknown) => failureIn(error) && null),
       { forMs: deadline - performance.now(), everyMs: 2_000 },
       ws.signal,
     ),

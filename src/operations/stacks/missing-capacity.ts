@@ -31,7 +31,7 @@ export const hasScalingGroups = (swarm: Swarm): Promise<boolean> =>
 
 /** Resolves with whether the stack got room. The wait does not count against the default timeout. */
 export async function awaitRoom(ws: Workspace, stack: string, deadline: Deadline, healthyMs: number): Promise<boolean> {
-  const { makeRoom } = await import('../autoscaling/make-room.ts');
+  const { addCapacity } = await import('../autoscaling/add-capacity.ts');
   const timeoutMs = deadline.allowance(START_MS, deadline.verdictBy - healthyMs - VERDICT_MS);
-  return deadline.excluding(() => makeRoom(ws, stack, timeoutMs));
+  return deadline.excluding(() => addCapacity(ws, stack, timeoutMs));
 }
