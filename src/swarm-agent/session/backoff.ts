@@ -17,10 +17,10 @@ export const BACKOFF = { firstMs: 100, perNodeMs: 1, spreadMsMax: 4000, lastMs: 
 export const electionMs = (nodes: number): number => (nodes < 500 ? 0 : Math.min(750, nodes / 2));
 
 /**
- * How long a manager that has just completed a handshake may take to open the session. Giving up wastes that handshake,
- * which is the scarce resource when thousands reconnect.
+ * How long a manager may take to open a session, and at least `minMs`. Giving up costs a handshake, which is the scarce
+ * resource when thousands reconnect. The limit stays below the new leader's wait for late workers (`lastPerNodeMs`).
  */
-export const sessionTimeoutMs = (nodes: number): number => Math.max(5000, 4 * nodes);
+export const sessionTimeoutMs = (nodes: number, minMs: number): number => Math.max(minMs, 3 * nodes);
 
 /** `rounds` counts the rounds over all known managers since the last session: 0 for the pause after it broke. */
 export function backoffMs(rounds: number, nodes: number, chance: number): number {

@@ -199,9 +199,9 @@ export class WorkerSession {
     const { clock, self } = this.#options;
     const standby = this.#next === null ? this.#standby.take(manager) : undefined;
     const client = standby ?? (await this.#connect(manager));
-    // A standby connection does not notice that its manager's machine is off, so it gets no longer than a dial.
-    const timeoutMs =
-      standby === undefined ? sessionTimeoutMs(this.#nodes) : patience(this.#nodes, this.#search.rounds).timeoutMs;
+    // A standby connection does not notice that its manager's machine is off, so its minimum is that of a dial.
+    const minMs = standby === undefined ? 5000 : patience(this.#nodes, this.#search.rounds).timeoutMs;
+    const timeoutMs = sessionTimeoutMs(this.#nodes, minMs);
     let isFollower = false;
     this.#client = client;
     const id = client.nextId;

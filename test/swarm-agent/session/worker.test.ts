@@ -102,7 +102,7 @@ test('a small cluster skips an offline manager quickly, and waits longer if none
 
 test.each([
   [10, 5_000],
-  [5_000, 20_000],
+  [5_000, 15_000],
 ])('one of %i nodes waits %i ms for its session after a handshake', async (nodes, ms) => {
   const { session, dials, timeouts } = startSession({ nodes, revoked: { upTo: 0 } });
   dials[0].open();
