@@ -36,7 +36,12 @@ export async function awaitMembers(cluster) {
 /** Checks that the balancer alternates between both workers. */
 export async function expectPages(cluster) {
   const address = await awaitMembers(cluster);
-  expect([await request(address), await request(address)].sort()).toEqual((await cluster.workers()).sort());
+  const workers = (await cluster.workers()).sort();
+  const pages = [];
+  // haproxy finishes its current round before it uses a member that has just come up.
+  while (pages.length < 40) pages.push(await request(address));
+  expect(new Set(pages)).toEqual(new Set(workers));
+  expect(pages.slice(-2).sort()).toEqual(workers);
 }
 
 /** Runs `act` while two clients send requests, none of which may fail. */
