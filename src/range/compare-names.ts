@@ -1,8 +1,8 @@
 /** The natural order of machine names. Pure. */
 
 /**
- * `node2` before `node10`: runs of digits by value, all else by code. For what names are made of that is the order of a
- * numeric Intl.Collator, whose making takes longer than a list does.
+ * Sorts `node2` before `node10`: digits by value, other characters by code point. For valid names this matches a
+ * numeric Intl.Collator, which takes longer to construct than a list takes to sort.
  */
 export function compareNames(a: string, b: string): number {
   let start = 0;

@@ -13,15 +13,15 @@ const MINUTES = 60_000;
 test.skipIf(skipReason !== null)(
   'the controller and the operator share their claims on hosts',
   async () => {
-    const [line, driver, tag] = [commandLine(''), createDriver(OPTIONS), clusterTag('spare')];
-    onTestFinished(() => clear(driver, tag).finally(line.remove), 2 * MINUTES);
+    const [cli, driver, tag] = [commandLine(''), createDriver(OPTIONS), clusterTag('spare')];
+    onTestFinished(() => clear(driver, tag).finally(cli.remove), 2 * MINUTES);
     const belt = async (command) => {
-      const { exit, stdout, stderr } = await line.belt(...command.split(' '));
+      const { exit, stdout, stderr } = await cli.belt(...command.split(' '));
       console.log(`$ belt ${command}   exit ${exit}\n${stdout}${stderr}`);
       expect(exit, stderr).toBe(0);
       return stdout;
     };
-    const owner = await sshKey(line.folder);
+    const owner = await sshKey(cli.folder);
     const hosts = await make(
       driver,
       order(
@@ -32,7 +32,7 @@ test.skipIf(skipReason !== null)(
     );
     const [manager, first, spare] = hosts.map(({ publicIpv4 }) => publicIpv4);
     writeFileSync(
-      path.join(line.folder, 'belt.cluster.yml'),
+      path.join(cli.folder, 'belt.cluster.yml'),
       `cluster: site
 engine: none
 generic: { hosts: [${manager}, { address: ${first}, region: rack1 }, ${spare}] }
@@ -42,7 +42,7 @@ groups:
 `,
     );
     await belt('cluster new site');
-    const key = readFileSync(path.join(line.folder, '.belt/site/ssh_key.pub'), 'utf8').trim();
+    const key = readFileSync(path.join(cli.folder, '.belt/site/ssh_key.pub'), 'utf8').trim();
     for (const address of [manager, first, spare])
       await until(
         'the key is authorized',

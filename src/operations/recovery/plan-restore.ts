@@ -69,7 +69,7 @@ export async function prepareRestore(
     const { nodes } = survey.leader === null ? agents : await swarm.cluster('cluster.nodes', {});
     const known = new Map(nodes.map(({ name, id }) => [name, id]));
     const bare = recreation === null ? [] : bareWorkers(backup, recreation, plan);
-    const steps = restoreSteps(plan, { known, services: docker !== null, made: namesIn(recreation), bare });
+    const steps = restoreSteps(plan, { known, services: docker !== null, recreated: namesIn(recreation), bare });
     return { ...plan, steps, backup, recreation, bare };
   });
 }

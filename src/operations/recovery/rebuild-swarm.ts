@@ -176,7 +176,7 @@ async function prepareRebuild(
   const recreated = namesIn(recreation);
   const chosen = (await chooseSuccessors(swarm, plan, machines, recorded)).map(({ name }) => name);
   const successors = [...chosen, ...replaced.filter((name) => !recreated.includes(name))];
-  return { plan: fullPlan, steps: rebuildSteps(fullPlan, { heirs: successors, made: recreated }, survey) };
+  return { plan: fullPlan, steps: rebuildSteps(fullPlan, { successors, recreated }, survey) };
 }
 
 function reportSurvivors(ws: WorkspaceView, { survivors }: RebuildPlan): void {

@@ -38,7 +38,7 @@ export interface StackResult {
   /** The jobs of `needs` that take long. There is no verdict then. */
   readonly running?: readonly string[];
   /** The only problem is that Docker finds no node for some tasks. */
-  readonly lacksRoom?: boolean;
+  readonly lacksCapacity?: boolean;
 }
 
 interface Wait {
@@ -83,10 +83,10 @@ export function awaitStack(
         if (verdict.state === 'healthy') return { services: observed.services, problems: [] };
         last = { services: observed.services, problems: verdict.problems };
         if (verdict.state === 'failed') {
-          const lacksRoom = verdict.problems.every(
+          const lacksCapacity = verdict.problems.every(
             ({ task }) => task?.NodeID === '' && task.Status.State === 'pending',
           );
-          return { ...last, lacksRoom, problems: await explain(ws, swarm, last, nodes.names) };
+          return { ...last, lacksCapacity, problems: await explain(ws, swarm, last, nodes.names) };
         }
         const running = performance.now() < longFrom ? [] : runningJobs(observed, [...(needs?.keys() ?? [])]);
         if (running.length > 0) return { ...last, problems: [], running };

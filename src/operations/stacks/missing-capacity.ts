@@ -7,12 +7,12 @@ import type { Workspace } from '../../workspace/workspace.ts';
 import type { Deadline } from './deadline.ts';
 
 /** How often one release waits for machines. A rolling update can require them one at a time. */
-export const ROOM_WAITS_MAX = 20;
+export const CAPACITY_WAITS_MAX = 20;
 /** What an explicit timeout must leave for the next pass to reach its verdict. */
 const VERDICT_MS = 30_000;
 
 /** Ends a pass of a release. The next pass plans again. */
-export class RoomNeeded extends Error {
+export class CapacityNeeded extends Error {
   /** The ID of the release that is waiting, if it has begun. */
   readonly release: string | null;
 
@@ -29,8 +29,13 @@ export const hasScalingGroups = (swarm: Swarm): Promise<boolean> =>
     (error: unknown) => failureIn(error) && false,
   );
 
-/** Resolves with whether the stack got room. The wait does not count against the default timeout. */
-export async function awaitRoom(ws: Workspace, stack: string, deadline: Deadline, healthyMs: number): Promise<boolean> {
+/** Resolves with whether the stack got capacity. The wait does not count against the default timeout. */
+export async function awaitCapacity(
+  ws: Workspace,
+  stack: string,
+  deadline: Deadline,
+  healthyMs: number,
+): Promise<boolean> {
   const { addCapacity } = await import('../autoscaling/add-capacity.ts');
   const timeoutMs = deadline.allowance(START_MS, deadline.verdictBy - healthyMs - VERDICT_MS);
   return deadline.excluding(() => addCapacity(ws, stack, timeoutMs));

@@ -48,7 +48,7 @@ import { ensureScheduler } from './ensure-scheduler.ts';
 import { awaitJobs, JobsRunning, runningJobs } from './long-jobs.ts';
 import type { ReleaseRequest } from './release-request.ts';
 import { isDeepStrictEqual } from 'node:util';
-import { awaitRoom, hasScalingGroups, ROOM_WAITS_MAX, RoomNeeded } from './missing-capacity.ts';
+import { awaitCapacity, hasScalingGroups, CAPACITY_WAITS_MAX, CapacityNeeded } from './missing-capacity.ts';
 
 export interface ReleaseOptions {
   readonly dryRun: boolean;
@@ -72,8 +72,8 @@ export interface Deployment extends StackPlan {
 }
 
 /** Why a release gives up the lease for a while. */
-type Pause = JobsRunning | RoomNeeded;
-const isPause = (error: unknown): error is Pause => error instanceof JobsRunning || error instanceof RoomNeeded;
+type Pause = JobsRunning | CapacityNeeded;
+const isPause = (error: unknown): error is Pause => error instanceof JobsRunning || error instanceof CapacityNeeded;
 
 /**
  * Takes the lease, has `prepare` describe the release, and deploys it. Throws `failed` with the causes if a service does
@@ -87,7 +87,7 @@ export async function runRelease(
   const { dryRun, deadline } = options;
   let request: ReleaseRequest | undefined;
   let shown: StackPlan | undefined;
-  let roomWaits = ROOM_WAITS_MAX;
+  let capacityWaits = CAPACITY_WAITS_MAX;
   const pass = (ws: Workspace, resumed: string | null): Promise<Deployment> =>
     withSwarm(ws, ws.cluster(), async (swarm) => {
       request ??= await prepare(ws, swarm);
@@ -102,7 +102,10 @@ export async function runRelease(
       }
       shown ??= planned.plan;
       if (dryRun) return { ...shown, release: null, ports: [] };
-      return { ...shown, ...(await new ReleaseRun(ws, swarm, options, planned).run(resumed !== null, roomWaits > 0)) };
+      return {
+        ...shown,
+        ...(await new ReleaseRun(ws, swarm, options, planned).run(resumed !== null, capacityWaits > 0)),
+      };
     });
   if (dryRun) return pass(unleased, null);
   for (let waited: Pause | undefined; ; ) {
@@ -114,9 +117,9 @@ export async function runRelease(
       waited = error;
     }
     const stack = request?.stack ?? '';
-    if (waited instanceof RoomNeeded) {
-      // Without room, the next pass fails with Docker's reason and rolls back.
-      roomWaits = (await awaitRoom(unleased, stack, deadline, options.healthyMs)) ? roomWaits - 1 : 0;
+    if (waited instanceof CapacityNeeded) {
+      // Without capacity, the next pass fails with Docker's reason and rolls back.
+      capacityWaits = (await awaitCapacity(unleased, stack, deadline, options.healthyMs)) ? capacityWaits - 1 : 0;
       continue;
     }
     if (await awaitJobs(unleased, stack, waited.jobs, deadline)) continue;
@@ -338,14 +341,14 @@ class ReleaseRun {
     const awaitNeeds = async (needs: ReadonlyMap<string, Need>): Promise<void> => {
       if (needs.size === 0) return;
       const title = `waiting for ${[...needs.keys()].join(', ')}`;
-      const { services, problems, running, lacksRoom } = await awaitStack(ws, swarm, stack, watch, {
+      const { services, problems, running, lacksCapacity } = await awaitStack(ws, swarm, stack, watch, {
         deadline: deadline.verdictBy,
         title,
         needs,
         isResumed,
       });
       if (running !== undefined) throw new JobsRunning(running, release?.id ?? null);
-      if (problems.length > 0) throw await this.#fail(release, problems, lacksRoom);
+      if (problems.length > 0) throw await this.#fail(release, problems, lacksCapacity);
       // Swarm would run a completed job again if its task left the history, for example with its node.
       for (const { ID, Spec } of services)
         if (
@@ -382,7 +385,7 @@ class ReleaseRun {
       verify: async () => {
         await awaitNeeds(new Map([...migrations].map((name) => [name, 'completed'])));
         const mounted = before.services.flatMap(({ Spec }) => referencesOf(Spec).map(({ name }) => name));
-        const [{ services, problems, lacksRoom }] = await Promise.all([
+        const [{ services, problems, lacksCapacity }] = await Promise.all([
           awaitStack(ws, swarm, stack, watch, {
             deadline: deadline.verdictBy,
             title: 'waiting for services',
@@ -397,7 +400,7 @@ class ReleaseRun {
               objects.filter(({ name }) => mounted.includes(name)),
             ),
         ]);
-        if (problems.length > 0) throw await this.#fail(release, problems, lacksRoom);
+        if (problems.length > 0) throw await this.#fail(release, problems, lacksCapacity);
         await labelOneTime(ws, swarm, watch.finished, [
           ...named(plan, 'create', 'update'),
           ...Object.keys(release?.undo ?? {}),
@@ -415,9 +418,10 @@ class ReleaseRun {
   async #fail(
     release: Release | null,
     problems: readonly string[],
-    lacksRoom = false,
-  ): Promise<BeltError | RoomNeeded> {
-    if (lacksRoom && this.#mayGrow && (await hasScalingGroups(this.#swarm))) return new RoomNeeded(release?.id ?? null);
+    lacksCapacity = false,
+  ): Promise<BeltError | CapacityNeeded> {
+    if (lacksCapacity && this.#mayGrow && (await hasScalingGroups(this.#swarm)))
+      return new CapacityNeeded(release?.id ?? null);
     const { stack } = this.#request;
     const outcome =
       release === null

@@ -5,20 +5,20 @@ import type { RestorePlan } from './restore-plan.ts';
 import { type Seen, namesOf, OPEN, LACK, begin } from '../swarm/steps.ts';
 
 /** The replacements for lost managers. */
-export interface Heirs {
+export interface Replacements {
   /** Existing machines. */
-  readonly heirs: readonly string[];
+  readonly successors: readonly string[];
   /** Machines to create. That happens after the survivor has recovered, because it can take minutes or fail. */
-  readonly made: readonly string[];
+  readonly recreated: readonly string[];
 }
 
 /** `belt swarm rebuild`. Empty if there is nothing to repair. */
-export function rebuildSteps(plan: RebuildPlan, { heirs, made }: Heirs, seen: Seen): Step[] {
+export function rebuildSteps(plan: RebuildPlan, { successors, recreated }: Replacements, seen: Seen): Step[] {
   const { survivor, rejoin, gone } = plan;
-  if (!plan.reform && [rejoin, gone, heirs, made].every(({ length }) => length === 0)) return [];
+  if (!plan.reform && [rejoin, gone, successors, recreated].every(({ length }) => length === 0)) return [];
   const managed = new Set(namesOf(survivor.raft.members.filter(({ voter }) => voter)));
   const survivors = plan.survivors.map(({ machine }) => machine);
-  const list = begin(seen).add('open', [...new Set([...heirs, ...survivors])], OPEN);
+  const list = begin(seen).add('open', [...new Set([...successors, ...survivors])], OPEN);
   if (plan.reform)
     list.add(
       'rebuild',
@@ -34,10 +34,10 @@ export function rebuildSteps(plan: RebuildPlan, { heirs, made }: Heirs, seen: Se
     .add('forget', gone, 'the machine no longer exists', { loses: gone })
     .add('rejoin', managers, back, { as: 'manager', gains: managers })
     .add('rejoin', workers, back)
-    .add('join', heirs, instead, { as: 'manager', gains: heirs })
-    .add('create', made, 'recreate lost machines')
-    .add('open', made, OPEN)
-    .add('join', made, instead, { as: 'manager', gains: made }).steps;
+    .add('join', successors, instead, { as: 'manager', gains: successors })
+    .add('create', recreated, 'recreate lost machines')
+    .add('open', recreated, OPEN)
+    .add('join', recreated, instead, { as: 'manager', gains: recreated }).steps;
 }
 
 export interface RestoreStepsInput {
@@ -46,20 +46,20 @@ export interface RestoreStepsInput {
   /** Whether Docker's Swarm state is restored too. */
   readonly services: boolean;
   /** The machines to create first. */
-  readonly made: readonly string[];
+  readonly recreated: readonly string[];
   /** Workers whose machines are new. */
   readonly bare: readonly string[];
 }
 
 /** `belt swarm restore`. */
-export function restoreSteps(plan: RestorePlan, { known, services, made, bare }: RestoreStepsInput): Step[] {
+export function restoreSteps(plan: RestorePlan, { known, services, recreated, bare }: RestoreStepsInput): Step[] {
   const { target, others, workers } = plan;
   const back = workers.filter(({ name, id }) => known.get(name) === id);
   const unknownWorkers = namesOf(workers.filter((one) => !back.includes(one)));
   const coming = [...namesOf([target, ...others]), ...bare];
   const what = services ? 'restore the backup, including services' : 'restore the backup';
   return new StepList([], [])
-    .add('create', made, 'recreate lost machines')
+    .add('create', recreated, 'recreate lost machines')
     .add('open', coming, OPEN)
     .add('bootstrap', coming, LACK)
     .add('restore', [target.name], what, { as: 'manager', restarts: [target.name] })

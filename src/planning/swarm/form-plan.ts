@@ -6,27 +6,26 @@ import { formatTopology, type Topology } from '../topology/parse.ts';
 import { assignManagers } from '../topology/placement.ts';
 import type { Survey } from './survey.ts';
 
-/** What `form` will do, decided before anything is touched. */
+/** The plan of `belt swarm form`. */
 export interface FormPlan {
   /** The managers of the topology, in the order in which the machines were named. */
   readonly managers: readonly Machine[];
-  /** The one that makes the swarm, or that leads or belongs to it already. */
+  /** The manager that initializes the swarm. In an existing swarm, the leader or another current manager. */
   readonly first: Machine;
-  /** The swarm is there: a run before this one, or `init`, has made it. */
+  /** Whether an earlier run or `belt swarm init` already created the swarm. */
   readonly begun: boolean;
-  /** Machines of the range that no part of the topology takes. */
+  /** Machines in the range that the topology does not use. */
   readonly left: readonly Machine[];
   readonly warnings: readonly string[];
 }
 
 /**
- * Chooses the managers. What manages already is kept, so that a run that died half-way is gone on with. Throws
- * `does_not_fit` with what is there and needed, `refused` where the swarm has managers that this layout has no place
- * for.
+ * Chooses the managers. Existing managers are kept, so that an interrupted run resumes. Throws `does_not_fit` with the
+ * available and required counts, or `refused` if the swarm has managers outside this topology.
  */
 export function planForm(topology: Topology, machines: readonly Machine[], survey: Survey): FormPlan {
   const voters = new Set(survey.voters.map(({ name }) => name));
-  // Those that manage already come first in their datacenter, so that the layout takes them.
+  // Existing managers come first in their datacenter, so that the placement selects them.
   const ordered = [
     ...machines.filter(({ name }) => voters.has(name)),
     ...machines.filter(({ name }) => !voters.has(name)),
@@ -58,7 +57,7 @@ const strayManagers = (names: readonly string[]): BeltError =>
     },
   });
 
-/** Machines grouped so that datacenters keep the order in which the range names them. */
+/** Sorts machines by datacenter, in the order in which the datacenters appear in the range. */
 function inOrderOfDatacenters(machines: readonly Machine[], named: readonly Machine[]): Machine[] {
   const order = [...new Set(named.map(({ datacenter }) => datacenter))];
   return machines.toSorted((a, b) => order.indexOf(a.datacenter) - order.indexOf(b.datacenter));

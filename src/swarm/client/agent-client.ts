@@ -13,8 +13,8 @@ import {
   type AgentChecks,
   type AgentEndpoint,
   type CertificateIdentity,
-  judgeAgent,
-  misfitOf,
+  verifyAgent,
+  identityMismatch,
 } from './verify-agent.ts';
 
 export type { AgentEndpoint, CertificateIdentity };
@@ -151,7 +151,7 @@ class Connections {
     if (known !== undefined) {
       const { client, identity } = await known;
       // Who has another role by now shows its certificate of now on the next connection.
-      if (misfitOf(identity, agent, this.#isRevoked) === null) return client;
+      if (identityMismatch(identity, agent, this.#isRevoked) === null) return client;
       if (this.#current.get(agent.address) === known) this.#current.delete(agent.address);
       return this.to(agent);
     }
@@ -198,7 +198,7 @@ class Connections {
     const address = (await route?.(agent)) ?? agent.address;
     const [key, generation] = [`${agent.machine} ${address}`, idle?.generation ?? 0];
     const kept = idle?.take(key);
-    const fits = kept !== undefined && misfitOf(kept.identity, agent, this.#isRevoked) === null;
+    const fits = kept !== undefined && identityMismatch(kept.identity, agent, this.#isRevoked) === null;
     if (!fits) kept?.client.close();
     const peer = fits ? kept : await this.#dial(agent, address);
     const { client, identity } = peer;
@@ -231,7 +231,7 @@ class Connections {
           this.#credentials,
         ),
       verify: (socket) => {
-        identity = judgeAgent(socket, agent, clusterId, this.#options);
+        identity = verifyAgent(socket, agent, clusterId, this.#options);
       },
     });
     assert(identity !== undefined, 'a connection that is open was judged');

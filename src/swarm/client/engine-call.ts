@@ -10,7 +10,7 @@ import { within } from '../../concurrency/clock.ts';
 import { BeltError, isBeltError, cmd } from '../../errors.ts';
 import { joinHostPort, requireHostPort } from '../../net/addresses.ts';
 import type { AgentClientOptions, AgentEndpoint, OperatorCredentials } from './agent-client.ts';
-import { judgeAgent } from './verify-agent.ts';
+import { verifyAgent } from './verify-agent.ts';
 import { parseExact, stringifyExact } from './exact-json.ts';
 import { DialContext } from '../../swarm-agent/rpc/client.ts';
 import { ENGINE_PORT } from '../../net/ports.ts';
@@ -100,7 +100,7 @@ export async function openAgentPort(
   try {
     // The signal is not passed to `connect`: it would destroy the socket whenever it fires, also during the call.
     await once(socket, 'secureConnect', { signal: within(TIMEOUT_MS.connect, signal) });
-    judgeAgent(socket, agent, clusterId, caller);
+    verifyAgent(socket, agent, clusterId, caller);
   } catch (error) {
     socket.destroy();
     throw error;

@@ -6,12 +6,10 @@ import { BeltError } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
 import type { SwarmAccess } from './access.ts';
 
-/** How long the agent's program may take to put the CA away, ms. */
+/** The timeout for the agent to store the CA, in ms. */
 const CA_MS = 30_000;
 
-/**
- * Gives the CA's key to a first manager, inside the verified SSH conversation, on stdin. Rejects with `remote_command`.
- */
+/** Sends the CA's key to the first manager, on stdin of a verified SSH connection. Rejects with `remote_command`. */
 export async function handOverAuthority(access: SwarmAccess, machine: Machine): Promise<void> {
   const { connections, authority, signal } = access;
   const connection = await connections.connect(machine, signal);
@@ -22,10 +20,10 @@ export async function handOverAuthority(access: SwarmAccess, machine: Machine): 
     const reply = await shell.hear(CA_MS, signal);
     if (typeof reply !== 'string' && reply.word === 'taken') return;
     const { stderr } = await shell.lastWords();
-    const none = reply === 'quiet' ? `timed out after ${CA_MS / 1_000}s` : 'no reason given';
+    const fallback = reply === 'quiet' ? `timed out after ${CA_MS / 1_000}s` : 'no reason given';
     throw new BeltError(
       'remote_command',
-      `Failed to install the CA certificate on ${machine.name}: ${stderr.trim().split('\n').at(-1) || none}`,
+      `Failed to install the CA certificate on ${machine.name}: ${stderr.trim().split('\n').at(-1) || fallback}`,
       { machine: machine.name, hint: { rerun: true } },
     );
   } finally {

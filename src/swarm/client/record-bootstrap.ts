@@ -12,16 +12,16 @@ export async function recordBootstrapped(
   dryRun = false,
 ): Promise<void> {
   const { swarm } = access;
-  const met = outcomes.flatMap((outcome) =>
+  const agents = outcomes.flatMap((outcome) =>
     outcome.ok && outcome.value.agentKey !== null
       ? [{ machine: outcome.name, key: outcome.value.agentKey, expires: outcome.value.certificateExpires }]
       : [],
   );
-  swarm.cache.learnAgents(met);
+  swarm.cache.learnAgents(agents);
   const signed = outcomes.flatMap((one) => (one.ok && one.value.signed !== null ? [one.value.signed] : []));
   if (signed.length > 0) await recordCertificates(access, signed);
-  // Who speaks to a bare machine tells it what is revoked.
-  if (signed.length > 0 && swarm.cache.revoked.length > 0) await swarm.healths(met.map(({ machine }) => machine));
+  // A machine outside the swarm receives the revocation list with any call.
+  if (signed.length > 0 && swarm.cache.revoked.length > 0) await swarm.healths(agents.map(({ machine }) => machine));
   if (!dryRun)
     await recordReleases(
       access,
@@ -29,7 +29,7 @@ export async function recordBootstrapped(
     );
 }
 
-/** Has the cluster know of new agents on its nodes. A swarm that cannot write now hears of it the next time. */
+/** Records the versions of updated agents. If the cluster cannot accept writes, the next update records them. */
 async function recordReleases({ swarm, limit, signal }: SwarmAccess, renewed: readonly string[]): Promise<void> {
   if (renewed.length === 0 || swarm.cache.managers.length === 0) return;
   const rows = await swarm.cluster('cluster.nodes', {}).then(

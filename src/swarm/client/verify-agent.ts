@@ -7,7 +7,7 @@ import { type Identity, isCallersOwn } from '../../certs/profiles.ts';
 import { BeltError, cmd } from '../../errors.ts';
 import type { Command } from '../../hint.ts';
 
-/** What a certificate says its holder is (docs/internals/authorization.md). */
+/** The identity in a certificate (docs/internals/authorization.md). */
 export interface CertificateIdentity extends Identity {
   /** Lower-case hex. */
   readonly serial: string;
@@ -15,40 +15,40 @@ export interface CertificateIdentity extends Identity {
   readonly der?: Buffer;
 }
 
-/** Where an agent is, and who it must turn out to be. */
+/** An agent's address and expected identity. */
 export interface AgentEndpoint {
-  /** The machine's name: must stand among the names of the agent's certificate. */
+  /** The machine's name, which the agent's certificate must include. */
   readonly machine: string;
   /** Accept any agent of the cluster. `machine` is then used only in messages. */
   readonly anyMachine?: boolean | undefined;
   /** `host:port`. */
   readonly address: string;
-  /** Where known: the node id that a node's certificate must carry. */
+  /** The node ID that a node's certificate must have, if known. */
   readonly nodeId?: string | undefined;
-  /** The role its certificate must have, where only that one will do. */
+  /** The role that the certificate must have, if any. */
   readonly role?: 'manager' | undefined;
-  /** Its certificate may be revoked: for a node that was taken out while it was off, and is only told to forget. */
+  /** Accept a revoked certificate. Only used to reset a node that was removed while it was off. */
   readonly mayBeRevoked?: boolean | undefined;
-  /** SHA-256 (hex) of the public key seen before: with it an expired server certificate is still accepted. */
+  /** The SHA-256 (hex) of the pinned public key. An expired server certificate with this key is still accepted. */
   readonly pinnedKey?: string | undefined;
 }
 
 export interface AgentChecks {
-  /** Reads the identity out of a certificate (src/certs); throws `BeltError('certificate')`. */
+  /** Reads the identity from a certificate. Throws `BeltError('certificate')`. */
   readonly identify: (certificate: X509Certificate) => CertificateIdentity;
-  /** Whether the operator's side knows the serial number (lower-case hex) as revoked. Default: none is. */
+  /** Whether the serial number (lower-case hex) is in the local revocation list. Defaults to false. */
   readonly isRevoked?: ((serial: string) => boolean) | undefined;
 }
 
-function refusal(agent: AgentEndpoint, why: string, hint = cmd`belt certs renew ${agent.machine}`): BeltError {
-  return new BeltError('certificate', `${agent.machine} (${agent.address}): ${why}`, {
+function refusal(agent: AgentEndpoint, reason: string, hint = cmd`belt certs renew ${agent.machine}`): BeltError {
+  return new BeltError('certificate', `${agent.machine} (${agent.address}): ${reason}`, {
     machine: agent.machine,
     hint,
   });
 }
 
-/** Why who answers, with a certificate of the cluster, is not who is asked; null where it is. */
-export function misfitOf(
+/** Returns why a certificate of this cluster does not match the expected agent, or null if it matches. */
+export function identityMismatch(
   { role, name, serial }: CertificateIdentity,
   { nodeId, role: wanted, mayBeRevoked }: AgentEndpoint,
   isRevoked: (serial: string) => boolean,
@@ -60,26 +60,26 @@ export function misfitOf(
   return null;
 }
 
-/** Who the other end of a TLS connection is. Throws `BeltError('certificate')` where it is not the agent asked for. */
-export function judgeAgent(
+/** Returns the TLS peer's identity. Throws `BeltError('certificate')` if the peer is not the expected agent. */
+export function verifyAgent(
   socket: TLSSocket,
   agent: AgentEndpoint,
   clusterId: string,
   { identify, isRevoked = () => false }: AgentChecks,
 ): CertificateIdentity {
-  const identity = verifyAgent(socket, agent, clusterId, identify);
-  const misfit = misfitOf(identity, agent, isRevoked);
-  if (misfit !== null) throw refusal(agent, misfit);
+  const identity = verifyCertificate(socket, agent, clusterId, identify);
+  const mismatch = identityMismatch(identity, agent, isRevoked);
+  if (mismatch !== null) throw refusal(agent, mismatch);
   return identity;
 }
 
-function verifyAgent(
+function verifyCertificate(
   socket: TLSSocket,
   agent: AgentEndpoint,
   clusterId: string,
   identify: AgentChecks['identify'],
 ): CertificateIdentity {
-  const refuse = (why: string, hint?: Command): BeltError => refusal(agent, why, hint);
+  const refuse = (reason: string, hint?: Command): BeltError => refusal(agent, reason, hint);
   const certificate = socket.getPeerX509Certificate();
   if (certificate === undefined) throw refuse('the agent presented no certificate');
   if (!socket.authorized) {

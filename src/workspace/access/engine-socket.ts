@@ -7,7 +7,7 @@ import { connect } from 'node:tls';
 
 import { factsOf } from '../../certs/identity.ts';
 import type { OperatorCredentials } from '../../swarm/client/agent-client.ts';
-import { judgeAgent } from '../../swarm/client/verify-agent.ts';
+import { verifyAgent } from '../../swarm/client/verify-agent.ts';
 import { tlsSettings } from '../../certs/tls-settings.ts';
 
 export interface EngineSocketOptions {
@@ -71,7 +71,7 @@ async function pipeConnection(
     client.once('close', () => engine.destroy());
     await once(engine, 'secureConnect');
     // The bastion is untrusted, and could forward to a removed node with the same name.
-    judgeAgent(engine, { machine, address: 'its engine' }, clusterId, { identify: factsOf, isRevoked });
+    verifyAgent(engine, { machine, address: 'its engine' }, clusterId, { identify: factsOf, isRevoked });
     client.pipe(engine).pipe(client);
   } catch {
     client.destroy();

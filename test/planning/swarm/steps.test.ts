@@ -84,7 +84,7 @@ describe('plans', () => {
       rejoin: ['m0', 'w0'],
       gone: ['m2', 'm3', 'm4'],
     } as unknown as RebuildPlan;
-    const steps = rebuildSteps(plan, { heirs: ['m5'], made: ['m2'] }, lost);
+    const steps = rebuildSteps(plan, { successors: ['m5'], recreated: ['m2'] }, lost);
     expect(summarize(steps)).toEqual([
       'open: m5 m1',
       'rebuild as manager: m1',
@@ -105,7 +105,12 @@ describe('plans', () => {
       { name: 'w1', id: '2' },
     ];
     const plan = { target: machine('m0'), others: [machine('m1')], workers } as unknown as RestorePlan;
-    const steps = restoreSteps(plan, { known: new Map([['w0', '1']]), services: true, made: ['w2'], bare: ['w2'] });
+    const steps = restoreSteps(plan, {
+      known: new Map([['w0', '1']]),
+      services: true,
+      recreated: ['w2'],
+      bare: ['w2'],
+    });
     expect(summarize(steps)).toEqual([
       'create: w2',
       'open: m0 m1 w2',
