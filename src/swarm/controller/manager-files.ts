@@ -40,6 +40,6 @@ export async function onManager(
   const why = stderr.trim().split('\n').slice(-5).join('; ') || `exit code ${code}`;
   throw new BeltError('remote_command', `Failed to ${ACTIONS[action]}. ${quoteMachine(machine.name, why)}`, {
     machine: machine.name,
-    hint: cmd`belt keep --help`,
+    hint: cmd`belt controller status`,
   });
 }

@@ -273,4 +273,4 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The controller has not begun a check for an hour
-          command: belt keep
+          command: belt controller status
