@@ -56,7 +56,11 @@ export function healWorkers(planner: RoundPlanner): void {
       planner.wait(group.name, `${names}: replacement delayed until the health of the other nodes is known`, 30_000);
       continue;
     }
-    const failed = unhealthy.find(({ member }) => member.node === null && outdatedReason(group, member) === null);
+    // After a resume, the failed machine is replaced. Otherwise it would pause the group again at once.
+    const failed = unhealthy.find(
+      ({ member }) =>
+        member.node === null && outdatedReason(group, member) === null && !wasResumedSince(planner, group, member),
+    );
     if (failed !== undefined && planner.of(group).some((member) => outdatedReason(group, member) !== null)) {
       planner.pause(group, `${failed.member.name}, the first machine of an update, ${failed.why}`);
       continue;

@@ -9,6 +9,11 @@ test('controllers converge and keep all invariants despite cloud lag, node failu
   expect(results.filter(([, reason]) => reason !== null)).toEqual([]);
 });
 
+test.each([
+  ['a dead manager leaves the quorum, and its machine stays for its data', 26],
+  ['a resumed update replaces the machine that failed to join', 225],
+])('%s', (_title, seed) => expect(simulate(seed)).toBeNull());
+
 test.each(Object.entries(PLANTED))('caught: %s', (name, bug) => {
   expect(simulate(EXPOSING_SEEDS[name] ?? 1, bug)).not.toBeNull();
 });

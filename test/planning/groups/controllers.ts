@@ -89,12 +89,14 @@ function observe({ model, ordered, history }: Shared, folder: number): ObservedS
     const isHealthy = model.isHealthy(name);
     const lastContact = Math.max(last?.destroyedAt ?? last?.changedAt ?? 0, model.leaderSince);
     const silentMs = up ? 0 : model.now - lastContact;
+    const keepsData = last?.dataAt != null;
     members.set(name, {
       name,
       place: last?.region ?? '',
       machine: state ?? (machine?.power === false ? 'off' : (machine?.upAt ?? 0) > model.now ? 'coming' : 'there'),
       ageMs: last === undefined ? null : model.now - last.createdAt,
       mark: last?.mark ?? null,
+      ...(keepsData && node === undefined ? { dataRisk: `${name} holds data.` } : {}),
       node:
         node === undefined
           ? null
@@ -106,7 +108,7 @@ function observe({ model, ordered, history }: Shared, folder: number): ObservedS
               engineDownMs: isHealthy ? 0 : engineDownMs(history, name, last?.changedAt ?? null, model.now),
               labels: node.labels,
               drained: node.drained,
-              keepsData: node.dataAt !== null,
+              keepsData,
             },
     });
   }

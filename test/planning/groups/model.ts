@@ -20,6 +20,8 @@ export interface CloudMachine {
   /** The time of the last change to `power` or `engine`. */
   changedAt: number;
   destroyedAt: number | null;
+  /** The time since which the machine holds the only copy of a service's data, or null. */
+  dataAt: number | null;
 }
 
 export interface SwarmNode {
@@ -29,8 +31,6 @@ export interface SwarmNode {
   voter: boolean;
   drained: boolean;
   labels: Record<string, string>;
-  /** The time since which the node holds the only copy of a service's data, or null. */
-  dataAt: number | null;
 }
 
 /** Who runs a step. A controller is unattended, and its replacements count against the budget. */
@@ -125,7 +125,7 @@ export class Model {
     if (this.machine(name) !== undefined) this.fail(`${name} is created twice`);
     const [id, createdAt] = [this.machines.length, this.now];
     const state = { upAt: createdAt + bootMs, power: true, engine: true, changedAt: 0, destroyedAt: null };
-    const machine = { id, name, region, mark, createdAt, ...state };
+    const machine = { id, name, region, mark, createdAt, dataAt: null, ...state };
     this.#checkLimits(name);
     this.machines.push(machine);
     this.#byName.set(name, [...this.machinesNamed(name), machine]);
@@ -172,6 +172,7 @@ export class Model {
     const node = this.nodes.get(name);
     if (action === 'init' || action === 'join') return this.#join(name, action === 'init' || as === 'manager');
     if (action === 'destroy') {
+      this.#checkData(name);
       if (node !== undefined) this.fail(`${name} is destroyed while it is a node`);
       else if (this.machine(name) !== undefined && !this.#released.delete(name)) this.#checkRemoval(name, actor);
       this.destroy(name);
@@ -199,7 +200,7 @@ export class Model {
     if (machine === undefined || !machine.power || machine.upAt > this.now) return false;
     if (this.nodes.has(name)) return true;
     if (this.voters.length > 0 && !this.hasQuorum) return false;
-    const state = { voter, drained: false, labels: {}, dataAt: null };
+    const state = { voter, drained: false, labels: {} };
     const node = { name, machine: machine.id, joinedAt: this.now, ...state };
     this.nodes.set(name, node);
     this.elect();
@@ -246,11 +247,19 @@ export class Model {
       node.voter = false;
       return true;
     }
+    // A dead manager must leave the quorum. Its machine stays, with the data.
+    if (!(action === 'forget' && node.voter && this.retained.has(name))) this.#checkData(name);
     this.#checkRemoval(name, actor);
     this.#released.add(name);
     this.nodes.delete(name);
     this.elect();
     return true;
+  }
+
+  #checkData(name: string): void {
+    const since = this.machine(name)?.dataAt ?? null;
+    if (since !== null && !this.isForced && this.now - since > RACE_MS)
+      this.fail(`${name} is removed with the only copy of its data`);
   }
 
   /** Checks that removing a node or machine is justified. */
@@ -262,8 +271,6 @@ export class Model {
       this.fail(`${name} is removed but belongs to no group`);
       return;
     }
-    if (node?.dataAt != null && this.machine(name) !== undefined && !this.isForced && this.now - node.dataAt > RACE_MS)
-      this.fail(`${name} is removed with the only copy of its data`);
     const members = this.membersOf(group);
     const places = group.layout?.[group.regions.indexOf(machine?.region ?? '')] ?? members.length;
     const inRegion = members.filter((one) => this.machine(one)?.region === machine?.region).length;
@@ -320,7 +327,12 @@ export class Model {
     const isNewFailure = (one: string): boolean =>
       this.now - this.#downMs(one) > (this.resumedAt.get(group.name) ?? -1);
     const unhealthy = members.filter(
-      (one) => this.nodes.has(one) && !this.isHealthy(one) && this.#downMs(one) > RACE_MS && isNewFailure(one),
+      (one) =>
+        this.nodes.has(one) &&
+        !this.retained.has(one) &&
+        !this.isHealthy(one) &&
+        this.#downMs(one) > RACE_MS &&
+        isNewFailure(one),
     );
     if (group.role === 'worker' && unhealthy.length > Math.max(1, group.heal.maxUnhealthy))
       this.fail(`${name} is replaced while ${unhealthy.length} of ${group.count} are unhealthy`);

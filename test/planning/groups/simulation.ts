@@ -70,7 +70,7 @@ function changeManually({ model, pick }: Shared): void {
   // If an engine failed again immediately, no controller would have observed its recovery.
   if (kind === 8 && mayLose && machine?.engine === true && model.now - machine.changedAt > 5 * MINUTE)
     Object.assign(machine, { engine: false, changedAt: model.now });
-  if (kind === 9 && node !== undefined) node.dataAt = node.dataAt === null ? model.now : null;
+  if (kind === 9 && machine !== undefined) machine.dataAt = machine.dataAt === null ? model.now : null;
 }
 
 interface Process {
@@ -171,7 +171,10 @@ function settle(shared: Shared): string | null {
         if (value.isDone) return firstDifference(model);
         // The operator resumes paused groups, accepts data loss and retries failures.
         model.isForced = value.idleMs === Infinity;
-        if (model.isForced) shared.history = { ...NO_HISTORY, orders: shared.history.orders };
+        if (model.isForced) {
+          resumeAll(shared);
+          shared.history = { ...NO_HISTORY, orders: shared.history.orders, resumed: shared.history.resumed };
+        }
         model.now += Math.min(MINUTE, Math.max(10_000, value.idleMs));
         break;
       }
@@ -190,7 +193,7 @@ function converge(shared: Shared, simulation: Simulation): string | null {
   const { model } = shared;
   model.unreachableUntil.clear();
   model.fullUntil.clear();
-  for (const node of model.nodes.values()) node.dataAt = null;
+  for (const machine of model.machines) machine.dataAt = null;
   resumeAll(shared);
   simulation.runFor(REPAIR_MS, false);
   const difference = firstDifference(model);
