@@ -39,20 +39,41 @@ export async function unlessNoGroup<T>(act: () => Promise<T>, otherwise: T): Pro
   }
 }
 
+type DiskSummary = Pick<Disk, 'name' | 'tags' | 'osType'>;
+type ResourceSummary = Pick<GenericResourceExpanded, 'name' | 'tags' | 'type'>;
+
 /** The group's disks; none where there is no such group. */
-export function disksIn(api: AzureApi, group: string, signal: AbortSignal): Promise<Disk[]> {
+export function disksIn(api: AzureApi, group: string, signal: AbortSignal): Promise<DiskSummary[]> {
   const list = () => api.compute.disks.listByResourceGroup(group, { abortSignal: signal });
-  return unlessNoGroup(() => api.all('listVm', list, signal), []);
+  const keep = ({ name, tags, osType }: Disk) => ({ name, tags, osType }) as DiskSummary;
+  return unlessNoGroup(() => api.all('listVm', list, signal, keep), []);
 }
 
 /** All that the group holds, by name and type; nothing where there is no such group. */
-export function resourcesIn(api: AzureApi, group: string, signal: AbortSignal): Promise<GenericResourceExpanded[]> {
+export function resourcesIn(api: AzureApi, group: string, signal: AbortSignal): Promise<ResourceSummary[]> {
   const list = () => api.resources.resources.listByResourceGroup(group, { abortSignal: signal });
-  return unlessNoGroup(() => api.all('groupRead', list, signal), []);
+  const keep = ({ name, tags, type }: GenericResourceExpanded) => ({ name, tags, type }) as ResourceSummary;
+  return unlessNoGroup(() => api.all('groupRead', list, signal, keep), []);
 }
 
-/** Each machine brings all SSH keys that it lets in, and more that is not looked at. */
-const withoutKeys = ({ osProfile: _os, diagnosticsProfile: _boot, ...vm }: VirtualMachine): VirtualMachine => vm;
+/** Keeps only the fields that belt reads from a sweep. The SDK's full models take most of a large cluster's memory. */
+function summaryOf(vm: VirtualMachine): VirtualMachine {
+  const { id, name, location, zones, tags, priority, timeCreated, provisioningState, virtualMachineScaleSet } = vm;
+  return {
+    id,
+    name,
+    location,
+    zones,
+    tags,
+    priority,
+    timeCreated,
+    provisioningState,
+    virtualMachineScaleSet,
+    hardwareProfile: vm.hardwareProfile,
+    storageProfile: { imageReference: vm.storageProfile?.imageReference },
+    networkProfile: { networkInterfaces: [{ id: vm.networkProfile?.networkInterfaces?.[0]?.id }] },
+  } as VirtualMachine;
+}
 
 /**
  * One sweep of the cluster's group: machines with their names, and with `all` their power and addresses, which cost
@@ -67,7 +88,7 @@ export async function sweepCluster(
   const group = groupOf(cluster.clusterId);
   const options = { abortSignal: signal };
   const list = () => api.compute.virtualMachines.list(group, options);
-  const all = await unlessNoGroup(() => api.all('listVm', list, signal, withoutKeys), []);
+  const all = await unlessNoGroup(() => api.all('listVm', list, signal, summaryOf), []);
   const staying = all.filter((vm) => vm.provisioningState !== 'Deleting');
   const machines = staying.filter(isOurs);
   const isShared = machines.length < staying.length;

@@ -1,12 +1,16 @@
 /** The context of a command: the workspace, the global flags and the terminal. */
+import { existsSync, statSync } from 'node:fs';
+
 import type { Driver } from '../provision/driver.ts';
 import { compressNames } from '../range/compress.ts';
 import type { Ui } from './output/ui.ts';
 import type { Listener } from '../workspace/listener.ts';
-import { type Choice, type Ports, Workspace } from '../workspace/workspace.ts';
-import { keepHeapSmall, MANY_MACHINES } from '../workspace/small-heap.ts';
+import { type Choice, type Ports, Workspace, type ClusterView } from '../workspace/workspace.ts';
+import { keepHeapSmall, MANY_MACHINES, LARGE_STATE_BYTES } from '../workspace/small-heap.ts';
 import { type RangeOptions, readRanges } from '../workspace/ranges.ts';
 import type { GlobalFlags } from './args/global-options.ts';
+import { clusterFiles } from '../state/cluster.ts';
+import type { StateStore } from '../state/store.ts';
 
 export class Context extends Workspace {
   readonly ui: Ui;
@@ -27,6 +31,12 @@ export class Context extends Workspace {
     );
     this.ui = ui;
     this.flags = flags;
+  }
+
+  override cluster(store?: Pick<StateStore, 'state'>): ClusterView {
+    const { state } = clusterFiles(this.home, this.clusterName);
+    if (store === undefined && existsSync(state) && statSync(state).size > LARGE_STATE_BYTES) keepHeapSmall();
+    return super.cluster(store);
   }
 
   override async driver(name?: string): Promise<Driver> {
