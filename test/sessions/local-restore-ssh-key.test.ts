@@ -1,4 +1,4 @@
-import { copyFileSync } from 'node:fs';
+import { copyFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { expect, onTestFinished, test } from 'vitest';
 
 import { CrashSite } from '../crash/crash.ts';
@@ -19,6 +19,14 @@ test('backup restore names the workers that reject an SSH key from before a rota
   await site.done('swarm join mg0 node1');
   await site.done(`backup create --to ${site.folder}/store`);
   await site.done('ssh-key rotate');
+  // A newer belt's file is refused before anything is written.
+  const remembered = `${site.folder}/.belt/default/backup-destination.json`;
+  const original = readFileSync(remembered);
+  writeFileSync(remembered, '{"version":99}');
+  const refused = await site.belt(['backup', 'create', '--to', `${site.folder}/other`, '--json']);
+  expect(refused.stdout + refused.stderr).toContain('state_newer');
+  expect([readFileSync(remembered, 'utf8'), existsSync(`${site.folder}/other`)]).toEqual(['{"version":99}', false]);
+  writeFileSync(remembered, original);
   await site.done('rm --yes --force mg0');
   copyFileSync(`${site.folder}/.belt/default/backup.key`, `${other.folder}/my.key`);
   const restore = `backup restore latest --from ${site.folder}/store --identity my.key --create --yes`;

@@ -53,8 +53,12 @@ function rememberedLocation(ws: WorkspaceView): string | null {
   return parsed.success ? parsed.output.to : null;
 }
 
+/** Throws `state_newer` if a newer belt wrote the file. */
+const refuseNewerDestination = (ws: WorkspaceView): void => void rememberedLocation(ws);
+
 /** Keeps the destination in the cluster's folder, because a lost cluster cannot name it. */
 export function rememberLocation(ws: WorkspaceView, { to, access }: OpenDestination, isDefault = true): void {
+  refuseNewerDestination(ws);
   if (access !== null) rememberPlaces(ws, ws.cluster().files, [{ to, nodes: [], ...access }]);
   if (isDefault) replaceFileSync(rememberedFile(ws), `${JSON.stringify({ version: 1, to })}\n`);
 }
@@ -86,6 +90,7 @@ export async function openDestination(
       'usage',
       'No cluster found here. Specify the destination with --from, and the backup key with --identity.',
     );
+  if (isHere && mayBeNew) refuseNewerDestination(ws);
   const scheduled = choice.location === undefined ? (await lastBackupState(ws))?.schedule?.entry : undefined;
   const to = resolveLocation(ws, choice.location ?? scheduled?.to ?? rememberedLocation(ws) ?? ownDirectory(ws));
   const access = isStoreUrl(to) ? await storeAccess(ws, to, { ...choice, shared: scheduled }) : null;
