@@ -36,6 +36,7 @@ describe.skipIf(skipReason !== null)('a swarm under autolock', { timeout: 10 * M
 
   beforeAll(async () => {
     await belt('cluster new --driver docker sealed');
+    await belt('cluster update image=debian-13-docker');
     await belt("create 1gb 'mg[0:2]' --region a,b,c");
     await belt('create 512mb node1 --region a');
     await belt("swarm form 3/3 'mg[0:2]'");

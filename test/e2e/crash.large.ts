@@ -45,6 +45,7 @@ describe.skipIf(skipReason !== null)('killed in the middle', { timeout: 10 * MIN
 
   beforeAll(async () => {
     await belt('cluster new --driver docker crash');
+    await belt('cluster update image=debian-13-docker');
     await belt("create 1gb 'mg[0:2]' --region a,b,c");
     await belt("create 512mb 'node[1:3]' --region a,b,c");
     await belt("swarm form 3/3 'mg[0:2]'");

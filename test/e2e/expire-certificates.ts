@@ -16,7 +16,8 @@ import type { WorkingSwarm } from './working-swarm.ts';
 
 const MINUTES = 60_000;
 const DAYS = 86_400_000;
-const AGENTS_SECONDS = 90;
+/** Agents renew their own certificates, so the machines must be off well before half of this lifetime. */
+const AGENTS_SECONDS = 240;
 const ROOT = { organization: 'swarm', unit: 'ca', commonName: 'swarm-ca' };
 const CERTIFICATE = '/var/lib/docker/swarm/certificates/swarm-node.crt';
 
@@ -67,7 +68,7 @@ export async function expireCertificates(swarm: WorkingSwarm, range: string, nam
   const files = clusterFiles({ folder: path.join(swarm.folder, '.belt'), projectFile: null }, swarm.cluster);
   const authority = loadAuthority(readFileSync(files.caCertificate, 'utf8'), readFileSync(files.caKey, 'utf8'));
   issueOperator(files, authority, 'ann', Date.now() - 100 * DAYS);
-  await until('the agents’ certificates have expired', 2 * MINUTES, async () =>
+  await until('the agents’ certificates have expired', AGENTS_SECONDS * 1000 + MINUTES, async () =>
     Promise.resolve(Date.now() - stopped > AGENTS_SECONDS * 1000),
   );
 }

@@ -18,6 +18,7 @@ describe.skipIf(skipReason !== null)('a swarm without a manager', { timeout: 15 
 
   test('is formed, backed up, and loses all managers', async () => {
     await belt('cluster new --driver docker restore');
+    await belt('cluster update image=debian-13-docker');
     await belt("create 1gb 'mg[0:2]' --region a,b,c");
     await belt("create 512mb 'node[1:3]' --region a,b,c");
     await belt('swarm init mg0');

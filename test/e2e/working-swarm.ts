@@ -40,6 +40,7 @@ export class WorkingSwarm extends Session {
   async create(config = ''): Promise<void> {
     const { cluster, managerRange: mg, workerRange: nodes } = this;
     await this.belt(`cluster new --driver docker ${cluster}`);
+    await this.belt('cluster update image=debian-13-docker');
     if (config !== '') await this.belt(`cluster update ${config}`);
     await this.belt(`create 1gb ${mg} --region a,b,c`);
     await this.belt(`create 512mb ${nodes} --region a,b,c`);
