@@ -9,6 +9,7 @@ import { ALL_COMMANDS } from '../../src/cli/commands.ts';
 import { arrange } from '../../src/cli/output/list.ts';
 import { toJson, toYaml } from '../../src/cli/output/serialize.ts';
 import { parseLabels } from '../../src/swarm/nodes/roles.ts';
+import { stage } from './line.ts';
 
 test.each([...DOCKER_SPELLINGS])('%s runs %s with the same arguments', (typed, path) => {
   const { entry, own } = splitLine(['--cluster', 'shop', ...typed.split(' '), 'web1', '--json'], ALL_COMMANDS);
@@ -49,4 +50,19 @@ test('JSON and YAML escape control characters, and keep the value', async () => 
 test('labels beyond a limit are a usage error', () => {
   expect(() => parseLabels([`a=${'x'.repeat(300)}`])).toThrow('too long');
   expect(() => parseLabels(Array.from({ length: 257 }, (_, at) => `k${at}=v`))).toThrow('at most 256 labels');
+});
+
+test.each([
+  ['node ls -f role=manager', { filter: ['role=manager'] }],
+  ['logs --tail all all', { lines: 100_000, ranges: ['all'] }],
+  ['service logs --tail=all -f web', { lines: 100_000, follow: true }],
+  ['stack deploy --with-registry-auth --prune --detach=false shop', { name: 'shop' }],
+])('translates the flags of %s', async (command, expected) => {
+  const { entry, own, rest } = splitLine(command.split(' '), ALL_COMMANDS);
+  expect((await parseLine(entry, (await entry.load()).command, own, rest)).args).toMatchObject(expected);
+});
+
+test('belt node --help lists its commands', async () => {
+  using fixture = stage();
+  expect((await fixture.belt('node', '--help')).stdout).toMatch(/ ls .* rm .* drain /s);
 });

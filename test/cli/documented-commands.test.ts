@@ -14,11 +14,11 @@ const BLOCK = /^ *```(\w*)\n([\s\S]*?)^ *```$/gm;
 const ABBREVIATED = /^Missing argument|requires a (value|number)$|^Invalid value '[A-Z]|^Wrong argument order/;
 
 function commandsIn(text) {
-  const scripts = [...text.matchAll(BLOCK)].flatMap(([, language, body]) => (language === 'sh' ? body : []));
+  const scripts = [...text.matchAll(BLOCK)].flatMap(([, language, body]) => (/^(sh|yaml)$/.test(language) ? body : []));
   const examples = scripts
     .join('')
     .replaceAll('\\\n', ' ')
-    .matchAll(/(?:^ *|\$\(|\| |&& )belt (.*)/gm);
+    .matchAll(/(?:^ *(?:- )?|run: |\$\(|[|;] |&& )(?:sudo |\w+=\S* )*belt (?=(.*))/gm);
   const mentions = text.replace(BLOCK, '').matchAll(/`belt\s([^`]+)`/g);
   return [...[...examples].map(([, line]) => [line, true]), ...[...mentions].map(([, line]) => [line, false])];
 }

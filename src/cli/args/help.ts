@@ -5,6 +5,7 @@
 import { BeltError, cmd } from '../../errors.ts';
 import { type CommandEntry, type CommandGroup, type CommandSpec, isListed, type OptionSpecs } from './command.ts';
 import { GLOBAL_OPTIONS } from './global-options.ts';
+import { nodeCommands } from './docker-spellings.ts';
 
 /** What is typed, and what it does. */
 export type HelpRow = readonly [typed: string, does: string];
@@ -104,8 +105,11 @@ export function mainHelp(groups: readonly CommandGroup[], columns: number | null
 
 /** What `belt cluster` prints. */
 export function groupHelp(group: string, entries: readonly CommandEntry[], columns: number | null = null): string {
-  const own = entries.filter((entry) => entry.path.startsWith(`${group} `));
-  const summary = GROUPS.find(([name]) => name === group)?.[1] ?? '';
+  const own = [...entries, ...nodeCommands(entries)].filter((entry) => entry.path.startsWith(`${group} `));
+  const summary =
+    group === 'node'
+      ? "Docker's names for commands of belt swarm"
+      : (GROUPS.find(([name]) => name === group)?.[1] ?? '');
   return [`Usage: belt ${group} COMMAND`, '', summary, ...section('Commands', entryRows(own), columns)].join('\n');
 }
 

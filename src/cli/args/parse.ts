@@ -20,6 +20,7 @@ import {
   refuseTerminal,
 } from './suggest-flags.ts';
 import { matchArguments, reorderArguments } from './missing-arguments.ts';
+import { translateDockerFlags } from './docker-spellings.ts';
 
 export interface ParsedLine {
   readonly flags: GlobalFlags;
@@ -54,9 +55,10 @@ async function configured(command: CommandSpec) {
 export async function parseLine(
   entry: CommandEntry,
   command: CommandSpec,
-  own: readonly string[],
+  typed: readonly string[],
   rest: readonly string[],
 ): Promise<ParsedLine> {
+  const own = translateDockerFlags(entry.path, command.options, typed);
   const plain = plainWords(own, { ...command.options, ...GLOBAL_OPTIONS });
   const path = entry.path.split(' ');
   const usage = (message: string): BeltError => {

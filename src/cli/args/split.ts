@@ -66,7 +66,9 @@ function split<Entry extends CommandEntry>(argv: readonly string[], entries: rea
   // `snapshot` is a command, and `snapshot ls` another.
   if (single !== undefined && !group.some(({ path }) => second !== null && path === `${word} ${argv[second]}`))
     return cut(single, before, argv.slice(first + 1));
-  if (group.length === 0) throw unknownCommand([word], argv.slice(first + 1), entries);
+  if (word === 'node' && second !== null)
+    throw unknownCommand([word, argv[second] ?? ''], argv.slice(second + 1), entries);
+  if (group.length === 0 && word !== 'node') throw unknownCommand([word], argv.slice(first + 1), entries);
   if (second === null) return { entry: null, group: word, own: [...before, ...argv.slice(first + 1)], rest: [] };
   const entry = group.find((candidate) => candidate.path === `${word} ${argv[second]}`);
   if (entry === undefined) throw unknownCommand([word, argv[second] ?? ''], argv.slice(second + 1), group);

@@ -4,6 +4,7 @@ import { closest } from '../../input/closest.ts';
 import type { CommandEntry } from './command.ts';
 import { DESTRUCTIVE } from '../../hint.ts';
 import { verbatim } from '../../workspace/hints/command-line.ts';
+import { translateNodeUpdate } from './docker-spellings.ts';
 
 /** Flags that make a command destructive. They are never suggested for a typo. */
 export const DESTRUCTIVE_FLAGS: ReadonlySet<string> = new Set([
@@ -94,9 +95,16 @@ const ALIASES: Readonly<Record<string, string | null>> = {
   'group list': 'group ls',
   'stack services': 'service ls',
   ...Object.fromEntries(
-    ['service create', 'service inspect', 'service update', 'service scale', 'image pull', 'image inspect'].map(
-      (path) => [path, `docker ${path}`],
-    ),
+    [
+      'service create',
+      'service inspect',
+      'service update',
+      'service scale',
+      'image pull',
+      'image inspect',
+      'node inspect',
+      'node ps',
+    ].map((path) => [path, `docker ${path}`]),
   ),
 };
 
@@ -137,10 +145,13 @@ function closestCommand(
   // Skip a repeated program name, or docker-machine, which has the same verbs.
   if (/^(belt|(docker-)?machines?)$/.test(typed) && verb !== undefined && !verb.startsWith('-'))
     return closestCommand(verb, others, entries);
-  // Other verbs for nodes, such as `node upgrade`.
-  if (typed === 'node' && entries.some(({ path }) => path === `swarm ${verb}`))
-    return closestCommand(`swarm ${verb}`, others, entries);
+  if (typed === 'node update') return translateNodeUpdate(after);
+  if (typed === 'stack services' && verb !== undefined && !verb.startsWith('-'))
+    return { path: 'service ls', after: ['--filter', `stack=${verb}`, ...others] };
   const alias = Object.hasOwn(ALIASES, typed) ? ALIASES[typed] : undefined;
+  // Other verbs for nodes, such as `node upgrade`.
+  if (typed.startsWith('node ') && alias === undefined)
+    return closestCommand(typed.replace('node', 'swarm'), after, entries);
   if (alias === null) return null;
   if (alias?.startsWith('docker '))
     return {

@@ -102,7 +102,7 @@ export const logs = defineCommand({
     const request = {
       target,
       follow,
-      lines: integerFlag(lines, 'lines', 100_000, 100),
+      lines: integerFlag(lines, 'lines', 100_000, 100, follow ? 0 : 1),
       sinceMs: since === undefined ? null : parseDuration(since, 'since'),
     };
     const collected: LogLine[] = [];

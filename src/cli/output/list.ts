@@ -53,6 +53,9 @@ function readerOf<Row>(entries: readonly Entry<Row>[], columns: Columns<Row>): R
         (name) => normalize(name).includes(normalize(key)) || letters(name) === letters(key),
       );
       throw new BeltError('usage', `Unknown column '${key}'. Available columns: ${fields.join(', ')}`, {
+        hint: /^labels?$/i.test(key)
+          ? 'This list has no labels. The range @label:NAME=VALUE selects machines by their node label.'
+          : undefined,
         slip: suggestion === undefined ? undefined : { typed: key, meant: suggestion },
       });
     }

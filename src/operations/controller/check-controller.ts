@@ -11,7 +11,7 @@ export async function checkController(
   const controller = await withSwarm(ws, ws.cluster(), requestControllerStatus);
   if (controller === null)
     throw new BeltError('failed', `Cluster ${ws.clusterName} has no controller`, {
-      hint: cmd`belt controller install`,
+      hint: { commands: [cmd`belt controller install`], text: 'Without a cluster file, add --no-heal.' },
     });
   return { controller, warnings: controllerWarnings(controller) };
 }

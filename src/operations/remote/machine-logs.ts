@@ -15,6 +15,7 @@ import type { OnOutput } from './run-on-machines.ts';
 import { logCommand } from './log-command.ts';
 
 const LINES_MAX = 100_000;
+const AGENT_LINES_MAX = 10_000;
 const AGENT_CONCURRENCY = 50;
 
 export interface LogRequest {
@@ -33,7 +34,7 @@ export function logCommandBuilder(
   names: readonly string[],
   { unit, lines, follow, since }: LogRequest,
 ): (machine: MachineRecord) => string {
-  integerFlag(lines, 'lines', LINES_MAX, 50);
+  integerFlag(lines, 'lines', LINES_MAX, 50, follow ? 0 : 1);
   if (!/^[A-Za-z0-9][A-Za-z0-9@:._-]{0,100}$/.test(unit))
     throw new BeltError('usage', `Invalid unit '${unit}'`, {
       hint: 'Use agent, engine or a systemd unit such as ssh.',
@@ -68,7 +69,7 @@ export async function agentLogs(
       hint: cmd`belt logs ${names.slice(0, 1)}`,
     });
   const outcomes = await withSwarm(ws, ws.cluster(), (swarm) =>
-    runAll(names, (name) => swarm.node(name, 'node.logs', { lines }), {
+    runAll(names, (name) => swarm.node(name, 'node.logs', { lines: Math.min(lines, AGENT_LINES_MAX) }), {
       limit: AGENT_CONCURRENCY,
       signal: ws.signal,
       nameOf: (name) => name,
