@@ -50,7 +50,8 @@ export class LabSession {
     this.#user = user;
     this.#cli = commandLine(config, { ...env, DOCKER_API_VERSION: '1.41', SHELL: '/bin/bash' });
     this.folder = this.#cli.folder;
-    this.env = this.#cli.env;
+    // Another user cannot write to the tests' shared cache.
+    this.env = user === null ? this.#cli.env : { ...this.#cli.env, XDG_CACHE_HOME: path.join(this.folder, '.cache') };
     for (const [name, text] of Object.entries(files))
       writeFileSync(path.join(this.folder, name), text, { mode: 0o600 });
     if (user !== null) chownSync(this.folder, user, user);
