@@ -53,7 +53,7 @@ describe.skipIf(skipReason !== null)('a swarm under autolock', { timeout: 10 * M
   test('a locked manager is named with what unlocks it; the others take joins and changes of role meanwhile', async () => {
     console.log(await warned(/autolock is enabled/));
     expect((await restart('mg1')).trim()).toBe('locked');
-    console.log(await warned(/engine of mg1 is locked.*belt --host mg1 docker swarm unlock/));
+    console.log(await warned(/Docker on mg1 is locked.*belt --host mg1 docker swarm unlock/));
     await belt('swarm join mg0 node1');
     await belt('swarm promote node1');
     await belt('swarm demote node1');
@@ -71,7 +71,7 @@ describe.skipIf(skipReason !== null)('a swarm under autolock', { timeout: 10 * M
       async () => (await session.nodes()).find((node) => node.managerStatus === 'leader' && node.name !== leader)?.name,
     );
     console.log(`${leader} locked, ${next} leads`);
-    await warned(new RegExp(`engine of ${leader} is locked`));
+    await warned(new RegExp(`Docker on ${leader} is locked`));
     await unlock(leader);
     await quiet(/is locked/);
     await session.shown(leader, 3, 4);

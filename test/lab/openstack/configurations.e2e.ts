@@ -141,7 +141,7 @@ describe('on a real control plane', () => {
     withProject(`${CONFIG}  public_addresses: false\n`, async (belt) => {
       await belt('create 512mb node1');
       expect(await belt('ip node1')).toMatch(/^10\./);
-      expect(await belt('snapshot node1 --label a')).toBe('node1: snapshot node1@a taken');
+      expect(await belt('snapshot node1 --label a')).toBe('node1: created snapshot node1@a');
       await belt('create 512mb node2 --image node1@a');
       expect(servers('bed').map(({ Name, Status }) => `${Name} ${Status}`)).toEqual(['node2 ACTIVE', 'node1 ACTIVE']);
       expect(listResources('bed').filter((one) => one.startsWith('floating'))).toEqual([]);
