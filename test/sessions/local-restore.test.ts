@@ -132,6 +132,11 @@ test('comes back from an empty folder with a backup and its key', { timeout: 240
     ['node2', {}],
     ['node3', {}],
   ]);
+  // A rerun also works when another manager has become the leader.
+  await other.done('create 512mb mg2');
+  await other.done('swarm join --manager mg1 mg2');
+  await other.done('swarm lead mg2');
+  expect(await other.done(line)).toContain('already restored on mg1');
   await other.done('cluster rm default --yes --force');
   other.remove();
 });

@@ -63,8 +63,8 @@ export async function prepareRestore(
     });
     const managers = [{ name: first }, ...others.map((name) => ({ name }))] as const;
     const plan = planRestore({ backup: agents, clusterId: cluster.id, managers, answers, survey });
-    const managing = answers.find(({ health }) => health?.raft != null);
-    if (managing !== undefined) await needSameRestore(swarm, managing.machine, backup);
+    // Only a leader can confirm which backup it was restored from.
+    if (answers.some(({ health }) => health?.raft != null)) await needSameRestore(swarm, plan.leader ?? first, backup);
     // An interrupted restore may have added nodes since the backup.
     const { nodes } = survey.leader === null ? agents : await swarm.cluster('cluster.nodes', {});
     const known = new Map(nodes.map(({ name, id }) => [name, id]));

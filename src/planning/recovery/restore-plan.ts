@@ -13,6 +13,8 @@ export interface RestorePlan {
   readonly target: Named;
   /** Machines that join it as managers. */
   readonly others: readonly Named[];
+  /** The current leader, if an earlier run has already restored the managers. */
+  readonly leader?: string | undefined;
   /** The epoch at which the managers begin. */
   readonly epoch: number;
   /**
@@ -52,6 +54,7 @@ export function planRestore(input: RestoreInput): RestorePlan {
   return {
     target,
     others,
+    leader: answers.find(({ health }) => health?.raft?.state === 'leader')?.machine,
     epoch: epochFor(input, answered),
     workers: [...answered].flatMap(([name, { role, nodeId }]) => (role === 'worker' ? [{ name, id: nodeId }] : [])),
     silent: backup.nodes.flatMap(({ name, role }) => (role === 'worker' && !answered.has(name) ? [name] : [])),

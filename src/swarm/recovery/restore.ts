@@ -82,6 +82,8 @@ export class RestoreWork {
   async #restore(access: SwarmAccess, target: Machine, report: Report): Promise<void> {
     const { swarm } = access;
     const { agents } = this.#backup;
+    // A follower refuses to resume a restore, and the leader may have changed since an earlier run.
+    if ((this.#plan.leader ?? target.name) !== target.name) await swarm.cluster('nodes.lead', { node: target.name });
     const engines = await seat(access, target, this.#backup, this.#remade, report);
     report({ note: `restoring the backup on ${target.name}` });
     await handOverAuthority(access, target);
